@@ -10,14 +10,17 @@
 
 mod conditions;
 mod failing_edges;
+mod files;
 mod past_use;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, HashMap};
+use std::mem::discriminant;
 use std::sync::Arc;
 use std::time::Duration;
 
+use gossip::identity::state_dir::StateDir;
 use history::relations::{Change, ChangeKind, Relations};
 use probe::schedule::read_clocks;
 use probe::signals::{Signal, SignalQueue};
@@ -29,6 +32,7 @@ use topology::{Cluster, FactKey, HostId, Timestamp};
 
 use conditions::Conditions;
 use failing_edges::FailingEdges;
+use files::JudgeFiles;
 use past_use::PastUse;
 
 /// Time between two rounds.
@@ -39,6 +43,9 @@ const SUSTAINED: Duration = Duration::from_secs(34);
 
 /// A use or a change of a workload matters for a symptom that begins within this time.
 const RECENT: Duration = Duration::from_secs(15 * 60);
+
+/// A symptom from before a restart lasts for this time, unless the judge finds it again.
+const RESTORED_KEPT: Duration = Duration::from_secs(60);
 
 /// For this time after a limit was reached, the status says so.
 const LOSS_REPORTED: Duration = Duration::from_secs(60);
@@ -51,8 +58,9 @@ pub(crate) struct JudgeTask {
     pub(crate) own: HostId,
     pub(crate) cluster: watch::Receiver<Cluster>,
     pub(crate) signals: SignalQueue,
-    /// Without this table, symptoms name no changes.
+    /// Without this table, symptoms name no changes, and the judge writes no files either.
     pub(crate) relations: Option<Arc<Relations>>,
+    pub(crate) state_dir: StateDir,
     pub(crate) updates: UpdateSender,
 }
 
@@ -61,6 +69,8 @@ impl JudgeTask {
     pub(crate) async fn run(self) {
         let (start, mut judge, mut position) = (Instant::now(), Judge::new(self.own), None);
         let (mut published, mut status) = (BTreeMap::new(), None);
+        let mut files =
+            self.relations.is_some().then(|| JudgeFiles::restore(self.state_dir, &mut judge, read_clocks().at));
         loop {
             let now = Moment { uptime: start.elapsed(), at: read_clocks().at };
             if let Some(relations) = self.relations.clone() {
@@ -72,8 +82,10 @@ impl JudgeTask {
             }
             let (cluster, (signals, dropped)) = (self.cluster.borrow().clone(), self.signals.take());
             judge.lost_at = (dropped > 0).then_some(now.uptime).or(judge.lost_at);
-            let symptoms = judge.round(now, &cluster, signals).into_iter().map(Fact::Symptom);
-            let facts: BTreeMap<FactKey, Fact> = symptoms.map(|fact| (fact.key(), fact)).collect();
+            let symptoms = judge.round(now, &cluster, signals);
+            files.iter_mut().for_each(|files| files.save(&mut judge, &symptoms, now));
+            let facts: BTreeMap<FactKey, Fact> =
+                symptoms.into_iter().map(Fact::Symptom).map(|fact| (fact.key(), fact)).collect();
             let mut updates = Vec::new();
             if facts != published {
                 published = facts.clone();
@@ -131,6 +143,8 @@ struct Judge {
     changes: HashMap<String, (Duration, String)>,
     /// The symptoms of the last round, by their serial numbers.
     symptoms: BTreeMap<u32, Symptom>,
+    /// The symptoms from before a restart that the judge has not found again.
+    restored: Vec<Symptom>,
     /// When a signal or a symptom was last left out.
     lost_at: Option<Duration>,
 }
@@ -138,7 +152,11 @@ struct Judge {
 impl Judge {
     fn new(own: HostId) -> Self {
         let (past, failing, conditions, serials, changes, symptoms) = Default::default();
-        Self { own, past, failing, conditions, serials, changes, symptoms, lost_at: None }
+        Self { own, past, failing, conditions, serials, changes, symptoms, restored: Vec::new(), lost_at: None }
+    }
+
+    fn restore(&mut self, symptoms: Vec<Symptom>) {
+        self.restored = symptoms.into_iter().map(|it| Symptom { serial: self.serials.next(), ..it }).collect();
     }
 
     fn note_change(&mut self, Change { kind, subject, detail, .. }: &Change, now: Duration) {
@@ -157,7 +175,7 @@ impl Judge {
 
     /// Takes the signals since the last round. Returns all symptoms.
     fn round(&mut self, now: Moment, cluster: &Cluster, signals: Vec<Signal>) -> Vec<Symptom> {
-        let Some(host) = cluster.host(&self.own) else { return Vec::new() };
+        let Some(host) = cluster.host(&self.own) else { return self.restored.clone() };
         self.past.follow(cluster, host, now.uptime);
         let (attempts, others): (Vec<_>, Vec<_>) =
             signals.into_iter().partition(|it| matches!(it, Signal::Attempts { .. }));
@@ -165,6 +183,8 @@ impl Judge {
         verdicts.extend(self.failing.round(now, (cluster, &host.graph), attempts, &self.past, &mut self.serials));
 
         let mut symptoms: Vec<Symptom> = verdicts.into_iter().map(|verdict| self.symptom(verdict)).collect();
+        self.restored.retain(|_| now.uptime < RESTORED_KEPT);
+        symptoms.extend(self.restored.iter().cloned());
         // If there are too many, those that cannot be critical are left out first.
         symptoms.sort_by_key(|symptom| match &symptom.kind {
             SymptomKind::Failing(edge) => (!edge.has_worked && edge.lost.is_empty(), symptom.serial),
@@ -176,9 +196,14 @@ impl Judge {
         symptoms
     }
 
-    /// A symptom keeps the use and the change that it has found once.
-    fn symptom(&self, Verdict { subject, kind, since, serial }: Verdict) -> Symptom {
-        let old = self.symptoms.get(&serial);
+    /// A symptom keeps its beginning, and the use, the change and the failing edge that it has found once.
+    fn symptom(&mut self, Verdict { subject, mut kind, since, serial }: Verdict) -> Symptom {
+        let restored = self.restored.iter().position(|it| it.subject.name == subject.name && is_same(&it.kind, &kind));
+        let restored = restored.map(|position| self.restored.remove(position));
+        let old = self.symptoms.get(&serial).or(restored.as_ref());
+        if let Some(Symptom { kind: edge @ SymptomKind::Failing(_), .. }) = old {
+            kind = edge.clone();
+        }
         let is_recent = |at: Duration| since.uptime.saturating_sub(at) <= RECENT;
         let change =
             self.changes.get(&subject.name).filter(|(at, _)| is_recent(*at) && *at <= since.uptime + SUSTAINED);
@@ -188,7 +213,7 @@ impl Judge {
             serial,
             subject,
             kind,
-            since: since.at,
+            since: old.map_or(since.at, |old| old.since),
         }
     }
 
@@ -198,5 +223,14 @@ impl Judge {
             None => (SourceState::Ok, ""),
         };
         SourceStatus { state, mode: "signals".to_owned(), reason: reason.to_owned() }
+    }
+}
+
+/// Whether two symptoms of a subject describe the same signal.
+fn is_same(one: &SymptomKind, other: &SymptomKind) -> bool {
+    match (one, other) {
+        (SymptomKind::Failing(one), SymptomKind::Failing(other)) => one.destination == other.destination,
+        (SymptomKind::Exhausted { .. }, _) => one == other,
+        _ => discriminant(one) == discriminant(other),
     }
 }

@@ -230,6 +230,7 @@ async fn run_with_key(
     for task in config.notify.tasks(&peer, &cluster, &updates) {
         tasks.spawn(stop.clone().run_until_cancelled_owned(task).map(|_| Ok(())));
     }
+    let state_dir = config.state_dir.clone();
     let mut threads = if let Some(config) = &config.probes {
         let (viewers, signals) = (probe::Viewers::new(viewers), probe::signals::SignalQueue::default());
         let judge = judge::JudgeTask {
@@ -237,6 +238,7 @@ async fn run_with_key(
             cluster: cluster.clone(),
             signals: signals.clone(),
             relations: stores.relations.clone(),
+            state_dir,
             updates: updates.clone(),
         };
         tasks.spawn(stop.clone().run_until_cancelled_owned(judge.run()).map(|_| Ok(())));

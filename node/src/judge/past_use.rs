@@ -8,6 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use topology::cluster::HostEntry;
 use topology::cluster::resolve::Edge;
 use topology::model::fact::{Direction, Flow, Party, Protocol};
@@ -40,8 +41,8 @@ pub(super) fn dialled(graph: &HostGraph, client: &Party, netns: Netns, address: 
 }
 
 /// A destination that has worked.
-#[derive(Debug)]
-struct Known {
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Known {
     server: Party,
     /// The DNS names by which clients have found it.
     names: BTreeSet<String>,
@@ -49,9 +50,12 @@ struct Known {
     uses: BTreeMap<String, Use>,
 }
 
-#[derive(Clone, Copy, Debug)]
+/// The times are not stored. After a restart, they are the start of the judge.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Use {
+    #[serde(skip)]
     first: Duration,
+    #[serde(skip)]
     last: Duration,
 }
 
@@ -64,9 +68,20 @@ pub(super) struct PastUse {
     read: (u64, Duration),
     /// The time of the last call of [`Self::follow`]. Everything that was in use at the last reading is still in use then.
     now: Duration,
+    /// Whether a destination has got a new server or client since [`Self::take_unsaved`].
+    is_unsaved: bool,
 }
 
 impl PastUse {
+    pub(super) fn restore(&mut self, destinations: Vec<(Dialled, Known)>) {
+        self.destinations.extend(destinations);
+    }
+
+    /// All destinations, if the stored ones are outdated.
+    pub(super) fn take_unsaved(&mut self) -> Option<Vec<(&Dialled, &Known)>> {
+        std::mem::take(&mut self.is_unsaved).then(|| self.destinations.iter().collect())
+    }
+
     /// Reads the edges of this host, if they have changed.
     pub(super) fn follow(&mut self, cluster: &Cluster, host: &HostEntry, now: Duration) {
         let (before, (version, read_at)) = (std::mem::replace(&mut self.now, now), self.read);
@@ -101,6 +116,7 @@ impl PastUse {
         let known = self.destinations.entry(dialled(graph, &client, flow.netns, address));
         let known =
             known.or_insert_with(|| Known { server: server.clone(), names: BTreeSet::new(), uses: BTreeMap::new() });
+        self.is_unsaved |= known.server != server || !known.uses.contains_key(&client.name);
         // While a server on another host does not listen, its edges lead to that host.
         if !matches!(edge.server, Endpoint::Host(_)) {
             known.server = server;
@@ -136,10 +152,12 @@ impl PastUse {
     }
 
     /// The server that a client has last found by a name. Docker's DNS server knows services by their short names, and scope does not
-    /// see these responses.
+    /// see these responses. Other servers get the name with a suffix of the search list.
     pub(super) fn server_called(&self, client: &str, name: &str) -> Option<&Party> {
         let used = |known: &Known| {
-            let is_short_name = known.server.host.is_some() && known.server.name.rsplit('/').next() == Some(name);
+            let has_suffix = |full: &String| full.strip_prefix(name).is_some_and(|suffix| suffix.starts_with('.'));
+            let is_service = known.server.host.is_some() && known.server.name.rsplit('/').next() == Some(name);
+            let is_short_name = is_service || (!name.contains('.') && known.names.iter().any(has_suffix));
             let own = known.uses.get(client).map(|it| it.last);
             if known.names.contains(name) { own.or(Some(Duration::ZERO)) } else { own.filter(|_| is_short_name) }
         };

@@ -216,7 +216,14 @@ fn a_killed_database_is_one_problem_until_it_works_again() {
 
 #[test]
 fn each_cause_is_one_problem_with_the_right_subject() {
-    let cases: [(Incident, &[&str]); 12] = [
+    let cases: [(Incident, &[&str]); 13] = [
+        (
+            |it| {
+                it.fail(API, [DB_AT, "db"], Failure::LookupTimedOut);
+                it.fail(API, [PAYMENT_AT, "payment"], Failure::LookupError);
+            },
+            &["Critical DNS dns-failed [api]"],
+        ),
         (|it| it.lose_db(0, ExitCause::Requested), &["Critical db stopped [api worker]"]),
         (|it| it.fail(API, [PAYMENT_AT; 2], Failure::TimedOut), &["Critical payment timed-out [api]"]),
         (|it| it.fail(API, [DB_AT, "172.17.1.4:81"], Failure::Refused), &["Critical api wrong-destination [web]"]),
@@ -337,4 +344,32 @@ fn a_peer_that_loses_all_others_doubts_itself() {
     assert!(!doubts(&mut shop));
     shop.lose_host("c");
     assert!(doubts(&mut shop));
+}
+
+#[tokio::test]
+async fn an_outage_outlasts_a_restart_of_its_peer() {
+    let directory = tempfile::tempdir().unwrap();
+    let state_dir = StateDir::create(&directory.path().join("state")).unwrap();
+    // The time for which the peer does not run, and whether its symptoms return at once.
+    for (pause_ms, is_restored) in [(5_000, true), (3_600_000, false)] {
+        let mut shop = Shop::new();
+        let mut files = JudgeFiles::restore(state_dir.clone(), &mut Judge::new(peer("a")), Timestamp(0));
+        shop.fail(API, [PAYMENT_AT; 2], Failure::TimedOut);
+        shop.pass(50);
+        let (before, old) = (shop.problems(), shop.judges.get_mut("a").unwrap());
+        let symptoms = Vec::from_iter(old.symptoms.values().cloned());
+        files.save(old, &symptoms, shop.now);
+        files.writer.unwrap().await.unwrap();
+
+        shop.now = Moment { uptime: Duration::ZERO, at: Timestamp(shop.now.at.0 + pause_ms) };
+        let mut new = Judge::new(peer("a"));
+        JudgeFiles::restore(state_dir.clone(), &mut new, shop.now.at);
+        shop.writer.apply(&peer("a"), symptoms.iter().map(|it| FactChange::Remove(FactKey::Symptom(it.serial))));
+        shop.judges = [("a", new)].into();
+        for _ in 0..60 {
+            shop.pass(2);
+            assert_eq!(shop.problems() == before, is_restored);
+        }
+        assert_eq!(shop.lines(), ["Critical payment timed-out [api]"]);
+    }
 }

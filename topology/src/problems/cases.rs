@@ -10,7 +10,7 @@ use super::{Problem, ProblemEdge, Severity, id_of, listed};
 use crate::cluster::claims::Endpoint;
 use crate::cluster::{Cluster, HostEntry};
 use crate::describe::summary::container_label;
-use crate::model::fact::{Container, Direction, FailingEdge, Party, Symptom, SymptomKind};
+use crate::model::fact::{Container, Direction, FailingEdge, Failure, Party, Symptom, SymptomKind};
 use crate::model::id::{HostId, Timestamp};
 
 /// An effect can be noticed this many milliseconds before its cause, because hosts sample at intervals.
@@ -56,8 +56,17 @@ impl<'a> Cases<'a> {
             cases.add_own(host, symptom);
         }
         let troubled: BTreeSet<String> = cases.cases.keys().cloned().collect();
-        for (host, symptom) in symptoms() {
-            if let SymptomKind::Failing(edge) = &symptom.kind {
+        let failing = symptoms().filter_map(|(host, symptom)| match &symptom.kind {
+            SymptomKind::Failing(edge) => Some((host, symptom, &**edge)),
+            _ => None,
+        });
+        let failing: Vec<_> = failing.collect();
+        let unresolved = failing.iter().filter(|(.., edge)| edge.has_worked && cases.may_be_dns(edge));
+        let is_dns_down = unresolved.map(|(.., edge)| &edge.server.name).collect::<BTreeSet<_>>().len() > 1;
+        for (host, symptom, edge) in failing {
+            if is_dns_down && cases.may_be_dns(edge) {
+                cases.add_dns(host, symptom, edge);
+            } else {
                 cases.add_failing(host, symptom, edge, &troubled);
             }
         }
@@ -114,6 +123,20 @@ impl<'a> Cases<'a> {
         case.note(text);
         case.note_change(symptom);
         case.parties.insert(party);
+    }
+
+    /// Whether a look-up gets an error or no response, although its server may run.
+    fn may_be_dns(&self, FailingEdge { failure, server, .. }: &FailingEdge) -> bool {
+        matches!(failure, Failure::LookupError | Failure::LookupTimedOut) && self.why_down(server).is_none()
+    }
+
+    fn add_dns(&mut self, host: &HostEntry, symptom: &Symptom, edge: &FailingEdge) {
+        let (client, server, destination) = (own_party(host, symptom), edge.server.clone(), edge.destination.clone());
+        let case = self.add(rules::DNS, rules::of_dns(), host.clock.ours(symptom.since));
+        case.is_critical = true;
+        case.note(format!("{} {}", client.name, rules::of_client(edge)));
+        case.affected.insert(client.name.clone());
+        case.edges.insert(ProblemEdge { client, server, destination, failure: edge.failure });
     }
 
     /// Blames the server or the client of a failing edge. `troubled` has the subjects with a symptom of their own.

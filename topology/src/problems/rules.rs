@@ -92,6 +92,13 @@ fn out_of_memory(container: Option<&Container>) -> String {
     limit.map_or_else(|| "out of memory".to_owned(), |bytes| format!("out of memory (limit {})", whole_size(bytes)))
 }
 
+/// The subject if the look-ups of several servers fail.
+pub(super) const DNS: &str = "DNS";
+
+pub(super) fn of_dns() -> Rule {
+    rule("dns-failed", Weight::Cause, HARMS, "does not work: the look-ups of several names fail")
+}
+
 /// The rule for a failing edge as a finding about its server.
 pub(super) fn of_server(FailingEdge { failure, destination, .. }: &FailingEdge) -> Rule {
     let (kind, predicate) = match failure {
