@@ -4,7 +4,7 @@
 # Needs root.
 #   scripts/probe-cost.sh                       measures all loads; takes 20 minutes
 #   scripts/probe-cost.sh containers short      measures only the given loads. Possible loads: quiet, containers,
-#                                               connections, short, processes, starts, controls
+#                                               connections, short, failing, processes, starts, controls
 #   scripts/probe-cost.sh soak                  checks for 45 minutes whether a peer returns the memory that it needed
 #   scripts/probe-cost.sh spike clients         runs only the given parts of `soak`. Possible parts: growth, spike, clients
 # Environment variables and their defaults:
@@ -14,6 +14,7 @@
 #   KEYS=500      number of key presses in the load `controls`
 #   LOG_MB=200    size of the logs that the load `controls` reads
 #   MINUTES=30    length of the part `growth`
+#   OLD           absolute path of an older build of scope, which is measured first under each load
 #   MEASURED_PROGRAM   absolute path of another build of scope, for example an older one, which is measured instead
 set -euo pipefail
 

@@ -54,7 +54,7 @@ pub struct Load {
 }
 
 /// All loads, in the order of measurement.
-pub const LOADS: [Load; 5] = [
+pub const LOADS: [Load; 6] = [
     Load {
         name: "quiet",
         title: "4 containers, 110 processes",
@@ -85,7 +85,15 @@ pub const LOADS: [Load; 5] = [
         cpu_bar: None,
         ancestor: None,
         modes: BOTH,
-        put: |host| short(host, 10_000),
+        put: |host| short(host, 10_000, PORT),
+    },
+    Load {
+        name: "failing",
+        title: "20 containers, 10,000 refused connections/s",
+        cpu_bar: None,
+        ancestor: None,
+        modes: &[&[]],
+        put: |host| short(host, 10_000, PORT + 1),
     },
     Load {
         name: "processes",
@@ -191,18 +199,19 @@ pub fn talking(host: &Host, connections: usize) -> World {
 }
 
 /// Starts pairs of containers on Docker's default bridge. In each pair, the client closes each connection as soon as it is
-/// open. All connections pass the host's connection tracking.
-fn short(host: &Host, per_second: usize) -> World {
+/// open. All connections pass the host's connection tracking. The servers refuse any `port` but [`PORT`].
+fn short(host: &Host, per_second: usize, port: u16) -> World {
     // Without this setting, closed connections would fill the connection tracking table. Without `tcp_tw_reuse` below, they
     // would use up the local ports.
     host.run("sysctl", &["-qw", "net.netfilter.nf_conntrack_tcp_timeout_time_wait=10"]);
     let docker = Dockerd::start(host);
     let servers = start_servers(&docker, "serve", PAIRS);
     let rate = (per_second / PAIRS).to_string();
-    let mut world = World::new(docker, 2 * PAIRS, PAIRS);
+    let mut world = World::new(docker, 2 * PAIRS, if port == PORT { PAIRS } else { 0 });
     for (number, server) in servers.iter().enumerate() {
         let name = format!("client{number}");
-        let command = [TRAFFIC, "connect", server, &rate, "0", FOREVER];
+        let server = server.replace(&format!(":{PORT}"), &format!(":{port}"));
+        let command = [TRAFFIC, "connect", &server, &rate, "0", FOREVER];
         world.docker.run(&name, &["--sysctl", "net.ipv4.tcp_tw_reuse=1"], &command);
         let pid = &world.docker.engine().inspect(&name)["State"]["Pid"];
         world.clients.push(host.namespaces().path(&format!("/proc/{pid}/net/snmp")));

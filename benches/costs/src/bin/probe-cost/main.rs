@@ -17,7 +17,7 @@ use std::time::Duration;
 use costs::load::{LOADS, Load};
 use costs::setting;
 use testkit::hosts::lab::Lab;
-use testkit::peers::peer::Peer;
+use testkit::peers::peer::{Peer, program};
 
 use soak::SoakPart;
 
@@ -73,11 +73,13 @@ fn measure(load: &Load) {
     let lab = Lab::named(&format!("probe-cost.{}", load.name));
     let host = lab.host("alpha");
     let world = load.put_on(&host);
-    for flags in load.modes {
-        let mut peer = Peer::launch(&host, flags);
+    let old = std::env::var("OLD").ok().map(|old| ("old build".to_owned(), old, &[][..]));
+    let name = |flags: &[&str]| if flags.is_empty() { "default".to_owned() } else { flags.join(" ") };
+    for (name, program, flags) in old.into_iter().chain(load.modes.iter().map(|it| (name(it), program(), *it))) {
+        let mut peer = Peer::launch_program(&host, &program, flags);
         world.wait_seen(&peer.api());
         std::thread::sleep(warm_up);
         let cost = cost::over(duration, &mut peer, &world);
-        table::row(load, flags, &cost);
+        table::row(load, &name, &cost);
     }
 }

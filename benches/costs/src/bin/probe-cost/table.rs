@@ -25,8 +25,7 @@ pub(crate) fn head() {
 }
 
 /// Prints a row of the table, and below it a line with the CPU time of each source.
-pub(crate) fn row(load: &Load, flags: &[&str], cost: &Cost) {
-    let peer = if flags.is_empty() { "default".to_owned() } else { flags.join(" ") };
+pub(crate) fn row(load: &Load, peer: &str, cost: &Cost) {
     let rate = if cost.opened > 0.0 { format!(" ({:.0}/s)", cost.opened) } else { String::new() };
     let bpf = cost.sources.get("ebpf").copied().unwrap_or_default();
     let cells = [
