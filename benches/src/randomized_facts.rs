@@ -61,6 +61,7 @@ impl FactRandomizer {
             | Fact::RemoteName(_)
             | Fact::Services(_)
             | Fact::Symptom(_)
+            | Fact::Silence(_)
             | Fact::Summary(_)
             | Fact::Status(_)) => same,
         }

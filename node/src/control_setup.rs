@@ -15,7 +15,7 @@ use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::mpsc;
 use topology::HostId;
 use tracing::warn;
-use ui::{AuditLog, CertificateError, KnownTokens, RevokedTokens, Tls};
+use ui::{AuditLog, CertificateError, KnownTokens, RevokedTokens, SilenceStore, Tls};
 
 use crate::control::Controls;
 use crate::{Config, Membership, PemCertificate};
@@ -29,6 +29,9 @@ const KNOWN_FILE: &str = "tokens.json";
 
 /// The revoked tokens, as JSON.
 const REVOKED_FILE: &str = "revoked.json";
+
+/// The silences of problems, as JSON.
+const SILENCES_FILE: &str = "silences.json";
 
 /// The certificate that this peer has created, as JSON.
 const CERTIFICATE_FILE: &str = "certificate.json";
@@ -67,6 +70,7 @@ pub(crate) struct ControlSetup {
     key: TokenKey,
     pub(crate) verifier: Arc<TokenVerifier>,
     pub(crate) revoked: RevokedTokens,
+    pub(crate) silences: SilenceStore,
     audit: AuditLog,
     certificate: Option<Tls>,
     local: UnixListener,
@@ -90,6 +94,7 @@ impl ControlSetup {
             key,
             verifier: Arc::new(verifier),
             revoked: revoked_tokens(&config.state_dir)?.recording_in(audit.clone()),
+            silences: SilenceStore::open(&config.state_dir.path_of(SILENCES_FILE)),
             audit,
             // A peer that uses a service has no page, or shows it only on this machine.
             certificate: matches!(config.mesh, Membership::Peers(_)).then(|| certificate(config)).transpose()?,
@@ -127,6 +132,7 @@ impl ControlSetup {
             operator,
             revoked: self.revoked,
             known: KnownTokens::open(config.state_dir.path_of(KNOWN_FILE)),
+            silences: self.silences,
             audit: Some(self.audit),
         };
         let listeners = ui::Listeners { http, tls: self.certificate, local: Some(self.local), peers: from_peers };

@@ -73,6 +73,7 @@ impl ExportedHistory {
             view_without_login: false,
             proxy_login: None,
             operator: None,
+            silences: ui::SilenceStore::default(),
             revoked: ui::RevokedTokens::default(),
             known: ui::KnownTokens::default(),
             audit: None,

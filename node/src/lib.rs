@@ -227,7 +227,7 @@ async fn run_with_key(
     let usage = connections::UsageQueue::default();
     let stores = history_thread::stores(config, &peer);
     let own_names = [config.mesh.dns_names(), config.notify.dns_names()].concat();
-    for task in config.notify.tasks(&peer, &cluster, &updates) {
+    for task in config.notify.tasks(&peer, &cluster, &setup.silences, &updates) {
         tasks.spawn(stop.clone().run_until_cancelled_owned(task).map(|_| Ok(())));
     }
     let state_dir = config.state_dir.clone();

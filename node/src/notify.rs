@@ -10,7 +10,6 @@
 
 mod duty;
 mod outages;
-mod silenced;
 mod target;
 #[cfg(test)]
 mod tests;
@@ -23,13 +22,14 @@ use probe::schedule::{ClockReading, read_clocks};
 use probe::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::sync::watch;
 use tokio::time::sleep;
+use topology::model::fact::Fact;
 use topology::problems::{self, Severity};
 use topology::{Cluster, HostId};
 use tracing::{info, warn};
+use ui::SilenceStore;
 
 use duty::{Offer, Role};
 use outages::{Message, Outages};
-use silenced::SilencedWorkloads;
 pub use target::NotifyTarget;
 
 /// Name of the file in the state directory that has the URLs of the running peer, for `scope notify test`.
@@ -75,14 +75,28 @@ impl NotifyConfig {
         &self,
         own: &HostId,
         cluster: &watch::Receiver<Cluster>,
+        silences: &SilenceStore,
         updates: &UpdateSender,
     ) -> Vec<impl Future<Output = ()> + use<>> {
         let least = if self.with_warnings { Severity::Warning } else { Severity::Critical };
         let task = |target: &NotifyTarget| {
             let notifier = Notifier::new(own.clone(), target, least, Instant::now());
-            run(notifier, target.clone(), self.link.clone(), cluster.clone(), updates.clone())
+            run(notifier, target.clone(), self.link.clone(), cluster.clone(), silences.clone(), updates.clone())
         };
         self.targets.iter().map(task).collect()
+    }
+}
+
+/// Publishes the silences of this peer as facts. Runs until the hub has ended.
+pub(crate) async fn publish_silences(store: SilenceStore, updates: UpdateSender) {
+    let mut changes = store.changes();
+    loop {
+        let facts = changes.borrow_and_update().values().cloned().map(Fact::Silence).map(|it| (it.key(), it)).collect();
+        if updates.send(ProbeUpdate::Facts(SourceId::Silences, facts)).await.is_err()
+            || changes.changed().await.is_err()
+        {
+            return;
+        }
     }
 }
 
@@ -91,12 +105,15 @@ async fn run(
     target: NotifyTarget,
     link: Option<String>,
     clusters: watch::Receiver<Cluster>,
+    silences: SilenceStore,
     updates: UpdateSender,
 ) {
     let (source, mut published) = (notifier.source, None);
     loop {
         let (cluster, now) = (clusters.borrow().clone(), read_clocks());
-        notifier.observe(now, &cluster, problems::of(&cluster));
+        let mut problems = problems::of(&cluster);
+        silences.mark(&cluster, &mut problems, now.at);
+        notifier.observe(now, &cluster, &problems);
         drop(cluster);
         while now.clock.elapsed() < INTERVAL
             && let Some(message) = notifier.next_message(now.clock)
@@ -132,7 +149,6 @@ struct Notifier {
     /// A new sender waits for one round. If two peers have taken the duty at once, one of them gives it up in this time.
     was_sender: bool,
     outages: Outages,
-    silenced: SilencedWorkloads,
     backoff: Backoff,
     /// Why the last attempt has failed.
     failure: Option<String>,
@@ -147,15 +163,13 @@ impl Notifier {
             role: Role::Starting,
             was_sender: false,
             outages: Outages::new(least, target.needs_refresh()),
-            silenced: SilencedWorkloads::default(),
             backoff: Backoff::new(INTERVAL, RETRY_MAX),
             failure: None,
         }
     }
 
-    fn observe(&mut self, now: ClockReading, cluster: &Cluster, mut problems: Vec<problems::Problem>) {
-        self.silenced.remove_from(&mut problems, cluster, now.clock);
-        self.outages.observe(now, cluster, &problems);
+    fn observe(&mut self, now: ClockReading, cluster: &Cluster, problems: &[problems::Problem]) {
+        self.outages.observe(now, cluster, problems);
         if now.clock.duration_since(self.started) < START {
             return;
         }

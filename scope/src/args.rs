@@ -27,7 +27,7 @@ pub(crate) use launch::given::GivenFlags;
 pub(crate) use launch::notify::{NotifyCommand, NotifyTestArgs, add_targets};
 pub(crate) use launch::stored_history::ShowArgs;
 pub(crate) use launch::{HTTP_PORT, LaunchArgs, LogFormat};
-pub(crate) use list::{EdgesArgs, Listed, ProblemsArgs, PsArgs};
+pub(crate) use list::{EdgesArgs, Listed, ProblemsArgs, PsArgs, SilenceArgs};
 pub(crate) use login::{LoginArgs, LoginCommand, NewLoginArgs, OpenArgs, RevokeArgs, TOKEN_DURATION};
 pub(crate) use map::MapArgs;
 pub(crate) use queries::{
@@ -124,6 +124,12 @@ pub(crate) enum CliCommand {
     ///
     /// Each problem is one cause, with its evidence and the workloads that it affects. The worst one comes first.
     Problems(ProblemsArgs),
+    /// Stop the notifications about a problem, a workload or a host for a time
+    ///
+    /// The problems stay visible. With the operator key, the silence covers all hosts. Without it, it covers only this host.
+    ///
+    /// Examples: `scope silence shop/db --for 30m`; `scope silence shop/db --end`; `scope silence` lists the silences.
+    Silence(SilenceArgs),
     /// Check the notifications of `scope launch --notify`
     ///
     /// Example: `sudo scope notify test`.

@@ -52,6 +52,7 @@ fn run(command: CliCommand) -> Result<ExitCode> {
         CliCommand::Doctor(launch) => return peer::doctor::doctor(&launch.with_implied_flags()),
         CliCommand::Login(login) => auth::login::login(&login)?,
         CliCommand::Open(open) => map::open::open(*open)?,
+        CliCommand::Silence(wanted) => map::silence::silence(&wanted)?,
         CliCommand::Problems(wanted) => map::problems::problems(&wanted)?,
         CliCommand::Notify(NotifyCommand::Test(wanted)) => peer::notify::test(&wanted)?,
         CliCommand::Ps(wanted) => map::ps::ps(&wanted)?,

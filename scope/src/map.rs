@@ -5,3 +5,4 @@ pub(crate) mod edges;
 pub(crate) mod open;
 pub(crate) mod problems;
 pub(crate) mod ps;
+pub(crate) mod silence;

@@ -17,17 +17,23 @@
 mod cases;
 mod lost_hosts;
 mod rules;
+mod silences;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+pub use silences::{ActiveSilence, Silences};
+
 use crate::cluster::Cluster;
 use crate::model::fact::{Failure, Party};
-use crate::model::id::Timestamp;
+use crate::model::id::{HostId, Timestamp};
 use crate::model::rfc3339;
 
 /// Maximum number of problems. The worst ones are kept.
 pub const PROBLEMS_MAX: usize = 200;
+
+/// Maximum length of a text, in bytes. Texts contain names from other hosts.
+pub const TEXT_BYTES_MAX: usize = 400;
 
 /// One cause, with its evidence and the workloads that it affects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -45,7 +51,7 @@ pub struct Problem {
     pub summary: String,
     /// The effect in one sentence, without a final dot: `shop/api and shop/worker cannot reach it`. Empty if none is known.
     pub impact: String,
-    /// What the hosts have observed. An inference contains the word "probably".
+    /// The observations of the hosts, one sentence each. An inference contains the word "probably".
     pub evidence: Vec<String>,
     /// The names of the clients of the subject.
     pub affected: Vec<String>,
@@ -59,6 +65,18 @@ pub struct Problem {
     pub parties: Vec<Party>,
     /// The edges that fail because of it.
     pub edges: Vec<ProblemEdge>,
+    /// The silence that covers it. Absent if it has none, or has ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub silence: Option<ActiveSilence>,
+}
+
+impl Problem {
+    /// The hosts of its subject. For a subject outside the cluster, the hosts of its clients. A host can occur several times.
+    pub fn hosts(&self) -> impl Iterator<Item = &HostId> {
+        let own = || self.parties.iter().filter_map(|party| party.host.as_ref());
+        let is_outside = own().next().is_none();
+        own().chain(self.edges.iter().filter(move |_| is_outside).filter_map(|edge| edge.client.host.as_ref()))
+    }
 }
 
 /// How bad a problem is. The worst is first.
@@ -94,11 +112,13 @@ pub fn of(cluster: &Cluster) -> Vec<Problem> {
 }
 
 /// FNV-1a, because all versions and platforms must get the same result.
-fn id_of(subject: &str) -> String {
-    let hash = subject
-        .bytes()
-        .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3));
-    format!("{hash:016x}")
+pub(crate) fn stable_hash(text: &str) -> u64 {
+    text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
+}
+
+fn cut(mut text: String) -> String {
+    text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
+    text
 }
 
 /// `a`, `a and b`, `a, b and c`, or `a, b, c and 2 more`.

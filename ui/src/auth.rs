@@ -54,6 +54,7 @@ use crate::control::HostAccess;
 use crate::http::client::Client;
 use crate::http::error::ApiError;
 use crate::http::source::Source;
+use crate::map::silences::SilenceStore;
 use crate::server::clock::{CLOCK_SKEW_MAX, token_time};
 use crate::server::random::random_bytes;
 use crate::server::{Server, host_check};
@@ -86,6 +87,7 @@ pub(crate) struct Auth {
     pub(crate) proxy_login: Option<ProxyLogin>,
     pub(crate) revoked: RevokedTokens,
     pub(crate) known: KnownTokens,
+    pub(crate) silences: SilenceStore,
     pub(crate) codes: OneTimeCodes,
     pub(crate) nonces: Nonces,
     pub(crate) failed: FailedLogins,

@@ -10,6 +10,7 @@ mod logs;
 mod remote_past;
 pub(crate) mod routes;
 mod signals;
+mod silences;
 mod terminal;
 mod tokens;
 mod weave_scope;

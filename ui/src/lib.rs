@@ -69,6 +69,7 @@ pub use auth::proxy_login::ProxyLogin;
 pub use auth::revoked::{RevokedToken, RevokedTokens};
 pub use control::no_controls::NoControls;
 pub use http::certificate::{CertificateError, Tls, VALID_DAYS as CERTIFICATE_DAYS};
+pub use map::silences::SilenceStore;
 pub use page::embedding::{EmbedOrigin, EmbedOriginError};
 pub use page::has_page;
 pub use past::stores::History;

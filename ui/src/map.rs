@@ -8,6 +8,7 @@ mod problems;
 pub(crate) mod routes;
 mod screen;
 mod shown;
+pub(crate) mod silences;
 mod streams;
 mod topologies;
 mod unwatched;

@@ -56,6 +56,8 @@ pub enum SourceId {
     Limits,
     /// The judge, which turns the signals of the other sources into symptoms.
     Symptoms,
+    /// The silences of problems. It has no status.
+    Silences,
     /// The target of notifications with this ID. It has only a status.
     Notify(u32),
     /// podman of the user with this id, without root permissions.
@@ -102,6 +104,7 @@ impl fmt::Display for SourceId {
             Self::Names => "names",
             Self::Limits => "limits",
             Self::Symptoms => "symptoms",
+            Self::Silences => "silences",
             Self::Notify(target) => return write!(f, "notify-{target:08x}"),
             Self::UserPodman(user) => return write!(f, "podman-{user}"),
             Self::UserDocker(user) => return write!(f, "docker-{user}"),

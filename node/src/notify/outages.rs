@@ -70,7 +70,8 @@ impl Outages {
                 outage.continue_as(problem, now);
             }
         }
-        for problem in severe() {
+        // A silence prevents new outages. One that has begun still ends with a message.
+        for problem in severe().filter(|problem| problem.silence.is_none()) {
             if self.outages.iter().any(|it| it.newest.id == problem.id && !it.has_ended) {
                 continue;
             }
@@ -154,7 +155,7 @@ impl Outage {
     fn continue_as(&mut self, problem: &Problem, now: ClockReading) {
         (self.seen, self.has_ended) = (now, false);
         // A warning that becomes critical is news.
-        self.is_announced &= problem.severity >= self.newest.severity;
+        self.is_announced &= problem.severity >= self.newest.severity || problem.silence.is_some();
         // The cause disappears first when a problem fades.
         let fades = (&problem.id, problem.severity) == (&self.newest.id, self.newest.severity)
             && problem.evidence.len() < self.newest.evidence.len();

@@ -99,6 +99,7 @@ impl NotifyTarget {
             until: None,
             parties: Vec::new(),
             edges: Vec::new(),
+            silence: None,
         };
         self.send(&Message { problem, subject, is_refresh: false }, None, now).await
     }

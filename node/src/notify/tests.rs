@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 use topology::cluster::ClusterWriter;
-use topology::model::fact::{Container, Fact, Host, Party, ProbeStatus};
+use topology::model::fact::{Fact, Host, Party, ProbeStatus};
 use topology::model::graph::FactChange;
-use topology::problems::Problem;
-use topology::{ContainerId, FactKey, HostLiveness, Timestamp};
+use topology::problems::{ActiveSilence, Problem};
+use topology::{HostLiveness, Timestamp};
 
 use super::*;
 
@@ -36,6 +36,7 @@ fn problem(subject: &str, affected: &[&str]) -> Problem {
         until: None,
         parties: vec![Party { name: subject.to_owned(), host: Some(host("server")), container: None }],
         edges: Vec::new(),
+        silence: None,
     }
 }
 
@@ -70,7 +71,7 @@ impl Peers {
             self.now = ClockReading { clock: self.now.clock + INTERVAL, at: Timestamp(self.now.at.0 + 2000) };
             let cluster = self.writer.cluster();
             for peer in &mut self.running {
-                peer.observe(self.now, &cluster, problems.to_vec());
+                peer.observe(self.now, &cluster, problems);
                 while let Some(message) = peer.next_message(self.now.clock) {
                     let result = if self.failing.contains(&peer.own) { Err("refused".to_owned()) } else { Ok(()) };
                     let sign = if message.problem.until.is_some() { '-' } else { '+' };
@@ -178,14 +179,15 @@ fn alertmanager_gets_an_open_outage_every_minute() {
 }
 
 #[test]
-fn a_label_silences_a_workload_also_after_its_removal() {
-    let (mut peers, id) = (Peers::of_webhook(), ContainerId::new("aaaa").unwrap());
-    let labels = [(silenced::LABEL.to_owned(), "true".to_owned())].into();
-    let container = Container { name: "db".to_owned(), labels, ..Container::new(id.clone()) };
-    peers.writer.apply(&host("server"), [FactChange::put(Fact::Container(container))]);
-    assert_eq!(peers.run(10, &[problem("h/db", &[]), problem("h/web", &[])]), "+h/web");
-    peers.writer.apply(&host("server"), [FactChange::Remove(FactKey::Container(id))]);
-    assert_eq!(peers.run(600, &[problem("h/db", &[])]), "-h/web");
+fn a_silence_delays_a_beginning_and_causes_no_false_end() {
+    let (subject, host_name, person) = Default::default();
+    let silenced =
+        [Problem { silence: Some(ActiveSilence { subject, host: None, host_name, until: None, person }), ..db() }];
+    let mut peers = Peers::of_webhook();
+    assert_eq!(peers.run(600, &silenced), "");
+    assert_eq!(peers.run(10, &[db()]), "+db");
+    assert_eq!(peers.run(600, &silenced), "");
+    assert_eq!(peers.run(60, &[]), "-db");
 }
 
 #[test]

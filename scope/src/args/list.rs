@@ -1,4 +1,4 @@
-//! The flags of `scope ps` and `scope edges`.
+//! The flags of `scope ps`, `scope edges`, `scope problems` and `scope silence`.
 
 use clap::Args;
 
@@ -80,4 +80,23 @@ pub(crate) struct ProblemsArgs {
 
     #[command(flatten)]
     pub(crate) running: RunningPeerArgs,
+}
+
+/// Flags of `scope silence`.
+#[derive(Debug, Args)]
+pub(crate) struct SilenceArgs {
+    /// The subject or the ID of a problem, a container, a workload, or a host with everything on it
+    #[arg(value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub(crate) name: Option<String>,
+
+    /// How long the silence lasts, at most 30 days
+    #[arg(long = "for", value_name = "DURATION", default_value = "2h", value_parser = super::time::duration, requires = "name")]
+    pub(crate) duration: std::time::Duration,
+
+    /// End the silence now
+    #[arg(long, requires = "name", conflicts_with = "duration")]
+    pub(crate) end: bool,
+
+    #[command(flatten)]
+    pub(crate) reach: super::ReachArgs,
 }

@@ -46,8 +46,21 @@ impl HostRequests {
 
     /// Creates a request for `/api/hosts/{host}/{path}`. `host` is a peer ID.
     pub(crate) async fn request(&self, method: Method, host: &str, path: &str) -> Result<ApiRequest> {
+        if host == self.about.id {
+            return Ok(ApiRequest::new(method, format!("/api/hosts/{host}/{path}")));
+        }
+        self.signed_request(method, host, path).await
+    }
+
+    /// Whether this program signs requests.
+    pub(crate) fn has_key(&self) -> bool {
+        self.signer.is_some()
+    }
+
+    /// Like [`Self::request`], but with the key it also signs a request for this host.
+    pub(crate) async fn signed_request(&self, method: Method, host: &str, path: &str) -> Result<ApiRequest> {
         let path = format!("/api/hosts/{host}/{path}");
-        let token = match self.signer.as_ref().filter(|_| host != self.about.id) {
+        let token = match &self.signer {
             Some(signer) => {
                 let Nonce { nonce, accepts_delegation, .. } =
                     self.peer.get(&format!("/api/hosts/{host}/nonce")).await?;

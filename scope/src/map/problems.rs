@@ -42,9 +42,11 @@ fn lines(problem: &Problem, now: Timestamp) -> Vec<String> {
     let between = |from: Timestamp, to| age(Duration::from_secs(from.seconds_until(to)));
     let period = match problem.until {
         Some(until) => format!("ended {} ago after {}", between(until, now), between(problem.since, until)),
-        None => format!("since {} ago", between(problem.since, now)),
+        None => format!("{} ago", between(problem.since, now)),
     };
     let impact = if problem.impact.is_empty() { String::new() } else { format!(" {}.", text(&problem.impact)) };
     let head = format!("{severity}  {}, {period}.{impact}", text(&problem.summary));
-    [head].into_iter().chain(problem.evidence.iter().map(|line| format!("          - {}", text(line)))).collect()
+    let silence = problem.silence.iter().map(|it| format!("          ({})", text(&super::silence::describe(it, now))));
+    let evidence = problem.evidence.iter().map(|line| format!("          - {}", text(line)));
+    [head].into_iter().chain(silence).chain(evidence).collect()
 }

@@ -122,6 +122,12 @@ fn commands_on_one_host_control_a_container_on_another() {
     let errors = String::from_utf8_lossy(&without_key.stderr);
     assert!(!without_key.status.success() && errors.contains("--key"), "{errors}");
 
+    let without_key = peer::run(&cluster.mesh.hosts[0], "silence", &["web"]);
+    assert!(!without_key.status.success() && String::from_utf8_lossy(&without_key.stderr).contains("--key"));
+    let silence = output(&mut control(alpha, &["silence"], &["web", "--for", "90m"]));
+    assert_eq!(silence.stdout, b"gamma/web is silenced for 1 h 30 min on all hosts.\n", "{silence:?}");
+    crate::queries::wait_line(&cluster.mesh.hosts[1], "silence", &[], &["gamma/web is silenced on all hosts"]);
+
     let stop = output(&mut control(alpha, &["container", "stop"], &["gamma/web"]));
     assert_eq!(String::from_utf8_lossy(&stop.stdout), "Stopped gamma/web\n", "{stop:?}");
     wait_for("the stopped container in `scope ps`", MAP_BOUND, || {

@@ -26,8 +26,8 @@ use tempfile::TempDir;
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::codec;
 use topology::model::fact::{
-    ContainerHealth, Fact, InterfaceAddress, Mount, Namespace, Party, ProbeStatus, RemoteName, SourceState,
-    SourceStatus, Symptom, SymptomKind, UnixListener,
+    ContainerHealth, Fact, InterfaceAddress, Mount, Namespace, Party, ProbeStatus, RemoteName, Silence, SilenceProof,
+    SourceState, SourceStatus, Symptom, SymptomKind, UnixListener,
 };
 use topology::model::metrics::MetricSummary;
 use topology::model::services::{RulePattern, ServiceRule};
@@ -218,6 +218,13 @@ fn sample() -> Vec<Fact> {
             address: UnixListener::address_of(7),
             path: "/run/db.sock".to_owned(),
             owner: topology::ProcessId { pid: 7, start: 70 },
+        }),
+        Fact::Silence(Silence {
+            subject: "shop/db".to_owned(),
+            from: Timestamp(1),
+            until: Some(Timestamp(2)),
+            person: "anna".to_owned(),
+            proof: Some(SilenceProof { request: "/api".to_owned(), token: "v4.public.a".to_owned() }),
         }),
         Fact::Symptom(Symptom {
             serial: 1,

@@ -43,6 +43,9 @@ pub struct NamedContainer {
     /// The name of its workload: `shop/api`. Absent if no orchestrator has started it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workload: Option<String>,
+    /// The subject of its problems: `shop/api` or `db1/redis`. Older versions send none.
+    #[serde(default)]
+    pub subject: String,
     /// As in the search: `created`, `running`, `exited`, …
     pub state: String,
     /// Whether its host is silent.
@@ -200,6 +203,7 @@ impl<'a> ContainerNames<'a> {
             name: path(&[self.host, &self.own_name()]),
             place: self.place(),
             workload: matches!(kind, WorkloadKind::Orchestrated(_)).then(|| path(&[project, name])),
+            subject: self.workload.subject(self.host),
             state: metadata::state(self.container.state).to_owned(),
             is_stale,
         }

@@ -6,6 +6,7 @@
 //! separate blocks: see [`crate::model::metrics`]. Only a small summary of them is a fact.
 
 mod container;
+mod silence;
 mod symptom;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +22,7 @@ use crate::model::id::{ContainerId, ImageId, Netns, ProcessId, Timestamp};
 use crate::model::metrics::MetricSummary;
 use crate::model::services::{NAME_BYTES_MAX, ServiceRule};
 pub use container::{ContainerExit, ExitCause, NetworkSettings, ResourceLimits, SettingHashes};
+pub use silence::{Silence, SilenceProof};
 pub use symptom::{FailingEdge, Failure, Limit, Party, Symptom, SymptomKind};
 
 /// One fact about a host.
@@ -50,6 +52,8 @@ pub enum Fact {
     Services(Vec<ServiceRule>),
     /// A signal that the host has judged as bad.
     Symptom(Symptom),
+    /// A silence of problems.
+    Silence(Silence),
     /// CPU, memory and load of the machine.
     Summary(MetricSummary),
     /// State of the probe's sources.

@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::model::fact::{
-    Container, Fact, Host, Image, Listener, ListenerKey, Namespace, ProbeStatus, Process, RemoteName, Symptom,
+    Container, Fact, Host, Image, Listener, ListenerKey, Namespace, ProbeStatus, Process, RemoteName, Silence, Symptom,
     UnixListener,
 };
 use crate::model::id::{ContainerId, HostId, ImageId, Netns, ProcessId};
@@ -63,6 +63,8 @@ pub struct HostGraph {
     pub services: Arc<Vec<ServiceRule>>,
     /// The signals that the host has judged as bad.
     pub symptoms: FactMap<u32, Symptom>,
+    /// The silences that the host has set or verified.
+    pub silences: FactMap<u64, Silence>,
     /// State of the probe's sources.
     pub status: Arc<ProbeStatus>,
 }
@@ -114,6 +116,7 @@ impl HostGraph {
             names: Arc::default(),
             services: Arc::default(),
             symptoms: Arc::default(),
+            silences: Arc::default(),
             status: Arc::default(),
         }
     }
@@ -147,6 +150,7 @@ impl HostGraph {
             Fact::Listener(it) => put(&mut self.listeners, it.key, it),
             Fact::UnixListener(it) => put(&mut self.unix_listeners, it.address, it.bounded()),
             Fact::Symptom(it) => put(&mut self.symptoms, it.serial, it),
+            Fact::Silence(it) => put(&mut self.silences, it.key(), it),
             Fact::Flow(it) => {
                 flows.push((it.key, Some(it)));
                 false
@@ -172,6 +176,7 @@ impl HostGraph {
             FactKey::Listener(key) => remove(&mut self.listeners, key),
             FactKey::UnixListener(address) => remove(&mut self.unix_listeners, address),
             FactKey::Symptom(serial) => remove(&mut self.symptoms, serial),
+            FactKey::Silence(key) => remove(&mut self.silences, key),
             FactKey::Flow(key) => {
                 flows.push((*key, None));
                 false

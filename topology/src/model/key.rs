@@ -27,6 +27,8 @@ pub enum FactKey {
     Flow(FlowKey),
     /// A symptom, by its serial number.
     Symptom(u32),
+    /// A silence.
+    Silence(u64),
     /// A network namespace.
     Namespace(Netns),
     /// DNS names of a remote address.
@@ -51,6 +53,7 @@ impl Fact {
             Self::Listener(listener) => FactKey::Listener(listener.key),
             Self::UnixListener(listener) => FactKey::UnixListener(listener.address),
             Self::Symptom(symptom) => FactKey::Symptom(symptom.serial),
+            Self::Silence(silence) => FactKey::Silence(silence.key()),
             Self::Flow(flow) => FactKey::Flow(flow.key),
             Self::Namespace(namespace) => FactKey::Namespace(namespace.netns),
             Self::RemoteName(name) => FactKey::RemoteName(name.address),
@@ -70,6 +73,7 @@ impl fmt::Display for FactKey {
             Self::Namespace(netns) => write!(f, "netns/{}", netns.0),
             Self::RemoteName(address) => write!(f, "name/{address}"),
             Self::Symptom(serial) => write!(f, "symptom/{serial}"),
+            Self::Silence(key) => write!(f, "silence/{key}"),
             Self::UnixListener(address) => write!(f, "unix/{address}"),
             Self::Container(id) => write!(f, "container/{id}"),
             Self::Image(id) => write!(f, "image/{id}"),
@@ -117,6 +121,7 @@ fn parse(text: &str) -> Option<FactKey> {
         "netns" => FactKey::Namespace(Netns(rest.parse().ok()?)),
         "name" => FactKey::RemoteName(rest.parse().ok()?),
         "symptom" => FactKey::Symptom(rest.parse().ok()?),
+        "silence" => FactKey::Silence(rest.parse().ok()?),
         "unix" => FactKey::UnixListener(rest.parse().ok()?),
         "container" => FactKey::Container(ContainerId::new(rest).ok()?),
         "image" => FactKey::Image(ImageId::new(rest).ok()?),

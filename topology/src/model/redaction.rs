@@ -37,6 +37,7 @@ impl Redaction {
             | Fact::UnixListener(_)
             | Fact::Flow(_)
             | Fact::Symptom(_)
+            | Fact::Silence(_)
             | Fact::Namespace(_)
             | Fact::RemoteName(_)
             | Fact::Services(_)

@@ -90,6 +90,12 @@ impl<'a> Workload<'a> {
         };
         Self { kind, project: "", name: name.into() }
     }
+
+    /// Its name as the subject of problems, see [`Party::name`](super::fact::Party::name).
+    pub(crate) fn subject(&self, host_name: &str) -> String {
+        let is_in_project = matches!(self.kind, WorkloadKind::Orchestrated(_)) && !self.project.is_empty();
+        format!("{}/{}", if is_in_project { self.project } else { host_name }, self.name)
+    }
 }
 
 /// The Compose service behind the name of a workload: `web` for `web`, and for its one-off containers `web:run`.

@@ -6,7 +6,7 @@ use foldhash::HashMap;
 
 use super::lost_hosts::LostHosts;
 use super::rules::{self, Rule, Weight};
-use super::{Problem, ProblemEdge, Severity, id_of, listed};
+use super::{Problem, ProblemEdge, Severity, cut, listed, stable_hash};
 use crate::cluster::claims::Endpoint;
 use crate::cluster::{Cluster, HostEntry};
 use crate::describe::summary::container_label;
@@ -18,9 +18,6 @@ const EFFECT_EARLIER_MS: u64 = 60_000;
 
 /// Maximum number of entries in each list of a problem.
 const LIST_MAX: usize = 32;
-
-/// Maximum length of a text, in bytes. Texts contain names from other hosts.
-const TEXT_BYTES_MAX: usize = 400;
 
 /// Everything that is known about one subject.
 #[derive(Debug)]
@@ -283,7 +280,7 @@ impl Case {
             _ => format!("{} cannot reach it", listed(&failing)),
         };
         Problem {
-            id: id_of(subject),
+            id: format!("{:016x}", stable_hash(subject)),
             severity: if self.is_critical { Severity::Critical } else { Severity::Warning },
             kind: self.best.kind.to_owned(),
             subject: cut(subject.to_owned()),
@@ -295,6 +292,7 @@ impl Case {
             until: None,
             parties: self.parties.into_iter().take(LIST_MAX).collect(),
             edges: self.edges.into_iter().take(LIST_MAX).collect(),
+            silence: None,
         }
     }
 }
@@ -310,9 +308,4 @@ fn sentence(host: &HostEntry, party: &Party, container: Option<&Container>, rule
         Some(container) => format!("{}/{} {}", host.graph.name(), container_label(container), rule.predicate),
         None => format!("{} {}", party.name, rule.predicate),
     }
-}
-
-fn cut(mut text: String) -> String {
-    text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
-    text
 }

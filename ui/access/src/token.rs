@@ -209,6 +209,12 @@ impl TokenVerifier {
         !self.operators.is_empty()
     }
 
+    /// Whether it was created with [`Self::behind_service`].
+    #[must_use]
+    pub fn is_behind_service(&self) -> bool {
+        self.host.is_none()
+    }
+
     /// Why this host will refuse the actions of a caller that says it has this public operator key. Only a host
     /// [behind a service](TokenVerifier::behind_service) can tell this in advance.
     #[must_use]
@@ -284,7 +290,7 @@ impl TokenVerifier {
             (None, Some(_)) => return Err(TokenError::Invalid),
         };
         // Behind a service, all operator keys of a tenant have the same footer.
-        let is_behind_service = self.host.is_none();
+        let is_behind_service = self.is_behind_service();
         let wrong_signature = if is_behind_service { TokenError::OtherOperator } else { TokenError::Invalid };
         let trusted = PublicToken::verify(key, &token, None, None).map_err(|_| wrong_signature)?;
         let login: TokenClaims = serde_json::from_str(trusted.payload()).map_err(|_| TokenError::UnknownRestriction)?;

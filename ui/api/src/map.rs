@@ -124,4 +124,15 @@ pub const DIAGRAM_NODES_HEADER: &str = "x-scope-nodes";
 pub struct Problems {
     /// The worst one is first.
     pub problems: Vec<topology::problems::Problem>,
+    /// All silences that last, also those without a problem.
+    #[serde(default)]
+    pub silences: Vec<topology::problems::ActiveSilence>,
+}
+
+/// The response to a request for a silence.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct NewSilence {
+    /// Whether it covers all hosts. Otherwise it covers only the host that has responded.
+    pub is_for_all_hosts: bool,
 }

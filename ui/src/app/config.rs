@@ -13,6 +13,7 @@ use crate::auth::proxy_login::ProxyLogin;
 use crate::auth::revoked::RevokedTokens;
 use crate::control::HostControls;
 use crate::control::no_controls::NoControls;
+use crate::map::silences::SilenceStore;
 use crate::server::random::random_bytes;
 
 /// The rights of people on this host, and the parts of the peer that carry out their actions.
@@ -38,6 +39,8 @@ pub struct Controls {
     pub revoked: RevokedTokens,
     /// Tokens that this host has issued or seen.
     pub known: KnownTokens,
+    /// The silences of problems.
+    pub silences: SilenceStore,
     /// Where to record the actions. `None`: nowhere.
     pub audit: Option<AuditLog>,
 }
@@ -60,6 +63,7 @@ impl Controls {
             operator: None,
             revoked: RevokedTokens::default(),
             known: KnownTokens::default(),
+            silences: SilenceStore::default(),
             audit: None,
         }
     }

@@ -20,6 +20,7 @@ use crate::http::client::TrustedProxies;
 use crate::http::fair_limit::FairLimit;
 use crate::map::MapApi;
 use crate::map::problem_log::ProblemLog;
+use crate::map::silences::SilenceFollower;
 use crate::past::PastApi;
 use crate::peer_api::{METRIC_READERS_MAX, PeerApi};
 use crate::queries::QueryApi;
@@ -132,10 +133,12 @@ impl Features {
     /// Does the work that no request starts: empties caches, fetches metrics, measures clocks and follows the
     /// problems. Runs until it is dropped.
     pub(crate) async fn maintain(&self, clock_requests: Option<ClockRequests>) {
+        let mut silences = SilenceFollower::default();
+        let follow_silences = |cluster: &_, problems: &[_]| silences.follow(&self.auth, cluster, problems);
         tokio::select! {
             () = self.sweep() => {}
             () = metrics::follow_demand(&self.map.metrics) => {}
-            () = self.map.problems.follow(self.server.cluster.clone()) => {}
+            () = self.map.problems.follow(self.server.cluster.clone(), follow_silences) => {}
             () = clocks::measure_requested(&self.rpc, clock_requests) => {}
         }
     }
@@ -166,6 +169,7 @@ fn auth(server: Arc<Server>, controls: Controls) -> Auth {
         proxy_login,
         revoked,
         known,
+        silences: controls.silences,
         codes,
         nonces,
         failed,

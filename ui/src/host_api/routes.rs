@@ -7,7 +7,7 @@ use axum::middleware::{from_fn_with_state, map_response};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::{HostApi, forward, logs, remote_past, terminal, tokens, weave_scope};
+use super::{HostApi, forward, logs, remote_past, silences, terminal, tokens, weave_scope};
 use crate::auth::guarded;
 use crate::server::response_limit::limited;
 
@@ -34,7 +34,10 @@ pub(crate) fn routes(api: &Arc<HostApi>, reading: OpenApiRouter) -> OpenApiRoute
         .routes(routes!(weave_scope::check_pipe));
     guarded(limited(actions.merge(reading), &api.server), &api.auth, Role::View)
         .merge(needs(Role::Logs, OpenApiRouter::new().routes(routes!(logs::logs)).routes(routes!(super::environment))))
-        .merge(needs(Role::Lifecycle, OpenApiRouter::new().routes(routes!(super::change))))
+        .merge(needs(
+            Role::Lifecycle,
+            OpenApiRouter::new().routes(routes!(super::change)).routes(routes!(silences::set)),
+        ))
         .merge(needs(Role::Exec, exec))
         .merge(needs(Role::Host, OpenApiRouter::new().routes(routes!(terminal::shell))))
         // The role depends on the control, so the handler checks it.

@@ -56,11 +56,17 @@ impl ProblemLog {
         }
     }
 
-    /// Notes the problems of each new cluster. Runs until it is dropped.
-    pub(crate) async fn follow(self: &Arc<Self>, mut clusters: watch::Receiver<Cluster>) {
+    /// Notes the problems of each new cluster, and passes both to `also`. Runs until it is dropped.
+    pub(crate) async fn follow(
+        self: &Arc<Self>,
+        mut clusters: watch::Receiver<Cluster>,
+        mut also: impl FnMut(&Cluster, &[Problem]),
+    ) {
         loop {
             let cluster = clusters.borrow_and_update().clone();
-            self.observe(&problems::of(&cluster), now());
+            let problems = problems::of(&cluster);
+            self.observe(&problems, now());
+            also(&cluster, &problems);
             drop(cluster); // The writer need not keep old facts for this task.
             let is_unsaved = std::mem::take(&mut self.entries.lock().is_unsaved);
             if is_unsaved {
@@ -123,8 +129,22 @@ mod tests {
     fn problem(subject: &str, severity: Severity, since: u64) -> Problem {
         let (kind, summary, impact, affected, parties, edges) = Default::default();
         let (id, subject, evidence) = (subject.to_owned(), subject.to_owned(), vec![format!("{severity:?}")]);
-        let (since, until) = (Timestamp(since), None);
-        Problem { id, severity, kind, subject, summary, impact, evidence, affected, since, until, parties, edges }
+        let (since, until, silence) = (Timestamp(since), None, None);
+        Problem {
+            id,
+            severity,
+            kind,
+            subject,
+            summary,
+            impact,
+            evidence,
+            affected,
+            since,
+            until,
+            parties,
+            edges,
+            silence,
+        }
     }
 
     fn ended(log: &ProblemLog, from: u64) -> Vec<Problem> {

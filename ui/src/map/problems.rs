@@ -25,14 +25,16 @@ pub(crate) async fn problems(
 ) -> Result<Response, ApiError> {
     let since = optional_time(&query, "since", shown.now())?;
     let response = || {
-        let (mut problems, now) = (topology::problems::of(&shown.cluster()), shown.now());
+        let (cluster, now) = (shown.cluster(), shown.now());
+        let mut problems = topology::problems::of(&cluster);
         if shown.is_live() {
             // Otherwise a problem that has just ended would be in neither list.
             api.problems.observe(&problems, now);
         }
+        let silences = api.auth.silences.mark(&cluster, &mut problems, now);
         problems.extend(since.into_iter().flat_map(|since| api.problems.ended_between(since, now)));
         problems.sort_by_key(|problem| problem.severity);
-        SharedJson::new(&Problems { problems })
+        SharedJson::new(&Problems { problems, silences })
     };
     Ok(shown.server().if_changed(&headers, shown.server().renders.run(response).await))
 }

@@ -55,6 +55,8 @@ enum Kind {
     Resize,
     /// The start time of a process in the query.
     Signal,
+    /// A subject and two times in the query.
+    Silence,
 }
 
 const fn row(method: &'static str, path: &'static str, kind: Kind) -> Row {
@@ -69,7 +71,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 89] = [
+const ROWS: [Row; 90] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -132,6 +134,7 @@ const ROWS: [Row; 89] = [
     post("/api/hosts/{host}/containers/{id}/unpause"),
     post("/api/hosts/{host}/containers/{id}/kill"),
     post("/api/hosts/{host}/containers/{id}/remove"),
+    row("POST", "/api/hosts/{host}/silences", Kind::Silence),
     get("/api/hosts/{host}/containers/{id}"),
     row("GET", "/api/hosts/{host}/containers/{id}/exec", Kind::Terminal),
     row("GET", "/api/hosts/{host}/containers/{id}/attach", Kind::Terminal),
@@ -263,6 +266,7 @@ impl Sender {
             Kind::AccessTokenId => body = json!({ "id": "00000000000000ff" }).to_string(),
             Kind::Resize => body = json!({ "pipeID": pipe, "width": "100", "height": "30" }).to_string(),
             Kind::Signal => path.push_str(&format!("?started={STARTED}")),
+            Kind::Silence => path.push_str(&format!("?subject=db&from={0}&until={0}", Timestamp::now())),
             _ => {}
         }
         let token = column.token(&self.host, row.method, &path).await;

@@ -24,7 +24,7 @@ use ui::control::{
     HostControls, LogOptions, Output, OutputChannel, OutputStream, ProcessState, Signal, Terminal, TerminalRequest,
     TerminalSession, TerminalSize, TerminalTarget,
 };
-use ui::{AuditLog, Controls, History, KnownTokens, Listeners, RevokedTokens, Tls};
+use ui::{AuditLog, Controls, History, KnownTokens, Listeners, RevokedTokens, SilenceStore, Tls};
 
 use super::harness::{Response, Served, ask_on};
 
@@ -57,6 +57,7 @@ pub(crate) struct TestHost {
     pub(crate) served: Served,
     pub(crate) fake: Arc<FakeHost>,
     pub(crate) revoked: RevokedTokens,
+    pub(crate) silences: SilenceStore,
     pub(crate) key: TokenKey,
     id: String,
     directory: TempDir,
@@ -130,6 +131,7 @@ impl TestHost {
         let verifier = TokenVerifier::new(&key, Some((MESH, operator.public())), vec![id.to_owned()]);
         let fake = Arc::new(FakeHost::default());
         let revoked = RevokedTokens::open(directory.path().join("revoked.json")).expect("an empty list");
+        let silences = SilenceStore::open(&directory.path().join("silences.json"));
         let controls = Controls {
             host: fake.clone(),
             peers: Arc::new(mesh.of(id)),
@@ -141,13 +143,14 @@ impl TestHost {
             operator: has_operator_key.then_some(operator),
             revoked: revoked.clone(),
             known: KnownTokens::default(),
+            silences: silences.clone(),
             audit: Some(AuditLog::open(directory.path()).expect("files")),
         };
         let local = UnixListener::bind(directory.path().join("control.sock")).expect("a socket");
         let peers = mesh.join(id);
         let listeners = |http| Listeners { http: Some(http), tls, local: Some(local), peers: Some(peers) };
         let served = Served::start_with(id, Some(controls), history, listeners).await;
-        Self { served, fake, revoked, key, id: id.to_owned(), directory }
+        Self { served, fake, revoked, silences, key, id: id.to_owned(), directory }
     }
 
     /// Like [`session`], on this host.

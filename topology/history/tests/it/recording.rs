@@ -165,6 +165,7 @@ fn facts(graph: &HostGraph) -> Vec<Fact> {
         names,
         unix_listeners,
         symptoms,
+        silences,
         services,
         status,
     } = graph;
@@ -175,6 +176,7 @@ fn facts(graph: &HostGraph) -> Vec<Fact> {
     facts.extend(processes.values().map(|it| Fact::Process((**it).clone())));
     facts.extend(listeners.values().map(|it| Fact::Listener((**it).clone())));
     facts.extend(unix_listeners.values().map(|it| Fact::UnixListener((**it).clone())));
+    facts.extend(silences.values().map(|it| Fact::Silence((**it).clone())));
     facts.extend(symptoms.values().map(|it| Fact::Symptom((**it).clone())));
     facts.extend(flows.values().cloned().map(Fact::Flow));
     facts.extend(namespaces.values().map(|it| Fact::Namespace((**it).clone())));

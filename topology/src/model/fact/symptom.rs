@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 use super::{Container, ContainerExit, Process};
 use crate::model::graph::HostGraph;
 use crate::model::id::{ContainerId, HostId, Timestamp};
-use crate::model::workload::{Workload, WorkloadKind};
+use crate::model::workload::Workload;
 
 /// A signal that has been bad for a while. Its fact exists until the signal is good again. It has no rates, so it seldom changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -133,9 +133,7 @@ impl Party {
     /// The workload of a container.
     #[must_use]
     pub fn of_container(graph: &HostGraph, container: &Container) -> Self {
-        let Workload { kind, project, name } = Workload::of(container);
-        let is_in_project = matches!(kind, WorkloadKind::Orchestrated(_)) && !project.is_empty();
-        let name = format!("{}/{name}", if is_in_project { project } else { graph.name() });
+        let name = Workload::of(container).subject(graph.name());
         Self { name, host: Some(graph.peer.clone()), container: Some(container.id.clone()) }
     }
 

@@ -21,6 +21,7 @@ impl HostGraph {
         compare_maps(&earlier.listeners, &self.listeners, |key| keys.push(FactKey::Listener(*key)));
         compare_maps(&earlier.unix_listeners, &self.unix_listeners, |at| keys.push(FactKey::UnixListener(*at)));
         compare_maps(&earlier.symptoms, &self.symptoms, |serial| keys.push(FactKey::Symptom(*serial)));
+        compare_maps(&earlier.silences, &self.silences, |key| keys.push(FactKey::Silence(*key)));
         compare_maps(&earlier.namespaces, &self.namespaces, |netns| keys.push(FactKey::Namespace(*netns)));
         compare_maps(&earlier.names, &self.names, |address| keys.push(FactKey::RemoteName(*address)));
         if !self.flows.is_shared_with(&earlier.flows) {
@@ -46,6 +47,7 @@ impl HostGraph {
             FactKey::Listener(key) => copy(&self.listeners, key).map(Fact::Listener),
             FactKey::UnixListener(address) => copy(&self.unix_listeners, address).map(Fact::UnixListener),
             FactKey::Symptom(serial) => copy(&self.symptoms, serial).map(Fact::Symptom),
+            FactKey::Silence(key) => copy(&self.silences, key).map(Fact::Silence),
             FactKey::Namespace(netns) => copy(&self.namespaces, netns).map(Fact::Namespace),
             FactKey::RemoteName(address) => copy(&self.names, address).map(Fact::RemoteName),
             FactKey::Flow(key) => self.flows.get(key).cloned().map(Fact::Flow),

@@ -18,6 +18,17 @@ export interface FailingEdge {
   failure: string;
 }
 
+/** The problems of its subject cause no notifications. */
+export interface Silence {
+  subject: string;
+  /** The peer ID and the name of the only host that it covers. Both are empty if it covers all hosts. */
+  host: string;
+  hostName: string;
+  /** `null` if it comes from a label. */
+  untilMs: number | null;
+  person: string;
+}
+
 export interface Problem {
   id: string;
   isCritical: boolean;
@@ -35,6 +46,7 @@ export interface Problem {
   untilMs: number | null;
   parties: Party[];
   edges: FailingEdge[];
+  silence: Silence | null;
 }
 
 export const NO_PROBLEMS: readonly Problem[] = [];
@@ -51,6 +63,14 @@ function parseEdge(raw: unknown): FailingEdge | null {
   return client && server && { client, server, failure: shownText(f?.failure) };
 }
 
+const parseSilence = withId("subject", (f: Fields<"ActiveSilence">): Silence => ({
+  subject: shownText(f.subject),
+  host: text(f.host),
+  hostName: shownText(f.hostName),
+  untilMs: timestamp(f.until),
+  person: shownText(f.person),
+}));
+
 const parseOne = withId("id", (f: Fields<"Problem">, id): Problem => ({
   id,
   isCritical: f.severity === "critical",
@@ -64,10 +84,21 @@ const parseOne = withId("id", (f: Fields<"Problem">, id): Problem => ({
   untilMs: timestamp(f.until),
   parties: list(f.parties, parseParty),
   edges: list(f.edges, parseEdge),
+  silence: parseSilence(f.silence),
 }));
 
 /** The worst problem is first. */
 export function parseProblems(raw: unknown): readonly Problem[] {
   const problems = list(fields<"Problems">(raw)?.problems, parseOne);
   return problems.length > 0 ? problems : NO_PROBLEMS;
+}
+
+export function parseSilences(raw: unknown): readonly Silence[] {
+  return list(fields<"Problems">(raw)?.silences, parseSilence);
+}
+
+/** The subject of the problems of the first container in a response of `api/containers`, or an empty text. */
+export function parseSubject(raw: unknown): string {
+  const [match] = list(raw, fields<"NameMatch">);
+  return text(list(match?.containers, fields<"NamedContainer">)[0]?.subject);
 }

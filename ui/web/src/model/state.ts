@@ -2,7 +2,7 @@
 import { clockOffset } from "./clock";
 import type { Mesh } from "./mesh";
 import type { NodeDetail } from "./node-details";
-import { NO_PROBLEMS, type Problem } from "./problems";
+import { NO_PROBLEMS, type Problem, type Silence } from "./problems";
 import type { Diff, NodeSummary, Peer, Probe, Topology } from "./protocol";
 import type { EdgeDetail } from "./edge-details";
 import { NO_EDGE_STATS, type StatsByEdge } from "./edges";
@@ -42,6 +42,7 @@ export interface State {
   probes: readonly Probe[] | null;
   /** The problems at the moment that the page shows, the worst first. */
   problems: readonly Problem[];
+  silences: readonly Silence[];
   view: View;
   link: LinkState;
   search: SearchState;
@@ -76,7 +77,7 @@ export type Action =
   | { type: "mesh"; mesh: Mesh }
   | { type: "topologies"; topologies: Topology[] }
   | { type: "probes"; probes: Probe[] }
-  | { type: "problems"; problems: readonly Problem[] }
+  | { type: "problems"; problems: readonly Problem[]; silences: readonly Silence[] }
   | { type: "view"; view: View }
   | { type: "found"; result: SearchResult }
   | { type: "unused"; unused: SearchResult }
@@ -101,6 +102,7 @@ export const INITIAL: State = {
   topologies: [],
   probes: null,
   problems: NO_PROBLEMS,
+  silences: [],
   view: EMPTY_VIEW,
   search: NO_SEARCH,
   unused: null,
@@ -131,7 +133,7 @@ export function reduce(state: State, action: Action): State {
     case "probes":
       return { ...state, probes: action.probes };
     case "problems":
-      return action.problems === state.problems ? state : { ...state, problems: action.problems };
+      return { ...state, problems: action.problems, silences: action.silences };
     case "view":
       return withFilter(state, show(state, action.view));
     case "found":

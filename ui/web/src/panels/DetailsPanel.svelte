@@ -216,6 +216,11 @@
           isFull={panes.isFull}
           onopen={(pane) => panes.open(pane)}
         />
+        {#await import("../problems/NodeSilence.svelte") then { default: NodeSilence }}
+          <NodeSilence {session} {account} {target} />
+        {:catch}
+          <Outdated />
+        {/await}
       {/if}
     </header>
     <!-- svelte-ignore a11y_no_noninteractive_tabindex (a scrolling region must be reachable by keyboard) -->

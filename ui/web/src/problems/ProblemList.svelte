@@ -8,6 +8,7 @@
   import type { Session } from "../session";
   import { strings } from "../strings";
   import ProblemActions from "./ProblemActions.svelte";
+  import SilenceControl from "./SilenceControl.svelte";
   import { problemStrings } from "./strings";
 
   interface Props {
@@ -58,6 +59,12 @@
         <!-- The actions ask the host of the subject again and again, so only few problems have them. -->
         {#if session.screen === "" && (isOpen || (problem.isCritical && i < FIRST_MAX))}
           <ProblemActions {session} {account} {panes} {problem} />
+        {/if}
+        {#if problem.silence || (session.screen === "" && (isOpen || problem.isCritical))}
+          {@const { subject, parties, edges, silence } = problem}
+          {@const own = parties.filter(({ host }) => host !== "")}
+          {@const hosts = (own.length > 0 ? own : edges.map(({ client }) => client)).map(({ host }) => host)}
+          <SilenceControl {session} {account} {subject} {hosts} {silence} />
         {/if}
         {#if isOpen}
           <dl class="terms">

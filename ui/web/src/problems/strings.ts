@@ -1,4 +1,12 @@
 /** The texts of the list of problems. */
+import { DAY_MS, HOUR_MS } from "../history/times";
+
+export const SILENCE_DURATIONS = [
+  ["1 hour", HOUR_MS],
+  ["8 hours", 8 * HOUR_MS],
+  ["1 day", DAY_MS],
+  ["1 week", 7 * DAY_MS],
+] as const;
 
 export const problemStrings = {
   problems: "Problems",
@@ -12,4 +20,14 @@ export const problemStrings = {
   affected: "Affected",
   whatChanged: "What changed",
   whatChangedHint: "Compare the map with the time before the problem",
+  silence: "Silence",
+  silenceHint: (subject: string): string => `Send no notifications about ${subject} for a time`,
+  silenceFor: "Silence for",
+  cancel: "Cancel",
+  endSilence: "End silence",
+  silenceSaved: "Saved.",
+  silenceFailed: "The peer does not respond.",
+  /** A silence without a host covers all hosts. One without an end comes from a label. */
+  silenced: (host: string, until: string, person: string): string =>
+    `Silenced${host && ` on ${host}`}${until ? ` until ${until}` : " by a label"}${person && ` by ${person}`}`,
 } as const;

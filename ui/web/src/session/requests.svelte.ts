@@ -18,7 +18,7 @@ import { parseEdge } from "../model/edge-details";
 import { parseMesh } from "../model/mesh";
 import { parseDetail } from "../model/node-details";
 import { LiveNodes } from "../model/live";
-import { NO_PROBLEMS, parseProblems } from "../model/problems";
+import { parseProblems, parseSilences } from "../model/problems";
 import { parsePeer, parseProbes, parseTopologies, type Diff } from "../model/protocol";
 import { parseProblem, parseResult, parseSearchFields, type SearchField } from "../model/search";
 import { SeriesTracker } from "../model/series";
@@ -213,7 +213,8 @@ export class Requests {
       if (response.type === "unreachable" && etag !== undefined) return;
       const isOk = response.type === "ok";
       etag = isOk ? response.etag : undefined;
-      this.store.dispatch({ type: "problems", problems: isOk ? parseProblems(response.body) : NO_PROBLEMS });
+      const body = isOk ? response.body : null;
+      this.store.dispatch({ type: "problems", problems: parseProblems(body), silences: parseSilences(body) });
     };
     return poll(moment === "" ? PROBLEMS_INTERVAL_MS : PAST_INTERVAL_MS, ask, { whileHidden: moment === "" });
   }

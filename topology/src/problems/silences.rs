@@ -1,0 +1,65 @@
+//! Finds the silences that last, and the problems that they cover.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::{Problem, cut};
+use crate::cluster::{Cluster, HostEntry};
+use crate::model::fact::Silence;
+use crate::model::id::{HostId, Timestamp};
+use crate::model::rfc3339;
+
+/// A silence that lasts. The problems that it covers begin no notification.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ActiveSilence {
+    /// The subject of problems. The name of a host also stands for everything on it.
+    pub subject: String,
+    /// The peer ID of the only host that it covers. `null` if it covers all hosts.
+    pub host: Option<HostId>,
+    /// The name of this host, or empty.
+    pub host_name: String,
+    /// Its end. `null` if it comes from a label of a container.
+    #[serde(with = "rfc3339::option")]
+    pub until: Option<Timestamp>,
+    /// Who has asked for it. Empty if this is unknown.
+    pub person: String,
+}
+
+/// The silences that last at one moment. Those for all hosts are first.
+#[derive(Debug)]
+pub struct Silences(pub Vec<ActiveSilence>);
+
+impl Silences {
+    /// `verified` has the silences for all hosts. Those in the facts do not count, because this crate cannot verify them.
+    #[must_use]
+    pub fn of(cluster: &Cluster, verified: &[Silence], now: Timestamp) -> Self {
+        let active = |silence: &Silence, host: Option<&HostEntry>| ActiveSilence {
+            subject: cut(silence.subject.clone()),
+            host: host.map(|host| host.graph.peer.clone()),
+            host_name: host.map(|host| host.graph.name().to_owned()).unwrap_or_default(),
+            until: silence.until,
+            person: cut(silence.person.clone()),
+        };
+        let mut all: Vec<_> = verified.iter().filter(|it| it.lasts_at(now)).map(|it| active(it, None)).collect();
+        for (_, host) in cluster.hosts() {
+            let own = host.graph.silences.values().take(Silence::PER_HOST_MAX).filter(|it| it.proof.is_none());
+            all.extend(own.filter(|it| it.lasts_at(now)).map(|it| active(it, Some(host))));
+        }
+        Self(all)
+    }
+
+    /// Sets [`Problem::silence`] of each problem that is silenced on all its hosts.
+    pub fn mark(&self, cluster: &Cluster, problems: &mut [Problem]) {
+        for problem in problems {
+            let for_all = self.0.iter().find(|it| it.host.is_none() && it.subject == problem.subject);
+            let on = |host: &HostId| {
+                let name = cluster.host(host)?.graph.name();
+                let applies = |it: &&ActiveSilence| it.host.as_ref().is_none_or(|own| own == host);
+                self.0.iter().filter(applies).find(|it| it.subject == problem.subject || it.subject == name)
+            };
+            let on_each = || problem.hosts().map(on).reduce(Option::and).flatten();
+            problem.silence = for_all.or_else(on_each).cloned();
+        }
+    }
+}
