@@ -59,7 +59,7 @@ HAS_VM := $(filter x86_64,$(shell uname -m))
 # Sets of tests, see https://nexte.st/docs/filtersets/.
 NEEDS_ROOT := test(needs_root::)
 OTHER_MODES := test(/^matrix::other_modes::/) - test(/::(short_lived_310|masquerade_320)$$/)
-END_TO_END := binary(e2e) - test(/^(dist|kernels|openapi|stock_debian|upgrade)::/) - ($(OTHER_MODES))
+END_TO_END := binary(e2e) - test(/^(dist|drills::all|kernels|openapi|stock_debian|upgrade)::/) - ($(OTHER_MODES))
 
 # $(call run-tests,WRAPPER,FLAGS OF CARGO,SET OF TESTS,FLAGS OF NEXTEST): builds tests as the caller, and runs them in the wrapper.
 define run-tests
@@ -122,7 +122,7 @@ test: ## run what CI runs: all unit tests, and each feature end to end
 
 .PHONY: test-all
 test-all: ## run `make test` and the long tests
-	@IN_TEST_ALL=1 scripts/stages.sh $(TEST_STAGES) test-clang test-modes test-openapi fuzz test-upgrade test-dist test-vm advisories
+	@IN_TEST_ALL=1 scripts/stages.sh $(TEST_STAGES) test-clang test-drills test-modes test-openapi fuzz test-upgrade test-dist test-vm advisories
 
 .PHONY: setup
 setup: ## install missing packages that the tests need
@@ -228,6 +228,10 @@ test-kernels: setup-e2e ## run the eBPF programs on the oldest to the newest ker
 test-clang: setup ## run `test-kernels` with the eBPF programs from the newest clang of Debian's archive
 	@scripts/setup.sh clang
 	CLANG=$$(basename $$(ls -v /usr/bin/clang-[0-9]* | tail -n 1)) $(MAKE) --no-print-directory test-kernels
+
+.PHONY: test-drills
+test-drills: setup-e2e ## break an application in eleven ways, and check each diagnosis
+	$(call run-e2e,test(/^drills::all::/))
 
 .PHONY: test-modes
 test-modes: setup-e2e ## test each kind of connection without eBPF and without conntrack

@@ -1,13 +1,17 @@
-//! Breaks an application in three independent ways at once. Each cause must be one critical problem, until it is repaired.
+//! Breaks an application in several independent ways at once. Each cause must be one critical problem, until it is repaired.
+//! The tests in `all` are part of `make test-all`.
 
 use std::time::Duration;
 
+use rustix::process::Signal;
 use serde_json::Value;
+use testkit::hosts::host::Host;
+use testkit::hosts::lab::{Lab, ip};
 use testkit::hosts::sockets::Awaited;
 use testkit::lab;
-use testkit::peers::peer::Peer;
+use testkit::peers::mesh::Mesh;
+use testkit::peers::peer::{Peer, STATE_DIR};
 use testkit::runtimes::dockerd::Dockerd;
-use testkit::runtimes::image::TRAFFIC;
 use testkit::servers::scripted_dns::{Reply, serve};
 use testkit::wait::{ensure, wait_for};
 
@@ -16,70 +20,302 @@ use crate::queries::{ask, wait_line};
 /// Longest wait for a diagnosis, or for its end.
 const PROBLEM_BOUND: Duration = Duration::from_secs(150);
 
-/// Each server with its client.
-const PAIRS: [(&str, &str); 3] = [("db", "api"), ("payment", "checkout"), ("cache", "worker")];
+/// One way to break the server `shop/NAME` or its client `shop/NAME-client`.
+struct Drill {
+    name: &'static str,
+    /// The beginning of the summary of the problem.
+    summary: &'static str,
+    inflict: fn(&Shop<'_>, &str),
+    repair: fn(&Shop<'_>, &str),
+}
 
-/// The subject of each problem, a part of its summary, and the workloads that it affects.
-const CAUSES: [(&str, &str, &str); 3] = [
-    ("shop/cache", "was stopped on request", r#"["shop/worker"]"#),
-    ("shop/db", "was killed: out of memory (limit 16 MB)", r#"["shop/api"]"#),
-    ("shop/payment", "connections time out", r#"["shop/checkout"]"#),
-];
+const KILLED: Drill = Drill {
+    name: "db",
+    summary: "shop/db was killed: out of memory (limit 16 MB)",
+    inflict: |shop, name| shop.exec(name, "echo >/fill"),
+    repair: |shop, name| shop.docker(&["start", name]),
+};
 
-#[test]
-fn three_outages_are_three_problems_with_their_causes() {
-    let lab = lab!();
-    let host = lab.host("alpha");
-    // Docker forwards the name of a container that does not run.
-    serve(53, |_| Some(Reply::default()));
-    let docker = Dockerd::start(&host);
-    let peer = Peer::launch(&host, &[]);
-    peer.api().wait_source("ebpf", &["ok"]);
-    docker.docker(&["network", "create", "shop"]);
-    let run = |name: &str, script: &str| {
+const STOPPED: Drill = Drill {
+    name: "cache",
+    summary: "shop/cache was stopped on request",
+    inflict: |shop, name| shop.docker(&["stop", name]),
+    repair: |shop, name| shop.docker(&["start", name]),
+};
+
+const FIREWALL: Drill = Drill {
+    name: "payment",
+    summary: "shop/payment does not respond at",
+    inflict: |shop, name| {
+        shop.nft(name, "table ip drill { chain in { type filter hook input priority 0; tcp dport 80 drop; }; }");
+    },
+    repair: |shop, name| shop.nft(name, "delete table ip drill"),
+};
+
+/// Compose services with one client each.
+struct Shop<'a> {
+    host: &'a Host,
+    docker: Dockerd,
+}
+
+impl<'a> Shop<'a> {
+    fn start(host: &'a Host) -> Self {
+        let shop = Self { host, docker: Dockerd::start(host) };
+        shop.docker(&["network", "create", "shop"]);
+        shop
+    }
+
+    fn docker(&self, arguments: &[&str]) {
+        self.docker.docker(arguments);
+    }
+
+    fn exec(&self, name: &str, script: &str) {
+        self.docker(&["exec", "--detach", name, "sh", "-c", script]);
+    }
+
+    fn nft(&self, name: &str, rules: &str) {
+        let pid = self.docker.engine().inspect(name)["State"]["Pid"].to_string();
+        self.host.run("nsenter", &["--net", "--target", &pid, "nft", rules]);
+    }
+
+    fn run(&self, name: &str, more: &[&str], script: &str) {
         let service = format!("--label=com.docker.compose.service={name}");
         let options = ["--network=shop", "--memory=16m", "--label=com.docker.compose.project=shop", &service];
-        docker.run(name, &options, &["sh", "-c", script]);
-    };
-    // Docker can miss a kill that ends the container at once. So the first process ends later, as a supervisor does.
-    let fill_memory = "until busybox rm /go; do sleep 1; done 2>/dev/null; busybox tail /dev/zero; sleep 1; exit 137";
-    for (server, client) in PAIRS {
-        run(server, &format!("trap exit TERM; {TRAFFIC} serve 80 & {fill_memory}"));
-        docker.wait_socket(server, Awaited::Listener(80));
-        run(client, &format!("while sleep 1; do nc -w 1 {server} 80 -e true; done"));
+        self.docker.run(name, &[&options[..], more].concat(), &["sh", "-c", script]);
     }
-    for (server, client) in PAIRS {
-        wait_line(&host, "ports", &[], &[&format!("shop/{server}"), &format!("shop/{client}")]);
+
+    fn run_server(&self, name: &str, more: &[&str]) {
+        // Docker can miss a kill that ends the container at once. So the first process ends later, as a supervisor does.
+        let fill = "until busybox rm /fill; do sleep 1; done 2>/dev/null; busybox tail /dev/zero; sleep 1; exit 137";
+        let limits = ["--tmpfs=/data:size=1m", "--ulimit=nofile=128", "--sysctl=net.core.somaxconn=8"];
+        self.run(name, &[&limits, more].concat(), &format!("trap exit TERM; traffic serve 80 & echo $! >/pid; {fill}"));
+        self.docker.wait_socket(name, Awaited::Listener(80));
     }
-    let critical = || {
-        let response: Value = serde_json::from_str(&ask(&host, "problems", &["--json"]).rows).expect("JSON");
+
+    /// `to` is a name and a port.
+    fn run_client(&self, name: &str, to: &str) {
+        self.run(&format!("{name}-client"), &[], &format!("while sleep 1; do nc -w 1 {to} -e true && echo ok; done"));
+    }
+
+    /// Waits until the client has used its server regularly.
+    fn wait_used(&self, name: &str, connections: usize) {
+        wait_line(self.host, "edges", &[], &[&format!("{name}-client")]);
+        wait_for("the connections", PROBLEM_BOUND, || {
+            let log = self.docker.docker(&["logs", &format!("{name}-client")]);
+            ensure(log.lines().count() >= connections, || log)
+        });
+    }
+
+    /// The critical problems, ordered by their subjects.
+    fn critical(&self, flags: &[&str]) -> Vec<Value> {
+        let response: Value =
+            serde_json::from_str(&ask(self.host, "problems", &[&["--json"], flags].concat()).rows).expect("JSON");
         let mut problems = response["problems"].as_array().expect("a list").clone();
         problems.retain(|problem| problem["severity"] == "critical");
         problems.sort_by_key(|problem| problem["subject"].to_string());
         problems
+    }
+
+    /// Waits until exactly these problems are critical.
+    #[track_caller]
+    fn wait_critical(&self, summaries: &[&str]) -> Vec<Value> {
+        wait_for(&format!("{summaries:?}"), PROBLEM_BOUND, || {
+            let found = self.critical(&[]);
+            let has = |summary: &&str| {
+                found.iter().any(|it| it["summary"].as_str().is_some_and(|it| it.starts_with(summary)))
+            };
+            ensure(found.len() == summaries.len() && summaries.iter().all(has), || {
+                ask(self.host, "problems", &[]).rows
+            })?;
+            Ok(found)
+        })
+    }
+
+    /// Starts the servers and their clients, and breaks them after a number of connections. Returns the problems.
+    fn inflict(&self, drills: &[Drill], connections: usize) -> Vec<Value> {
+        for Drill { name, .. } in drills {
+            self.run_server(name, &[]);
+            self.run_client(name, &format!("{name} 80"));
+        }
+        drills.iter().for_each(|drill| self.wait_used(drill.name, connections));
+        drills.iter().for_each(|drill| (drill.inflict)(self, drill.name));
+        self.wait_critical(&Vec::from_iter(drills.iter().map(|drill| drill.summary)))
+    }
+
+    fn repair(&self, drills: &[Drill]) {
+        drills.iter().for_each(|drill| (drill.repair)(self, drill.name));
+        self.wait_critical(&[]);
+    }
+}
+
+fn launch(host: &Host) -> Peer {
+    let peer = Peer::launch(host, &[]);
+    peer.api().wait_source("ebpf", &["ok"]);
+    peer
+}
+
+/// The network has no DNS server. So Docker gets no response when it forwards the name of a container that does not run.
+#[test]
+fn three_outages_are_three_problems_with_their_causes_also_after_a_restart() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let (shop, mut peer, drills) = (Shop::start(&host), launch(&host), [KILLED, STOPPED, FIREWALL]);
+    for problem in shop.inflict(&drills, 5) {
+        assert_eq!(
+            problem["affected"][0].as_str(),
+            problem["subject"].as_str().map(|it| format!("{it}-client")).as_deref()
+        );
+    }
+    wait_line(&host, "problems", &[], &["CRITICAL", "shop/db was killed", "shop/db-client cannot reach it"]);
+
+    assert!(ask(&host, "silence", &["db", "--for", "1h"]).rows.contains("shop/db is silenced for 1 h on alpha"));
+    wait_for("the stored symptoms", PROBLEM_BOUND, || {
+        let stored = host.run("cat", &[&format!("{STATE_DIR}/symptoms.json")]);
+        ensure(stored.matches("has_worked").count() >= drills.len(), || stored)
+    });
+    let beginnings = |problems: Vec<Value>| Vec::from_iter(problems.iter().map(|it| it["since"].clone()));
+    let before = beginnings(shop.critical(&[]));
+    peer.process().signal(Signal::KILL);
+    drop(peer);
+    let _peer = launch(&host);
+    wait_for("the same problems", PROBLEM_BOUND, || {
+        ensure(beginnings(shop.critical(&[])) == before, || ask(&host, "problems", &[]).rows)
+    });
+    wait_line(&host, "problems", &[], &["silenced on alpha for another 5"]);
+    shop.repair(&drills);
+}
+
+mod all {
+    use std::sync::atomic::AtomicBool;
+    use std::sync::atomic::Ordering::Relaxed;
+
+    use super::*;
+
+    /// A client has lost a server only if it has used it for 20 seconds.
+    const REGULAR_USE: usize = 30;
+
+    const WRONG_PORT: Drill = Drill {
+        name: "queue",
+        summary: "shop/queue-client cannot connect to shop/queue at",
+        inflict: |shop, name| shop.replace_client(name, "queue 81"),
+        repair: |shop, name| shop.replace_client(name, "queue 80"),
     };
 
-    docker.docker(&["exec", "db", "sh", "-c", "echo >/go"]);
-    docker.docker(&["stop", "cache"]);
-    let pid = docker.engine().inspect("payment")["State"]["Pid"].to_string();
-    let firewall = |rules| host.run("nsenter", &["--net", "--target", &pid, "nft", rules]);
-    firewall("table ip drill { chain in { type filter hook input priority 0; tcp dport 80 drop; }; }");
-    wait_for("the causes", PROBLEM_BOUND, || {
-        let found = critical();
-        let is_right = |(problem, (subject, summary, affected)): (&Value, (&str, &str, &str))| {
-            let [text, names] = ["summary", "affected"].map(|field| problem[field].to_string());
-            problem["subject"] == subject && text.contains(summary) && names == affected
-        };
-        ensure(found.len() == CAUSES.len() && found.iter().zip(CAUSES).all(is_right), || {
-            ask(&host, "problems", &[]).rows
-        })
-    });
-    wait_line(&host, "problems", &[], &["CRITICAL", "shop/db was killed", "shop/api cannot reach it"]);
+    const WRONG_NAME: Drill = Drill {
+        name: "mail",
+        summary: "shop/mail-client cannot look up mial: no such name",
+        inflict: |shop, name| shop.replace_client(name, "mial 80"),
+        repair: |shop, name| shop.replace_client(name, "mail 80"),
+    };
 
-    docker.docker(&["start", "db", "cache"]);
-    firewall("delete table ip drill");
-    wait_for("the recovery", PROBLEM_BOUND, || {
-        let found = critical();
-        ensure(found.is_empty(), || format!("{found:#?}"))
-    });
+    const THROTTLED: Drill = Drill {
+        name: "api",
+        summary: "shop/api is throttled",
+        inflict: |shop, name| {
+            shop.docker(&["update", "--cpus=0.02", name]);
+            shop.exec(name, "until [ -e /stop ]; do true; done");
+        },
+        repair: |shop, name| {
+            shop.docker(&["update", "--cpus=1", name]);
+            shop.exec(name, "echo >/stop");
+        },
+    };
+
+    const FULL: Drill = Drill {
+        name: "receipts",
+        summary: "shop/receipts has a full file system: /data",
+        inflict: |shop, name| shop.exec(name, "cat /dev/zero >/data/file"),
+        repair: |shop, name| shop.exec(name, "busybox rm /data/file"),
+    };
+
+    const FROZEN: Drill = Drill {
+        name: "search",
+        summary: "shop/search is frozen",
+        inflict: |shop, name| shop.exec(name, "kill -STOP $(cat /pid)"),
+        repair: |shop, name| shop.exec(name, "kill -CONT $(cat /pid)"),
+    };
+
+    const LEAK: Drill = Drill {
+        name: "web",
+        summary: "shop/web is at its limit of 128 open files",
+        inflict: |shop, name| shop.exec(name, "traffic answer 81 & exec traffic hold 120 127.0.0.1:81"),
+        repair: |shop, name| shop.docker(&["restart", name]),
+    };
+
+    impl Shop<'_> {
+        fn replace_client(&self, name: &str, to: &str) {
+            self.docker(&["rm", "--force", &format!("{name}-client")]);
+            self.run_client(name, to);
+        }
+    }
+
+    #[test]
+    fn each_outage_is_one_problem_and_routine_work_is_none() {
+        let lab = lab!();
+        let host = lab.host("alpha");
+        serve(53, |_| Some(Reply::default()));
+        let (shop, _peer) = (Shop::start(&host), launch(&host));
+        ["unused", "redeployed"].into_iter().for_each(|name| shop.run_server(name, &[]));
+        shop.run_client("redeployed", "redeployed 80");
+        let drills = [KILLED, STOPPED, FIREWALL, WRONG_PORT, WRONG_NAME, THROTTLED, FULL, FROZEN, LEAK];
+        shop.wait_used("redeployed", 5);
+        shop.docker(&["stop", "unused", "redeployed"]);
+        shop.docker(&["rm", "redeployed"]);
+        shop.run_server("redeployed", &[]);
+        shop.inflict(&drills, REGULAR_USE);
+        shop.repair(&drills);
+        let mut subjects = Vec::from_iter(shop.critical(&["--since=1h"]).iter().map(|it| it["subject"].to_string()));
+        subjects.dedup();
+        assert_eq!(subjects.len(), drills.len(), "{subjects:?}");
+    }
+
+    /// Clients on the first host use two servers on the second one, by names in DNS.
+    fn two_hosts(
+        lab: &Lab,
+        breaks_dns: impl Fn() -> bool + Send + Sync + 'static,
+        drill: impl FnOnce(&Shop<'_>, &Host),
+    ) {
+        let mesh = Mesh::launch(lab, &["alpha", "beta"], &[]);
+        let (shop, remote) = (Shop::start(&mesh.hosts[0]), Shop::start(&mesh.hosts[1]));
+        let addresses = vec![remote.host.address()];
+        serve(53, move |name| {
+            let addresses = if name.ends_with(".shop.test") { addresses.clone() } else { Vec::new() };
+            (!breaks_dns()).then(|| Reply { addresses, ..Reply::default() })
+        });
+        for (name, port) in [("payment", 81), ("ledger", 82)] {
+            remote.run_server(name, &[&format!("--publish={port}:80")]);
+            shop.run_client(name, &format!("{name}.shop.test {port}"));
+        }
+        ["payment", "ledger"].into_iter().for_each(|name| shop.wait_used(name, 10));
+        drill(&shop, remote.host);
+        shop.wait_critical(&[]);
+    }
+
+    #[test]
+    fn a_lost_host_is_one_problem() {
+        two_hosts(
+            &lab!(),
+            || false,
+            |shop, remote| {
+                ip(&format!("link set {} down", remote.port()));
+                shop.wait_critical(&["beta does not respond"]);
+                wait_line(shop.host, "problems", &[], &["shop/ledger-client and shop/payment-client cannot reach it"]);
+                ip(&format!("link set {} up", remote.port()));
+            },
+        );
+    }
+
+    #[test]
+    fn a_silent_dns_server_is_one_problem() {
+        static IS_BROKEN: AtomicBool = AtomicBool::new(false);
+        two_hosts(
+            &lab!(),
+            || IS_BROKEN.load(Relaxed),
+            |shop, _| {
+                IS_BROKEN.store(true, Relaxed);
+                shop.wait_critical(&["DNS does not work"]);
+                IS_BROKEN.store(false, Relaxed);
+            },
+        );
+    }
 }

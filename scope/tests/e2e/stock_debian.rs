@@ -12,7 +12,7 @@ use testkit::runtimes::image::IMAGE;
 use testkit::servers::tls::CertificateAuthority;
 use testkit::wait::{ensure, wait_for};
 
-const SOURCES: [&str; 7] = ["connections", "conntrack", "docker", "ebpf", "host", "names", "process"];
+const SOURCES: [&str; 8] = ["connections", "conntrack", "docker", "ebpf", "host", "limits", "names", "process"];
 
 const MIB: f64 = 1024.0 * 1024.0;
 
@@ -159,6 +159,37 @@ fn check_peer(vm: &Vm) {
     assert_eq!(vm.run("scope logs web"), "listening");
     assert_eq!(vm.run("scope exec web -- cat /proc/1/comm"), "traffic");
     check_metrics(vm);
+    check_problems(vm);
+}
+
+/// Exhausts each limit of cgroup v2, a volume and the open files, and uses a wrong name.
+fn check_problems(vm: &Vm) {
+    vm.run("docker volume create -o type=tmpfs -o device=tmpfs -o o=size=1m receipts");
+    let fill = |file: &str, mib: u32| format!("busybox dd if=/dev/zero of={file} bs=1M count={mib}");
+    let cases = [
+        ("throttled", "--cpus 0.02", "while true; do true; done".to_owned()),
+        ("memory-full", "--memory 128m --shm-size 128m", fill("/dev/shm/used", 123)),
+        ("pids-full", "--pids-limit 30", "for _ in $(busybox seq 27); do sleep 100000 & done".to_owned()),
+        ("files-full", "", "exec 3<&0 4<&0 5<&0 6<&0 7<&0 8<&0; ulimit -n 10".to_owned()),
+        ("disk-full", "--volume receipts:/data", fill("/data/file", 2)),
+        ("out-of-memory", "--memory 16m", "busybox tail /dev/zero; sleep 1; exit 137".to_owned()),
+        ("wrong-destination", "", "while sleep 2; do nc wrong 80; done".to_owned()),
+    ];
+    // Cache that fills the limit is no problem.
+    vm.run(&docker_run("cached", "--memory 16m", &format!("{}; exec sleep 100000", fill("/file", 40))));
+    for (kind, options, script) in &cases {
+        vm.run(&docker_run(kind, options, &format!("{script}; exec sleep 100000")));
+    }
+    let mut wanted = cases.each_ref().map(|(kind, ..)| format!(r#""vm/{kind}" "{kind}""#));
+    wanted.sort();
+    wait_for("the problems", VM_BOUND, || {
+        let response = vm.json("/api/problems")?;
+        let problems = response["problems"].as_array().into_iter().flatten();
+        let mut found: Vec<String> = problems.map(|it| format!("{} {}", it["subject"], it["kind"])).collect();
+        found.sort();
+        ensure(found == wanted, || response.to_string())
+    });
+    vm.run(&format!("docker rm --force cached {}", cases.map(|(kind, ..)| kind).join(" ")));
 }
 
 fn check_short_connections(vm: &Vm, client: &str) {
