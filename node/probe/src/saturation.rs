@@ -150,6 +150,8 @@ struct SaturationProbe {
     proc_root: PathBuf,
     rounds: u64,
     next: BTreeSet<Part>,
+    /// The limits that were signals in the last round.
+    near: BTreeSet<(Part, Limit, String)>,
     cgroups: Cgroups,
     processes: Processes,
     mounts: Mounts,
@@ -162,6 +164,7 @@ impl SaturationProbe {
             proc_root: proc_root.to_owned(),
             rounds: 0,
             next: BTreeSet::new(),
+            near: BTreeSet::new(),
             cgroups: Cgroups::default(),
             processes: Processes::default(),
             mounts: Mounts::default(),
@@ -185,7 +188,13 @@ impl SaturationProbe {
         let block = round.due.is_none().then(|| MetricBlock::Limits(round.rows()));
         let updates = block.map(|block| ProbeUpdate::MetricBlock(SourceId::Limits, block)).into_iter().collect();
         self.next = round.next;
-        let near = round.usage.into_iter().filter(|((_, limit, _), usage)| usage.is_signal(*limit));
+        // The first good sample tells the judge that the bad ones were only a peak.
+        let before = std::mem::take(&mut self.near);
+        let near = round.usage.into_iter().filter(|(key, usage)| {
+            let is_near = usage.is_signal(key.1);
+            self.near.extend(is_near.then(|| key.clone()));
+            is_near || before.contains(key)
+        });
         let signals = near.map(|((_, limit, object), Usage { holder, percent, max, .. })| Signal::Usage {
             holder,
             limit,

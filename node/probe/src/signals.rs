@@ -31,7 +31,8 @@ pub enum Signal {
         /// Their number, at least 1.
         count: u64,
     },
-    /// The usage of a limit. A probe repeats it every 5 seconds while at least half of the limit is used, or a period is throttled.
+    /// The usage of a limit. A probe repeats it every 5 seconds while at least half of the limit is used, or a period is throttled,
+    /// and once more.
     Usage {
         /// The owner of the limit.
         holder: Holder,

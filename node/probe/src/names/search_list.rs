@@ -5,7 +5,7 @@ use std::io::{self, Read as _};
 use std::os::fd::AsRawFd as _;
 use std::path::Path;
 
-use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
+use rustix::fs::{Mode, OFlags, ResolveFlags, open, openat2};
 
 use super::failed_lookups::SearchList;
 
@@ -26,7 +26,9 @@ fn read_file(root: &Path) -> io::Result<String> {
     if !found.metadata()?.is_file() || found.metadata()?.len() == 0 {
         return Err(io::ErrorKind::InvalidInput.into());
     }
-    File::open(format!("/proc/self/fd/{}", found.as_raw_fd()))?.take(BYTES_MAX).read_to_string(&mut text)?;
+    // A lease on the file would block this call (fcntl(2)).
+    let file = open(format!("/proc/self/fd/{}", found.as_raw_fd()), OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())?;
+    File::from(file).take(BYTES_MAX).read_to_string(&mut text)?;
     Ok(text)
 }
 

@@ -126,6 +126,8 @@ fn the_conntrack_table_is_a_limit_of_the_host() {
     bench.write("sys/net/netfilter/nf_conntrack_max", "200\n");
     bench.write("sys/net/netfilter/nf_conntrack_count", "199\n");
     assert_eq!([bench.usage(), bench.usage()], [["host Conntrack() 99% of 200"]; 2]);
+    bench.write("sys/net/netfilter/nf_conntrack_count", "2\n");
+    assert_eq!([bench.usage(), bench.usage(), bench.usage()].concat(), ["host Conntrack() 1% of 200"]);
 }
 
 /// Each file system is full, except that at `/hung`, which never responds.
