@@ -50,6 +50,9 @@ const RESTORED_KEPT: Duration = Duration::from_secs(60);
 /// For this time after a limit was reached, the status says so.
 const LOSS_REPORTED: Duration = Duration::from_secs(60);
 
+/// This number of symptoms of each subject is published before further ones.
+const PER_SUBJECT: usize = 4;
+
 /// Maximum number of workloads whose last change is remembered.
 const CHANGES_MAX: usize = 4096;
 
@@ -190,26 +193,47 @@ impl Judge {
             SymptomKind::Failing(edge) => (!edge.has_worked && edge.lost.is_empty(), symptom.serial),
             _ => (!symptom.is_in_use, symptom.serial),
         });
-        self.lost_at = (symptoms.len() > Symptom::PER_HOST_MAX).then_some(now.uptime).or(self.lost_at);
+        // One workload with many symptoms must not hide the others.
+        let mut counts = HashMap::new();
+        symptoms.sort_by_cached_key(|it| {
+            *counts.entry(it.subject.name.clone()).and_modify(|n| *n += 1).or_insert(0) / PER_SUBJECT
+        });
+        let has_loss = symptoms.len() > Symptom::PER_HOST_MAX || self.failing.is_full();
+        self.lost_at = has_loss.then_some(now.uptime).or(self.lost_at);
         symptoms.truncate(Symptom::PER_HOST_MAX);
         self.symptoms = symptoms.iter().map(|symptom| (symptom.serial, symptom.clone())).collect();
         symptoms
     }
 
-    /// A symptom keeps its beginning, and the use, the change and the failing edge that it has found once.
+    /// A symptom keeps its beginning, and the use and the change that it has found once.
     fn symptom(&mut self, Verdict { subject, mut kind, since, serial }: Verdict) -> Symptom {
         let restored = self.restored.iter().position(|it| it.subject.name == subject.name && is_same(&it.kind, &kind));
         let restored = restored.map(|position| self.restored.remove(position));
         let old = self.symptoms.get(&serial).or(restored.as_ref());
-        if let Some(Symptom { kind: edge @ SymptomKind::Failing(_), .. }) = old {
-            kind = edge.clone();
+        let old_edge = if let Some(Symptom { kind: SymptomKind::Failing(edge), .. }) = old { Some(edge) } else { None };
+        // After a restart, only the old symptom knows what the client has lost.
+        if let Some(edge) = old_edge.filter(|_| old.is_some_and(|old| old.since != since.at)) {
+            kind = SymptomKind::Failing(edge.clone());
         }
         let is_recent = |at: Duration| since.uptime.saturating_sub(at) <= RECENT;
-        let change =
-            self.changes.get(&subject.name).filter(|(at, _)| is_recent(*at) && *at <= since.uptime + SUSTAINED);
+        let change = |party: &Party, old: Option<&String>| {
+            let new = self.changes.get(&party.name).filter(|(at, _)| is_recent(*at) && *at <= since.uptime + SUSTAINED);
+            new.map(|(_, text)| text).or(old).cloned().unwrap_or_default()
+        };
+        if let SymptomKind::Failing(edge) = &mut kind {
+            edge.server_change = change(&edge.server, old_edge.map(|old| &old.server_change));
+        }
+        let servers = match old {
+            Some(old) => old.servers.clone(),
+            None if matches!(kind, SymptomKind::CrashLoop(_)) => {
+                self.past.containers_used_by(&subject.name, since.uptime)
+            }
+            None => Vec::new(),
+        };
         Symptom {
             is_in_use: old.is_some_and(|old| old.is_in_use) || self.past.last_served(&subject).is_some_and(is_recent),
-            change: change.map(|(_, text)| text).or(old.map(|old| &old.change)).cloned().unwrap_or_default(),
+            change: change(&subject, old.map(|old| &old.change)),
+            servers,
             serial,
             subject,
             kind,

@@ -10,12 +10,13 @@
 //!    or no responses, they are findings about DNS.
 //! 2. A lost host takes all findings about its workloads.
 //! 3. Some findings can be the effect of a failing dependency, for example a full accept queue. If a workload has only such findings,
-//!    and depends on a workload with a critical problem, it is affected by that problem.
+//!    and depends on a workload with a critical problem that began shortly before, it is affected by that problem.
 //!
 //! [`rules`] has the words and the weight of each finding.
 
 mod cases;
 mod lost_hosts;
+mod routes;
 mod rules;
 mod silences;
 
@@ -34,6 +35,12 @@ pub const PROBLEMS_MAX: usize = 200;
 
 /// Maximum length of a text, in bytes. Texts contain names from other hosts.
 pub const TEXT_BYTES_MAX: usize = 400;
+
+/// An effect begins at most this many milliseconds after its cause. A later finding is a problem of its own.
+const EFFECT_LATER_MS: u64 = 300_000;
+
+/// The kind of the problem of a lost host.
+const HOST_LOST: &str = "host-lost";
 
 /// One cause, with its evidence and the workloads that it affects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -71,6 +78,25 @@ pub struct Problem {
 }
 
 impl Problem {
+    /// Whether a later description of its subject is still the same trouble. A warning with another cause is not.
+    #[must_use]
+    pub fn goes_on_as(&self, later: &Self) -> bool {
+        self.id == later.id && (later.severity <= self.severity || later.kind == self.kind)
+    }
+
+    /// Whether it says more than a later description of the same trouble. The cause disappears first when a problem fades, and a repair
+    /// can change the limit that it names.
+    #[must_use]
+    pub fn says_more_than(&self, later: &Self) -> bool {
+        (later.severity, self.evidence.len(), self.kind == later.kind) > (self.severity, later.evidence.len(), false)
+    }
+
+    /// Whether it can have taken over another problem as its effect.
+    #[must_use]
+    pub fn may_explain(&self, other: &Self) -> bool {
+        self.affected.contains(&other.subject) && other.since.0 <= self.since.0.saturating_add(EFFECT_LATER_MS)
+    }
+
     /// The hosts of its subject. For a subject outside the cluster, the hosts of its clients. A host can occur several times.
     pub fn hosts(&self) -> impl Iterator<Item = &HostId> {
         let own = || self.parties.iter().filter_map(|party| party.host.as_ref());

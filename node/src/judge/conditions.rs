@@ -4,13 +4,16 @@
 //! signal has not been bad for a while. So a value that swings around a threshold causes one symptom.
 
 use std::collections::{BTreeMap, HashMap};
+use std::hash::Hash;
 use std::time::Duration;
 
 use probe::signals::{Holder, Signal};
-use topology::Timestamp;
-use topology::model::fact::{Container, ContainerExit, ContainerHealth, ContainerState, Limit, Party, SymptomKind};
+use topology::model::fact::{
+    Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Limit, Party, SymptomKind,
+};
 use topology::model::graph::HostGraph;
-use topology::model::workload::{Workload, service_name};
+use topology::model::workload::{Orchestrator, Workload, WorkloadKind, service_name};
+use topology::{ContainerId, Timestamp};
 
 use super::{Moment, RECENT, SUSTAINED, Serials, Verdict};
 
@@ -71,6 +74,8 @@ pub(super) struct Conditions {
     conditions: BTreeMap<(Party, Topic), Condition>,
     /// By the name of the workload.
     crashes: HashMap<String, Crashes>,
+    /// The kills of processes in containers that still run.
+    kills: HashMap<ContainerId, Crashes>,
 }
 
 impl Conditions {
@@ -83,6 +88,7 @@ impl Conditions {
     ) -> Vec<Verdict> {
         signals.into_iter().for_each(|signal| self.take_signal(signal, graph, now));
         self.take_states(graph, now);
+        self.take_kills(graph, now);
         self.conditions.retain(|(_, topic), it| match topic {
             Topic::State(_) => it.bad_at == now.uptime,
             Topic::Limit(..) | Topic::Frozen => now.uptime - it.bad_at <= SAMPLE_GRACE,
@@ -152,8 +158,10 @@ impl Conditions {
             if let Some((topic, kind)) = state {
                 self.note((subject.clone(), Topic::State(topic)), subject.clone(), kind, now, now);
             }
-            if let Some(exit) = crash {
-                self.count_crash(&subject.name, exit, now);
+            // The runtimes of Kubernetes do not say whether a stop was requested. But a rollout restarts no container.
+            let is_pod = Workload::of(container).kind == WorkloadKind::Orchestrated(Orchestrator::Kubernetes);
+            if let Some(exit) = crash.filter(|_| !is_pod || container.restart_count > 0) {
+                count_crash(&mut self.crashes, &subject.name, exit, now);
                 looping.push((subject, is_down));
             }
         }
@@ -162,12 +170,7 @@ impl Conditions {
         };
         self.crashes.retain(|name, crashes| is_current(name, crashes));
         for (subject, _) in looping {
-            let Some(&Crashes { first: (since, exit), newest: (_, crashed_at), count }) =
-                self.crashes.get(&subject.name)
-            else {
-                continue;
-            };
-            if count >= CRASHES_MIN && crashed_at - since.uptime >= SUSTAINED {
+            if let Some((since, exit)) = self.crashes.get(&subject.name).and_then(Crashes::as_loop) {
                 // Kubernetes and Swarm create a new container for each restart.
                 let key = (Party { container: None, ..subject.clone() }, Topic::State("crash loop"));
                 self.note(key, subject, SymptomKind::CrashLoop(exit), since, now);
@@ -175,17 +178,40 @@ impl Conditions {
         }
     }
 
-    fn count_crash(&mut self, workload: &str, exit: ContainerExit, now: Moment) {
-        let newest = (exit.at, now.uptime);
-        match self.crashes.get_mut(workload) {
-            Some(crashes) if exit.at > crashes.newest.0 => {
-                (crashes.newest, crashes.count) = (newest, crashes.count + 1);
+    fn take_kills(&mut self, graph: &HostGraph, now: Moment) {
+        let killed_at = |id: &ContainerId| graph.containers.get(id).filter(|it| it.state.is_running())?.oom_kill_at;
+        self.kills.retain(|id, kills| killed_at(id).is_some() && now.uptime - kills.newest.1 <= STABLE);
+        for container in graph.containers.values().filter(|it| it.oom_kill_at.is_some()) {
+            let Some(at) = killed_at(&container.id) else { continue };
+            count_crash(
+                &mut self.kills,
+                &container.id,
+                ContainerExit { at, code: 0, cause: ExitCause::OutOfMemory },
+                now,
+            );
+            if let Some((since, _)) = self.kills.get(&container.id).and_then(Crashes::as_loop) {
+                let subject = Party::of_container(graph, container);
+                self.note((subject.clone(), Topic::State("kills")), subject, SymptomKind::OomKills, since, now);
             }
-            None if exit.at.seconds_until(now.at) < STABLE.as_secs() => {
-                self.crashes.insert(workload.to_owned(), Crashes { first: (now, exit), newest, count: 1 });
-            }
-            _ => {}
         }
+    }
+}
+
+impl Crashes {
+    /// The first crash, if there were enough of them for long enough.
+    fn as_loop(&self) -> Option<(Moment, ContainerExit)> {
+        (self.count >= CRASHES_MIN && self.newest.1 - self.first.0.uptime >= SUSTAINED).then_some(self.first)
+    }
+}
+
+fn count_crash<K: Clone + Eq + Hash>(all: &mut HashMap<K, Crashes>, key: &K, exit: ContainerExit, now: Moment) {
+    let newest = (exit.at, now.uptime);
+    match all.get_mut(key) {
+        Some(crashes) if exit.at > crashes.newest.0 => (crashes.newest, crashes.count) = (newest, crashes.count + 1),
+        None if exit.at.seconds_until(now.at) < STABLE.as_secs() => {
+            all.insert(key.clone(), Crashes { first: (now, exit), newest, count: 1 });
+        }
+        _ => {}
     }
 }
 

@@ -9,6 +9,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use probe::signals::{Destination, Signal};
+use topology::cluster::HostEntry;
 use topology::model::fact::{Container, FailingEdge, Failure, FlowOwner, Party, SymptomKind};
 use topology::model::graph::HostGraph;
 use topology::model::workload::Workload;
@@ -28,6 +29,15 @@ const ROUNDS_MIN: u32 = 3;
 
 /// A streak ends after a success, if no failure follows for this time.
 const RECOVERY: Duration = Duration::from_secs(8);
+
+/// A connection that waits for its handshake can still fail for this time after its server has returned.
+const RETRANSMISSION: Duration = Duration::from_secs(18);
+
+/// For this time after the beginning of a streak, it is checked whether its client has lost a server.
+const LOSS_CHECKED: Duration = Duration::from_mins(10);
+
+/// The mesh notices the loss of a host within this time.
+const LOSS_NOTICED: Duration = Duration::from_secs(50);
 
 /// Without a success, a streak ends after three of its longest pauses, but within these times. Clients retry with a backoff.
 const SILENCE: [Duration; 2] = [Duration::from_secs(20), Duration::from_secs(15 * 60)];
@@ -50,6 +60,7 @@ struct Streak {
     failed_at: Duration,
     longest_pause: Option<Duration>,
     rounds: u32,
+    first_success: Option<Duration>,
     has_succeeded_since: bool,
     /// Recent failures and successes, see [`DECAY`].
     counts: [f64; 2],
@@ -73,18 +84,29 @@ impl FailingEdges {
         self.take(now, graph, attempts, past);
         let mut verdicts = Vec::new();
         for streaks in self.0.values_mut() {
-            streaks.retain(|destination, streak| streak.goes_on(destination, now.uptime, past));
+            streaks.retain(|destination, streak| {
+                streak.goes_on(destination, now.uptime, past) && !streak.is_outdated(now, cluster, past)
+            });
             for (destination, streak) in streaks {
                 if streak.verdict.is_none() && streak.is_sustained() {
                     streak.verdict = Some((serials.next(), streak.edge(destination, cluster, graph, past)));
                 }
-                let Some((serial, edge)) = &streak.verdict else { continue };
+                let Some((serial, edge)) = &mut streak.verdict else { continue };
+                if !edge.has_worked && (!edge.lost.is_empty() || now.uptime <= streak.since.uptime + LOSS_CHECKED) {
+                    edge.lost = past.lost_by(&streak.client.name, streak.since.uptime);
+                }
+                edge.is_host_lost |=
+                    now.uptime <= streak.since.uptime + LOSS_NOTICED && !has_live_host(&edge.server, cluster);
                 let kind = SymptomKind::Failing(Box::new(edge.clone()));
                 verdicts.push(Verdict { subject: streak.client.clone(), kind, since: streak.since, serial: *serial });
             }
         }
         self.0.retain(|_, streaks| !streaks.is_empty());
         verdicts
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.0.values().map(BTreeMap::len).sum::<usize>() >= STREAKS_MAX
     }
 
     fn take(&mut self, now: Moment, graph: &HostGraph, attempts: Vec<Signal>, past: &PastUse) {
@@ -96,9 +118,10 @@ impl FailingEdges {
             Some((client, netns, destination, failure, count))
         };
         let mut attempts: Vec<_> = attempts.into_iter().filter_map(with_client).collect();
-        // Existing streaks come first, so that no new one displaces a streak that goes on.
-        attempts
-            .sort_by_cached_key(|(client, _, to, ..)| !self.0.get(&client.name).is_some_and(|it| it.contains_key(to)));
+        // Existing streaks come first, so that no new one displaces a streak that goes on. A success counts as later than a failure.
+        attempts.sort_by_cached_key(|(client, _, to, failure, _)| {
+            (!self.0.get(&client.name).is_some_and(|it| it.contains_key(to)), failure.is_none())
+        });
         for (client, netns, destination, failure, count) in attempts {
             let streaks = self.0.entry(client.name.clone()).or_default();
             if let Some(streak) = streaks.get_mut(&destination) {
@@ -137,6 +160,7 @@ impl Streak {
             failed_at: now.uptime,
             longest_pause: None,
             rounds: 1,
+            first_success: None,
             has_succeeded_since: false,
             counts: [count as f64, 0.0],
             verdict: None,
@@ -146,6 +170,7 @@ impl Streak {
     fn add(&mut self, client: &Party, failure: Option<Failure>, count: u64, now: Duration) {
         self.counts[usize::from(failure.is_none())] += count as f64;
         self.has_succeeded_since = failure.is_none();
+        self.first_success = self.first_success.or(failure.is_none().then_some(now));
         let Some(failure) = failure else { return };
         if now > self.failed_at {
             self.longest_pause = self.longest_pause.max(Some(now - self.failed_at));
@@ -158,7 +183,8 @@ impl Streak {
     }
 
     fn is_sustained(&self) -> bool {
-        self.rounds >= ROUNDS_MIN && self.failed_at - self.since.uptime >= SUSTAINED
+        let may_have_recovered = self.first_success.is_some_and(|at| self.failed_at < at + RETRANSMISSION);
+        self.rounds >= ROUNDS_MIN && !may_have_recovered && self.failed_at - self.since.uptime >= SUSTAINED
     }
 
     /// Ends a round. Returns whether the streak goes on.
@@ -173,35 +199,75 @@ impl Streak {
         let has_other_way = || match destination {
             // The client falls back from IPv6 to IPv4, or the other way round.
             Destination::Address(failing) => {
+                let known = past.server_at(&(*failing, None));
                 self.is_sustained()
-                    && uses_now(&|other, _| other.port() == failing.port() && other.is_ipv4() != failing.is_ipv4())
+                    && uses_now(&|other, server| {
+                        let is_same = known.is_none_or(|known| known.server.name == server.name);
+                        is_same && other.port() == failing.port() && other.is_ipv4() != failing.is_ipv4()
+                    })
             }
             // scope does not see all successful look-ups, but it sees the connections that follow.
             Destination::Name(name) => {
                 let server = || past.server_called(&self.client.name, name);
-                silence >= RECOVERY && server().is_some_and(|server| uses_now(&|_, other| other.name == server.name))
+                silence >= RECOVERY && server().is_some_and(|it| uses_now(&|_, other| other.name == it.server.name))
             }
         };
         let has_recovered = self.has_succeeded_since && silence >= RECOVERY;
         !(has_recovered || silence > silence_max || successes > SUCCESSES_PER_FAILURE_MAX * failures || has_other_way())
     }
 
+    /// Whether the server of its symptom has returned with its host, has started since the last failure, or works at another address. A client with a long backoff
+    /// notices this only much later.
+    fn is_outdated(&self, now: Moment, cluster: &Cluster, past: &PastUse) -> bool {
+        if self.verdict.as_ref().is_some_and(|(_, edge)| edge.is_host_lost && has_live_host(&edge.server, cluster)) {
+            return true;
+        }
+        let silence = now.uptime - self.failed_at;
+        let Some((_, FailingEdge { server, destination, has_worked: true, .. })) =
+            self.verdict.as_ref().filter(|_| silence >= RECOVERY)
+        else {
+            return false;
+        };
+        let has_started = |host: &HostEntry| {
+            let is_new = |at| host.clock.ours(at).seconds_until(now.at) < silence.as_secs();
+            let mut new =
+                host.graph.containers.values().filter(|it| it.state.is_running() && it.started_at.is_some_and(is_new));
+            new.any(|it| Party::of_container(&host.graph, it).name == server.name)
+        };
+        server.host.as_ref().and_then(|host| cluster.host(host)).is_some_and(has_started)
+            || (silence > self.longest_pause.unwrap_or_default()
+                && past.used_by(&self.client.name).any(|(address, it, at)| {
+                    at == now.uptime && it.name == server.name && address.to_string() != *destination
+                }))
+    }
+
     fn edge(&self, destination: &Destination, cluster: &Cluster, graph: &HostGraph, past: &PastUse) -> FailingEdge {
         let client = &self.client;
-        let (text, server, has_worked) = match destination {
+        let (destination, known, server) = match destination {
             Destination::Address(address) => {
-                let known = past.server_at(&past_use::dialled(graph, client, self.netns, *address)).cloned();
-                let server = known.clone().unwrap_or_else(|| self.owner_of(*address, cluster, graph));
-                let has_worked = known.is_some() || past.has_responded(&server.name, address.port());
-                (address.to_string(), server, has_worked)
+                let known = past.server_at(&past_use::dialled(graph, client, self.netns, *address));
+                let owner = self.owner_of(*address, cluster, graph);
+                // The client may know only the new owner of the address.
+                let known = known.filter(|it| owner.container.is_none() || it.is_used_by(&client.name));
+                let server = known.map_or(owner, |it| it.server.clone());
+                (address.to_string(), known.or_else(|| past.server_on(&server.name, address.port())), server)
             }
-            Destination::Name(name) => match past.server_called(&client.name, name) {
-                Some(server) => (name.clone(), server.clone(), true),
-                None => (name.clone(), self.neighbour_called(name, graph), false),
-            },
+            Destination::Name(name) => {
+                let known = past.server_called(&client.name, name);
+                (name.clone(), known, known.map_or_else(|| self.neighbour_called(name, graph), |it| it.server.clone()))
+            }
         };
-        let lost = if has_worked { Vec::new() } else { past.lost_by(&client.name, self.since.uptime) };
-        FailingEdge { failure: self.failure, destination: text, server, has_worked, lost }
+        let server_host = known.map(|known| known.host_name.clone()).unwrap_or_default();
+        FailingEdge {
+            failure: self.failure,
+            destination,
+            server,
+            server_host,
+            is_host_lost: false,
+            server_change: String::new(),
+            has_worked: known.is_some(),
+            lost: Vec::new(),
+        }
     }
 
     /// The present owner of an address that has not worked.
@@ -241,12 +307,17 @@ impl Streak {
     }
 }
 
+/// True for a server outside the cluster too.
+fn has_live_host(server: &Party, cluster: &Cluster) -> bool {
+    server.host.as_ref().is_none_or(|host| cluster.host(host).is_some_and(|host| host.life.is_live()))
+}
+
 /// The workload of a client. `None` if it is unknown, or a peer.
 fn party(graph: &HostGraph, client: FlowOwner, netns: Netns) -> Option<Party> {
     if let FlowOwner::Process(id) = client
         && let Some(process) = graph.processes.get(&id)
     {
-        return (!past_use::is_own_program(&process.name)).then(|| Party::of_process(graph, process));
+        return (!process.is_peer()).then(|| Party::of_process(graph, process));
     }
     if graph.host.netns == Some(netns) {
         return Some(Party::of_host(graph));

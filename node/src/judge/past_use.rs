@@ -2,16 +2,13 @@
 //! server fails.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::env;
-use std::ffi::OsString;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::LazyLock;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use topology::cluster::HostEntry;
 use topology::cluster::resolve::Edge;
-use topology::model::fact::{Direction, Flow, Party, Protocol};
+use topology::model::fact::{Direction, Flow, Party, Protocol, Symptom};
 use topology::model::graph::HostGraph;
 use topology::{Cluster, Endpoint, Netns};
 
@@ -24,16 +21,8 @@ const CLIENTS_MAX: usize = 64;
 /// A client has lost a server if it has used it for at least this time, until at most this time before or after a failure began.
 const REGULAR: Duration = Duration::from_secs(20);
 
-/// Maximum number of lost servers of a client.
-const LOST_MAX: usize = 8;
-
-/// Whether a process with this name is a peer. Its connections say nothing about applications.
-pub(super) fn is_own_program(name: &str) -> bool {
-    static FILE: LazyLock<Option<OsString>> = LazyLock::new(|| Some(env::current_exe().ok()?.file_name()?.to_owned()));
-    name == "scope" || FILE.as_ref().is_some_and(|file| file == name)
-}
-
-/// An address as a client dials it. On the loopback interface of a container, the name of its workload belongs to it.
+/// An address as a client dials it. On the loopback interface of a container, the name of its workload belongs to it. So does the
+/// name of a former owner.
 pub(super) type Dialled = (SocketAddr, Option<String>);
 
 pub(super) fn dialled(graph: &HostGraph, client: &Party, netns: Netns, address: SocketAddr) -> Dialled {
@@ -43,11 +32,19 @@ pub(super) fn dialled(graph: &HostGraph, client: &Party, netns: Netns, address: 
 /// A destination that has worked.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Known {
-    server: Party,
+    pub(super) server: Party,
+    /// The name of the host of the server, or empty.
+    pub(super) host_name: String,
     /// The DNS names by which clients have found it.
     names: BTreeSet<String>,
     /// By the name of the client.
     uses: BTreeMap<String, Use>,
+}
+
+impl Known {
+    pub(super) fn is_used_by(&self, client: &str) -> bool {
+        self.uses.contains_key(client)
+    }
 }
 
 /// The times are not stored. After a restart, they are the start of the judge.
@@ -57,6 +54,9 @@ struct Use {
     first: Duration,
     #[serde(skip)]
     last: Duration,
+    /// The length and the end of the last long pause.
+    #[serde(skip)]
+    pause: Option<(Duration, Duration)>,
 }
 
 #[derive(Debug, Default)]
@@ -113,18 +113,37 @@ impl PastUse {
         let address = SocketAddr::new(address.ip().to_canonical(), address.port());
         let names = names_of(graph, address.ip(), flow.netns);
         let server = server.unwrap_or_else(|| outside(&names, address.ip()));
-        let known = self.destinations.entry(dialled(graph, &client, flow.netns, address));
-        let known =
-            known.or_insert_with(|| Known { server: server.clone(), names: BTreeSet::new(), uses: BTreeMap::new() });
+        let key = dialled(graph, &client, flow.netns, address);
+        // A runtime gives the address of a stopped container to the next one.
+        let is_former = |old: &Known| {
+            old.server.name != server.name && old.server.container.is_some() && server.container.is_some()
+        };
+        if self.destinations.get(&key).is_some_and(is_former)
+            && let Some(former) = self.destinations.remove(&key)
+        {
+            self.destinations.insert((address, Some(format!("former {}", former.server.name))), former);
+        }
+        let known = self.destinations.entry(key);
+        let known = known.or_insert_with(|| Known {
+            server: server.clone(),
+            host_name: String::new(),
+            names: BTreeSet::new(),
+            uses: BTreeMap::new(),
+        });
         self.is_unsaved |= known.server != server || !known.uses.contains_key(&client.name);
         // While a server on another host does not listen, its edges lead to that host.
         if !matches!(edge.server, Endpoint::Host(_)) {
             known.server = server;
         }
+        if let Some(host) = known.server.host.as_ref().and_then(|host| cluster.host(host)) {
+            host.graph.name().clone_into(&mut known.host_name);
+        }
         if !names.is_empty() {
             known.names = names;
         }
-        known.uses.entry(client.name).or_insert(Use { first: self.now, last: self.now }).last = self.now;
+        let used = known.uses.entry(client.name).or_insert(Use { first: self.now, last: self.now, pause: None });
+        let pause = self.now - std::mem::replace(&mut used.last, self.now);
+        used.pause = if pause >= REGULAR { Some((pause, self.now)) } else { used.pause };
         if known.uses.len() > CLIENTS_MAX
             && let Some(oldest) = known.uses.iter().min_by_key(|(_, it)| it.last).map(|(name, _)| name.clone())
         {
@@ -142,18 +161,19 @@ impl PastUse {
     }
 
     /// The server that has last responded at an address.
-    pub(super) fn server_at(&self, address: &Dialled) -> Option<&Party> {
-        self.destinations.get(address).map(|known| &known.server)
+    pub(super) fn server_at(&self, address: &Dialled) -> Option<&Known> {
+        self.destinations.get(address)
     }
 
-    /// Whether a server has responded on a port, at any address.
-    pub(super) fn has_responded(&self, server: &str, port: u16) -> bool {
-        self.destinations.iter().any(|((address, _), known)| address.port() == port && known.server.name == server)
+    /// A destination at which a server has responded on a port.
+    pub(super) fn server_on(&self, server: &str, port: u16) -> Option<&Known> {
+        let mut all = self.destinations.iter();
+        all.find(|((address, _), known)| address.port() == port && known.server.name == server).map(|(_, known)| known)
     }
 
     /// The server that a client has last found by a name. Docker's DNS server knows services by their short names, and scope does not
     /// see these responses. Other servers get the name with a suffix of the search list.
-    pub(super) fn server_called(&self, client: &str, name: &str) -> Option<&Party> {
+    pub(super) fn server_called(&self, client: &str, name: &str) -> Option<&Known> {
         let used = |known: &Known| {
             let has_suffix = |full: &String| full.strip_prefix(name).is_some_and(|suffix| suffix.starts_with('.'));
             let is_service = known.server.host.is_some() && known.server.name.rsplit('/').next() == Some(name);
@@ -161,13 +181,22 @@ impl PastUse {
             let own = known.uses.get(client).map(|it| it.last);
             if known.names.contains(name) { own.or(Some(Duration::ZERO)) } else { own.filter(|_| is_short_name) }
         };
-        let all = self.destinations.values().filter_map(|known| Some((used(known)?, &known.server)));
-        all.max().map(|(_, server)| server)
+        let all = self.destinations.values().filter_map(|known| Some((used(known)?, known)));
+        all.max_by_key(|(used, known)| (*used, &known.server)).map(|(_, known)| known)
     }
 
     /// The destinations of a client, each with its server and the time of its last use.
     pub(super) fn used_by(&self, client: &str) -> impl Iterator<Item = (SocketAddr, &Party, Duration)> {
         self.uses_of(client).map(|(address, server, used)| (address, server, self.time(used.last)))
+    }
+
+    /// The containers that a client has used at about `since`, or later.
+    pub(super) fn containers_used_by(&self, client: &str, since: Duration) -> Vec<Party> {
+        let used = self
+            .used_by(client)
+            .filter(|(_, it, at)| it.container.is_some() && !at.is_zero() && *at + REGULAR >= since);
+        let by_name: BTreeMap<_, _> = used.map(|(_, server, _)| (&server.name, server)).collect();
+        by_name.into_values().filter(|it| it.name != client).take(Symptom::SERVERS_MAX).cloned().collect()
     }
 
     fn uses_of(&self, client: &str) -> impl Iterator<Item = (SocketAddr, &Party, Use)> {
@@ -179,16 +208,23 @@ impl PastUse {
     /// The names of the servers that a client has used regularly until about `since`, and not afterwards.
     pub(super) fn lost_by(&self, client: &str, since: Duration) -> Vec<String> {
         let mut by_server = BTreeMap::<&str, Use>::new();
-        for (_, server, Use { first, last }) in self.uses_of(client).filter(|(_, server, _)| server.name != client) {
-            let all = by_server.entry(&server.name).or_insert(Use { first, last });
-            *all = Use { first: all.first.min(first), last: all.last.max(self.time(last)) };
+        for (_, server, used) in self.uses_of(client).filter(|(_, server, _)| server.name != client) {
+            let used = Use { last: self.time(used.last), ..used };
+            let all = by_server.entry(&server.name).or_insert(used);
+            *all = Use { first: all.first.min(used.first), ..if used.last > all.last { used } else { *all } };
         }
-        let is_lost =
-            |used: &Use| used.last.abs_diff(since) <= REGULAR && used.last.saturating_sub(used.first) >= REGULAR;
+        let is_lost = |&Use { first, last, pause }: &Use| {
+            // A client that calls a server once a minute has not lost it after half a minute.
+            let usual_pause =
+                pause.filter(|(_, end)| last < *end + REGULAR).map_or(Duration::ZERO, |(length, _)| length);
+            last.abs_diff(since) <= REGULAR
+                && last.saturating_sub(first) >= REGULAR
+                && self.now - last > 2 * usual_pause
+        };
         by_server
             .into_iter()
             .filter(|(_, used)| is_lost(used))
-            .take(LOST_MAX)
+            .take(Symptom::SERVERS_MAX)
             .map(|(name, _)| name.to_owned())
             .collect()
     }
@@ -214,7 +250,7 @@ fn party(cluster: &Cluster, endpoint: &Endpoint) -> Option<Party> {
 }
 
 fn is_peer(endpoint: &Endpoint) -> bool {
-    matches!(endpoint, Endpoint::Process { process, .. } if is_own_program(&process.name))
+    matches!(endpoint, Endpoint::Process { process, .. } if process.is_peer())
 }
 
 fn forget_oldest<K, V>(map: &mut HashMap<K, V>, time: impl Fn(&V) -> Duration) {

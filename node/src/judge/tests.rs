@@ -6,10 +6,10 @@ use probe::signals::{Destination, Holder};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
     Container, ContainerExit, ContainerHealth, ContainerState, Direction, ExitCause, Failure, Flow, FlowKey, FlowOwner,
-    Host, InterfaceAddress, Limit, Listener, ListenerKey, Port, Process, Protocol, ResourceLimits,
+    Host, InterfaceAddress, Limit, Listener, ListenerKey, Port, Process, Protocol, ResourceLimits, Silence,
 };
 use topology::model::graph::FactChange;
-use topology::problems::{self, Problem, Severity};
+use topology::problems::{self, Problem, Severity, Silences};
 use topology::{ContainerId, HostLiveness, Netns, ProcessId};
 
 use super::*;
@@ -216,7 +216,81 @@ fn a_killed_database_is_one_problem_until_it_works_again() {
 
 #[test]
 fn each_cause_is_one_problem_with_the_right_subject() {
-    let cases: [(Incident, &[&str]); 13] = [
+    let cases: [(Incident, &[&str]); 22] = [
+        (
+            |it| {
+                for _ in 0..5 {
+                    let at = Some(it.now.at);
+                    it.change(DB, |db| db.oom_kill_at = at);
+                    it.pass(10);
+                }
+            },
+            &["Critical db oom-kills [api worker]"],
+        ),
+        // The client crashes before it can fail.
+        (
+            |it| {
+                it.exit(DB, 0, ExitCause::Requested);
+                it.close(API, DB_AT);
+                for _ in 0..5 {
+                    it.exit(API, 1, ExitCause::Unknown);
+                    it.pass(10);
+                }
+            },
+            &["Critical db stopped [api]"],
+        ),
+        (
+            |it| {
+                it.change(API, |api| api.networks.clear());
+                it.fail(API, [DB_AT, "db"], Failure::LookupError);
+            },
+            &["Critical api disconnected []"],
+        ),
+        (
+            |it| {
+                it.change(DB, |db| db.networks = [("shop".to_owned(), vec![[172, 17, 1, 99].into()])].into());
+                it.fail(API, [DB_AT; 2], Failure::TimedOut);
+            },
+            &["Critical db stale-address [api]"],
+        ),
+        // An old warning is not the cause.
+        (
+            |it| {
+                it.attempt(DB, "metrics", Some(Failure::NoSuchName), 1);
+                it.pass(600);
+                it.fail(API, [DB_AT; 2], Failure::TimedOut);
+            },
+            &["Critical db timed-out [api worker]"],
+        ),
+        // An old problem does not explain a new one.
+        (
+            |it| {
+                it.use_up(DB, Limit::Cpu, 90);
+                it.pass(600);
+                it.use_up(API, Limit::OpenFiles, 100);
+            },
+            &["Critical db throttled [api worker]", "Critical api files-full [web]"],
+        ),
+        (
+            |it| {
+                it.judges.remove("b");
+                it.fail(API, [PAYMENT_AT; 2], Failure::Unreachable);
+                it.writer.forget(&peer("b"));
+            },
+            &["Critical b host-lost [api]"],
+        ),
+        // Another server over IPv6 is no fallback.
+        (
+            |it| {
+                it.open(API, Direction::Outgoing, "[2001:db8::1]:80");
+                it.fail(API, [PAYMENT_AT; 2], Failure::Refused);
+            },
+            &["Critical payment refused [api]"],
+        ),
+        (
+            |it| it.attempt(API, "[fd00::4]:80", Some(Failure::Unreachable), 1),
+            &[], // It falls back to IPv4.
+        ),
         (
             |it| {
                 it.fail(API, [DB_AT, "db"], Failure::LookupTimedOut);
@@ -228,7 +302,7 @@ fn each_cause_is_one_problem_with_the_right_subject() {
         (|it| it.fail(API, [PAYMENT_AT; 2], Failure::TimedOut), &["Critical payment timed-out [api]"]),
         (|it| it.fail(API, [DB_AT, "172.17.1.4:81"], Failure::Refused), &["Critical api wrong-destination [web]"]),
         (|it| it.fail(API, [PAYMENT_AT, "paymnet"], Failure::NoSuchName), &["Critical api wrong-destination [web]"]),
-        (|it| it.attempt(API, "metrics", Some(Failure::NoSuchName), 1), &["Warning api wrong-destination []"]),
+        (|it| it.attempt(API, "metrics", Some(Failure::NoSuchName), 1), &["Warning api failing-destination []"]),
         (|it| it.use_up(API, Limit::Cpu, 90), &["Critical api throttled [web]"]),
         (|it| it.use_up(ADMIN, Limit::Cpu, 90), &["Warning admin throttled []"]),
         (|it| it.change(DB, |db| db.health = Some(ContainerHealth::Unhealthy)), &["Warning db unhealthy []"]),
@@ -279,7 +353,7 @@ fn each_cause_is_one_problem_with_the_right_subject() {
 
 #[test]
 fn routine_work_is_never_critical() {
-    let cases: [(&str, Incident); 8] = [
+    let cases: [(&str, Incident); 9] = [
         ("a redeployment of 30 s", |it| {
             it.lose_db(0, ExitCause::Requested);
             it.pass(30);
@@ -290,7 +364,25 @@ fn routine_work_is_never_critical() {
         ("a port scan", |it| {
             (1000..1100).for_each(|port| it.attempt(API, &format!("172.17.1.4:{port}"), Some(Failure::Refused), 1));
         }),
-        ("a fallback to IPv4", |it| it.attempt(API, "[fd00::4]:80", Some(Failure::Unreachable), 1)),
+        ("a redeployment with a connection that still waits", |it| {
+            it.attempt(API, DB_AT, Some(Failure::TimedOut), 1);
+            it.pass(28);
+            it.attempt(API, DB_AT, None, 2);
+            it.pass(14);
+            it.signals.clear();
+        }),
+        ("a dead optional server of a client with a rare call", |it| {
+            for round in 0..5 {
+                it.open(API, Direction::Outgoing, "192.0.2.1:443");
+                it.pass(6);
+                it.close(API, "192.0.2.1:443");
+                if round == 2 {
+                    it.attempt(API, "metrics", Some(Failure::NoSuchName), 1);
+                }
+                it.pass(54);
+            }
+            it.open(API, Direction::Outgoing, "192.0.2.1:443");
+        }),
         ("rare failures", |it| {
             it.attempt(API, DB_AT, None, 100);
             it.attempt(API, DB_AT, Some(Failure::TimedOut), 1);
@@ -372,4 +464,59 @@ async fn an_outage_outlasts_a_restart_of_its_peer() {
         }
         assert_eq!(shop.lines(), ["Critical payment timed-out [api]"]);
     }
+}
+
+#[test]
+fn a_silence_of_a_host_covers_no_other_host_that_is_lost_with_it() {
+    let mut shop = Shop::new();
+    ["b", "c"].into_iter().for_each(|host| shop.lose_host(host));
+    let (cluster, now) = (shop.writer.cluster(), shop.now.at);
+    for (subjects, from, want) in [(&["b"][..], 0, false), (&["b", "c"], 0, true), (&["b"], now.0 + 1, true)] {
+        let (from, until) = (Timestamp(from), Some(Timestamp(u64::MAX)));
+        let silence =
+            |subject: &&str| Silence { subject: (*subject).into(), from, until, person: String::new(), proof: None };
+        let mut problems = shop.problems();
+        Silences::of(&cluster, &Vec::from_iter(subjects.iter().map(silence)), now).mark(&cluster, &mut problems);
+        assert_eq!(problems[0].silence.is_some(), want, "{subjects:?} from {from}");
+    }
+}
+
+#[test]
+fn an_outage_ends_when_its_server_starts_although_the_client_has_not_tried_again() {
+    let mut shop = Shop::new();
+    for _ in 0..3 {
+        shop.lose_db(0, ExitCause::Requested);
+        shop.pass(2);
+        shop.signals.clear();
+        shop.pass(40);
+    }
+    assert_eq!(shop.lines(), ["Critical db stopped [api worker]"]);
+    let at = Some(shop.now.at);
+    shop.change(DB, |db| db.started_at = at);
+    shop.pass(10);
+    assert_eq!(shop.lines(), [""; 0]);
+}
+
+#[test]
+fn a_repair_causes_no_new_problem() {
+    let mut shop = Shop::new();
+    shop.writer.set_life(&peer("c"), HostLiveness::Suspect { since: shop.now.at });
+    shop.writer.set_life(&peer("b"), HostLiveness::Suspect { since: shop.now.at });
+    assert_eq!(shop.lines(), [""; 0], "a peer restarts");
+    shop.fail(API, [PAYMENT_AT; 2], Failure::TimedOut);
+    shop.pass(60);
+    ["b", "c"].into_iter().for_each(|host| shop.writer.set_life(&peer(host), HostLiveness::Live));
+    assert_eq!(shop.lines(), ["Critical b host-lost [api]"]);
+    shop.pass(2);
+    assert_eq!(shop.lines(), [""; 0]);
+
+    let mut shop = Shop::new();
+    for (client, server, at) in [(WORKER, DB, DB_AT), (WEB, API, "172.17.1.2:80")] {
+        shop.exit(server, 0, ExitCause::Requested);
+        shop.fail(client, [at, server.1], Failure::LookupTimedOut);
+    }
+    shop.pass(60);
+    let at = Some(shop.now.at);
+    [DB, API].into_iter().for_each(|server| shop.change(server, |it| it.started_at = at));
+    assert_eq!(shop.lines(), ["Critical api starting [web]", "Critical db starting [worker]"]);
 }

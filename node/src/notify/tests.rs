@@ -180,9 +180,11 @@ fn alertmanager_gets_an_open_outage_every_minute() {
 
 #[test]
 fn a_silence_delays_a_beginning_and_causes_no_false_end() {
-    let (subject, host_name, person) = Default::default();
-    let silenced =
-        [Problem { silence: Some(ActiveSilence { subject, host: None, host_name, until: None, person }), ..db() }];
+    let (subject, host_name, from, person) = Default::default();
+    let silenced = [Problem {
+        silence: Some(ActiveSilence { subject, host: None, host_name, from, until: None, person }),
+        ..db()
+    }];
     let mut peers = Peers::of_webhook();
     assert_eq!(peers.run(600, &silenced), "");
     assert_eq!(peers.run(10, &[db()]), "+db");

@@ -233,6 +233,7 @@ fn sample() -> Vec<Fact> {
             since: Timestamp(1),
             is_in_use: true,
             change: String::new(),
+            servers: Vec::new(),
         }),
         Fact::Services(vec![ServiceRule {
             pattern: RulePattern::Suffix("example.org".to_owned()),

@@ -28,6 +28,9 @@ impl Demo {
             failure: Failure::Unreachable,
             destination: format!("{}:{}", address(KILLED), killed.service.port.unwrap_or_default()),
             server: party(host, killed),
+            server_host: String::new(),
+            server_change: String::new(),
+            is_host_lost: false,
             has_worked: true,
             lost: Vec::new(),
         }));
@@ -36,7 +39,15 @@ impl Demo {
         let clients = all().filter(|(_, it)| is_client(it)).map(|(host, client)| (host, client, failing.clone()));
         for (host, container, kind) in clients.chain([(host, killed, SymptomKind::Crashed(exit))]) {
             let (serial, subject) = (container.number, party(host, container));
-            let symptom = Symptom { serial, subject, kind, since: exit.at, is_in_use: true, change: String::new() };
+            let symptom = Symptom {
+                serial,
+                subject,
+                kind,
+                since: exit.at,
+                is_in_use: true,
+                change: String::new(),
+                servers: Vec::new(),
+            };
             self.writer.apply(&host.peer, [FactChange::put(Fact::Symptom(symptom))]);
         }
     }

@@ -33,9 +33,6 @@ const LIST_MAX: usize = 16;
 /// Ports of DNS, DHCP, NTP, NetBIOS names, DHCPv6, DNS over TLS, SSDP, NAT-PMP, mDNS and LLMNR.
 const BASIC_PORTS: [u16; 13] = [53, 67, 68, 123, 137, 138, 546, 547, 853, 1900, 5351, 5353, 5355];
 
-/// Name of the process of a peer.
-const OWN_PROGRAM: &str = "scope";
-
 /// The machines of a cluster's networks that run no peer.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Unwatched<'a> {
@@ -158,7 +155,7 @@ impl Contact<'_> {
     /// See the list at the top of this file.
     fn shows_machine(&self, host_networks: &HashSet<IpNetwork>) -> bool {
         let flow = self.flow;
-        let is_of_peer = matches!(self.local, Endpoint::Process { process, .. } if process.name == OWN_PROGRAM);
+        let is_of_peer = matches!(self.local, Endpoint::Process { process, .. } if process.is_peer());
         let may_be_left_over = flow.remote_has_left || !(flow.open || host_networks.contains(&self.network));
         let may_be_stranger =
             flow.key.direction == Direction::Incoming && (self.may_be_router() || !address::is_private(self.address));

@@ -479,6 +479,12 @@ impl Process {
     /// Maximum length of a name, in bytes. A daemon can replace its arguments with a title of any length.
     pub const NAME_BYTES_MAX: usize = 64;
 
+    /// Whether it is a peer, also from a file such as `scope-0.2`. Its connections say nothing about applications.
+    #[must_use]
+    pub fn is_peer(&self) -> bool {
+        self.name.split(['-', '_', '.']).next() == Some("scope")
+    }
+
     /// A process of which only the id is known.
     #[must_use]
     pub fn new(id: ProcessId) -> Self {

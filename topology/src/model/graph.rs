@@ -149,7 +149,7 @@ impl HostGraph {
             Fact::Process(it) => put(&mut self.processes, it.id, it),
             Fact::Listener(it) => put(&mut self.listeners, it.key, it),
             Fact::UnixListener(it) => put(&mut self.unix_listeners, it.address, it.bounded()),
-            Fact::Symptom(it) => put(&mut self.symptoms, it.serial, it),
+            Fact::Symptom(it) => put(&mut self.symptoms, it.serial, it.bounded()),
             Fact::Silence(it) => put(&mut self.silences, it.key(), it),
             Fact::Flow(it) => {
                 flows.push((it.key, Some(it)));

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::fact::{Container, Fact, Image, OmittedEntries, Process};
+use super::fact::{Container, Fact, Image, OmittedEntries, Process, SymptomKind};
 
 /// The texts to remove. The default removes nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -30,7 +30,12 @@ impl Redaction {
             Fact::Image(image) => self.redact_image(image),
             Fact::Process(process) => self.redact_process(process),
             // A change can name variables.
-            Fact::Symptom(symptom) if self.env => symptom.change.clear(),
+            Fact::Symptom(symptom) if self.env => {
+                symptom.change.clear();
+                if let SymptomKind::Failing(edge) = &mut symptom.kind {
+                    edge.server_change.clear();
+                }
+            }
             // These facts come from the kernel, from DNS and from the settings of a peer.
             Fact::Host(_)
             | Fact::Listener(_)

@@ -5,16 +5,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use foldhash::HashMap;
 
 use super::lost_hosts::LostHosts;
+use super::routes;
 use super::rules::{self, Rule, Weight};
-use super::{Problem, ProblemEdge, Severity, cut, listed, stable_hash};
+use super::{EFFECT_LATER_MS, HOST_LOST, Problem, ProblemEdge, Severity, cut, listed, stable_hash};
 use crate::cluster::claims::Endpoint;
 use crate::cluster::{Cluster, HostEntry};
 use crate::describe::summary::container_label;
 use crate::model::fact::{Container, Direction, FailingEdge, Failure, Party, Symptom, SymptomKind};
 use crate::model::id::{HostId, Timestamp};
+use crate::model::liveness::HostLiveness;
 
 /// An effect can be noticed this many milliseconds before its cause, because hosts sample at intervals.
 const EFFECT_EARLIER_MS: u64 = 60_000;
+
+/// A server that starts within this many milliseconds of its first failure was redeployed, and not repaired.
+const REDEPLOYMENT_MS: u64 = 20_000;
 
 /// Maximum number of entries in each list of a problem.
 const LIST_MAX: usize = 32;
@@ -24,8 +29,9 @@ const LIST_MAX: usize = 32;
 struct Case {
     /// The finding that explains the most.
     best: Rule,
-    is_critical: bool,
-    since: Timestamp,
+    best_since: Timestamp,
+    /// The beginning of the first critical finding.
+    critical_since: Option<Timestamp>,
     evidence: Vec<String>,
     parties: BTreeSet<Party>,
     edges: BTreeSet<ProblemEdge>,
@@ -57,12 +63,22 @@ impl<'a> Cases<'a> {
             SymptomKind::Failing(edge) => Some((host, symptom, &**edge)),
             _ => None,
         });
-        let failing: Vec<_> = failing.collect();
-        let unresolved = failing.iter().filter(|(.., edge)| edge.has_worked && cases.may_be_dns(edge));
+        let mut failing: Vec<_> = failing.collect();
+        failing.retain(|(host, symptom, edge)| {
+            let Some((rule, subject)) = routes::explain(&host.graph, symptom, edge) else { return true };
+            let case = cases.add_between(&subject.name, rule, host, symptom, edge);
+            case.parties.insert(Party { host: Some(host.graph.peer.clone()), ..subject.clone() });
+            case.note_change(&symptom.subject, &symptom.change);
+            false
+        });
+        let unresolved =
+            failing.iter().filter(|(host, symptom, edge)| edge.has_worked && cases.may_be_dns(host, symptom, edge));
         let is_dns_down = unresolved.map(|(.., edge)| &edge.server.name).collect::<BTreeSet<_>>().len() > 1;
         for (host, symptom, edge) in failing {
-            if is_dns_down && cases.may_be_dns(edge) {
-                cases.add_dns(host, symptom, edge);
+            if is_dns_down && cases.may_be_dns(host, symptom, edge) {
+                cases.add_between(rules::DNS, rules::of_dns(), host, symptom, edge);
+            } else if let Some((departed, rule)) = cases.departed_host(edge) {
+                cases.add_between(&departed.name.clone(), rule, host, symptom, edge).parties.insert(departed);
             } else {
                 cases.add_failing(host, symptom, edge, &troubled);
             }
@@ -73,19 +89,32 @@ impl<'a> Cases<'a> {
     }
 
     pub(super) fn into_problems(self) -> Vec<Problem> {
-        self.cases.into_iter().map(|(subject, case)| case.into_problem(&subject)).collect()
+        // A peer that restarts is a suspect for some seconds.
+        let is_gone = |it: &Party| {
+            it.host
+                .as_ref()
+                .and_then(|it| self.cluster.host(it))
+                .is_some_and(|it| matches!(it.life, HostLiveness::Gone { .. }))
+        };
+        let is_certain = |case: &Case| {
+            case.best.weight != Weight::Lost || !case.edges.is_empty() || case.parties.iter().any(is_gone)
+        };
+        self.cases
+            .into_iter()
+            .filter(|(_, case)| is_certain(case))
+            .map(|(subject, case)| case.into_problem(&subject))
+            .collect()
     }
 
     /// Adds a finding, and returns the case of its subject.
     fn add(&mut self, subject: &str, rule: Rule, since: Timestamp) -> &mut Case {
         let case = self.cases.entry(subject.to_owned()).or_insert_with(|| {
             let (evidence, parties, edges, affected) = Default::default();
-            Case { best: rule.clone(), is_critical: false, since, evidence, parties, edges, affected }
+            Case { best: rule.clone(), best_since: since, critical_since: None, evidence, parties, edges, affected }
         });
-        case.since = case.since.min(since);
         // A crash loop says more than its newest crash.
-        if (rule.weight, !rule.harms_clients) < (case.best.weight, !case.best.harms_clients) {
-            case.best = rule;
+        if (rule.weight, !rule.harms_clients, since) < (case.best.weight, !case.best.harms_clients, case.best_since) {
+            (case.best, case.best_since) = (rule, since);
         }
         case
     }
@@ -100,8 +129,8 @@ impl<'a> Cases<'a> {
         };
         let is_alone = self.cluster.hosts().filter(|(_, host)| host.life.is_live()).count() == 1;
         self.lost.extend(lost.hosts.iter().map(|host| (&host.graph.peer, subject.to_owned())));
-        let case = self.add(subject, rules::rule("host-lost", Weight::Lost, false, predicate), lost.since);
-        case.is_critical |= lost.have_served();
+        let case = self.add(subject, rules::rule(HOST_LOST, Weight::Lost, false, predicate), lost.since);
+        case.note_harm(lost.have_served(), lost.since);
         case.parties.extend(lost.hosts.iter().map(|host| Party::of_host(&host.graph)));
         case.note(format!("the mesh has lost contact with {}", listed(&names)));
         if is_alone {
@@ -115,30 +144,72 @@ impl<'a> Cases<'a> {
         let container = self.container_of(&party);
         let rule = rules::of_symptom(&symptom.kind, container);
         let (is_critical, text) = (rule.harms_clients && symptom.is_in_use, sentence(host, &party, container, &rule));
-        let case = self.add(&party.name, rule, host.clock.ours(symptom.since));
-        case.is_critical |= is_critical;
+        let since = host.clock.ours(symptom.since);
+        let case = self.add(&party.name, rule, since);
+        case.note_harm(is_critical, since);
         case.note(text);
-        case.note_change(symptom);
+        case.note_change(&party, &symptom.change);
         case.parties.insert(party);
+        for server in &symptom.servers {
+            let Some((rule, text)) = self.why_down(server) else { continue };
+            let case = self.add(&server.name, rule, since);
+            case.note_harm(true, since);
+            case.note(text);
+            case.parties.insert(server.clone());
+            case.affected.insert(symptom.subject.name.clone());
+        }
     }
 
-    /// Whether a look-up gets an error or no response, although its server may run.
-    fn may_be_dns(&self, FailingEdge { failure, server, .. }: &FailingEdge) -> bool {
-        matches!(failure, Failure::LookupError | Failure::LookupTimedOut) && self.why_down(server).is_none()
+    /// Whether a look-up gets an error or no response, although its server may have run all the time.
+    fn may_be_dns(
+        &self,
+        host: &HostEntry,
+        symptom: &Symptom,
+        FailingEdge { failure, server, .. }: &FailingEdge,
+    ) -> bool {
+        matches!(failure, Failure::LookupError | Failure::LookupTimedOut)
+            && self.why_down(server).is_none()
+            && !self.has_started_after(server, host.clock.ours(symptom.since))
     }
 
-    fn add_dns(&mut self, host: &HostEntry, symptom: &Symptom, edge: &FailingEdge) {
+    /// Blames a failing edge on something between its client and its server, such as DNS or a network.
+    fn add_between(
+        &mut self,
+        subject: &str,
+        rule: Rule,
+        host: &HostEntry,
+        symptom: &Symptom,
+        edge: &FailingEdge,
+    ) -> &mut Case {
         let (client, server, destination) = (own_party(host, symptom), edge.server.clone(), edge.destination.clone());
-        let case = self.add(rules::DNS, rules::of_dns(), host.clock.ours(symptom.since));
-        case.is_critical = true;
+        let since = host.clock.ours(symptom.since);
+        let case = self.add(subject, rule, since);
+        case.note_harm(true, since);
         case.note(format!("{} {}", client.name, rules::of_client(edge)));
+        case.note_change(&server, &edge.server_change);
         case.affected.insert(client.name.clone());
         case.edges.insert(ProblemEdge { client, server, destination, failure: edge.failure });
+        case
+    }
+
+    /// The host that the client has lost, if the map does not show it as lost: it has left the map, or has just returned.
+    fn departed_host(&self, edge: &FailingEdge) -> Option<(Party, Rule)> {
+        let host = edge
+            .server
+            .host
+            .clone()
+            .filter(|it| edge.is_host_lost && !edge.server_host.is_empty() && !self.lost.contains_key(it))?;
+        let predicate =
+            if self.cluster.host(&host).is_some() { "is cut off from its clients" } else { "has left the map" };
+        let rule = rules::rule(HOST_LOST, Weight::Lost, false, predicate);
+        Some((Party { name: edge.server_host.clone(), host: Some(host), container: None }, rule))
     }
 
     /// Blames the server or the client of a failing edge. `troubled` has the subjects with a symptom of their own.
     fn add_failing(&mut self, host: &HostEntry, symptom: &Symptom, edge: &FailingEdge, troubled: &BTreeSet<String>) {
-        let (client, server, since) = (own_party(host, symptom), &edge.server, host.clock.ours(symptom.since));
+        let container = self.replica_of(&edge.server).map(|it| it.id.clone()).or_else(|| edge.server.container.clone());
+        let server = &Party { container, ..edge.server.clone() };
+        let (client, since) = (own_party(host, symptom), host.clock.ours(symptom.since));
         let lost_host = server.host.as_ref().and_then(|host| self.lost.get(host)).cloned();
         let down = self.why_down(server).filter(|_| lost_host.is_none());
         // The client can know a server by an alias.
@@ -155,16 +226,19 @@ impl<'a> Cases<'a> {
             }
             _ => {
                 let subject = lost_host.as_ref().or(lost_server.filter(|_| !blames_server)).unwrap_or(&server.name);
-                let (rule, state) =
-                    down.map_or_else(|| (rules::of_server(edge), None), |(rule, text)| (rule, Some(text)));
+                let (rule, state) = down.map_or_else(
+                    || (rules::of_server(edge, self.has_started_after(server, since)), None),
+                    |(rule, text)| (rule, Some(text)),
+                );
                 let case = self.add(subject, rule, since);
                 state.into_iter().chain([observed]).for_each(|text| case.note(text));
+                case.note_change(server, &edge.server_change);
                 case.parties.extend((*subject == server.name).then(|| server.clone()));
                 case.affected.insert(client.name.clone());
                 case
             }
         };
-        case.is_critical |= edge.has_worked || !edge.lost.is_empty();
+        case.note_harm(edge.has_worked || !edge.lost.is_empty(), since);
         let (server, destination) = (server.clone(), edge.destination.clone());
         case.edges.insert(ProblemEdge { client, server, destination, failure: edge.failure });
     }
@@ -173,13 +247,25 @@ impl<'a> Cases<'a> {
         self.cluster.host(party.host.as_ref()?)?.graph.containers.get(party.container.as_ref()?).map(AsRef::as_ref)
     }
 
+    /// The container of a party, or its successor.
+    fn replica_of(&self, party: &Party) -> Option<&'a Container> {
+        let graph = &self.cluster.host(party.host.as_ref()?).filter(|_| party.container.is_some())?.graph;
+        let replicas = graph.containers.values().filter(|it| Party::of_container(graph, it).name == party.name);
+        self.container_of(party)
+            .or_else(|| replicas.max_by_key(|it| (it.state.has_processes(), it.created_at)).map(AsRef::as_ref))
+    }
+
+    /// Whether a server has started well after its failures began.
+    fn has_started_after(&self, server: &Party, since: Timestamp) -> bool {
+        let started =
+            || Some(self.cluster.host(server.host.as_ref()?)?.clock.ours(self.replica_of(server)?.started_at?));
+        started().is_some_and(|at| at.0 > since.0.saturating_add(REDEPLOYMENT_MS))
+    }
+
     /// The rule and the evidence, if the facts show that a server does not run.
     fn why_down(&self, server: &Party) -> Option<(Rule, String)> {
         let host = self.cluster.host(server.host.as_ref()?).filter(|_| server.container.is_some())?;
-        let replicas =
-            || host.graph.containers.values().filter(|it| Party::of_container(&host.graph, it).name == server.name);
-        let newest = || replicas().max_by_key(|it| (it.state.has_processes(), it.created_at)).map(AsRef::as_ref);
-        let container = self.container_of(server).or_else(newest);
+        let container = self.replica_of(server);
         let rule = match container {
             None => rules::rule("removed", Weight::Cause, false, "was removed"),
             Some(container) if container.state.has_processes() => return None,
@@ -194,7 +280,7 @@ impl<'a> Cases<'a> {
 
     /// Adds the workloads that have edges to the subject of a critical case.
     fn add_clients(&mut self) {
-        let critical = self.cases.iter().filter(|(_, case)| case.is_critical);
+        let critical = self.cases.iter().filter(|(_, case)| case.critical_since.is_some());
         let containers = critical.flat_map(|(name, case)| case.parties.iter().map(move |party| (party, name)));
         let containers: HashMap<_, _> =
             containers.filter_map(|(it, name)| Some((it.container.clone()?, name.clone()))).collect();
@@ -222,16 +308,16 @@ impl<'a> Cases<'a> {
     /// Moves each case that can be an effect into the case of its cause. The oldest cases go last, so they stay in a cycle.
     fn follow_dependencies(&mut self) {
         let mut effects: Vec<_> = self.cases.iter().filter(|(_, case)| case.best.weight > Weight::Cause).collect();
-        effects.sort_by_key(|(_, case)| std::cmp::Reverse(case.since));
+        effects.sort_by_key(|(_, case)| std::cmp::Reverse(case.since()));
         let effects: Vec<String> = effects.into_iter().map(|(name, _)| name.clone()).collect();
         for name in effects {
             let Some(effect) = self.cases.remove(&name) else { continue };
             let explains = |cause: &&mut Case| {
-                cause.is_critical
-                    && cause.affected.contains(&name)
-                    && cause.since.0 <= effect.since.0.saturating_add(EFFECT_EARLIER_MS)
+                let (Timestamp(first), Timestamp(then)) = (cause.since(), effect.since());
+                let period = first.saturating_sub(EFFECT_EARLIER_MS)..=first.saturating_add(EFFECT_LATER_MS);
+                cause.critical_since.is_some() && cause.affected.contains(&name) && period.contains(&then)
             };
-            match self.cases.values_mut().filter(explains).min_by_key(|cause| (cause.best.weight, cause.since)) {
+            match self.cases.values_mut().filter(explains).min_by_key(|cause| (cause.best.weight, cause.since())) {
                 Some(cause) => cause.absorb(&name, effect),
                 None => drop(self.cases.insert(name, effect)),
             }
@@ -240,13 +326,22 @@ impl<'a> Cases<'a> {
 }
 
 impl Case {
+    /// An old warning does not make an outage older.
+    fn since(&self) -> Timestamp {
+        self.critical_since.map_or(self.best_since, |since| since.min(self.best_since))
+    }
+
+    fn note_harm(&mut self, is_critical: bool, since: Timestamp) {
+        self.critical_since = self.critical_since.into_iter().chain(is_critical.then_some(since)).min();
+    }
+
     fn note(&mut self, text: String) {
         if self.evidence.len() < LIST_MAX && !self.evidence.contains(&text) {
             self.evidence.push(text);
         }
     }
 
-    fn note_change(&mut self, Symptom { subject, change, .. }: &Symptom) {
+    fn note_change(&mut self, subject: &Party, change: &str) {
         if !change.is_empty() {
             self.note(format!("shortly before, {} was {change}", subject.name));
         }
@@ -258,18 +353,19 @@ impl Case {
             let (client, lost) = (&symptom.subject.name, listed(lost));
             self.note(format!("at the same time, {client} stopped using {lost}, so it probably has a wrong setting"));
         }
-        self.note_change(symptom);
+        self.note_change(&symptom.subject, &symptom.change);
     }
 
     fn absorb(&mut self, name: &str, effect: Self) {
         self.note(format!("{name} {}, probably as a result", effect.best.predicate));
+        self.note_harm(true, effect.since());
         self.affected.extend(effect.affected);
         self.edges.extend(effect.edges);
-        self.since = self.since.min(effect.since);
     }
 
     fn into_problem(mut self, subject: &str) -> Problem {
         self.affected.remove(subject);
+        let since = self.since();
         let is_own = |edge: &&ProblemEdge| edge.server.name == subject || self.best.weight == Weight::Lost;
         let failing: BTreeSet<&String> = self.edges.iter().filter(is_own).map(|edge| &edge.client.name).collect();
         let failing = Vec::from_iter(failing.into_iter().filter(|name| *name != subject));
@@ -281,14 +377,14 @@ impl Case {
         };
         Problem {
             id: format!("{:016x}", stable_hash(subject)),
-            severity: if self.is_critical { Severity::Critical } else { Severity::Warning },
+            severity: if self.critical_since.is_some() { Severity::Critical } else { Severity::Warning },
             kind: self.best.kind.to_owned(),
             subject: cut(subject.to_owned()),
             summary: cut(format!("{subject} {}", self.best.predicate)),
             impact: cut(impact),
             evidence: self.evidence.into_iter().map(cut).collect(),
             affected: self.affected.into_iter().take(LIST_MAX).map(cut).collect(),
-            since: self.since,
+            since,
             until: None,
             parties: self.parties.into_iter().take(LIST_MAX).collect(),
             edges: self.edges.into_iter().take(LIST_MAX).collect(),

@@ -9,9 +9,6 @@ use crate::model::liveness::HostLiveness;
 /// Two hosts are lost together if their last contacts are at most this many milliseconds apart. A live host can be silent for 45 s.
 const TOGETHER_MS: u64 = 60_000;
 
-/// Name of the process of a peer.
-const OWN_PROGRAM: &str = "scope";
-
 /// Hosts that were lost at about the same time.
 pub(super) struct LostHosts<'a> {
     /// Ordered by name.
@@ -37,7 +34,7 @@ impl<'a> LostHosts<'a> {
     pub(super) fn have_served(&self) -> bool {
         self.hosts.iter().filter(|host| matches!(host.life, HostLiveness::Gone { .. })).any(|host| {
             host.edges.iter().any(|edge| {
-                let is_peer = matches!(&edge.server, Endpoint::Process { process, .. } if process.name == OWN_PROGRAM);
+                let is_peer = matches!(&edge.server, Endpoint::Process { process, .. } if process.is_peer());
                 edge.seen_from == Direction::Incoming && edge.client.peer() != Some(&host.graph.peer) && !is_peer
             })
         })

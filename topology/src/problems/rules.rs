@@ -14,6 +14,8 @@ pub(super) enum Weight {
     CauseOrEffect,
     /// It shows that something is wrong, but not what.
     Sign,
+    /// It may always have been there, such as the look-up of an optional server.
+    Harmless,
 }
 
 /// The words and the weight of a finding.
@@ -37,7 +39,7 @@ pub(super) fn rule(kind: &'static str, weight: Weight, harms_clients: bool, pred
 
 /// The rule for a symptom as a finding about its own subject. `container` is that of the subject, if it still exists.
 pub(super) fn of_symptom(symptom: &SymptomKind, container: Option<&Container>) -> Rule {
-    use Weight::{Cause, CauseOrEffect, Sign};
+    use Weight::{Cause, CauseOrEffect, Harmless, Sign};
     match symptom {
         SymptomKind::Crashed(exit) => of_exit(*exit, container),
         SymptomKind::CrashLoop(exit) if exit.cause == ExitCause::OutOfMemory => {
@@ -46,10 +48,16 @@ pub(super) fn of_symptom(symptom: &SymptomKind, container: Option<&Container>) -
         SymptomKind::CrashLoop(exit) => {
             rule("crash-loop", CauseOrEffect, HARMS, format!("crashes again and again: {exit}"))
         }
+        SymptomKind::OomKills => {
+            rule("oom-kills", Cause, HARMS, format!("loses processes again and again: {}", out_of_memory(container)))
+        }
         SymptomKind::Frozen => rule("frozen", Cause, MAY_HARM, "is frozen by a signal such as SIGSTOP"),
         SymptomKind::Paused => rule("paused", Cause, MAY_HARM, "is paused"),
         SymptomKind::Unhealthy => rule("unhealthy", Sign, MAY_HARM, "fails its health check"),
         SymptomKind::Exhausted { limit, object, max } => of_limit(*limit, object, *max),
+        SymptomKind::Failing(edge) if edge.lost.is_empty() => {
+            rule("failing-destination", Harmless, MAY_HARM, of_client(edge))
+        }
         SymptomKind::Failing(edge) => rule("wrong-destination", CauseOrEffect, MAY_HARM, of_client(edge)),
     }
 }
@@ -99,9 +107,10 @@ pub(super) fn of_dns() -> Rule {
     rule("dns-failed", Weight::Cause, HARMS, "does not work: the look-ups of several names fail")
 }
 
-/// The rule for a failing edge as a finding about its server.
-pub(super) fn of_server(FailingEdge { failure, destination, .. }: &FailingEdge) -> Rule {
+/// The rule for a failing edge as a finding about its server. `has_started`: the server has started during the failures.
+pub(super) fn of_server(FailingEdge { failure, destination, .. }: &FailingEdge, has_started: bool) -> Rule {
     let (kind, predicate) = match failure {
+        _ if has_started => ("starting", "has started again, but its clients have not reached it yet".to_owned()),
         Failure::Refused => ("refused", format!("refuses connections at {destination}")),
         Failure::TimedOut => ("timed-out", format!("does not respond at {destination}: connections time out")),
         Failure::Unreachable => ("unreachable", format!("is unreachable at {destination}")),

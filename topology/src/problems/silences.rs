@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Problem, cut};
+use super::{HOST_LOST, Problem, cut};
 use crate::cluster::{Cluster, HostEntry};
 use crate::model::fact::Silence;
 use crate::model::id::{HostId, Timestamp};
@@ -19,6 +19,9 @@ pub struct ActiveSilence {
     pub host: Option<HostId>,
     /// The name of this host, or empty.
     pub host_name: String,
+    /// Its beginning.
+    #[serde(with = "rfc3339")]
+    pub from: Timestamp,
     /// Its end. `null` if it comes from a label of a container.
     #[serde(with = "rfc3339::option")]
     pub until: Option<Timestamp>,
@@ -38,6 +41,7 @@ impl Silences {
             subject: cut(silence.subject.clone()),
             host: host.map(|host| host.graph.peer.clone()),
             host_name: host.map(|host| host.graph.name().to_owned()).unwrap_or_default(),
+            from: silence.from,
             until: silence.until,
             person: cut(silence.person.clone()),
         };
@@ -52,11 +56,16 @@ impl Silences {
     /// Sets [`Problem::silence`] of each problem that is silenced on all its hosts.
     pub fn mark(&self, cluster: &Cluster, problems: &mut [Problem]) {
         for problem in problems {
-            let for_all = self.0.iter().find(|it| it.host.is_none() && it.subject == problem.subject);
+            // The subject of several lost hosts is the first one. A silence from before their loss means only this host.
+            let names_it = |it: &ActiveSilence| {
+                it.subject == problem.subject && (problem.kind != HOST_LOST || it.from >= problem.since)
+            };
+            let for_all = self.0.iter().find(|it| it.host.is_none() && names_it(it));
             let on = |host: &HostId| {
-                let name = cluster.host(host)?.graph.name();
+                let departed = || problem.parties.iter().find(|it| it.host.as_ref() == Some(host)).map(|it| &*it.name);
+                let name = cluster.host(host).map(|it| it.graph.name()).or_else(departed)?;
                 let applies = |it: &&ActiveSilence| it.host.as_ref().is_none_or(|own| own == host);
-                self.0.iter().filter(applies).find(|it| it.subject == problem.subject || it.subject == name)
+                self.0.iter().filter(applies).find(|it| names_it(it) || it.subject == name)
             };
             let on_each = || problem.hosts().map(on).reduce(Option::and).flatten();
             problem.silence = for_all.or_else(on_each).cloned();

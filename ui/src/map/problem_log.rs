@@ -1,6 +1,5 @@
 //! Remembers the problems that have ended, with their evidence.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::future::pending;
 use std::path::Path;
@@ -92,15 +91,16 @@ impl ProblemLog {
         let mut before = std::mem::take(open);
         for problem in current {
             // A problem is missing for a moment while its host is silent.
-            let is_interrupted = |it: &Problem| it.id == problem.id && it.until > Some(problem.since);
-            let known = before.remove(&problem.id).or_else(|| {
+            let is_interrupted = |it: &Problem| it.goes_on_as(problem) && it.until > Some(problem.since);
+            let goes_on = before.get(&problem.id).is_some_and(|known| known.goes_on_as(problem));
+            let known = goes_on.then(|| before.remove(&problem.id)).flatten().or_else(|| {
                 let position = ended.iter().rposition(is_interrupted)?;
                 *is_unsaved = true;
                 Some(ended.remove(position))
             });
+            let known = known.filter(|known| known.severity <= problem.severity);
             let since = known.as_ref().map_or(problem.since, |known| known.since.min(problem.since));
-            let rank = |it: &Problem| (it.severity, Reverse(it.evidence.len()));
-            let worst = known.filter(|known| rank(known) < rank(problem)).unwrap_or_else(|| problem.clone());
+            let worst = known.filter(|known| known.says_more_than(problem)).unwrap_or_else(|| problem.clone());
             open.insert(problem.id.clone(), Problem { since, until: None, ..worst });
         }
         for problem in before.into_values() {

@@ -17,6 +17,7 @@ use std::time::Duration;
 use access::{Role, TokenError, TokenForm};
 use api::ErrorCode;
 use axum::http::Uri;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use topology::model::fact::{Party, Silence, SilenceProof};
 use topology::model::graph::{FactMap, HostGraph};
@@ -42,6 +43,9 @@ const TIMED_MAX: usize = 64;
 /// The silence of a label lasts this much longer than its last container, because the removal can cause a problem.
 const LABEL_KEPT: Duration = Duration::from_mins(2);
 
+/// Maximum number of silences of hosts that have left the map.
+const DEPARTED_MAX: usize = 1024;
+
 type Entries = BTreeMap<u64, Silence>;
 
 /// All clones share the silences. The default is only in memory.
@@ -49,6 +53,8 @@ type Entries = BTreeMap<u64, Silence>;
 pub struct SilenceStore {
     entries: Arc<watch::Sender<Entries>>,
     file: StoredList,
+    /// The timed silences of hosts that have left the map. A person silences a host in order to shut it down.
+    of_departed: Arc<Mutex<Vec<ActiveSilence>>>,
 }
 
 /// Why a silence cannot be set or ended.
@@ -82,6 +88,7 @@ impl SilenceStore {
             Ok(list) => Self {
                 entries: Arc::new(watch::Sender::new(list.into_iter().map(|it| (it.key(), it)).collect())),
                 file,
+                ..Self::default()
             },
             Err(error) => {
                 warn!(%error, file = %path.display(), "cannot read the silences, so new ones are not stored: remove the file");
@@ -100,7 +107,14 @@ impl SilenceStore {
     pub fn mark(&self, cluster: &Cluster, problems: &mut [Problem], now: Timestamp) -> Vec<ActiveSilence> {
         let is_verified = |it: &&Silence| it.proof.is_some() && now.seconds_until(it.from) <= FUTURE_MAX.as_secs();
         let verified: Vec<Silence> = self.entries.borrow().values().filter(is_verified).cloned().collect();
-        let silences = Silences::of(cluster, &verified, now);
+        let mut silences = Silences::of(cluster, &verified, now);
+        silences.0.extend(
+            self.of_departed.lock().iter().filter(|it| it.from <= now && is_departed(it, cluster, now)).cloned(),
+        );
+        // A silence for all hosts also replaces that of a host that has not received it.
+        let is_replaced =
+            |old: &ActiveSilence| verified.iter().any(|it| it.subject == old.subject && it.from >= old.from);
+        silences.0.retain(|it| it.host.is_none() || it.until.is_none() || !is_replaced(it));
         silences.mark(cluster, problems);
         silences.0
     }
@@ -143,6 +157,11 @@ impl SilenceStore {
     }
 }
 
+/// Whether a timed silence lasts, and belongs to a host that is not in the cluster.
+fn is_departed(silence: &ActiveSilence, cluster: &Cluster, now: Timestamp) -> bool {
+    silence.until > Some(now) && silence.host.as_ref().is_some_and(|host| cluster.host(host).is_none())
+}
+
 /// All peers must choose the same one of two silences.
 fn replaces(new: &Silence, old: &Silence) -> bool {
     (new.from, new.until) > (old.from, old.until)
@@ -153,6 +172,8 @@ fn replaces(new: &Silence, old: &Silence) -> bool {
 pub(crate) struct SilenceFollower {
     /// The silences of each host that were verified last. Hosts without silences are missing.
     read: HashMap<HostId, FactMap<u64, Silence>>,
+    /// The silences for single hosts in the last cluster.
+    of_hosts: Vec<ActiveSilence>,
     /// When each workload with the label last had a container or a problem.
     labelled: HashMap<String, Timestamp>,
 }
@@ -179,6 +200,12 @@ impl SilenceFollower {
             }
         }
         self.read = read;
+        let before = std::mem::replace(&mut self.of_hosts, Silences::of(cluster, &[], now).0);
+        let mut of_departed = auth.silences.of_departed.lock();
+        of_departed.extend(before);
+        of_departed.retain(|it| is_departed(it, cluster, now));
+        of_departed.truncate(DEPARTED_MAX);
+        drop(of_departed);
         report(auth.silences.change(|entries| {
             entries.retain(|_, it| it.lasts_at(now) || (it.proof.is_some() && is_recent(it, now)));
             Ok(())
@@ -260,7 +287,7 @@ pub(crate) fn requested(uri: &Uri, person: Option<String>) -> Result<Silence, Ap
         return Err(bad_parameter("from", text("from"), "it is the present time; check the clocks"));
     }
     if from.seconds_until(until) > DURATION_MAX.as_secs() {
-        return Err(bad_parameter("until", text("until"), "a silence lasts at most 30 days"));
+        return Err(ApiError::new(ErrorCode::BadParameter, &"a silence lasts at most 30 days"));
     }
     let (subject, person) = (subject.to_owned(), person.unwrap_or_default());
     Ok(Silence { subject, from, until: Some(until), person, proof: None })

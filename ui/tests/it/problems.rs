@@ -1,9 +1,12 @@
 //! Open, ended and silenced problems in `/api/problems`.
 
+use std::time::Duration;
+
 use access::{Role, TokenClaims};
 use axum::http::StatusCode;
 use jiff::SignedDuration;
 use serde_json::Value;
+use tokio::time::timeout;
 use topology::model::fact::{Container, Fact, Party, Silence, Symptom, SymptomKind};
 use topology::model::graph::FactChange;
 use topology::{FactKey, HostId, Timestamp};
@@ -13,7 +16,15 @@ use crate::hosts::{HostOptions, TestHost, TestMesh, bearer, delegation, login};
 
 pub(crate) fn paused(serial: u32, name: &str) -> Fact {
     let (subject, kind) = (Party::outside(name.to_owned()), SymptomKind::Paused);
-    Fact::Symptom(Symptom { serial, subject, kind, since: Timestamp(1), is_in_use: false, change: String::new() })
+    Fact::Symptom(Symptom {
+        serial,
+        subject,
+        kind,
+        since: Timestamp(1),
+        is_in_use: false,
+        change: String::new(),
+        servers: Vec::new(),
+    })
 }
 
 #[tokio::test]
@@ -46,7 +57,7 @@ async fn two_hosts() -> [TestHost; 2] {
     hosts
 }
 
-/// Asks `peer-a` for a silence. Returns the status and the body.
+/// Asks a host for a silence. Returns the status and the body.
 async fn silence(host: &TestHost, token: &str, subject: &str, hours: i64) -> (u16, String) {
     let from = jiff::Timestamp::now();
     let path = host
@@ -65,8 +76,10 @@ fn publish(to: &mut TestHost, origin: &str, silences: impl IntoIterator<Item = S
         .write(|writer| writer.apply(&host_id(origin), silences.into_iter().map(Fact::Silence).map(FactChange::put)));
 }
 
-async fn wait_stored(host: &TestHost, is_wanted: impl Fn(&Silence) -> bool) {
-    drop(host.silences.changes().wait_for(|all| all.values().any(&is_wanted)).await);
+async fn wait_stored(host: &TestHost, is_wanted: impl Fn(&[&Silence]) -> bool) {
+    let mut changes = host.silences.changes();
+    let found = timeout(Duration::from_secs(60), changes.wait_for(|all| is_wanted(&Vec::from_iter(all.values()))));
+    assert!(found.await.is_ok(), "{:?}", stored(host));
 }
 
 async fn silenced(host: &TestHost) -> Vec<Value> {
@@ -90,7 +103,7 @@ async fn a_silence_of_the_operator_covers_each_host_that_has_verified_it() {
     let forged = Silence { subject: "shop/db".to_owned(), proof: Some(proof), ..first.clone() };
     publish(&mut b, "peer-0", [forged]);
     publish(&mut b, "peer-1", [Silence { subject: "shop/db".to_owned(), ..first.clone() }]);
-    wait_stored(&b, |_| true).await;
+    wait_stored(&b, |all| !all.is_empty()).await;
     assert_eq!((stored(&b), silenced(&b).await), (stored(&a), vec!["shop/web".into()]));
 
     let (status, reason) = silence(&a, &a.key.sign(&login(Role::Host)), "shop/web", 0).await;
@@ -98,7 +111,7 @@ async fn a_silence_of_the_operator_covers_each_host_that_has_verified_it() {
     assert_eq!(silence(&a, &a.session(Role::Lifecycle), "shop/web", 0).await.0, 200);
     publish(&mut b, "peer-a", stored(&a));
     publish(&mut b, "peer-z", [first.clone()]);
-    wait_stored(&b, |it| *it != first).await;
+    wait_stored(&b, |all| *all[0] != first).await;
     assert_eq!((stored(&b), silenced(&b).await), (stored(&a), vec![]), "an ended silence returns");
 }
 
@@ -116,6 +129,8 @@ async fn a_token_for_one_host_silences_only_this_host() {
     assert_eq!(silenced(&b).await, [""; 0]);
     publish(&mut b, "peer-a", [Silence { subject: "a".to_owned(), ..own }]);
     assert_eq!(silenced(&b).await, ["shop/db"], "the name of a host stands for its workloads");
+    assert_eq!(silence(&b, &b.session(Role::Lifecycle), "a", 0).await.0, 200);
+    assert_eq!(silenced(&b).await, [""; 0], "the operator cannot end the silence of a lost host");
 }
 
 #[tokio::test]
@@ -130,10 +145,10 @@ async fn a_label_silences_a_workload_until_it_has_a_container_without_it() {
     };
     let facts = [labelled('d', "removed"), labelled('e', "replaced")];
     a.served.write(|writer| writer.apply(&peer(), facts.map(FactChange::put)));
-    wait_stored(&a, |it| it.subject == "a/replaced").await;
+    wait_stored(&a, |all| all.len() == 2).await;
     let changes =
         [FactChange::Remove(FactKey::Container(id('d'))), FactChange::put(Fact::Container(plain('e', "replaced")))];
     a.served.write(|writer| writer.apply(&peer(), changes));
-    drop(a.silences.changes().wait_for(|all| all.len() == 1).await);
+    wait_stored(&a, |all| all.len() == 1).await;
     assert_eq!(stored(&a)[0].subject, "a/removed");
 }

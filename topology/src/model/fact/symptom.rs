@@ -7,6 +7,7 @@ use super::{Container, ContainerExit, Process};
 use crate::model::graph::HostGraph;
 use crate::model::id::{ContainerId, HostId, Timestamp};
 use crate::model::workload::Workload;
+use crate::problems::TEXT_BYTES_MAX;
 
 /// A signal that has been bad for a while. Its fact exists until the signal is good again. It has no rates, so it seldom changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,11 +26,40 @@ pub struct Symptom {
     /// A recent change of the subject, as text for people: `replaced: image api:1.0 → api:1.1`. Empty if there was none.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub change: String,
+    /// For a crash loop: the servers that the subject has used shortly before. It can crash too early for a failing edge.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub servers: Vec<Party>,
 }
 
 impl Symptom {
     /// Maximum number of symptoms of a host. Readers ignore further ones.
     pub const PER_HOST_MAX: usize = 64;
+
+    /// Maximum length of [`Self::servers`] and of [`FailingEdge::lost`].
+    pub const SERVERS_MAX: usize = 8;
+
+    /// Limits the size of a symptom from another host.
+    pub(crate) fn bounded(mut self) -> Self {
+        self.servers.truncate(Self::SERVERS_MAX);
+        let mut texts = vec![&mut self.subject.name, &mut self.change];
+        texts.extend(self.servers.iter_mut().map(|server| &mut server.name));
+        match &mut self.kind {
+            SymptomKind::Failing(edge) => {
+                edge.lost.truncate(Self::SERVERS_MAX);
+                texts.extend([
+                    &mut edge.destination,
+                    &mut edge.server.name,
+                    &mut edge.server_host,
+                    &mut edge.server_change,
+                ]);
+                texts.extend(&mut edge.lost);
+            }
+            SymptomKind::Exhausted { object, .. } => texts.push(object),
+            _ => {}
+        }
+        texts.into_iter().for_each(|text| text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX)));
+        self
+    }
 }
 
 /// The kinds of a [`Symptom`].
@@ -51,6 +81,8 @@ pub enum SymptomKind {
     Crashed(ContainerExit),
     /// The containers fail again and again. This is the first of these exits.
     CrashLoop(ContainerExit),
+    /// The kernel kills processes of a container again and again, because it is out of memory. Its first process survives.
+    OomKills,
     /// The health check of a container fails.
     Unhealthy,
     /// A container is paused.
@@ -68,6 +100,15 @@ pub struct FailingEdge {
     pub destination: String,
     /// The last known owner of the destination.
     pub server: Party,
+    /// The name of the host of the server, which may leave the map. Empty if the destination has not worked, or is outside.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub server_host: String,
+    /// Whether the mesh has lost the host of the server when the failures began.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_host_lost: bool,
+    /// Like [`Symptom::change`], for a server on the host of the client.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub server_change: String,
     /// Whether the host has seen connections to this server and port, or to this name.
     pub has_worked: bool,
     /// The names of the servers that the client has stopped using when the failures began.
