@@ -155,9 +155,6 @@ pub async fn run(
     ready: impl FnOnce(&HostId),
 ) -> Result<(), RunError> {
     let identity = SharedIdentity::new(Identity::open(config.state_dir.clone())?);
-    if let Err(error) = config.notify.store(&config.state_dir) {
-        tracing::warn!(%error, "`scope notify test` cannot find the URLs of this peer");
-    }
     // The port stays open while the peer changes its key.
     let listener = listener.map(TcpListener::into_std).transpose().map_err(RunError::Http)?;
     let mut ready = Some(ready);
@@ -274,6 +271,7 @@ async fn run_with_key(
     // The hosts of a demo have no peers that could send metrics or respond to queries.
     let app = if config.demo.is_some() { app.showing_demo() } else { app.fetching_metrics(blocks) };
     let app = app.reporting_viewers(viewed_at).measuring_clocks(clock_requests).with_history(stores);
+    let app = app.with_notify_test(Arc::new(config.notify.clone()));
     ready(&peer);
     tasks.spawn(ui::serve(listeners, app.with_aggregated_addresses(aggregated_addresses), stop.clone()));
     let result = until_stopped(&mut tasks, &stop).await;

@@ -16,7 +16,8 @@ mod tests;
 
 use std::time::{Duration, Instant};
 
-use gossip::identity::state_dir::{StateDir, StateDirError};
+use api::status::NotifyResult;
+use futures_util::future::{BoxFuture, join_all};
 use limits::Backoff;
 use probe::schedule::{ClockReading, read_clocks};
 use probe::{ProbeUpdate, SourceId, UpdateSender};
@@ -26,14 +27,12 @@ use topology::model::fact::Fact;
 use topology::problems::{self, Severity};
 use topology::{Cluster, HostId};
 use tracing::{info, warn};
+pub use ui::NotifyTest;
 use ui::SilenceStore;
 
 use duty::{Offer, Role};
 use outages::{Message, Outages};
 pub use target::NotifyTarget;
-
-/// Name of the file in the state directory that has the URLs of the running peer, for `scope notify test`.
-pub const TARGETS_FILE: &str = "notify.urls";
 
 /// Time between two rounds.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -61,13 +60,8 @@ impl NotifyConfig {
         self.targets.iter().filter_map(NotifyTarget::secret_host).collect()
     }
 
-    /// Writes or removes [`TARGETS_FILE`].
-    pub(crate) fn store(&self, directory: &StateDir) -> Result<(), StateDirError> {
-        if self.targets.is_empty() {
-            return directory.remove(TARGETS_FILE);
-        }
-        let lines: Vec<String> = self.targets.iter().map(NotifyTarget::secret_text).collect();
-        directory.write(TARGETS_FILE, 0o600, lines.join("\n").as_bytes())
+    fn least_severity(&self) -> Severity {
+        if self.with_warnings { Severity::Warning } else { Severity::Critical }
     }
 
     /// A task for each target, so that a slow one delays no other. It runs until the hub has ended.
@@ -78,12 +72,20 @@ impl NotifyConfig {
         silences: &SilenceStore,
         updates: &UpdateSender,
     ) -> Vec<impl Future<Output = ()> + use<>> {
-        let least = if self.with_warnings { Severity::Warning } else { Severity::Critical };
         let task = |target: &NotifyTarget| {
-            let notifier = Notifier::new(own.clone(), target, least, Instant::now());
+            let notifier = Notifier::new(own.clone(), target, self.least_severity(), Instant::now());
             run(notifier, target.clone(), self.link.clone(), cluster.clone(), silences.clone(), updates.clone())
         };
         self.targets.iter().map(task).collect()
+    }
+}
+
+impl NotifyTest for NotifyConfig {
+    fn send_samples(&self) -> BoxFuture<'_, Vec<NotifyResult>> {
+        Box::pin(join_all(self.targets.iter().map(|target| {
+            let name = format!("{}, {target}", SourceId::Notify(target.id(self.least_severity())));
+            async { NotifyResult { target: name, error: target.send_sample().await.err() } }
+        })))
     }
 }
 
@@ -187,14 +189,15 @@ impl Notifier {
     }
 
     fn next_message(&self, now: Instant) -> Option<Message> {
-        let may_send = self.was_sender && self.role == Role::Sender && self.backoff.is_due(now);
-        may_send.then(|| self.outages.next_message(now)).flatten()
+        let is_sender = self.was_sender && self.role == Role::Sender;
+        self.backoff.is_due(now).then(|| self.outages.next_message(now, is_sender)).flatten()
     }
 
     fn sent(&mut self, now: Instant, message: &Message, result: Result<(), String>) {
         self.failure = result.err();
         if self.failure.is_some() {
             self.backoff.failed(now);
+            self.outages.fail(message);
         } else {
             self.backoff.succeeded(now);
             self.outages.confirm(now, message);

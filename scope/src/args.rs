@@ -24,7 +24,7 @@ pub(crate) use hosted::service::ServiceArgs;
 pub(crate) use hosted::tenant::{InviteArgs, LimitArgs, TenantArgs, TenantCommand, TokenArgs};
 pub(crate) use launch::control::read_certificate;
 pub(crate) use launch::given::GivenFlags;
-pub(crate) use launch::notify::{NotifyCommand, NotifyTestArgs, add_targets};
+pub(crate) use launch::notify::{NotifyCommand, NotifyTestArgs};
 pub(crate) use launch::stored_history::ShowArgs;
 pub(crate) use launch::{HTTP_PORT, LaunchArgs, LogFormat};
 pub(crate) use list::{EdgesArgs, Listed, ProblemsArgs, PsArgs, SilenceArgs};
@@ -126,7 +126,8 @@ pub(crate) enum CliCommand {
     Problems(ProblemsArgs),
     /// Stop the notifications about a problem, a workload or a host for a time
     ///
-    /// The problems stay visible. With the operator key, the silence covers all hosts. Without it, it covers only this host.
+    /// The problems stay visible. With the operator key, also that of `scope open`, the silence covers all hosts. Otherwise it covers only
+    /// this host.
     ///
     /// Examples: `scope silence shop/db --for 30m`; `scope silence shop/db --end`; `scope silence` lists the silences.
     Silence(SilenceArgs),

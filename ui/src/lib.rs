@@ -76,6 +76,7 @@ pub use past::stores::History;
 pub use prometheus_client::registry::Registry;
 pub use rpc::clocks::ClockRequests;
 pub use rpc::metrics::FetchedMetrics;
+pub use status::NotifyTest;
 
 /// The peer's description of itself at `/api`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -116,6 +117,7 @@ pub struct App {
     fetched_metrics: Option<mpsc::Sender<FetchedMetrics>>,
     viewed_at: watch::Sender<Option<std::time::Instant>>,
     clock_requests: Option<ClockRequests>,
+    notify_test: Option<Arc<dyn NotifyTest>>,
     history: History,
     map_hosts: MapHosts,
     limits: ServerLimits,
@@ -145,6 +147,7 @@ impl App {
             fetched_metrics: None,
             viewed_at: watch::Sender::default(),
             clock_requests: None,
+            notify_test: None,
             history: History::default(),
             map_hosts: MapHosts::Peers,
             limits: ServerLimits::default(),
@@ -173,6 +176,12 @@ impl App {
     #[must_use]
     pub fn measuring_clocks(self, requests: ClockRequests) -> Self {
         Self { clock_requests: Some(requests), ..self }
+    }
+
+    /// Lets root test the notifications.
+    #[must_use]
+    pub fn with_notify_test(self, test: Arc<dyn NotifyTest>) -> Self {
+        Self { notify_test: Some(test), ..self }
     }
 
     /// Shows the past, and responds to queries about it.

@@ -8,26 +8,38 @@ use std::sync::Arc;
 
 use api::past::Period;
 use api::peers::MeshReport;
-use api::status::{About, Capabilities, Health};
+use api::status::{About, Capabilities, Health, NotifyResult};
 use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::http::header::CONTENT_TYPE;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
+use futures_util::future::BoxFuture;
 use topology::Timestamp;
 
 use crate::History;
+use crate::auth::{AccessError, Auth, Caller, Identity};
 use crate::http::encoding::shared_json::SharedJson;
+use crate::http::error::ApiError;
 use crate::page::embedding::EmbedOrigin;
+use crate::server::host_check::check_name;
 use crate::server::metrics::{CurrentCounts, MEDIA_TYPE, encoded};
 use crate::server::{MapHosts, Server};
 use crate::status::store_metrics::StoreMetrics;
 use crate::views::live::LiveViews;
 
+/// Sends sample notifications.
+pub trait NotifyTest: std::fmt::Debug + Send + Sync {
+    /// Sends one to each target of the peer.
+    fn send_samples(&self) -> BoxFuture<'_, Vec<NotifyResult>>;
+}
+
 /// The state of the routes that describe this peer.
 pub(crate) struct StatusApi {
     pub(crate) server: Arc<Server>,
+    pub(crate) auth: Arc<Auth>,
+    pub(crate) notify_test: Option<Arc<dyn NotifyTest>>,
     pub(crate) live: Arc<LiveViews>,
     pub(crate) history: History,
     /// Whether this peer shows the recording of another host, as `scope open` does.
@@ -76,7 +88,7 @@ async fn health(State(api): State<Arc<StatusApi>>, request: Parts) -> Json<Healt
 
 /// The metrics of the peer, of its containers and edges, and of the problems, for Prometheus.
 #[utoipa::path(get, path = "/metrics", responses((status = 200, body = String, content_type = "text/plain")))]
-async fn metrics(State(api): State<Arc<StatusApi>>) -> Response {
+async fn metrics(State(api): State<Arc<StatusApi>>, caller: Caller, request: Parts) -> Response {
     api.store_metrics.update(&api.history).await;
     let cluster = api.server.cluster.borrow().clone();
     let text = api.server.metrics.text(&CurrentCounts {
@@ -87,8 +99,29 @@ async fn metrics(State(api): State<Arc<StatusApi>>) -> Response {
         peers: api.server.peers.borrow().lives(),
         version: cluster.version(),
     });
-    let of_map = api.server.renders.run(|| encoded(&map_metrics::registry(&cluster, &api.server.about.id))).await;
+    // A page of another site could read the map by DNS rebinding.
+    let has_token = matches!(caller.identity, Identity::Token(_));
+    if !has_token && check_name(&api.server, &request.uri, &request.headers, &caller.source).is_err() {
+        let note = "# Containers, edges and problems need a token, or a name that this peer knows: see --allow-host.\n";
+        return ([(CONTENT_TYPE, MEDIA_TYPE)], text + note).into_response();
+    }
+    let of_map = || {
+        let mut problems = topology::problems::of(&cluster);
+        api.auth.silences.mark(&cluster, &mut problems, api.server.clock.now());
+        encoded(&map_metrics::registry(&cluster, &api.server.about.id, &problems))
+    };
+    let of_map = api.server.renders.run(of_map).await;
     ([(CONTENT_TYPE, MEDIA_TYPE)], text + of_map.as_str()).into_response()
+}
+
+/// Sends a sample notification to each URL of this peer. Only over the socket in the state directory.
+#[utoipa::path(post, path = "/api/notify/test", responses((status = 200, body = Vec<NotifyResult>)))]
+async fn notify_test(State(api): State<Arc<StatusApi>>, request: Parts) -> Result<Json<Vec<NotifyResult>>, ApiError> {
+    if Caller::of(&api.auth, &request)?.identity != Identity::Root {
+        return Err(AccessError::OnlyLocal.into());
+    }
+    let Some(test) = &api.notify_test else { return Ok(Json(Vec::new())) };
+    Ok(Json(test.send_samples().await))
 }
 
 /// This description of the API.

@@ -2,6 +2,7 @@
 //!
 //! An outage is a problem as people think of it. It outlasts a short gap, and a new diagnosis with another subject.
 
+use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use probe::schedule::ClockReading;
@@ -19,6 +20,12 @@ pub(super) const REFRESH: Duration = Duration::from_secs(60);
 /// A dead sender can look live for 45 s. So a standby keeps an outage for this time, if it never saw the sender announce it.
 const UNCONFIRMED_KEPT: Duration = Duration::from_secs(90);
 
+/// The outage of a lost host ends after this time, although the host has not returned.
+const LOST_KEPT: Duration = Duration::from_hours(24);
+
+/// When a cause is repaired, its remaining symptoms can look like several problems. They end within this time.
+const FADING: Duration = Duration::from_secs(12);
+
 /// Maximum number of outages. While a target fails, the oldest ended ones give way.
 const OUTAGES_MAX: usize = 2 * PROBLEMS_MAX;
 
@@ -34,15 +41,23 @@ pub(super) struct Message {
 
 #[derive(Debug)]
 struct Outage {
+    /// The first description, with the summary and the kind that were announced.
     first: Problem,
     /// The last full description at the worst severity.
     newest: Problem,
+    began: ClockReading,
     seen: ClockReading,
     has_ended: bool,
+    /// Whether one of its hosts was missing at its end.
+    is_end_unsure: bool,
     /// Whether the target knows that it has begun.
     is_announced: bool,
     /// The last message of this peer.
     sent_at: Option<Instant>,
+    /// Failed attempts since then. A message that the target refuses must not block the others.
+    failures: u32,
+    /// When one of its hosts was last silent. The mesh forgets such a host after some minutes.
+    lost_at: Option<Instant>,
 }
 
 /// The outages that are open, or whose end the target does not know yet. The oldest one is first.
@@ -52,11 +67,13 @@ pub(super) struct Outages {
     least: Severity,
     needs_refresh: bool,
     outages: Vec<Outage>,
+    /// The IDs of the problems that may be remains of an outage, and when they were first seen.
+    doubted: HashMap<String, Instant>,
 }
 
 impl Outages {
     pub(super) fn new(least: Severity, needs_refresh: bool) -> Self {
-        Self { least, needs_refresh, outages: Vec::new() }
+        Self { least, needs_refresh, outages: Vec::new(), doubted: HashMap::new() }
     }
 
     /// Takes all current problems.
@@ -64,12 +81,12 @@ impl Outages {
         let least = self.least;
         let severe = || problems.iter().filter(move |problem| problem.severity <= least);
         for outage in &mut self.outages {
-            // A critical problem that becomes a warning has not ended.
-            let same = problems.iter().find(|problem| problem.id == outage.newest.id);
+            let same = problems.iter().find(|problem| outage.newest.goes_on_as(problem));
             if let Some(problem) = same.filter(|problem| !outage.has_ended || problem.severity <= least) {
                 outage.continue_as(problem, now);
             }
         }
+        self.doubted.retain(|id, _| severe().any(|problem| problem.id == *id));
         // A silence prevents new outages. One that has begun still ends with a message.
         for problem in severe().filter(|problem| problem.silence.is_none()) {
             if self.outages.iter().any(|it| it.newest.id == problem.id && !it.has_ended) {
@@ -83,11 +100,9 @@ impl Outages {
                 None => self.begin(problem, now),
             }
         }
-        for outage in self.outages.iter_mut().filter(|it| !it.has_ended && it.seen.clock != now.clock) {
-            let is_absorbed = severe().any(|problem| problem.affected.contains(&outage.newest.subject));
+        for outage in self.outages.iter_mut().filter(|it| !it.has_ended) {
             // The symptoms of a silent host are unknown.
-            let is_unknown = outage.hosts().any(|host| cluster.host(host).is_some_and(|host| !host.life.is_live()));
-            if is_absorbed || is_unknown {
+            if outage.has_lost_host(cluster, now.clock) || severe().any(|problem| problem.may_explain(&outage.newest)) {
                 outage.seen = now;
             } else if now.clock.duration_since(outage.seen.clock) >= GAP {
                 outage.end(cluster);
@@ -96,24 +111,50 @@ impl Outages {
     }
 
     fn begin(&mut self, problem: &Problem, seen: ClockReading) {
+        let is_younger =
+            |it: &Outage| !it.has_ended && it.began.at > problem.since && it.began.clock + FADING < seen.clock;
+        if self.outages.iter().any(is_younger)
+            && seen.clock < *self.doubted.entry(problem.id.clone()).or_insert(seen.clock) + FADING
+        {
+            return;
+        }
         if self.outages.len() >= OUTAGES_MAX {
             let Some(oldest) = self.outages.iter().position(|outage| outage.has_ended) else { return };
             self.outages.remove(oldest);
         }
         let (first, newest) = (problem.clone(), problem.clone());
-        self.outages.push(Outage { first, newest, seen, has_ended: false, is_announced: false, sent_at: None });
+        self.outages.push(Outage {
+            first,
+            newest,
+            began: seen,
+            seen,
+            has_ended: false,
+            is_end_unsure: false,
+            is_announced: false,
+            sent_at: None,
+            failures: 0,
+            lost_at: None,
+        });
     }
 
-    /// The most urgent message. It stays the same until it is confirmed.
-    pub(super) fn next_message(&self, now: Instant) -> Option<Message> {
-        let news =
-            self.outages.iter().filter(|it| !it.is_announced || it.has_ended).min_by_key(|it| it.newest.severity);
-        let is_stale = |it: &&Outage| self.needs_refresh && it.sent_at.is_none_or(|at| at + REFRESH <= now);
-        let Outage { first, newest, seen, has_ended, is_announced, .. } =
-            news.or_else(|| self.outages.iter().find(is_stale))?;
+    /// The most urgent message. A standby only ends the outages that it has announced itself, for example in a partition.
+    pub(super) fn next_message(&self, now: Instant, is_sender: bool) -> Option<Message> {
+        let is_news = |it: &Outage| !it.is_announced || it.has_ended;
+        let is_stale = |it: &Outage| self.needs_refresh && it.sent_at.is_none_or(|at| at + REFRESH <= now);
+        let is_due =
+            |it: &&Outage| if is_sender { is_news(it) || is_stale(it) } else { it.has_ended && it.sent_at.is_some() };
+        let outage =
+            self.outages.iter().filter(is_due).min_by_key(|it| (it.failures, !is_news(it), it.newest.severity))?;
+        let Outage { first, newest, seen, has_ended, is_announced, .. } = outage;
         let until = (*has_ended && *is_announced).then_some(seen.at.max(first.since));
-        let problem = Problem { id: first.id.clone(), since: first.since, until, ..newest.clone() };
-        Some(Message { problem, subject: first.subject.clone(), is_refresh: news.is_none() })
+        let mut problem = Problem { id: first.id.clone(), since: first.since, until, ..newest.clone() };
+        if until.is_some() {
+            let unsure = "A host has left the map, so scope cannot tell whether it works again";
+            problem.impact = if outage.is_end_unsure { unsure } else { "" }.to_owned();
+            (problem.subject, problem.summary, problem.kind) =
+                (first.subject.clone(), first.summary.clone(), first.kind.clone());
+        }
+        Some(Message { problem, subject: first.subject.clone(), is_refresh: !is_news(outage) })
     }
 
     /// Notes that the target has accepted a message.
@@ -121,7 +162,14 @@ impl Outages {
         if problem.until.is_some() {
             self.outages.retain(|outage| outage.first.id != problem.id);
         } else if let Some(outage) = self.outages.iter_mut().find(|outage| outage.first.id == problem.id) {
-            (outage.is_announced, outage.sent_at) = (true, Some(now));
+            (outage.is_announced, outage.sent_at, outage.failures) = (true, Some(now), 0);
+        }
+    }
+
+    /// Notes that the target has not accepted a message.
+    pub(super) fn fail(&mut self, Message { problem, .. }: &Message) {
+        if let Some(outage) = self.outages.iter_mut().find(|outage| outage.first.id == problem.id) {
+            outage.failures = outage.failures.saturating_add(1);
         }
     }
 
@@ -129,7 +177,8 @@ impl Outages {
     pub(super) fn confirm_all(&mut self, now: Instant) {
         self.outages.retain_mut(|outage| {
             outage.is_announced |= !outage.has_ended;
-            !outage.has_ended || (!outage.is_announced && now < outage.seen.clock + GAP + UNCONFIRMED_KEPT)
+            let is_unknown_to_sender = !outage.is_announced || outage.sent_at.is_some();
+            !outage.has_ended || (is_unknown_to_sender && now < outage.seen.clock + GAP + UNCONFIRMED_KEPT)
         });
     }
 
@@ -156,11 +205,11 @@ impl Outage {
         (self.seen, self.has_ended) = (now, false);
         // A warning that becomes critical is news.
         self.is_announced &= problem.severity >= self.newest.severity || problem.silence.is_some();
-        // The cause disappears first when a problem fades.
-        let fades = (&problem.id, problem.severity) == (&self.newest.id, self.newest.severity)
-            && problem.evidence.len() < self.newest.evidence.len();
-        if problem.severity <= self.newest.severity && !fades {
+        if problem.id != self.newest.id || !self.newest.says_more_than(problem) {
             self.newest = problem.clone();
+        }
+        if !self.is_announced && self.newest.id == self.first.id {
+            (self.first.summary, self.first.kind) = (self.newest.summary.clone(), self.newest.kind.clone());
         }
     }
 
@@ -174,6 +223,15 @@ impl Outage {
         !self.has_ended && new.severity <= old.severity && overlaps
     }
 
+    fn has_lost_host(&mut self, cluster: &Cluster, now: Instant) -> bool {
+        if self.hosts().any(|host| cluster.host(host).is_some_and(|host| !host.life.is_live())) {
+            self.lost_at = Some(now);
+        } else if self.hosts().all(|host| cluster.host(host).is_some()) {
+            self.lost_at = None;
+        }
+        self.lost_at.is_some_and(|at| now < at + LOST_KEPT)
+    }
+
     /// The hosts that can report its symptoms.
     fn hosts(&self) -> impl Iterator<Item = &HostId> {
         let clients = self.newest.edges.iter().map(|edge| &edge.client);
@@ -181,11 +239,7 @@ impl Outage {
     }
 
     fn end(&mut self, cluster: &Cluster) {
-        self.has_ended = true;
-        if self.hosts().any(|host| cluster.host(host).is_none()) {
-            self.newest.impact = "A host has left the map, so scope cannot tell whether it works again".to_owned();
-        } else {
-            self.newest.impact.clear();
-        }
+        let lacks_host = self.hosts().any(|host| cluster.host(host).is_none());
+        (self.has_ended, self.is_end_unsure) = (true, lacks_host);
     }
 }

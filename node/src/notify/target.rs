@@ -18,8 +18,8 @@ const ALERTS_PATH: &str = "/api/v2/alerts";
 /// Alertmanager resolves an alert after this number of missing refreshes, as with Prometheus.
 const MISSED_REFRESHES_MAX: u64 = 4;
 
-/// Maximum length of a text message, in bytes. ntfy turns more than 4,096 bytes into an attachment.
-const TEXT_BYTES_MAX: usize = 3000;
+/// Maximum length of a text message, in bytes. Discord refuses more.
+const TEXT_BYTES_MAX: usize = 2000;
 
 /// A receiver of notifications. Its text form is a URL, which can begin with its format: `ntfy+https://…`. `Display` and `Debug` do not
 /// show the URL.
@@ -84,7 +84,7 @@ impl NotifyTarget {
     ///
     /// # Errors
     /// The reason as text for people, without the URL.
-    pub async fn send_sample(&self) -> Result<(), String> {
+    pub(super) async fn send_sample(&self) -> Result<(), String> {
         let (now, subject) = (read_clocks().at, "scope/test".to_owned());
         let problem = Problem {
             id: format!("{:016x}", now.0),

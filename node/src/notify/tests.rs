@@ -9,6 +9,9 @@ use topology::{HostLiveness, Timestamp};
 
 use super::*;
 
+/// The target refuses all messages about this subject.
+const REFUSED: &str = "too long";
+
 struct Peers {
     target: NotifyTarget,
     writer: ClusterWriter,
@@ -73,7 +76,8 @@ impl Peers {
             for peer in &mut self.running {
                 peer.observe(self.now, &cluster, problems);
                 while let Some(message) = peer.next_message(self.now.clock) {
-                    let result = if self.failing.contains(&peer.own) { Err("refused".to_owned()) } else { Ok(()) };
+                    let fails = self.failing.contains(&peer.own) || message.subject == REFUSED;
+                    let result = if fails { Err("refused".to_owned()) } else { Ok(()) };
                     let sign = if message.problem.until.is_some() { '-' } else { '+' };
                     received.extend(result.is_ok().then(|| format!("{sign}{}", message.problem.id)));
                     peer.sent(self.now.clock, &message, result);
@@ -99,12 +103,14 @@ impl Peers {
 #[test]
 fn an_outage_outlasts_gaps_and_new_diagnoses() {
     let later = Problem { since: Timestamp(u64::MAX), ..problem("cache", &["api"]) };
+    let other_warning = || Problem { kind: "failing-destination".to_owned(), ..warning() };
     let cases = [
         // the problems after `db`, each for 20 s; all messages
         (vec![], "+db -db"),
         (vec![vec![], vec![db()]], "+db -db"),
         (vec![vec![], vec![], vec![db()]], "+db -db +db -db"),
         (vec![vec![warning()], vec![warning()], vec![db()]], "+db -db"),
+        (vec![vec![other_warning()], vec![other_warning()], vec![db()]], "+db -db +db -db"),
         (vec![vec![problem("disk", &["db"])]; 3], "+db -db"),
         (vec![vec![], vec![problem("api", &[])], vec![db()]], "+db -db"),
         (vec![vec![problem("cache", &["api"])]], "+db -db"),
@@ -126,8 +132,38 @@ fn an_outage_does_not_end_while_its_host_is_silent() {
     assert_eq!(peers.run(10, &[db()]), "+db");
     peers.lose(&host("server"));
     assert_eq!(peers.run(300, &[]), "");
-    peers.writer.set_life(&host("server"), HostLiveness::Live);
+    peers.writer.forget(&host("server"));
+    assert_eq!(peers.run(3600, &[]), "");
+    peers.writer.apply(&host("server"), [FactChange::put(Fact::Host(Host { name: "h".into(), ..Host::default() }))]);
     assert_eq!(peers.run(40, &[]), "-db");
+}
+
+#[test]
+fn the_remains_of_a_repaired_outage_cause_no_message() {
+    let mut peers = Peers::of_webhook();
+    assert_eq!(peers.run(60, &[problem("api", &[])]), "+api");
+    assert_eq!(peers.run(8, &[db(), problem("cache", &["api"])]), "");
+    assert_eq!(peers.run(60, &[]), "-api");
+}
+
+#[test]
+fn each_side_of_a_partition_ends_its_own_outages() {
+    let [mut one, mut other] = [Peers::of_webhook(), Peers::of_webhook()];
+    let sender = other.kill_sender();
+    other.lose(&sender);
+    assert_eq!([one.run(20, &[db()]), other.run(20, &[problem("mail", &[])])], ["+db", "+mail"]);
+    one.running.retain(|it| it.own == sender);
+    one.running.extend(other.running);
+    let mut ends = Vec::from_iter(one.run(200, &[]).split(' ').map(str::to_owned));
+    ends.sort();
+    assert_eq!(ends, ["-db", "-mail"]);
+}
+
+#[test]
+fn a_message_that_the_target_refuses_blocks_no_other() {
+    let mut peers = Peers::of_webhook();
+    assert_eq!(peers.run(60, &[problem(REFUSED, &[])]), "");
+    assert_eq!(peers.run(90, &[problem(REFUSED, &[]), db()]), "+db");
 }
 
 #[test]
@@ -162,7 +198,7 @@ fn a_message_waits_until_any_peer_reaches_the_target() {
     peers.failing = ["a", "b", "c"].map(host).into();
     assert_eq!([peers.run(60, &[problem("mail", &[])]), peers.run(600, &[])].concat(), "");
     peers.failing.clear();
-    assert_eq!(peers.run(200, &[]), "-db +mail -mail");
+    assert_eq!(peers.run(200, &[]), "+mail -mail -db");
     assert!(peers.running.iter().all(|peer| peer.failure.is_none()));
 }
 

@@ -34,7 +34,7 @@ pub(crate) fn silence(args: &SilenceArgs) -> Result<()> {
         let timed = || known.silences.iter().filter(|it| it.subject == subject && it.until.is_some());
         ensure!(
             !args.end || timed().count() > 0,
-            "{} has no timed silence; `scope silence` lists all",
+            "{} has no timed silence; a silence by a label ends only without the label",
             escaped(&subject)
         );
         let hosts = if args.end { timed().filter_map(|it| it.host.clone()).collect() } else { hosts };

@@ -1,31 +1,29 @@
 //! `scope notify test`: sends a sample message to each target.
 
-use std::fs;
-
 use anyhow::{Result, ensure};
-use node::notify::TARGETS_FILE;
+use api::client::ApiRequest;
+use api::status::NotifyResult;
+use hyper::Method;
+use node::notify::{NotifyConfig, NotifyTest as _};
 
-use crate::args::{NotifyTestArgs, add_targets};
-use crate::client::local_peer::block_on;
+use crate::args::NotifyTestArgs;
+use crate::client::local_peer::{self, block_on};
 use crate::output::stdout::print_line;
 
-/// Prints the result for each target, but not its URL.
+/// Prints the result for each target, but not its URL. The peer sends to its own targets, because its certificates and proxy can differ.
 pub(crate) fn test(args: &NotifyTestArgs) -> Result<()> {
-    let text = if args.notify.is_empty() {
-        args.running.find()?;
-        let path = args.running.state_dir()?.join(TARGETS_FILE);
-        if path.try_exists()? { fs::read_to_string(path)? } else { String::new() }
+    let config = NotifyConfig { targets: args.targets()?, ..NotifyConfig::default() };
+    let results: Vec<NotifyResult> = if config.targets.is_empty() {
+        let peer = local_peer::find(&args.running)?;
+        block_on(async { Ok(peer.json(ApiRequest::new(Method::POST, "/api/notify/test")).await?) })?
     } else {
-        args.notify.join("\n")
+        block_on(async { Ok(config.send_samples().await) })?
     };
-    let (mut targets, mut failures) = (Vec::new(), 0);
-    add_targets(&mut targets, &text)?;
-    ensure!(!targets.is_empty(), "the peer sends no notifications: start it with --notify or --notify-file");
-    for (number, target) in (1..).zip(&targets) {
-        let result = block_on(async { Ok(target.send_sample().await) })?;
-        failures += usize::from(result.is_err());
-        print_line(format_args!("URL {number} ({target}): {}", result.err().as_deref().unwrap_or("sent")))?;
+    ensure!(!results.is_empty(), "the peer sends no notifications: start it with --notify or --notify-file");
+    for (number, NotifyResult { target, error }) in (1..).zip(&results) {
+        print_line(format_args!("URL {number} ({target}): {}", error.as_deref().unwrap_or("sent")))?;
     }
-    ensure!(failures == 0, "{failures} of {} messages were not accepted", targets.len());
+    let failures = results.iter().filter(|it| it.error.is_some()).count();
+    ensure!(failures == 0, "{failures} of {} messages were not accepted", results.len());
     Ok(())
 }

@@ -110,3 +110,12 @@ impl ProbeSource {
         SourceStatus { state: self.state, mode: self.mode.clone(), reason: self.reason.clone() }
     }
 }
+
+/// The result of a sample notification.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct NotifyResult {
+    /// The name of its URL in the status of the host, and its format: `notify-5d41402a, ntfy`.
+    pub target: String,
+    /// Why it has failed. `null` if the target has accepted it.
+    pub error: Option<String>,
+}

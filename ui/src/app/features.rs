@@ -107,6 +107,8 @@ impl Features {
             }),
             status: Arc::new(StatusApi {
                 server: server.clone(),
+                auth: auth.clone(),
+                notify_test: app.notify_test,
                 live: live.clone(),
                 has_remote_past: auth.operator.is_some() && history.recording.is_none(),
                 history,

@@ -22,8 +22,8 @@ use crate::http::error::{ApiError, RequestError, quoted};
 use crate::http::source::Source;
 use crate::server::Server;
 
-/// Routes for monitoring. They respond under any name, because monitoring often uses names of its own. Their responses contain
-/// no details of hosts or containers.
+/// Routes for monitoring. They respond under any name, because monitoring often uses names of its own. Under such a name, their
+/// responses contain no details of hosts or containers.
 const ANY_NAME: [&str; 2] = ["/healthz", "/metrics"];
 
 /// The names under which the server responds, in lower case. IP addresses and `localhost` are always accepted, so they are
@@ -57,16 +57,23 @@ pub(crate) async fn check_host(
     for name in [&HOST, &ORIGIN] {
         single(request.headers(), name)?;
     }
+    if !ANY_NAME.contains(&request.uri().path()) {
+        check_name(&server, request.uri(), request.headers(), Source::of(request.extensions()))?;
+    }
+    Ok(next.run(request).await)
+}
+
+/// Checks that a request names this host.
+pub(crate) fn check_name(server: &Server, uri: &Uri, headers: &HeaderMap, source: &Source) -> Result<(), ApiError> {
     // Browsers cannot use the other sources. A peer that forwards a request of a browser has already made this check.
-    let is_from_network = matches!(Source::of(request.extensions()), Source::Network { .. });
-    if is_from_network && !ANY_NAME.contains(&request.uri().path()) {
-        let authority = requested_authority(request.uri(), request.headers())?;
+    if matches!(source, Source::Network { .. }) {
+        let authority = requested_authority(uri, headers)?;
         // The host may have been renamed since the start.
         if !server.host_names.contains(authority.host()) && plain(authority.host()) != plain(&server.hostname()) {
             return Err(RequestError::UnknownHost(quoted(authority.host())).into());
         }
     }
-    Ok(next.run(request).await)
+    Ok(())
 }
 
 /// The host and port that the client wants to reach. An address in the request line takes precedence over the header `Host`

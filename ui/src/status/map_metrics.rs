@@ -12,7 +12,7 @@ use prometheus_client::registry::Registry;
 use topology::cluster::HostEntry;
 use topology::model::fact::{Direction, Party};
 use topology::model::metrics::ContainerMetrics;
-use topology::problems::{self, Severity};
+use topology::problems::{Problem, Severity};
 use topology::{Cluster, Endpoint, HostId};
 
 /// Maximum number of series of one metric.
@@ -41,13 +41,13 @@ type Labels = Vec<(&'static str, String)>;
 struct Samples(BTreeMap<Metric, BTreeMap<Labels, f64>>);
 
 /// The metrics of the map. `own` is the peer ID of this host.
-pub(super) fn registry(cluster: &Cluster, own: &str) -> Registry {
+pub(super) fn registry(cluster: &Cluster, own: &str, problems: &[Problem]) -> Registry {
     let mut samples = Samples::default();
     if let Some(host) = HostId::new(own).ok().and_then(|own| cluster.host(&own)) {
         samples.add_containers(host);
         samples.add_edges(cluster, host);
     }
-    samples.add_problems(cluster);
+    samples.add_problems(problems);
     let mut registry = Registry::with_prefix("scope");
     for ((name, help), series) in samples.0 {
         let family = Family::<Labels, Gauge<f64, AtomicU64>>::default();
@@ -102,13 +102,19 @@ impl Samples {
         }
     }
 
-    fn add_problems(&mut self, cluster: &Cluster) {
-        let problems = problems::of(cluster);
+    fn add_problems(&mut self, problems: &[Problem]) {
         for (severity, name) in [(Severity::Critical, "critical"), (Severity::Warning, "warning")] {
             self.add(PROBLEMS, &[("severity", name)], 0.0);
             for problem in problems.iter().filter(|problem| problem.severity == severity) {
                 self.add(PROBLEMS, &[("severity", name)], 1.0);
-                self.add(PROBLEM, &[("subject", &*problem.subject), ("kind", &*problem.kind), ("severity", name)], 1.0);
+                let silenced = if problem.silence.is_some() { "true" } else { "false" };
+                let labels = [
+                    ("subject", &*problem.subject),
+                    ("kind", &*problem.kind),
+                    ("severity", name),
+                    ("silenced", silenced),
+                ];
+                self.add(PROBLEM, &labels, 1.0);
             }
         }
     }

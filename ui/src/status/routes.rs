@@ -24,3 +24,8 @@ pub(crate) fn routes(api: &Arc<StatusApi>) -> OpenApiRouter {
 pub(crate) fn open_routes(api: &Arc<StatusApi>) -> OpenApiRouter {
     OpenApiRouter::new().routes(routes!(super::health)).with_state(api.clone())
 }
+
+/// The route for root on this host. Its handler checks the caller.
+pub(crate) fn local_routes(api: &Arc<StatusApi>) -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(super::notify_test)).with_state(api.clone())
+}

@@ -71,7 +71,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 90] = [
+const ROWS: [Row; 91] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -112,6 +112,7 @@ const ROWS: [Row; 90] = [
     get("/api/login"),
     row("POST", "/api/login", Kind::Code),
     post("/api/logins"),
+    post("/api/notify/test"),
     row("POST", "/api/logins/revoked", Kind::AccessTokenId),
     post("/api/logins/revoked/{host}"),
     get("/api/hosts/{host}/logins"),

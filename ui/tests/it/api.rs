@@ -355,7 +355,8 @@ async fn only_known_host_names_are_served() {
     for (path, host, want) in cases {
         let response = ask(path, host).await;
         assert!(response.starts_with(&format!("HTTP/1.1 {want}")), "{path} {host:?}: {response}");
-        assert_eq!(response.contains("--allow-host"), want == 421, "{path} {host:?}: {response}");
+        assert_eq!(response.contains("--allow-host"), want == 421 || path == "/metrics", "{path} {host:?}: {response}");
+        assert!(!response.contains("scope_problems"), "{path} {host:?}: {response}");
     }
 }
 

@@ -22,7 +22,7 @@ async fn the_metrics_have_containers_edges_and_problems() {
         ("scope_container_memory_bytes{container=", " 2048.0"),
         ("scope_edge_open_connections{client=", " 3.0"),
         (r#"scope_problems{severity="critical"}"#, " 0.0"),
-        (r#"scope_problem{subject="a\"_ HELP b",kind="paused",severity="warning"}"#, " 1.0"),
+        (r#"scope_problem{subject="a\"_ HELP b",kind="paused",severity="warning",silenced="false"}"#, " 1.0"),
     ];
     for (start, end) in wanted {
         assert!(text.lines().any(|line| line.starts_with(start) && line.ends_with(end)), "{start} in {text}");

@@ -47,7 +47,7 @@ impl NotifyArgs {
 }
 
 /// Adds the URLs of a text, except in lines that begin with `#`. An error does not contain the URL.
-pub(crate) fn add_targets(targets: &mut Vec<NotifyTarget>, text: &str) -> Result<()> {
+fn add_targets(targets: &mut Vec<NotifyTarget>, text: &str) -> Result<()> {
     let urls = text.lines().filter(|line| !line.trim_start().starts_with('#')).flat_map(str::split_whitespace);
     for (number, url) in (1..).zip(urls) {
         let target = url.parse().with_context(|| format!("URL number {number}"))?;
@@ -61,7 +61,7 @@ pub(crate) fn add_targets(targets: &mut Vec<NotifyTarget>, text: &str) -> Result
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum NotifyCommand {
-    /// Send a sample message to each URL of the running peer
+    /// Let the running peer send a sample message to each of its URLs
     ///
     /// The exit code is 1 if a message was not accepted.
     Test(NotifyTestArgs),
@@ -72,8 +72,19 @@ pub(crate) enum NotifyCommand {
 pub(crate) struct NotifyTestArgs {
     /// Use this URL instead. This needs no running peer
     #[arg(long, value_name = "URL")]
-    pub(crate) notify: Vec<String>,
+    notify: Vec<String>,
+
+    /// Use the URLs in this file instead
+    #[arg(long, value_name = "FILE")]
+    notify_file: Option<PathBuf>,
 
     #[command(flatten)]
     pub(crate) running: RunningPeerArgs,
+}
+
+impl NotifyTestArgs {
+    pub(crate) fn targets(&self) -> Result<Vec<NotifyTarget>> {
+        NotifyArgs { notify: self.notify.clone(), notify_file: self.notify_file.clone(), notify_warnings: false }
+            .targets()
+    }
 }
