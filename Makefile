@@ -230,7 +230,7 @@ test-clang: setup ## run `test-kernels` with the eBPF programs from the newest c
 	CLANG=$$(basename $$(ls -v /usr/bin/clang-[0-9]* | tail -n 1)) $(MAKE) --no-print-directory test-kernels
 
 .PHONY: test-drills
-test-drills: setup-e2e ## break an application in eleven ways, and check each diagnosis
+test-drills: setup-e2e ## break an application in thirteen ways, and check each diagnosis
 	$(call run-e2e,test(/^drills::all::/))
 
 .PHONY: test-modes

@@ -4,7 +4,7 @@
 # Needs root.
 #   scripts/probe-cost.sh                       measures all loads; takes 20 minutes
 #   scripts/probe-cost.sh containers short      measures only the given loads. Possible loads: quiet, containers,
-#                                               connections, short, failing, processes, starts, controls
+#                                               connections, short, failing, processes, starts, controls, requests
 #   scripts/probe-cost.sh soak                  checks for 45 minutes whether a peer returns the memory that it needed
 #   scripts/probe-cost.sh spike clients         runs only the given parts of `soak`. Possible parts: growth, spike, clients
 # Environment variables and their defaults:

@@ -125,6 +125,11 @@ need_for_test() {
     need bind9-dnsutils "the tests query their DNS server" has dig
     need chromium "the web page is tested in a browser" has chromium
     need nginx-light "the page is tested behind it" has nginx
+    need curl "sends the requests that the tests count" has curl
+    need redis-tools "the tests count requests to their own Redis" has redis-check-rdb
+    need mariadb-server-core "the tests count requests to their own MariaDB" has mariadbd
+    need mariadb-client-core "sends these requests" has mariadb
+    need nghttp2-client "sends the requests of a benchmark" has h2load
     need caddy "the page is tested behind it" has caddy
     # This package has only the program. OpenSSH's package would start a server on this machine.
     need dropbear-bin "deploy/install.sh is tested with this SSH server" has dropbear

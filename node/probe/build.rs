@@ -1,10 +1,10 @@
-//! Compiles the BPF program with clang. If that fails, it writes an empty file instead, and the build prints a warning with
+//! Compiles the BPF programs with clang. If that fails, it writes empty files instead, and the build prints a warning with
 //! the reason. At run time, the status of the eBPF source shows the same reason. The variable `CLANG` names another
 //! version of clang.
 
 use std::env;
 use std::error::Error;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 const SOURCES: &str = "src/connections/ebpf";
@@ -12,12 +12,14 @@ const SOURCES: &str = "src/connections/ebpf";
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=build.rs");
     println!("cargo::rerun-if-env-changed=CLANG");
-    for source in ["tracer.bpf.c", "kernel.h"] {
+    for source in ["tracer.bpf.c", "requests.bpf.c", "kernel.h"] {
         println!("cargo::rerun-if-changed={SOURCES}/{source}");
     }
-    let object = Path::new(&env::var("OUT_DIR")?).join("tracer.bpf.o");
-    if let Err(reason) = compile(&object) {
-        std::fs::write(&object, [])?;
+    let directory = PathBuf::from(env::var("OUT_DIR")?);
+    let programs =
+        ["tracer", "requests"].map(|name| (format!("{name}.bpf.c"), directory.join(format!("{name}.bpf.o"))));
+    if let Err(reason) = programs.iter().try_for_each(|(source, object)| compile(source, object)) {
+        programs.iter().try_for_each(|(_, object)| std::fs::write(object, []))?;
         println!("cargo::warning=building without eBPF: {reason}");
         println!("cargo::rustc-env=BPF_PROGRAM_MISSING={reason}");
         // The file `without-clang` does not exist, so cargo runs this script again in each build. This way, the script finds
@@ -27,8 +29,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Compiles the program to `object`. An error is one line of text.
-fn compile(object: &Path) -> Result<(), String> {
+/// Compiles a program to `object`. An error is one line of text.
+fn compile(source: &str, object: &Path) -> Result<(), String> {
     let target = match env::var("CARGO_CFG_TARGET_ENDIAN").as_deref() {
         Ok("big") => "bpfeb",
         _ => "bpfel",
@@ -40,7 +42,7 @@ fn compile(object: &Path) -> Result<(), String> {
     // The default instruction set depends on the version of clang. Since version 20, it has atomic operations that need Linux 5.12.
     clang.arg("-mcpu=v2");
     clang.args(["-O2", "-g", "-fdebug-compilation-dir=.", "-Wall", "-Wextra", "-target", target, "-c"]);
-    let output = clang.current_dir(SOURCES).args(["tracer.bpf.c", "-o"]).arg(object).output();
+    let output = clang.current_dir(SOURCES).args([source, "-o"]).arg(object).output();
     let output = output.map_err(|error| match error.kind() {
         std::io::ErrorKind::NotFound => format!("{name} was not found"),
         _ => format!("{name} could not be started: {error}"),

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! own edges ──▶ past use ──┬──▶ failing edges ─┐
-//! signals of the probes ───┤                   ├──▶ symptoms ──▶ hub
+//! signals of the probes ───┼──▶ requests ──────┼──▶ symptoms ──▶ hub
 //! facts of the containers ─┴──▶ conditions ────┘
 //! ```
 //!
@@ -12,6 +12,7 @@ mod conditions;
 mod failing_edges;
 mod files;
 mod past_use;
+mod requests;
 #[cfg(test)]
 mod tests;
 
@@ -34,6 +35,7 @@ use conditions::Conditions;
 use failing_edges::FailingEdges;
 use files::JudgeFiles;
 use past_use::PastUse;
+use requests::Requests;
 
 /// Time between two rounds.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -141,6 +143,7 @@ struct Judge {
     past: PastUse,
     failing: FailingEdges,
     conditions: Conditions,
+    requests: Requests,
     serials: Serials,
     /// The last change of each workload, with its time.
     changes: HashMap<String, (Duration, String)>,
@@ -154,8 +157,19 @@ struct Judge {
 
 impl Judge {
     fn new(own: HostId) -> Self {
-        let (past, failing, conditions, serials, changes, symptoms) = Default::default();
-        Self { own, past, failing, conditions, serials, changes, symptoms, restored: Vec::new(), lost_at: None }
+        let (past, failing, conditions, requests, serials, changes, symptoms) = Default::default();
+        Self {
+            own,
+            past,
+            failing,
+            conditions,
+            requests,
+            serials,
+            changes,
+            symptoms,
+            restored: Vec::new(),
+            lost_at: None,
+        }
     }
 
     fn restore(&mut self, symptoms: Vec<Symptom>) {
@@ -182,8 +196,11 @@ impl Judge {
         self.past.follow(cluster, host, now.uptime);
         let (attempts, others): (Vec<_>, Vec<_>) =
             signals.into_iter().partition(|it| matches!(it, Signal::Attempts { .. }));
+        let (requests, others): (Vec<_>, Vec<_>) =
+            others.into_iter().partition(|it| matches!(it, Signal::Requests { .. } | Signal::RequestsPaused));
         let mut verdicts = self.conditions.round(now, &host.graph, others, &mut self.serials);
         verdicts.extend(self.failing.round(now, (cluster, &host.graph), attempts, &self.past, &mut self.serials));
+        verdicts.extend(self.requests.round(now, (cluster, host), requests, &mut self.serials));
 
         let mut symptoms: Vec<Symptom> = verdicts.into_iter().map(|verdict| self.symptom(verdict)).collect();
         self.restored.retain(|_| now.uptime < RESTORED_KEPT);
@@ -198,7 +215,7 @@ impl Judge {
         symptoms.sort_by_cached_key(|it| {
             *counts.entry(it.subject.name.clone()).and_modify(|n| *n += 1).or_insert(0) / PER_SUBJECT
         });
-        let has_loss = symptoms.len() > Symptom::PER_HOST_MAX || self.failing.is_full();
+        let has_loss = symptoms.len() > Symptom::PER_HOST_MAX || self.failing.is_full() || self.requests.is_full();
         self.lost_at = has_loss.then_some(now.uptime).or(self.lost_at);
         symptoms.truncate(Symptom::PER_HOST_MAX);
         self.symptoms = symptoms.iter().map(|symptom| (symptom.serial, symptom.clone())).collect();
@@ -254,6 +271,9 @@ impl Judge {
 fn is_same(one: &SymptomKind, other: &SymptomKind) -> bool {
     match (one, other) {
         (SymptomKind::Failing(one), SymptomKind::Failing(other)) => one.destination == other.destination,
+        (SymptomKind::Degraded(one), SymptomKind::Degraded(other)) => {
+            (&one.client, &one.server, one.port) == (&other.client, &other.server, other.port)
+        }
         (SymptomKind::Exhausted { .. }, _) => one == other,
         _ => discriminant(one) == discriminant(other),
     }

@@ -250,7 +250,7 @@ async fn run_with_key(
             viewers,
             signals,
         };
-        probes::start_limits(config, peer.clone(), &channels, &stop, &mut tasks);
+        probes::start_on_facts(config, peer.clone(), &channels, &stop, &mut tasks);
         probes::start(config, listen, own_names, channels, &stop, &mut tasks).map_err(RunError::Thread)?
     } else {
         Vec::new()

@@ -76,7 +76,7 @@ impl PeerMetrics {
                 self.ok.remove(&of(*name));
                 self.lost.remove(&of(*name));
             }
-            ProbeUpdate::Facts(..) | ProbeUpdate::MetricBlock(..) => {}
+            ProbeUpdate::Facts(..) | ProbeUpdate::MetricBlock(..) | ProbeUpdate::Requests(_) => {}
         }
     }
 }

@@ -8,7 +8,7 @@ use std::thread;
 
 use futures_util::FutureExt as _;
 use probe::schedule::EarlyRoundTrigger;
-use probe::{ProbeUpdate, SourceId, connections, cri, docker, host, names, process, saturation};
+use probe::{ProbeUpdate, SourceId, connections, cri, docker, host, names, process, requests, saturation};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -34,6 +34,8 @@ pub struct ProbeConfig {
     pub names: bool,
     /// Whether to measure usage against limits.
     pub limits: bool,
+    /// Whether to count requests.
+    pub requests: bool,
     /// Names that the operator gave to services outside the cluster.
     pub services: Vec<topology::model::services::ServiceRule>,
     /// The texts that are removed from the facts before the hub gets them.
@@ -43,9 +45,9 @@ pub struct ProbeConfig {
 impl ProbeConfig {
     /// The sources that report a status on every host.
     pub(crate) fn sources(&self) -> impl Iterator<Item = SourceId> {
-        use SourceId::{Connections, Conntrack, Docker, Ebpf, Host, Names, Podman, Process};
+        use SourceId::{Connections, Conntrack, Docker, Ebpf, Host, Limits, Names, Podman, Process, Requests};
         let runtimes = self.cri.iter().map(|cri| cri.runtime).chain(self.docker.is_some().then_some(Podman));
-        [Host, Process, Connections, Ebpf, Conntrack, Names, Docker].into_iter().chain(runtimes)
+        [Host, Process, Connections, Ebpf, Conntrack, Names, Limits, Requests, Docker].into_iter().chain(runtimes)
     }
 }
 
@@ -159,14 +161,22 @@ pub(crate) fn start(
     docker::DAEMONS.into_iter().map(start).collect()
 }
 
-/// Starts the source `limits`. It measures what the facts of the host `own` list, so it needs a running peer.
-pub(crate) fn start_limits(
+/// Starts the sources `limits` and `requests`. They read the facts of the host `own`, so they need a running peer.
+pub(crate) fn start_on_facts(
     config: &ProbeConfig,
     own: HostId,
     ProbeChannels { updates, aggregates, signals, .. }: &ProbeChannels,
     stop: &CancellationToken,
     tasks: &mut JoinSet<io::Result<()>>,
 ) {
+    if config.requests {
+        let (root, cluster) = (config.proc_root.clone(), aggregates.cluster.clone());
+        let probe = requests::spawn(root, own.clone(), cluster, signals.clone(), updates.clone(), stop.clone());
+        tasks.spawn(probe.map(|_| Ok(())));
+    } else {
+        let reason = "switched off by --no-requests or --no-ebpf: edges have no requests, errors and latency";
+        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Requests, reason.to_owned()).map(Ok));
+    }
     if config.limits {
         let (root, cluster) = (config.proc_root.clone(), aggregates.cluster.clone());
         let probe = saturation::spawn(root, own, cluster, signals.clone(), updates.clone(), stop.clone());

@@ -28,6 +28,7 @@ fn redact_update(redaction: Redaction, update: &mut ProbeUpdate) {
         ProbeUpdate::Facts(_, facts) => facts.values_mut().for_each(|fact| redaction.redact_fact(fact)),
         // Metrics have only ids and numbers. A status describes a source, and never a container or a process.
         ProbeUpdate::MetricBlock(..)
+        | ProbeUpdate::Requests(_)
         | ProbeUpdate::Status(..)
         | ProbeUpdate::Cost(..)
         | ProbeUpdate::Lost(..)

@@ -1,6 +1,6 @@
 //! The facts and metrics of one host, and their encoding. The module `cluster` combines the hosts.
 
-pub(crate) mod address;
+pub mod address;
 pub mod clock_offset;
 pub mod codec;
 pub mod fact;

@@ -18,6 +18,7 @@ pub mod names;
 #[cfg(test)]
 mod new_netns;
 pub mod process;
+pub mod requests;
 mod runtime_containers;
 pub mod saturation;
 pub mod schedule;
@@ -52,6 +53,8 @@ pub enum SourceId {
     Conntrack,
     /// Names of remote addresses.
     Names,
+    /// Requests, their errors and their latency.
+    Requests,
     /// Usage against limits, and stopped processes.
     Limits,
     /// The judge, which turns the signals of the other sources into symptoms.
@@ -102,6 +105,7 @@ impl fmt::Display for SourceId {
             Self::Ebpf => ProbeStatus::EBPF,
             Self::Conntrack => "conntrack",
             Self::Names => "names",
+            Self::Requests => "requests",
             Self::Limits => "limits",
             Self::Symptoms => "symptoms",
             Self::Silences => "silences",
@@ -118,11 +122,14 @@ impl fmt::Display for SourceId {
 
 /// A message from a probe to the hub.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "only a few updates wait at a time")]
 pub enum ProbeUpdate {
     /// All current facts of the probe. The hub removes earlier facts of the probe that are not in this map.
     Facts(SourceId, BTreeMap<FactKey, Fact>),
     /// Current values of metrics. A probe reports only the containers that it can measure.
     MetricBlock(SourceId, MetricBlock),
+    /// The recent requests. The hub adds them to the next blocks of flows and of containers.
+    Requests(requests::RequestReport),
     /// The status of the probe. Sent when it changes.
     Status(SourceId, SourceStatus),
     /// CPU cost of the probe since its last `Cost` message, in hundredths of a percent of one CPU.

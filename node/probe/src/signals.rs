@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use topology::model::fact::{Failure, FlowOwner, Limit};
+use topology::model::fact::{Direction, Failure, FlowOwner, Limit};
+use topology::model::metrics::{RequestCounts, RequestProtocol};
 use topology::{ContainerId, Netns, ProcessId};
 
 /// Maximum number of signals that wait for the judge, which takes them every two seconds.
@@ -45,6 +46,25 @@ pub enum Signal {
         /// The value of the limit, in its unit.
         max: u64,
     },
+    /// The requests of one end since the last signal.
+    Requests {
+        /// This end.
+        owner: FlowOwner,
+        /// Its network namespace.
+        netns: Netns,
+        /// Outgoing if it is the client.
+        direction: Direction,
+        /// The port of the server.
+        port: u16,
+        /// As their first bytes show it.
+        protocol: RequestProtocol,
+        /// The serial of their flow. `None` for a server that cannot tell its clients apart.
+        flow: Option<u32>,
+        /// Their numbers and times.
+        counts: RequestCounts,
+    },
+    /// Requests were not counted in the last two seconds, to save CPU time.
+    RequestsPaused,
     /// A signal such as `SIGSTOP` has stopped this process, which listens or is the first one of its container. A probe repeats this
     /// at least every 5 seconds.
     Frozen(ProcessId),

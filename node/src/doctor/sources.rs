@@ -10,8 +10,8 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-use topology::Cluster;
 use topology::model::fact::{SourceState, SourceStatus};
+use topology::{Cluster, HostId};
 
 use super::{Check, Verdict};
 use crate::probes::{self, ProbeChannels, ProbeConfig};
@@ -40,6 +40,7 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
         viewers: Viewers::new(watch::channel(None).1),
     };
     let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());
+    probes::start_on_facts(config, HostId::new("doctor").expect("a short name"), &channels, &stop, &mut tasks);
     let threads = probes::start(config, Vec::new(), Vec::new(), channels, &stop, &mut tasks)?;
     let mut statuses: BTreeMap<SourceId, Option<SourceStatus>> = config.sources().map(|id| (id, None)).collect();
     let all_reported = async {

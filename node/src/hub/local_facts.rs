@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use topology::model::fact::{Fact, ProbeStatus, SourceState, SourceStatus};
 use topology::model::graph::FactChange;
-use topology::model::metrics::{ContainerMetrics, MetricBlock, MetricSummary};
+use topology::model::metrics::{ContainerMetrics, FlowMetrics, MetricBlock, MetricSummary};
 use topology::{ContainerId, FactKey, Timestamp};
 
 use super::clock_steps::{ClockSteps, has_times};
@@ -48,6 +48,7 @@ pub(super) struct LocalFacts {
     /// Keys whose preferred fact may differ from the published one.
     changed_keys: BTreeSet<FactKey>,
     metrics: Vec<MetricBlock>,
+    requests: probe::requests::RequestReport,
     summary: Option<MetricSummary>,
     clock_steps: ClockSteps,
 }
@@ -67,8 +68,12 @@ impl LocalFacts {
             ProbeUpdate::MetricBlock(_, MetricBlock::Containers(block)) => {
                 self.count_measurement();
                 let merged = self.runtime_metrics.values().fold(block, merge_metrics);
-                self.metrics.push(MetricBlock::Containers(merged));
+                self.metrics.push(MetricBlock::Containers(self.requests.add_to(merged)));
             }
+            ProbeUpdate::MetricBlock(_, MetricBlock::Flows(block)) => {
+                self.metrics.push(MetricBlock::Flows(FlowMetrics { requests: self.requests.flows.clone(), ..block }));
+            }
+            ProbeUpdate::Requests(report) => self.requests = report,
             ProbeUpdate::MetricBlock(_, MetricBlock::Host(mut block)) => {
                 block.probe_cpu = self.costs.iter().map(|(name, cost)| (name.to_string(), *cost)).collect();
                 block.probe_lost = self.losses.iter().map(|(name, lost)| (name.to_string(), *lost)).collect();

@@ -132,7 +132,7 @@ impl Conditions {
                     self.note((subject.clone(), Topic::Frozen), subject, SymptomKind::Frozen, now, now);
                 }
             }
-            Signal::Attempts { .. } => {}
+            Signal::Attempts { .. } | Signal::Requests { .. } | Signal::RequestsPaused => {}
         }
     }
 

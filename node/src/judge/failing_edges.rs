@@ -313,7 +313,7 @@ fn has_live_host(server: &Party, cluster: &Cluster) -> bool {
 }
 
 /// The workload of a client. `None` if it is unknown, or a peer.
-fn party(graph: &HostGraph, client: FlowOwner, netns: Netns) -> Option<Party> {
+pub(super) fn party(graph: &HostGraph, client: FlowOwner, netns: Netns) -> Option<Party> {
     if let FlowOwner::Process(id) = client
         && let Some(process) = graph.processes.get(&id)
     {

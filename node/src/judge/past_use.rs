@@ -240,7 +240,7 @@ pub(super) fn outside(names: &BTreeSet<String>, address: IpAddr) -> Party {
     Party::outside(names.first().cloned().unwrap_or_else(|| address.to_string()))
 }
 
-fn party(cluster: &Cluster, endpoint: &Endpoint) -> Option<Party> {
+pub(super) fn party(cluster: &Cluster, endpoint: &Endpoint) -> Option<Party> {
     let graph = &cluster.host(endpoint.peer()?)?.graph;
     Some(match (endpoint.container(), endpoint) {
         (Some(container), _) => Party::of_container(graph, container),

@@ -9,6 +9,7 @@ use topology::model::fact::{
     Host, InterfaceAddress, Limit, Listener, ListenerKey, Port, Process, Protocol, ResourceLimits, Silence,
 };
 use topology::model::graph::FactChange;
+use topology::model::metrics::{Histogram, RequestCounts, RequestProtocol};
 use topology::problems::{self, Problem, Severity, Silences};
 use topology::{ContainerId, HostLiveness, Netns, ProcessId};
 
@@ -519,4 +520,124 @@ fn a_repair_causes_no_new_problem() {
     let at = Some(shop.now.at);
     [DB, API].into_iter().for_each(|server| shop.change(server, |it| it.started_at = at));
     assert_eq!(shop.lines(), ["Critical api starting [web]", "Critical db starting [worker]"]);
+}
+
+impl Shop {
+    /// In each round, the server gets four requests, with this many errors and this latency.
+    fn serve(&mut self, server: Service, server_errors: u32, micros: u64) {
+        let counts = RequestCounts {
+            responses: 4,
+            checked: 4,
+            server_errors,
+            latency: Histogram::of([(micros, 4)]),
+            ..RequestCounts::default()
+        };
+        let (owner, netns) = (FlowOwner::Process(server.process()), server.netns());
+        self.signals.push((
+            server.0,
+            Signal::Requests {
+                owner,
+                netns,
+                direction: Direction::Incoming,
+                port: 80,
+                protocol: RequestProtocol::Http,
+                flow: None,
+                counts,
+            },
+        ));
+    }
+}
+
+#[test]
+fn requests_are_a_problem_of_the_last_server_whose_requests_have_become_worse() {
+    const FAST: (u32, u64) = (0, 2000);
+    const SLOW: (u32, u64) = (0, 2_000_000);
+    const FAILING: (u32, u64) = (4, 2000);
+    // The usual errors and latency of api and db, the later ones, and for how many seconds.
+    let cases = [
+        ([FAST; 2], [FAILING, FAST], 50, "Critical api failing [web]"),
+        ([FAST; 2], [SLOW; 2], 50, "Critical db slow [api web worker]"),
+        ([FAST; 2], [(1, 2000), FAST], 50, "Warning api failing []"),
+        ([FAST; 2], [FAILING; 2], 30, ""),
+        ([SLOW; 2], [SLOW; 2], 600, ""),
+        ([FAILING; 2], [FAILING; 2], 600, ""),
+    ];
+    for (usual, later, seconds, want) in cases {
+        let mut shop = Shop::new();
+        let mut run = |[api, db]: [(u32, u64); 2], seconds| {
+            shop.signals.clear();
+            shop.serve(API, api.0, api.1);
+            shop.serve(DB, db.0, db.1);
+            shop.pass(seconds);
+            (shop.lines().concat(), shop.was_critical)
+        };
+        run(usual, 60);
+        assert_eq!(run(later, seconds).0, want, "{later:?}");
+        assert_eq!(run(usual, 32), (String::new(), want.starts_with("Critical")), "after {later:?}");
+    }
+}
+
+#[test]
+fn a_problem_of_requests_changes_its_severity_and_outlasts_a_pause_of_the_source() {
+    let mut shop = Shop::new();
+    let steps = [
+        (Some(0), 60, ""),
+        (Some(1), 50, "Warning api failing []"),
+        (Some(4), 20, "Warning api failing []"),
+        (Some(4), 30, "Critical api failing [web]"),
+        (None, 60, "Critical api failing [web]"),
+        (Some(4), 10, "Critical api failing [web]"),
+        (Some(1), 80, "Warning api failing []"),
+    ];
+    for (errors, seconds, want) in steps {
+        shop.signals.clear();
+        match errors {
+            Some(errors) => shop.serve(API, errors, 2000),
+            None => shop.signals.push((API.0, Signal::RequestsPaused)),
+        }
+        shop.pass(seconds);
+        assert_eq!(shop.lines().concat(), want, "{errors:?} for {seconds} s");
+    }
+}
+
+#[test]
+fn a_few_slow_requests_in_the_past_hide_nothing_and_a_client_blames_its_server() {
+    // The protocol of the calls of the API, and whether its own requests become slow too.
+    let cases = [
+        (RequestProtocol::Http, true, "Critical payment slow [api web]"),
+        (RequestProtocol::Other, true, "Critical payment slow [api web]"),
+        (RequestProtocol::Other, false, "Warning payment slow [api]"),
+    ];
+    for (protocol, has_effect, want) in cases {
+        let mut shop = Shop::new();
+        for (micros, seconds) in [(2000, 60), (900_000, 2), (2000, 40), (2_000_000, 56)] {
+            shop.signals.clear();
+            shop.serve(API, 0, micros);
+            let Signal::Requests { owner, netns, counts, .. } = shop.signals[0].1.clone() else {
+                panic!("no requests")
+            };
+            // The fourth flow leads to the payment service, which has no figures.
+            let (direction, flow) = (Direction::Outgoing, Some(4));
+            shop.signals.retain(|_| has_effect);
+            shop.signals.push((API.0, Signal::Requests { owner, netns, direction, port: 80, protocol, flow, counts }));
+            shop.pass(seconds);
+        }
+        assert_eq!(shop.lines(), [want]);
+    }
+}
+
+#[test]
+fn a_server_that_hangs_is_found_although_few_requests_end() {
+    let mut shop = Shop::new();
+    shop.serve(API, 0, 2000);
+    shop.pass(60);
+    for _ in 0..4 {
+        shop.signals.clear();
+        shop.pass(58);
+        shop.serve(API, 4, 60_000_000);
+        shop.pass(2);
+    }
+    shop.signals.clear();
+    shop.pass(50);
+    assert_eq!(shop.lines(), ["Critical api failing [web]"]);
 }

@@ -128,6 +128,10 @@ pub(crate) struct LaunchArgs {
     #[arg(long, env = "SCOPE_NO_LIMITS", value_parser = FalseyValueParser::new())]
     pub(crate) no_limits: bool,
 
+    /// Do not count requests: edges have no rate, errors and latency. --no-ebpf implies this
+    #[arg(long, env = "SCOPE_NO_REQUESTS", value_parser = FalseyValueParser::new())]
+    pub(crate) no_requests: bool,
+
     /// TOML file that names services outside the cluster, to show each as a node; docs/guides/name-services.md explains the format
     #[arg(long, value_name = "FILE", env = "SCOPE_SERVICES")]
     pub(crate) services: Option<PathBuf>,
@@ -235,6 +239,7 @@ impl LaunchArgs {
             sources: ConnectionSources { ebpf: !self.no_ebpf, conntrack: !self.no_conntrack },
             names: !self.no_names,
             limits: !self.no_limits,
+            requests: !self.no_requests && !self.no_ebpf,
             services: services.unwrap_or_default(),
             redaction: self.service.redaction(),
         }))

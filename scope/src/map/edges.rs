@@ -9,7 +9,8 @@ use api::printable::fitted;
 use serde::Serialize;
 use serde_json::json;
 use topology::describe::detail::{ConnectionTable, EdgeMetrics};
-use topology::model::units::size;
+use topology::model::metrics::RequestFigures;
+use topology::model::units::{latency, size};
 
 use crate::args::EdgesArgs;
 use crate::client::local_peer;
@@ -38,6 +39,9 @@ struct Edge {
     sent: Option<u64>,
     /// Bytes per second from the server to the client.
     received: Option<u64>,
+    /// Absent if no host has seen a request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    requests: Option<RequestFigures>,
 }
 
 /// Prints the edges of one container or workload, or of all.
@@ -89,6 +93,7 @@ fn of_view(view: &Edges, names: &BTreeMap<String, String>) -> Vec<Edge> {
         open: edge.open.map(u64::from),
         sent: edge.sent,
         received: edge.received,
+        requests: edge.requests.as_deref().copied(),
         ..Edge::default()
     };
     view.edges.iter().map(edge).collect()
@@ -111,6 +116,7 @@ fn of_container(id: &str, tables: &[ConnectionTable], names: &BTreeMap<String, S
             protocol: Some(cell("protocol").unwrap_or("tcp").to_owned()),
             socket: cell("socket").map(str::to_owned),
             open: number("open"),
+            requests: row.requests,
             ..Edge::default()
         };
         // `sent` means sent by this container, which is the server of incoming connections.
@@ -127,7 +133,19 @@ fn of_container(id: &str, tables: &[ConnectionTable], names: &BTreeMap<String, S
 /// The table with its header.
 fn lines(edges: &[Edge]) -> Vec<String> {
     let has_ports = edges.iter().any(|edge| edge.port.is_some());
-    let header = ["CLIENT", "SERVER", if has_ports { "PORT" } else { "" }, "OPEN", "SENT/S", "RECEIVED/S"];
+    let has_requests = edges.iter().any(|edge| edge.requests.is_some());
+    let [requests, errors, p95] = ["REQUESTS/S", "ERRORS", "P95"].map(|title| if has_requests { title } else { "" });
+    let header = [
+        "CLIENT",
+        "SERVER",
+        if has_ports { "PORT" } else { "" },
+        "OPEN",
+        "SENT/S",
+        "RECEIVED/S",
+        requests,
+        errors,
+        p95,
+    ];
     let row = |edge: &Edge| {
         let port = edge.port.map(|port| format!("{port}/{}", edge.protocol.as_deref().unwrap_or_default()));
         [
@@ -137,9 +155,16 @@ fn lines(edges: &[Edge]) -> Vec<String> {
             edge.open.map(|open| open.to_string()).unwrap_or_default(),
             rate(edge.sent),
             rate(edge.received),
+            edge.requests.map_or_else(String::new, |it| {
+                it.rate.map_or_else(|| "not countable".to_owned(), |rate| format!("{rate:.1}"))
+            }),
+            edge.requests.filter(|it| it.rate > Some(0.0)).map_or_else(String::new, |it| {
+                it.error_percent.map_or_else(|| "unknown".to_owned(), |percent| format!("{percent:.1} %"))
+            }),
+            edge.requests.and_then(|it| it.p95_micros).map(latency).unwrap_or_default(),
         ]
     };
-    let rows: Vec<[String; 6]> = [header.map(str::to_owned)].into_iter().chain(edges.iter().map(row)).collect();
+    let rows: Vec<[String; 9]> = [header.map(str::to_owned)].into_iter().chain(edges.iter().map(row)).collect();
     aligned(&rows)
 }
 

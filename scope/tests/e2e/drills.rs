@@ -269,6 +269,36 @@ mod all {
         assert_eq!(subjects.len(), drills.len(), "{subjects:?}");
     }
 
+    /// The client reaches the proxy through `docker-proxy`, and the proxy calls the API.
+    #[test]
+    fn errors_and_latency_are_a_problem_of_the_last_server() {
+        let lab = lab!();
+        let host = lab.host("alpha");
+        serve(53, |_| Some(Reply::default()));
+        let (shop, _peer) = (Shop::start(&host), launch(&host));
+        let run_server = |name: &str, option: &str, respond: &str| {
+            shop.run(name, &[option], &format!("exec nc -ll -p 80 -e sh -c 'read line; {respond}'"));
+            shop.docker.wait_socket(name, Awaited::Listener(80));
+        };
+        let get = |to: &str| format!("{{ echo GET / HTTP/1.0; sleep 3; }} | nc {to}");
+        let deploy = |status: u16| {
+            run_server("api", &format!("--env=STATUS={status}"), "[ -e /slow ] && sleep 1; echo HTTP/1.0 $STATUS .");
+        };
+        deploy(200);
+        run_server("proxy", "--publish=8080:80", &get("api 80"));
+        let calls = format!("while sleep 0.3; do {} & done", get(&format!("{} 8080", host.address())));
+        shop.run("proxy-client", &[], &calls);
+        shop.wait_used("proxy", 180);
+
+        shop.exec("api", "echo >/slow");
+        shop.wait_critical(&["shop/api responds slowly: 1."]);
+        shop.exec("api", "busybox rm /slow");
+        shop.wait_critical(&[]);
+        shop.docker(&["rm", "--force", "api"]);
+        deploy(500);
+        shop.wait_critical(&["shop/api fails 100 % of requests since it was replaced: variables changed: STATUS"]);
+    }
+
     /// Clients on the first host use two servers on the second one, by names in DNS.
     fn two_hosts(
         lab: &Lab,

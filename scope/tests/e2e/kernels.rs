@@ -55,13 +55,15 @@ fn check_connections(vm: &Vm) {
     vm.run("early once 127.0.0.1:80 100000 &");
     wait_socket("ESTABLISHED");
     vm.run("scope launch --no-dns --no-conntrack >/dev/console 2>&1 &");
-    vm.wait_sources(&["ebpf"]);
+    vm.wait_sources(&["ebpf", "requests"]);
     vm.run("traffic checks 127.0.0.1:81 1 &");
     vm.check_count("processes", ("client", "server"), 100, "client burst 127.0.0.1:80 100 &");
     let edges = [("client", "server"), ("early", "server")];
     wait_for("both edges", VM_BOUND, || {
         vm.view("processes?unconnected=hide")?.has_exactly(&["client", "early", "server"], &edges)
     });
+    vm.run("traffic answer 82 & traffic hold 1 127.0.0.1:82 &");
+    vm.wait_requests("processes");
     wait_for("refused connections", VM_BOUND, || {
         let problems = vm.json("/api/problems")?.to_string();
         ensure(problems.contains("127.0.0.1:81: refused"), || problems.clone())

@@ -48,6 +48,7 @@ mod public_server;
 mod queries;
 mod remote_controls;
 mod remote_metrics;
+mod requests;
 mod reverse_proxy;
 mod runtimes;
 mod scale;

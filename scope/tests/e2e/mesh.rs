@@ -132,7 +132,8 @@ fn twenty_peers_that_join_at_once_through_one_peer_show_twenty_hosts() {
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let hosts: Vec<_> = names.iter().map(|name| lab.host(name)).collect();
     let start = Instant::now();
-    let mut mesh = Mesh::on(hosts, &["--no-docker"]);
+    // The peers share a kernel, so each packet would pass the programs of all of them.
+    let mut mesh = Mesh::on(hosts, &["--no-docker", "--no-requests"]);
     measured("twenty peers respond", start.elapsed());
     let apis = mesh.apis();
     wait_for("twenty live peers at each peer", MEET_BOUND, || {

@@ -42,9 +42,10 @@ fn the_doctor_tells_a_rejected_bpf_program_from_a_missing_permission() {
     // Calls a helper that returns a number (5) instead of one that returns a socket (137). The verifier then fails with EACCES.
     install_changed(&host, |program| {
         let elf_header_of_bpf = b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0\x01\0\xf7\0";
-        let object = memmem::find(program, elf_header_of_bpf).expect("the BPF object");
-        let call = memmem::find(&program[object..], &[0x85, 0, 0, 0, 137, 0, 0, 0]).expect("a call of the helper");
-        program[object + call + 4] = 5;
+        for object in Vec::from_iter(memmem::find_iter(program, elf_header_of_bpf)) {
+            let call = memmem::find(&program[object..], &[0x85, 0, 0, 0, 137, 0, 0, 0]);
+            call.into_iter().for_each(|call| program[object + call + 4] = 5);
+        }
     });
     let cases: [(&[&str], &[&str]); 3] = [
         (&[CHANGED], &["the kernel's verifier rejected", "invalid mem access"]),

@@ -12,7 +12,8 @@ use testkit::runtimes::image::IMAGE;
 use testkit::servers::tls::CertificateAuthority;
 use testkit::wait::{ensure, wait_for};
 
-const SOURCES: [&str; 8] = ["connections", "conntrack", "docker", "ebpf", "host", "limits", "names", "process"];
+const SOURCES: [&str; 9] =
+    ["connections", "conntrack", "docker", "ebpf", "host", "limits", "names", "process", "requests"];
 
 const MIB: f64 = 1024.0 * 1024.0;
 
@@ -158,6 +159,10 @@ fn check_peer(vm: &Vm) {
     check_short_connections(vm, "client");
     assert_eq!(vm.run("scope logs web"), "listening");
     assert_eq!(vm.run("scope exec web -- cat /proc/1/comm"), "traffic");
+    vm.run("docker exec --detach web traffic answer 82");
+    vm.run(&docker_run("asking", "", "until traffic hold 1 10.9.0.100:82; do sleep 1; done"));
+    vm.wait_requests("containers");
+    vm.run("docker rm --force asking");
     check_metrics(vm);
     check_problems(vm);
 }
@@ -173,7 +178,7 @@ fn check_problems(vm: &Vm) {
         ("files-full", "", "exec 3<&0 4<&0 5<&0 6<&0 7<&0 8<&0; ulimit -n 10".to_owned()),
         ("disk-full", "--volume receipts:/data", fill("/data/file", 2)),
         ("out-of-memory", "--memory 16m", "busybox tail /dev/zero; sleep 1; exit 137".to_owned()),
-        ("wrong-destination", "", "while sleep 2; do nc wrong 80; done".to_owned()),
+        ("failing-destination", "", "while sleep 2; do nc wrong 80; done".to_owned()),
     ];
     // Cache that fills the limit is no problem.
     vm.run(&docker_run("cached", "--memory 16m", &format!("{}; exec sleep 100000", fill("/file", 40))));

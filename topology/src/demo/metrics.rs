@@ -2,9 +2,11 @@
 
 use super::container::DemoContainer;
 use super::{DemoHost, HOST_PROGRAMS, Setup, scramble};
+use crate::model::fact::{Direction, Flow};
 use crate::model::id::Timestamp;
 use crate::model::metrics::{
-    ByteRate, ContainerMetrics, ContainerSample, FlowMetrics, HostMetrics, IoRates, MetricBlock, ProcessMetrics,
+    ByteRate, ContainerMetrics, ContainerSample, FlowMetrics, Histogram, HostMetrics, IoRates, MetricBlock,
+    ProcessMetrics, RequestCounts, RequestProtocol, RequestRates, RequestSample,
 };
 
 /// Number of steps in which a value rises or falls.
@@ -24,6 +26,7 @@ struct Load<'a> {
     memory_kib: u64,
     network: IoRates,
     disk: IoRates,
+    step: u64,
 }
 
 /// A value between a half and one and a half of `typical`. The same `subject` has the same values again.
@@ -53,11 +56,42 @@ impl<'a> Load<'a> {
         let (read, written) = if container.service.memory_mib >= STORE_MEMORY_MIB { (1500, 4000) } else { (0, 20) };
         Self {
             container,
+            step,
             network: IoRates { input: rate(400, 0), output: rate(600, 1) },
             disk: IoRates { input: rate(read, 2), output: rate(written, 3) },
             cpu: u32::try_from(cpu).expect("a share of the host"),
             memory_kib: memory_kib + vary(buffers_kib, subject, step),
         }
+    }
+}
+
+impl Load<'_> {
+    /// The requests of a flow of this container. The port decides their protocol and their typical latency.
+    fn requests(&self, flow: &Flow) -> RequestSample {
+        let (protocol, micros) = match flow.key.port {
+            443 => (RequestProtocol::Tls, 60_000),
+            3306 => (RequestProtocol::Mysql, 2000),
+            5432 => (RequestProtocol::Postgres, 2000),
+            6379 => (RequestProtocol::Redis, 200),
+            80 | 3000 | 8000..9000 => (RequestProtocol::Http, 12_000),
+            _ => (RequestProtocol::Other, 4000),
+        };
+        let subject = scramble(&[flow.serial.into()]);
+        let (responses, micros) = (self.cpu + 15, vary(micros, subject, self.step));
+        let latency = Histogram::of([(micros, responses - responses / 10), (3 * micros, responses / 10)]);
+        let checked = if protocol.has_status() { responses } else { 0 };
+        let recent =
+            RequestCounts { responses, checked, server_errors: checked / 400, latency, ..RequestCounts::default() };
+        RequestSample { protocol, recent, rate: u64::from(responses) * 100 / 15, ..RequestSample::default() }
+    }
+
+    fn served(&self) -> RequestRates {
+        let incoming = self.container.flows().into_iter().filter(|flow| flow.key.direction == Direction::Incoming);
+        let sum = incoming.map(|flow| self.requests(&flow)).reduce(|mut sum, more| {
+            sum.add(&more);
+            sum
+        });
+        sum.map(|sum| sum.rates()).unwrap_or_default()
     }
 }
 
@@ -85,8 +119,12 @@ impl DemoHost {
 }
 
 fn containers(loads: &[Load<'_>], at: Timestamp) -> ContainerMetrics {
-    let row = |&Load { container, cpu, memory_kib, network, disk }: &Load<'_>| {
-        (container.id().prefix(), ContainerSample { cpu, memory_kib, memory_max_kib: 32 << 20, network, disk })
+    let row = |load @ &Load { container, cpu, memory_kib, network, disk, .. }: &Load<'_>| {
+        let requests = load.served();
+        (
+            container.id().prefix(),
+            ContainerSample { cpu, memory_kib, memory_max_kib: 32 << 20, network, disk, requests },
+        )
     };
     ContainerMetrics::of_rows(at, loads.iter().map(row))
 }
@@ -122,6 +160,7 @@ fn flows(loads: &[Load<'_>], step: u64, at: Timestamp) -> FlowMetrics {
             metrics.rtt.push(200 + flow.serial % 90 * 10);
             metrics.counters_mut().values().for_each(|column| column.push(0));
             metrics.idle.push(0);
+            metrics.requests.push((flow.serial, load.requests(&flow)));
         }
     }
     metrics

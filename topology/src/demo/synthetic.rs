@@ -151,6 +151,7 @@ impl SyntheticHost {
                 network_sent: rates(1, 1900),
                 disk_read: rates(8, 4096),
                 disk_written: rates(4, 4096),
+                ..ContainerMetrics::default()
             }),
             MetricBlock::Processes(ProcessMetrics {
                 at,

@@ -121,6 +121,9 @@ pub struct ConnectionRow {
     pub label_minor: String,
     /// Values, each with its column.
     pub metadata: Vec<TableCell>,
+    /// Absent if no host has seen a request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub requests: Option<crate::model::metrics::RequestFigures>,
 }
 
 /// One value of a row.

@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 
 use crate::cluster::{Cluster, HostEntry};
 use crate::model::id::{ContainerId, Timestamp};
-use crate::model::metrics::{ByteRate, MetricHistory, MetricSummary, TimedValue};
+use crate::model::metrics::{ByteRate, MetricHistory, MetricSummary, RequestRates, TimedValue};
 use crate::model::rfc3339;
 use crate::view::node::NodeSubject;
 use crate::view::{ViewKind, ViewMembers};
@@ -21,7 +21,7 @@ pub struct MetricRow {
     pub id: &'static str,
     /// Name that people see.
     pub label: &'static str,
-    /// `percent`, `filesize`, `rate` (bytes per second), `integer` or empty for a plain number.
+    /// `percent`, `filesize`, `rate` (bytes per second), `latency` (seconds), `integer` or empty for a plain number.
     #[serde(default, skip_serializing_if = "str::is_empty")]
     pub format: &'static str,
     /// Metrics of the same group are shown together.
@@ -202,8 +202,26 @@ pub(crate) fn rows(subject: &NodeSubject, cluster: &Cluster, keep: SampleSelecti
         NodeSubject::Process { process, .. } => metric.of_process(process.id.pid, &entry.metrics, keep),
         _ => None,
     };
+    // Only servers have requests.
+    let series = |metric: &Metric| series(metric).filter(|it| it.newest.is_some() || !metric.is_of_requests());
     let row = |metric| Some(series(metric)?.row(metric, max(metric.max, subject, entry, keep)).adjusted_to_host(entry));
     METRICS.iter().filter_map(row).collect()
+}
+
+/// The metrics of the requests of an edge. The oldest sample is first.
+pub(crate) fn of_requests(samples: &[TimedValue<RequestRates>]) -> Vec<MetricRow> {
+    let columns: [fn(&RequestRates) -> ByteRate; 3] = [|it| it.rate, |it| it.errors, |it| it.latency];
+    let row = |(metric, column): (&Metric, fn(&RequestRates) -> ByteRate)| {
+        let values = known_rates(samples.iter().map(|(at, rates)| (*at, column(rates))));
+        metric.series(values, SampleSelection::All).row(metric, None)
+    };
+    METRICS
+        .iter()
+        .filter(|metric| metric.is_of_requests())
+        .zip(columns)
+        .map(row)
+        .filter(|row| !row.value_empty)
+        .collect()
 }
 
 /// `None` stands for the greatest sample.

@@ -61,8 +61,9 @@ pub(crate) fn private_block(address: IpAddr) -> Option<IpNetwork> {
     PRIVATE.into_iter().find(|block| contains(*block, address))
 }
 
-/// Whether the address is in a block of [`PRIVATE`].
-pub(crate) fn is_private(address: IpAddr) -> bool {
+/// Whether the address belongs to a private network.
+#[must_use]
+pub fn is_private(address: IpAddr) -> bool {
     private_block(address).is_some()
 }
 

@@ -23,7 +23,7 @@ use crate::model::metrics::MetricSummary;
 use crate::model::services::{NAME_BYTES_MAX, ServiceRule};
 pub use container::{ContainerExit, ExitCause, NetworkSettings, ResourceLimits, SettingHashes};
 pub use silence::{Silence, SilenceProof};
-pub use symptom::{FailingEdge, Failure, Limit, Party, Symptom, SymptomKind};
+pub use symptom::{Degradation, FailingEdge, Failure, Limit, Party, Symptom, SymptomKind, Worse};
 
 /// One fact about a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -483,6 +483,15 @@ impl Process {
     #[must_use]
     pub fn is_peer(&self) -> bool {
         self.name.split(['-', '_', '.']).next() == Some("scope")
+    }
+
+    /// Whether a container runtime starts a program with this name, to forward connections into containers or out of them. Variants
+    /// such as `pasta.avx2` and `rootlessport-child` count too.
+    #[must_use]
+    pub fn is_forwarder(name: &str) -> bool {
+        let program = name.split(['-', '.']).next().unwrap_or_default();
+        name == "docker-proxy"
+            || ["rootlessport", "rootlesskit", "slirp4netns", "pasta", "passt", "gvproxy"].contains(&program)
     }
 
     /// A process of which only the id is known.

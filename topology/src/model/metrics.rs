@@ -11,6 +11,7 @@ mod byte_rate;
 mod containers;
 mod flows;
 mod limits;
+mod requests;
 mod top;
 
 use std::collections::VecDeque;
@@ -20,10 +21,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::id::{ContainerId, Timestamp};
 pub use byte_rate::ByteRate;
-pub use containers::{ContainerMetrics, ContainerSample, IoRates};
+pub use containers::{ContainerMetrics, ContainerSample, IoRates, RequestRates};
 pub(crate) use flows::KnownCounters;
 pub use flows::{COUNTERS, CounterName, Counters, FlowMetrics, FlowSample};
 pub use limits::LimitUsage;
+pub use requests::{Histogram, RequestCounts, RequestFigures, RequestProtocol, RequestSample};
 pub use top::{TOP_ROWS, TopMetrics};
 
 /// Maximum number of blocks of each kind, except flows. With one block every two seconds, this is two minutes.
@@ -160,18 +162,27 @@ mod gaps {
     }
 }
 
-/// The newest blocks of one host. Charts are drawn from these blocks. There are no charts of flows and limits, so only
-/// their newest blocks are kept.
+/// The newest blocks of one host. Charts are drawn from these blocks. Of flows and limits, only the newest blocks are kept,
+/// and some older requests.
 #[derive(Clone, Debug, Default)]
 pub struct MetricHistory {
     host: Blocks<HostMetrics>,
     containers: Blocks<ContainerMetrics>,
     processes: Blocks<ProcessMetrics>,
     flows: Option<Arc<FlowMetrics>>,
+    /// At most [`REQUEST_STEPS`], oldest first.
+    requests: VecDeque<TimedValue<Arc<RequestRows>>>,
     limits: Option<Arc<[LimitUsage]>>,
     problem: Option<Arc<str>>,
     is_top: bool,
 }
+
+/// See [`FlowMetrics::requests`].
+type RequestRows = [(u32, RequestSample)];
+
+/// The charts of an edge have this number of steps, each of this length.
+pub(crate) const REQUEST_STEPS: usize = 12;
+pub(crate) const REQUEST_STEP_MS: u64 = 10_000;
 
 /// A value with the time when it was read.
 pub type TimedValue<T> = (Timestamp, T);
@@ -276,7 +287,14 @@ impl MetricHistory {
             MetricBlock::Host(block) => self.host.push(block),
             MetricBlock::Containers(block) => self.containers.push(block),
             MetricBlock::Processes(block) => self.processes.push(block),
-            MetricBlock::Flows(block) => self.flows = Some(Arc::new(block)),
+            MetricBlock::Flows(mut block) => {
+                RequestSample::keep_busiest(&mut block.requests);
+                if self.requests.back().is_none_or(|(at, _)| at.0.abs_diff(block.at.0) >= REQUEST_STEP_MS) {
+                    self.requests.drain(..(self.requests.len() + 1).saturating_sub(REQUEST_STEPS));
+                    self.requests.extend((!block.requests.is_empty()).then(|| (block.at, block.requests[..].into())));
+                }
+                self.flows = Some(Arc::new(block));
+            }
             MetricBlock::Limits(rows) => self.limits = Some(rows.into_iter().take(LimitUsage::PER_HOST_MAX).collect()),
         }
     }
@@ -318,6 +336,16 @@ impl MetricHistory {
     pub fn limits(&self, container: Option<&ContainerId>) -> impl Iterator<Item = &LimitUsage> {
         let container = container.map(ContainerId::prefix);
         self.limits.iter().flat_map(|rows| rows.iter()).filter(move |row| row.container == container)
+    }
+
+    /// The requests of a flow, as they were this time before the newest block.
+    #[must_use]
+    pub fn requests(&self, serial: u32, ago_ms: u64) -> Option<&RequestSample> {
+        let newest = self.flows.as_ref()?;
+        let is_near = |at: &Timestamp| at.0.abs_diff(newest.at.0.saturating_sub(ago_ms)) <= REQUEST_STEP_MS;
+        let rows =
+            if ago_ms == 0 { &newest.requests[..] } else { &self.requests.iter().find(|(at, _)| is_near(at))?.1 };
+        rows.binary_search_by_key(&serial, |(serial, _)| *serial).ok().map(|row| &rows[row].1)
     }
 
     /// Newest values of a flow. `None` if the newest block does not contain the flow.

@@ -11,7 +11,7 @@ use super::{EFFECT_LATER_MS, HOST_LOST, Problem, ProblemEdge, Severity, cut, lis
 use crate::cluster::claims::Endpoint;
 use crate::cluster::{Cluster, HostEntry};
 use crate::describe::summary::container_label;
-use crate::model::fact::{Container, Direction, FailingEdge, Failure, Party, Symptom, SymptomKind};
+use crate::model::fact::{Container, Degradation, Direction, FailingEdge, Failure, Party, Symptom, SymptomKind, Worse};
 use crate::model::id::{HostId, Timestamp};
 use crate::model::liveness::HostLiveness;
 
@@ -55,9 +55,17 @@ impl<'a> Cases<'a> {
             let live = cluster.hosts().map(|(_, host)| host).filter(|host| host.life.is_live());
             live.flat_map(|host| host.graph.symptoms.values().take(Symptom::PER_HOST_MAX).map(move |it| (host, &**it)))
         };
+        let mut of_clients = Vec::new();
         for (host, symptom) in symptoms().filter(|(_, symptom)| !matches!(symptom.kind, SymptomKind::Failing(_))) {
-            cases.add_own(host, symptom);
+            match &symptom.kind {
+                SymptomKind::Degraded(it) if it.server.is_some() => of_clients.push((host, symptom, it)),
+                SymptomKind::Degraded(it) => cases.add_degraded(host, symptom, it),
+                _ => cases.add_own(host, symptom),
+            }
         }
+        // A server knows more than its clients: which replica it is, and what has changed.
+        of_clients.retain(|(.., it)| it.server.as_ref().is_some_and(|server| !cases.is_explained(server)));
+        of_clients.into_iter().for_each(|(host, symptom, it)| cases.add_degraded(host, symptom, it));
         let troubled: BTreeSet<String> = cases.cases.keys().cloned().collect();
         let failing = symptoms().filter_map(|(host, symptom)| match &symptom.kind {
             SymptomKind::Failing(edge) => Some((host, symptom, &**edge)),
@@ -136,6 +144,38 @@ impl<'a> Cases<'a> {
         if is_alone {
             case.note("this host reaches no other one, so it may be cut off itself".to_owned());
         }
+    }
+
+    fn is_explained(&self, server: &Party) -> bool {
+        server.host.as_ref().is_some_and(|host| self.lost.contains_key(host))
+            || self.cases.get(&server.name).is_some_and(|case| case.critical_since.is_some())
+    }
+
+    /// Blames the server of requests that have become worse. [`Self::follow_dependencies`] then finds the last such server.
+    fn add_degraded(&mut self, host: &HostEntry, symptom: &Symptom, degradation: &Degradation) {
+        let Degradation { client, server, port, is_gross, is_from_start, has_good_replica, worse } = degradation;
+        let party = server.clone().unwrap_or_else(|| own_party(host, symptom));
+        let (mut rule, since) = (rules::of_symptom(&symptom.kind, None), host.clock.ours(symptom.since));
+        let mut text = format!("{} on port {port}", sentence(host, &party, self.container_of(&party), &rule));
+        if let Worse::Errors(_, usual) = worse {
+            text = format!("{text}, and usually {usual} %");
+        }
+        if server.is_some() {
+            text = format!("{client} sees that {text}");
+        }
+        let change = if server.is_some() { "" } else { &symptom.change };
+        if *is_from_start && !change.is_empty() {
+            rule.predicate = format!("{} since it {}", rule.predicate, rules::main_change(change));
+        }
+        if *has_good_replica {
+            rule.predicate += ", but not on all replicas";
+        }
+        let case = self.add(&party.name, rule, since);
+        case.note_harm(*is_gross, since);
+        case.note(text);
+        case.note_change(&party, change);
+        case.affected.extend((!client.is_empty()).then(|| client.clone()));
+        case.parties.insert(party);
     }
 
     /// Takes a symptom that is no failing edge.
@@ -315,7 +355,10 @@ impl<'a> Cases<'a> {
             let explains = |cause: &&mut Case| {
                 let (Timestamp(first), Timestamp(then)) = (cause.since(), effect.since());
                 let period = first.saturating_sub(EFFECT_EARLIER_MS)..=first.saturating_add(EFFECT_LATER_MS);
-                cause.critical_since.is_some() && cause.affected.contains(&name) && period.contains(&then)
+                let is_slow = |case: &Case| case.best.kind == rules::SLOW;
+                let harms = cause.critical_since.is_some()
+                    || is_slow(cause) && is_slow(&effect) && effect.critical_since.is_some();
+                harms && cause.affected.contains(&name) && period.contains(&then)
             };
             match self.cases.values_mut().filter(explains).min_by_key(|cause| (cause.best.weight, cause.since())) {
                 Some(cause) => cause.absorb(&name, effect),

@@ -1,7 +1,9 @@
 //! The table of rules: the words and the weight of each kind of finding.
 
-use crate::model::fact::{Container, ContainerExit, ExitCause, FailingEdge, Failure, Limit, SymptomKind};
-use crate::model::units::whole_size;
+use crate::model::fact::{
+    Container, ContainerExit, Degradation, ExitCause, FailingEdge, Failure, Limit, SymptomKind, Worse,
+};
+use crate::model::units::{latency, whole_size};
 
 /// How well a finding explains a problem. The best one gives the summary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,6 +32,9 @@ pub(super) struct Rule {
     pub(super) predicate: String,
 }
 
+/// The kind of a problem of latency.
+pub(super) const SLOW: &str = "slow";
+
 const HARMS: bool = true;
 const MAY_HARM: bool = false;
 
@@ -51,6 +56,7 @@ pub(super) fn of_symptom(symptom: &SymptomKind, container: Option<&Container>) -
         SymptomKind::OomKills => {
             rule("oom-kills", Cause, HARMS, format!("loses processes again and again: {}", out_of_memory(container)))
         }
+        SymptomKind::Degraded(degradation) => of_requests(degradation),
         SymptomKind::Frozen => rule("frozen", Cause, MAY_HARM, "is frozen by a signal such as SIGSTOP"),
         SymptomKind::Paused => rule("paused", Cause, MAY_HARM, "is paused"),
         SymptomKind::Unhealthy => rule("unhealthy", Sign, MAY_HARM, "fails its health check"),
@@ -59,6 +65,27 @@ pub(super) fn of_symptom(symptom: &SymptomKind, container: Option<&Container>) -
             rule("failing-destination", Harmless, MAY_HARM, of_client(edge))
         }
         SymptomKind::Failing(edge) => rule("wrong-destination", CauseOrEffect, MAY_HARM, of_client(edge)),
+    }
+}
+
+fn of_requests(Degradation { worse, is_gross, .. }: &Degradation) -> Rule {
+    let (kind, predicate) = match *worse {
+        Worse::Errors(percent, _) => ("failing", format!("fails {percent} % of requests")),
+        Worse::Latency(now, usual) => {
+            (SLOW, format!("responds slowly: {} instead of {} (p95)", latency(now), latency(usual)))
+        }
+    };
+    rule(kind, Weight::Sign, *is_gross, predicate)
+}
+
+/// The most important part of [`Symptom::change`](crate::model::fact::Symptom::change), as a sentence without its subject.
+pub(super) fn main_change(change: &str) -> String {
+    let mut parts = change.split("; ");
+    let first = parts.next().unwrap_or_default();
+    match (first.strip_prefix("replaced: image ").and_then(|it| it.split_once(" → ")), parts.next()) {
+        (Some((old, new)), _) => format!("changed from {old} to {new}"),
+        (None, Some(second)) if first.starts_with("replaced: same image") => format!("was replaced: {second}"),
+        (None, _) => format!("was {first}"),
     }
 }
 

@@ -90,7 +90,7 @@ const SERVICE: TextField = TextField::LabelValue(&[labels::COMPOSE_SERVICE, labe
 const POD: TextField = TextField::LabelValue(&[labels::POD_NAME]);
 
 /// All fields. A word without a field is searched in this order, and the first field that contains it is the reason.
-pub(super) static FIELDS: [Field; 36] = [
+pub(super) static FIELDS: [Field; 39] = [
     text("name", TextField::Name, "name:web", "name of the node"),
     text("image", TextField::Image, "image:nginx", "image of the container, with its tag"),
     text("host", TextField::Host, "host:db1", "name of the host"),
@@ -129,6 +129,19 @@ pub(super) static FIELDS: [Field; 36] = [
         NumberField::Metric("Disk written"),
         "disk-written > 1MB/s",
         "what the container writes to disks",
+    ),
+    number(
+        "requests",
+        NumberField::Metric("Requests/s"),
+        "requests > 100",
+        "requests per second that the container serves",
+    ),
+    number("errors", NumberField::Metric("Errors"), "errors > 1%", "share of these requests that fail"),
+    number(
+        "latency",
+        NumberField::Metric("Latency (p95)"),
+        "latency > 500ms",
+        "95th percentile of their time to the first byte",
     ),
     number("load", NumberField::Metric("Load (1m)"), "load > 4", "load of the host over one minute"),
     number("files", NumberField::Metric("Open files"), "files > 1000", "number of open files of the process"),
@@ -181,7 +194,8 @@ impl NumberField {
         match self {
             Self::Port => Unit::Port,
             Self::Age => Unit::Time,
-            Self::Metric("CPU") | Self::MemoryShare => Unit::Percent,
+            Self::Metric("Latency (p95)") => Unit::Latency,
+            Self::Metric("CPU" | "Errors") | Self::MemoryShare => Unit::Percent,
             Self::Metric("Memory") => Unit::Bytes,
             Self::Metric("Network in" | "Network out" | "Disk read" | "Disk written") => Unit::Rate,
             Self::Restarts | Self::Metric(_) => Unit::Count,

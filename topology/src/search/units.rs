@@ -18,6 +18,8 @@ pub(super) enum Unit {
     Rate,
     /// Seconds.
     Time,
+    /// Seconds, for short times.
+    Latency,
 }
 
 impl Unit {
@@ -30,6 +32,7 @@ impl Unit {
             Self::Bytes => &[("TB", KB * KB * KB * KB), ("GB", KB * KB * KB), ("MB", KB * KB), ("KB", KB), ("B", 1.0)],
             Self::Rate => &[("GB/s", KB * KB * KB), ("MB/s", KB * KB), ("KB/s", KB), ("B/s", 1.0)],
             Self::Time => &[("d", 86_400.0), ("h", 3600.0), ("m", 60.0), ("s", 1.0)],
+            Self::Latency => &[("s", 1.0), ("ms", 0.001)],
         }
     }
 
@@ -37,7 +40,7 @@ impl Unit {
     /// needs a unit, because `new:10` is ambiguous.
     pub(super) fn size(self, name: &str) -> Option<f64> {
         if name.is_empty() {
-            return (self != Self::Time).then_some(1.0);
+            return (!matches!(self, Self::Time | Self::Latency)).then_some(1.0);
         }
         let is_called = |full: &str| full.to_lowercase().starts_with(&name.to_lowercase());
         self.names().iter().find(|(full, _)| is_called(full)).map(|(_, size)| *size)
@@ -51,6 +54,7 @@ impl Unit {
             Self::Bytes => "a number of B, KB, MB, GB or TB",
             Self::Rate => "a number of B/s, KB/s, MB/s or GB/s",
             Self::Time => "a number of seconds (s), minutes (m), hours (h) or days (d)",
+            Self::Latency => "a number of seconds (s) or milliseconds (ms)",
         }
     }
 
@@ -59,7 +63,7 @@ impl Unit {
         match self {
             Self::Port => f64::eq,
             Self::Time => f64::le,
-            Self::Count | Self::Percent | Self::Bytes | Self::Rate => f64::ge,
+            Self::Count | Self::Percent | Self::Bytes | Self::Rate | Self::Latency => f64::ge,
         }
     }
 

@@ -11,7 +11,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use topology::cluster::HostEntry;
 use topology::model::fact::{Direction, Party};
-use topology::model::metrics::ContainerMetrics;
+use topology::model::metrics::{ContainerMetrics, RequestFigures, RequestSample};
 use topology::problems::{Problem, Severity};
 use topology::{Cluster, Endpoint, HostId};
 
@@ -30,6 +30,10 @@ const MEMORY: Metric = ("container_memory_bytes", "Memory of a container, withou
 const MEMORY_LIMIT: Metric = ("container_memory_limit_bytes", "Memory limit of a container, or the memory of its host");
 const OPEN: Metric = ("edge_open_connections", "Open connections from a client to a server");
 const ENDED: Metric = ("edge_ended_connections", "Connections from a client to a server that ended in the last 15 s");
+const REQUESTS: Metric = ("edge_requests_per_second", "Requests from a client to a server, in the last 15 s");
+const ERRORS: Metric =
+    ("edge_request_errors_per_second", "Of these, the ones that failed; absent if the status is unknown");
+const LATENCY: Metric = ("edge_request_latency_p95_seconds", "95th percentile of their time to the first byte");
 const PROBLEMS: Metric = ("problems", "Open problems of all hosts");
 const PROBLEM: Metric = ("problem", "1 for each open problem of all hosts");
 const OMITTED: Metric = ("omitted_samples", "Values that were left out, because their metric has too many series");
@@ -90,6 +94,7 @@ impl Samples {
 
     /// The host of the client reports an edge, if there is one. So a sum over all hosts counts each connection once.
     fn add_edges(&mut self, cluster: &Cluster, host: &HostEntry) {
+        let mut requests = BTreeMap::<(String, String), RequestSample>::new();
         for edge in host.edges.iter().filter(|it| it.seen_from == Direction::Outgoing || it.client.peer().is_none()) {
             let (Some(client), Some(server), Some(flow)) =
                 (name_of(cluster, &edge.client), name_of(cluster, &edge.server), host.metrics.flow(edge.serial))
@@ -99,6 +104,19 @@ impl Samples {
             let labels = [("client", &*client), ("server", &*server)];
             self.add(OPEN, &labels, flow.open.into());
             self.add(ENDED, &labels, flow.ended.into());
+            if let Some(sample) = host.metrics.requests(edge.serial, 0) {
+                requests.entry((client, server)).and_modify(|sum| sum.add(sample)).or_insert_with(|| sample.clone());
+            }
+        }
+        for ((client, server), sample) in requests {
+            let RequestFigures { rate, error_percent, p95_micros, .. } = sample.figures();
+            let errors = rate.zip(error_percent).map(|(rate, percent)| rate * percent / 100.0);
+            for (metric, value) in [(REQUESTS, rate), (ERRORS, errors), (LATENCY, p95_micros.map(|it| it as f64 / 1e6))]
+            {
+                value
+                    .into_iter()
+                    .for_each(|value| self.add(metric, &[("client", &*client), ("server", &*server)], value));
+            }
         }
     }
 

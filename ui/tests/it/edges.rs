@@ -13,6 +13,7 @@ const AT: Timestamp = Timestamp(1_795_339_800_000);
 /// Metrics of the only flow: `client` is connected to `web`.
 fn figures(sent: u64) -> MetricBlock {
     MetricBlock::Flows(FlowMetrics {
+        requests: Vec::new(),
         at: AT,
         serials: vec![1],
         open: vec![3],

@@ -1,7 +1,7 @@
 /** Tests of the details panel in Chromium, against the real server. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { demo, nodesOf, open, REDIS, WEB } from "./demo-fixture.mjs";
+import { API, demo, nodesOf, open, REDIS, WEB } from "./demo-fixture.mjs";
 import { assertAccessible, node, page, panel, select, waitForNodes } from "./fixture.mjs";
 
 test("no table of the details is wider than the panel", async () => {
@@ -67,4 +67,21 @@ test("a parent can be shown on its own map", async () => {
   ]);
   await panel(image).waitFor();
   await node(image).locator('[aria-pressed="true"]').waitFor({ state: "attached" });
+});
+
+test("a server and an edge show their requests, and errors inside TLS are unknown", async () => {
+  const { [WEB]: web } = await nodesOf(await open());
+  await select(WEB);
+  await panel(web.label)
+    .getByRole("button", { name: /Latency \(p95\)/ })
+    .waitFor();
+  const uses = panel(web.label).getByRole("table", { name: "Uses" });
+  await uses.getByText(/ requests\/s, [0-9.]+ % errors, p95 0\.[0-9]+ ms$/).waitFor();
+  await uses.getByRole("button", { name: "Connections with shop-api-1" }).click();
+  await page.getByRole("complementary").getByText("HTTP/1", { exact: true }).waitFor();
+  await assertAccessible();
+  await select(API);
+  await panel(API).getByRole("button", { name: "Connections with api.stripe.com" }).click();
+  await page.getByRole("complementary").getByText("TLS, which hides errors").waitFor();
+  await page.getByRole("complementary").getByText("unknown", { exact: true }).waitFor();
 });

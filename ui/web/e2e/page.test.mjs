@@ -387,7 +387,7 @@ async function pointAt(text, name, offset = 0) {
 }
 
 test("an edge shows its traffic in a tooltip, and its details after a click", async () => {
-  const traffic = { open: 3, sent: 1200, received: 53_000 };
+  const traffic = { open: 3, sent: 1200, received: 53_000, requestRate: 40 };
   await freezeLive(({ edges }) =>
     Object.entries(traffic).forEach(([name, value]) => edges[name].fill(value)),
   );
@@ -411,7 +411,10 @@ test("an edge shows its traffic in a tooltip, and its details after a click", as
   const before = await places();
   const { x, y } = await pointAt("web → redis", "web");
   // The text is in the tooltip and in an element for screen readers.
-  assert.equal(await page.getByText("web → redis · 3 open · 52.9 KB/s", { exact: true }).count(), 2);
+  assert.equal(
+    await page.getByText("web → redis · 3 open · 52.9 KB/s · 40 requests/s", { exact: true }).count(),
+    2,
+  );
   assert.equal(await page.locator("canvas").evaluate((canvas) => canvas.style.cursor), "pointer");
   await page.mouse.click(x, y);
   const card = edgeCard(WEB, REDIS);

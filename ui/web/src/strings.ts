@@ -1,5 +1,5 @@
 /** The texts that the first map needs. A translation would be another object with the same keys. */
-import { plural, formatRate } from "./model/format";
+import { plural, formatNumber, formatRate } from "./model/format";
 import { traffic, type EdgeStats } from "./model/edges";
 import type { Problem } from "./model/problems";
 
@@ -68,6 +68,7 @@ function summary(stats: EdgeStats): string[] {
   return [
     stats.open === null ? "" : plural(stats.open, "open", "open"),
     bytes === null ? "" : formatRate(bytes),
+    stats.requestRate ? `${formatNumber(stats.requestRate)} requests/s` : "",
     stats.stale ? "no current data" : stats.fading ? "no longer seen" : "",
     stats.confirmed ? "" : "reported by one end only",
   ].filter((part) => part !== "");

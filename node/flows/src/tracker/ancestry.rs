@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 
-use topology::model::fact::{FlowKey, FlowOwner};
+use topology::model::fact::{FlowKey, FlowOwner, Process};
 use topology::{Netns, ProcessId};
 
 use crate::ProcessTable;
@@ -20,16 +20,6 @@ const INIT: u32 = 1;
 
 /// Programs that run on the host and start the processes of containers. They are never successors.
 const CONTAINER_STARTERS: [&str; 4] = ["containerd-shim", "conmon", "runc", "crun"];
-
-/// Programs that a container runtime starts to forward connections into containers or out of them.
-const FORWARDERS: [&str; 7] =
-    ["docker-proxy", "rootlessport", "rootlesskit", "slirp4netns", "pasta", "passt", "gvproxy"];
-
-/// Whether a program is a port forwarder. Variants such as `pasta.avx2` and `rootlessport-child` count too.
-pub(super) fn is_forwarder(name: &str) -> bool {
-    let mut suffixes = FORWARDERS.iter().filter_map(|forwarder| name.strip_prefix(forwarder));
-    suffixes.any(|suffix| suffix.is_empty() || suffix.starts_with(['.', '-']))
-}
 
 /// The ancestors of all processes that have flows.
 #[derive(Default)]
@@ -84,7 +74,7 @@ pub(super) fn running_ancestor(
 /// The nearest ancestors of a process, the parent first. Stops before the first ancestor that is not in the same container.
 /// For a process outside containers, stops before the first ancestor in a container. `None` for a port forwarder.
 fn ancestors(id: ProcessId, processes: &ProcessTable) -> Option<Vec<ProcessId>> {
-    if processes.rows.get(&id.pid).is_some_and(|row| is_forwarder(&row.name)) {
+    if processes.rows.get(&id.pid).is_some_and(|row| Process::is_forwarder(&row.name)) {
         return None;
     }
     let parent = |pid: &u32| processes.rows.get(pid).map(|row| row.parent);

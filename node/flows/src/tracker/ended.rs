@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use topology::model::fact::{Direction, Evidence, FlowKey, FlowOwner, Protocol};
 use topology::{Netns, Timestamp};
 
-use super::ancestry::{is_forwarder, running_ancestor};
+use super::ancestry::running_ancestor;
 use super::flow_table::{CountedConnection, OwnerlessFlowKey};
 use super::namespace::ListedConnection;
 use super::{Tracker, flow_key, likely_flow, listeners_flow};
@@ -188,7 +188,9 @@ impl Tracker {
     ) {
         let EndedConnections { netns, direction, .. } = *ended;
         let Some(namespace) = self.namespaces.get(&netns) else { return };
-        if ended.task.as_ref().is_some_and(|task| is_forwarder(&task.name) && !round.processes.contains(task.id)) {
+        if ended.task.as_ref().is_some_and(|task| {
+            topology::model::fact::Process::is_forwarder(&task.name) && !round.processes.contains(task.id)
+        }) {
             return; // A port forwarder has no successor.
         }
         let process = ended.task.as_ref().and_then(|task| {

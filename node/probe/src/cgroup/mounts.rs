@@ -76,6 +76,12 @@ impl CgroupMounts {
         mounts
     }
 
+    /// The directory of the root of cgroup v2. `None` if it is not mounted.
+    #[must_use]
+    pub fn unified_root(&self) -> Option<PathBuf> {
+        self.directory(CgroupHierarchy::Unified, "/")
+    }
+
     /// The directories of a container's own cgroups in all mounted hierarchies.
     pub(super) fn directories(&self, paths: &CgroupPaths) -> impl Iterator<Item = PathBuf> {
         let CgroupPaths { unified, cpuacct, memory, blkio, cpu, pids } = paths;

@@ -10,10 +10,13 @@
 //!
 //! Here, a relation is all connections of one process with the same addresses, service port and direction. Open connections
 //! are not reported, because the socket tables list them. A second BPF program lists which process holds which socket,
-//! faster than a walk through `/proc`.
+//! faster than a walk through `/proc`. The [`RequestCounter`] has its own object, so a kernel can refuse it alone.
 
+mod account;
+mod counter;
 mod decode;
 mod load_error;
+mod loader;
 mod series_clients;
 mod tracer;
 mod watch;
@@ -27,6 +30,7 @@ use flows::Task;
 use topology::Netns;
 use topology::model::fact::Failure;
 
+pub use counter::{RequestCounter, RequestKey, RequestRow};
 pub use load_error::LoadError;
 pub use tracer::{NewConnectionEvents, Tracer};
 pub use watch::{TracerNews, Watcher, watch};

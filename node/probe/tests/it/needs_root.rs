@@ -2,3 +2,4 @@
 
 pub(crate) mod conntrack;
 mod ebpf;
+mod requests;

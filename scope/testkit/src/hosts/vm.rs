@@ -139,6 +139,16 @@ impl Vm {
         });
     }
 
+    /// Waits until an edge of a topology has counted requests, and has their latency.
+    #[track_caller]
+    pub fn wait_requests(&self, topology: &str) {
+        wait_for("the requests", VM_BOUND, || {
+            let edges = self.json(&format!("/api/topology/{topology}/edges"))?;
+            let mut all = edges["edges"].as_array().into_iter().flatten().map(|edge| &edge["requests"]);
+            ensure(all.any(|it| it["total"].as_u64() >= Some(3) && it["p95Micros"].is_u64()), || edges.to_string())
+        });
+    }
+
     fn sources(&self) -> Result<Vec<Value>, String> {
         let probes = self.json("/api/probes")?;
         probes[0]["sources"].as_array().cloned().ok_or_else(|| format!("no sources in {probes}"))

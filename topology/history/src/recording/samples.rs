@@ -2,11 +2,14 @@
 //!
 //! Every twentieth sample is a full one. The others are differences to the last full one, so any sample needs at most two rows.
 
+use std::collections::HashMap;
+
 use rusqlite::{Connection, OptionalExtension as _};
 use topology::Timestamp;
 use topology::cluster::HostEntry;
 use topology::model::metrics::{
-    ByteRate, ContainerMetrics, FlowMetrics, HostMetrics, MetricBlock, MetricHistory, MetricSummary, ProcessMetrics,
+    ByteRate, ContainerMetrics, FlowMetrics, Histogram, HostMetrics, MetricBlock, MetricHistory, MetricSummary,
+    ProcessMetrics, RequestCounts, RequestProtocol, RequestSample,
 };
 
 use super::bytes::{self, Reader, Unpacker};
@@ -186,8 +189,8 @@ fn summary_in(table: &MetricTable, key: u64) -> Option<MetricSummary> {
 
 fn container_table(block: &ContainerMetrics) -> MetricTable {
     let ContainerMetrics { at, containers, cpu, memory_kib, memory_max_kib, .. } = block;
-    let [received, sent, read, written] = block.rates().map(|column| column.iter().map(|rate| rate.0.into()).collect());
-    let columns = [widen(cpu), memory_kib.clone(), memory_max_kib.clone(), received, sent, read, written];
+    let rates = block.rates().map(|column| column.iter().map(|rate| rate.0.into()).collect());
+    let columns = Vec::from_iter([widen(cpu), memory_kib.clone(), memory_max_kib.clone()].into_iter().chain(rates));
     MetricTable::new(at.0, containers, &columns)
 }
 
@@ -204,6 +207,9 @@ fn container_block(table: &MetricTable) -> MetricBlock {
         network_sent: rates(4),
         disk_read: rates(5),
         disk_written: rates(6),
+        request_rate: rates(7),
+        request_errors: rates(8),
+        request_latency: rates(9),
     })
 }
 
@@ -222,14 +228,46 @@ fn process_block(table: &MetricTable) -> MetricBlock {
     })
 }
 
-/// The column of a counter. The first counter is older than the columns 5 to 7.
+/// The first of the columns of [`request_row`].
+const REQUEST_COLUMN: usize = 8;
+
+/// A row keeps the figures that people see, but no totals. It has only zeros if the flow has no requests.
+fn request_row(sample: &RequestSample) -> [u64; 6] {
+    let (figures, rates) = (sample.figures(), sample.rates());
+    let protocol = RequestProtocol::ALL.iter().position(|it| *it == sample.protocol).map_or(0, |at| at as u64 + 1);
+    let [p50, p99] = [figures.p50_micros, figures.p99_micros].map(|it| it.map(ByteRate::new).unwrap_or_default());
+    let [rate, errors, p50, p95, p99] = [rates.rate, rates.errors, p50, rates.latency, p99].map(|it| it.0.into());
+    [protocol, rate, errors, p50, p95, p99]
+}
+
+/// Makes up counts with the figures of a row.
+fn request_sample([protocol, values @ ..]: [u64; 6]) -> Option<RequestSample> {
+    let protocol = *RequestProtocol::ALL.get(usize::try_from(protocol.checked_sub(1)?).ok()?)?;
+    let [rate, errors, p50, p95, p99] = values.map(|code| ByteRate(code as u16).bytes_per_second());
+    // So that the sum of several flows weighs each by its rate.
+    let weight = (rate.unwrap_or(0) / 100).clamp(1, 20_000) as u32;
+    let durations = [(p50, 9000), (p95, 700), (p99, 300)].into_iter();
+    let recent = RequestCounts {
+        responses: 10_000 * weight,
+        checked: errors.map_or(0, |_| 10_000 * weight),
+        server_errors: errors.unwrap_or(0).min(10_000) as u32 * weight,
+        latency: Histogram::of(durations.filter_map(|(micros, count)| Some((micros?, count * weight)))),
+        ..RequestCounts::default()
+    };
+    Some(RequestSample { protocol, recent, rate: rate.unwrap_or(0), ..RequestSample::default() })
+}
+
+/// The column of a counter. The first counter is older than the columns 5 to 13.
 fn counter_column(counter: usize) -> usize {
-    if counter == 0 { 4 } else { 7 + counter }
+    if counter == 0 { 4 } else { 13 + counter }
 }
 
 fn flow_table(block: &FlowMetrics) -> MetricTable {
     let mut columns = [&block.open, &block.ended, &block.opened, &block.rtt, &block.idle].map(|it| widen(it)).to_vec();
     columns.extend([block.sent.clone(), block.received.clone()]);
+    let rows: HashMap<u32, [u64; 6]> = block.requests.iter().map(|(serial, it)| (*serial, request_row(it))).collect();
+    let serials = if rows.is_empty() { &[][..] } else { &block.serials };
+    columns.extend((0..6).map(|at| serials.iter().map(|serial| rows.get(serial).map_or(0, |row| row[at])).collect()));
     block.counters().values().enumerate().for_each(|(at, values)| columns.insert(counter_column(at), widen(values)));
     MetricTable::new(block.at.0, &widen(&block.serials), &columns)
 }
@@ -245,6 +283,8 @@ fn flow_block(table: &MetricTable) -> MetricBlock {
         .values()
         .enumerate()
         .for_each(|(at, values)| *values = narrow(table.column(counter_column(at))));
+    let row = |row| request_sample(std::array::from_fn(|at| table.value(REQUEST_COLUMN + at, Some(row))));
+    block.requests = block.serials.iter().enumerate().filter_map(|(at, serial)| Some((*serial, row(at)?))).collect();
     MetricBlock::Flows(block)
 }
 
@@ -273,5 +313,32 @@ mod tests {
             ..ContainerMetrics::default()
         };
         assert_eq!(read.blocks(&Sample::default()).collect::<Vec<_>>(), [MetricBlock::Containers(want)]);
+    }
+
+    #[test]
+    fn the_figures_of_requests_are_stored_and_can_be_added() {
+        let latency = Histogram::of([(1000, 54_000), (90_000, 6000)]);
+        let recent = RequestCounts {
+            responses: 60_000,
+            checked: 60_000,
+            server_errors: 600,
+            latency,
+            ..RequestCounts::default()
+        };
+        let sample =
+            RequestSample { protocol: RequestProtocol::Redis, recent, rate: 400_000, ..RequestSample::default() };
+        let block = FlowMetrics { serials: vec![1, 2], requests: vec![(2, sample)], ..FlowMetrics::default() };
+        let MetricBlock::Flows(FlowMetrics { requests, .. }) = flow_block(&flow_table(&block)) else {
+            panic!("no flows")
+        };
+        let [(2, stored)] = &requests[..] else { panic!("{requests:?}") };
+        let mut sum = stored.clone();
+        (1..10).for_each(|_| sum.add(stored));
+        let found = sum.figures();
+        assert_eq!(
+            (found.protocol, found.rate, found.error_percent),
+            (RequestProtocol::Redis, Some(40_000.0), Some(1.0))
+        );
+        assert!(found.p95_micros.is_some_and(|it| it.abs_diff(90_000) < 9000), "{found:?}");
     }
 }

@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use super::{ChildTable, TableColumn, column};
 use crate::cluster::{Cluster, HostEntry};
 use crate::describe::summary::Summary;
+use crate::model::fact::{Container, Party};
 use crate::model::id::{HostId, Timestamp};
 use crate::model::image_name::image_name;
 use crate::model::liveness::HostLiveness;
+use crate::model::metrics::ByteRate;
 use crate::view::node::{Node, NodeId, NodeSubject};
 use crate::view::{ViewKind, part};
 
@@ -15,6 +17,13 @@ const NUMBER: &str = "number";
 
 const OF_CONTAINERS: [TableColumn; 2] =
     [column("docker_cpu_total_usage", "CPU", true, NUMBER), column("docker_memory_usage", "Memory", false, NUMBER)];
+
+/// For the replicas of a server.
+const OF_REQUESTS: [TableColumn; 3] = [
+    column("requests_per_second", "Requests/s", false, NUMBER),
+    column("request_errors_percent", "Errors", false, NUMBER),
+    column("request_latency_seconds", "p95", false, NUMBER),
+];
 
 const OF_PROCESSES: [TableColumn; 3] = [
     column("pid", "PID", false, NUMBER),
@@ -45,19 +54,20 @@ pub(super) fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId, now: Timestamp)
             members.take_containers(kind, id, peer, entry);
         }
     }
+    let replicas = replicas(cluster, id);
     let image = |(name, (members, life)): (String, _)| {
         node(NodeId::ImageName(name.into()), NodeSubject::Group { members, hosts: Vec::new() }, life)
     };
     let images = members.images.into_iter().map(image).collect();
-    let group = |id, label, topology_id, columns: &[TableColumn], nodes: Vec<Node>| ChildTable {
-        id,
-        label,
-        nodes: summaries(&nodes, cluster, now),
-        topology_id,
-        columns: columns.to_vec(),
+    let group = |id, label, topology_id, columns: &[TableColumn], nodes: Vec<Node>| {
+        let nodes = summaries(&nodes, cluster, now);
+        let is_used = |column: &&TableColumn| nodes.iter().flat_map(|it| &it.metrics).any(|it| it.id == column.id);
+        let columns = columns.iter().chain(OF_REQUESTS.iter().filter(is_used)).copied().collect();
+        ChildTable { id, label, nodes, topology_id, columns }
     };
     let groups = [
         group("containers", "Containers", ViewKind::Containers.id(), &OF_CONTAINERS, members.containers),
+        group("replicas", "Replicas", ViewKind::Containers.id(), &OF_CONTAINERS[..1], replicas),
         group("processes", "Processes", ViewKind::Processes.id(), &OF_PROCESSES, members.processes),
         group("container_images", "Container images", ViewKind::ContainersByImage.id(), &OF_IMAGES, images),
     ];
@@ -93,6 +103,26 @@ impl Members {
             self.containers.push(node(id, NodeSubject::Container { peer, host, container }, entry.life));
         }
     }
+}
+
+/// The replicas of a container that serves requests, with itself. Empty if it is the only one.
+fn replicas(cluster: &Cluster, id: &NodeId) -> Vec<Node> {
+    let NodeId::Container(id) = id else { return Vec::new() };
+    let serves = |host: &HostEntry| {
+        host.metrics.container(id, |block| &block.request_rate).any(|(_, rate)| rate != ByteRate::default())
+    };
+    let name = |host: &HostEntry, container: &Container| Party::of_container(&host.graph, container).name;
+    let own = |(_, host): (_, &HostEntry)| Some(name(host, host.graph.containers.get(id).filter(|_| serves(host))?));
+    let Some(own) = cluster.hosts().find_map(own) else { return Vec::new() };
+    let mut found = Vec::new();
+    for (peer, entry) in cluster.hosts() {
+        for container in entry.graph.containers.values().filter(|it| it.state.is_running() && name(entry, it) == own) {
+            let (peer, host, container) = (peer.clone(), entry.graph.host.clone(), container.clone());
+            let id = NodeId::Container(container.id.clone());
+            found.push(node(id, NodeSubject::Container { peer, host, container }, entry.life));
+        }
+    }
+    if found.len() > 1 { found } else { Vec::new() }
 }
 
 fn node(id: NodeId, subject: NodeSubject, life: HostLiveness) -> Node {

@@ -8,6 +8,8 @@
 //!   connection that ended.
 //! - Round trip time: the client's value is taken, because the client waits for the server.
 //! - Counters, such as retransmitted segments: both values are added, because each end counts only its own.
+//!
+//! Requests are those of the client, because they include the network. Those of the server count if the client has missed many.
 
 mod relation_parts;
 mod shared_flows;
@@ -23,7 +25,7 @@ use crate::cluster::{Cluster, HostEntry};
 use crate::model::fact::{Direction, Evidence, Flow, ProbeStatus, Protocol};
 use crate::model::id::{HostId, Timestamp};
 use crate::model::liveness::{HostLiveness, StaleSince};
-use crate::model::metrics::{Counters, KnownCounters};
+use crate::model::metrics::{Counters, KnownCounters, RequestFigures, RequestRates, RequestSample};
 use crate::model::rfc3339;
 pub(super) use relation_parts::{RelationPart, RelationParts};
 use shared_flows::{BothEndsMetrics, SharedFlowGroups};
@@ -241,6 +243,9 @@ pub(super) struct TrafficAggregate {
     pools: SharedFlowGroups,
     /// For each flow that belongs to several relations, the number of these relations that were added so far.
     met: HashMap<*const Flow, u32>,
+    /// The requests as the clients and as the servers have counted them.
+    requests: [Option<Box<RequestSample>>; 2],
+    requests_ago_ms: u64,
     is_confirmed: bool,
     is_open: bool,
     /// Best liveness among the hosts that report the relations.
@@ -251,6 +256,13 @@ pub(super) struct TrafficAggregate {
 }
 
 impl TrafficAggregate {
+    /// The requests of relations, as they were some time ago.
+    pub(super) fn past_requests(relations: &[&Relation], tellers: &FlowIndex<'_>, ago_ms: u64) -> RequestRates {
+        let mut sum = Self { requests_ago_ms: ago_ms, ..Self::default() };
+        relations.iter().for_each(|relation| sum.take(relation, tellers));
+        sum.request_sample().map(RequestSample::rates).unwrap_or_default()
+    }
+
     pub(super) fn take(&mut self, relation: &Relation, tellers: &FlowIndex<'_>) {
         self.is_confirmed |= relation.is_confirmed();
         let (mut sides, mut shared) = (BothEndsMetrics::default(), Vec::new());
@@ -267,6 +279,7 @@ impl TrafficAggregate {
             }
             if self.is_whole(&account) {
                 sides.take(&account);
+                self.take_requests(entry, flow);
             }
         }
         if shared.is_empty() {
@@ -274,6 +287,27 @@ impl TrafficAggregate {
         } else {
             self.pools.take(sides, &shared);
         }
+    }
+
+    fn take_requests(&mut self, entry: &HostEntry, flow: &Flow) {
+        let Some(sample) = entry.metrics.requests(flow.serial, self.requests_ago_ms).filter(|_| entry.life.is_live())
+        else {
+            return;
+        };
+        match &mut self.requests[usize::from(flow.key.direction == Direction::Incoming)] {
+            Some(sum) => sum.add(sample),
+            none => *none = Some(Box::new(sample.clone())),
+        }
+    }
+
+    pub(super) fn requests(&self) -> Option<RequestFigures> {
+        self.request_sample().map(RequestSample::figures)
+    }
+
+    fn request_sample(&self) -> Option<&RequestSample> {
+        let [client, server] = self.requests.each_ref().map(Option::as_deref);
+        let has_missed = |client: &&RequestSample| server.is_some_and(|server| client.rate < server.rate / 2);
+        client.filter(|client| !has_missed(client)).or(server)
     }
 
     /// Records that one more relation of a flow was added. Returns whether this was the last relation of the flow. The
@@ -306,6 +340,7 @@ impl TrafficAggregate {
     pub(super) fn traffic(&self) -> ConnectionTraffic {
         ConnectionTraffic {
             figures: self.figures(),
+            requests: self.requests(),
             confirmed: self.is_confirmed,
             fading: self.is_fading(),
             stale: self.stale(),
@@ -323,6 +358,9 @@ pub struct ConnectionTraffic {
     /// The metrics.
     #[serde(flatten)]
     pub figures: ConnectionMetrics,
+    /// Absent if no host has seen a request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub requests: Option<RequestFigures>,
     /// Whether both ends report the connections. If there are several relations, it is enough that both ends report one of
     /// them.
     pub confirmed: bool,

@@ -144,7 +144,7 @@ impl Rows {
         let with_protocol = rows.iter().any(|((_, _, protocol, _), _)| *protocol != Protocol::Tcp);
         let connection = |(key, row): (ConnectionRowKey, Row)| {
             let metadata = cells(&key, &row, with_protocol, &turned);
-            connection(drawn, own, key, metadata)
+            ConnectionRow { requests: row.tally.requests(), ..connection(drawn, own, key, metadata) }
         };
         let connections: Vec<ConnectionRow> = rows.into_iter().map(connection).collect();
         let more = more.saturating_add(self.unlisted);
@@ -212,5 +212,5 @@ fn connection(
     if protocol != Protocol::Tcp {
         id = format!("{id}-{}", protocol.as_str());
     }
-    ConnectionRow { id, node_id: other, label, label_minor, metadata }
+    ConnectionRow { id, node_id: other, label, label_minor, metadata, requests: None }
 }

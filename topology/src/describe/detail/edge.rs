@@ -14,16 +14,17 @@ use crate::cluster::Cluster;
 use crate::cluster::aggregates::{self, FetchedAddresses};
 use crate::cluster::claims::Endpoint;
 use crate::cluster::resolve::Relation;
+use crate::describe::metric::{self, MetricRow};
 use crate::describe::summary;
 use crate::model::fact::{Direction, Protocol};
 use crate::model::graph::HostGraph;
-use crate::model::id::HostId;
-use crate::model::metrics::{COUNTERS, CounterName};
+use crate::model::id::{HostId, Timestamp};
+use crate::model::metrics::{COUNTERS, CounterName, REQUEST_STEP_MS, REQUEST_STEPS};
 use crate::view::node::NodeId;
 use crate::view::{View, ViewKind, part};
 
 /// Everything the page shows about one edge.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
 pub struct EdgeDetail {
     /// The view that contains the edge.
     pub topology: &'static str,
@@ -34,6 +35,9 @@ pub struct EdgeDetail {
     /// Metrics of all its connections together.
     #[serde(flatten)]
     pub traffic: ConnectionTraffic,
+    /// The rate, the errors and the latency of its requests, with the samples of up to two minutes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub metrics: Vec<MetricRow>,
     /// The names of the counters that the edge and its relations can have.
     pub counters: Vec<CounterName>,
     /// The relations that the edge consists of, ordered by the labels of their ends. At most 1,000.
@@ -136,12 +140,13 @@ impl EdgeDetail {
         }
         let mut total = TrafficAggregate::default();
         let mut divided = RelationParts::default();
-        for relation in relations {
+        for relation in &relations {
             total.take(relation, &tellers);
             divided.take(relation, &tellers, fetched);
         }
         let RelationParts { parts, unlisted, aggregating_hosts } = divided;
         let more = parts.len().saturating_sub(ROWS_MAX).saturating_add(unlisted);
+        let metrics = charts(&relations, &tellers);
         let relations = links(&parts, cluster, kind, &tellers);
         Some(Self {
             topology: kind.id(),
@@ -149,6 +154,7 @@ impl EdgeDetail {
             target: to,
             counters: COUNTERS.values().collect(),
             traffic: total.traffic(),
+            metrics,
             relations,
             more,
             aggregating_hosts,
@@ -159,6 +165,16 @@ impl EdgeDetail {
 fn vertex(drawn: &View, id: &NodeId) -> Option<EdgeNode> {
     let (label, label_minor) = summary::label(drawn.node(id)?);
     Some(EdgeNode { id: id.clone(), label, label_minor })
+}
+
+fn charts(relations: &[&Relation], tellers: &FlowIndex<'_>) -> Vec<MetricRow> {
+    let hosts = relations.iter().flat_map(|relation| tellers.in_order(relation)).map(|flow| flow.entry);
+    let now = hosts.filter_map(|host| Some(host.clock.ours(host.metrics.newest().2?.at))).max().unwrap_or_default();
+    let sample = |step: usize| {
+        let ago_ms = step as u64 * REQUEST_STEP_MS;
+        (Timestamp(now.0.saturating_sub(ago_ms)), TrafficAggregate::past_requests(relations, tellers, ago_ms))
+    };
+    metric::of_requests(&Vec::from_iter((0..=REQUEST_STEPS).rev().map(sample)))
 }
 
 /// The relations with the most connections, ordered by their ends.

@@ -8,6 +8,7 @@ use crate::cluster::Cluster;
 use crate::cluster::resolve::Relation;
 use crate::model::fact::Protocol;
 use crate::model::liveness::StaleSince;
+use crate::model::metrics::RequestFigures;
 use crate::view::node::NodeId;
 use crate::view::{View, part};
 
@@ -40,6 +41,9 @@ pub struct EdgeMetrics {
     /// Bytes per second from target to source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub received: Option<u64>,
+    /// Absent if no host has seen a request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub requests: Option<Box<RequestFigures>>,
     /// Whether both ends report the edge.
     pub confirmed: bool,
     /// Whether the edge fades out. This happens if no live host has reported a connection in the last few seconds.
@@ -88,6 +92,7 @@ impl EdgeMetrics {
             open: figures.open,
             sent: figures.sent,
             received: figures.received,
+            requests: tally.requests().map(Box::new),
             confirmed: tally.is_confirmed(),
             fading: tally.is_fading(),
             stale: tally.stale(),

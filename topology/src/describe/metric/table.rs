@@ -18,6 +18,9 @@ pub(super) const METRICS: &[Metric] = &[
     metric("docker_network_sent", "Network out", 4.0, Unit::Rate, Max::GreatestRate, Container(Rates(|block| &block.network_sent))),
     metric("docker_disk_read", "Disk read", 5.0, Unit::Rate, Max::GreatestRate, Container(Rates(|block| &block.disk_read))),
     metric("docker_disk_written", "Disk written", 6.0, Unit::Rate, Max::GreatestRate, Container(Rates(|block| &block.disk_written))),
+    metric("requests_per_second", "Requests/s", 2.1, Unit::Hundredths, Max::GreatestRate, Container(Rates(|block| &block.request_rate))),
+    metric("request_errors_percent", "Errors", 2.2, Unit::Percent, Max::Percent, Container(Rates(|block| &block.request_errors))),
+    metric("request_latency_seconds", "Latency (p95)", 2.3, Unit::Micros, Max::GreatestRate, Container(Rates(|block| &block.request_latency))),
     metric("process_cpu_usage_percent", "CPU", 1.0, Unit::Percent, Max::PercentPerCpu, Process(Small(|block| &block.cpu))),
     metric("process_memory_usage_bytes", "Memory", 2.0, Unit::Kib, Max::HostMemory, Process(Large(|block| &block.memory_kib))),
     metric("open_files_count", "Open files", 3.0, Unit::Count, Max::OpenFiles, Process(Small(|block| &block.open_files))),
@@ -31,6 +34,12 @@ pub(super) struct Metric {
     pub(super) unit: Unit,
     pub(super) max: Max,
     pub(super) column: Column,
+}
+
+impl Metric {
+    pub(super) fn is_of_requests(&self) -> bool {
+        self.id.starts_with("request")
+    }
 }
 
 const fn metric(id: &'static str, label: &'static str, priority: f64, unit: Unit, max: Max, column: Column) -> Metric {
@@ -48,6 +57,8 @@ pub(super) enum Unit {
     /// Bytes per second.
     Rate,
     Count,
+    Hundredths,
+    Micros,
 }
 
 /// The greatest possible value of a metric.
@@ -85,7 +96,8 @@ impl Unit {
     #[expect(clippy::cast_precision_loss, reason = "8 PiB and more are shown to three digits")]
     pub(super) fn shown(self, value: u64) -> f64 {
         match self {
-            Self::Percent | Self::Load => value as f64 / 100.0,
+            Self::Micros => value as f64 / 1e6,
+            Self::Percent | Self::Load | Self::Hundredths => value as f64 / 100.0,
             Self::Kib => value.saturating_mul(1024) as f64,
             Self::Rate | Self::Count => value as f64,
         }
@@ -99,6 +111,8 @@ impl Unit {
             Self::Kib => ("filesize", ""),
             Self::Rate => ("rate", ""),
             Self::Count => ("integer", ""),
+            Self::Hundredths => ("", ""),
+            Self::Micros => ("latency", ""),
         }
     }
 }

@@ -54,6 +54,9 @@ impl Symptom {
                 ]);
                 texts.extend(&mut edge.lost);
             }
+            SymptomKind::Degraded(it) => {
+                texts.extend(it.server.iter_mut().map(|it| &mut it.name).chain([&mut it.client]));
+            }
             SymptomKind::Exhausted { object, .. } => texts.push(object),
             _ => {}
         }
@@ -68,6 +71,8 @@ impl Symptom {
 pub enum SymptomKind {
     /// Connections or look-ups of the subject fail.
     Failing(Box<FailingEdge>),
+    /// Requests fail more often, or take longer, than they used to.
+    Degraded(Box<Degradation>),
     /// The usage stays near a limit.
     Exhausted {
         /// The kind of limit.
@@ -114,6 +119,36 @@ pub struct FailingEdge {
     /// The names of the servers that the client has stopped using when the failures began.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lost: Vec<String>,
+}
+
+/// The requests of one client to one port. The figures are those from the beginning of the symptom.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Degradation {
+    /// The name of the client. Empty if it is unknown, or outside the cluster.
+    pub client: String,
+    /// The server, if the subject of the symptom is the client. Otherwise the subject is the server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub server: Option<Party>,
+    /// The port of the server.
+    pub port: u16,
+    /// Whether the change is so large that it harms the client.
+    pub is_gross: bool,
+    /// Whether the first requests of this replica were already bad.
+    pub is_from_start: bool,
+    /// Whether another replica on this host serves the same client well.
+    pub has_good_replica: bool,
+    /// What has become worse.
+    pub worse: Worse,
+}
+
+/// A figure of requests. The first value is the present one, and the second one is the usual one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Worse {
+    /// The share of failures, in percent.
+    Errors(u8, u8),
+    /// The 95th percentile of the time to the first byte, in microseconds.
+    Latency(u64, u64),
 }
 
 /// How a connection or a look-up has failed.

@@ -11,7 +11,7 @@ const STEPS: u64 = 90;
 /// Bytes per second with two significant digits, or unknown. Smaller changes are not worth a message.
 ///
 /// The code 0 means unknown, which is the default. The codes from 1 count through the rates 0, 1, … 99, 100, 110, … 990, 1000,
-/// 1100, and so on. Peers exchange these codes, and the history stores them.
+/// 1100, and so on. Peers exchange these codes, and the history stores them. [`RequestRates`](super::RequestRates) uses them for other units.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ByteRate(pub u16);
 

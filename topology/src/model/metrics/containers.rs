@@ -28,6 +28,12 @@ pub struct ContainerMetrics {
     pub disk_read: Vec<ByteRate>,
     /// Writes to block devices.
     pub disk_written: Vec<ByteRate>,
+    /// See [`RequestRates::rate`].
+    pub request_rate: Vec<ByteRate>,
+    /// See [`RequestRates::errors`].
+    pub request_errors: Vec<ByteRate>,
+    /// See [`RequestRates::latency`].
+    pub request_latency: Vec<ByteRate>,
 }
 
 /// Values of one container at one time.
@@ -43,6 +49,19 @@ pub struct ContainerSample {
     pub network: IoRates,
     /// See [`ContainerMetrics::disk_read`] and [`ContainerMetrics::disk_written`].
     pub disk: IoRates,
+    /// The requests that it serves.
+    pub requests: RequestRates,
+}
+
+/// The requests that a server has recently received, on all its ports.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RequestRates {
+    /// Hundredths of a request per second.
+    pub rate: ByteRate,
+    /// The share of errors, in hundredths of a percent.
+    pub errors: ByteRate,
+    /// The 95th percentile of the time to the first byte, in microseconds.
+    pub latency: ByteRate,
 }
 
 /// The rates of both directions of a network or a disk.
@@ -74,6 +93,9 @@ impl ContainerMetrics {
             network_sent: column(&rows, |it| it.network.output),
             disk_read: column(&rows, |it| it.disk.input),
             disk_written: column(&rows, |it| it.disk.output),
+            request_rate: column(&rows, |it| it.requests.rate),
+            request_errors: column(&rows, |it| it.requests.errors),
+            request_latency: column(&rows, |it| it.requests.latency),
         }
     }
 
@@ -88,13 +110,26 @@ impl ContainerMetrics {
             memory_max_kib: at(&self.memory_max_kib, row),
             network: IoRates { input: at(&self.network_received, row), output: at(&self.network_sent, row) },
             disk: IoRates { input: at(&self.disk_read, row), output: at(&self.disk_written, row) },
+            requests: RequestRates {
+                rate: at(&self.request_rate, row),
+                errors: at(&self.request_errors, row),
+                latency: at(&self.request_latency, row),
+            },
         };
         self.containers.iter().copied().zip((0..).map(sample))
     }
 
     /// The columns with rates, in the order of the fields.
     #[must_use]
-    pub fn rates(&self) -> [&[ByteRate]; 4] {
-        [&self.network_received, &self.network_sent, &self.disk_read, &self.disk_written]
+    pub fn rates(&self) -> [&[ByteRate]; 7] {
+        [
+            &self.network_received,
+            &self.network_sent,
+            &self.disk_read,
+            &self.disk_written,
+            &self.request_rate,
+            &self.request_errors,
+            &self.request_latency,
+        ]
     }
 }

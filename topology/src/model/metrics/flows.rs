@@ -43,6 +43,9 @@ macro_rules! counters {
             $($(#[$doc])* pub $name: Vec<u32>,)*
             /// Seconds from the end of the last connection until `at`; 0 while a connection is open.
             pub idle: Vec<u32>,
+            /// The requests of the flows that have any, by their serials, ascending.
+            #[serde(skip_serializing_if = "Vec::is_empty")]
+            pub requests: Vec<(u32, super::RequestSample)>,
         }
 
         /// The names of the counters.

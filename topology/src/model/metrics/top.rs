@@ -60,8 +60,8 @@ impl MetricHistory {
 }
 
 fn top_containers(block: &ContainerMetrics) -> ContainerMetrics {
-    let [received, sent, read, written] = block.rates().map(ranking);
-    let rows = top_rows(&[ranking(&block.cpu), ranking(&block.memory_kib), received, sent, read, written]);
+    let rankings = [ranking(&block.cpu), ranking(&block.memory_kib)].into_iter().chain(block.rates().map(ranking));
+    let rows = top_rows(&Vec::from_iter(rankings));
     ContainerMetrics {
         at: block.at,
         containers: pick(&block.containers, &rows),
@@ -72,6 +72,9 @@ fn top_containers(block: &ContainerMetrics) -> ContainerMetrics {
         network_sent: pick(&block.network_sent, &rows),
         disk_read: pick(&block.disk_read, &rows),
         disk_written: pick(&block.disk_written, &rows),
+        request_rate: pick(&block.request_rate, &rows),
+        request_errors: pick(&block.request_errors, &rows),
+        request_latency: pick(&block.request_latency, &rows),
     }
 }
 

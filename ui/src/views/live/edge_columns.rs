@@ -3,6 +3,7 @@
 use foldhash::HashMap;
 use serde::Serialize;
 use topology::describe::detail::{EdgeMetrics, ViewEdges};
+use topology::model::metrics::{RequestFigures, RequestSample};
 use topology::{Cluster, NodeId, StaleSince, View};
 use utoipa::ToSchema;
 
@@ -24,7 +25,8 @@ impl StreamedEdges {
         let mut differs = false;
         let numbered = |edge: EdgeMetrics| {
             let [sent, received] = [edge.sent, edge.received].map(|bytes| bytes.map(rounded_bytes));
-            let edge = EdgeMetrics { sent, received, ..edge };
+            let requests = edge.requests.as_deref().map(|it| Box::new(rounded_requests(it)));
+            let edge = EdgeMetrics { sent, received, requests, ..edge };
             let ends = (&edge.source, &edge.target);
             let known = self.edges.binary_search_by(|(known, _)| (&known.source, &known.target).cmp(&ends)).ok();
             let same = known.map(|at| &self.edges[at]).filter(|(known, _)| *known == edge);
@@ -52,6 +54,14 @@ impl StreamedEdges {
     }
 }
 
+/// Keeps only the figure that the map shows, so that an edge seldom changes.
+fn rounded_requests(figures: &RequestFigures) -> RequestFigures {
+    RequestFigures {
+        rate: figures.rate.map(|rate| rounded(rate, TRAFFIC_DIGITS)),
+        ..RequestSample::default().figures()
+    }
+}
+
 fn rounded_bytes(bytes: u64) -> u64 {
     rounded(bytes as f64, TRAFFIC_DIGITS) as u64
 }
@@ -65,9 +75,16 @@ pub(super) struct EdgeColumns {
     open: Vec<Option<u32>>,
     sent: Vec<Option<u64>>,
     received: Vec<Option<u64>>,
+    /// Requests per second.
+    #[serde(rename = "requestRate", skip_serializing_if = "has_no_value")]
+    request_rate: Vec<Option<f64>>,
     confirmed: Vec<bool>,
     fading: Vec<bool>,
     stale: Vec<Option<StaleSince>>,
+}
+
+fn has_no_value(column: &[Option<f64>]) -> bool {
+    column.iter().all(Option::is_none)
 }
 
 impl EdgeColumns {
@@ -78,6 +95,7 @@ impl EdgeColumns {
         self.open.push(edge.open);
         self.sent.push(edge.sent);
         self.received.push(edge.received);
+        self.request_rate.push(edge.requests.as_ref().and_then(|it| it.rate));
         self.confirmed.push(edge.confirmed);
         self.fading.push(edge.fading);
         self.stale.push(edge.stale);

@@ -35,7 +35,17 @@ await onRealPage(async (page) => {
   await choice("Disk written").hover();
   assert.deepEqual(
     (await page.getByRole("menuitemradio").allTextContents()).map((text) => text.trim()),
-    ["None", "CPU", "Memory", "Network in", "Network out", "Disk read", "Disk written"],
+    [
+      "None",
+      "CPU",
+      "Memory",
+      "Requests/s",
+      "Latency (p95)",
+      "Network in",
+      "Network out",
+      "Disk read",
+      "Disk written",
+    ],
   );
   await waitForValue(page, "backup", "/s", 200 * KB, 5 * MB);
   await waitForValue(page, "db", "/s", 0, 50 * KB);

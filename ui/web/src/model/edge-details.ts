@@ -12,12 +12,15 @@ import {
   wholeNumber,
   type Fields,
 } from "./parse";
+import { parseMetric, type Metric } from "./protocol";
+import { parseRequests, type Requests } from "./requests";
 
 /** Statistics that are only available in the details. */
 export interface DetailedEdgeStats extends EdgeStats {
   /** Connections opened since the edge was first seen. */
   opened: number | null;
   rttMicros: number | null;
+  requests: Requests | null;
   /** The known counters, such as retransmitted segments. The peer names them. */
   counters: { id: string; label: string; value: number }[];
   /** Milliseconds since the Unix epoch, by the peer's clock. */
@@ -68,6 +71,8 @@ export interface Relation extends DetailedEdgeStats {
 export interface EdgeDetail extends DetailedEdgeStats {
   source: EdgeEnd;
   target: EdgeEnd;
+  /** The metrics of its requests. */
+  metrics: Metric[];
   relations: Relation[];
   /** Number of relations that are missing in `relations`, because there are too many: see {@link RELATIONS_MAX}. */
   overflow: number;
@@ -84,6 +89,7 @@ function parseDetailedStats(
     ...parseStats(f),
     opened: quantity(f.opened),
     rttMicros: quantity(f.rttMicros),
+    requests: parseRequests(f.requests),
     counters: names.flatMap(({ id, label }) => {
       const value = quantity(record(f)?.[text(id)]);
       return value === null ? [] : { id: text(id), label: text(label), value };
@@ -141,6 +147,7 @@ export function parseEdge(raw: unknown): EdgeDetail | null {
     ...parseDetailedStats(f, names),
     source,
     target,
+    metrics: list(f.metrics, parseMetric),
     relations: relations.slice(0, RELATIONS_MAX),
     overflow: wholeNumber(f.more) + Math.max(0, relations.length - RELATIONS_MAX),
   };

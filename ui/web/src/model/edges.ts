@@ -13,6 +13,8 @@ export interface EdgeStats {
   sent: number | null;
   /** Bytes per second from target to source. */
   received: number | null;
+  /** Requests per second. Only the live stream has it. */
+  requestRate?: number | undefined;
   /** Whether both ends report the connections. For an edge, one confirmed relation is enough. */
   confirmed: boolean;
   /** Whether no connection was seen in the last few seconds. The edge is removed soon, unless a connection is seen again. */
@@ -54,6 +56,7 @@ export function parseEdgeColumns(
     for (const [name, values] of columns) row[name] = Array.isArray(values) ? values[i] : null;
     const stats = parseStats(row);
     if (row.ports) stats.ports = list(row.ports, wholeNumber);
+    if (typeof row.requestRate === "number") stats.requestRate = row.requestRate;
     visit(source, wholeNumber(row.targets), stats);
   });
 }
@@ -72,6 +75,7 @@ export function sumOfStats(a: EdgeStats, b: EdgeStats): EdgeStats {
     open: add(a.open, b.open),
     sent: add(a.sent, b.sent),
     received: add(a.received, b.received),
+    requestRate: add(a.requestRate ?? null, b.requestRate ?? null) ?? undefined,
     confirmed: a.confirmed || b.confirmed,
     fading: a.fading && b.fading,
     stale: a.stale && b.stale,

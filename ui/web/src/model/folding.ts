@@ -313,7 +313,7 @@ export class MapNodes {
 }
 
 function stackOf({ id, label, tag, adjacency }: MapNode, members: readonly NodeSummary[]): NodeSummary {
-  const [first, ...others] = members;
+  const [first] = members;
   if (!first) throw new RangeError(`the stack ${id} is empty`);
   const running = members.filter((node) => statusOf(node, 0).runState === "running");
   const silent = members.filter(({ stale }) => stale);
@@ -333,18 +333,19 @@ function stackOf({ id, label, tag, adjacency }: MapNode, members: readonly NodeS
     stack: true,
     stale: silent.length === all ? first.stale : null,
     metadata: (running[0] ?? first).metadata,
-    metrics: first.metrics.map((metric) => highest(metric, others)),
+    metrics: highest(members),
     adjacency,
   };
 }
 
-/** The highest value of a metric in a stack, because the busiest node is the interesting one. */
-function highest(metric: Metric, others: readonly NodeSummary[]): Metric {
-  const all = others.flatMap(({ metrics }) => metrics.filter(({ id }) => id === metric.id));
-  return all.reduce(
-    (most, one) => (most.valueEmpty || (!one.valueEmpty && one.value > most.value) ? one : most),
-    metric,
-  );
+/** The highest value of each metric in a stack, because the busiest node is the interesting one. */
+function highest(members: readonly NodeSummary[]): Metric[] {
+  const found = new Map<string, Metric>();
+  for (const one of members.flatMap(({ metrics }) => metrics)) {
+    const most = found.get(one.id);
+    if (!most || most.valueEmpty || (!one.valueEmpty && one.value > most.value)) found.set(one.id, one);
+  }
+  return [...found.values()];
 }
 
 /** The statistics of the edges on the map. Those of a stack are the sums of its members. */

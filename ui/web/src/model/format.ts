@@ -113,6 +113,8 @@ export function formatMetric(format: string, value: number): string {
       return formatBytes(value);
     case "rate":
       return formatRate(value);
+    case "latency":
+      return formatMicros(value * 1e6);
     case "integer":
       return formatInteger(value);
     case "duration":
@@ -127,6 +129,7 @@ export function formatMetricShort(format: string, value: number): string {
   if (format === "percent")
     return `${Math.abs(value) < 10 ? trimZeros(value.toFixed(1)) : Math.round(value)}%`;
   if (format === "filesize") return shortBytes(value);
+  if (format === "latency") return formatMicros(value * 1e6).replace(" ", "");
   return format === "rate" ? `${shortBytes(value)}/s` : formatNumber(value);
 }
 

@@ -2,6 +2,7 @@
 import { fields, list, number, record, shownText, text, wholeNumber, withId, type Fields } from "./parse";
 import { parsePort, type ListeningPort } from "./ports";
 import { parseNode, type NodeSummary } from "./protocol";
+import { parseRequests, type Requests } from "./requests";
 
 export interface Column {
   id: string;
@@ -30,6 +31,7 @@ export interface Connection {
   nodeId: string;
   label: string;
   labelMinor: string;
+  requests: Requests | null;
   values: Record<string, string>;
 }
 
@@ -85,6 +87,7 @@ const parseConnection = withId("id", (f: Fields<"ConnectionRow">, id): Connectio
   nodeId: text(f.nodeId),
   label: shownText(f.label),
   labelMinor: shownText(f.labelMinor),
+  requests: parseRequests(f.requests),
   values: Object.fromEntries(
     list(
       f.metadata,

@@ -209,7 +209,7 @@ export function parseSample(raw: unknown): Sample | null {
   return f && Number.isFinite(atMs) ? { atMs, value: number(f.value) } : null;
 }
 
-const parseMetric = withId("id", (f: Fields<"MetricRow">, id): Metric => ({
+export const parseMetric = withId("id", (f: Fields<"MetricRow">, id): Metric => ({
   id,
   label: shownText(f.label) || id,
   format: text(f.format),

@@ -21,9 +21,9 @@ export interface EdgeCard {
 export type Card = NodeCard | EdgeCard;
 
 /** What the thickness of edges shows. */
-export type LineMode = "plain" | "connections" | "traffic";
+export type LineMode = "plain" | "connections" | "traffic" | "requests";
 
-export const LINE_MODES: readonly LineMode[] = ["plain", "connections", "traffic"];
+export const LINE_MODES: readonly LineMode[] = ["plain", "connections", "traffic", "requests"];
 
 export const HOP_CHOICES = [1, 2, 3];
 

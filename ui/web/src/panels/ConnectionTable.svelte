@@ -77,6 +77,7 @@
       {/if}
       {#each rows as row (row.id)}
         {@const { node, edge } = row}
+        {@const requests = panelStrings.requestNote(row.requests)}
         <tr>
           <th scope="row" title={row.minor === "" ? row.label : `${row.label}, ${row.minor}`}>
             <span class="name">
@@ -100,6 +101,7 @@
           <td class="numeric">{row.sent === null ? "" : formatRate(row.sent)}</td>
           <td class="numeric">{row.received === null ? "" : formatRate(row.received)}</td>
         </tr>
+        {#if requests !== ""}<tr class="requests minor"><td colspan={HEADS.length}>{requests}</td></tr>{/if}
       {/each}
     </tbody>
   {/each}
@@ -125,6 +127,15 @@
   .port + tr th,
   .port ~ tr th {
     padding-inline-start: 10px;
+  }
+
+  .requests {
+    border: 0;
+  }
+
+  .requests td {
+    padding-block: 0 5px;
+    padding-inline-start: 34px;
   }
 
   .name {

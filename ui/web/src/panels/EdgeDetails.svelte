@@ -1,7 +1,8 @@
 <script lang="ts">
   import type { EdgeDetail } from "../model/edge-details";
-  import { formatAge, formatMicros, formatNumber, formatRate } from "../model/format";
+  import { formatAge, formatMicros, formatNumber, formatPercent, formatRate } from "../model/format";
   import type { Card } from "../model/url";
+  import MetricCard from "./MetricCard.svelte";
   import RelationTable from "./RelationTable.svelte";
   import PropertyList from "./PropertyList.svelte";
   import Section from "../kit/Section.svelte";
@@ -21,8 +22,12 @@
       edge.relations.every(({ client, server }) => client.host === "" || server.host === ""),
   );
   const age = $derived(edge.lastSeenMs === null ? "" : formatAge(nowMs - edge.lastSeenMs));
+  const { requests } = $derived(edge);
   const tiles = $derived(
     [
+      requests?.rate && requests.errorPercent === null
+        ? { label: panelStrings.edgeErrors, value: panelStrings.edgeErrorsUnknown }
+        : null,
       tile(panelStrings.edgeOpen, edge.open, formatNumber),
       tile(panelStrings.edgeRtt, edge.rttMicros, formatMicros),
       tile(panelStrings.edgeSent(edge.target.label), edge.sent, formatRate),
@@ -31,6 +36,12 @@
   );
   const rows = $derived(
     [
+      row("protocol", panelStrings.edgeProtocol, requests ? panelStrings.requestProtocol(requests) : ""),
+      figure(panelStrings.edgeLatency(50), requests?.percentiles[0], formatMicros),
+      figure(panelStrings.edgeLatency(99), requests?.percentiles[2], formatMicros),
+      figure(panelStrings.edgeClientErrors(requests?.protocol), requests?.clientErrorPercent, formatPercent),
+      figure(panelStrings.edgeRequestsTotal, requests?.total, formatNumber),
+      figure(panelStrings.edgeErrorsTotal, requests?.totalErrors, formatNumber),
       row("opened", panelStrings.edgeOpened, edge.opened === null ? "" : formatNumber(edge.opened)),
       ...edge.counters.map(({ id, label, value }) => row(id, label, formatNumber(value))),
       row("first", panelStrings.edgeFirstSeen, instant(edge.firstSeenMs), "datetime"),
@@ -41,6 +52,10 @@
 
   function tile(label: string, value: number | null, format: (value: number) => string) {
     return value === null ? null : { label, value: format(value) };
+  }
+
+  function figure(label: string, value: number | null | undefined, format: (value: number) => string) {
+    return row(label, label, typeof value === "number" ? format(value) : "");
   }
 
   function row(id: string, label: string, value: string, dataType = "") {
@@ -66,8 +81,9 @@
     <span class="mark" aria-hidden="true"></span>{panelStrings.edgeFading(age)}
   </p>{/if}
 
-{#if tiles.length > 0}
+{#if tiles.length + edge.metrics.length > 0}
   <div class="tiles">
+    {#each edge.metrics as metric (metric.id)}<MetricCard {metric} />{/each}
     {#each tiles as { label, value } (label)}<div class="tile">
         <span class="minor truncate" title={label}>{label}</span><b>{value}</b>
       </div>{/each}
@@ -131,6 +147,7 @@
 
   .tile {
     display: grid;
+    align-content: start;
     gap: 1px;
     padding: 7px 11px;
     border-radius: var(--radius);

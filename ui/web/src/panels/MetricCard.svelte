@@ -15,10 +15,11 @@
     /** Whether the metric is from a past moment. Then its samples are further apart. */
     isPast?: boolean;
     /** Whether the large chart of the metric is open. */
-    isOpen: boolean;
-    ontoggle: () => void;
+    isOpen?: boolean;
+    /** Absent if the metric has no large chart. */
+    ontoggle?: () => void;
   }
-  let { metric, chart, isPast = false, isOpen, ontoggle }: Props = $props();
+  let { metric, chart, isPast = false, isOpen = false, ontoggle }: Props = $props();
 
   const WIDTH = 160;
   const HEIGHT = 34;
@@ -78,15 +79,17 @@
       {/if}
     </svg>
   {/if}
-  <button
-    type="button"
-    aria-label={panelStrings.chartToggle(metric.label)}
-    aria-pressed={isOpen}
-    title={panelStrings.chartHint(isOpen)}
-    onpointermove={point}
-    onpointerleave={leave}
-    onclick={ontoggle}
-  ></button>
+  {#if ontoggle}
+    <button
+      type="button"
+      aria-label={panelStrings.chartToggle(metric.label)}
+      aria-pressed={isOpen}
+      title={panelStrings.chartHint(isOpen)}
+      onpointermove={point}
+      onpointerleave={leave}
+      onclick={ontoggle}
+    ></button>
+  {/if}
 </div>
 
 <style>

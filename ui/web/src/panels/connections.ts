@@ -3,6 +3,7 @@ import { total, type Traffic } from "../model/node-traffic";
 import { quantity, wholeNumber } from "../model/parse";
 import type { ListeningPort } from "../model/ports";
 import type { Connection, ConnectionGroup, NodeDetail } from "../model/node-details";
+import type { Requests } from "../model/requests";
 import type { EdgeCard, NodeCard } from "../model/url";
 
 /** All connections with one other node at one port. */
@@ -20,6 +21,7 @@ export interface ConnectionRow extends Traffic {
   socket: string;
   /** Number of connections that were open at any time in the last 15 seconds. */
   count: number | null;
+  requests: Requests | null;
   /** The other node, if it has one. */
   node: NodeCard | null;
   /** The edge between both nodes. */
@@ -76,6 +78,8 @@ function rowsOf(node: NodeDetail, group: ConnectionGroup): ConnectionRow[] {
     serverPort: wholeNumber(connection.values["server_port"] ?? connection.values["port"]),
     socket: connection.values["socket"] ?? "",
     count: quantity(connection.values["count"]),
+    // A host has too many rows for a second line in each.
+    requests: group.topologyId === "hosts" ? null : connection.requests,
     open: quantity(connection.values["open"]),
     sent: quantity(connection.values["sent"]),
     received: quantity(connection.values["received"]),

@@ -1,8 +1,20 @@
 /** Texts of the panels. The page loads them together with the first panel. */
-import { formatMicros, formatNumber, formatRate, plural } from "../model/format";
+import { formatMicros, formatNumber, formatPercent, formatRate, plural } from "../model/format";
 import type { Relation } from "../model/edge-details";
 import type { Traffic } from "../model/node-traffic";
 import type { ListeningPort } from "../model/ports";
+import type { Requests } from "../model/requests";
+
+const REQUEST_PROTOCOLS: Readonly<Record<string, string>> = {
+  http: "HTTP/1",
+  postgres: "PostgreSQL",
+  mysql: "MySQL",
+  redis: "Redis; a pipeline is one request",
+  dns: "DNS",
+  tls: "TLS, which hides errors",
+  multiplexed: "multiplexed, like HTTP/2: requests cannot be counted",
+  stream: "a stream, like WebSocket: it has no requests",
+};
 
 export const panelStrings = {
   uses: "Uses",
@@ -84,6 +96,16 @@ export const panelStrings = {
   edgeSent: (target: string): string => `↑ To ${target}`,
   edgeReceived: (target: string): string => `↓ From ${target}`,
   edgeRtt: "Round trip time",
+  edgeErrors: "Errors",
+  edgeErrorsUnknown: "unknown",
+  edgeClientErrors: (protocol = ""): string => (protocol === "dns" ? "No such name" : "Status 4xx"),
+  edgeLatency: (percent: number): string => `Latency (p${percent})`,
+  edgeRequestsTotal: "Requests in total",
+  edgeErrorsTotal: "Errors in total",
+  edgeProtocol: "Protocol",
+  requestProtocol: ({ protocol, isSampled }: { protocol: string; isSampled: boolean }): string =>
+    (REQUEST_PROTOCOLS[protocol] ?? "unknown, or several") + (isSampled ? "; sampled" : ""),
+  requestNote,
   edgeOpened: "Opened in total",
   edgeFirstSeen: "First seen",
   edgeLastSeen: "Last seen",
@@ -138,9 +160,17 @@ export const panelStrings = {
   discovery: "Names and addresses used to find peers",
 } as const;
 
+function requestNote(requests: Requests | null): string {
+  if (!requests?.rate) return "";
+  const { rate, errorPercent, percentiles } = requests;
+  const errors = errorPercent === null ? "errors unknown" : `${formatPercent(errorPercent)} errors`;
+  const latency = typeof percentiles[1] === "number" ? `, p95 ${formatMicros(percentiles[1])}` : "";
+  return `${formatNumber(rate)} requests/s, ${errors}${latency}`;
+}
+
 /** The values of a relation for which the table has no column. */
 function note(relation: Relation, age: string): string[] {
-  const { sent, received, rttMicros, counters, opened, reportedBy } = relation;
+  const { sent, received, rttMicros, requests, counters, opened, reportedBy } = relation;
   return [
     [relation.name, relation.address].filter((part) => part !== "").join(" "),
     relation.socket === "" ? "" : `${relation.socket} (short connections may be missed)`,
@@ -149,6 +179,7 @@ function note(relation: Relation, age: string): string[] {
     sent === null ? "" : `↑ ${formatRate(sent)}`,
     received === null ? "" : `↓ ${formatRate(received)}`,
     rttMicros === null ? "" : formatMicros(rttMicros),
+    requestNote(requests),
     ...counters.map(({ label, value }) => (value > 0 ? `${label.toLowerCase()}: ${value}` : "")),
     opened === null ? "" : plural(opened, "opened", "opened"),
     relation.fading ? `last seen ${age === "" ? "some time" : age} ago` : "",

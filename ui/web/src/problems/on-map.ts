@@ -26,8 +26,8 @@ export interface ProblemOverlay {
 /** A node of other views is a group, whose other members can be well. */
 const VIEWS = ["containers", "processes", "hosts"];
 
-/** With these kinds, the container of the subject does not run. Its replicas on the map are not the cause. */
-const DOWN = ["out-of-memory", "stopped", "crashed", "crash-loop", "removed"];
+/** With these kinds, the problem lists each container that has it. The other replicas on the map are not the cause. */
+const OF_ONE_REPLICA = ["out-of-memory", "stopped", "crashed", "crash-loop", "removed", "failing", "slow"];
 
 /** Maximum number of edges on the map for one failing edge. Both its ends can have many replicas. */
 const EDGES_MAX = 64;
@@ -60,7 +60,7 @@ export function overlayOf(
     return [...new Set([container + CONTAINER, ...named])].filter((id) => nodes.has(id));
   };
   const findOrAdd = (party: Party, problem: Problem): string[] => {
-    const found = find(party, !(party.name === problem.subject && DOWN.includes(problem.kind)));
+    const found = find(party, !(party.name === problem.subject && OF_ONE_REPLICA.includes(problem.kind)));
     const node = found.length === 0 && placeholderOf(party, hostNames.get(party.host) ?? "");
     if (!node) return found;
     overlay.placeholders.set(node.id, node);

@@ -11,6 +11,8 @@ export const WEIGHT_STEPS: Readonly<Record<Exclude<LineMode, "plain">, readonly 
   connections: [1, 10, 100, 1000],
   /** Bytes per second: 64 B, 4 KB, 256 KB, 16 MB. */
   traffic: [2 ** 6, 2 ** 12, 2 ** 18, 2 ** 24],
+  /** Requests per second. */
+  requests: [1, 10, 100, 1000],
 };
 
 /** There are five weights, from 0 to 4. */
@@ -22,7 +24,8 @@ const WIDTHS = [1, 2, 3.2, 4.6, 6];
 /** The weight of an edge. 0 if the value is unknown or below the first limit. */
 export function weightOf(stats: EdgeStats | undefined, lines: LineMode): number {
   if (!stats || lines === "plain") return 0;
-  const value = lines === "connections" ? stats.open : traffic(stats);
+  const value =
+    lines === "traffic" ? traffic(stats) : lines === "requests" ? (stats.requestRate ?? null) : stats.open;
   if (value === null) return 0;
   let weight = 0;
   while (weight < WEIGHTS - 1 && value >= (WEIGHT_STEPS[lines][weight] ?? Infinity)) weight += 1;

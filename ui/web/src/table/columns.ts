@@ -47,7 +47,13 @@ const METADATA_IMPORTANCE: Readonly<Record<string, number>> = {
   docker_container_health: 32,
 };
 
-const UNITS: Readonly<Record<string, string>> = { percent: "%", filesize: "B", rate: "B/s", duration: "s" };
+const UNITS: Readonly<Record<string, string>> = {
+  percent: "%",
+  filesize: "B",
+  rate: "B/s",
+  duration: "s",
+  latency: "s",
+};
 
 /** All columns for which at least one node has a value, the most important first. */
 export function columnsOf(nodes: Iterable<NodeSummary>, hasTraffic: boolean): Column[] {
@@ -104,8 +110,8 @@ function metricColumn({ id, label, format }: Metric, place: number): Column {
     label,
     unit: UNITS[format] ?? "",
     numeric: true,
-    // Two metrics come first. For containers, these are CPU and memory.
-    importance: place < 2 ? 1 + place : 0,
+    // Two metrics come first. For containers, these are CPU and memory. Requests follow the state.
+    importance: place < 2 ? 1 + place : id.startsWith("request") ? 11 : 0,
     valueOf: (node) => {
       const metric = node.metrics.find((entry) => entry.id === id);
       return metric && !metric.valueEmpty ? metric.value : "";

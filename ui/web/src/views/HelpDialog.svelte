@@ -20,7 +20,7 @@
   }
   let { isHosted, commands, settings, hasSingleKeys, show, onclose }: Props = $props();
 
-  const LEGENDS = ["connections", "traffic"] as const;
+  const LEGENDS = ["connections", "traffic", "requests"] as const;
 
   /** If two views use a key for similar commands, it is listed once. */
   const keys = $derived(

@@ -14,10 +14,15 @@ export const helpStrings = {
     "Point at a line to see its traffic, or click it for details. In a node's details, the button before a name opens the same details. " +
     "An open arrow means that only one end reports the connection. " +
     "A pale line has had no connection for at least 12 seconds. It disappears after 45 seconds, or later if its client returns regularly.",
-  lineSteps: { connections: WEIGHT_STEPS.connections.map(formatNumber), traffic: BYTE_STEPS },
+  lineSteps: {
+    connections: WEIGHT_STEPS.connections.map(formatNumber),
+    traffic: BYTE_STEPS,
+    requests: WEIGHT_STEPS.requests.map(formatNumber),
+  },
   lineLegend: {
     connections: "open connections, if Lines is set to Connections",
     traffic: "per second in both directions, if Lines is set to Traffic",
+    requests: "requests per second, if Lines is set to Requests",
   },
   helpSettings: "Settings of this browser",
   palette: "Find any command or node",

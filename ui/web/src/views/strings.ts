@@ -141,7 +141,7 @@ export const viewStrings = {
 
   linesLabel: "Lines",
   linesHint: "What the thickness of the lines shows (l)",
-  lines: { plain: "Plain", connections: "Connections", traffic: "Traffic" },
+  lines: { plain: "Plain", connections: "Connections", traffic: "Traffic", requests: "Requests" },
 
   findings: "Findings",
   silentHosts: (hosts: readonly string[]): string =>

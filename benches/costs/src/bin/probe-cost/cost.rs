@@ -5,7 +5,6 @@ use std::fs;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use costs::load::World;
 use costs::usage::Usage;
 use serde_json::Value;
 use testkit::peers::api::Api;
@@ -35,10 +34,11 @@ pub(crate) struct Cost {
 }
 
 /// Measures a peer for `duration`. The values come from the kernel, except those of the sources, which the peer reports.
-pub(crate) fn over(duration: Duration, peer: &mut Peer, world: &World) -> Cost {
+/// `opened` is the number of short connections so far.
+pub(crate) fn over(duration: Duration, peer: &mut Peer, opened: impl Fn() -> u64) -> Cost {
     let api = peer.api();
     let pid = peer.process().pid().expect("the peer runs");
-    let (before, opened_before, start) = (Usage::of(pid), world.opened(), Instant::now());
+    let (before, opened_before, start) = (Usage::of(pid), opened(), Instant::now());
     let (mut resident, mut reports) = (Vec::new(), Vec::new());
     while start.elapsed() < duration {
         thread::sleep(LOOK);
@@ -55,7 +55,7 @@ pub(crate) fn over(duration: Duration, peer: &mut Peer, world: &World) -> Cost {
         resident_bytes: resident.iter().sum::<u64>() / resident.len().max(1) as u64,
         peak_bytes: after.peak_bytes,
         lost,
-        opened: world.opened().saturating_sub(opened_before) as f64 / seconds,
+        opened: opened().saturating_sub(opened_before) as f64 / seconds,
         machine_load: machine_load(),
     }
 }

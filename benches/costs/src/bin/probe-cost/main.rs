@@ -1,5 +1,5 @@
 //! Measures how much CPU and memory a peer uses. `scripts/probe-cost.sh` runs this program. Its arguments are names of
-//! [`LOADS`], `starts`, `controls`, names of a [`SoakPart`], or `soak` for all parts of the soak test.
+//! [`LOADS`], `starts`, `controls`, `requests`, names of a [`SoakPart`], or `soak` for all parts of the soak test.
 //!
 //! Each load runs on its own test host, with its own Docker daemon and real containers. The peer is the release build. CPU
 //! is the user and system time of the peer's process, in percent of one core. The peer's eBPF program runs inside other
@@ -8,6 +8,7 @@
 
 mod controls;
 mod cost;
+mod requests;
 mod soak;
 mod starts;
 mod table;
@@ -34,7 +35,7 @@ fn main() {
             .iter()
             .map(|load| load.name)
             .chain(SoakPart::ALL.map(SoakPart::name))
-            .chain(["starts", "controls", "soak"])
+            .chain(["starts", "controls", "requests", "soak"])
     };
     if let Some(unknown) = named.iter().find(|name| !known().any(|known| known == **name)) {
         panic!("unknown load {unknown}: choose from {}", known().collect::<Vec<_>>().join(", "));
@@ -51,6 +52,9 @@ fn main() {
     }
     if wanted("controls") {
         on_a_thread(|| controls::measure(setting("KEYS", 500), setting("LOG_MB", 200)));
+    }
+    if wanted("requests") {
+        on_a_thread(|| requests::measure(Duration::from_secs(setting("DURATION", 60))));
     }
     // The soak test takes long, so it runs only if it is named.
     let length = Duration::from_secs(60 * setting("MINUTES", 30));
@@ -79,7 +83,7 @@ fn measure(load: &Load) {
         let mut peer = Peer::launch_program(&host, &program, flags);
         world.wait_seen(&peer.api());
         std::thread::sleep(warm_up);
-        let cost = cost::over(duration, &mut peer, &world);
+        let cost = cost::over(duration, &mut peer, || world.opened());
         table::row(load, &name, &cost);
     }
 }

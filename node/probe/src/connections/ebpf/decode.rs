@@ -121,11 +121,11 @@ pub(super) fn attempts(key: &RelationBytes, count: u64, task: Option<Arc<Task>>)
 }
 
 /// Converts an address. The BPF program writes IPv4 addresses as IPv4-mapped IPv6 addresses.
-fn address(bytes: [u8; 16]) -> IpAddr {
+pub(super) fn address(bytes: [u8; 16]) -> IpAddr {
     Ipv6Addr::from(bytes).to_canonical()
 }
 
-fn at<const N: usize>(bytes: &[u8], start: usize) -> [u8; N] {
+pub(super) fn at<const N: usize>(bytes: &[u8], start: usize) -> [u8; N] {
     *bytes[start..].first_chunk().expect("each field lies within its struct")
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 OR GPL-2.0-only */
 /*
- * What the BPF program needs from the kernel: the fields that it reads, and the BPF helpers that it calls.
+ * What the BPF programs need from the kernel: the fields that they read, and the BPF helpers that they call.
  *
  * Only the names of structs and fields must be right. The loader takes their offsets from the BTF of the running kernel (CO-RE).
  * Use only what Linux 5.10 has. `make test-kernels` runs the program on old and new kernels.
@@ -51,10 +51,12 @@ struct sock {
 		int owned;
 	} sk_lock;
 	int sk_err;
+	u32 sk_max_ack_backlog;
 	u16 sk_protocol;
 };
 
 struct inet_sock {
+	struct sock sk;
 	u16 inet_sport;
 };
 
@@ -120,7 +122,22 @@ struct bpf_iter__task_file {
 
 #pragma clang attribute pop
 
+/* linux/bpf.h: these layouts never change. */
+struct bpf_sock {
+	u32 before_src_port[11];
+	u32 src_port; /* in the byte order of this machine */
+	u32 before_state[6];
+	u32 state;
+};
+
+struct __sk_buff {
+	u32 len;
+	u32 before_sk[41];
+	struct bpf_sock *sk;
+};
+
 /* asm/errno.h, linux/socket.h, linux/in.h, linux/sched.h, linux/stat.h, net/tcp_states.h */
+#define E2BIG 7
 #define ETIMEDOUT 110
 #define ECONNREFUSED 111
 #define AF_INET 2
@@ -152,6 +169,7 @@ enum {
 	PERCPU_ARRAY = 6,
 	LRU_HASH = 9,
 	ARRAY_OF_MAPS = 12,
+	SK_STORAGE = 24,
 	RINGBUF = 27,
 };
 
@@ -159,11 +177,16 @@ enum {
 #define BPF_ANY 0
 #define BPF_NOEXIST 1
 #define BPF_RB_NO_WAKEUP 1
+#define BPF_SK_STORAGE_GET_F_CREATE 1
 
 static void *(*const bpf_map_lookup_elem)(void *map, const void *key) = (void *)1;
 static long (*const bpf_map_update_elem)(void *map, const void *key, const void *value, u64 flags) = (void *)2;
 static long (*const bpf_map_delete_elem)(void *map, const void *key) = (void *)3;
+static u64 (*const bpf_ktime_get_ns)(void) = (void *)5;
+static long (*const bpf_skb_load_bytes)(const void *skb, u32 offset, void *to, u32 size) = (void *)26;
 static struct task_struct *(*const bpf_get_current_task)(void) = (void *)35;
+static struct bpf_sock *(*const bpf_sk_fullsock)(struct bpf_sock *sk) = (void *)95;
+static void *(*const bpf_sk_storage_get)(void *map, void *sk, void *value, u64 flags) = (void *)107;
 static long (*const bpf_probe_read_kernel)(void *to, u32 size, const void *from) = (void *)113;
 static u64 (*const bpf_ktime_get_boot_ns)(void) = (void *)125;
 static long (*const bpf_seq_write)(struct seq_file *to, const void *data, u32 size) = (void *)127;
@@ -183,3 +206,24 @@ static struct tcp_sock *(*const bpf_skc_to_tcp_sock)(void *sk) = (void *)137;
 #define NUMBER(name, number) int(*name)[number]
 #define TYPE(name, of) typeof(of) *name
 #define INLINE static inline __attribute__((always_inline))
+
+/* Converts between the byte orders of the network and of this machine. */
+#if __BYTE_ORDER__ == __ORDER_BIG_ENDIAN__
+#define BIG16(number) ((u16)(number))
+#define BIG32(number) ((u32)(number))
+#else
+#define BIG16(number) __builtin_bswap16(number)
+#define BIG32(number) __builtin_bswap32(number)
+#endif
+
+/* Whether an address is a loopback address or belongs to a private network (RFC 1918, RFC 4193). */
+INLINE int is_private(const u8 address[16])
+{
+	const u8 *v4 = &address[12];
+
+	if (address[0])
+		return (address[0] & 0xfe) == 0xfc;
+	if (!address[10])
+		return 1; /* ::1 */
+	return v4[0] == 10 || v4[0] == 127 || (v4[0] == 172 && (v4[1] & 0xf0) == 16) || (v4[0] == 192 && v4[1] == 168);
+}

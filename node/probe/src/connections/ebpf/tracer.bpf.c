@@ -449,18 +449,6 @@ INLINE void make_client_series(struct relation *relation)
 	}
 }
 
-/* Whether an address is a loopback address or belongs to a private network (RFC 1918, RFC 4193). */
-INLINE int is_private(const u8 address[16])
-{
-	const u8 *v4 = &address[12];
-
-	if (address[0])
-		return (address[0] & 0xfe) == 0xfc;
-	if (!address[10])
-		return 1; /* ::1 */
-	return v4[0] == 10 || v4[0] == 127 || (v4[0] == 172 && (v4[1] & 0xf0) == 16) || (v4[0] == 192 && v4[1] == 168);
-}
-
 /*
  * Turns the relation of a server into the key of its series. Clients in private networks have their own series, because the
  * map does not show them as the Internet.

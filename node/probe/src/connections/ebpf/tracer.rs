@@ -1,9 +1,6 @@
 //! Loads the BPF program into the kernel, attaches it, and reads its maps.
 
-mod account;
-
 use std::collections::{BTreeMap, HashMap};
-use std::error::Error;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
@@ -14,19 +11,20 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aya::maps::{Array, ArrayOfMaps, HashMap as BpfMap, Map, MapData, MapError, PerCpuArray, RingBuf};
+use aya::maps::{Array, ArrayOfMaps, HashMap as BpfMap, MapData, MapError, PerCpuArray, RingBuf};
 use aya::programs::{BtfTracePoint, Iter};
 use aya::sys::{Stats, enable_stats};
-use aya::{Btf, Ebpf, EbpfLoader, VerifierLogLevel};
+use aya::{Btf, Ebpf};
 use flows::{EndedConnections, Task};
 use topology::{Netns, ProcessId};
 
+use super::account::Account;
 use super::decode::{self, Ticks};
 use super::load_error::chain;
+use super::loader::{Failure, load, take};
 use super::series_clients::SeriesClients;
 use super::{ConnectAttempts, Drained, HOLDERS_MAX, LoadError, ReadError};
 use crate::connections::netns::HeldSocket;
-use account::Account;
 
 /// The compiled program. Empty if it could not be compiled.
 const OBJECT: &[u8] = aya::include_bytes_aligned!(concat!(env!("OUT_DIR"), "/tracer.bpf.o"));
@@ -84,27 +82,8 @@ impl Tracer {
     /// # Errors
     /// [`LoadError`] says what is missing, and how to get it.
     pub fn load(proc_root: &Path) -> Result<(Self, NewConnectionEvents), LoadError> {
-        let loaded = Self::load_program(proc_root);
-        return_freed_memory();
-        loaded
-    }
-
-    fn load_program(proc_root: &Path) -> Result<(Self, NewConnectionEvents), LoadError> {
-        if let Some(reason) = super::missing_because() {
-            return Err(LoadError::NotBuilt(reason));
-        }
         let pid_namespace = pid_namespace(proc_root).map_err(LoadError::PidNamespace)?;
-        let mut loader = EbpfLoader::new();
-        // `EbpfLoader::new` has already parsed the types of the whole kernel. To save memory, they are dropped here before
-        // we parse them ourselves.
-        loader.btf(None);
-        let btf = Btf::from_sys_fs().map_err(|error| LoadError::NoBtf(chain(&error)))?;
-        // With this level, the log has only the reason of a rejection. A trace of all instructions can exceed the size of the log, and
-        // older kernels then omit the reason.
-        loader.btf(Some(&btf)).verifier_log_level(VerifierLogLevel::STATS);
-        let program = loader.override_global("PID_NAMESPACE", &pid_namespace, true).load(OBJECT);
-        let started = program.map_err(Failure::from).and_then(|program| Self::start(program, &btf, proc_root));
-        started.map_err(|failure| LoadError::of(&*failure))
+        load(OBJECT, &[("PID_NAMESPACE", pid_namespace)], |program, btf| Self::start(program, btf, proc_root))
     }
 
     fn start(mut program: Ebpf, btf: &Btf, proc_root: &Path) -> Result<(Self, NewConnectionEvents), Failure> {
@@ -335,23 +314,6 @@ impl AsFd for NewConnectionEvents {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.reports.as_fd()
     }
-}
-
-/// Returns freed memory to the kernel. Parsing the kernel's types takes 22 MB. Without this call, the allocator would keep
-/// most of it.
-fn return_freed_memory() {
-    #[cfg(target_env = "gnu")]
-    // SAFETY: `malloc_trim` takes no pointer, may be called from any thread, and moves nothing that is in use.
-    unsafe {
-        nix::libc::malloc_trim(0);
-    }
-}
-
-type Failure = Box<dyn Error + Send + Sync>;
-
-fn take<M: TryFrom<Map, Error = MapError>>(program: &mut Ebpf, name: &str) -> Result<M, Failure> {
-    let map = program.take_map(name).ok_or_else(|| format!("the object has no map {name}"))?;
-    Ok(map.try_into()?)
 }
 
 /// Returns the pid namespace that `proc_root` belongs to, which is the namespace of process 1. Our own process (`self`) can

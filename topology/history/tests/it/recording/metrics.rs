@@ -23,6 +23,7 @@ fn blocks(at: Timestamp, number: u32) -> Vec<MetricBlock> {
             network_sent: vec![ByteRate::new(1000 * u64::from(number))],
             disk_read: vec![ByteRate::new(0)],
             disk_written: vec![ByteRate::new(7)],
+            ..ContainerMetrics::default()
         }),
         MetricBlock::Processes(ProcessMetrics {
             at,

@@ -1,0 +1,59 @@
+//! What the BPF programs have in common when they are loaded.
+
+use std::error::Error;
+
+use aya::maps::{Map, MapError};
+use aya::{Btf, Ebpf, EbpfLoader, VerifierLogLevel};
+use parking_lot::Mutex;
+
+use super::LoadError;
+use super::load_error::chain;
+
+/// Creates the maps of an object with these constants, and lets `start` load and attach its programs. This takes tens of milliseconds.
+pub(super) fn load<T>(
+    object: &[u8],
+    constants: &[(&str, u32)],
+    start: impl FnOnce(Ebpf, &Btf) -> Result<T, Failure>,
+) -> Result<T, LoadError> {
+    /// Two loads at a time would double the peak of the memory.
+    static LOADING: Mutex<()> = Mutex::new(());
+    if let Some(reason) = super::missing_because() {
+        return Err(LoadError::NotBuilt(reason));
+    }
+    let _only_one = LOADING.lock();
+    let load = || {
+        let mut loader = EbpfLoader::new();
+        // `EbpfLoader::new` has already parsed the types of the whole kernel. To save memory, they are dropped here before
+        // we parse them ourselves.
+        loader.btf(None);
+        let btf = Btf::from_sys_fs().map_err(|error| LoadError::NoBtf(chain(&error)))?;
+        // With this level, the log has only the reason of a rejection. A trace of all instructions can exceed the size of the log, and
+        // older kernels then omit the reason.
+        loader.btf(Some(&btf)).verifier_log_level(VerifierLogLevel::STATS);
+        for (name, value) in constants {
+            loader.override_global(name, value, true);
+        }
+        let started = loader.load(object).map_err(Failure::from).and_then(|programs| start(programs, &btf));
+        started.map_err(|failure| LoadError::of(&*failure))
+    };
+    let loaded = load();
+    return_freed_memory();
+    loaded
+}
+
+/// Returns freed memory to the kernel. Parsing the kernel's types takes 22 MB. Without this call, the allocator would keep
+/// most of it.
+fn return_freed_memory() {
+    #[cfg(target_env = "gnu")]
+    // SAFETY: `malloc_trim` takes no pointer, may be called from any thread, and moves nothing that is in use.
+    unsafe {
+        nix::libc::malloc_trim(0);
+    }
+}
+
+pub(super) type Failure = Box<dyn Error + Send + Sync>;
+
+pub(super) fn take<M: TryFrom<Map, Error = MapError>>(program: &mut Ebpf, name: &str) -> Result<M, Failure> {
+    let map = program.take_map(name).ok_or_else(|| format!("the object has no map {name}"))?;
+    Ok(map.try_into()?)
+}

@@ -1,0 +1,171 @@
+//! The source `requests`: the rate, the errors and the latency of the requests on TCP connections, and of DNS queries.
+//!
+//! ```text
+//! packets ─ requests.bpf.c ─▶ rows ─ facts of this host ─▶ flows and servers ─┬─▶ recent counts ─▶ hub ─▶ metrics
+//!                                                                             └─▶ signals ─▶ judge
+//! ```
+//!
+//! The programs cost CPU time for each packet. Above their budget, they are attached only for some rounds.
+
+mod owners;
+mod tally;
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use limits::Backoff;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+use topology::model::fact::{SourceState, SourceStatus};
+use topology::model::graph::HostGraph;
+use topology::model::metrics::{ContainerMetrics, ContainerSample, RequestRates, RequestSample};
+use topology::{Cluster, HostId};
+
+use crate::cgroup::CgroupMounts;
+use crate::connections::ebpf::RequestCounter;
+use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
+use crate::signals::{Signal, SignalQueue};
+use crate::{ProbeUpdate, SourceId, UpdateSender};
+use tally::Tally;
+
+/// The costs of this source include those in the kernel. [`BUDGET`] limits them, so the interval never has to grow.
+const SCHEDULE: ProbeSchedule =
+    ProbeSchedule { name: SourceId::Requests, other_sources: &[], base: Duration::from_secs(2), budget: 1.0 };
+
+/// The mean share of one CPU for the programs and the rounds together.
+const BUDGET: f64 = 0.03;
+
+/// Maximum CPU time that is saved for a peak, in seconds.
+const SAVED_MAX: f64 = 0.3;
+
+/// A DNS query has no response after this time. The C library waits as long.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// For this time after a pause or a loss, the status says so.
+const REPORTED_FOR: Duration = Duration::from_secs(60);
+
+/// The recent requests of a host.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RequestReport {
+    /// By the serial of the flow, ascending.
+    pub flows: Vec<(u32, RequestSample)>,
+    /// By the prefix of the ID of the container that serves them, ascending.
+    pub containers: Vec<(u64, RequestRates)>,
+}
+
+impl RequestReport {
+    /// Fills the columns of the requests.
+    #[must_use]
+    pub fn add_to(&self, block: ContainerMetrics) -> ContainerMetrics {
+        if self.containers.is_empty() {
+            return block;
+        }
+        let of = |id| self.containers.binary_search_by_key(&id, |(id, _)| *id).map(|row| self.containers[row].1);
+        let rows =
+            block.rows().map(|(id, sample)| (id, ContainerSample { requests: of(id).unwrap_or_default(), ..sample }));
+        ContainerMetrics::of_rows(block.at, rows)
+    }
+}
+
+/// Starts the probe for the host `own`.
+///
+/// # Panics
+/// Outside a tokio runtime.
+pub fn spawn(
+    proc_root: PathBuf,
+    own: HostId,
+    cluster: watch::Receiver<Cluster>,
+    signals: SignalQueue,
+    updates: UpdateSender,
+    stop: CancellationToken,
+) -> JoinHandle<()> {
+    schedule::spawn(SCHEDULE, updates, EarlyRoundTrigger::default(), stop, move || {
+        let (proc_root, own, cluster, signals) = (proc_root.clone(), own.clone(), cluster.clone(), signals.clone());
+        let (mut probe, mut backoff) = (Err(String::new()), Backoff::default());
+        move |now: ClockReading| {
+            if probe.is_err() && backoff.is_due(now.clock) {
+                backoff.failed(now.clock);
+                probe = RequestProbe::load(&proc_root);
+            }
+            let graph = cluster.borrow().host(&own).map(|entry| entry.graph.clone());
+            let graph = graph.unwrap_or_else(|| HostGraph::new(own.clone()).into());
+            match probe.as_mut().map_err(|reason| reason.clone()).and_then(|probe| probe.round(&graph, now.clock)) {
+                Ok((found, report)) => {
+                    signals.send(found);
+                    report
+                }
+                Err(reason) => {
+                    probe = Err(reason.clone());
+                    let reason = format!("{reason}; edges have no requests, errors and latency");
+                    let status = SourceStatus { state: SourceState::Off, mode: "cgroup_skb".to_owned(), reason };
+                    let updates = vec![ProbeUpdate::Requests(RequestReport::default())];
+                    RoundReport { updates, status, other_threads_cpu_time: Duration::ZERO }
+                }
+            }
+        }
+    })
+}
+
+struct RequestProbe {
+    counter: RequestCounter,
+    tally: Tally,
+    read_at: Instant,
+    /// CPU time in seconds that the programs may still use. They pause while it is negative.
+    saved: f64,
+    paused_at: Option<Instant>,
+    /// Number of lost events, and the time of the last one.
+    lost: (u64, Option<Instant>),
+}
+
+impl RequestProbe {
+    fn load(proc_root: &Path) -> Result<Self, String> {
+        // In its own cgroup namespace, a peer would see only its own sockets.
+        let is_inside = std::fs::read_to_string(proc_root.join("1/cgroup")).is_ok_and(|it| it.contains("0::/.."));
+        let cgroup = CgroupMounts::read(proc_root).unified_root().filter(|_| !is_inside);
+        let cgroup = cgroup.ok_or("the root of cgroup v2 is not mounted, or is outside the cgroup namespace")?;
+        let counter = RequestCounter::load(&cgroup).map_err(|error| error.to_string())?;
+        Ok(Self {
+            counter,
+            tally: Tally::default(),
+            read_at: Instant::now(),
+            saved: SAVED_MAX,
+            paused_at: None,
+            lost: (0, None),
+        })
+    }
+
+    fn round(&mut self, graph: &HostGraph, now: Instant) -> Result<(Vec<Signal>, RoundReport), String> {
+        let period = now.saturating_duration_since(self.read_at);
+        self.read_at = self.read_at.max(now);
+        let (was_attached, (cpu_time, lost)) = (self.counter.is_attached(), self.counter.take_costs());
+        self.saved = (self.saved + period.as_secs_f64() * BUDGET - cpu_time.as_secs_f64()).min(SAVED_MAX);
+        self.counter.set_attached(self.saved >= 0.0).map_err(|error| error.to_string())?;
+        self.paused_at = (self.saved < 0.0).then_some(now).or(self.paused_at);
+        let is_recent = |at: Option<Instant>| at.is_some_and(|at| now.saturating_duration_since(at) < REPORTED_FOR);
+        let (mut signals, mut updates, began) = (vec![Signal::RequestsPaused], Vec::new(), schedule::thread_cpu_time());
+        if was_attached {
+            let rows = [self.counter.take_rows(), self.counter.take_unanswered(QUERY_TIMEOUT)].concat();
+            signals = self.tally.take(graph, rows, period);
+            let mut report = self.tally.report(is_recent(self.paused_at));
+            self.lost.1 = RequestSample::keep_busiest(&mut report.flows).then_some(now).or(self.lost.1);
+            updates.push(ProbeUpdate::Requests(report));
+        } else {
+            self.tally.begin_round(Duration::ZERO);
+        }
+        self.saved -= schedule::thread_cpu_time().saturating_sub(began).as_secs_f64();
+        if lost > self.lost.0 {
+            self.lost = (lost, Some(now));
+            updates.push(ProbeUpdate::Lost(SourceId::Requests, lost));
+        }
+        let (state, mode, reason) = match (is_recent(self.lost.1), is_recent(self.paused_at)) {
+            (true, _) => {
+                (SourceState::Degraded, "cgroup_skb", "too many clients and servers: some edges lack requests")
+            }
+            (false, true) => (SourceState::Ok, "cgroup_skb, sampled", ""),
+            (false, false) => (SourceState::Ok, "cgroup_skb", ""),
+        };
+        let status = SourceStatus { state, mode: mode.to_owned(), reason: reason.to_owned() };
+        Ok((signals, RoundReport { updates, status, other_threads_cpu_time: cpu_time }))
+    }
+}

@@ -1,0 +1,86 @@
+//! Finds the flow and the server that a row of the kernel belongs to. A packet has no process, so this needs the facts of the host.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+
+use topology::cluster::aggregates::is_aggregate;
+use topology::model::address::is_private;
+use topology::model::fact::{Direction, Flow, FlowKey, FlowOwner, Process, Protocol};
+use topology::model::graph::HostGraph;
+use topology::{ContainerId, Netns};
+
+use crate::connections::ebpf::RequestKey;
+
+/// One end of connections. `None` stands for aggregates, and for flows whose sockets can have a translated remote address.
+type End = (Netns, Protocol, Direction, Option<IpAddr>, u16);
+
+pub(super) struct Owners<'a> {
+    graph: &'a HostGraph,
+    flows: HashMap<End, Vec<&'a Flow>>,
+}
+
+impl<'a> Owners<'a> {
+    pub(super) fn of(graph: &'a HostGraph) -> Self {
+        let mut flows = HashMap::<End, Vec<_>>::new();
+        for flow in graph.flows.values() {
+            let FlowKey { protocol, direction, remote, port, .. } = flow.key;
+            let mut add = |remote, port| {
+                flows.entry((flow.netns, protocol, direction, remote, port)).or_default().push(flow);
+            };
+            match flow.via.filter(|_| direction == Direction::Outgoing) {
+                Some(via) => add(Some(via.ip().to_canonical()), via.port()),
+                None => add(Some(remote.to_canonical()), port),
+            }
+            if is_aggregate(remote) || direction == Direction::Incoming && flow.via.is_some() {
+                add(None, port);
+            }
+        }
+        Self { graph, flows }
+    }
+
+    /// `None` if no flow fits, or if the flows of different servers, containers, or programs of the host fit. Of the processes of one
+    /// container or program, the oldest flow gets all requests.
+    pub(super) fn flow(&self, key: &RequestKey) -> Option<&'a Flow> {
+        let with = |remote| self.flows.get(&(key.netns, key.protocol.transport(), key.direction, remote, key.port));
+        let is_public = !(key.remote.is_loopback() || is_private(key.remote));
+        let mut fitting = match with(Some(key.remote)) {
+            Some(exact) => exact.clone(),
+            None => with(None)?.iter().copied().filter(|it| is_aggregate(it.key.remote) == is_public).collect(),
+        };
+        if fitting.iter().any(|flow| flow.open) {
+            fitting.retain(|flow| flow.open);
+        }
+        // In the namespace of a container, a flow without a process belongs to the same container as the others.
+        if Some(key.netns) != self.graph.host.netns && fitting.iter().any(|flow| self.process(flow.key.owner).is_some())
+        {
+            fitting.retain(|flow| self.process(flow.key.owner).is_some());
+        }
+        let identity = |flow: &Flow| (flow.key.remote, self.program(flow.key.owner));
+        let oldest = fitting.iter().copied().min_by_key(|flow| flow.serial)?;
+        fitting.iter().all(|flow| identity(flow) == identity(oldest)).then_some(oldest)
+    }
+
+    /// A process that listens on the port of an incoming row. `None` if different programs do.
+    pub(super) fn server(&self, key: &RequestKey) -> Option<FlowOwner> {
+        let wanted = (key.netns, key.protocol.transport(), key.port);
+        let listeners = self.graph.listeners.values().filter(|_| key.direction == Direction::Incoming);
+        let fitting = listeners.filter(|it| (it.key.netns, it.key.protocol, it.key.port) == wanted);
+        let mut owners = fitting.filter_map(|listener| listener.owners.first().copied()).map(FlowOwner::Process);
+        let first = owners.next()?;
+        owners.all(|other| self.program(other) == self.program(first)).then_some(first)
+    }
+
+    /// The ID of the container, or else the name of the program.
+    fn program(&self, owner: FlowOwner) -> Option<&'a str> {
+        self.process(owner).map(|it| it.container.as_ref().map_or(it.name.as_str(), ContainerId::as_str))
+    }
+
+    pub(super) fn container(&self, owner: FlowOwner) -> Option<&'a ContainerId> {
+        self.process(owner)?.container.as_ref()
+    }
+
+    pub(super) fn process(&self, owner: FlowOwner) -> Option<&'a Process> {
+        let FlowOwner::Process(id) = owner else { return None };
+        self.graph.processes.get(&id).map(AsRef::as_ref)
+    }
+}

@@ -1,0 +1,224 @@
+//! Adds up the rows of the kernel for each flow and each server. No IO.
+
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::time::Duration;
+
+use topology::model::fact::{Direction, Process};
+use topology::model::graph::HostGraph;
+use topology::model::metrics::{RequestCounts, RequestProtocol, RequestSample};
+
+use super::RequestReport;
+use super::owners::Owners;
+use crate::connections::ebpf::{RequestKey, RequestRow};
+use crate::signals::Signal;
+
+/// Number of rounds that count as recent.
+const RECENT_ROUNDS: usize = 8;
+
+/// Number of rounds for which a row waits, because the facts do not have its flow yet.
+const WAITING_ROUNDS: u8 = 3;
+
+/// With more packets out of turn for each request, a connection is multiplexed. HTTP/1 has none, PostgreSQL 0.1, and HTTP/2 with
+/// concurrent requests 0.8 or more.
+const OUT_OF_TURN_MAX: f64 = 0.3;
+
+/// In each round, the weight of older packets in this ratio shrinks by this factor.
+const DECAY: f64 = 0.9;
+
+/// The requests of a flow or a server.
+#[derive(Debug, Default)]
+struct Series {
+    /// The oldest is first.
+    rounds: VecDeque<(RequestCounts, Duration)>,
+    protocol: Option<RequestProtocol>,
+    totals: [u64; 3],
+    /// The key of its last row.
+    key: Option<RequestKey>,
+}
+
+/// All maps are limited by the rows of the kernel, or by the facts of the host.
+#[derive(Debug, Default)]
+pub(super) struct Tally {
+    /// Recent requests and packets out of turn, for the keys without a known protocol.
+    turns: HashMap<RequestKey, [f64; 2]>,
+    /// Each with the number of rounds that it has waited.
+    waiting: Vec<(RequestRow, u8)>,
+    flows: BTreeMap<u32, Series>,
+    containers: BTreeMap<u64, Series>,
+}
+
+impl Tally {
+    /// Takes the rows of a period.
+    pub(super) fn take(&mut self, graph: &HostGraph, rows: Vec<RequestRow>, period: Duration) -> Vec<Signal> {
+        if rows.is_empty() && self.waiting.is_empty() && self.flows.is_empty() && self.containers.is_empty() {
+            return Vec::new();
+        }
+        self.turns.retain(|_, counts| {
+            *counts = counts.map(|count| count * DECAY);
+            counts.iter().sum::<f64>() >= 0.5
+        });
+        let serials: HashSet<u32> = graph.flows.values().map(|flow| flow.serial).collect();
+        let prefixes: HashSet<u64> = graph.containers.keys().map(topology::ContainerId::prefix).collect();
+        let (owners, mut signals) = (Owners::of(graph), Vec::new());
+        // Another flow can take the place of a flow, for example when its process becomes known.
+        for (_, series) in Vec::from_iter(self.flows.extract_if(.., |serial, _| !serials.contains(serial))) {
+            if let Some(successor) = series.key.and_then(|key| owners.flow(&key)) {
+                self.flows.entry(successor.serial).or_default().inherit(series);
+            }
+        }
+        self.containers.retain(|prefix, _| prefixes.contains(prefix));
+        self.begin_round(period);
+        let mut new: Vec<_> = rows.into_iter().map(|row| (self.without_lies(row), 0)).collect();
+        // A multiplexed connection cancels the turns of its beginning.
+        new.sort_by_key(|(row, _)| row.key.protocol);
+        for (row, waited) in std::mem::take(&mut self.waiting).into_iter().chain(new) {
+            let (RequestKey { netns, direction, port, protocol, .. }, flow) = (row.key, owners.flow(&row.key));
+            if flow.is_none() && waited < WAITING_ROUNDS {
+                self.waiting.push((row, waited + 1));
+                continue;
+            }
+            // The links of the mesh are multiplexed.
+            if protocol == RequestProtocol::Other
+                && flow.and_then(|it| owners.process(it.key.owner)).is_some_and(Process::is_peer)
+            {
+                continue;
+            }
+            flow.iter().for_each(|flow| self.flows.entry(flow.serial).or_default().add(&row, period, waited));
+            let Some(owner) = owners.server(&row.key).or(flow.map(|flow| flow.key.owner)) else { continue };
+            if let Some(container) = owners.container(owner).filter(|_| direction == Direction::Incoming) {
+                self.containers.entry(container.prefix()).or_default().add(&row, period, waited);
+            }
+            let (flow, mut counts) = (flow.map(|flow| flow.serial), row.counts);
+            if protocol == RequestProtocol::Dns {
+                // The source `names` reports the look-ups that fail.
+                (counts.server_errors, counts.unanswered) = (0, 0);
+            }
+            if counts != RequestCounts::default() {
+                signals.push(Signal::Requests { owner, netns, direction, port, protocol, flow, counts });
+            }
+        }
+        signals
+    }
+
+    /// `period` is the time in which the programs have counted.
+    pub(super) fn begin_round(&mut self, period: Duration) {
+        self.flows.values_mut().chain(self.containers.values_mut()).for_each(|series| series.begin_round(period));
+    }
+
+    /// Empties a row if its turns are no requests.
+    fn without_lies(&mut self, mut row: RequestRow) -> RequestRow {
+        if matches!(row.key.protocol, RequestProtocol::Tls | RequestProtocol::Other) {
+            let [requests, out_of_turn] = self.turns.entry(row.key).or_default();
+            *requests += f64::from(row.counts.responses);
+            *out_of_turn += f64::from(row.out_of_turn);
+            if *out_of_turn > OUT_OF_TURN_MAX * *requests {
+                (row.key.protocol, row.counts) = (RequestProtocol::Multiplexed, RequestCounts::default());
+            }
+        }
+        row
+    }
+
+    pub(super) fn report(&self, is_sampled: bool) -> RequestReport {
+        RequestReport {
+            flows: self.flows.iter().map(|(serial, series)| (*serial, series.sample(is_sampled))).collect(),
+            containers: self.containers.iter().map(|(id, series)| (*id, series.sample(is_sampled).rates())).collect(),
+        }
+    }
+}
+
+impl Series {
+    fn begin_round(&mut self, period: Duration) {
+        if self.rounds.len() >= RECENT_ROUNDS {
+            self.rounds.pop_front();
+        }
+        self.rounds.push_back((RequestCounts::default(), period));
+    }
+
+    fn inherit(&mut self, mut other: Self) {
+        if other.rounds.len() > self.rounds.len() {
+            std::mem::swap(self, &mut other);
+        }
+        self.rounds.iter_mut().rev().zip(other.rounds.iter().rev()).for_each(|((sum, _), (more, _))| sum.add(more));
+        self.totals.iter_mut().zip(other.totals).for_each(|(total, more)| *total += more);
+    }
+
+    fn add(&mut self, RequestRow { key, counts, .. }: &RequestRow, period: Duration, waited: u8) {
+        let has_recent = self.rounds.iter().any(|(counts, _)| counts.requests() > 0);
+        self.protocol = Some(match self.protocol.filter(|_| has_recent) {
+            // The turns so far were no requests either.
+            Some(RequestProtocol::Tls | RequestProtocol::Other) if key.protocol == RequestProtocol::Multiplexed => {
+                *self = Self::default();
+                key.protocol
+            }
+            Some(known) => known.joined(key.protocol),
+            None => key.protocol,
+        });
+        self.key = Some(*key);
+        while self.rounds.len() <= waited.into() {
+            self.begin_round(period);
+        }
+        self.rounds.back_mut().into_iter().for_each(|(sum, _)| sum.add(counts));
+        let more = [counts.requests(), counts.failures(), counts.client_errors.into()];
+        self.totals.iter_mut().zip(more).for_each(|(total, more)| *total += more);
+    }
+
+    fn sample(&self, is_sampled: bool) -> RequestSample {
+        let mut recent = RequestCounts::default();
+        self.rounds.iter().for_each(|(counts, _)| recent.add(counts));
+        let period_ms = self.rounds.iter().map(|(_, period)| period.as_millis() as u64).sum::<u64>().max(1000);
+        let rate = (recent.requests() * 100_000).div_ceil(period_ms);
+        RequestSample { protocol: self.protocol.unwrap_or_default(), recent, rate, totals: self.totals, is_sampled }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use topology::cluster::ClusterWriter;
+    use topology::cluster::aggregates::aggregate_address;
+    use topology::model::fact::{Fact, Flow, FlowKey, FlowOwner, Protocol};
+    use topology::model::graph::FactChange;
+    use topology::{HostId, Netns, Timestamp};
+
+    use super::*;
+
+    /// Takes rows of a server: the address of the client, the requests, and the packets out of turn. Each flow has a serial, the
+    /// address of a client, and an owner. Returns the totals of the flows.
+    fn round(tally: &mut Tally, flows: &[(u32, &str, u64)], rows: &[(&str, u32, u32)]) -> Vec<(u32, u64)> {
+        let (mut writer, host, direction) =
+            (ClusterWriter::default(), HostId::new("host").unwrap(), Direction::Incoming);
+        writer.apply(&host, []);
+        for &(serial, remote, owner) in flows {
+            let (owner, remote) = (FlowOwner::Netns(Netns(owner)), remote.parse().unwrap_or(aggregate_address(None)));
+            let key = FlowKey { owner, direction, protocol: Protocol::Tcp, remote, port: 443 };
+            writer.apply(&host, [FactChange::put(Fact::Flow(Flow::new(key, serial, Netns(1), Timestamp(0))))]);
+        }
+        let row = |&(remote, responses, out_of_turn): &(&str, u32, u32)| {
+            let (remote, protocol) = (remote.parse().unwrap(), RequestProtocol::Tls);
+            let key = RequestKey { netns: Netns(1), direction, remote, port: 443, protocol };
+            RequestRow { key, counts: RequestCounts { responses, ..RequestCounts::default() }, out_of_turn }
+        };
+        tally.take(
+            &writer.cluster().host(&host).unwrap().graph,
+            rows.iter().map(row).collect(),
+            Duration::from_secs(2),
+        );
+        tally.report(false).flows.iter().map(|(serial, sample)| (*serial, sample.totals[0])).collect()
+    }
+
+    #[test]
+    fn requests_wait_for_their_flow_and_stay_when_it_is_replaced() {
+        let mut tally = Tally::default();
+        assert_eq!(round(&mut tally, &[], &[("10.0.0.1", 5, 0)]), []);
+        assert_eq!(round(&mut tally, &[(1, "10.0.0.1", 1)], &[("10.0.0.1", 2, 0)]), [(1, 7)]);
+        assert_eq!(round(&mut tally, &[(2, "10.0.0.1", 2)], &[("10.0.0.1", 1, 0)]), [(2, 8)]);
+        assert_eq!(round(&mut tally, &[(2, "10.0.0.1", 2)], &[("10.0.0.1", 100, 80)]), [(2, 0)], "multiplexed");
+    }
+
+    #[test]
+    fn public_clients_count_only_for_their_own_flow_or_the_aggregate() {
+        let flows = [(1, "10.0.0.1", 1), (2, "203.0.113.1", 1), (3, "the aggregate", 1)];
+        let rows = [("10.0.0.2", 1, 0), ("203.0.113.1", 2, 0), ("203.0.113.2", 4, 0), ("::", 8, 0)];
+        assert_eq!(round(&mut Tally::default(), &flows, &rows), [(2, 2), (3, 12)]);
+        assert_eq!(round(&mut Tally::default(), &flows[..2], &rows), [(2, 2)]);
+    }
+}

@@ -1,0 +1,369 @@
+//! Requests, their errors and their latency. Hosts exchange counts and histograms, because these can be added and percentiles cannot.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::{ByteRate, RequestRates};
+use crate::model::fact::Protocol;
+
+/// How a client and a server talk.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum RequestProtocol {
+    /// HTTP/1 in clear text.
+    Http,
+    /// PostgreSQL in clear text.
+    Postgres,
+    /// MySQL or MariaDB in clear text.
+    Mysql,
+    /// Redis in clear text. A pipeline counts as one request.
+    Redis,
+    /// DNS over UDP.
+    Dns,
+    /// Anything inside TLS. Errors are unknown.
+    Tls,
+    /// Several requests at a time, as in HTTP/2 and gRPC. They are not counted.
+    Multiplexed,
+    /// A WebSocket or another stream. It has no requests.
+    Stream,
+    /// An unknown protocol, or several. Errors can be unknown.
+    #[default]
+    #[serde(other)]
+    Other,
+}
+
+impl RequestProtocol {
+    /// All protocols. The BPF program and the recording use their positions.
+    pub const ALL: [Self; 9] = [
+        Self::Other,
+        Self::Http,
+        Self::Postgres,
+        Self::Mysql,
+        Self::Redis,
+        Self::Dns,
+        Self::Tls,
+        Self::Multiplexed,
+        Self::Stream,
+    ];
+
+    /// Whether scope can read the status of a response.
+    #[must_use]
+    pub fn has_status(self) -> bool {
+        matches!(self, Self::Http | Self::Postgres | Self::Mysql | Self::Redis | Self::Dns)
+    }
+
+    /// TCP or UDP.
+    #[must_use]
+    pub fn transport(self) -> Protocol {
+        if self == Self::Dns { Protocol::Udp } else { Protocol::Tcp }
+    }
+
+    /// The protocol of the requests of two connections together.
+    #[must_use]
+    pub fn joined(self, other: Self) -> Self {
+        match (self.is_counted(), other.is_counted()) {
+            (true, true) if self != other => Self::Other,
+            (false, true) => other,
+            _ => self,
+        }
+    }
+
+    fn is_counted(self) -> bool {
+        !matches!(self, Self::Multiplexed | Self::Stream)
+    }
+}
+
+/// Counts of durations: pairs of a bucket and its count, ascending. Bucket 0 ends at 64 µs, and each doubling has four buckets.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Vec<(u8, u32)>")]
+pub struct Histogram(Vec<(u8, u32)>);
+
+impl From<Vec<(u8, u32)>> for Histogram {
+    fn from(mut buckets: Vec<(u8, u32)>) -> Self {
+        buckets.retain(|(bucket, count)| usize::from(*bucket) < Self::BUCKETS && *count > 0);
+        buckets.sort_unstable();
+        buckets.dedup_by(|(bucket, count), (kept, sum)| {
+            *sum = sum.saturating_add(if bucket == kept { *count } else { 0 });
+            bucket == kept
+        });
+        buckets.shrink_to_fit();
+        Self(buckets)
+    }
+}
+
+impl Histogram {
+    /// Number of buckets. The last one has everything from 50 seconds on.
+    pub const BUCKETS: usize = 80;
+
+    /// A histogram with these numbers of durations, in microseconds.
+    pub fn of(durations: impl IntoIterator<Item = (u64, u32)>) -> Self {
+        let bucket = |micros| (1..Self::BUCKETS as u8).take_while(|it| Self::start(*it) <= micros).count() as u8;
+        Vec::from_iter(durations.into_iter().map(|(micros, count)| (bucket(micros), count))).into()
+    }
+
+    /// The shortest duration in a bucket, in microseconds.
+    fn start(bucket: u8) -> u64 {
+        bucket.checked_sub(1).map_or(0, |it| (64 + 16 * u64::from(it % 4)) << (it / 4))
+    }
+
+    /// Number of durations.
+    #[must_use]
+    pub fn count(&self) -> u64 {
+        self.count_from(0)
+    }
+
+    /// Number of durations that are certainly at least this long.
+    #[must_use]
+    pub fn count_from(&self, micros: u64) -> u64 {
+        self.0.iter().filter(|(bucket, _)| Self::start(*bucket) >= micros).map(|(_, count)| u64::from(*count)).sum()
+    }
+
+    /// The duration in microseconds that this percentage does not exceed. `None` if there are no durations.
+    #[must_use]
+    pub fn percentile(&self, percent: u64) -> Option<u64> {
+        let mut rank = (self.count() * percent).div_ceil(100).max(1);
+        self.0.iter().find_map(|&(bucket, count)| {
+            let (start, end, count) = (Self::start(bucket), Self::start(bucket + 1), u64::from(count));
+            let found = (rank <= count).then(|| start + (end - start) * (2 * rank - 1) / (2 * count));
+            rank = rank.saturating_sub(count);
+            found
+        })
+    }
+}
+
+/// The requests of a period.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RequestCounts {
+    /// Requests with a response.
+    pub responses: u32,
+    /// Of these, the responses whose status was read.
+    pub checked: u32,
+    /// Of these, the errors: the status 5xx, an error of a database, or a DNS error such as SERVFAIL.
+    pub server_errors: u32,
+    /// Responses with the status 4xx, or NXDOMAIN.
+    pub client_errors: u32,
+    /// Requests whose connection ended without a response.
+    pub unanswered: u32,
+    /// The times to the first byte of the responses. Commands of Redis that block have none.
+    pub latency: Histogram,
+}
+
+impl RequestCounts {
+    /// Number of requests that have ended.
+    #[must_use]
+    pub fn requests(&self) -> u64 {
+        u64::from(self.responses) + u64::from(self.unanswered)
+    }
+
+    /// Number of requests with an error of the server, or without a response.
+    #[must_use]
+    pub fn failures(&self) -> u64 {
+        u64::from(self.server_errors) + u64::from(self.unanswered)
+    }
+
+    /// Adds the requests of another period or connection.
+    pub fn add(&mut self, other: &Self) {
+        *self = self.zip(other, u32::saturating_add, [&self.latency.0[..], &other.latency.0].concat());
+    }
+
+    /// Halves all counts, so that old requests count less.
+    pub fn halve(&mut self) {
+        *self =
+            self.zip(self, |count, _| count / 2, self.latency.0.iter().map(|(at, count)| (*at, count / 2)).collect());
+    }
+
+    fn zip(&self, other: &Self, join: fn(u32, u32) -> u32, latency: Vec<(u8, u32)>) -> Self {
+        Self {
+            responses: join(self.responses, other.responses),
+            checked: join(self.checked, other.checked),
+            server_errors: join(self.server_errors, other.server_errors),
+            client_errors: join(self.client_errors, other.client_errors),
+            unanswered: join(self.unanswered, other.unanswered),
+            latency: latency.into(),
+        }
+    }
+}
+
+/// The requests of one or several flows.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Encoded", into = "Encoded")]
+pub struct RequestSample {
+    /// Their protocol.
+    pub protocol: RequestProtocol,
+    /// Those of about the last 15 seconds.
+    pub recent: RequestCounts,
+    /// Hundredths of a request per second in that time.
+    pub rate: u64,
+    /// Number of all counted requests, of the failed ones, and of those with the status 4xx.
+    pub totals: [u64; 3],
+    /// Whether the host counts only for a part of the time.
+    pub is_sampled: bool,
+}
+
+/// An array is a quarter of the size of a map with names.
+type Encoded = (RequestProtocol, [u32; 5], Histogram, u64, [u64; 3], bool);
+
+impl From<RequestSample> for Encoded {
+    fn from(RequestSample { protocol, recent: it, rate, totals, is_sampled }: RequestSample) -> Self {
+        let counts = [it.responses, it.checked, it.server_errors, it.client_errors, it.unanswered];
+        (protocol, counts, it.latency, rate, totals, is_sampled)
+    }
+}
+
+impl From<Encoded> for RequestSample {
+    fn from((protocol, counts, latency, rate, totals, is_sampled): Encoded) -> Self {
+        let [responses, checked, server_errors, client_errors, unanswered] = counts;
+        let recent = RequestCounts { responses, checked, server_errors, client_errors, unanswered, latency };
+        Self { protocol, recent, rate, totals, is_sampled }
+    }
+}
+
+impl RequestSample {
+    /// Limits the rows of a block to about 100 KB in their encoding, so that the block fits into a message. Returns whether it has
+    /// removed rows.
+    pub fn keep_busiest(rows: &mut Vec<(u32, Self)>) -> bool {
+        let (bytes, mut room) = (|(_, it): &(u32, Self)| 40 + 5 * it.recent.latency.0.len(), Some(100_000_usize));
+        let is_full = Some(rows.iter().map(bytes).sum()) > room;
+        if is_full {
+            rows.sort_by_key(|(_, it)| std::cmp::Reverse(it.rate));
+            rows.retain(|row| {
+                room = room.and_then(|room| room.checked_sub(bytes(row)));
+                room.is_some()
+            });
+            rows.sort_by_key(|(serial, _)| *serial);
+            rows.shrink_to_fit();
+        }
+        is_full
+    }
+
+    /// The share of some requests in hundredths of a percent. If most responses have no readable status, it is a lower bound, and
+    /// unknown instead of 0.
+    fn share(&self, count: u64) -> Option<u64> {
+        let RequestCounts { checked, unanswered, .. } = self.recent;
+        let (known, all) = (u64::from(checked) + u64::from(unanswered), self.recent.requests());
+        let of = if 2 * known >= all { known } else { all * u64::from(count > 0) };
+        (of > 0 && (checked > 0 || self.protocol.has_status())).then(|| (count * 10_000).div_ceil(of).min(10_000))
+    }
+
+    /// Adds the requests of other connections.
+    pub fn add(&mut self, other: &Self) {
+        self.protocol = self.protocol.joined(other.protocol);
+        self.recent.add(&other.recent);
+        self.rate = self.rate.saturating_add(other.rate);
+        self.totals = [0, 1, 2].map(|at| self.totals[at].saturating_add(other.totals[at]));
+        self.is_sampled |= other.is_sampled;
+    }
+
+    /// The values for the metrics of a server.
+    #[must_use]
+    pub fn rates(&self) -> RequestRates {
+        let rounded = |value: Option<u64>| value.map(ByteRate::new).unwrap_or_default();
+        RequestRates {
+            rate: rounded(self.protocol.is_counted().then_some(self.rate)),
+            errors: rounded(self.share(self.recent.failures())),
+            latency: rounded(self.recent.latency.percentile(95)),
+        }
+    }
+
+    /// The figures for people.
+    #[must_use]
+    pub fn figures(&self) -> RequestFigures {
+        let Self { protocol, ref recent, rate, totals: [total, failures, client_errors], is_sampled } = *self;
+        let (is_counted, hundredths) = (protocol.is_counted(), |value: u64| value as f64 / 100.0);
+        // The recording has neither totals nor the status 4xx.
+        let has_totals = is_counted && total > 0;
+        let has_client_errors = has_totals && matches!(protocol, RequestProtocol::Http | RequestProtocol::Dns);
+        RequestFigures {
+            protocol,
+            rate: is_counted.then(|| hundredths(rate)),
+            error_percent: self.share(recent.failures()).map(hundredths),
+            client_error_percent: self.share(recent.client_errors.into()).filter(|_| has_client_errors).map(hundredths),
+            p50_micros: recent.latency.percentile(50),
+            p95_micros: recent.latency.percentile(95),
+            p99_micros: recent.latency.percentile(99),
+            total: has_totals.then_some(total),
+            total_errors: (has_totals && protocol.has_status()).then_some(failures),
+            total_client_errors: has_client_errors.then_some(client_errors),
+            sampled: is_sampled,
+        }
+    }
+}
+
+/// Requests of about the last 15 seconds. An unknown figure is `null`.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RequestFigures {
+    /// It says why figures are unknown.
+    pub protocol: RequestProtocol,
+    /// Requests per second.
+    pub rate: Option<f64>,
+    /// The share of requests with the status 5xx, with an error of a database or DNS server, or without a response.
+    pub error_percent: Option<f64>,
+    /// The share of requests with the status 4xx, or NXDOMAIN.
+    pub client_error_percent: Option<f64>,
+    /// The median of the time to the first byte of the response.
+    pub p50_micros: Option<u64>,
+    /// Its 95th percentile.
+    pub p95_micros: Option<u64>,
+    /// Its 99th percentile.
+    pub p99_micros: Option<u64>,
+    /// Number of requests since the first one was seen.
+    pub total: Option<u64>,
+    /// Number of errors among them.
+    pub total_errors: Option<u64>,
+    /// Number of those with the status 4xx.
+    pub total_client_errors: Option<u64>,
+    /// Whether the host counts only for a part of the time, to stay within its CPU budget. The totals are too low then.
+    pub sampled: bool,
+}
+
+/// All figures are finite.
+impl Eq for RequestFigures {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_percentile_is_at_most_an_eighth_off() {
+        for micros in [64, 100, 1000, 25_000, 2_000_000, 40_000_000] {
+            let histogram = Histogram::of([(10, 94), (micros, 1), (u64::MAX, 5)]);
+            let found = histogram.percentile(95).expect("durations");
+            assert!(found.abs_diff(micros) <= micros / 8, "{found} for {micros}");
+        }
+        assert_eq!(Histogram::from(vec![(200, 1), (3, 0)]).percentile(50), None);
+    }
+
+    #[test]
+    fn the_busiest_rows_fit_into_a_message() {
+        let latency = Histogram::of((0..20).map(|power| (64 << power, 1000)));
+        let recent = RequestCounts { responses: 20_000, checked: 20_000, latency, ..RequestCounts::default() };
+        let row = |at: u32| (at, RequestSample { rate: at.into(), recent: recent.clone(), ..RequestSample::default() });
+        let (mut rows, mut bytes) = (Vec::from_iter((0..20_000).map(row)), Vec::new());
+        assert!(RequestSample::keep_busiest(&mut rows));
+        ciborium::into_writer(&rows, &mut bytes).expect("room");
+        assert!((50_000..120_000).contains(&bytes.len()), "{}", bytes.len());
+        assert_eq!(ciborium::from_reader::<Vec<_>, _>(&bytes[..]).expect("CBOR").last(), Some(&row(19_999)));
+    }
+
+    #[test]
+    fn errors_inside_tls_are_unknown() {
+        let sample = |protocol: RequestProtocol, responses, server_errors| {
+            let checked = if protocol.has_status() { responses } else { 0 };
+            RequestSample {
+                protocol,
+                recent: RequestCounts { responses, checked, server_errors, ..RequestCounts::default() },
+                ..RequestSample::default()
+            }
+        };
+        let mut both = sample(RequestProtocol::Tls, 0, 0);
+        both.recent.unanswered = 1;
+        assert_eq!(both.figures().error_percent, None);
+        both = sample(RequestProtocol::Tls, 100, 0);
+        assert_eq!((both.figures().error_percent, both.figures().total_errors), (None, None));
+        both.add(&sample(RequestProtocol::Http, 400, 40));
+        assert_eq!(both.figures().error_percent, Some(10.0));
+        both.add(&sample(RequestProtocol::Tls, 1500, 0));
+        assert_eq!(both.figures().error_percent, Some(2.0), "a lower bound");
+    }
+}
