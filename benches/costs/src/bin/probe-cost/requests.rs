@@ -1,6 +1,6 @@
 //! Measures what the source `requests` costs, and how much throughput a saturated nginx and Redis lose.
 //!
-//! Client and server run on one host, so the kernel counts each request at two ends.
+//! Client and server run on one host, so the kernel counts each request at two ends: 5,000 requests cost as much as 10,000 at one end.
 
 use std::fs;
 use std::time::Duration;
@@ -21,8 +21,8 @@ const NGINX: &str = "daemon off; pid /run/nginx.pid; events {}
 /// The title of each load, and a script that prints its requests per second. `$T` is its time in seconds.
 const LOADS: [(&str, &str); 3] = [
     (
-        "nginx, 10,000 requests/s",
-        "h2load --h1 -c 100 --rps 100 -D $T http://127.0.0.1 | awk '/^finished/ { print $4 }'",
+        "nginx, 10,000 requests/s at one end",
+        "h2load --h1 -c 100 --rps 50 -D $T http://127.0.0.1 | awk '/^finished/ { print $4 }'",
     ),
     ("nginx, saturated", "h2load --h1 -c 100 -D $T http://127.0.0.1 | awk '/^finished/ { print $4 }'"),
     (
