@@ -57,6 +57,10 @@ impl FactRandomizer {
                 Fact::Flow(it)
             }
             same @ (Fact::Host(_)
+            | Fact::Member(_)
+            | Fact::Pod(_)
+            | Fact::Object(_)
+            | Fact::CompleteSet(_)
             | Fact::Namespace(_)
             | Fact::RemoteName(_)
             | Fact::Services(_)

@@ -97,6 +97,12 @@ impl PublishQueue {
         }
     }
 
+    /// An empty queue with a budget of its own, for the objects of a cluster that this host watches for all others.
+    #[must_use]
+    pub fn of_watcher(limits: ReplicaLimits, now: Time) -> PublishQueue {
+        PublishQueue { budget: Budget::of_watcher(now), ..PublishQueue::new(limits, now) }
+    }
+
     /// The same queue on a host that has used up its whole budget at `now`.
     pub fn with_used_budget(self, now: Time) -> PublishQueue {
         PublishQueue { budget: Budget::used(now), ..self }

@@ -26,12 +26,13 @@ use std::sync::Arc;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use gossip::identity::state_dir::StateDir;
+use probe::orchestrators::kubernetes;
 use probe::{RuntimeContainers, SourceId};
 use tokio::sync::watch;
 use topology::{ContainerId, ProcessId};
 use ui::control::{
     ContainerChange, ContainerState, ControlError, ControlFuture, Environment, HostAccess, HostControls, LogOptions,
-    OutputStream, ProcessState, Signal, Terminal, TerminalRequest, TerminalTarget,
+    ObjectChange, OutputStream, ProcessState, Signal, Terminal, TerminalRequest, TerminalTarget,
 };
 
 pub use self::docker::frames::{OutputDecoder, OutputPiece};
@@ -55,6 +56,8 @@ pub struct Controls {
     docker: Option<probe::docker::Config>,
     /// containerd and CRI-O. Empty if the operator has disabled them.
     cri: Vec<probe::cri::Config>,
+    /// `None` if this peer has no credentials for an API server.
+    kubernetes: Option<kubernetes::Connection>,
     /// The containers of each runtime.
     runtime_containers: watch::Receiver<RuntimeContainers>,
     sessions: TerminalSessions,
@@ -76,7 +79,13 @@ impl Controls {
         secret_files: &[PathBuf],
     ) -> Self {
         let sessions = TerminalSessions::new(Arc::new(HostProcesses::new(proc_root)), state_dir, secret_files);
-        Self { docker, cri, runtime_containers, sessions }
+        Self { docker, cri, kubernetes: None, runtime_containers, sessions }
+    }
+
+    /// The same controls, which also change the objects of a Kubernetes cluster.
+    #[must_use]
+    pub fn with_kubernetes(self, kubernetes: Option<kubernetes::Connection>) -> Self {
+        Self { kubernetes, ..self }
     }
 
     /// Kills all processes of terminal sessions. Call it when the peer stops. Otherwise, these processes run until the peer starts
@@ -165,6 +174,26 @@ impl HostControls for Controls {
         Box::pin(async move {
             let (runtime, id) = self.container(&id).await?;
             runtime.change(id, change).await
+        })
+    }
+
+    fn change_object(&self, [cluster, namespace, name]: [String; 3], change: ObjectChange) -> ControlFuture<'_, ()> {
+        Box::pin(async move {
+            let missing = || {
+                ControlError::NotPossible("this peer has no credentials for the API server of Kubernetes".to_owned())
+            };
+            let api = self.kubernetes.as_ref().ok_or_else(missing)?;
+            let changed = match change {
+                ObjectChange::Scale { resource, replicas } => {
+                    api.scale(&cluster, resource, &namespace, &name, replicas).await
+                }
+                ObjectChange::DeletePod => api.delete_pod(&cluster, &namespace, &name).await,
+            };
+            changed.map_err(|error| match error {
+                kubernetes::ControlError::NotFound(reason) => ControlError::NotFound(reason),
+                kubernetes::ControlError::Refused(reason) => ControlError::NotPossible(reason),
+                kubernetes::ControlError::Unavailable(reason) => ControlError::Unavailable(reason),
+            })
         })
     }
 

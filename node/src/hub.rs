@@ -24,6 +24,7 @@ mod mesh_report;
 mod mesh_time;
 mod metrics;
 mod new_relations;
+mod pod_owners;
 mod publish;
 mod revoked_tokens;
 
@@ -126,7 +127,10 @@ impl Hub {
         let (map, map_channels) = MeshMap::new([].into());
         let hub = Self {
             time: MeshTime::start(),
-            publisher: Publisher::new(PublishQueue::new(mesh.limits(), MESH_TIME_AT_START)),
+            publisher: Publisher::new(
+                PublishQueue::new(mesh.limits(), MESH_TIME_AT_START),
+                PublishQueue::of_watcher(mesh.limits(), MESH_TIME_AT_START),
+            ),
             mesh,
             links,
             map,

@@ -11,6 +11,7 @@ mod control_config;
 mod control_setup;
 mod demo;
 pub mod doctor;
+mod duty;
 mod exported_history;
 mod history_thread;
 mod hub;
@@ -19,6 +20,7 @@ mod membership;
 mod metrics;
 mod network;
 pub mod notify;
+mod orchestrators;
 mod probes;
 mod redaction;
 mod requests;
@@ -41,6 +43,7 @@ pub use topology::demo::CONTAINERS_MAX as DEMO_CONTAINERS_MAX;
 pub use topology::model::redaction::Redaction;
 pub use ui::{Access, EmbedOrigin, ProxyLogin, RevokedTokens, has_page};
 
+use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -68,6 +71,7 @@ use history_thread::HistoryThread;
 use hub::{Hub, HubChannels, MapChannels};
 use membership::{Joined, Joiner};
 use metrics::PeerMetrics;
+use orchestrators::OrchestratorTask;
 use probe::{connections, names};
 use probes::ProbeChannels;
 use shared_identity::SharedIdentity;
@@ -228,6 +232,18 @@ async fn run_with_key(
         tasks.spawn(stop.clone().run_until_cancelled_owned(task).map(|_| Ok(())));
     }
     let state_dir = config.state_dir.clone();
+    let (assignments, assigned) = watch::channel(BTreeSet::new());
+    if let Some(probes) = &config.probes {
+        let assigned = matches!(config.mesh.role(), gossip::mesh::Role::Publisher).then_some(assigned);
+        let task = OrchestratorTask {
+            own: peer.clone(),
+            cluster: cluster.clone(),
+            assigned,
+            state_dir: state_dir.clone(),
+            updates: updates.clone(),
+        };
+        probes::start_orchestrators(probes, &hostname(config), task, &stop, &mut tasks);
+    }
     let mut threads = if let Some(config) = &config.probes {
         let (viewers, signals) = (probe::Viewers::new(viewers), probe::signals::SignalQueue::default());
         let judge = judge::JudgeTask {
@@ -271,7 +287,7 @@ async fn run_with_key(
     // The hosts of a demo have no peers that could send metrics or respond to queries.
     let app = if config.demo.is_some() { app.showing_demo() } else { app.fetching_metrics(blocks) };
     let app = app.reporting_viewers(viewed_at).measuring_clocks(clock_requests).with_history(stores);
-    let app = app.with_notify_test(Arc::new(config.notify.clone()));
+    let app = app.with_notify_test(Arc::new(config.notify.clone())).taking_assignments(assignments);
     ready(&peer);
     tasks.spawn(ui::serve(listeners, app.with_aggregated_addresses(aggregated_addresses), stop.clone()));
     let result = until_stopped(&mut tasks, &stop).await;
@@ -361,14 +377,17 @@ fn host_controls(
     stop: &CancellationToken,
     tasks: &mut JoinSet<io::Result<()>>,
 ) -> Arc<control::Controls> {
-    let controls = Arc::new(control::Controls::new(
-        probes.proc_root.clone(),
-        probes.docker.clone(),
-        probes.cri.clone(),
-        runtime_containers,
-        config.state_dir.clone(),
-        &config.control.secret_files,
-    ));
+    let controls = Arc::new(
+        control::Controls::new(
+            probes.proc_root.clone(),
+            probes.docker.clone(),
+            probes.cri.clone(),
+            runtime_containers,
+            config.state_dir.clone(),
+            &config.control.secret_files,
+        )
+        .with_kubernetes(probes.kubernetes.clone()),
+    );
     let (ending, stopping) = (controls.clone(), stop.clone());
     tasks.spawn(async move {
         stopping.cancelled().await;

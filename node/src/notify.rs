@@ -175,13 +175,13 @@ impl Notifier {
         if now.clock.duration_since(self.started) < START {
             return;
         }
-        self.was_sender = self.role == Role::Sender;
+        self.was_sender = self.role == Role::Holder;
         let name = self.source.to_string();
         let others = duty::offers(cluster, &name).filter(|(peer, _)| **peer != self.own);
         let (holder, offer) = duty::holder(&name, (&self.own, self.offer()), others);
-        self.role = if *holder == self.own { Role::Sender } else { Role::Standby };
+        self.role = if *holder == self.own { Role::Holder } else { Role::Standby };
         let is_up_to_date =
-            offer.role == Role::Sender && !offer.is_failing && offer.digest == self.outages.wanted_digest();
+            offer.role == Role::Holder && !offer.is_failing && offer.digest == self.outages.wanted_digest();
         if self.role == Role::Standby && is_up_to_date {
             self.outages.confirm_all(now.clock);
             self.failure = None;
@@ -189,7 +189,7 @@ impl Notifier {
     }
 
     fn next_message(&self, now: Instant) -> Option<Message> {
-        let is_sender = self.was_sender && self.role == Role::Sender;
+        let is_sender = self.was_sender && self.role == Role::Holder;
         self.backoff.is_due(now).then(|| self.outages.next_message(now, is_sender)).flatten()
     }
 
@@ -207,11 +207,4 @@ impl Notifier {
     fn offer(&self) -> Offer {
         Offer { role: self.role, is_failing: self.failure.is_some(), digest: self.outages.announced_digest() }
     }
-}
-
-/// The beginning of a SHA-256. All versions must compute the same value, because they run together during an upgrade.
-fn short_hash(text: &str) -> u32 {
-    use sha2::{Digest as _, Sha256};
-    let hash = Sha256::digest(text);
-    u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]])
 }

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use std::thread;
 
 use futures_util::FutureExt as _;
+use probe::orchestrators::kubernetes::{self, Kubernetes};
+use probe::orchestrators::swarm::Swarm;
 use probe::schedule::EarlyRoundTrigger;
 use probe::{ProbeUpdate, SourceId, connections, cri, docker, host, names, process, requests, saturation};
 use tokio::sync::watch;
@@ -15,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use topology::HostId;
 use topology::model::fact::{SourceState, SourceStatus};
 
+use crate::orchestrators::OrchestratorTask;
 use crate::{Redaction, redaction};
 
 /// Which sources of facts a peer reads, and where it finds them.
@@ -28,6 +31,10 @@ pub struct ProbeConfig {
     pub docker: Option<docker::Config>,
     /// containerd and CRI-O. Empty disables them.
     pub cri: Vec<cri::Config>,
+    /// How to reach the API server of Kubernetes. `None` disables this source.
+    pub kubernetes: Option<kubernetes::Connection>,
+    /// Whether to read the services of a Swarm, if this host is one of its managers.
+    pub swarm: bool,
     /// Sources of connections that are used besides the socket tables.
     pub sources: connections::ConnectionSources,
     /// Whether to find the names of remote addresses, from DNS answers on this host and by reverse lookups.
@@ -47,7 +54,10 @@ impl ProbeConfig {
     pub(crate) fn sources(&self) -> impl Iterator<Item = SourceId> {
         use SourceId::{Connections, Conntrack, Docker, Ebpf, Host, Limits, Names, Podman, Process, Requests};
         let runtimes = self.cri.iter().map(|cri| cri.runtime).chain(self.docker.is_some().then_some(Podman));
-        [Host, Process, Connections, Ebpf, Conntrack, Names, Limits, Requests, Docker].into_iter().chain(runtimes)
+        [Host, Process, Connections, Ebpf, Conntrack, Names, Limits, Requests, Docker]
+            .into_iter()
+            .chain(runtimes)
+            .chain(self.kubernetes.is_some().then_some(SourceId::Kubernetes))
     }
 }
 
@@ -74,13 +84,7 @@ pub(crate) fn start(
     stop: &CancellationToken,
     tasks: &mut JoinSet<io::Result<()>>,
 ) -> io::Result<Vec<thread::JoinHandle<()>>> {
-    let updates = if config.redaction == Redaction::default() {
-        updates
-    } else {
-        let (updates, redacting) = redaction::in_front_of(updates, config.redaction);
-        tasks.spawn(stop.clone().run_until_cancelled_owned(redacting).map(|_| Ok(())));
-        updates
-    };
+    let updates = redacted(config, updates, stop, tasks);
     let (unmeasured, unreadable) = watch::channel(Arc::default());
     let (table, processes) = watch::channel(Arc::default());
     let (remotes, wanted) = watch::channel(Arc::default());
@@ -185,6 +189,41 @@ pub(crate) fn start_on_facts(
         let reason = "switched off by --no-limits: exhausted limits and stopped servers cause no problems";
         tasks.spawn(report_disabled_source(updates.clone(), SourceId::Limits, reason.to_owned()).map(Ok));
     }
+}
+
+/// Starts the sources `kubernetes` and `swarm`. `node` is the name of this host.
+pub(crate) fn start_orchestrators(
+    config: &ProbeConfig,
+    node: &str,
+    task: OrchestratorTask,
+    stop: &CancellationToken,
+    tasks: &mut JoinSet<io::Result<()>>,
+) {
+    let task = OrchestratorTask { updates: redacted(config, task.updates, stop, tasks), ..task };
+    if let Some(connection) = config.kubernetes.clone() {
+        let source = Kubernetes::new(connection, node, task.stored_cluster());
+        tasks.spawn(stop.clone().run_until_cancelled_owned(task.clone().run(source)).map(|_| Ok(())));
+    }
+    if let Some(docker) =
+        config.docker.as_ref().filter(|_| config.swarm).and_then(|it| it.endpoint(SourceId::Docker).ok())
+    {
+        tasks.spawn(stop.clone().run_until_cancelled_owned(task.clone().run(Swarm::new(docker))).map(|_| Ok(())));
+    }
+}
+
+/// A sender that removes the texts which this host must not publish.
+fn redacted(
+    config: &ProbeConfig,
+    updates: probe::UpdateSender,
+    stop: &CancellationToken,
+    tasks: &mut JoinSet<io::Result<()>>,
+) -> probe::UpdateSender {
+    if config.redaction == Redaction::default() {
+        return updates;
+    }
+    let (updates, redacting) = redaction::in_front_of(updates, config.redaction);
+    tasks.spawn(stop.clone().run_until_cancelled_owned(redacting).map(|_| Ok(())));
+    updates
 }
 
 /// Reports that a source is disabled by the configuration.

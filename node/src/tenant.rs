@@ -7,6 +7,7 @@
 //!
 //! While nobody looks at the map, the peer only stores the encoded facts and relays them to viewers.
 
+mod assignments;
 mod hub;
 #[cfg(test)]
 mod tests;
@@ -104,7 +105,13 @@ impl TenantPeer {
             start_tenant(TenantNetworkConfig { keypair, hosts_max, viewers_max, bytes_per_second_max });
         let (map_requests, requests) = mpsc::channel(1);
         let has_peers = Arc::<AtomicBool>::default();
-        let hub = TenantHub::new(mesh, Links::new(events, commands), acceptor.clone(), requests, has_peers.clone());
+        let hub = TenantHub::new(
+            mesh,
+            Links::new(events, commands),
+            (acceptor.clone(), opener.clone()),
+            requests,
+            has_peers.clone(),
+        );
         let hub = AbortOnDropHandle::new(tokio::spawn(hub.run().instrument(span.clone())));
         TenantPeer { peer, version, acceptor, opener, map_requests, has_peers, hub }
     }

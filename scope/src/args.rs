@@ -18,7 +18,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
 
-pub(crate) use container::{ContainerArgs, ContainerCommand, ExecArgs, LogsArgs, ReachArgs};
+pub(crate) use container::{ContainerArgs, ContainerCommand, ExecArgs, LogsArgs, PodCommand, ReachArgs, ScaleArgs};
 pub(crate) use hosted::serve::ServeArgs;
 pub(crate) use hosted::service::ServiceArgs;
 pub(crate) use hosted::tenant::{InviteArgs, LimitArgs, TenantArgs, TenantCommand, TokenArgs};
@@ -131,6 +131,15 @@ pub(crate) enum CliCommand {
     ///
     /// Examples: `scope silence shop/db --for 30m`; `scope silence shop/db --end`; `scope silence` lists the silences.
     Silence(SilenceArgs),
+    /// Set the number of replicas of a Deployment or a StatefulSet of Kubernetes
+    ///
+    /// Example: `scope scale shop/web 3`.
+    Scale(ScaleArgs),
+    /// Delete a pod of Kubernetes
+    ///
+    /// Example: `scope pod delete shop/web-0`.
+    #[command(subcommand)]
+    Pod(PodCommand),
     /// Check the notifications of `scope launch --notify`
     ///
     /// Example: `sudo scope notify test`.

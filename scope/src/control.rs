@@ -3,4 +3,5 @@
 pub(crate) mod container;
 pub(crate) mod exec;
 pub(crate) mod logs;
+pub(crate) mod objects;
 pub(crate) mod raw_terminal;

@@ -53,6 +53,8 @@ fn run(command: CliCommand) -> Result<ExitCode> {
         CliCommand::Login(login) => auth::login::login(&login)?,
         CliCommand::Open(open) => map::open::open(*open)?,
         CliCommand::Silence(wanted) => map::silence::silence(&wanted)?,
+        CliCommand::Scale(wanted) => control::objects::scale(&wanted)?,
+        CliCommand::Pod(command) => control::objects::pod(&command)?,
         CliCommand::Problems(wanted) => map::problems::problems(&wanted)?,
         CliCommand::Notify(NotifyCommand::Test(wanted)) => peer::notify::test(&wanted)?,
         CliCommand::Ps(wanted) => map::ps::ps(&wanted)?,

@@ -5,6 +5,7 @@
 pub mod aggregates;
 pub(crate) mod claims;
 mod host_resolution;
+pub mod objects;
 pub mod resolve;
 pub(crate) mod threads;
 
@@ -29,6 +30,7 @@ use crate::model::liveness::HostLiveness;
 use crate::model::metrics::{HostMetrics, MetricBlock, MetricHistory, MetricSummary};
 use crate::model::services::{self, RejectedHostRules, RejectedRule, RuleCheckResults, ServiceCatalog, ServiceRule};
 use host_resolution::HostResolution;
+use objects::ObjectSets;
 
 /// Maximum number of hosts whose new edges are in memory before they replace the old ones.
 const RESOLVED_AT_ONCE: usize = 32;
@@ -119,6 +121,7 @@ pub struct Cluster {
     /// Service rules that are not used, by host. Most hosts have none.
     refused: Arc<BTreeMap<HostId, RejectedHostRules>>,
     internet: Arc<InternetAddresses>,
+    objects: ObjectSets,
     /// The relations, computed on first use. All versions of the cluster with the same hosts, facts and edges share
     /// them.
     relations: Arc<OnceLock<Arc<Vec<Relation>>>>,
@@ -163,6 +166,12 @@ impl Cluster {
     #[must_use]
     pub fn internet(&self) -> &Arc<InternetAddresses> {
         &self.internet
+    }
+
+    /// The objects of the Kubernetes clusters and Swarms.
+    #[must_use]
+    pub fn objects(&self) -> &ObjectSets {
+        &self.objects
     }
 
     /// Grows with every change, metrics included.
@@ -213,6 +222,10 @@ pub struct ClusterWriter {
     outdated_edges: BTreeMap<HostId, OutdatedEdges>,
     /// Liveness of all silent hosts, including hosts without facts.
     lives: BTreeMap<HostId, HostLiveness>,
+    /// Hosts with a complete set of objects.
+    watchers: BTreeSet<HostId>,
+    /// See [`Self::set_time`].
+    now: Option<Timestamp>,
     last_version: u64,
 }
 
@@ -235,7 +248,24 @@ impl ClusterWriter {
         while !self.outdated_edges.is_empty() {
             self.resolve_some();
         }
+        self.choose_objects();
         self.cluster.clone()
+    }
+
+    /// Sets the present time. Only a writer that knows it keeps the objects that their watcher has withdrawn, see [`objects`]. Returns
+    /// whether the cluster has changed.
+    pub fn set_time(&mut self, now: Timestamp) -> bool {
+        self.now = Some(now);
+        self.choose_objects()
+    }
+
+    /// Returns whether a set of objects has changed.
+    fn choose_objects(&mut self) -> bool {
+        let watchers = self.watchers.iter().filter_map(|peer| self.cluster.hosts.get(peer)).map(AsRef::as_ref);
+        let has_changed = self.cluster.objects.update(watchers, self.now, self.last_version + 1);
+        self.last_version += u64::from(has_changed);
+        self.cluster.version += u64::from(has_changed);
+        has_changed
     }
 
     /// Applies changes of one origin. The first change of a map after [`Self::cluster`] copies this map, because the published
@@ -325,6 +355,7 @@ impl ClusterWriter {
         self.cluster.version += 1;
         self.cluster.relations = Arc::default();
         self.outdated_claims.remove(peer);
+        self.watchers.remove(peer);
         self.outdated_edges.remove(peer);
         let mut last = self.resolutions.remove(peer).unwrap_or_default();
         self.dependent_hosts.replace(peer, &mut last.dependencies, ResolutionDependencies::default());
@@ -340,6 +371,11 @@ impl ClusterWriter {
         let Some(entry) = self.cluster.hosts.get_mut(peer).filter(|_| differs) else { return };
         self.last_version += 1;
         Arc::make_mut(entry).version = self.last_version;
+        if entry.graph.complete_sets.is_empty() {
+            self.watchers.remove(peer);
+        } else {
+            self.watchers.insert(peer.clone());
+        }
         self.cluster.relations = Arc::default();
         self.outdated_claims.insert(peer.clone());
     }

@@ -56,7 +56,7 @@ pub use cluster::threads::Threads;
 pub use describe::metadata::{MetadataRow, MetadataTable, MetadataTableCells, MetadataTableRow};
 pub use describe::metric::{MetricRow, MetricSample, MetricValue};
 pub use model::clock_offset::ClockOffset;
-pub use model::id::{ContainerId, HostId, ID_BYTES_MAX, ImageId, InvalidId, Netns, ProcessId, Timestamp};
+pub use model::id::{ClusterId, ContainerId, HostId, ID_BYTES_MAX, ImageId, InvalidId, Netns, ProcessId, Timestamp};
 pub use model::key::{FactKey, InvalidFactKey};
 pub use model::liveness::{HostLiveness, StaleSince};
 pub use view::node::{ImageHost, Node, NodeId, NodeSubject};

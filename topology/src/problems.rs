@@ -8,6 +8,7 @@
 //! 1. A symptom of a workload is a finding about this workload. A failing edge is a finding about its server, if the destination has
 //!    worked before or the server is down. Otherwise it is a finding about its client. If the look-ups of several servers get errors
 //!    or no responses, they are findings about DNS.
+//!    What Kubernetes or Swarm reports about a replica is a finding about its workload.
 //! 2. A lost host takes all findings about its workloads.
 //! 3. Some findings can be the effect of a failing dependency, for example a full accept queue. If a workload has only such findings,
 //!    and depends on a workload with a critical problem that began shortly before, it is affected by that problem.

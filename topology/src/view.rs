@@ -14,12 +14,14 @@
 //! [`options::UnconnectedNodes::Hide`], every node must have an edge. Rendering from scratch runs the same code with every
 //! host marked as changed.
 
+pub mod collection;
 pub mod condition;
 mod join;
 mod kind;
 pub(crate) mod node;
 pub mod options;
-pub(crate) mod part;
+mod part;
+pub(crate) mod projection;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -29,9 +31,10 @@ use foldhash::HashMap;
 pub use join::ViewDiff;
 pub use kind::{ViewDescriptor, ViewKind, ViewMembers};
 pub use options::ViewOptions;
-pub use part::{client_id, server_id};
+pub use projection::Projection;
 
 use crate::cluster::Cluster;
+use crate::cluster::objects::ObjectSets;
 use crate::model::clock_offset::ClockOffset;
 use crate::model::id::HostId;
 use crate::view::node::{Node, NodeId};
@@ -82,7 +85,9 @@ struct RenderedHost {
 pub struct View {
     kind: ViewKind,
     options: ViewOptions,
+    /// The objects of a cluster count as a host with the id of this cluster.
     rendered_hosts: HashMap<HostId, RenderedHost>,
+    rendered_objects: ObjectSets,
     join: ViewJoin,
 }
 
@@ -91,7 +96,13 @@ impl View {
     #[must_use]
     pub fn new(kind: ViewKind, options: ViewOptions) -> Self {
         let options = options.of(kind);
-        Self { kind, options, rendered_hosts: HashMap::default(), join: ViewJoin::new(options.unconnected) }
+        Self {
+            kind,
+            options,
+            rendered_hosts: HashMap::default(),
+            rendered_objects: ObjectSets::default(),
+            join: ViewJoin::new(kind, options.unconnected),
+        }
     }
 
     /// Renders a view of `cluster`.
@@ -147,16 +158,21 @@ impl View {
     /// Updates the view to `cluster` and returns the differences. The cost depends on the number of changed hosts and
     /// of the nodes to which these hosts contribute.
     pub fn update(&mut self, cluster: &Cluster) -> ViewDiff {
-        let gone: Vec<HostId> =
-            self.rendered_hosts.keys().filter(|peer| cluster.host(peer).is_none()).cloned().collect();
+        let is_gone = |peer: &&HostId| cluster.host(peer).is_none() && cluster.objects().get(peer.as_str()).is_none();
+        let gone: Vec<HostId> = self.rendered_hosts.keys().filter(is_gone).cloned().collect();
         for peer in gone {
             self.replace_host_part(&peer, 0, ClockOffset::default(), HostPart::default());
             self.rendered_hosts.remove(&peer);
         }
-        let is_rendered = |peer, version| self.rendered_hosts.get(peer).is_some_and(|it| it.version == version);
-        let changed = cluster.hosts().filter(|(peer, entry)| !is_rendered(*peer, entry.version)).collect();
-        let (kind, options) = (self.kind, self.options);
-        let parts = cluster.threads().map(changed, |(peer, entry)| (peer, entry, HostPart::of(kind, options, entry)));
+        let (ids, options) = (Projection::new(self.kind, cluster), self.options);
+        let has_new_services =
+            self.kind == ViewKind::Services && !self.rendered_objects.has_same_services(cluster.objects());
+        self.update_objects(ids, cluster.objects());
+        let changed = cluster
+            .hosts()
+            .filter(|(peer, entry)| has_new_services || !self.is_rendered(peer, entry.version))
+            .collect();
+        let parts = cluster.threads().map(changed, |(peer, entry)| (peer, entry, HostPart::of(ids, options, entry)));
         let mut with_new_clock = BTreeSet::new();
         for (peer, entry, part) in parts {
             with_new_clock.extend(self.rendered_hosts.get(peer).filter(|it| it.clock != entry.clock).map(|_| peer));
@@ -165,6 +181,30 @@ impl View {
         let mut diff = self.join.redraw_touched();
         self.add_nodes_of(&with_new_clock, &mut diff);
         diff
+    }
+
+    fn is_rendered(&self, peer: &HostId, version: u64) -> bool {
+        self.rendered_hosts.get(peer).is_some_and(|it| it.version == version)
+    }
+
+    /// Renders the sets of objects that have changed.
+    fn update_objects(&mut self, ids: Projection<'_>, objects: &ObjectSets) {
+        if !self.kind.has_collections()
+            || std::mem::replace(&mut self.rendered_objects, objects.clone()).is_same(objects)
+        {
+            return;
+        }
+        for (cluster, set) in objects.iter() {
+            let key = HostId::new(cluster.as_str()).expect("all ids have the same form");
+            if !self.is_rendered(&key, set.version) {
+                self.replace_host_part(
+                    &key,
+                    set.version,
+                    ClockOffset::default(),
+                    HostPart::of_objects(ids, self.options, set),
+                );
+            }
+        }
     }
 
     /// Marks all nodes of some hosts as updated. After a change of a clock, the nodes are the same, but their ages differ.

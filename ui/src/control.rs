@@ -53,6 +53,11 @@ pub trait HostControls: Send + Sync + 'static {
     /// one succeed.
     fn change(&self, id: &str, change: ContainerChange) -> ControlFuture<'_, ()>;
 
+    /// Changes an object of Kubernetes, given by its cluster, its namespace and its name. Returns when the API server has accepted the change.
+    fn change_object(&self, _object: [String; 3], _change: ObjectChange) -> ControlFuture<'_, ()> {
+        Box::pin(std::future::ready(Err(ControlError::NotPossible("this peer is in no Kubernetes cluster".to_owned()))))
+    }
+
     /// Everything that the runtime knows of a container, as JSON, with masked secrets.
     fn inspect(&self, id: &str) -> ControlFuture<'_, serde_json::Value>;
 
@@ -137,6 +142,20 @@ pub enum ContainerChange {
     Kill(Signal),
     /// Remove it. A running container is killed first.
     Remove,
+}
+
+/// A change of an object of Kubernetes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ObjectChange {
+    /// Set the desired number of replicas.
+    Scale {
+        /// `deployments` or `statefulsets`.
+        resource: &'static str,
+        /// The new number.
+        replicas: u32,
+    },
+    /// Delete a pod. Its controller then starts another one.
+    DeletePod,
 }
 
 /// A signal by its number, from 1 to 64.

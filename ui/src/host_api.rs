@@ -7,6 +7,7 @@ mod error;
 mod forward;
 mod log_socket;
 mod logs;
+mod objects;
 mod remote_past;
 pub(crate) mod routes;
 mod signals;

@@ -113,6 +113,7 @@ pub struct App {
     registry: Registry,
     access: Access,
     controls: Controls,
+    assignments: watch::Sender<std::collections::BTreeSet<topology::ClusterId>>,
     aggregated_addresses: watch::Receiver<Arc<AggregatedAddresses>>,
     fetched_metrics: Option<mpsc::Sender<FetchedMetrics>>,
     viewed_at: watch::Sender<Option<std::time::Instant>>,
@@ -142,6 +143,7 @@ impl App {
             peers,
             registry,
             access,
+            assignments: watch::Sender::default(),
             controls,
             aggregated_addresses,
             fetched_metrics: None,
@@ -182,6 +184,15 @@ impl App {
     #[must_use]
     pub fn with_notify_test(self, test: Arc<dyn NotifyTest>) -> Self {
         Self { notify_test: Some(test), ..self }
+    }
+
+    /// Passes on the clusters that a hosted service tells this host to watch.
+    #[must_use]
+    pub fn taking_assignments(
+        self,
+        assignments: watch::Sender<std::collections::BTreeSet<topology::ClusterId>>,
+    ) -> Self {
+        Self { assignments, ..self }
     }
 
     /// Shows the past, and responds to queries about it.

@@ -2,19 +2,23 @@
 
 pub(crate) mod routes;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::ErrorCode;
 use axum::body::Body;
 use axum::extract::{Request, State};
+use axum::http::StatusCode;
 use rpc::aggregated_addresses::AggregatedAddressLists;
 use rpc::metrics::{self, MetricExchange};
-use topology::HostId;
+use tokio::sync::watch;
+use topology::{ClusterId, HostId};
 
 use crate::http::client::Client;
 use crate::http::encoding::shared_json::SharedJson;
-use crate::http::error::{ApiError, RequestError, quoted};
+use crate::http::error::{ApiError, RequestError, bad_parameter, quoted};
 use crate::http::fair_limit::FairLimit;
+use crate::http::params::{Params, flag};
 use crate::http::source::{RequestConnection, Source};
 use crate::server::Server;
 use crate::server::clock::now;
@@ -30,6 +34,8 @@ pub(crate) struct PeerApi {
     /// Other peers that get the metrics of this host.
     pub(crate) metric_readers: FairLimit,
     pub(crate) aggregated_addresses: Arc<AggregatedAddressLists>,
+    /// The clusters that a hosted service has told this host to watch. A peer of a mesh ignores them.
+    pub(crate) assignments: watch::Sender<BTreeSet<ClusterId>>,
 }
 
 /// Only for peers: the stream of the metrics of this host.
@@ -54,6 +60,22 @@ async fn top_entries(State(api): State<Arc<PeerApi>>, request: Request) -> Resul
 async fn clock(State(api): State<Arc<PeerApi>>, request: Request) -> Result<String, ApiError> {
     own_host(&api.server, &request)?;
     Ok(now().0.to_string())
+}
+
+/// Only for a hosted service: tells this host whether it is the watcher of its Kubernetes cluster or its Swarm.
+#[utoipa::path(post, path = "/api/assignment", responses((status = 204)), params(
+    ("cluster" = String, Query, description = "The ID of the cluster."),
+    ("watch" = Option<bool>, Query, description = "Whether the host must watch it."),
+))]
+async fn assignment(State(api): State<Arc<PeerApi>>, query: Params, request: Request) -> Result<StatusCode, ApiError> {
+    own_host(&api.server, &request)?;
+    let text = query.0.get("cluster").map(String::as_str).unwrap_or_default();
+    let cluster = ClusterId::new(text).map_err(|_| bad_parameter("cluster", text, "it is the ID of a cluster"))?;
+    api.assignments.send_modify(|all| {
+        all.retain(|it| it.is_kubernetes() != cluster.is_kubernetes());
+        all.extend(flag(&query, "watch").then_some(cluster));
+    });
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// For peers: the Internet addresses that a host publishes only as aggregates.

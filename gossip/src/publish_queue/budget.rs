@@ -17,6 +17,10 @@ const HOST_BYTES_PER_SECOND: u64 = 600;
 /// Size of the bucket. It is enough for the start of several dozen containers.
 const BUCKET_BYTES: u64 = 64_000;
 
+/// The budget for the objects of a Kubernetes cluster or a Swarm. Only one host of each cluster uses it. The burst is enough for the
+/// 7,000 objects of a large cluster, so that a new watcher takes over at once.
+const WATCHER_RATE: Rate = Rate { burst: 2_000_000, tokens: 4_000, per: Duration::from_secs(1) };
+
 /// Lazy changes leave this many bytes in the bucket, so that a busy host can still publish new containers at once.
 const RESERVE_BYTES: u64 = 32_000;
 
@@ -40,6 +44,8 @@ const FREE_AFTER_START: Duration = Duration::from_secs(30);
 pub(super) struct Budget {
     /// It is in debt after a large value.
     bytes: TokenBucket,
+    /// `None` for the share of a host.
+    fixed_rate: Option<Rate>,
     /// Time of the last refill.
     now: Time,
     live_peers: usize,
@@ -51,7 +57,12 @@ pub(super) struct Budget {
 impl Budget {
     pub(super) fn new(now: Time) -> Budget {
         let bytes = TokenBucket::default();
-        Budget { bytes, now, live_peers: 1, free_until: now + FREE_AFTER_START, lazy_at: Time::ZERO }
+        Budget { bytes, fixed_rate: None, now, live_peers: 1, free_until: now + FREE_AFTER_START, lazy_at: Time::ZERO }
+    }
+
+    /// A budget for the objects of a cluster.
+    pub(super) fn of_watcher(now: Time) -> Budget {
+        Budget { fixed_rate: Some(WATCHER_RATE), ..Budget::new(now) }
     }
 
     /// A budget with an empty bucket.
@@ -113,7 +124,7 @@ impl Budget {
     fn rate(&self) -> Rate {
         let peers = self.live_peers as u64;
         let tokens = MESH_BYTES_PER_SECOND.min(HOST_BYTES_PER_SECOND * peers);
-        Rate { burst: BUCKET_BYTES, tokens, per: Duration::from_secs(peers) }
+        self.fixed_rate.unwrap_or(Rate { burst: BUCKET_BYTES, tokens, per: Duration::from_secs(peers) })
     }
 }
 

@@ -125,10 +125,11 @@ pub struct EndedConnections {
     pub rtt_micros: u32,
 }
 
-/// A UDP flow in the conntrack table, with the addresses that the client and the server see.
+/// A UDP flow in the conntrack table, or a TCP connection that this host may only forward. It has the addresses that the client and the
+/// server see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UdpFlow {
-    /// UDP, or another protocol without connections.
+    /// TCP only if both addresses are translated.
     pub protocol: Protocol,
     /// The client's own address.
     pub client: SocketAddr,
@@ -142,6 +143,19 @@ pub struct UdpFlow {
     pub has_reply: bool,
     /// Whether the traffic went on after the first response.
     pub is_stream: bool,
+    /// Whether it is a TCP connection that has ended.
+    pub has_ended: bool,
+}
+
+/// A UDP socket that a process has closed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClosedUdpSocket {
+    /// Its network namespace.
+    pub netns: Netns,
+    /// Its local port.
+    pub port: u16,
+    /// The process.
+    pub task: Arc<Task>,
 }
 
 /// The source that reports ended connections.

@@ -40,7 +40,8 @@ mod tracker;
 mod translation;
 
 pub use input::{
-    EndSource, EndedConnections, NamespaceReport, RoundInput, SocketCookie, SocketEnd, SocketSnapshot, Task, UdpFlow,
+    ClosedUdpSocket, EndSource, EndedConnections, NamespaceReport, RoundInput, SocketCookie, SocketEnd, SocketSnapshot,
+    Task, UdpFlow,
 };
 pub use process::{ClockReading, ProcessRow, ProcessTable};
 pub use spare_room::free_spare_room;

@@ -23,7 +23,7 @@ use topology::model::usage::FlowUsage;
 use topology::{FactKey, Netns, Timestamp};
 
 use crate::translation::RemoteEnd;
-use crate::{ClockReading, RoundInput, SocketCookie, Task};
+use crate::{ClockReading, ClosedUdpSocket, RoundInput, SocketCookie, Task};
 use ancestry::Ancestry;
 use ended::WaitingEnd;
 use external_addresses::ExternalAddresses;
@@ -43,6 +43,8 @@ pub struct Tracker {
     namespaces: BTreeMap<Netns, NamespaceSockets>,
     /// UDP flows without a connected socket. If both ends of a flow are on this host, each end has its own entry.
     udp_flows: BTreeMap<(Netns, Direction, SocketKey), CountedConnection>,
+    /// The processes of the UDP sockets that were closed since the flows were last listed.
+    closed_udp: HashMap<(Netns, u16), Arc<Task>>,
     flows: FlowTable,
     ancestry: Ancestry,
     waiting: Vec<WaitingEnd>,
@@ -81,6 +83,12 @@ impl Tracker {
         self.report_open_if_due(round.now.clock);
         self.flows.finish_round(round.now.clock, round.reading_interval);
         self.previous_round_at = Some(round.now.at);
+    }
+
+    /// Takes UDP sockets that have been closed. A DNS query ends before any scan, so only they show its process.
+    pub fn note_closed_udp(&mut self, sockets: Vec<ClosedUdpSocket>) {
+        let room = FLOWS_MAX.saturating_sub(self.closed_udp.len());
+        self.closed_udp.extend(sockets.into_iter().take(room).map(|it| ((it.netns, it.port), it.task)));
     }
 
     /// Forgets a namespace with all its flows. Needed when the kernel has given the number of an ended namespace to a new

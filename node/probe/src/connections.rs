@@ -307,6 +307,7 @@ impl ConnectionProbe {
         self.channels.aggregates.names.set_namespaces(&scans.namespaces, &self.namespaces);
         self.conntrack.poll_source(now.clock, &mut updates);
         self.aggregates.before_round(&self.channels.aggregates, &mut self.tracker);
+        self.tracker.note_closed_udp(self.ebpf.take_closed_udp());
         self.tracker.mark_remote_left(&self.channels.flows_to_mark.take(), now);
         let tasks = ended.iter().filter_map(|ended| ended.task.as_deref()).chain(self.tracker.awaited_tasks());
         let unlisted = unlisted_processes::find(&self.proc_root, &self.table, tasks);

@@ -66,6 +66,7 @@ use tokio_util::sync::CancellationToken;
 use topology::model::fact::{SourceState, SourceStatus};
 use topology::{ContainerId, Timestamp};
 
+pub(crate) use self::client::get_json;
 pub use self::client::without_unknown;
 use self::cpu_budget::DockerCpuBudget;
 use self::endpoint::{DaemonFailure, DockerDaemon, connect};

@@ -17,6 +17,7 @@ mod limits;
 pub mod names;
 #[cfg(test)]
 mod new_netns;
+pub mod orchestrators;
 pub mod process;
 pub mod requests;
 mod runtime_containers;
@@ -61,6 +62,14 @@ pub enum SourceId {
     Symptoms,
     /// The silences of problems. It has no status.
     Silences,
+    /// The API server of Kubernetes.
+    Kubernetes,
+    /// The objects of its cluster, while this peer watches them. It has no status.
+    KubernetesObjects,
+    /// A manager of Docker Swarm.
+    Swarm,
+    /// The objects of its Swarm, while this peer watches them. It has no status.
+    SwarmObjects,
     /// The target of notifications with this ID. It has only a status.
     Notify(u32),
     /// podman of the user with this id, without root permissions.
@@ -109,6 +118,10 @@ impl fmt::Display for SourceId {
             Self::Limits => "limits",
             Self::Symptoms => "symptoms",
             Self::Silences => "silences",
+            Self::Kubernetes => "kubernetes",
+            Self::KubernetesObjects => "kubernetes-objects",
+            Self::Swarm => "swarm",
+            Self::SwarmObjects => "swarm-objects",
             Self::Notify(target) => return write!(f, "notify-{target:08x}"),
             Self::UserPodman(user) => return write!(f, "podman-{user}"),
             Self::UserDocker(user) => return write!(f, "docker-{user}"),

@@ -158,7 +158,7 @@ async fn nudge_on_change(
 /// The running containers, with the pid of their first process.
 fn running(containers: &RuntimeContainers) -> BTreeMap<&ContainerId, u32> {
     let running = containers.of_runtimes().into_iter().filter_map(|(id, (_, init))| match init {
-        ContainerInit::Pid(pid) => Some((id, pid)),
+        ContainerInit::Pid(pid) | ContainerInit::Sandbox(pid) => Some((id, pid)),
         ContainerInit::Stopped | ContainerInit::Unknown => None,
     });
     running.collect()

@@ -14,6 +14,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use topology::ContainerId;
+use topology::model::fact::Container;
+use topology::model::workload::is_sandbox;
 
 use crate::SourceId;
 
@@ -29,6 +31,15 @@ pub enum ContainerInit {
     Unknown,
     /// The pid, as this peer sees it.
     Pid(u32),
+    /// The same for the sandbox of a pod.
+    Sandbox(u32),
+}
+
+impl ContainerInit {
+    /// The first process of a running container.
+    pub(crate) fn of(container: &Container, pid: u32) -> Self {
+        if is_sandbox(container) { Self::Sandbox(pid) } else { Self::Pid(pid) }
+    }
 }
 
 /// The containers of all runtimes of this host, and those that the process probe has found. All sources write to the same

@@ -15,6 +15,7 @@ use topology::model::metrics::{ContainerMetrics, FlowMetrics, MetricBlock, Metri
 use topology::{ContainerId, FactKey, Timestamp};
 
 use super::clock_steps::{ClockSteps, has_times};
+use super::pod_owners::PodOwners;
 use probe::{ProbeUpdate, SourceId};
 
 /// A container that no runtime describes is published after this number of measurements by the process probe. The probe measures
@@ -51,6 +52,7 @@ pub(super) struct LocalFacts {
     requests: probe::requests::RequestReport,
     summary: Option<MetricSummary>,
     clock_steps: ClockSteps,
+    pod_owners: PodOwners,
 }
 
 impl LocalFacts {
@@ -115,6 +117,10 @@ impl LocalFacts {
         let is_cut = name.is_runtime() && facts.values().any(is_cut);
         let has_changed = if is_cut { self.cut_runtimes.insert(name) } else { self.cut_runtimes.remove(&name) };
         self.changed_keys.extend(has_changed.then_some(FactKey::Status));
+        if name == SourceId::Kubernetes {
+            let all = self.facts_by_probe.values().flat_map(BTreeMap::values);
+            self.changed_keys.extend(self.pod_owners.replace(facts.values(), all));
+        }
         self.facts_by_probe.insert(name, facts);
         if name == SourceId::Process || self.silent_runtimes.contains(&name) {
             self.find_populated();
@@ -283,7 +289,7 @@ impl LocalFacts {
         match (&key, self.preferred_fact(&key)) {
             (FactKey::Status, _) => FactChange::put(Fact::Status(self.published_status())),
             (FactKey::Summary, _) => FactChange::put(Fact::Summary(self.summary.unwrap_or_default())),
-            (_, Some(fact)) => FactChange::put(self.clock_steps.corrected(fact.clone())),
+            (_, Some(fact)) => FactChange::put(self.pod_owners.added_to(self.clock_steps.corrected(fact.clone()))),
             (_, None) => FactChange::Remove(key),
         }
     }

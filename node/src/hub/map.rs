@@ -181,7 +181,10 @@ impl MeshMap {
 
     /// Sends the cluster to its readers, if it has changed. Then returns the previous cluster.
     pub(crate) fn send_cluster(&mut self) -> Option<Cluster> {
-        std::mem::take(&mut self.is_changed).then(|| self.cluster.send_replace(self.writer.cluster()))
+        std::mem::take(&mut self.is_changed).then(|| {
+            self.writer.set_time(wall_clock());
+            self.cluster.send_replace(self.writer.cluster())
+        })
     }
 
     /// The cluster that was last sent.
@@ -193,8 +196,9 @@ impl MeshMap {
         now >= self.reported + REPORT_EVERY
     }
 
-    /// Removes the hosts of silent peers that have announced a leave or were replaced.
+    /// Removes the hosts of silent peers that have announced a leave or were replaced, and objects that have been stale for too long.
     pub(crate) fn remove_departed(&mut self, now: Time, mesh: &Mesh, peers: &[PeerStatus]) {
+        self.is_changed |= self.writer.set_time(wall_clock());
         let cluster = self.cluster();
         let host_fact = |peer| Some(&*cluster.host(self.host_ids.get(&peer)?)?.graph.host);
         for peer in self.departures.find_new(now, mesh, peers, host_fact) {

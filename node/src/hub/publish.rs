@@ -41,6 +41,8 @@ const DELAYED: &str = "too many changes: other hosts see some changes of this ho
 #[derive(Debug)]
 pub(super) struct Publisher {
     queue: PublishQueue,
+    /// The objects of the clusters that this host watches.
+    objects: PublishQueue,
     /// New flows of young processes, each with the time at which it becomes urgent if it still waits.
     young_flows: BTreeSet<(Time, FlowKey)>,
     new_relations: NewRelations,
@@ -65,13 +67,13 @@ impl Hub {
 }
 
 impl Publisher {
-    pub(super) fn new(queue: PublishQueue) -> Self {
-        Self { queue, young_flows: BTreeSet::new(), new_relations: NewRelations::default(), is_delayed: false }
+    pub(super) fn new(queue: PublishQueue, objects: PublishQueue) -> Self {
+        Self { queue, objects, young_flows: BTreeSet::new(), new_relations: NewRelations::default(), is_delayed: false }
     }
 
     /// The time at which [`Hub::publish`] can publish waiting changes.
     pub(super) fn poll_timeout(&self) -> Option<Time> {
-        self.queue.poll_timeout()
+        self.queue.poll_timeout().into_iter().chain(self.objects.poll_timeout()).min()
     }
 
     pub(super) fn backlog(&self, now: Time) -> Backlog {
@@ -85,13 +87,20 @@ impl Publisher {
             FactChange::Remove(key) => (key.clone(), None),
         };
         let Some(entry_key) = entry_key(&key) else { return warn!(%key, "fact left out: its key is too long") };
+        if matches!(key, FactKey::Object(_) | FactKey::CompleteSet(_)) {
+            // All keep their order, so a set is complete when it says so. Only the end of this statement goes first.
+            let priority = if matches!((&key, fact), (FactKey::CompleteSet(_), None)) { HOST } else { CONTAINERS };
+            let put =
+                self.objects.put(now, mesh, (entry_key, fact.map(|fact| Bytes::from(codec::encode(fact)))), priority);
+            return put.unwrap_or_else(|error| warn!(%error, "fact left out"));
+        }
         let is_new =
             || mesh.replica().origin(mesh.origin().peer).is_none_or(|own| own.get(entry_key.as_bytes()).is_none());
         let priority = match (&key, fact) {
-            (FactKey::Host | FactKey::Status | FactKey::Services | FactKey::Symptom(_), _) => HOST,
+            (FactKey::Host | FactKey::Status | FactKey::Services | FactKey::Symptom(_) | FactKey::Member(_), _) => HOST,
             // Other hosts compare its time with their clocks.
             (FactKey::Summary, _) => Priority::Punctual,
-            (FactKey::Container(_) | FactKey::Silence(_), _) => CONTAINERS,
+            (FactKey::Container(_) | FactKey::Pod(_) | FactKey::Silence(_), _) => CONTAINERS,
             (_, None) => Priority::Correction,
             (FactKey::Image(_) | FactKey::Namespace(_), _) => CONTAINERS,
             (_, Some(Fact::Listener(listener))) => {
@@ -140,6 +149,7 @@ impl Publisher {
             self.raise_flow(flow, NEW_EDGES);
         }
         self.queue.publish(now, mesh);
+        self.objects.publish(now, mesh);
     }
 
     /// Makes a flow urgent, together with the facts that other hosts need for its edge.
@@ -159,7 +169,8 @@ impl Publisher {
 
     /// Why other hosts do not show everything that this host shows.
     fn problem(&mut self, now: Time) -> Option<&'static str> {
-        let Backlog { delay, without_room, .. } = self.queue.backlog(now);
+        let [own, objects] = [&self.queue, &self.objects].map(|queue| queue.backlog(now));
+        let (delay, without_room) = (own.delay.max(objects.delay), own.without_room + objects.without_room);
         self.is_delayed = delay > if self.is_delayed { DELAY_REPORTED / 2 } else { DELAY_REPORTED };
         (without_room > 0).then_some(NO_ROOM).or(self.is_delayed.then_some(DELAYED))
     }
@@ -198,8 +209,9 @@ mod tests {
             (started_at(97), Priority::Lazy, Some(507)),
             (FlowOwner::Netns(Netns(1)), Priority::Lazy, None),
         ];
+        let queue = || PublishQueue::new(ReplicaLimits::default(), now);
         for (owner, want, urgent_at) in cases {
-            let mut publisher = Publisher::new(PublishQueue::new(ReplicaLimits::default(), now));
+            let mut publisher = Publisher::new(queue(), queue());
             let remote = [192, 0, 2, 1].into();
             let flow = FlowKey { owner, direction: Direction::Outgoing, protocol: Protocol::Tcp, remote, port: 80 };
             let flow = Flow::new(flow, 0, Netns(1), topology::Timestamp(0));

@@ -12,7 +12,7 @@ use topology::model::fact::{
     Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Limit, Party, SymptomKind,
 };
 use topology::model::graph::HostGraph;
-use topology::model::workload::{Orchestrator, Workload, WorkloadKind, service_name};
+use topology::model::workload::{Orchestrator, Workload, WorkloadKind, pod_uid, service_name};
 use topology::{ContainerId, Timestamp};
 
 use super::{Moment, RECENT, SUSTAINED, Serials, Verdict};
@@ -67,6 +67,8 @@ struct Crashes {
     /// The time of the newest exit, and when the judge has seen it.
     newest: (Timestamp, Duration),
     count: usize,
+    /// Whether the orchestrator has counted enough restarts.
+    is_known_loop: bool,
 }
 
 #[derive(Debug, Default)]
@@ -139,7 +141,7 @@ impl Conditions {
     fn take_states(&mut self, graph: &HostGraph, now: Moment) {
         let mut looping = Vec::new();
         for container in graph.containers.values() {
-            let crash = recent_crash(container, now.at);
+            let crash = recent_crash(container, now.at).filter(|_| !has_pod_succeeded(graph, container));
             let state = match (container.state, container.health) {
                 (ContainerState::Paused, _) => Some(("paused", SymptomKind::Paused)),
                 (ContainerState::Running, Some(ContainerHealth::Unhealthy)) => {
@@ -162,6 +164,15 @@ impl Conditions {
             let is_pod = Workload::of(container).kind == WorkloadKind::Orchestrated(Orchestrator::Kubernetes);
             if let Some(exit) = crash.filter(|_| !is_pod || container.restart_count > 0) {
                 count_crash(&mut self.crashes, &subject.name, exit, now);
+                // Kubernetes waits up to five minutes between two restarts, so the judge may have seen none of them.
+                let was_short = container.started_at.is_some_and(|at| at.seconds_until(exit.at) < STABLE.as_secs());
+                if is_pod && is_down && was_short && container.restart_count >= CRASHES_MIN as u64 {
+                    let crashes =
+                        Crashes { first: (now, exit), newest: (exit.at, now.uptime), count: 0, is_known_loop: true };
+                    let crashes = self.crashes.entry(subject.name.clone()).or_insert(crashes);
+                    // The wait for the next restart does not count as stable.
+                    (crashes.is_known_loop, crashes.newest.1) = (true, now.uptime);
+                }
                 looping.push((subject, is_down));
             }
         }
@@ -200,7 +211,8 @@ impl Conditions {
 impl Crashes {
     /// The first crash, if there were enough of them for long enough.
     fn as_loop(&self) -> Option<(Moment, ContainerExit)> {
-        (self.count >= CRASHES_MIN && self.newest.1 - self.first.0.uptime >= SUSTAINED).then_some(self.first)
+        (self.is_known_loop || self.count >= CRASHES_MIN && self.newest.1 - self.first.0.uptime >= SUSTAINED)
+            .then_some(self.first)
     }
 }
 
@@ -209,7 +221,7 @@ fn count_crash<K: Clone + Eq + Hash>(all: &mut HashMap<K, Crashes>, key: &K, exi
     match all.get_mut(key) {
         Some(crashes) if exit.at > crashes.newest.0 => (crashes.newest, crashes.count) = (newest, crashes.count + 1),
         None if exit.at.seconds_until(now.at) < STABLE.as_secs() => {
-            all.insert(key.clone(), Crashes { first: (now, exit), newest, count: 1 });
+            all.insert(key.clone(), Crashes { first: (now, exit), newest, count: 1, is_known_loop: false });
         }
         _ => {}
     }
@@ -221,6 +233,12 @@ fn recent_crash(container: &Container, now: Timestamp) -> Option<ContainerExit> 
         container.last_exit.filter(|exit| exit.is_failure() && exit.at.seconds_until(now) <= RECENT.as_secs())?;
     let name = Workload::of(container).name;
     (service_name(&name) == name).then_some(exit)
+}
+
+/// The kubelet kills the sidecars of a Job that has succeeded.
+fn has_pod_succeeded(graph: &HostGraph, container: &Container) -> bool {
+    let mut pods = graph.pods.values().filter_map(|it| it.pod());
+    pod_uid(container).is_some_and(|uid| pods.any(|pod| pod.uid == uid && pod.has_ended && pod.status == "Completed"))
 }
 
 /// Whether another container of the same workload has been created since an exit.

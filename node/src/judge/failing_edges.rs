@@ -12,7 +12,7 @@ use probe::signals::{Destination, Signal};
 use topology::cluster::HostEntry;
 use topology::model::fact::{Container, FailingEdge, Failure, FlowOwner, Party, SymptomKind};
 use topology::model::graph::HostGraph;
-use topology::model::workload::Workload;
+use topology::model::workload::{Workload, is_sandbox};
 use topology::{Cluster, Netns};
 
 use super::past_use::{self, PastUse};
@@ -312,16 +312,21 @@ fn has_live_host(server: &Party, cluster: &Cluster) -> bool {
     server.host.as_ref().is_none_or(|host| cluster.host(host).is_some_and(|host| host.life.is_live()))
 }
 
-/// The workload of a client. `None` if it is unknown, or a peer.
+/// The workload of a client. `None` if it is unknown, a peer or a kubelet.
 pub(super) fn party(graph: &HostGraph, client: FlowOwner, netns: Netns) -> Option<Party> {
     if let FlowOwner::Process(id) = client
         && let Some(process) = graph.processes.get(&id)
     {
-        return (!process.is_peer()).then(|| Party::of_process(graph, process));
+        return (!process.is_peer() && !process.is_kubelet()).then(|| Party::of_process(graph, process));
     }
     if graph.host.netns == Some(netns) {
         return Some(Party::of_host(graph));
     }
-    let oldest = graph.processes.values().filter(|it| it.netns == Some(netns)).min_by_key(|it| it.id.start)?;
+    let is_of_sandbox = |process| graph.container_of(process).is_some_and(|it| is_sandbox(it));
+    let oldest = graph
+        .processes
+        .values()
+        .filter(|it| it.netns == Some(netns))
+        .min_by_key(|it| (is_of_sandbox(it), it.id.start))?;
     Some(Party::of_process(graph, oldest))
 }

@@ -92,7 +92,9 @@ impl PastUse {
         times.chain(self.served.values_mut()).filter(|last| **last == read_at).for_each(|last| *last = before);
         self.read = (host.version, now);
         for (flow, edge) in host.flows_with_edges().filter(|(flow, _)| flow.open) {
-            if let Some(edge) = edge.filter(|edge| !is_peer(&edge.client) && !is_peer(&edge.server)) {
+            if let Some(edge) =
+                edge.filter(|edge| !is_peer(&edge.client) && !is_kubelet(&edge.client) && !is_peer(&edge.server))
+            {
                 self.take_edge(cluster, &host.graph, flow, edge);
             }
         }
@@ -251,6 +253,10 @@ pub(super) fn party(cluster: &Cluster, endpoint: &Endpoint) -> Option<Party> {
 
 fn is_peer(endpoint: &Endpoint) -> bool {
     matches!(endpoint, Endpoint::Process { process, .. } if process.is_peer())
+}
+
+pub(super) fn is_kubelet(endpoint: &Endpoint) -> bool {
+    matches!(endpoint, Endpoint::Process { process, .. } if process.is_kubelet())
 }
 
 fn forget_oldest<K, V>(map: &mut HashMap<K, V>, time: impl Fn(&V) -> Duration) {

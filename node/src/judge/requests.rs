@@ -190,6 +190,7 @@ impl Requests {
             let Some(own) = failing_edges::party(&host.graph, owner, netns) else { continue };
             let edge = flow.and_then(|serial| edges.get(&serial));
             let other = match (direction, edge) {
+                (Direction::Incoming, Some(edge)) if past_use::is_kubelet(&edge.client) => continue,
                 (Direction::Incoming, edge) => edge.and_then(|it| past_use::party(cluster, &it.client)),
                 (Direction::Outgoing, None) => continue,
                 (Direction::Outgoing, Some(edge)) => past_use::party(cluster, &edge.server).or_else(|| {

@@ -1,23 +1,14 @@
-//! Chooses the peer that sends to a target. A working sender keeps the duty. Otherwise rendezvous hashing decides.
-//!
-//! There is no consensus: each side of a partition has a sender.
+//! The offers of the peers for the [duty](crate::duty) to send to a target.
 
 use topology::model::fact::{SourceState, SourceStatus};
 use topology::{Cluster, HostId};
 
-use super::short_hash;
+pub(super) use crate::duty::Role;
+use crate::duty::rank;
 
 /// Other peers read these words in the mode of the source, so they must not change.
 const SENDS: &str = "sends ";
 const STANDBY: &str = "standby";
-
-/// The role of a peer for a target. The first one has the best claim to the duty.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Role {
-    Sender,
-    Standby,
-    Starting,
-}
 
 /// The state that a peer publishes for a target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +23,7 @@ impl Offer {
     /// The status of the source. Its mode is for example `ntfy, sends 0a1b2c3d`.
     pub(super) fn status(self, kind: &str, failure: Option<&str>) -> SourceStatus {
         let mode = match self.role {
-            Role::Sender => format!("{kind}, {SENDS}{:08x}", self.digest),
+            Role::Holder => format!("{kind}, {SENDS}{:08x}", self.digest),
             Role::Standby => format!("{kind}, {STANDBY}"),
             Role::Starting => format!("{kind}, {}", SourceStatus::STARTING),
         };
@@ -45,7 +36,7 @@ impl Offer {
     fn of(status: &SourceStatus) -> Option<Self> {
         let (role, digest) = match status.mode.split_once(", ")?.1 {
             STANDBY => (Role::Standby, 0),
-            text => (Role::Sender, u32::from_str_radix(text.strip_prefix(SENDS)?, 16).ok()?),
+            text => (Role::Holder, u32::from_str_radix(text.strip_prefix(SENDS)?, 16).ok()?),
         };
         Some(Self { role, is_failing: status.state != SourceState::Ok, digest })
     }
@@ -63,8 +54,5 @@ pub(super) fn holder<'a>(
     own: (&'a HostId, Offer),
     others: impl Iterator<Item = (&'a HostId, Offer)>,
 ) -> (&'a HostId, Offer) {
-    let rank = |(peer, offer): &(&'a HostId, Offer)| {
-        (offer.is_failing, offer.role, short_hash(&format!("{source} {peer}")), *peer)
-    };
-    others.chain([own]).min_by_key(rank).unwrap_or(own)
+    others.chain([own]).min_by_key(|(peer, offer)| rank(source, peer, offer.role, offer.is_failing)).unwrap_or(own)
 }

@@ -9,7 +9,7 @@ use probe::schedule::ClockReading;
 use topology::problems::{PROBLEMS_MAX, Problem, Severity};
 use topology::{Cluster, HostId};
 
-use super::short_hash;
+use crate::duty::short_hash;
 
 /// An outage ends after its problem has been missing for this time.
 pub(super) const GAP: Duration = Duration::from_secs(30);

@@ -10,7 +10,7 @@ use topology::Timestamp;
 use topology::problems::{Problem, Severity};
 
 use super::outages::{Message, REFRESH};
-use super::short_hash;
+use crate::duty::short_hash;
 
 /// The end of the path at which Alertmanager accepts alerts.
 const ALERTS_PATH: &str = "/api/v2/alerts";

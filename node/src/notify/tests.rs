@@ -91,7 +91,7 @@ impl Peers {
 
     /// The others still take it for live.
     fn kill_sender(&mut self) -> HostId {
-        let position = self.running.iter().position(|peer| peer.role == Role::Sender).unwrap();
+        let position = self.running.iter().position(|peer| peer.role == Role::Holder).unwrap();
         self.running.remove(position).own
     }
 
@@ -193,7 +193,7 @@ fn a_restarted_sender_repeats_and_loses_nothing() {
 #[test]
 fn a_message_waits_until_any_peer_reaches_the_target() {
     let mut peers = Peers::of_webhook();
-    peers.failing = peers.running.iter().filter(|it| it.role == Role::Sender).map(|it| it.own.clone()).collect();
+    peers.failing = peers.running.iter().filter(|it| it.role == Role::Holder).map(|it| it.own.clone()).collect();
     assert_eq!(peers.run(20, &[db()]), "+db");
     peers.failing = ["a", "b", "c"].map(host).into();
     assert_eq!([peers.run(60, &[problem("mail", &[])]), peers.run(600, &[])].concat(), "");

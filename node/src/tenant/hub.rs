@@ -10,13 +10,14 @@ use std::time::Duration;
 
 use gossip::PeerId;
 use gossip::mesh::{Input, Mesh, Output, PeerLiveness, ReachedLimit, Time};
-use gossip_net::service::TenantAcceptor;
+use gossip_net::service::{StreamOpener, TenantAcceptor};
 use gossip_net::swarm::NetworkEvent;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::yield_now;
 use topology::FactKey;
 use tracing::debug;
 
+use super::assignments::Assignments;
 use crate::hub::{Fetched, LEAVE_KEY, MapChannels, MeshMap, MeshTime};
 use crate::network::{Links, LocalMeshStatus};
 
@@ -37,6 +38,7 @@ pub(super) struct TenantHub {
     mesh: Mesh,
     links: Links,
     acceptor: TenantAcceptor,
+    assignments: Assignments,
     /// For each peer of the mesh, when this peer has first heard of it. A later map needs this to find replaced hosts.
     known_since: BTreeMap<PeerId, Time>,
     /// The live peers, and the silent hosts that have not announced a leave.
@@ -69,12 +71,23 @@ impl TenantHub {
     pub(super) fn new(
         mesh: Mesh,
         links: Links,
-        acceptor: TenantAcceptor,
+        (acceptor, opener): (TenantAcceptor, StreamOpener),
         requests: mpsc::Receiver<MapRequest>,
         has_peers: Arc<AtomicBool>,
     ) -> Box<Self> {
         let (time, known_since, present) = (MeshTime::start(), BTreeMap::new(), BTreeSet::new());
-        Box::new(Self { time, mesh, links, acceptor, known_since, present, has_peers, requests, map: None })
+        Box::new(Self {
+            time,
+            mesh,
+            links,
+            acceptor,
+            assignments: Assignments::new(opener),
+            known_since,
+            present,
+            has_peers,
+            requests,
+            map: None,
+        })
     }
 
     /// Runs until the network ends.
@@ -151,8 +164,9 @@ impl TenantHub {
         let (now, map) = (self.time.now(), self.map.as_mut().map(|open| &mut open.map));
         match *output {
             Output::Changed { ref interval, held, ref differences } => {
+                let changes = differences.as_deref().unwrap_or_else(|| interval.changes_after(held));
+                self.assignments.observe(&self.mesh, interval.origin().peer, changes);
                 if let Some(map) = map {
-                    let changes = differences.as_deref().unwrap_or_else(|| interval.changes_after(held));
                     map.take_changes(now, interval.origin().peer, changes);
                 }
             }
@@ -161,6 +175,7 @@ impl TenantHub {
                     map.set_life(now, &self.mesh, peer, life);
                 }
                 self.known_since.entry(peer).or_insert(now);
+                self.assignments.assign(&self.mesh);
                 self.set_present(peer, life == PeerLiveness::Live || self.may_return(peer));
             }
             Output::Forgotten { peer } => {
@@ -169,6 +184,7 @@ impl TenantHub {
                     map.forget(peer);
                 }
                 self.known_since.remove(&peer);
+                self.assignments.forget(peer);
                 self.set_present(peer, false);
             }
             // No other run has the key of this peer, so nothing supersedes it.

@@ -23,6 +23,14 @@ pub(crate) struct LogsArgs {
     #[arg(value_name = "NODE")]
     pub(crate) node: String,
 
+    /// Only the containers with this name, if NODE is a pod or a workload of Kubernetes
+    #[arg(short, long, value_name = "NAME")]
+    pub(crate) container: Option<String>,
+
+    /// The logs from before the last restart, in Kubernetes and Swarm
+    #[arg(short, long, conflicts_with = "follow")]
+    pub(crate) previous: bool,
+
     /// Wait for new lines, also those of successors and new replicas, until Ctrl-C
     #[arg(short, long)]
     pub(crate) follow: bool,
@@ -54,6 +62,10 @@ pub(crate) struct ExecArgs {
     #[arg(short, long)]
     pub(crate) tty: bool,
 
+    /// The container with this name, if NODE is a pod or a workload of Kubernetes
+    #[arg(short, long, value_name = "NAME")]
+    pub(crate) container: Option<String>,
+
     /// Run the command as this user: a name or a number, optionally with `:GROUP`
     #[arg(short, long, value_name = "USER")]
     pub(crate) user: Option<String>,
@@ -77,6 +89,35 @@ pub(crate) struct ExecArgs {
     /// Command with its arguments [default: a shell]
     #[arg(value_name = "COMMAND", trailing_var_arg = true, allow_hyphen_values = true)]
     pub(crate) command: Vec<String>,
+}
+
+/// Flags of `scope scale`.
+#[derive(Debug, Args)]
+pub(crate) struct ScaleArgs {
+    /// A Deployment or a StatefulSet: `web` or `shop/web`
+    #[arg(value_name = "WORKLOAD")]
+    pub(crate) workload: String,
+
+    /// The new number of replicas
+    #[arg(value_name = "REPLICAS")]
+    pub(crate) replicas: u32,
+
+    #[command(flatten)]
+    pub(crate) reach: ReachArgs,
+}
+
+/// Subcommands of `scope pod`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum PodCommand {
+    /// Delete a pod. Its controller then starts another one
+    Delete {
+        /// A pod: `web-0` or `shop/web-0`
+        #[arg(value_name = "POD")]
+        pod: String,
+
+        #[command(flatten)]
+        reach: ReachArgs,
+    },
 }
 
 /// Subcommands of `scope container`.

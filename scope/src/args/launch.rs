@@ -102,6 +102,16 @@ pub(crate) struct LaunchArgs {
     #[arg(long, env = "SCOPE_NO_CRI", value_parser = FalseyValueParser::new())]
     pub(crate) no_cri: bool,
 
+    /// Read the API server of Kubernetes with the current context of this file [default: the service account of the pod, if there is one]
+    ///
+    /// scope reads pods, workloads, Services, Ingresses and nodes. The name of this host must be that of its node, see --hostname.
+    #[arg(long, env = "SCOPE_KUBECONFIG", value_name = "FILE", conflicts_with = "no_orchestrators")]
+    pub(crate) kubeconfig: Option<PathBuf>,
+
+    /// Read neither the API server of Kubernetes nor the manager of a Swarm: no Services, and no desired replicas
+    #[arg(long, env = "SCOPE_NO_ORCHESTRATORS", value_parser = FalseyValueParser::new())]
+    pub(crate) no_orchestrators: bool,
+
     /// What to show of the environment variables of containers
     ///
     /// Secrets in command lines and labels are always masked. scope recognises most secrets, but not all.
@@ -236,6 +246,9 @@ impl LaunchArgs {
             proc_root,
             docker,
             cri: if self.no_cri { Vec::new() } else { cri::Config::all(self.show_env.into()) },
+            kubernetes: node::probe::orchestrators::kubernetes::Connection::find(self.kubeconfig.clone())
+                .filter(|_| !self.no_orchestrators),
+            swarm: !self.no_orchestrators,
             sources: ConnectionSources { ebpf: !self.no_ebpf, conntrack: !self.no_conntrack },
             names: !self.no_names,
             limits: !self.no_limits,

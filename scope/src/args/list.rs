@@ -7,7 +7,7 @@ use super::time::{PastTime, past_time};
 
 /// Flags of `scope ps`.
 #[derive(Debug, Args)]
-#[command(override_usage = "scope ps [OPTIONS] [containers|hosts|processes|images] [WORDS]...")]
+#[command(override_usage = "scope ps [OPTIONS] [containers|workloads|pods|services|hosts|processes|images] [WORDS]...")]
 pub(crate) struct PsArgs {
     /// The kind of nodes to list, `containers` if omitted. The other words are a search, such as `nginx port:80`
     ///
@@ -31,6 +31,9 @@ pub(crate) struct PsArgs {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Listed {
     Containers,
+    Workloads,
+    Pods,
+    Services,
     Hosts,
     Processes,
     Images,
@@ -41,6 +44,9 @@ impl PsArgs {
     pub(crate) fn wanted(&self) -> (Listed, &[String]) {
         let kind = match self.words.first().map(String::as_str) {
             Some("containers") => Listed::Containers,
+            Some("workloads") => Listed::Workloads,
+            Some("pods") => Listed::Pods,
+            Some("services") => Listed::Services,
             Some("hosts") => Listed::Hosts,
             Some("processes") => Listed::Processes,
             Some("images") => Listed::Images,

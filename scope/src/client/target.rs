@@ -29,6 +29,26 @@ pub(crate) async fn find(peer: &LocalPeer, wanted: &str) -> Result<NameMatch> {
     only(meanings(peer, wanted).await?, wanted)
 }
 
+/// Keeps the containers of pods that have the name `container`. Keeps all if there is no such wish.
+pub(crate) fn keep_called(all: &mut Vec<NamedContainer>, container: Option<&str>) {
+    all.retain(|it| container.is_none_or(|wanted| it.name.rsplit('/').next() == Some(wanted)));
+}
+
+/// Like [`find`], with only the containers that have the name `container` in their pods.
+pub(crate) async fn find_in_pods(peer: &LocalPeer, wanted: &str, container: Option<&str>) -> Result<NameMatch> {
+    let mut found = find(peer, wanted).await?;
+    let all = listed(&found.containers);
+    keep_called(&mut found.containers, container);
+    if found.containers.is_empty() {
+        bail!(
+            "{} has no container {}, but these:\n{all}",
+            fitted(wanted, NAME_COLUMNS_MAX),
+            container.unwrap_or_default()
+        );
+    }
+    Ok(found)
+}
+
 /// The only meaning of `wanted`. It has at least one container.
 ///
 /// # Errors

@@ -1,5 +1,6 @@
 //! `scope exec`: runs a command in a container of any host, or opens a shell on a host.
 
+use std::collections::BTreeSet;
 use std::future::pending;
 use std::io::{self, ErrorKind, IsTerminal as _};
 use std::time::Duration;
@@ -82,13 +83,17 @@ async fn target(requests: &HostRequests, args: &ExecArgs, mode: Mode) -> Result<
         ensure!(options.is_empty(), "a host offers only a shell, without --user, --env and --workdir");
         return Ok((target::find_host(&requests.peer, name).await?.to_string(), format!("shell?{size}")));
     }
-    let replicas = target::find(&requests.peer, &args.node).await?.containers;
+    let replicas = target::find_in_pods(&requests.peer, &args.node, args.container.as_deref()).await?.containers;
     // A replica on this host needs no key.
     let container =
         replicas.iter().min_by_key(|it| (it.is_stale, it.state != "running", it.host.as_str() != requests.about.id));
     let container = container.expect("a name that was found has a container");
-    if replicas.len() > 1 {
-        note(&format!("using {}, one of {} replicas", label(container), replicas.len()));
+    // The name of a container in a pod is `HOST/POD/CONTAINER`.
+    let running = || replicas.iter().filter(|it| it.state == "running");
+    match BTreeSet::from_iter(running().map(|it| Vec::from_iter(it.name.split('/').take(2)))).len() {
+        count @ 2.. => note(&format!("using {}, one of {count} replicas", label(container))),
+        _ if running().count() > 1 => note(&format!("using {}; -c chooses another container", label(container))),
+        _ => {}
     }
     let host = container.host.to_string();
     if !options.is_empty() {

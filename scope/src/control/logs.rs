@@ -44,7 +44,19 @@ const SUCCESSOR_DEADLINE: Duration = Duration::from_secs(10);
 pub(crate) fn logs(args: &LogsArgs) -> Result<()> {
     let printed = block_on(async {
         let requests = HostRequests::new(&args.reach).await?;
-        let NameMatch { name, containers } = target::find(&requests.peer, &args.node).await?;
+        let NameMatch { name, mut containers } =
+            target::find_in_pods(&requests.peer, &args.node, args.container.as_deref()).await?;
+        if args.previous {
+            containers = containers
+                .into_iter()
+                .filter_map(|it| Some(NamedContainer { id: it.previous.clone()?, ..it }))
+                .collect();
+            ensure!(
+                !containers.is_empty(),
+                "{} has no container from before a restart",
+                fitted(&name, NAME_COLUMNS_MAX)
+            );
+        }
         ensure!(
             containers.len() <= LOGS_MAX,
             "scope reads at most {LOGS_MAX} logs at once: name a host or one of these replicas\n{}",
@@ -56,6 +68,7 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<()> {
         let mut reader = LogReader {
             requests,
             name,
+            container: args.container.clone(),
             first: containers[0].clone(),
             merge: LogMerge::new(options, is_merged),
             query: query(args, options.has_times),
@@ -83,6 +96,8 @@ struct LogReader {
     requests: HostRequests,
     /// The name that finds successors and new replicas.
     name: String,
+    /// The name of the wanted containers in their pods.
+    container: Option<String>,
     first: NamedContainer,
     merge: LogMerge,
     query: Vec<String>,
@@ -149,6 +164,7 @@ impl LogReader {
         // While the containers are missing, the name can mean other ones.
         meanings.retain(|meaning| meaning.name == self.name);
         let Ok([NameMatch { mut containers, .. }]) = <[_; 1]>::try_from(meanings) else { return Ok(()) };
+        target::keep_called(&mut containers, self.container.as_deref());
         // Swarm keeps old containers, so their logs never end.
         let replaced = self.merge.ids().find(|id| containers.iter().all(|it| it.id.as_str() != *id));
         if let Some(replaced) = replaced.filter(|_| self.merge.ids().len() >= LOGS_MAX).map(str::to_owned) {

@@ -33,6 +33,9 @@ struct Edge {
     /// The path of the server's Unix socket.
     #[serde(skip_serializing_if = "Option::is_none")]
     socket: Option<String>,
+    /// The Kubernetes Service that the client has used.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    service: Option<String>,
     /// Number of open connections.
     open: Option<u64>,
     /// Bytes per second from the client to the server.
@@ -90,6 +93,7 @@ fn of_view(view: &Edges, names: &BTreeMap<String, String>) -> Vec<Edge> {
     let edge = |edge: &EdgeMetrics| Edge {
         client: name(edge.source.to_string()),
         server: name(edge.target.to_string()),
+        service: edge.service.clone(),
         open: edge.open.map(u64::from),
         sent: edge.sent,
         received: edge.received,
@@ -115,6 +119,7 @@ fn of_container(id: &str, tables: &[ConnectionTable], names: &BTreeMap<String, S
             port: cell("port").and_then(|port| port.parse().ok()),
             protocol: Some(cell("protocol").unwrap_or("tcp").to_owned()),
             socket: cell("socket").map(str::to_owned),
+            service: cell("service").map(str::to_owned),
             open: number("open"),
             requests: row.requests,
             ..Edge::default()
@@ -150,7 +155,10 @@ fn lines(edges: &[Edge]) -> Vec<String> {
         let port = edge.port.map(|port| format!("{port}/{}", edge.protocol.as_deref().unwrap_or_default()));
         [
             fitted(&edge.client, NAME_COLUMNS_MAX),
-            fitted(&edge.server, NAME_COLUMNS_MAX),
+            fitted(
+                &edge.service.as_ref().map_or_else(|| edge.server.clone(), |it| format!("{} via {it}", edge.server)),
+                NAME_COLUMNS_MAX,
+            ),
             fitted(&edge.socket.clone().or(port).unwrap_or_default(), NAME_COLUMNS_MAX),
             edge.open.map(|open| open.to_string()).unwrap_or_default(),
             rate(edge.sent),

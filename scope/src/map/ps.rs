@@ -1,4 +1,4 @@
-//! `scope ps`: lists containers, hosts, processes or images of all hosts.
+//! `scope ps`: lists containers, workloads, pods, Services, hosts, processes or images of all hosts.
 
 use std::time::Duration;
 
@@ -6,6 +6,7 @@ use anyhow::Result;
 use api::client::encoded;
 use api::printable::fitted;
 use serde_json::json;
+use topology::NodeId;
 use topology::model::units::size;
 
 use crate::args::{Listed, PsArgs};
@@ -32,6 +33,11 @@ pub(crate) fn ps(args: &PsArgs) -> Result<()> {
     // A search such as `is:trouble` must find these containers, although they do not run.
     let is_found_dead = |node: &Node| !words.is_empty() && is_out_of_memory(node);
     nodes.retain(|node| !node.0.pseudo && (args.all || !is_left_out(node) || is_found_dead(node)));
+    // This view also has the clients of Services.
+    nodes.retain(|node| listed != Listed::Services || matches!(node.0.id, NodeId::KubernetesService(_)));
+    if matches!(listed, Listed::Workloads | Listed::Pods | Listed::Services) {
+        nodes.sort_by_cached_key(Node::name_in_project);
+    }
     if args.json {
         return print_line(json!(nodes));
     }
@@ -42,16 +48,20 @@ pub(crate) fn ps(args: &PsArgs) -> Result<()> {
 fn view(listed: Listed) -> &'static str {
     match listed {
         Listed::Containers => "containers",
+        Listed::Workloads => "workloads",
+        Listed::Pods => "pods",
+        Listed::Services => "services",
         Listed::Hosts => "hosts",
         Listed::Processes => "processes",
         Listed::Images => "containers-by-image",
     }
 }
 
-/// Whether the node is a container that does not run, or a service of systemd.
+/// Whether the node is a container that does not run, a pod that has succeeded, or a service of systemd.
 fn is_left_out(node: &Node) -> bool {
     let state = node.metadata("docker_container_state_human");
-    let has_ended = ["Created", "Exited", "Dead"].iter().any(|ended| state.starts_with(ended));
+    let has_ended = ["Created", "Exited", "Dead"].iter().any(|ended| state.starts_with(ended))
+        || node.metadata("state") == "Completed";
     has_ended || node.metadata("docker_container_runtime") == "systemd"
 }
 
@@ -63,6 +73,15 @@ fn is_out_of_memory(node: &Node) -> bool {
 fn lines(listed: Listed, nodes: &[Node]) -> Vec<String> {
     match listed {
         Listed::Containers => table(["NAME", "IMAGE", "STATE", "UP", "CPU", "MEMORY", "ID"], nodes, container),
+        Listed::Workloads => table(["NAME", "KIND", "STATE", "RESTARTS", "CPU", "MEMORY", "TROUBLE"], nodes, |it| {
+            collection(it, it.metadata("kind"))
+        }),
+        Listed::Pods => table(["NAME", "HOST", "STATE", "RESTARTS", "CPU", "MEMORY", "TROUBLE"], nodes, |it| {
+            collection(it, it.host_name())
+        }),
+        Listed::Services => {
+            table(["NAME", "KIND", "STATE", "ADDRESSES", "PORTS", "EXTERNAL", "INGRESSES"], nodes, service)
+        }
         Listed::Hosts => table(["NAME", "STATE", "UP", "CPU", "MEMORY", "OS", "SCOPE"], nodes, host),
         Listed::Processes => table(["HOST", "PID", "USER", "CPU", "MEMORY", "CONTAINER", "COMMAND"], nodes, process),
         Listed::Images => table(["IMAGE", "CONTAINERS"], nodes, |node| [name(node.name()), name(&node.0.label_minor)]),
@@ -92,6 +111,30 @@ fn container(node: &Node) -> [String; 7] {
         bytes(node.metric("docker_memory_usage")),
         name(&id),
     ]
+}
+
+/// A workload or a pod.
+fn collection(node: &Node, second: &str) -> [String; 7] {
+    [
+        name(&node.name_in_project()),
+        name(second),
+        collection_state(node),
+        name(node.metadata("docker_container_restart_count")),
+        percent(node.metric("docker_cpu_total_usage")),
+        bytes(node.metric("docker_memory_usage")),
+        fitted(node.metadata("trouble"), COMMAND_COLUMNS_MAX),
+    ]
+}
+
+fn service(node: &Node) -> [String; 7] {
+    let [kind, addresses, ports, external, ingresses] =
+        ["kind", "docker_container_ips", "ports", "external", "ingresses"].map(|id| name(node.metadata(id)));
+    [name(&node.name_in_project()), kind, collection_state(node), addresses, ports, external, ingresses]
+}
+
+fn collection_state(node: &Node) -> String {
+    let is_stale = node.0.stale.is_some() || !node.metadata("stale_since").is_empty();
+    name(node.metadata("state")) + if is_stale { " (stale)" } else { "" }
 }
 
 fn host(node: &Node) -> [String; 7] {

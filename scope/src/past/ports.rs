@@ -19,7 +19,8 @@ pub(crate) fn ports(args: &PortsArgs) -> Result<ExitCode> {
 
 fn lines(responses: &HostResponses<OpenPort>) -> Vec<String> {
     responses.table(["OWNER", "PROGRAM", "PORT", "PUBLISHED", "REACHABLE FROM", "IDLE", "USED BY"], |port| {
-        let published: Vec<String> = port.published.iter().map(ToString::to_string).collect();
+        let published: Vec<String> =
+            port.published.iter().map(ToString::to_string).chain(port.entrances.clone()).collect();
         let last_used = port.users.iter().map(|user| user.last_seen).max();
         [
             end_name(&port.owner),

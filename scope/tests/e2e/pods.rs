@@ -2,7 +2,7 @@
 
 use testkit::lab;
 use testkit::peers::api::{Api, View, encoded, label};
-use testkit::peers::peer::Peer;
+use testkit::peers::peer::{self, Peer};
 use testkit::runtimes::containerd::Containerd;
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::wait::ensure;
@@ -37,15 +37,34 @@ fn the_containers_of_pods_have_names_and_edges() {
     for text in ["io.kubernetes.pod.name", "shop-1", "demo/busybox", "nc -ll"] {
         assert!(found.contains(text), "{text} in {found}");
     }
-    assert!(details(&api, "shop-1").contains("8080"), "the sandbox is a container too, and has the ports");
-    let applications = api.view("containers?system=application").expect("the view");
-    assert!(applications.find("shop-1").is_err() && applications.find("server").is_ok());
+    assert!(api.view("containers").expect("the view").find("shop-1").is_err(), "a sandbox is not a container");
+    let between_pods = [("shop-1", "shop-1"), ("visitors-1", "shop-1")];
+    api.wait_view("pods", |view| view.has_exactly(&["shop-1", "visitors-1"], &between_pods));
+    let exec = |arguments: &[&str]| peer::run(&host, "exec", &[arguments, &["--", "busybox", "hostname"]].concat());
+    assert_eq!(exec(&["shop/shop-1", "-c", "sidecar"]).stdout, b"shop-1\n");
+    assert!(!exec(&["shop/shop-1", "-c", "absent"]).status.success());
 
     containerd.remove_pod(&visitors);
     api.wait_view("containers", |view| {
         view.has_exactly(&names[..2], &edges[..1])?;
         ensure(view.find("customer").is_err(), || "a removed container is still on the map".to_owned())
     });
+}
+
+/// Without eBPF, only conntrack sees a short connection, and it knows no processes.
+#[test]
+fn a_connection_without_a_process_belongs_to_its_pod() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let containerd = Containerd::start(&host);
+    let peer = Peer::launch(&host, &["--no-docker", "--no-ebpf"]);
+    let ask: &[&str] = &["sh", "-c", "while sleep 0.5; do traffic check 10.88.0.2:80; done"];
+    containerd.run_pod("server", &[("main", &["traffic", "serve", "80"])]);
+    containerd.run_pod("single", &[("only", ask)]);
+    containerd.run_pod("double", &[("first", ask), ("second", &["sleep", "100000"])]);
+    let edges = [("double", "server"), ("single", "server")];
+    peer.api().wait_view("pods", |view| view.has_exactly(&["server", "single", "double"], &edges));
+    peer.api().wait_view("containers", |view| view.has_exactly(&["main", "only", "second"], &[("only", "main")]));
 }
 
 #[test]
@@ -56,13 +75,13 @@ fn a_stopped_containerd_hides_none_of_its_running_containers() {
     let pod = containerd.run_pod("shop-1", &[("server", SERVER)]);
     let peer = Peer::launch(&host, &["--no-docker"]);
     let api = peer.api();
-    api.wait_view("containers", |view| view.has(&["server", "shop-1"]));
+    api.wait_view("containers", |view| view.has(&["server"]));
 
     containerd.kill();
     let source = api.wait_source("containerd", &["off"]);
     let reason = source["reason"].as_str().unwrap_or_default();
     assert!(reason.contains("start it") && reason.contains("shown as they were at"), "{reason}");
-    api.view("containers").and_then(|view| view.has(&["server", "shop-1"])).expect("they still run");
+    api.view("containers").and_then(|view| view.has(&["server"])).expect("they still run");
 
     containerd.serve();
     api.wait_source("containerd", &["ok"]);
@@ -88,9 +107,9 @@ fn containers_that_docker_runs_in_the_same_containerd_appear_once() {
     let containers = |view: &View| -> Vec<String> {
         view.nodes.values().filter(|node| node["pseudo"] != true).map(|node| label(node).to_owned()).collect()
     };
-    let mut found = containers(&api.wait_view("containers", |view| view.has(&["by-docker", "by-kubernetes", "pod"])));
+    let mut found = containers(&api.wait_view("containers", |view| view.has(&["by-docker", "by-kubernetes"])));
     found.sort_unstable();
-    assert_eq!(found, ["by-docker", "by-kubernetes", "pod"], "{pod:?}");
+    assert_eq!(found, ["by-docker", "by-kubernetes"], "{pod:?}");
 }
 
 /// All details of a container, as text.

@@ -26,8 +26,9 @@ use tempfile::TempDir;
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::codec;
 use topology::model::fact::{
-    ContainerHealth, Fact, InterfaceAddress, Mount, Namespace, Party, ProbeStatus, RemoteName, Silence, SilenceProof,
-    SourceState, SourceStatus, Symptom, SymptomKind, UnixListener,
+    CompleteSet, ContainerHealth, Fact, InterfaceAddress, Member, Mount, Namespace, Object, ObjectKind, Party,
+    ProbeStatus, RemoteName, Silence, SilenceProof, SourceState, SourceStatus, Symptom, SymptomKind, UnixListener,
+    WatchOffer,
 };
 use topology::model::metrics::MetricSummary;
 use topology::model::services::{RulePattern, ServiceRule};
@@ -203,7 +204,19 @@ fn record_frames(version: &Path) {
 /// Some facts of each kind, with all of their fields.
 fn sample() -> Vec<Fact> {
     let host = SyntheticHost::new(0, 2);
+    let cluster = || topology::ClusterId::new("one").expect("an ID");
+    let object =
+        |kind| Object { cluster: cluster(), namespace: "shop".to_owned(), name: "web".to_owned(), kind, trouble: None };
     let others = [
+        Fact::Member(Member {
+            cluster: cluster(),
+            node: "alpha".to_owned(),
+            offer: WatchOffer::Watches,
+            stale_since: None,
+        }),
+        Fact::Pod(object(ObjectKind::Pod(Box::default()))),
+        Fact::Object(object(ObjectKind::Service(Box::default()))),
+        Fact::CompleteSet(CompleteSet { cluster: cluster(), stale_since: None }),
         Fact::Namespace(Namespace {
             netns: Netns(4_026_532_000),
             networks: vec![InterfaceAddress::new("eth0", [172, 17, 0, 2].into(), 16)],

@@ -22,13 +22,13 @@ use foldhash::{HashMap, HashSet};
 use crate::model::address::{self, IpNetwork};
 use crate::model::fact::{Flow, FlowOwner, Process, Protocol};
 use crate::model::graph::HostGraph;
-use crate::model::id::{HostId, Netns, ProcessId};
+use crate::model::id::{ClusterId, HostId, Netns, ProcessId};
 
 pub(crate) use differences::ClaimDifferences;
 pub use endpoint::Endpoint;
 use listening_processes::Holder;
 use port_table::PortTable;
-use published_ports::{PublishedPort, TranslatedPort};
+use published_ports::{ForwardedPort, PublishedPort, TranslatedPort};
 
 /// Returns whether a server can see the client of a flow at this address.
 pub(crate) type ClientAddressFilter<'a> = dyn Fn(IpAddr) -> bool + 'a;
@@ -37,7 +37,7 @@ pub(crate) type ClientAddressFilter<'a> = dyn Fn(IpAddr) -> bool + 'a;
 pub(crate) type NamespacePort = (Netns, Protocol, u16);
 
 /// Maximum number of servers for one flow. Usually, one port of a host leads to fewer servers.
-const SERVERS_MAX: usize = 64;
+pub(crate) const SERVERS_MAX: usize = 64;
 
 /// The server of a connection, and where the connection ends.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -111,6 +111,8 @@ pub(crate) enum AddressConfidence {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct AddressClaims {
     netns: Option<Netns>,
+    /// The Kubernetes cluster of the host.
+    pub(crate) cluster: Option<ClusterId>,
     /// The host's own addresses.
     pub(crate) addresses: BTreeSet<IpAddr>,
     /// The addresses that connect the host to a network. No other machine in that network has them.
@@ -146,11 +148,13 @@ pub(crate) struct AddressClaims {
     published: PortTable<(Protocol, u16), PublishedPort>,
     /// Published ports, learned from accepted connections. These entries are used if Docker does not report the port.
     translated: PortTable<(Protocol, u16), TranslatedPort>,
+    /// Ports whose connections the host forwards to servers that do not see their clients.
+    forwarded: PortTable<(Protocol, u16), ForwardedPort>,
     /// The docker-proxies.
     pub(crate) proxies: HashSet<ProcessId>,
     /// Ports to which a docker-proxy forwards connections.
     pub(crate) proxied: HashSet<NamespacePort>,
-    /// Owner of each network namespace: the host, or the only container in it.
+    /// Owner of each network namespace: the host, the only container in it, or else the sandbox of its pod.
     namespace_owners: HashMap<Netns, Endpoint>,
 }
 
@@ -160,6 +164,7 @@ impl AddressClaims {
         match flow.key.owner {
             FlowOwner::Process(id) => process(graph, id),
             FlowOwner::Netns(netns) => self.namespace_owners.get(&netns).cloned(),
+            FlowOwner::Forwarded(_) => None,
         }
     }
 
@@ -169,8 +174,8 @@ impl AddressClaims {
         matches!(endpoint, Endpoint::Process { process, .. } if endpoint::is_docker_proxy(process, self.netns))
     }
 
-    /// The container that has `address` on this host. `None` if several containers share the namespace, because it is
-    /// unknown which of these containers uses the address.
+    /// The container that has `address` on this host. If several containers share the namespace, this is the sandbox of their pod, or
+    /// `None`.
     pub(crate) fn container(&self, address: IpAddr) -> Option<&Endpoint> {
         self.namespace_addresses.get(&address)?.endpoint.as_ref()
     }
@@ -287,6 +292,9 @@ impl AddressClaims {
             // process accepted all these connections, this process is the server.
             return self.behind_home(protocol, published.container, published.container_port, &|_| true);
         }
+        if self.forwarded_to(protocol, (to, port).into(), from).next().is_some() {
+            return None;
+        }
         if let Some(translation) = self.translation(protocol, to, port, from) {
             let TranslatedPort { netns, port, .. } = *translation;
             let serving = self.server_at_port((netns, protocol, port), to, from);
@@ -298,6 +306,17 @@ impl AddressClaims {
             .server_at_port((netns, protocol, port), to, from)
             .filter(|endpoint| !self.is_docker_proxy(endpoint))?;
         Some(ResolvedServer { endpoint, netns: Some(netns), port })
+    }
+
+    /// The servers to which this host has forwarded the connections of a client to `dialled`.
+    pub(crate) fn forwarded_to(
+        &self,
+        protocol: Protocol,
+        dialled: SocketAddr,
+        from: &ClientAddressFilter<'_>,
+    ) -> impl Iterator<Item = SocketAddr> {
+        let all = self.forwarded.get((protocol, dialled.port()));
+        all.filter(move |it| it.address == dialled.ip() && from(it.remote)).map(|it| it.server)
     }
 
     fn behind_home(

@@ -17,6 +17,9 @@
 //! flow's own host knows this address. If not, published ports and accepted connections show which endpoint is at the far
 //! end.
 //!
+//! A host can forward connections to a server on a third host, and hide their client from it. It then reports them in the place of
+//! the server, see [`FlowOwner::Forwarded`].
+//!
 //! A missing edge is better than a false one. If two endpoints are possible, there is no edge. Examples are two hosts
 //! with the same address, or two containers in one namespace. There is one exception: if several hosts have an address
 //! but only one of them still reports, that host is used. This happens when a peer loses its key and returns as a new
@@ -54,7 +57,7 @@ mod relation;
 mod reuse;
 
 use std::cell::OnceCell;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use foldhash::HashMap;
@@ -70,7 +73,7 @@ pub(crate) use reuse::{OutdatedEdges, ResolvedFacts, ReusableEdges};
 use crate::cluster::aggregates;
 use crate::cluster::claims::{self, AddressClaims, ClientAddressFilter, Endpoint, ResolvedServer};
 use crate::model::address;
-use crate::model::fact::{Direction, Flow, InterfaceAddress, Protocol};
+use crate::model::fact::{Direction, Flow, FlowOwner, InterfaceAddress, Protocol};
 use crate::model::graph::HostGraph;
 use crate::model::id::{ContainerId, HostId, Netns, ProcessId};
 use crate::model::services::{Service, ServiceCatalog};
@@ -359,14 +362,21 @@ impl<'a> FlowResolver<'a> {
     /// The value for [`Edge::servers`]. Empty if it is unknown which client uses which server. This is the case if the
     /// servers are in several containers and the target has other clients on this host.
     fn servers_of(
-        &self,
+        &mut self,
         claims: &AddressClaims,
         place: Option<&ResolvedServer>,
         flow: &Flow,
         client: &Endpoint,
         from: &ClientAddressFilter<'_>,
     ) -> Box<[Endpoint]> {
-        let servers = claims.servers(place, flow, from);
+        let mut servers = claims.servers(place, flow, from);
+        let dialled = SocketAddr::new(flow.key.remote.to_canonical(), flow.key.port);
+        let forwarded = claims.forwarded_to(flow.key.protocol, dialled, from).take(claims::SERVERS_MAX);
+        for server in forwarded.filter(|_| place.is_none()) {
+            // The edge depends on a third host now. This call keeps the next resolution from reusing it.
+            self.clients.get_or_init(|| clients(self.graph, self.own));
+            servers = servers.into_iter().chain(self.forwarded_server(flow, server)).collect();
+        }
         let is_one_place = place.is_some() || servers.windows(2).all(|two| runs_in(&two[0]) == runs_in(&two[1]));
         if is_one_place {
             return servers;
@@ -376,8 +386,24 @@ impl<'a> FlowResolver<'a> {
         if is_alone { servers } else { Box::default() }
     }
 
+    /// The server to which a host has forwarded the connections of a flow.
+    fn forwarded_server(&mut self, flow: &Flow, server: SocketAddr) -> Option<Endpoint> {
+        let (protocol, to, port) = (flow.key.protocol, server.ip(), server.port());
+        let claims = match self.own.has(to) {
+            true => self.own,
+            false => match self.holder_of_socket(to, protocol, port) {
+                AddressHolder::One(peer) => (self.around.claims_of)(peer)?,
+                AddressHolder::Several | AddressHolder::Nobody => return None,
+            },
+        };
+        Some(claims.server_at_address(protocol, to, port, &|_| true)?.endpoint)
+    }
+
     fn incoming(&mut self, flow: &Flow) -> Option<Edge> {
-        let server = self.own.owner(self.graph, flow)?;
+        let server = match flow.key.owner {
+            FlowOwner::Forwarded(server) => self.forwarded_server(flow, (server, flow.key.port).into())?,
+            _ => self.own.owner(self.graph, flow)?,
+        };
         let from = flow.key.remote.to_canonical();
         if self.is_loopback_in(flow.netns, from) {
             return None; // The client is in the same namespace, and the edge comes from its own flow.
@@ -418,7 +444,7 @@ impl<'a> FlowResolver<'a> {
             return self.outside(from, None);
         }
         self.asked.ask(from);
-        match self.around.index.origin(from) {
+        match self.around.index.origin(from, self.own.cluster.as_ref()) {
             AddressHolder::One(peer) => {
                 let claims = self.claims_that_agree(peer, netns, from)?;
                 Some(claims.container(from).cloned().unwrap_or_else(|| Endpoint::Host(peer.clone())))
@@ -434,7 +460,7 @@ impl<'a> FlowResolver<'a> {
             return AddressHolder::Nobody;
         }
         self.asked.ask_socket(to, protocol, port);
-        self.around.index.holder(to)
+        self.around.index.holder(to, self.own.cluster.as_ref())
     }
 
     /// The claims of another host, if `address` means the same machine there as in the namespace `netns` of this host.

@@ -177,7 +177,7 @@ impl Detail {
         Some(Self {
             summary,
             controls: controls::of(&node),
-            children: children::of(cluster, kind, &node.id, now),
+            children: children::of(cluster, kind, &node, now),
             connections,
             ports,
             aggregating_hosts,

@@ -1,6 +1,7 @@
 //! Metadata rows and tables: a node's facts as text for people, with Weave Scope's ids, order and data types. Ages are
 //! computed here, from the times in the facts, the offset of the host's clock and the time of the request.
 
+pub(crate) mod collections;
 pub(crate) mod weave_scope;
 
 use std::fmt::{Display, Write as _};
@@ -21,7 +22,7 @@ use crate::model::id::Timestamp;
 use crate::model::image_name::{image_name, image_tag};
 use crate::model::metrics::LimitUsage;
 use crate::model::units::whole_size;
-use crate::model::workload::labels;
+use crate::model::workload::{labels, pod_uid};
 use crate::view::node::{Node, NodeSubject};
 
 /// One row of a node's metadata.
@@ -120,7 +121,7 @@ pub(crate) fn rows(node: &Node, cluster: &Cluster, now: Timestamp) -> Vec<Metada
         NodeSubject::Host { host, .. } => of_host(host, clock, until),
         NodeSubject::Process { process, .. } => of_process(process),
         NodeSubject::Container { container, .. } => {
-            let neighbour = container.network_of().map(|id| {
+            let neighbour = container.network_of().filter(|_| pod_uid(container).is_none()).map(|id| {
                 let neighbour = entry.and_then(|entry| entry.graph.containers.get(id));
                 neighbour.map_or(id, |neighbour| container_label(neighbour)).to_owned()
             });
@@ -130,6 +131,7 @@ pub(crate) fn rows(node: &Node, cluster: &Cluster, now: Timestamp) -> Vec<Metada
             rows.sort_by(|a, b| a.priority.total_cmp(&b.priority));
             rows
         }
+        NodeSubject::Collection(collection) => collections::rows(&node.id, collection, cluster.objects()),
         NodeSubject::Group { .. } | NodeSubject::Service { .. } | NodeSubject::Pseudo { .. } => Vec::new(),
     };
     rows.retain(|row| !row.value.is_empty());

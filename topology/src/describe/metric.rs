@@ -191,8 +191,11 @@ impl MetricRow {
     }
 }
 
-/// The metrics of a host, container or process. Groups, services and pseudo nodes have none.
+/// The metrics of a host, container, process or collection. Groups, services and pseudo nodes have none.
 pub(crate) fn rows(subject: &NodeSubject, cluster: &Cluster, keep: SampleSelection) -> Vec<MetricRow> {
+    if let NodeSubject::Collection(collection) = subject {
+        return collection.containers().map(|it| rows(&it, cluster, keep)).fold(Vec::new(), add_rows);
+    }
     let Some(entry) = subject.peer().and_then(|peer| cluster.host(peer)) else { return Vec::new() };
     let series = |metric: &Metric| match subject {
         NodeSubject::Host { .. } => metric.of_host(entry.host_samples(), keep),
@@ -206,6 +209,21 @@ pub(crate) fn rows(subject: &NodeSubject, cluster: &Cluster, keep: SampleSelecti
     let series = |metric: &Metric| series(metric).filter(|it| it.newest.is_some() || !metric.is_of_requests());
     let row = |metric| Some(series(metric)?.row(metric, max(metric.max, subject, entry, keep)).adjusted_to_host(entry));
     METRICS.iter().filter_map(row).collect()
+}
+
+/// Adds the metrics of a further container. The worst share of errors and the worst latency stand for all. A sum has no samples.
+fn add_rows(mut all: Vec<MetricRow>, more: Vec<MetricRow>) -> Vec<MetricRow> {
+    for row in more.into_iter().filter(|row| !row.value_empty) {
+        let Some(sum) = all.iter_mut().find(|sum| sum.id == row.id) else {
+            all.push(row);
+            continue;
+        };
+        let is_additive = !["request_errors_percent", "request_latency_seconds"].contains(&row.id);
+        sum.value = if is_additive { sum.value + row.value } else { sum.value.max(row.value) };
+        sum.max = if row.format == "filesize" { sum.max + row.max } else { sum.max.max(row.max) };
+        sum.samples = None;
+    }
+    all
 }
 
 /// The metrics of the requests of an edge. The oldest sample is first.

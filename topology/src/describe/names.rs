@@ -48,6 +48,9 @@ pub struct NamedContainer {
     pub subject: String,
     /// As in the search: `created`, `running`, `exited`, …
     pub state: String,
+    /// The newest container in its place that has ended. This can be the container itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous: Option<ContainerId>,
     /// Whether its host is silent.
     pub is_stale: bool,
 }
@@ -91,8 +94,12 @@ pub fn resolve(cluster: &Cluster, wanted: &str) -> Vec<NameMatch> {
         let containers = meanings.entry((name, is_single.then_some(&names.container.id))).or_default();
         let named = names.describe(is_stale);
         let has_ended = is_stale || !names.container.state.is_running();
-        if !(keeps_predecessors && has_ended && containers.iter().any(|other| other.place == named.place)) {
-            containers.push(named);
+        match containers.iter_mut().find(|other| keeps_predecessors && has_ended && other.place == named.place) {
+            Some(successor) if successor.host == named.host => {
+                successor.previous = successor.previous.take().or(named.previous);
+            }
+            Some(_) => {}
+            None => containers.push(named),
         }
     }
     let meaning = |((name, _), mut containers): (_, Vec<NamedContainer>)| {
@@ -148,12 +155,10 @@ impl<'a> ContainerNames<'a> {
         let in_project = |name: &str| path(&[host, workload.project, name]);
         // In Kubernetes and ECS, all replicas have the same label.
         let has_shared_label = is_pod || self.is_of(Orchestrator::Ecs);
-        if rest.is_empty() {
+        if rest.is_empty() || is_sandbox(container) {
             None
         } else if rest == self.own_name() || (rest == container.name && !(has_shared_label && rest == label)) {
             Some((NameKind::Container, self.place()))
-        } else if is_sandbox(container) {
-            container.id.as_str().starts_with(rest).then(|| (NameKind::Id, self.place()))
         } else if rest == workload.name || is_label(labels::SWARM_SERVICE) {
             Some((NameKind::Workload, in_project(&workload.name)))
         } else if is_pod && (rest == label || rest.split_once('/') == Some((&*workload.name, label))) {
@@ -205,6 +210,8 @@ impl<'a> ContainerNames<'a> {
             workload: matches!(kind, WorkloadKind::Orchestrated(_)).then(|| path(&[project, name])),
             subject: self.workload.subject(self.host),
             state: metadata::state(self.container.state).to_owned(),
+            previous: (!self.container.state.has_processes() && self.container.last_exit.is_some())
+                .then(|| self.container.id.clone()),
             is_stale,
         }
     }

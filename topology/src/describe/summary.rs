@@ -9,12 +9,15 @@ use crate::cluster::Cluster;
 use crate::describe::metadata::{self, MetadataRow, MetadataTable};
 use crate::describe::metric::{self, MetricRow, SampleSelection};
 use crate::model::fact::{Container, Host, Process};
+use crate::model::graph::ReplicaNames;
 use crate::model::id::{HostId, Timestamp};
 use crate::model::image_name::image_name;
 use crate::model::liveness::StaleSince;
 use crate::model::services::Service;
-use crate::model::workload::labels;
+use crate::model::workload::{is_sandbox, labels};
+use crate::view::collection::Collection;
 use crate::view::node::{Node, NodeId, NodeSubject};
+use crate::view::projection::workload_id;
 pub use compact::{CompactWriter, KeyedSummary, RowKind};
 
 /// A node with its labels and rows. Empty lists are omitted in JSON, because Weave Scope's page fails on them.
@@ -110,11 +113,14 @@ impl Summary {
             rank,
             shape: shape(&node.id),
             icon: icon(node),
-            stack: matches!(node.subject, NodeSubject::Group { .. }) || matches!(node.id, NodeId::Uncontained(_)),
+            stack: match &node.subject {
+                NodeSubject::Collection(collection) => collection.readiness().1 > 1,
+                subject => matches!(subject, NodeSubject::Group { .. }) || matches!(node.id, NodeId::Uncontained(_)),
+            },
             pseudo: node.id.is_pseudo(),
             stale: node.life.stale(),
             metadata: metadata::rows(node, cluster, now),
-            parents: parents(&node.subject),
+            parents: parents(node),
             metrics: Vec::new(),
             tables: Vec::new(),
             adjacency: node.adjacency.clone(),
@@ -133,6 +139,9 @@ fn shape(id: &NodeId) -> &'static str {
         NodeId::Host(_) => "circle",
         NodeId::Process(..) | NodeId::ProcessName(_) | NodeId::Uncontained(_) => "square",
         NodeId::Container(_) | NodeId::Image(_) | NodeId::ImageName(_) | NodeId::Hostname(_) => "hexagon",
+        NodeId::Pod(_) => "heptagon",
+        NodeId::Workload(_) => "octagon",
+        NodeId::KubernetesService(_) => "pentagon",
         NodeId::InternetIn | NodeId::InternetOut | NodeId::Service(_) | NodeId::Unknown(..) => "cloud",
     }
 }
@@ -157,6 +166,7 @@ fn labels(node: &Node) -> Labels {
         NodeSubject::Process { host, process, container, .. } => of_process(host, process, container.as_deref()),
         NodeSubject::Container { host, container, .. } => of_container(host, container),
         NodeSubject::Group { members, .. } => of_group(&node.id, *members),
+        NodeSubject::Collection(collection) => of_collection(&node.id, collection),
         NodeSubject::Service { service } => of_service(&node.id, service),
         NodeSubject::Pseudo { host } => of_pseudo(&node.id, host.as_deref()),
     }
@@ -217,6 +227,15 @@ fn of_group(id: &NodeId, members: usize) -> Labels {
     Labels { label: name.to_string(), minor: format!("{members} {thing}{plural}"), rank: name.to_string() }
 }
 
+fn of_collection(id: &NodeId, collection: &Collection) -> Labels {
+    let (label, first) = (collection.name(id), collection.replicas.first());
+    let rank = match (id, first) {
+        (NodeId::Pod(_), Some(pod)) => pod.names().workload.name.into_owned(),
+        _ => label.clone(),
+    };
+    Labels { label, minor: metadata::collections::state(id, collection), rank }
+}
+
 fn of_pseudo(id: &NodeId, host: Option<&Host>) -> Labels {
     let (label, minor) = match id {
         NodeId::InternetIn => ("The Internet", "Inbound connections".to_owned()),
@@ -235,10 +254,10 @@ fn of_service(id: &NodeId, service: &Service) -> Labels {
     Labels { label: service.name.to_string(), minor, rank: id.to_string() }
 }
 
-fn parents(subject: &NodeSubject) -> Vec<ParentNode> {
-    match subject {
+fn parents(node: &Node) -> Vec<ParentNode> {
+    match &node.subject {
         NodeSubject::Process { peer, host, container, .. } => {
-            let container = container.iter().flat_map(|container| {
+            let container = container.iter().filter(|it| !is_sandbox(it)).flat_map(|container| {
                 let own = ParentNode {
                     id: NodeId::Container(container.id.clone()),
                     label: container_label(container).into(),
@@ -249,13 +268,29 @@ fn parents(subject: &NodeSubject) -> Vec<ParentNode> {
             container.chain([host_parent(peer, host)]).collect()
         }
         NodeSubject::Container { peer, host, container } => {
-            image_parent(container).into_iter().chain([host_parent(peer, host)]).collect()
+            let of_pod = pod_parents(&ReplicaNames::of(container));
+            of_pod.into_iter().flatten().chain(image_parent(container)).chain([host_parent(peer, host)]).collect()
+        }
+        NodeSubject::Collection(Collection { replicas, .. }) if matches!(node.id, NodeId::Pod(_)) => {
+            let workload = replicas.first().and_then(|pod| pod_parents(&pod.names())).map(|[_, workload]| workload);
+            let host = replicas.first().and_then(|pod| pod.host.as_ref()).map(|(peer, host)| host_parent(peer, host));
+            workload.into_iter().chain(host).collect()
         }
         NodeSubject::Host { .. }
         | NodeSubject::Group { .. }
+        | NodeSubject::Collection(_)
         | NodeSubject::Service { .. }
         | NodeSubject::Pseudo { .. } => Vec::new(),
     }
+}
+
+/// A pod and its workload.
+fn pod_parents(names: &ReplicaNames<'_>) -> Option<[ParentNode; 2]> {
+    let (name, uid) = names.pod?;
+    Some([
+        ParentNode { id: NodeId::Pod(uid.into()), label: name.into(), topology_id: "pods" },
+        ParentNode { id: workload_id(None, names), label: names.workload.name.to_string(), topology_id: "workloads" },
+    ])
 }
 
 fn image_parent(container: &Container) -> Option<ParentNode> {

@@ -22,9 +22,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use foldhash::HashMap;
 
 use crate::cluster::Cluster;
+use crate::model::fact::Dialled;
 use crate::search::SearchResult;
 use crate::view::node::NodeId;
-use crate::view::{View, ViewKind, client_id, server_id};
+use crate::view::{Projection, View, ViewKind};
 use names::{IdSource, NodeName, Shape};
 use ports::Ports;
 
@@ -183,12 +184,16 @@ fn groups_and_nodes(names: Vec<NodeName>) -> (Vec<Group>, Vec<Node>) {
 
 /// The edges between the nodes in `indexes`. Reads the edges of all hosts once.
 fn edges(kind: ViewKind, cluster: &Cluster, indexes: &HashMap<&NodeId, usize>) -> Result<Vec<Edge>, DiagramTooLarge> {
+    let ids = Projection::new(kind, cluster);
     let index = |id: Option<NodeId>| indexes.get(&id?).copied();
     let mut ports: BTreeMap<(usize, usize), Ports> = BTreeMap::new();
-    for edge in cluster.hosts().flat_map(|(_, host)| host.edges.iter()) {
-        let Some(client) = index(client_id(kind, &edge.client)) else { continue };
+    for (flow, edge) in cluster.hosts().flat_map(|(_, host)| host.flows_with_edges()) {
+        let Some(edge) = edge else { continue };
+        let Some(client) = index(ids.client(&edge.client)) else { continue };
         for endpoint in std::iter::once(&edge.server).chain(&edge.servers) {
-            if let Some(server) = index(server_id(kind, endpoint)).filter(|server| *server != client) {
+            if let Some(server) =
+                index(ids.server(endpoint, edge.server_socket.1, Dialled::of(flow))).filter(|server| *server != client)
+            {
                 ports.entry((client, server)).or_default().add(edge);
             }
         }

@@ -6,6 +6,7 @@
 //! separate blocks: see [`crate::model::metrics`]. Only a small summary of them is a fact.
 
 mod container;
+mod object;
 mod silence;
 mod symptom;
 
@@ -22,6 +23,10 @@ use crate::model::id::{ContainerId, ImageId, Netns, ProcessId, Timestamp};
 use crate::model::metrics::MetricSummary;
 use crate::model::services::{NAME_BYTES_MAX, ServiceRule};
 pub use container::{ContainerExit, ExitCause, NetworkSettings, ResourceLimits, SettingHashes};
+pub use object::{
+    CompleteSet, Dialled, IngressRoute, Member, Object, ObjectKind, PodOwner, PodStatus, ServicePort, ServiceSpec,
+    Trouble, TroubleKind, WatchOffer,
+};
 pub use silence::{Silence, SilenceProof};
 pub use symptom::{Degradation, FailingEdge, Failure, Limit, Party, Symptom, SymptomKind, Worse};
 
@@ -54,6 +59,14 @@ pub enum Fact {
     Symptom(Symptom),
     /// A silence of problems.
     Silence(Silence),
+    /// A Kubernetes cluster or a Swarm that the host belongs to.
+    Member(Member),
+    /// A pod of this host, as its API server describes it.
+    Pod(Object),
+    /// An object of a cluster that this host watches.
+    Object(Object),
+    /// The objects of a cluster are complete.
+    CompleteSet(CompleteSet),
     /// CPU, memory and load of the machine.
     Summary(MetricSummary),
     /// State of the probe's sources.
@@ -252,6 +265,9 @@ pub struct Container {
     /// Pid of the container's first process, in the host's pid namespace. `None` if the container does not run.
     #[serde(default)]
     pub init_pid: Option<u32>,
+    /// `None` unless it belongs to a pod, and the peer knows the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<Box<PodOwner>>,
     /// Entries that did not fit into this fact.
     #[serde(default, skip_serializing_if = "OmittedEntries::is_empty")]
     pub omitted: OmittedEntries,
@@ -314,6 +330,7 @@ impl Container {
             runtime: String::new(),
             user: None,
             init_pid: None,
+            owner: None,
             omitted: OmittedEntries::default(),
         }
     }
@@ -485,6 +502,12 @@ impl Process {
         self.name.split(['-', '_', '.']).next() == Some("scope")
     }
 
+    /// Whether it runs the probes of pods. They fail whenever a pod starts or ends, and they are no use of the pod.
+    #[must_use]
+    pub fn is_kubelet(&self) -> bool {
+        matches!(&*self.name, "kubelet" | "kubelite" | "k3s-agent" | "k3s-server")
+    }
+
     /// Whether a container runtime starts a program with this name, to forward connections into containers or out of them. Variants
     /// such as `pasta.avx2` and `rootlessport-child` count too.
     #[must_use]
@@ -621,6 +644,9 @@ pub enum FlowOwner {
     /// An unknown process of this network namespace. Either the socket no longer had a process when the probe read the
     /// socket, or the probe has no permission to see the process.
     Netns(Netns),
+    /// The server at this address. The host only forwards the incoming connections to it, and hides their client from it. Examples are a
+    /// NodePort of Kubernetes and the ingress mesh of Swarm. Peers that do not know this owner only relay the fact.
+    Forwarded(IpAddr),
 }
 
 /// The side that opened the connections of a flow.

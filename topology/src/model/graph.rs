@@ -4,22 +4,24 @@
 mod differences;
 mod flow_table;
 mod networking;
+mod replicas;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::model::fact::{
-    Container, Fact, Host, Image, Listener, ListenerKey, Namespace, ProbeStatus, Process, RemoteName, Silence, Symptom,
-    UnixListener,
+    CompleteSet, Container, Fact, Host, Image, Listener, ListenerKey, Member, Namespace, Object, ProbeStatus, Process,
+    RemoteName, Silence, Symptom, UnixListener,
 };
-use crate::model::id::{ContainerId, HostId, ImageId, Netns, ProcessId};
+use crate::model::id::{ClusterId, ContainerId, HostId, ImageId, Netns, ProcessId};
 use crate::model::key::FactKey;
 use crate::model::services::ServiceRule;
 
 use flow_table::FlowChange;
 pub use flow_table::FlowTable;
 pub use networking::NetworkKind;
+pub use replicas::{Replica, ReplicaNames};
 
 /// A change of one key of an origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,6 +67,14 @@ pub struct HostGraph {
     pub symptoms: FactMap<u32, Symptom>,
     /// The silences that the host has set or verified.
     pub silences: FactMap<u64, Silence>,
+    /// The Kubernetes cluster and the Swarm that the host belongs to.
+    pub members: FactMap<ClusterId, Member>,
+    /// The pods of the host, as their API server describes them.
+    pub pods: FactMap<u64, Object>,
+    /// The objects of the clusters that the host watches. Readers use [`Cluster::objects`](crate::Cluster::objects) instead.
+    pub objects: FactMap<u64, Object>,
+    /// The clusters whose objects are complete.
+    pub complete_sets: FactMap<ClusterId, CompleteSet>,
     /// State of the probe's sources.
     pub status: Arc<ProbeStatus>,
 }
@@ -117,6 +127,10 @@ impl HostGraph {
             services: Arc::default(),
             symptoms: Arc::default(),
             silences: Arc::default(),
+            members: Arc::default(),
+            pods: Arc::default(),
+            objects: Arc::default(),
+            complete_sets: Arc::default(),
             status: Arc::default(),
         }
     }
@@ -158,6 +172,10 @@ impl HostGraph {
             Fact::Namespace(it) => put(&mut self.namespaces, it.netns, it),
             Fact::RemoteName(it) => put(&mut self.names, it.address, it.bounded()),
             Fact::Services(rules) => set(&mut self.services, rules),
+            Fact::Member(it) => put(&mut self.members, it.cluster.clone(), it),
+            Fact::Pod(it) => put(&mut self.pods, it.number(), it.bounded()),
+            Fact::Object(it) => put(&mut self.objects, it.number(), it.bounded()),
+            Fact::CompleteSet(it) => put(&mut self.complete_sets, it.cluster.clone(), it),
             Fact::Summary(_) => false,
         }
     }
@@ -184,6 +202,10 @@ impl HostGraph {
             FactKey::Namespace(netns) => remove(&mut self.namespaces, netns),
             FactKey::RemoteName(address) => remove(&mut self.names, address),
             FactKey::Services => set(&mut self.services, Vec::new()),
+            FactKey::Member(cluster) => remove(&mut self.members, cluster),
+            FactKey::Pod(number) => remove(&mut self.pods, number),
+            FactKey::Object(number) => remove(&mut self.objects, number),
+            FactKey::CompleteSet(cluster) => remove(&mut self.complete_sets, cluster),
             FactKey::Summary => false,
         }
     }
@@ -222,6 +244,12 @@ impl HostGraph {
         let is_inside = |id| self.processes.get(id).is_some_and(|it| it.container.as_ref() == Some(&container.id));
         let shared = self.unix_listeners.values().find(|it| is_inside(&it.owner) && it.is_shared_by(container))?;
         Some(&shared.path)
+    }
+
+    /// The Kubernetes cluster that the host belongs to.
+    #[must_use]
+    pub fn kubernetes(&self) -> Option<&ClusterId> {
+        self.members.keys().take(Member::PER_HOST_MAX).find(|cluster| cluster.is_kubernetes())
     }
 
     /// Name of the host for people: its host name, or its peer id until the name is known.

@@ -152,6 +152,28 @@ id! {
     ImageId
 }
 
+id! {
+    /// Id of a Kubernetes cluster, which is the UID of its namespace `kube-system`, or of a Swarm.
+    ClusterId
+}
+
+impl ClusterId {
+    /// Prefix of the ids of Swarms.
+    pub const SWARM: &str = "swarm-";
+
+    /// Whether this is a Kubernetes cluster.
+    #[must_use]
+    pub fn is_kubernetes(&self) -> bool {
+        !self.0.starts_with(Self::SWARM)
+    }
+
+    /// The first eight characters, which tell the clusters of one mesh apart.
+    #[must_use]
+    pub fn short(&self) -> &str {
+        self.0.get(..8).unwrap_or(&self.0)
+    }
+}
+
 impl ContainerId {
     /// Prefix of the ids of systemd's services.
     pub const SERVICE: &str = "unit-";

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::str::FromStr;
 
 use crate::model::fact::{Direction, Fact, FlowKey, FlowOwner, ListenerKey, Protocol};
-use crate::model::id::{ContainerId, ImageId, Netns, ProcessId};
+use crate::model::id::{ClusterId, ContainerId, ImageId, Netns, ProcessId};
 
 /// Identifies a fact within its origin.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -35,6 +35,14 @@ pub enum FactKey {
     RemoteName(IpAddr),
     /// Rules that name services outside the cluster.
     Services,
+    /// The membership in a cluster.
+    Member(ClusterId),
+    /// A pod of the host, by its [number](crate::model::fact::Object::number).
+    Pod(u64),
+    /// An object of a cluster, by its number.
+    Object(u64),
+    /// The end of the objects of a cluster. It is ordered after them, so it is published after them.
+    CompleteSet(ClusterId),
     /// The summary of the metrics.
     Summary,
     /// The probe's status.
@@ -58,6 +66,10 @@ impl Fact {
             Self::Namespace(namespace) => FactKey::Namespace(namespace.netns),
             Self::RemoteName(name) => FactKey::RemoteName(name.address),
             Self::Services(_) => FactKey::Services,
+            Self::Member(member) => FactKey::Member(member.cluster.clone()),
+            Self::Pod(pod) => FactKey::Pod(pod.number()),
+            Self::Object(object) => FactKey::Object(object.number()),
+            Self::CompleteSet(set) => FactKey::CompleteSet(set.cluster.clone()),
             Self::Summary(_) => FactKey::Summary,
             Self::Status(_) => FactKey::Status,
         }
@@ -78,6 +90,10 @@ impl fmt::Display for FactKey {
             Self::Container(id) => write!(f, "container/{id}"),
             Self::Image(id) => write!(f, "image/{id}"),
             Self::Process(id) => write!(f, "process/{id}"),
+            Self::Member(cluster) => write!(f, "member/{cluster}"),
+            Self::Pod(number) => write!(f, "pod/{number}"),
+            Self::Object(number) => write!(f, "object/{number}"),
+            Self::CompleteSet(cluster) => write!(f, "complete/{cluster}"),
             Self::Summary => f.write_str("summary"),
             Self::Listener(ListenerKey { netns, protocol, address, port }) => {
                 write!(f, "listener/{}/{}/{address}/{port}", netns.0, protocol.as_str())
@@ -87,6 +103,7 @@ impl fmt::Display for FactKey {
                 match flow.owner {
                     FlowOwner::Process(id) => write!(f, "{id}")?,
                     FlowOwner::Netns(netns) => write!(f, "net.{}", netns.0)?,
+                    FlowOwner::Forwarded(server) => write!(f, "to.{server}")?,
                 }
                 let direction = match flow.direction {
                     Direction::Incoming => "incoming",
@@ -122,6 +139,10 @@ fn parse(text: &str) -> Option<FactKey> {
         "name" => FactKey::RemoteName(rest.parse().ok()?),
         "symptom" => FactKey::Symptom(rest.parse().ok()?),
         "silence" => FactKey::Silence(rest.parse().ok()?),
+        "member" => FactKey::Member(ClusterId::new(rest).ok()?),
+        "pod" => FactKey::Pod(rest.parse().ok()?),
+        "object" => FactKey::Object(rest.parse().ok()?),
+        "complete" => FactKey::CompleteSet(ClusterId::new(rest).ok()?),
         "unix" => FactKey::UnixListener(rest.parse().ok()?),
         "container" => FactKey::Container(ContainerId::new(rest).ok()?),
         "image" => FactKey::Image(ImageId::new(rest).ok()?),
@@ -176,9 +197,10 @@ fn process(text: &str) -> Option<ProcessId> {
 }
 
 fn owner(text: &str) -> Option<FlowOwner> {
-    match text.strip_prefix("net.") {
-        Some(netns) => Some(FlowOwner::Netns(Netns(netns.parse().ok()?))),
-        None => process(text).map(FlowOwner::Process),
+    match split_at(text, b'.')? {
+        ("net", netns) => Some(FlowOwner::Netns(Netns(netns.parse().ok()?))),
+        ("to", server) => Some(FlowOwner::Forwarded(server.parse().ok()?)),
+        _ => process(text).map(FlowOwner::Process),
     }
 }
 
@@ -224,7 +246,7 @@ mod tests {
             "services/x",
             "netns/",
             "name/web",
-            "pod/1",
+            "volume/1",
             "process/1",
             "flow/1.2/outgoing/tcp/10.0.0.2",
             "flow/1.2/up/tcp/::1/1/9",

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::fact::{Container, Fact, Image, OmittedEntries, Process, SymptomKind};
+use super::fact::{Container, Fact, Image, OmittedEntries, Process, SymptomKind, TroubleKind};
 
 /// The texts to remove. The default removes nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -36,7 +36,13 @@ impl Redaction {
                     edge.server_change.clear();
                 }
             }
-            // These facts come from the kernel, from DNS and from the settings of a peer.
+            // The error of a runtime can quote a command or a variable.
+            Fact::Pod(object) | Fact::Object(object) if self.env || self.args => {
+                if let Some(trouble) = object.trouble.as_mut().filter(|it| it.kind == TroubleKind::NotStarting) {
+                    "its host does not publish the reason".clone_into(&mut trouble.detail);
+                }
+            }
+            // These facts come from the kernel, from DNS, from the state of an orchestrator and from the settings of a peer.
             Fact::Host(_)
             | Fact::Listener(_)
             | Fact::UnixListener(_)
@@ -46,6 +52,10 @@ impl Redaction {
             | Fact::Namespace(_)
             | Fact::RemoteName(_)
             | Fact::Services(_)
+            | Fact::Member(_)
+            | Fact::Pod(_)
+            | Fact::Object(_)
+            | Fact::CompleteSet(_)
             | Fact::Summary(_)
             | Fact::Status(_) => {}
         }
@@ -80,6 +90,7 @@ impl Redaction {
             runtime: _,
             user: _,
             init_pid: _,
+            owner: _,
         } = container;
         if self.env {
             (*env, *more_env) = (BTreeMap::new(), 0);

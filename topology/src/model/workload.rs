@@ -7,10 +7,14 @@ use std::borrow::Cow;
 
 use crate::model::fact::Container;
 use crate::model::image_name::image_name;
-use generated_names::{is_generated, workload};
+use generated_names::is_generated;
+pub use generated_names::{cron_job_of, is_scheduled_run, stable_pod_name, workload as workload_of_pod};
 
 /// The end of the name of a workload whose containers `compose run` has started. The name of a service contains no colon.
 const ONE_OFF: &str = ":run";
+
+/// Stands for the stack in the subject of a Swarm service that has none. Its tasks move between hosts.
+pub(crate) const WITHOUT_STACK: &str = "swarm";
 
 /// The workload of a container. Its replicas and its replacements have the same one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,7 +70,10 @@ impl<'a> Workload<'a> {
         ORCHESTRATORS.into_iter().find_map(|(orchestrator, project, name)| {
             let (name, project) = (label(name)?, label(project).unwrap_or_default());
             let name = match orchestrator {
-                Orchestrator::Kubernetes => workload(name).into(),
+                Orchestrator::Kubernetes => {
+                    let known = container.owner.as_ref().and_then(|owner| owner.workload.as_deref());
+                    known.unwrap_or_else(|| workload_of_pod(name)).into()
+                }
                 Orchestrator::Swarm => {
                     name.strip_prefix(project).and_then(|rest| rest.strip_prefix('_')).unwrap_or(name).into()
                 }
@@ -93,8 +100,12 @@ impl<'a> Workload<'a> {
 
     /// Its name as the subject of problems, see [`Party::name`](super::fact::Party::name).
     pub(crate) fn subject(&self, host_name: &str) -> String {
-        let is_in_project = matches!(self.kind, WorkloadKind::Orchestrated(_)) && !self.project.is_empty();
-        format!("{}/{}", if is_in_project { self.project } else { host_name }, self.name)
+        let place = match (self.kind, self.project) {
+            (WorkloadKind::Orchestrated(Orchestrator::Swarm), "") => WITHOUT_STACK,
+            (WorkloadKind::Orchestrated(_), project) if !project.is_empty() => project,
+            _ => host_name,
+        };
+        format!("{place}/{}", self.name)
     }
 }
 
@@ -109,6 +120,21 @@ pub fn service_name(workload: &str) -> &str {
 pub fn is_sandbox(container: &Container) -> bool {
     let (label, value) = labels::POD_SANDBOX;
     container.labels.get(label).is_some_and(|kind| kind == value)
+}
+
+/// Whether a Kubernetes namespace contains infrastructure.
+#[must_use]
+pub fn is_system_namespace(namespace: &str) -> bool {
+    namespace == "scope"
+        || namespace.starts_with("kube-")
+        || namespace.starts_with("openshift-")
+        || namespace.ends_with("-system")
+}
+
+/// The UID of the pod that a container or a sandbox belongs to.
+#[must_use]
+pub fn pod_uid(container: &Container) -> Option<&str> {
+    container.labels.get(labels::POD_UID).map(String::as_str)
 }
 
 /// The name of a container among the replicas of its workload. A container that replaces this one has the same name.

@@ -1,5 +1,7 @@
 //! Collects the findings about each subject, and joins the subjects that have one cause.
 
+mod objects;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::HashMap;
@@ -14,6 +16,7 @@ use crate::describe::summary::container_label;
 use crate::model::fact::{Container, Degradation, Direction, FailingEdge, Failure, Party, Symptom, SymptomKind, Worse};
 use crate::model::id::{HostId, Timestamp};
 use crate::model::liveness::HostLiveness;
+use crate::model::workload::{is_sandbox, labels};
 
 /// An effect can be noticed this many milliseconds before its cause, because hosts sample at intervals.
 const EFFECT_EARLIER_MS: u64 = 60_000;
@@ -51,10 +54,12 @@ impl<'a> Cases<'a> {
     pub(super) fn of(cluster: &'a Cluster) -> Self {
         let mut cases = Self { cluster, cases: BTreeMap::new(), lost: BTreeMap::new() };
         LostHosts::of(cluster).iter().for_each(|hosts| cases.add_lost(hosts));
-        let symptoms = || {
-            let live = cluster.hosts().map(|(_, host)| host).filter(|host| host.life.is_live());
-            live.flat_map(|host| host.graph.symptoms.values().take(Symptom::PER_HOST_MAX).map(move |it| (host, &**it)))
-        };
+        let live = cluster.hosts().map(|(_, host)| host).filter(|host| host.life.is_live());
+        let all =
+            live.flat_map(|host| host.graph.symptoms.values().take(Symptom::PER_HOST_MAX).map(move |it| (host, it)));
+        let all: Vec<_> = all.map(|(host, symptom)| (host, objects::qualified_symptom(cluster, symptom))).collect();
+        let symptoms = || all.iter().map(|(host, symptom)| (*host, &**symptom));
+        cases.add_troubles();
         let mut of_clients = Vec::new();
         for (host, symptom) in symptoms().filter(|(_, symptom)| !matches!(symptom.kind, SymptomKind::Failing(_))) {
             match &symptom.kind {
@@ -83,6 +88,9 @@ impl<'a> Cases<'a> {
             failing.iter().filter(|(host, symptom, edge)| edge.has_worked && cases.may_be_dns(host, symptom, edge));
         let is_dns_down = unresolved.map(|(.., edge)| &edge.server.name).collect::<BTreeSet<_>>().len() > 1;
         for (host, symptom, edge) in failing {
+            if cases.add_empty_service(host, symptom, edge) {
+                continue;
+            }
             if is_dns_down && cases.may_be_dns(host, symptom, edge) {
                 cases.add_between(rules::DNS, rules::of_dns(), host, symptom, edge);
             } else if let Some((departed, rule)) = cases.departed_host(edge) {
@@ -290,8 +298,11 @@ impl<'a> Cases<'a> {
     /// The container of a party, or its successor.
     fn replica_of(&self, party: &Party) -> Option<&'a Container> {
         let graph = &self.cluster.host(party.host.as_ref()?).filter(|_| party.container.is_some())?.graph;
-        let replicas = graph.containers.values().filter(|it| Party::of_container(graph, it).name == party.name);
+        let replicas = graph.containers.values().filter(|it| {
+            !is_sandbox(it) && objects::qualified(self.cluster, Party::of_container(graph, it)).name == party.name
+        });
         self.container_of(party)
+            .filter(|it| !is_sandbox(it))
             .or_else(|| replicas.max_by_key(|it| (it.state.has_processes(), it.created_at)).map(AsRef::as_ref))
     }
 
@@ -332,15 +343,14 @@ impl<'a> Cases<'a> {
                 let Some(server) = edge.server.container() else { continue };
                 let subject = containers.get(&server.id).or_else(|| self.lost.get(edge.server.peer()?));
                 let Some(case) = subject.and_then(|subject| self.cases.get_mut(subject)) else { continue };
-                match &edge.client {
-                    Endpoint::Process { process, .. } => {
-                        case.affected.insert(Party::of_process(&host.graph, process).name)
+                let client = match &edge.client {
+                    Endpoint::Process { process, .. } if !process.is_kubelet() => {
+                        Party::of_process(&host.graph, process)
                     }
-                    Endpoint::Container { container, .. } => {
-                        case.affected.insert(Party::of_container(&host.graph, container).name)
-                    }
-                    _ => false,
+                    Endpoint::Container { container, .. } => Party::of_container(&host.graph, container),
+                    _ => continue,
                 };
+                case.affected.insert(objects::qualified(self.cluster, client).name);
             }
         }
     }
@@ -444,6 +454,9 @@ fn own_party(host: &HostEntry, symptom: &Symptom) -> Party {
 /// A finding as evidence. It names the replica.
 fn sentence(host: &HostEntry, party: &Party, container: Option<&Container>, rule: &Rule) -> String {
     match container {
+        Some(container) if let Some(pod) = container.labels.get(labels::POD_NAME) => {
+            format!("{}/{pod}/{} {}", host.graph.name(), container_label(container), rule.predicate)
+        }
         Some(container) => format!("{}/{} {}", host.graph.name(), container_label(container), rule.predicate),
         None => format!("{} {}", party.name, rule.predicate),
     }

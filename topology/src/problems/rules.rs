@@ -1,7 +1,8 @@
 //! The table of rules: the words and the weight of each kind of finding.
 
 use crate::model::fact::{
-    Container, ContainerExit, Degradation, ExitCause, FailingEdge, Failure, Limit, SymptomKind, Worse,
+    Container, ContainerExit, Degradation, ExitCause, FailingEdge, Failure, Limit, SymptomKind, Trouble, TroubleKind,
+    Worse,
 };
 use crate::model::units::{latency, whole_size};
 
@@ -66,6 +67,26 @@ pub(super) fn of_symptom(symptom: &SymptomKind, container: Option<&Container>) -
         }
         SymptomKind::Failing(edge) => rule("wrong-destination", CauseOrEffect, MAY_HARM, of_client(edge)),
     }
+}
+
+/// The rule for what an orchestrator knows to be wrong.
+pub(super) fn of_trouble(Trouble { kind, detail, .. }: &Trouble) -> Rule {
+    use Weight::{Cause, Sign};
+    let (kind, weight, predicate) = match kind {
+        TroubleKind::MissingImage => ("missing-image", Cause, "cannot get its image"),
+        TroubleKind::Unschedulable => ("unschedulable", Cause, "cannot be scheduled"),
+        TroubleKind::NotStarting => ("not-starting", Cause, "cannot start"),
+        TroubleKind::Evicted => ("evicted", Cause, "was evicted"),
+        TroubleKind::NodeNotReady => ("node-not-ready", Cause, "is not ready as a node"),
+        TroubleKind::NotReady => ("not-ready", Sign, "is not ready"),
+        TroubleKind::StuckRollout => ("stuck-rollout", Sign, "is stuck in a rollout"),
+    };
+    rule(kind, weight, HARMS, format!("{predicate}: {}", detail.trim_end_matches('.')))
+}
+
+/// The rule for a Kubernetes Service at which clients fail.
+pub(super) fn of_empty_service(service: &str) -> Rule {
+    rule("no-endpoints", Weight::Sign, MAY_HARM, format!("is called, but the Service {service} has no endpoints"))
 }
 
 fn of_requests(Degradation { worse, is_gross, .. }: &Degradation) -> Rule {

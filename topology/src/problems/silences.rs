@@ -58,7 +58,7 @@ impl Silences {
         for problem in problems {
             // The subject of several lost hosts is the first one. A silence from before their loss means only this host.
             let names_it = |it: &ActiveSilence| {
-                it.subject == problem.subject && (problem.kind != HOST_LOST || it.from >= problem.since)
+                means(&it.subject, &problem.subject) && (problem.kind != HOST_LOST || it.from >= problem.since)
             };
             let for_all = self.0.iter().find(|it| it.host.is_none() && names_it(it));
             let on = |host: &HostId| {
@@ -71,4 +71,11 @@ impl Silences {
             problem.silence = for_all.or_else(on_each).cloned();
         }
     }
+}
+
+/// Whether a name means a subject. `shop/web` also means `shop@1a2b3c4d/web`, which is its subject while the mesh has a second cluster.
+fn means(name: &str, subject: &str) -> bool {
+    let unqualified =
+        || subject.split_once('@').and_then(|(namespace, rest)| Some((namespace, rest.split_once('/')?.1)));
+    name == subject || name.split_once('/').is_some_and(|parts| Some(parts) == unqualified())
 }

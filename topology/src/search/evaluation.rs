@@ -15,7 +15,7 @@ use crate::describe::metric::{self, SampleSelection};
 use crate::describe::summary;
 use crate::model::id::Timestamp;
 use crate::view::node::{Node, NodeId, NodeSubject};
-use crate::view::{View, ViewKind, condition, part};
+use crate::view::{Projection, View, ViewKind, condition};
 
 /// The selected nodes, with the reasons.
 type Selection<'a> = HashMap<&'a NodeId, Vec<String>>;
@@ -123,7 +123,7 @@ impl<'a> SearchedView<'a> {
 
     /// All texts that a node has in a field.
     pub(super) fn texts<'b>(&'b self, field: TextField, node: &'b Node) -> impl Iterator<Item = Cow<'b, str>> {
-        self.subjects(node).flat_map(move |subject| values::texts(field, node, subject))
+        self.subjects(node).flat_map(move |subject| values::texts(field, node, subject, self.cluster.objects()))
     }
 
     fn numbers<'b>(&'b self, field: NumberField, node: &'b Node) -> impl Iterator<Item = f64> {
@@ -167,31 +167,42 @@ fn number(value: u64) -> f64 {
 /// The containers or processes in each group of a view.
 fn members(view: &View, cluster: &Cluster) -> HashMap<NodeId, Vec<NodeSubject>> {
     let (kind, options) = (view.kind(), view.options());
+    let ids = Projection::new(kind, cluster);
     let mut members: HashMap<NodeId, Vec<NodeSubject>> = HashMap::default();
     let mut add = |group: Option<NodeId>, subject: NodeSubject| {
         if let Some(group) = group {
             members.entry(group).or_default().push(subject);
         }
     };
+    for node in view.nodes() {
+        if let NodeSubject::Collection(collection) = &node.subject {
+            collection.containers().for_each(|container| add(Some(node.id.clone()), container));
+        }
+    }
     for (peer, entry) in cluster.hosts() {
         let graph = &entry.graph;
         match kind {
             ViewKind::ProcessesByName => {
                 for process in graph.processes.values() {
                     let container = graph.container_of(process).cloned();
-                    let group = part::of_process(kind, peer, process, container.as_deref());
+                    let group = ids.process(peer, process, container.as_deref());
                     let (peer, host, process) = (peer.clone(), graph.host.clone(), process.clone());
                     add(group, NodeSubject::Process { peer, host, process, container });
                 }
             }
             ViewKind::ContainersByImage | ViewKind::ContainersByHostname => {
                 for container in graph.containers.values().filter(|container| options.show(container)) {
-                    let group = part::of_container(kind, peer, container);
+                    let group = ids.container(peer, container);
                     let (peer, host, container) = (peer.clone(), graph.host.clone(), container.clone());
                     add(group, NodeSubject::Container { peer, host, container });
                 }
             }
-            ViewKind::Processes | ViewKind::Containers | ViewKind::Hosts => {}
+            ViewKind::Processes
+            | ViewKind::Containers
+            | ViewKind::Workloads
+            | ViewKind::Pods
+            | ViewKind::Services
+            | ViewKind::Hosts => {}
         }
     }
     members
@@ -202,7 +213,7 @@ fn listeners(kind: ViewKind, cluster: &Cluster) -> HashMap<NodeId, BTreeSet<u16>
     let mut ports: HashMap<NodeId, BTreeSet<u16>> = HashMap::default();
     for (peer, entry) in cluster.hosts() {
         for (listener, process, container) in entry.graph.listening_processes() {
-            if let Some(node) = part::of_process(kind, peer, process, container) {
+            if let Some(node) = Projection::new(kind, cluster).process(peer, process, container) {
                 ports.entry(node).or_default().insert(listener.port);
             }
         }

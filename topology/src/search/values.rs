@@ -3,9 +3,11 @@
 use std::borrow::Cow;
 
 use super::fields::TextField;
+use crate::cluster::objects::ObjectSets;
 use crate::describe::summary::{container_label, label};
 use crate::describe::{metadata, names, proxy_urls};
 use crate::model::fact::{Container, Host, Process};
+use crate::model::workload::labels;
 use crate::view::condition;
 use crate::view::node::{Node, NodeSubject};
 
@@ -28,7 +30,7 @@ impl<'a> Facts<'a> {
                 Self { host: Some(host), container: Some(container), ..Self::default() }
             }
             NodeSubject::Pseudo { host } => Self { host: host.as_deref(), ..Self::default() },
-            NodeSubject::Group { .. } | NodeSubject::Service { .. } => Self::default(),
+            NodeSubject::Group { .. } | NodeSubject::Collection(_) | NodeSubject::Service { .. } => Self::default(),
         }
     }
 }
@@ -42,7 +44,12 @@ fn owned<'a>(texts: impl IntoIterator<Item = String>) -> Vec<Cow<'a, str>> {
 }
 
 /// The texts in a field. `subject` is that of the node, or a member of it if the node is a group.
-pub(super) fn texts<'a>(field: TextField, node: &Node, subject: &'a NodeSubject) -> Vec<Cow<'a, str>> {
+pub(super) fn texts<'a>(
+    field: TextField,
+    node: &Node,
+    subject: &'a NodeSubject,
+    objects: &ObjectSets,
+) -> Vec<Cow<'a, str>> {
     let Facts { host, container, process } = Facts::of(subject);
     let containers = container.into_iter();
     match field {
@@ -63,6 +70,13 @@ pub(super) fn texts<'a>(field: TextField, node: &Node, subject: &'a NodeSubject)
         TextField::State => borrowed(containers.map(|it| metadata::state(it.state))),
         TextField::Health => borrowed(containers.map(|it| metadata::health(it.health))),
         TextField::Label => owned(containers.flat_map(|it| &it.labels).map(|(name, value)| format!("{name}={value}"))),
+        // A collection has its project even without a container.
+        TextField::LabelValue(names)
+            if names.contains(&labels::POD_NAMESPACE)
+                && let NodeSubject::Collection(it) = subject =>
+        {
+            owned(it.project().map(|(_, cluster, project)| objects.qualified(cluster, project)))
+        }
         TextField::LabelValue(names) => {
             let values = containers.flat_map(|it| names.iter().filter_map(move |name| it.labels.get(*name)));
             borrowed(values.map(String::as_str))
@@ -88,6 +102,10 @@ fn names<'a>(node: &Node, subject: &'a NodeSubject) -> Vec<Cow<'a, str>> {
         NodeSubject::Process { process, .. } => borrowed([process.name.as_str()]),
         NodeSubject::Container { container, .. } => borrowed([container_label(container), &container.name]),
         NodeSubject::Group { .. } => owned([label(node).0]),
+        NodeSubject::Collection(it) => {
+            let name = label(node).0;
+            owned(it.project().map(|(.., project)| format!("{project}/{name}")).into_iter().chain([name]))
+        }
         NodeSubject::Service { .. } | NodeSubject::Pseudo { .. } => owned(<[String; 2]>::from(label(node))),
     }
 }
@@ -110,7 +128,10 @@ fn id(subject: &NodeSubject) -> Option<String> {
         NodeSubject::Host { peer, .. } => Some(peer.to_string()),
         NodeSubject::Process { process, .. } => Some(process.id.pid.to_string()),
         NodeSubject::Container { container, .. } => Some(container.id.to_string()),
-        NodeSubject::Group { .. } | NodeSubject::Service { .. } | NodeSubject::Pseudo { .. } => None,
+        NodeSubject::Group { .. }
+        | NodeSubject::Collection(_)
+        | NodeSubject::Service { .. }
+        | NodeSubject::Pseudo { .. } => None,
     }
 }
 

@@ -1,28 +1,39 @@
 //! Whether a host, container or process is in trouble, and how old it is. The search and the live stream both use this.
 
+use std::collections::BTreeSet;
+
 use crate::cluster::Cluster;
-use crate::model::fact::{ContainerHealth, ContainerState};
+use crate::model::fact::{Container, ContainerHealth, ContainerState};
 use crate::model::id::Timestamp;
 use crate::view::node::NodeSubject;
 
 /// Length of a clock tick in milliseconds. The kernel reports start times in hundredths of a second (`USER_HZ`, time(7)).
 const TICK_MS: u64 = 10;
 
-/// The reasons why a container needs attention. A process has the reasons of its container.
+/// The reasons why a container needs attention. A process has the reasons of its container, and a collection those of its replicas.
 pub fn troubles(subject: &NodeSubject) -> impl Iterator<Item = &'static str> {
-    let container = match subject {
-        NodeSubject::Container { container, .. } => Some(container),
-        NodeSubject::Process { container, .. } => container.as_ref(),
-        _ => None,
+    let mut troubles: Vec<&str> = match subject {
+        NodeSubject::Container { container, .. } | NodeSubject::Process { container: Some(container), .. } => {
+            of_container(container).collect()
+        }
+        NodeSubject::Collection(collection) => {
+            let containers = collection.replicas.iter().filter(|it| it.is_active()).flat_map(|it| &it.containers);
+            containers.flat_map(|it| of_container(it)).chain(collection.troubles().map(|it| it.kind.words())).collect()
+        }
+        _ => Vec::new(),
     };
-    let troubles = container.into_iter().flat_map(|container| {
-        [
-            (container.state == ContainerState::Restarting).then_some("restarting"),
-            (container.health == Some(ContainerHealth::Unhealthy)).then_some("unhealthy"),
-            container.is_out_of_memory().then_some("out of memory"),
-        ]
-    });
-    troubles.flatten()
+    let mut known = BTreeSet::new();
+    troubles.retain(|trouble| known.insert(*trouble));
+    troubles.into_iter()
+}
+
+fn of_container(container: &Container) -> impl Iterator<Item = &'static str> {
+    let troubles = [
+        (container.state == ContainerState::Restarting).then_some("restarting"),
+        (container.health == Some(ContainerHealth::Unhealthy)).then_some("unhealthy"),
+        container.is_out_of_memory().then_some("out of memory"),
+    ];
+    troubles.into_iter().flatten()
 }
 
 /// When a container was created, or a host or process was started, by this peer's clock. `None` if this is unknown.
@@ -36,7 +47,10 @@ pub fn created_at(subject: &NodeSubject, cluster: &Cluster) -> Option<Timestamp>
             Timestamp(known(host.booted_at)?.0.saturating_add(since_boot))
         }
         NodeSubject::Container { container, .. } => known(container.created_at)?,
-        NodeSubject::Group { .. } | NodeSubject::Service { .. } | NodeSubject::Pseudo { .. } => return None,
+        NodeSubject::Group { .. }
+        | NodeSubject::Collection(_)
+        | NodeSubject::Service { .. }
+        | NodeSubject::Pseudo { .. } => return None,
     };
     Some(cluster.host(subject.peer()?)?.clock.ours(at))
 }

@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use foldhash::HashMap;
 
+use super::ViewKind;
+use super::collection::Collection;
 use super::options::UnconnectedNodes;
 use crate::model::id::HostId;
 use crate::model::liveness::HostLiveness;
@@ -90,7 +92,7 @@ impl Vertex {
         self.held.iter().flat_map(|(_, share)| &share.targets).copied()
     }
 
-    /// The node's subject and liveness, merged from all shares. For a group, the member counts are added up. For any
+    /// The node's subject and liveness, merged from all shares. For a group, the member counts are added up, and collections are joined. For any
     /// other node, the share of the host with the best liveness is used. If several hosts have the same liveness, the
     /// share of the host with the smallest id is used.
     fn subject(&self) -> Option<(NodeSubject, HostLiveness)> {
@@ -108,6 +110,15 @@ impl Vertex {
                 let hosts = self.held.iter().flat_map(|(_, share)| share.image_hosts()).cloned().collect();
                 NodeSubject::Group { members: total, hosts }
             }
+            NodeSubject::Collection(_) => {
+                let mut all = Collection::default();
+                for (_, share) in &self.held {
+                    if let Some(NodeSubject::Collection(more)) = &share.subject {
+                        all.merge(more.clone());
+                    }
+                }
+                NodeSubject::Collection(all)
+            }
             other => other.clone(),
         };
         Some((subject, best.life))
@@ -117,6 +128,7 @@ impl Vertex {
 /// The vertices and nodes of a view.
 #[derive(Debug)]
 pub(super) struct ViewJoin {
+    kind: ViewKind,
     unconnected: UnconnectedNodes,
     places: HashMap<NodeId, VertexIndex>,
     vertices: Vec<Vertex>,
@@ -129,8 +141,9 @@ pub(super) struct ViewJoin {
 }
 
 impl ViewJoin {
-    pub(super) fn new(unconnected: UnconnectedNodes) -> Self {
+    pub(super) fn new(kind: ViewKind, unconnected: UnconnectedNodes) -> Self {
         Self {
+            kind,
             unconnected,
             places: HashMap::default(),
             vertices: Vec::new(),
@@ -229,7 +242,10 @@ impl ViewJoin {
     fn on_new_shares(&mut self, place: VertexIndex) {
         self.touch(place);
         let vertex = self.vertex_mut(place);
-        let is_known = vertex.held.iter().any(|(_, share)| share.subject.is_some());
+        let is_known = vertex.held.iter().any(|(_, share)| match &share.subject {
+            Some(NodeSubject::Collection(collection)) => !collection.is_filtered,
+            other => other.is_some(),
+        });
         if is_known != std::mem::replace(&mut vertex.is_known, is_known) {
             self.touch_neighbours(place);
         }
@@ -299,7 +315,8 @@ impl ViewJoin {
         }
         let is_known = |place: &VertexIndex| self.vertex(*place).is_known;
         let mut targets: Vec<VertexIndex> = vertex.targets().filter(is_known).collect();
-        let must_connect = vertex.id.is_pseudo() || self.unconnected == UnconnectedNodes::Hide;
+        let is_only_client = self.kind == ViewKind::Services && matches!(vertex.id, NodeId::Workload(_));
+        let must_connect = vertex.id.is_pseudo() || is_only_client || self.unconnected == UnconnectedNodes::Hide;
         if must_connect && targets.is_empty() && !vertex.pointers.iter().any(is_known) {
             return None;
         }

@@ -13,6 +13,12 @@ pub enum ViewKind {
     ContainersByImage,
     /// One node per host name of containers.
     ContainersByHostname,
+    /// One node per workload.
+    Workloads,
+    /// One node per Kubernetes pod.
+    Pods,
+    /// One node per Kubernetes Service. A client without a Service is shown as its workload.
+    Services,
     /// One node per host.
     Hosts,
 }
@@ -43,13 +49,16 @@ pub struct ViewDescriptor {
 
 impl ViewKind {
     /// All kinds, ordered by id.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 9] = [
         Self::Containers,
         Self::ContainersByHostname,
         Self::ContainersByImage,
         Self::Hosts,
+        Self::Pods,
         Self::Processes,
         Self::ProcessesByName,
+        Self::Services,
+        Self::Workloads,
     ];
 
     /// The table of views.
@@ -64,6 +73,9 @@ impl ViewKind {
             Self::ContainersByHostname => {
                 ("containers-by-hostname", "by DNS name", Containers, Some(Self::Containers), 0)
             }
+            Self::Pods => ("pods", "Pods", Containers, None, 3),
+            Self::Services => ("services", "Services", Containers, None, 3),
+            Self::Workloads => ("workloads", "Workloads", Containers, None, 3),
             Self::Hosts => ("hosts", "Hosts", Hosts, None, 4),
         };
         ViewDescriptor { id, name, members, parent, rank }
@@ -79,6 +91,12 @@ impl ViewKind {
     #[must_use]
     pub fn members(self) -> ViewMembers {
         self.descriptor().members
+    }
+
+    /// Whether its nodes are [collections](super::collection::Collection) of replicas.
+    #[must_use]
+    pub fn has_collections(self) -> bool {
+        matches!(self, Self::Workloads | Self::Pods | Self::Services)
     }
 
     /// The kind with this id.

@@ -15,6 +15,7 @@ use crate::model::id::{ContainerId, HostId, ImageId, text_schema};
 use crate::model::liveness::HostLiveness;
 use crate::model::services::Service;
 use crate::view::ViewKind;
+use crate::view::collection::Collection;
 
 /// Identifies a node within one view. Written as text, it has the format of Weave Scope, but with the peer id instead
 /// of the host name. Processes and containers can have any name. If such a name looks like another kind of id, it gets
@@ -35,6 +36,12 @@ pub enum NodeId {
     ProcessName(Arc<str>),
     /// All containers with this host name.
     Hostname(Arc<str>),
+    /// A pod, by its UID.
+    Pod(Arc<str>),
+    /// A workload: `CLUSTER/PROJECT/NAME`. A single container has its peer in place of the cluster.
+    Workload(Arc<str>),
+    /// A Kubernetes Service: `CLUSTER/NAMESPACE/NAME`.
+    KubernetesService(Arc<str>),
     /// Clients on the Internet.
     InternetIn,
     /// Servers on the Internet.
@@ -71,7 +78,7 @@ impl NodeId {
         matches!(self, Self::InternetIn | Self::InternetOut | Self::Service(_) | Self::Unknown(..))
     }
 
-    /// The kind of view that an id belongs to. Only ids of hosts, containers, images, processes and
+    /// The kind of view that an id belongs to. Only ids of hosts, containers, images, collections, processes and
     /// [`Self::Uncontained`] show their kind. For all other texts, the result is `None`.
     #[must_use]
     pub fn kind_of(text: &str) -> Option<ViewKind> {
@@ -83,6 +90,9 @@ impl NodeId {
             "<host>" => Some(ViewKind::Hosts),
             "<container>" => Some(ViewKind::Containers),
             "<container_image>" => Some(ViewKind::ContainersByImage),
+            "<pod>" => Some(ViewKind::Pods),
+            "<workload>" => Some(ViewKind::Workloads),
+            "<service>" => Some(ViewKind::Services),
             pid => (HostId::new(name).is_ok() && pid.parse::<u32>().is_ok()).then_some(ViewKind::Processes),
         }
     }
@@ -112,12 +122,20 @@ impl NodeId {
             ViewKind::ContainersByImage => {
                 return Some(Self::ImageName(text.strip_suffix(";<container_image>")?.into()));
             }
-            ViewKind::Processes | ViewKind::Containers | ViewKind::Hosts => {}
+            ViewKind::Processes
+            | ViewKind::Containers
+            | ViewKind::Workloads
+            | ViewKind::Pods
+            | ViewKind::Services
+            | ViewKind::Hosts => {}
         }
         let (name, suffix) = text.rsplit_once(';')?;
         match suffix {
             "<host>" => HostId::new(name).ok().map(Self::Host),
             "<container>" => ContainerId::new(name).ok().map(Self::Container),
+            "<pod>" => Some(Self::Pod(name.into())),
+            "<workload>" => Some(Self::Workload(name.into())),
+            "<service>" => Some(Self::KubernetesService(name.into())),
             pid => Some(Self::Process(HostId::new(name).ok()?, pid.parse().ok()?)),
         }
     }
@@ -187,6 +205,9 @@ impl fmt::Display for NodeId {
             Self::ImageName(name) => write!(f, "{name};<container_image>"),
             Self::ProcessName(name) | Self::Hostname(name) if is_ambiguous(name) => write!(f, "{NAME}{name}"),
             Self::ProcessName(name) | Self::Hostname(name) => f.write_str(name),
+            Self::Pod(uid) => write!(f, "{uid};<pod>"),
+            Self::Workload(path) => write!(f, "{path};<workload>"),
+            Self::KubernetesService(path) => write!(f, "{path};<service>"),
             Self::InternetIn => f.write_str(INTERNET_IN),
             Self::InternetOut => f.write_str(INTERNET_OUT),
             Self::Service(name) => write!(f, "{SERVICE}{}", service_text(name)),
@@ -233,6 +254,8 @@ pub enum NodeSubject {
         /// The hosts of the members, ordered by peer. Only groups by image have them.
         hosts: Vec<ImageHost>,
     },
+    /// A pod, a workload or a Kubernetes Service.
+    Collection(Collection),
     /// A known service outside the cluster.
     Service {
         /// Its name, group and icon.
@@ -257,12 +280,12 @@ pub struct ImageHost {
 }
 
 impl NodeSubject {
-    /// Peer of the host that the subject belongs to. Groups, services and pseudo nodes have none.
+    /// Peer of the host that the subject belongs to. Groups, collections, services and pseudo nodes have none.
     #[must_use]
     pub fn peer(&self) -> Option<&HostId> {
         match self {
             Self::Host { peer, .. } | Self::Process { peer, .. } | Self::Container { peer, .. } => Some(peer),
-            Self::Group { .. } | Self::Service { .. } | Self::Pseudo { .. } => None,
+            Self::Group { .. } | Self::Collection(_) | Self::Service { .. } | Self::Pseudo { .. } => None,
         }
     }
 }

@@ -7,9 +7,10 @@
 use std::collections::BTreeMap;
 
 use super::ViewKind;
-use crate::model::fact::Container;
+use crate::model::fact::{Container, Object};
+use crate::model::graph::{HostGraph, Replica};
 use crate::model::image_name::image_name;
-use crate::model::workload::labels;
+use crate::model::workload::{is_system_namespace, labels};
 use crate::view::ViewMembers;
 
 /// Selects containers by their role.
@@ -142,17 +143,49 @@ impl ViewOptions {
 
     /// Whether the options allow this container.
     pub(crate) fn show(self, container: &Container) -> bool {
-        let system = match self.system {
-            ContainerRoleFilter::All => true,
-            ContainerRoleFilter::System => is_system(container),
-            ContainerRoleFilter::Application => !is_system(container),
+        self.show_role(|| is_system(container), || false) && self.show_state(container.state.is_running())
+    }
+
+    /// Whether the options allow a replica of the host with this graph. One with a problem counts as a running application.
+    pub(super) fn show_replica(self, replica: &Replica, graph: Option<&HostGraph>) -> bool {
+        let workload = replica.names().workload;
+        let is_infrastructure = || {
+            let is_of_system = replica.object.as_ref().is_some_and(|pod| is_system_namespace(&pod.namespace));
+            is_of_system || replica.all_containers().next().is_some_and(|it| is_system(it))
         };
-        system
-            && match self.stopped {
-                ContainerStateFilter::Both => true,
-                ContainerStateFilter::Stopped => !container.state.is_running(),
-                ContainerStateFilter::Running => container.state.is_running(),
-            }
+        let has_symptom =
+            |graph: &HostGraph| graph.symptoms.values().any(|it| it.subject.name == workload.subject(graph.name()));
+        let has_problem = || replica.trouble().is_some() || graph.is_some_and(has_symptom);
+        // A pod that has just ended still has its address and its edges.
+        let has_address = replica.sandbox.as_ref().is_some_and(|it| !it.networks.is_empty());
+        self.show_role(is_infrastructure, has_problem)
+            && self.show_state(replica.is_active() || has_address || replica.trouble().is_some())
+    }
+
+    /// Whether the options allow a workload or a Service.
+    pub(super) fn show_object(self, object: &Object) -> bool {
+        let is_of_system = || {
+            object.cluster.is_kubernetes()
+                && (is_system_namespace(&object.namespace)
+                    || (&*object.namespace, &*object.name) == ("default", "kubernetes"))
+        };
+        self.show_role(is_of_system, || object.trouble.is_some()) && self.show_state(true)
+    }
+
+    fn show_role(self, is_system: impl Fn() -> bool, has_problem: impl Fn() -> bool) -> bool {
+        match self.system {
+            ContainerRoleFilter::All => true,
+            ContainerRoleFilter::System => is_system(),
+            ContainerRoleFilter::Application => !is_system() || has_problem(),
+        }
+    }
+
+    fn show_state(self, is_running: bool) -> bool {
+        match self.stopped {
+            ContainerStateFilter::Both => true,
+            ContainerStateFilter::Stopped => !is_running,
+            ContainerStateFilter::Running => is_running,
+        }
     }
 }
 
@@ -171,19 +204,18 @@ const SYSTEM_IMAGES: [&str; 10] = [
     "openshift/origin-pod",
 ];
 
-/// Labels of system containers, with their values.
-const SYSTEM_LABELS: [(&str, &str); 3] =
-    [("works.weave.role", "system"), labels::POD_SANDBOX, (labels::POD_NAMESPACE, "kube-system")];
+/// The label of system containers, with its value.
+const SYSTEM_LABEL: (&str, &str) = ("works.weave.role", "system");
 
 fn is_system(container: &Container) -> bool {
     let image = image_name(&container.image);
     container.id.is_service()
         || SYSTEM_NAMES.contains(&container.name.as_str())
         || SYSTEM_IMAGES.contains(&image)
-        || image == "pause"
-        || image.ends_with("/pause")
         // Unlike a lookup, this reads only the texts that have the right length.
-        || container.labels.iter().any(|(name, value)| SYSTEM_LABELS.contains(&(name, value)))
+        || container.labels.iter().any(|(name, value)| {
+            (&**name, &**value) == SYSTEM_LABEL || (name == labels::POD_NAMESPACE && is_system_namespace(value))
+        })
 }
 
 #[cfg(test)]
@@ -225,11 +257,8 @@ mod tests {
     fn a_system_container_is_recognised_by_its_image_or_a_label() {
         let cases = [
             ("nginx", ("tier", "system"), false),
-            ("pause:3.9", ("", ""), true),
-            ("registry.k8s.io/pause:3.9", ("", ""), true),
-            ("team/unpause", ("", ""), false),
+            ("weaveworks/weave:2", ("", ""), true),
             ("nginx", ("works.weave.role", "system"), true),
-            ("nginx", ("io.kubernetes.docker.type", "podsandbox"), true),
             ("nginx", ("io.kubernetes.pod.namespace", "kube-system"), true),
             ("nginx", ("io.kubernetes.pod.namespace", "system"), false),
         ];

@@ -5,23 +5,25 @@ use std::sync::Arc;
 use foldhash::HashMap;
 
 use super::ViewKind;
+use super::collection::{Collection, WatchedObject};
 use super::join::{NodeShare, VertexIndex, ViewJoin};
 use super::options::ViewOptions;
+use super::projection::{self, Projection};
 use crate::cluster::HostEntry;
 use crate::cluster::claims::Endpoint;
-use crate::cluster::resolve::EdgeList;
-use crate::model::fact::{Container, Process};
-use crate::model::graph::HostGraph;
-use crate::model::id::HostId;
-use crate::model::image_name::image_name;
+use crate::cluster::objects::ObjectSet;
+use crate::cluster::resolve::Edge;
+use crate::model::fact::{Container, Dialled, Process};
+use crate::model::graph::{HostGraph, Replica};
 use crate::model::liveness::HostLiveness;
+use crate::model::workload::is_sandbox;
 use crate::view::ViewMembers;
 use crate::view::node::{ImageHost, NodeId, NodeSubject};
 
 /// Position of a node id in [`HostPart::ids`].
 type IdIndex = u32;
 
-/// The contribution of one host to a view. It depends only on the entry of that host.
+/// The contribution of one host to a view. It depends only on the entry of that host, and on the Services.
 #[derive(Debug, Default)]
 pub(super) struct HostPart {
     /// The nodes that the host knows or has an edge with. An id can be listed several times.
@@ -35,17 +37,54 @@ pub(super) struct HostPart {
 }
 
 impl HostPart {
-    pub(super) fn of(kind: ViewKind, options: ViewOptions, entry: &HostEntry) -> Self {
+    pub(super) fn of(ids: Projection<'_>, options: ViewOptions, entry: &HostEntry) -> Self {
         let part = Self { edges: Vec::with_capacity(entry.edges.iter().len()), life: entry.life, ..Self::default() };
-        let mut builder = PartBuilder { kind, part, inside: HashMap::default(), outside: HashMap::default() };
-        match kind.members() {
-            ViewMembers::Processes => builder.take_processes(&entry.graph),
-            ViewMembers::Containers => {
-                builder.take_containers(options, &entry.graph);
-            }
-            ViewMembers::Hosts => builder.take_host(&entry.graph),
+        let mut builder = PartBuilder::new(ids, part);
+        let graph = &entry.graph;
+        match ids.kind.members() {
+            ViewMembers::Processes => builder.take_processes(graph),
+            ViewMembers::Containers if ids.kind.has_collections() => builder.take_replicas(options, graph),
+            ViewMembers::Containers => builder.take_containers(options, graph),
+            ViewMembers::Hosts => builder.take_host(graph),
         }
-        builder.take_edges(&entry.edges);
+        if ids.kind.members() == ViewMembers::Containers && !options.hide_uncontained {
+            builder
+                .part
+                .know(NodeId::Uncontained(graph.peer.clone()), NodeSubject::Pseudo { host: Some(graph.host.clone()) });
+        }
+        if ids.kind == ViewKind::Services {
+            builder.take_edges(entry.flows_with_edges().filter_map(|(flow, edge)| Some((edge?, Dialled::of(flow)))));
+        } else {
+            builder.take_edges(entry.edges.iter().map(|edge| (edge, Dialled::Unknown)));
+        }
+        builder.part
+    }
+
+    /// The contribution of the objects of a cluster: workloads and Services, also those without a replica, and unscheduled pods.
+    pub(super) fn of_objects(ids: Projection<'_>, options: ViewOptions, set: &ObjectSet) -> Self {
+        let life = set.stale_since.map_or(HostLiveness::Live, |since| HostLiveness::Suspect { since });
+        let mut builder = PartBuilder::new(ids, Self { life, ..Self::default() });
+        let unscheduled = set.objects().filter(|it| it.pod().is_some());
+        builder.add_replicas(
+            options,
+            unscheduled.map(|it| Replica { object: Some(it.clone()), ..Replica::default() }),
+            None,
+        );
+        for object in set.objects() {
+            // In the view of Services, a workload of Kubernetes can be a client.
+            let is_drawn = |id: &NodeId| match ids.kind {
+                ViewKind::Workloads => matches!(id, NodeId::Workload(_)),
+                kind => kind == ViewKind::Services && object.cluster.is_kubernetes(),
+            };
+            let Some(id) = projection::of_object(object).filter(is_drawn) else { continue };
+            let is_filtered = !options.show_object(object);
+            let object = Some(WatchedObject {
+                object: object.clone(),
+                watcher: set.watcher.clone(),
+                stale_since: set.stale_since,
+            });
+            builder.part.know(id, NodeSubject::Collection(Collection { replicas: Vec::new(), object, is_filtered }));
+        }
         builder.part
     }
 
@@ -86,8 +125,8 @@ impl HostPart {
     }
 }
 
-struct PartBuilder {
-    kind: ViewKind,
+struct PartBuilder<'a> {
+    ids: Projection<'a>,
     part: HostPart,
     /// The nodes of endpoints in the cluster. Many edges have the same endpoint, and its node id is built only once.
     inside: HashMap<NodeSource, Option<IdIndex>>,
@@ -125,14 +164,18 @@ impl NodeSource {
     }
 }
 
-impl PartBuilder {
+impl<'a> PartBuilder<'a> {
+    fn new(ids: Projection<'a>, part: HostPart) -> Self {
+        Self { ids, part, inside: HashMap::default(), outside: HashMap::default() }
+    }
+
     fn take_processes(&mut self, graph: &HostGraph) {
         self.inside.reserve(graph.processes.len() * 3 / 2);
         self.part.ids.reserve(graph.processes.len() * 3 / 2);
         self.part.subjects.reserve(graph.processes.len());
         for process in graph.processes.values() {
-            let Some(id) = of_process(self.kind, &graph.peer, process, None) else { continue };
-            let subject = match self.kind {
+            let Some(id) = self.ids.process(&graph.peer, process, None) else { continue };
+            let subject = match self.ids.kind {
                 ViewKind::Processes => NodeSubject::Process {
                     peer: graph.peer.clone(),
                     host: graph.host.clone(),
@@ -148,14 +191,14 @@ impl PartBuilder {
 
     fn take_containers(&mut self, options: ViewOptions, graph: &HostGraph) {
         self.inside.reserve(graph.containers.len() * 3);
-        for container in graph.containers.values() {
+        for container in graph.containers.values().filter(|it| !is_sandbox(it)) {
             if !options.show(container) {
                 self.part.filtered += 1;
                 continue;
             }
-            let Some(id) = of_container(self.kind, &graph.peer, container) else { continue };
+            let Some(id) = self.ids.container(&graph.peer, container) else { continue };
             let (peer, host) = (|| graph.peer.clone(), || graph.host.clone());
-            let subject = match self.kind {
+            let subject = match self.ids.kind {
                 ViewKind::Containers => {
                     NodeSubject::Container { peer: peer(), host: host(), container: container.clone() }
                 }
@@ -168,9 +211,31 @@ impl PartBuilder {
             let index = self.part.know(id, subject);
             self.inside.insert(NodeSource::Container(Arc::as_ptr(container)), Some(index));
         }
-        if !options.hide_uncontained {
-            self.part
-                .know(NodeId::Uncontained(graph.peer.clone()), NodeSubject::Pseudo { host: Some(graph.host.clone()) });
+    }
+
+    fn take_replicas(&mut self, options: ViewOptions, graph: &HostGraph) {
+        let single = graph.single_replicas().take(if self.ids.kind == ViewKind::Workloads { usize::MAX } else { 0 });
+        self.add_replicas(options, graph.pod_replicas().into_values().chain(single), Some(graph));
+    }
+
+    fn add_replicas(
+        &mut self,
+        options: ViewOptions,
+        replicas: impl Iterator<Item = Replica>,
+        graph: Option<&HostGraph>,
+    ) {
+        let mut nodes = HashMap::<NodeId, Collection>::default();
+        for replica in replicas.map(Arc::new) {
+            let is_filtered = !options.show_replica(&replica, graph);
+            for id in self.ids.collections(graph.map(|it| &it.peer), &replica.names()) {
+                let collection = nodes.entry(id).or_insert_with(|| Collection { is_filtered, ..Collection::default() });
+                collection.is_filtered &= is_filtered;
+                collection.replicas.push(replica.clone());
+            }
+        }
+        for (id, collection) in nodes {
+            self.part.filtered += usize::from(collection.is_filtered);
+            self.part.know(id, NodeSubject::Collection(collection));
         }
     }
 
@@ -180,12 +245,18 @@ impl PartBuilder {
     }
 
     /// Adds the host's edges, and the nodes outside the cluster at which an edge starts or ends.
-    fn take_edges(&mut self, edges: &EdgeList) {
+    fn take_edges<'e>(&mut self, edges: impl Iterator<Item = (&'e Edge, Dialled)>) {
         let mut outside: HashMap<IdIndex, &Endpoint> = HashMap::default();
-        for edge in edges.iter() {
-            let Some(client) = self.index_of(&edge.client, client_id) else { continue };
+        for (edge, dialled) in edges {
+            let Some(client) = self.index_of(&edge.client, |ids| ids.client(&edge.client)) else { continue };
             for endpoint in std::iter::once(&edge.server).chain(&edge.servers) {
-                let Some(server) = self.index_of(endpoint, server_id) else { continue };
+                let id = |ids: Projection<'_>| ids.server(endpoint, edge.server_socket.1, dialled);
+                // The node of a Service also depends on the flow, so it is not remembered for its endpoint.
+                let server = match self.ids.kind == ViewKind::Services && endpoint.container().is_some() {
+                    true => id(self.ids).map(|id| self.part.add_id(id)),
+                    false => self.index_of(endpoint, id),
+                };
+                let Some(server) = server else { continue };
                 if self.part.edges.last() != Some(&(client, server)) {
                     self.part.edges.push((client, server));
                 }
@@ -202,11 +273,11 @@ impl PartBuilder {
         }));
     }
 
-    fn index_of(&mut self, endpoint: &Endpoint, id: fn(ViewKind, &Endpoint) -> Option<NodeId>) -> Option<IdIndex> {
-        let Self { kind, part, inside, outside } = self;
-        match NodeSource::of(*kind, endpoint) {
-            Some(source) => *inside.entry(source).or_insert_with(|| id(*kind, endpoint).map(|id| part.add_id(id))),
-            None => Some(*outside.entry(id(*kind, endpoint)?).or_insert_with_key(|id| part.add_id(id.clone()))),
+    fn index_of(&mut self, endpoint: &Endpoint, id: impl Fn(Projection<'_>) -> Option<NodeId>) -> Option<IdIndex> {
+        let Self { ids, part, inside, outside } = self;
+        match NodeSource::of(ids.kind, endpoint) {
+            Some(source) => *inside.entry(source).or_insert_with(|| id(*ids).map(|id| part.add_id(id))),
+            None => Some(*outside.entry(id(*ids)?).or_insert_with_key(|id| part.add_id(id.clone()))),
         }
     }
 }
@@ -214,85 +285,12 @@ impl PartBuilder {
 /// Combines two subjects of one node. A group gets one more member. Otherwise the second subject counts, for example the newer of
 /// two processes with the same pid.
 fn combine(first: NodeSubject, second: NodeSubject) -> NodeSubject {
-    match first {
-        NodeSubject::Group { members, hosts } => NodeSubject::Group { members: members + 1, hosts },
-        _ => second,
+    match (first, second) {
+        (NodeSubject::Group { members, hosts }, _) => NodeSubject::Group { members: members + 1, hosts },
+        (NodeSubject::Collection(mut all), NodeSubject::Collection(more)) => {
+            all.merge(more);
+            NodeSubject::Collection(all)
+        }
+        (_, second) => second,
     }
-}
-
-/// The node that stands for a client in a view.
-#[must_use]
-pub fn client_id(kind: ViewKind, endpoint: &Endpoint) -> Option<NodeId> {
-    if *endpoint == Endpoint::Internet { Some(NodeId::InternetIn) } else { endpoint_id(kind, endpoint) }
-}
-
-/// The node that stands for a server in a view.
-#[must_use]
-pub fn server_id(kind: ViewKind, endpoint: &Endpoint) -> Option<NodeId> {
-    if *endpoint == Endpoint::Internet { Some(NodeId::InternetOut) } else { endpoint_id(kind, endpoint) }
-}
-
-fn endpoint_id(kind: ViewKind, endpoint: &Endpoint) -> Option<NodeId> {
-    match endpoint {
-        Endpoint::Process { peer, process, container } => of_process(kind, peer, process, container.as_deref()),
-        Endpoint::Container { peer, container } => of_container(kind, peer, container),
-        // The real endpoint can be a container behind the host's masquerade, so only the hosts view can show this edge.
-        Endpoint::Host(peer) => (kind == ViewKind::Hosts).then(|| NodeId::Host(peer.clone())),
-        Endpoint::Service(service) => Some(NodeId::Service(service.name.clone())),
-        Endpoint::Unknown { network, prefix } => Some(NodeId::Unknown(*network, *prefix)),
-        Endpoint::Internet => None,
-    }
-}
-
-/// The node of a process: the process itself, or what contains it. `None` if a view of this kind has no such node.
-pub(crate) fn of_process(
-    kind: ViewKind,
-    peer: &HostId,
-    process: &Process,
-    container: Option<&Container>,
-) -> Option<NodeId> {
-    match kind {
-        ViewKind::Processes => Some(NodeId::Process(peer.clone(), process.id.pid)),
-        ViewKind::ProcessesByName => name(&process.name).map(NodeId::ProcessName),
-        ViewKind::Hosts => Some(NodeId::Host(peer.clone())),
-        ViewKind::Containers | ViewKind::ContainersByImage | ViewKind::ContainersByHostname => match container {
-            Some(container) if kind == ViewKind::Containers || !container.id.is_service() => {
-                of_container(kind, peer, container)
-            }
-            // A service of systemd has neither an image nor a host name of its own.
-            _ => Some(NodeId::Uncontained(peer.clone())),
-        },
-    }
-}
-
-/// The node of a container: the container itself, or what contains it. `None` if a view of this kind has no such node.
-pub(crate) fn of_container(kind: ViewKind, peer: &HostId, container: &Container) -> Option<NodeId> {
-    match kind {
-        ViewKind::Containers => Some(NodeId::Container(container.id.clone())),
-        ViewKind::ContainersByImage => name(image_name(&container.image)).map(NodeId::ImageName),
-        ViewKind::ContainersByHostname => name(&container.hostname).map(NodeId::Hostname),
-        ViewKind::Hosts => Some(NodeId::Host(peer.clone())),
-        ViewKind::Processes | ViewKind::ProcessesByName => None,
-    }
-}
-
-/// The name of a group. `None` if the text is empty, because a process or container without a name belongs to no group.
-fn name(text: &str) -> Option<Arc<str>> {
-    (!text.is_empty()).then(|| text.into())
-}
-
-/// Whether a node stands for this process or contains it.
-pub(crate) fn is_process_of(
-    kind: ViewKind,
-    peer: &HostId,
-    process: &Process,
-    container: Option<&Container>,
-    id: &NodeId,
-) -> bool {
-    of_process(kind, peer, process, container).as_ref() == Some(id)
-}
-
-/// Whether a node stands for this container or contains it.
-pub(crate) fn is_container_of(kind: ViewKind, peer: &HostId, container: &Container, id: &NodeId) -> bool {
-    of_container(kind, peer, container).as_ref() == Some(id)
 }

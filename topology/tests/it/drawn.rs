@@ -6,8 +6,10 @@ use proptest::prelude::*;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::Container;
 use topology::model::image_name::image_name;
+use topology::model::workload::Workload;
+use topology::view::ViewMembers;
 use topology::view::options::{ContainerStateFilter, ViewOptions};
-use topology::{Cluster, Endpoint, NodeId, View, ViewKind};
+use topology::{Cluster, Endpoint, HostId, NodeId, View, ViewKind};
 
 use crate::fixture::{cluster, relations, write};
 use crate::incremental::{event, happen};
@@ -31,16 +33,19 @@ fn node_of(kind: ViewKind, endpoint: &Endpoint, internet: NodeId) -> Option<Node
         }
         (ViewKind::Processes | ViewKind::ProcessesByName, _) | (_, Endpoint::Host(_)) => None,
         (_, Endpoint::Process { peer, container: None, .. }) => Some(NodeId::Uncontained(peer.clone())),
-        (_, inside) => inside.container().map(|container| node_of_container(kind, container)),
+        (_, inside) => node_of_container(kind, inside.peer()?, inside.container()?),
     }
 }
 
-fn node_of_container(kind: ViewKind, container: &Container) -> NodeId {
-    match kind {
+/// These clusters have no pods and no projects.
+fn node_of_container(kind: ViewKind, peer: &HostId, container: &Container) -> Option<NodeId> {
+    Some(match kind {
         ViewKind::ContainersByImage => NodeId::ImageName(image_name(&container.image).into()),
         ViewKind::ContainersByHostname => NodeId::Hostname(container.hostname.as_str().into()),
+        ViewKind::Workloads => NodeId::Workload(format!("{peer}//{}", Workload::of(container).name).into()),
+        ViewKind::Pods | ViewKind::Services => return None,
         _ => NodeId::Container(container.id.clone()),
-    }
+    })
 }
 
 /// The edges that a view must have according to the relations.
@@ -65,12 +70,10 @@ fn drawn(view: &View) -> BTreeSet<Drawn> {
 fn shown(cluster: &Cluster, kind: ViewKind) -> BTreeSet<NodeId> {
     let of_host = |entry: &topology::cluster::HostEntry| -> Vec<NodeId> {
         let containers = entry.graph.containers.values().filter(|container| container.state.is_running());
-        containers.map(|container| node_of_container(kind, container)).collect()
+        containers.filter_map(|container| node_of_container(kind, &entry.graph.peer, container)).collect()
     };
-    match kind {
-        ViewKind::Containers | ViewKind::ContainersByImage | ViewKind::ContainersByHostname => {
-            cluster.hosts().flat_map(|(_, entry)| of_host(entry)).collect()
-        }
+    match kind.members() {
+        ViewMembers::Containers => cluster.hosts().flat_map(|(_, entry)| of_host(entry)).collect(),
         _ => View::of(cluster, kind, ViewOptions::default()).nodes().map(|node| node.id.clone()).collect(),
     }
 }

@@ -5,6 +5,7 @@
 //! container web 172.17.0.2 image=nginx:1.27 publish=8080:80 state=exited
 //! container db 172.17.0.3 started=later    it started after all flows
 //! container c1 name=web compose=shop/web   its id follows from `c1`; it has the labels of a Compose service
+//! container s1 10.1.0.2 pod=shop/web-0 sandbox=yes cluster=one    of a pod, whose UID is its name
 //! process 20 nginx in web listen 80        listens on every address of its namespace
 //! process 30 curl                          in no container
 //! flow 30 -> 172.17.0.2:80                 outgoing
@@ -31,12 +32,14 @@ use topology::cluster::resolve::Relation;
 use topology::describe::summary::Summary;
 use topology::model::fact::{
     Container, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener,
-    ListenerKey, Namespace, Port, Process, Protocol, RemoteName,
+    ListenerKey, Namespace, PodOwner, Port, Process, Protocol, RemoteName,
 };
 use topology::model::graph::FactChange;
 use topology::model::metrics::{FlowMetrics, MetricBlock};
 use topology::model::services::{RulePattern, ServiceRule};
-use topology::{Cluster, ContainerId, Endpoint, HostId, Netns, ProcessId, Timestamp, View, ViewKind, ViewOptions};
+use topology::{
+    Cluster, ClusterId, ContainerId, Endpoint, HostId, Netns, ProcessId, Timestamp, View, ViewKind, ViewOptions,
+};
 
 /// The time at which everything is rendered.
 pub(crate) const NOW: Timestamp = Timestamp(1_800_000_000_000);
@@ -171,6 +174,21 @@ impl Scribe {
                 Some(("compose", name)) => {
                     let labels = ["project", "service"].map(|label| format!("com.docker.compose.{label}"));
                     container.labels.extend(labels.into_iter().zip(name.split('/').map(str::to_owned)));
+                }
+                Some(("pod", pod)) => {
+                    let (namespace, pod) = pod.split_once('/').expect("namespace/pod");
+                    let names =
+                        [("pod.namespace", namespace), ("pod.name", pod), ("pod.uid", pod), ("container.name", name)];
+                    container
+                        .labels
+                        .extend(names.map(|(label, value)| (format!("io.kubernetes.{label}"), value.to_owned())));
+                }
+                Some(("sandbox", _)) => {
+                    container.labels.insert("io.kubernetes.docker.type".into(), "podsandbox".into());
+                }
+                Some(("cluster", id)) => {
+                    container.owner =
+                        Some(PodOwner { cluster: ClusterId::new(id).expect("an id"), workload: None }.into());
                 }
                 Some(("state", "exited")) => container.state = ContainerState::Exited(1),
                 Some(("state", "paused")) => container.state = ContainerState::Paused,

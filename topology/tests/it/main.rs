@@ -12,6 +12,7 @@ mod incremental;
 mod life;
 mod metric_summary;
 mod names;
+mod orchestrators;
 mod outside;
 mod owner_changes;
 mod proxy_urls;

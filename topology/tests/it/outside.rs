@@ -218,6 +218,11 @@ fn ids_are_unique_within_a_view_for_any_names() {
                 &[|_| NodeId::Container(container_id("a", "web")), |_| NodeId::Uncontained(peer("a"))]
             }
             ViewKind::Hosts => &[|_| NodeId::Host(peer("a"))],
+            ViewKind::Workloads => &[|name| NodeId::Workload(name.into())],
+            ViewKind::Pods => &[|name| NodeId::Pod(name.into())],
+            ViewKind::Services => {
+                &[|name| NodeId::KubernetesService(name.into()), |name| NodeId::Workload(name.into())]
+            }
         };
         let of_name =
             |name: &str| own.iter().map(|id| id(name)).chain([NodeId::Service(name.into())]).collect::<Vec<_>>();

@@ -186,3 +186,19 @@ fn a_flow_is_not_marked_if_a_worker_ends_and_leaves_its_flow_to_the_listener() {
     let (worker, master) = (step("process 21 worker \n flow 21:80 <- 127.0.0.1"), step("flow 20:80 <- 127.0.0.1"));
     assert_eq!(after_change(&worker, &master).0, 0);
 }
+
+#[test]
+fn the_edge_of_a_job_outlasts_its_pod_but_does_not_pass_to_the_next_one() {
+    let server = "host a 10.0.0.1/24 \n container db 10.1.0.2 init=20 \n process 20 db in db listen 80 \n flow 20:80 <- 10.1.0.9";
+    let running =
+        format!("{server} \n container box 10.1.0.9 pod=shop/job sandbox=yes init=30 \n process 30 pause in box");
+    // For a moment, nobody has the address.
+    for (pod, has_edge) in [("job", true), ("next", false)] {
+        let ended = format!(
+            "{server} \n container box 10.1.0.9 pod=shop/{pod} sandbox=yes state=exited
+            container main pod=shop/{pod} state=exited started=later"
+        );
+        let (_, relations) = after_changes(&[&running, server, &ended]);
+        assert_eq!(relations.starts_with("main"), has_edge, "{pod}: {relations}");
+    }
+}

@@ -327,6 +327,14 @@ impl VerifiedToken {
         }
         Ok(Some(&signed.nonce))
     }
+
+    /// Whether an operator has signed it for something that reaches beyond one host. A proof always names one host. But a bearer token
+    /// or a certificate that names hosts is limited to them.
+    #[must_use]
+    pub fn speaks_for_all_hosts(&self) -> bool {
+        let is_proof_of_key = self.form == TokenForm::Direct && self.claims.request.is_some();
+        self.by_operator && (is_proof_of_key || self.claims.hosts.is_empty())
+    }
 }
 
 #[cfg(test)]

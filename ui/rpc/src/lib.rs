@@ -6,6 +6,7 @@
 #![forbid(unsafe_code)]
 
 pub mod aggregated_addresses;
+pub mod assignments;
 pub mod clocks;
 pub mod connection;
 pub mod deflate;

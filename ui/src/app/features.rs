@@ -104,6 +104,7 @@ impl Features {
                 metrics: exchange.clone(),
                 metric_readers: FairLimit::new(METRIC_READERS_MAX),
                 aggregated_addresses: aggregated_addresses.clone(),
+                assignments: app.assignments,
             }),
             status: Arc::new(StatusApi {
                 server: server.clone(),

@@ -75,6 +75,7 @@ fn path_parameter(name: &str) -> Value {
         "source" | "target" | "node" => ("The ID of a node.", text),
         "host" => ("A peer ID. The peer forwards the request to this host.", text),
         "pid" => ("The ID of a process.", json!({ "type": "integer", "minimum": 0 })),
+        "object" => ("An object of Kubernetes, as in the row `object_id` of its node.", text),
         "change" => ("What to do.", one_of(&["start", "stop", "restart", "pause", "unpause", "kill", "remove"])),
         "control" => ("The ID of a control.", text),
         "pipe" => ("From the response of a control.", text),

@@ -7,7 +7,7 @@ use crate::auth::{AccessError, Auth, Caller};
 use crate::control::{ContainerPhase, ContainerState, ProcessState};
 
 /// ID, label and role of an action, and whether people have to confirm it.
-struct Kind(&'static str, &'static str, Role, bool);
+pub(super) struct Kind(pub(super) &'static str, pub(super) &'static str, pub(super) Role, pub(super) bool);
 
 const LOGS: Kind = Kind("logs", "Logs", Role::Logs, false);
 const EXEC: Kind = Kind("exec", "Terminal", Role::Exec, false);
@@ -22,7 +22,7 @@ const KILL: Kind = Kind("kill", "Kill", Role::Lifecycle, true);
 const REMOVE: Kind = Kind("remove", "Remove", Role::Lifecycle, true);
 const SHELL: Kind = Kind("shell", "Terminal", Role::Host, false);
 
-fn offer(Kind(id, label, role, needs_confirmation): &Kind, auth: &Auth, caller: &Caller) -> Action {
+pub(super) fn offer(Kind(id, label, role, needs_confirmation): &Kind, auth: &Auth, caller: &Caller) -> Action {
     // The page shows equal reasons once, so one command should enable all buttons.
     let refused = caller.check_shown_role(auth, *role).err().map(|error| match error {
         AccessError::RoleTooLow { host, needed, has_operator, .. } => {

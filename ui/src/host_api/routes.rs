@@ -7,7 +7,7 @@ use axum::middleware::{from_fn_with_state, map_response};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::{HostApi, forward, logs, remote_past, silences, terminal, tokens, weave_scope};
+use super::{HostApi, forward, logs, objects, remote_past, silences, terminal, tokens, weave_scope};
 use crate::auth::guarded;
 use crate::server::response_limit::limited;
 
@@ -22,6 +22,7 @@ pub(crate) fn routes(api: &Arc<HostApi>, reading: OpenApiRouter) -> OpenApiRoute
         .routes(routes!(super::of_host))
         .routes(routes!(super::of_process))
         .routes(routes!(super::of_container))
+        .routes(routes!(objects::actions))
         .with_state(api.clone());
     let exec = OpenApiRouter::new()
         .routes(routes!(super::inspect))
@@ -36,7 +37,11 @@ pub(crate) fn routes(api: &Arc<HostApi>, reading: OpenApiRouter) -> OpenApiRoute
         .merge(needs(Role::Logs, OpenApiRouter::new().routes(routes!(logs::logs)).routes(routes!(super::environment))))
         .merge(needs(
             Role::Lifecycle,
-            OpenApiRouter::new().routes(routes!(super::change)).routes(routes!(silences::set)),
+            OpenApiRouter::new()
+                .routes(routes!(super::change))
+                .routes(routes!(silences::set))
+                .routes(routes!(objects::scale))
+                .routes(routes!(objects::delete)),
         ))
         .merge(needs(Role::Exec, exec))
         .merge(needs(Role::Host, OpenApiRouter::new().routes(routes!(terminal::shell))))

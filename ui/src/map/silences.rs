@@ -14,7 +14,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{Role, TokenError, TokenForm};
+use access::{Role, TokenError};
 use api::ErrorCode;
 use axum::http::Uri;
 use parking_lot::Mutex;
@@ -259,9 +259,7 @@ pub(crate) fn verify(auth: &Auth, proof: SilenceProof) -> Result<Silence, Access
     let host = host.ok_or_else(invalid)?;
     let token = auth.verifier.verify_for(&[host], &proof.token, token_time()).map_err(AccessError::BadToken)?;
     let is_bound = token.nonce_for("POST", &proof.request).is_ok_and(|nonce| nonce.is_some());
-    // A proof names one host. But a certificate that names hosts limits its key to them.
-    let is_unlimited = token.form == TokenForm::Direct || token.claims.hosts.is_empty();
-    if !(token.by_operator && is_bound && is_unlimited && token.claims.role >= Role::Lifecycle) {
+    if !(is_bound && token.speaks_for_all_hosts() && token.claims.role >= Role::Lifecycle) {
         return Err(invalid());
     }
     if auth.revoked.contains(&token.claims) {

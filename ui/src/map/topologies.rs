@@ -20,7 +20,7 @@ fn entry(kind: ViewKind, stats: ViewStats, sub_topologies: Vec<TopologyEntry>) -
     TopologyEntry {
         name,
         rank,
-        hide_if_empty: members == ViewMembers::Processes,
+        hide_if_empty: members == ViewMembers::Processes || kind.has_collections(),
         url: format!("/api/topology/{id}"),
         options: ViewOptions::groups(kind).iter().map(option_group).collect(),
         sub_topologies,

@@ -10,6 +10,7 @@ use super::PeerApi;
 /// The routes that exist only for other peers. They need no token.
 pub(crate) fn routes(api: &Arc<PeerApi>) -> OpenApiRouter {
     OpenApiRouter::new()
+        .routes(routes!(super::assignment))
         .routes(routes!(super::clock))
         .routes(routes!(super::metric_stream))
         .routes(routes!(super::top_entries))

@@ -79,7 +79,12 @@ impl Samples {
 
     fn add_containers(&mut self, host: &HostEntry) {
         let measured: BTreeMap<_, _> = host.metrics.newest().0.into_iter().flat_map(ContainerMetrics::rows).collect();
-        for container in host.graph.containers.values().filter(|container| !container.id.is_service()) {
+        for container in host
+            .graph
+            .containers
+            .values()
+            .filter(|it| !it.id.is_service() && !topology::model::workload::is_sandbox(it))
+        {
             let workload = Party::of_container(&host.graph, container).name;
             let name = if container.name.is_empty() { container.id.short() } else { &container.name };
             let (labels, runs) = ([("container", name), ("workload", &*workload)], container.state.has_processes());

@@ -24,8 +24,8 @@ use topology::{Cluster, Node, Timestamp, View, ViewKind, ViewOptions};
 use crate::http::encoding::shared_json::{RecentJson, SharedJson};
 use crate::server::metrics::HttpMetrics;
 
-/// Maximum number of cached views of the present: six topologies with five choices of options each.
-pub(crate) const VIEWS_MAX: usize = 30;
+/// Maximum number of cached views of the present: nine topologies with five choices of options each.
+pub(crate) const VIEWS_MAX: usize = 45;
 
 /// Time for which an unused view stays in the cache. A page that polls uses its view more often than that.
 const VIEW_IDLE_MAX: Duration = Duration::from_secs(30);

@@ -13,8 +13,8 @@ use tokio_tungstenite::tungstenite::Error;
 
 use super::harness::id;
 use super::hosts::{
-    CONTAINED_PID, HostOptions, MESH, STARTED, TestHost, TestMesh, WEB, bearer, docs, host_key, login, operator_key,
-    session, terminal_protocols,
+    CONTAINED_PID, HostOptions, MESH, STARTED, TestHost, TestMesh, WEB, bearer, delegation, docs, host_key, login,
+    operator_key, session, terminal_protocols,
 };
 use super::past::Stores;
 
@@ -57,6 +57,8 @@ enum Kind {
     Signal,
     /// A subject and two times in the query.
     Silence,
+    /// A number of replicas in the query.
+    Scale,
 }
 
 const fn row(method: &'static str, path: &'static str, kind: Kind) -> Row {
@@ -71,7 +73,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 91] = [
+const ROWS: [Row; 95] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -107,6 +109,7 @@ const ROWS: [Row; 91] = [
     get("/api/policy"),
     row("GET", "/api/events", Kind::Events),
     get("/api/clock"),
+    post("/api/assignment"),
     get("/api/gauges"),
     get("/api/gauges/top"),
     get("/api/login"),
@@ -135,6 +138,9 @@ const ROWS: [Row; 91] = [
     post("/api/hosts/{host}/containers/{id}/unpause"),
     post("/api/hosts/{host}/containers/{id}/kill"),
     post("/api/hosts/{host}/containers/{id}/remove"),
+    get("/api/hosts/{host}/objects/{object}/actions"),
+    row("POST", "/api/hosts/{host}/objects/{object}/scale", Kind::Scale),
+    post("/api/hosts/{host}/objects/{object}/delete"),
     row("POST", "/api/hosts/{host}/silences", Kind::Silence),
     get("/api/hosts/{host}/containers/{id}"),
     row("GET", "/api/hosts/{host}/containers/{id}/exec", Kind::Terminal),
@@ -266,6 +272,7 @@ impl Sender {
             Kind::Code => body = json!({ "code": self.host.code(Role::Host).await }).to_string(),
             Kind::AccessTokenId => body = json!({ "id": "00000000000000ff" }).to_string(),
             Kind::Resize => body = json!({ "pipeID": pipe, "width": "100", "height": "30" }).to_string(),
+            Kind::Scale => path.push_str("?replicas=2"),
             Kind::Signal => path.push_str(&format!("?started={STARTED}")),
             Kind::Silence => path.push_str(&format!("?subject=db&from={0}&until={0}", Timestamp::now())),
             _ => {}
@@ -287,6 +294,7 @@ impl Sender {
             ("{target}", &web),
             ("{host}", "peer-a"),
             ("{id}", node),
+            ("{object}", if pattern.ends_with("scale") { "one:Deployment:shop:web" } else { "one:Pod:shop:web-0" }),
             ("{container}", &format!("{WEB}%3B%3Ccontainer%3E")),
             ("{host node}", "peer-a%3B%3Chost%3E"),
             ("{pid}", &CONTAINED_PID.to_string()),
@@ -422,4 +430,25 @@ fn the_table_of_access_contains_all_routes() {
     assert!(missing.is_empty(), "{missing:?} need a row");
     // The catch-all routes have rows too.
     assert!(ROWS.iter().any(|row| row.path == "/api/unknown"));
+}
+
+#[tokio::test]
+async fn only_a_token_for_all_hosts_changes_an_object_of_kubernetes() {
+    let host = TestHost::start("peer-a", &TestMesh::default(), HostOptions::default()).await;
+    let for_this_host = || TokenClaims { hosts: vec!["peer-a".to_owned()], ..login(Role::Host) };
+    let cases = [
+        ("a login on this host", host_key("peer-a").sign(&login(Role::Host)), 403),
+        ("a bearer token for this host", operator_key(MESH).sign(&for_this_host()), 403),
+        ("a link for this host", delegation(for_this_host()).session(&host_key("peer-a")), 403),
+        ("a link for all hosts", session(Role::Lifecycle), 204),
+    ];
+    let post = async |object: &str, token: &str| {
+        let path = host.path(&format!("objects/{object}/scale?replicas=2"));
+        host.served.ask("POST", &path, &[("authorization", &bearer(token))]).await.status
+    };
+    for (case, token, status) in cases {
+        assert_eq!(post("one:Deployment:shop:web", &token).await, status, "{case}");
+    }
+    assert_eq!(post("one:Deployment:shop:..%2Fsecrets", &session(Role::Host)).await, 400);
+    assert_eq!(host.fake.take_actions(), [r#"Scale { resource: "deployments", replicas: 2 } ["one", "shop", "web"]"#]);
 }

@@ -41,16 +41,16 @@ async fn every_route_responds() {
         ("GET", "/api/peers", 200, JSON),
         ("GET", "/healthz", 200, JSON),
         ("GET", "/metrics", 200, TEXT),
-        ("GET", "/api/topology/pods", 404, JSON),
-        ("GET", "/api/topology/pods/x", 404, JSON),
-        ("GET", "/api/topology/pods/ws", 404, JSON),
-        ("GET", "/api/topology/pods/edges", 404, JSON),
+        ("GET", "/api/topology/volumes", 404, JSON),
+        ("GET", "/api/topology/volumes/x", 404, JSON),
+        ("GET", "/api/topology/volumes/ws", 404, JSON),
+        ("GET", "/api/topology/volumes/edges", 404, JSON),
         ("GET", "/api/topology/containers/ws", 404, JSON),
         ("GET", "/api/topology/containers/nope", 404, JSON),
         ("GET", "/api/topology/containers/%ff", 400, JSON),
         ("GET", "/api/topology/containers?q=port:x", 400, JSON),
-        ("GET", "/api/search/pods", 404, JSON),
-        ("GET", "/api/search/pods/fields", 404, JSON),
+        ("GET", "/api/search/volumes", 404, JSON),
+        ("GET", "/api/search/volumes/fields", 404, JSON),
         ("GET", "/api/edge/x", 404, JSON),
         ("GET", "/api/nothing/here", 404, JSON),
         ("GET", "/nothing.js", 404, JSON),
@@ -78,7 +78,7 @@ async fn each_error_has_a_code() {
     let served = Served::start().await;
     let cases = [
         ("GET", "/api/unknown", 404, "no_route"),
-        ("GET", "/api/topology/pods", 404, "not_found"),
+        ("GET", "/api/topology/volumes", 404, "not_found"),
         ("DELETE", "/api/peers", 405, "method_not_allowed"),
         ("GET", "/api/topology/hosts?timestamp=soon", 400, "bad_parameter"),
         ("GET", "/api/hosts/%ff/access", 400, "bad_request"),
@@ -95,11 +95,11 @@ async fn each_error_has_a_code() {
 #[tokio::test]
 async fn the_error_for_an_unknown_topology_lists_the_known_ones() {
     let served = Served::start().await;
-    let error = served.get("/api/topology/pods").await.json()["error"].as_str().expect("text").to_owned();
+    let error = served.get("/api/topology/volumes").await.json()["error"].as_str().expect("text").to_owned();
     assert_eq!(
         error,
-        "unknown topology \"pods\"; the known ones are containers, containers-by-hostname, containers-by-image, hosts, \
-         processes, processes-by-name"
+        "unknown topology \"volumes\"; the known ones are containers, containers-by-hostname, containers-by-image, hosts, \
+         pods, processes, processes-by-name, services, workloads"
     );
 }
 
@@ -137,13 +137,16 @@ async fn the_list_of_topologies_counts_nodes_with_the_given_options() {
     let want = [
         (json!("Containers"), json!("/api/topology/containers"), json!(2), json!(false)),
         (json!("Hosts"), json!("/api/topology/hosts"), json!(4), json!(false)),
+        (json!("Pods"), json!("/api/topology/pods"), json!(3), json!(true)),
         (json!("Processes"), json!("/api/topology/processes"), json!(1), json!(true)),
+        (json!("Services"), json!("/api/topology/services"), json!(3), json!(true)),
+        (json!("Workloads"), json!("/api/topology/workloads"), json!(3), json!(true)),
     ];
     assert_eq!(rows, want);
     let subs: Vec<_> =
         list[0]["sub_topologies"].as_array().expect("subs").iter().map(|sub| sub["name"].clone()).collect();
     assert_eq!(
-        (subs, &list[2]["sub_topologies"][0]["name"]),
+        (subs, &list[3]["sub_topologies"][0]["name"]),
         (vec![json!("by DNS name"), json!("by image")], &json!("by name"))
     );
     assert_eq!(
@@ -155,7 +158,7 @@ async fn the_list_of_topologies_counts_nodes_with_the_given_options() {
         ] })
     );
     let stats = json!({ "node_count": 3, "nonpseudo_node_count": 3, "edge_count": 1, "filtered_nodes": 1 });
-    assert_eq!(list[0]["stats"], stats, "the sandbox is hidden, the stopped container is not");
+    assert_eq!(list[0]["stats"], stats, "the system container is hidden, the stopped container is not");
     let list = served.get("/api/topology").await.json();
     assert_eq!(list[0]["stats"]["filtered_nodes"], 0, "without options nothing is hidden");
 }
@@ -165,16 +168,16 @@ async fn options_work_as_in_weave_scope() {
     let served = Served::start().await;
     let cases = [
         // Without any parameter nothing is filtered. The defaults do not apply.
-        ("", "client old sandbox web"),
+        ("", "client old system web"),
         // With any parameter, the defaults apply to all missing options.
         ("?t=5s", "client web"),
         ("?unknown=", "client web"),
         ("?stopped=both", "client old web"),
         ("?stopped=stopped", "old"),
-        ("?system=system", "sandbox"),
+        ("?system=system", "system"),
         // An unknown value disables the filter of its option.
-        ("?system=show", "client sandbox web"),
-        ("?system=show&stopped=nonsense", "client old sandbox web"),
+        ("?system=show", "client system web"),
+        ("?system=show&stopped=nonsense", "client old system web"),
         ("?unheard=of", "client web"),
         ("?%zz=%ff", "client web"),
     ];
@@ -192,7 +195,7 @@ async fn a_search_leaves_out_all_other_nodes() {
     let served = Served::start().await;
     let cases = [
         // `q` does not count as a parameter: without others, it searches all nodes.
-        ("?q=", "client old sandbox web", 0),
+        ("?q=", "client old system web", 0),
         ("?q=nginx", "old web", 2),
         ("?q=nginx%20-old", "web", 3),
         ("?q=nginx&stopped=running", "web", 1),
@@ -249,7 +252,7 @@ async fn a_search_can_be_completed_with_fields_and_their_values() {
     let image = fields.as_array().expect("a list").iter().find(|field| field["name"] == "image");
     let want = json!({
         "name": "image", "example": "image:nginx", "description": "image of the container, with its tag",
-        "values": ["nginx:1", "busybox", "registry.k8s.io/pause:3"],
+        "values": ["nginx:1", "busybox", "weaveworks/weave:2"],
     });
     assert_eq!(image, Some(&want));
 }

@@ -32,7 +32,7 @@ async fn a_diagram_has_its_media_type_runs_no_scripts_and_keeps_its_etag_until_i
     let changed = served.ask("GET", "/api/map.d2", &[("if-none-match", all.header("etag"))]).await;
     assert_eq!(changed.status, StatusCode::OK);
 
-    for (query, status) in [("group=image", 400), ("q=port:x", 400), ("topology=pods", 404)] {
+    for (query, status) in [("group=image", 400), ("q=port:x", 400), ("topology=volumes", 404)] {
         assert_eq!(served.get(&format!("/api/map.svg?{query}")).await.status, status, "{query}");
     }
 }

@@ -69,7 +69,7 @@ async fn an_edge_needs_its_topology_only_if_its_ends_do_not_determine_it() {
         (path('a', 'c'), 404),
         (path('a', 'b') + "?topology=containers", 200),
         (path('a', 'b') + "?topology=hosts", 404),
-        (path('a', 'b') + "?topology=pods", 404),
+        (path('a', 'b') + "?topology=volumes", 404),
         ("/api/edge/peer-a%3B2/peer-a%3B3".into(), 200),
         ("/api/edge/peer-a%3B%3Chost%3E/peer-a%3B%3Chost%3E".into(), 200),
         ("/api/edge/peer-a%3B%3Chost%3E/out-theinternet".into(), 404),

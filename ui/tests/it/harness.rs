@@ -282,7 +282,7 @@ fn facts() -> Vec<Fact> {
         Fact::Container(container('a', "client", "busybox", 2)),
         Fact::Container(container('b', "web", "nginx:1", 3)),
         Fact::Container(stopped),
-        Fact::Container(container('d', "sandbox", "registry.k8s.io/pause:3", 5)),
+        Fact::Container(container('d', "system", "weaveworks/weave:2", 5)),
         Fact::Process(process('a', "wget", 2)),
         Fact::Process(process('b', "nginx", 3)),
         Fact::Process(loose),

@@ -300,6 +300,11 @@ impl HostControls for FakeHost {
         Box::pin(async move { known.map(|()| state) })
     }
 
+    fn change_object(&self, object: [String; 3], change: ui::control::ObjectChange) -> ControlFuture<'_, ()> {
+        self.record(format!("{change:?} {object:?}"));
+        Box::pin(std::future::ready(Ok(())))
+    }
+
     fn change(&self, id: &str, change: ContainerChange) -> ControlFuture<'_, ()> {
         let id = id.to_owned();
         Box::pin(async move {

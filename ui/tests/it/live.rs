@@ -134,7 +134,7 @@ async fn events_have_the_same_messages_as_sockets_compressed_or_not() {
 #[tokio::test]
 async fn bad_requests_are_refused() {
     let served = Served::start().await;
-    for (query, status) in [("topology=pods", 404), ("t=soon", 400)] {
+    for (query, status) in [("topology=volumes", 404), ("t=soon", 400)] {
         assert_eq!(served.get(&format!("/api/live?{query}")).await.status.as_u16(), status, "{query}");
     }
 }

@@ -112,12 +112,12 @@ fn uptime(node: &Value) -> &Value {
 async fn timestamp_selects_a_moment_and_is_not_an_option() {
     let (served, _stores) = recorded().await;
     let cases = [
-        (format!("timestamp={}", at(15)), "cache client old sandbox web"),
-        (format!("timestamp={}", at(5)), "client old sandbox web"),
-        (format!("timestamp={}", at(25)), "cache client sandbox web"),
+        (format!("timestamp={}", at(15)), "cache client old system web"),
+        (format!("timestamp={}", at(5)), "client old system web"),
+        (format!("timestamp={}", at(25)), "cache client system web"),
         (format!("timestamp={}&stopped=running", at(15)), "cache client web"),
-        ("timestamp=".to_owned(), "client queue sandbox web"),
-        ("timestamp=2999-01-01T00:00:00Z".to_owned(), "client queue sandbox web"),
+        ("timestamp=".to_owned(), "client queue system web"),
+        ("timestamp=2999-01-01T00:00:00Z".to_owned(), "client queue system web"),
     ];
     for (query, want) in cases {
         assert_eq!(containers_at(&served, &query).await, want, "{query}");
@@ -178,7 +178,7 @@ async fn a_websocket_plays_the_past_forward() {
     let path = format!("/api/topology/containers/ws?timestamp={}", at(9));
     let mut socket = served.open(&path, &[]).await.expect("a WebSocket");
     let first = socket.next().await.expect("the whole view");
-    assert_eq!(containers(first["add"].as_array().expect("nodes")), "client old sandbox web");
+    assert_eq!(containers(first["add"].as_array().expect("nodes")), "client old system web");
     let added = loop {
         if let Value::Array(added) = socket.next().await.expect("a change")["add"].take() {
             break added;

@@ -100,7 +100,7 @@ async fn clients_on_many_threads_end_with_the_same_nodes() {
 async fn sockets_respect_the_options_of_their_query() {
     let served = Served::start().await;
     let cases = [
-        ("", "client old sandbox web"),
+        ("", "client old system web"),
         ("?stopped=both", "client old web"),
         ("?stopped=both&t=500ms", "client old web"),
     ];
@@ -148,8 +148,10 @@ async fn pages_of_other_origins_cannot_open_sockets() {
 #[tokio::test]
 async fn bad_requests_are_refused_before_the_socket_opens() {
     let served = Served::start().await;
-    let cases =
-        [("/api/topology/pods/ws", 404, "unknown topology"), ("/api/topology/hosts/ws?t=soon", 400, "not a duration")];
+    let cases = [
+        ("/api/topology/volumes/ws", 404, "unknown topology"),
+        ("/api/topology/hosts/ws?t=soon", 400, "not a duration"),
+    ];
     for (path, status, why) in cases {
         let (got, body) = refusal(served.open(path, &[]).await);
         assert_eq!(got.as_u16(), status, "{path}");

@@ -830,6 +830,7 @@ fn connections_of_an_ended_process_do_not_count_for_another_process() {
 #[test]
 fn udp_flows_without_a_connected_socket_come_from_conntrack() {
     let tracked = |client: &str, server: &str, has_reply| UdpFlow {
+        has_ended: false,
         protocol: Protocol::Udp,
         client: at(client),
         requested: at(server),

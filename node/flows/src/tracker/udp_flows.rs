@@ -1,11 +1,12 @@
-//! UDP flows without a connected socket, as the host's conntrack table lists them.
+//! The flows that only the host's conntrack table shows: UDP without a connected socket, and connections that the host forwards.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 
 use topology::Netns;
-use topology::model::fact::{Direction, Evidence, FlowOwner, Protocol};
+use topology::model::fact::{Direction, Evidence, FlowKey, FlowOwner, Process, Protocol};
 
+use super::ancestry::running_ancestor;
 use super::flow_table::CountedConnection;
 use super::open::translation;
 use super::{Tracker, flow_key};
@@ -32,7 +33,24 @@ impl Tracker {
         let mut before = std::mem::take(&mut self.udp_flows);
         let owners = self.address_owners(round.host);
         for flow in &listed {
-            for (netns, end) in self.ends_on_this_host(flow, &owners) {
+            if let Some((netns, end)) = self.forwarded_end(flow, &owners) {
+                let (id, owner) = ((netns, end.direction, end.key()), FlowOwner::Forwarded(flow.server.ip()));
+                let remote = RemoteEnd {
+                    remote: flow.client.ip(),
+                    port: flow.server.port(),
+                    via: Some(flow.requested),
+                    masquerade: None,
+                };
+                let key = flow_key(owner, end.direction, end.protocol, &remote);
+                if !self.udp_flows.contains_key(&id)
+                    && let Some(counted) =
+                        self.count_listed((key, owner), netns, (&end, &remote), before.remove(&id), round)
+                {
+                    self.udp_flows.insert(id, counted);
+                }
+                continue;
+            }
+            for (netns, end) in self.ends_on_this_host(flow, &owners, round) {
                 let id = (netns, end.direction, end.key());
                 if self.udp_flows.contains_key(&id) {
                     continue; // counted already: conntrack lists this flow once for each conntrack zone
@@ -53,6 +71,7 @@ impl Tracker {
             }
         }
         before.values_mut().for_each(|gone| self.flows.close(gone));
+        self.closed_udp = HashMap::new();
     }
 
     /// Counts one end of a UDP flow. `None` if there is no room for another flow.
@@ -70,12 +89,24 @@ impl Tracker {
         // process of that socket.
         let owner = end.owner.map(FlowOwner::Process).or(previous.map(|previous| previous.flow.owner));
         let flow = flow_key(owner.unwrap_or(FlowOwner::Netns(netns)), direction, protocol, &remote_end);
-        if !self.flows.observe(flow, netns, &remote_end, Evidence::CONNTRACK, round.now) {
+        let user = previous.filter(|_| end.owner.is_none()).map_or(flow.owner, |previous| previous.user);
+        self.count_listed((flow, user), netns, (end, &remote_end), previous, round)
+    }
+
+    /// Counts an entry of conntrack in a flow, for its [user](CountedConnection::user).
+    fn count_listed(
+        &mut self,
+        (flow, user): (FlowKey, FlowOwner),
+        netns: Netns,
+        (end, remote_end): (&SocketEnd, &RemoteEnd),
+        previous: Option<CountedConnection>,
+        round: &RoundInput<'_>,
+    ) -> Option<CountedConnection> {
+        if !self.flows.observe(flow, netns, remote_end, Evidence::CONNTRACK, round.now) {
             self.is_cut = true;
             previous.iter().for_each(|previous| self.flows.remove(previous));
             return None;
         }
-        let user = previous.filter(|_| end.owner.is_none()).map_or(flow.owner, |previous| previous.user);
         let counted = CountedConnection { flow, user, info: TcpInfo::default(), is_open: end.is_open };
         match &previous {
             Some(previous) => self.flows.replace(previous, &counted, None),
@@ -87,8 +118,42 @@ impl Tracker {
         Some(counted)
     }
 
+    /// The end of a connection that this host forwards, if neither the client nor the server can tell who the other one is.
+    fn forwarded_end(&self, flow: &UdpFlow, owners: &AddressOwners) -> Option<(Netns, SocketEnd)> {
+        let hides_both = flow.server != flow.requested && flow.translated_client.ip() != flow.client.ip();
+        let is_from_outside = || !flow.client.ip().is_loopback() && !owners.addresses.contains_key(&flow.client.ip());
+        // Swarm can change the port once more in the namespace of the server.
+        let server = || self.namespaces.get(&owners.find(flow.server.ip())?)?.listening(flow.protocol, flow.server);
+        if !(hides_both && flow.has_reply && is_from_outside() && server().is_none()) {
+            return None;
+        }
+        let is_open = if flow.protocol == Protocol::Tcp { !flow.has_ended } else { flow.is_stream };
+        let (cookie, protocol, direction) = (None, flow.protocol, Direction::Incoming);
+        Some((
+            owners.host?,
+            SocketEnd {
+                cookie,
+                protocol,
+                direction,
+                local: flow.requested,
+                remote: flow.client,
+                owner: None,
+                is_open,
+                info: None,
+            },
+        ))
+    }
+
     /// The ends of a flow that are in namespaces of this host, each with the process that has the socket.
-    fn ends_on_this_host(&self, flow: &UdpFlow, owners: &AddressOwners) -> Vec<(Netns, SocketEnd)> {
+    fn ends_on_this_host(
+        &self,
+        flow: &UdpFlow,
+        owners: &AddressOwners,
+        round: &RoundInput<'_>,
+    ) -> Vec<(Netns, SocketEnd)> {
+        if flow.protocol == Protocol::Tcp {
+            return Vec::new();
+        }
         // Conntrack lists a finished exchange, such as a DNS query, for half a minute or more.
         let is_open = match owners.find(flow.client.ip()).and_then(|netns| self.namespaces.get(&netns)) {
             Some(namespace) if flow.protocol == Protocol::Udp => namespace.has_udp_socket(flow.client, flow.requested),
@@ -98,9 +163,15 @@ impl Tracker {
             let netns = owners.find(local.ip())?;
             let namespace = self.namespaces.get(&netns)?;
             let listening = || namespace.listening(flow.protocol, local);
+            let closed = || {
+                let task =
+                    self.closed_udp.get(&(netns, local.port())).filter(|task| !Process::is_forwarder(&task.name))?;
+                let itself = round.processes.contains(task.id).then_some(task.id);
+                itself.or_else(|| running_ancestor(&task.ancestors, netns, round.host, round.processes))
+            };
             let owner = match direction {
                 Direction::Incoming => listening().or_else(|| namespace.unconnected(local)),
-                Direction::Outgoing => namespace.unconnected(local).or_else(listening),
+                Direction::Outgoing => namespace.unconnected(local).or_else(listening).or_else(closed),
             };
             let (cookie, protocol) = (None, flow.protocol);
             Some((netns, SocketEnd { cookie, protocol, direction, local, remote, owner, is_open, info: None }))

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! Conntrack works per network namespace, and only in namespaces where a firewall rule needs it. The [follower](spawn) reads
-//! only the entries of the host's namespace. So it does not know the translations by a container's own firewall rules, for
+//! only the entries of the host's namespace, and those of Swarm's load balancers. So it does not know the translations by a container's own firewall rules, for
 //! example the rules of a service mesh's sidecar or of Docker's embedded DNS server. The map shows these connections with
 //! the addresses of their sockets.
 //!
@@ -17,6 +17,7 @@
 //! events if it was created before any program subscribed to events. So a dump repairs the table at the start, after each
 //! loss, and at a fixed interval.
 
+mod balancers;
 mod filter;
 mod follower;
 mod listener;
@@ -29,6 +30,7 @@ use std::net::SocketAddr;
 
 use topology::model::fact::Protocol;
 
+pub(super) use balancers::{Balancers, ChainedTables};
 pub use filter::ConntrackEventFilter;
 pub use follower::{ConntrackFollower, ConntrackHealth, spawn};
 pub use listener::{ConntrackListener, ConntrackListenerOptions, ReceivedConntrackEvents};
@@ -83,6 +85,12 @@ impl ConntrackEntry {
     #[must_use]
     pub fn is_translated(&self) -> bool {
         self.reply != self.original.mirrored()
+    }
+
+    /// Whether both addresses are translated, so that neither end sees the other one.
+    #[must_use]
+    pub fn hides_both_ends(&self) -> bool {
+        self.reply.source != self.original.destination && self.reply.destination.ip() != self.original.source.ip()
     }
 
     /// Whether a [`ConntrackTable`] stores this entry. It stores all UDP and SCTP entries, but TCP entries only if they are

@@ -12,7 +12,7 @@ use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 use topology::model::fact::{Direction, Protocol, SourceState, SourceStatus};
 
-use super::conntrack::{self, ConntrackEntry, ConntrackFollower, ConntrackTable};
+use super::conntrack::{self, Balancers, ChainedTables, ConntrackEntry, ConntrackFollower};
 use super::loss::LOSS_SHOWN;
 use super::sock_diag::InetSocket;
 use crate::limits::first;
@@ -55,6 +55,7 @@ pub(super) struct ConntrackSource {
     stop: CancellationToken,
     runtime: Handle,
     follower: Option<ConntrackFollower>,
+    balancers: Balancers,
     published_status: Option<SourceStatus>,
     published_losses: Option<u64>,
     reported_cpu_time: Duration,
@@ -76,6 +77,7 @@ impl ConntrackSource {
             stop: stop.clone(),
             runtime: Handle::current(),
             follower: None,
+            balancers: Balancers::default(),
             published_status: None,
             published_losses: None,
             reported_cpu_time: Duration::ZERO,
@@ -115,7 +117,7 @@ impl ConntrackSource {
             SourceStatus { state: SourceState::Off, mode: SourceStatus::DISABLED.to_owned(), reason: String::new() };
         if !self.is_wanted {
             source.reason = format!("switched off by --no-conntrack: {MISSING_WITHOUT_CONNTRACK}");
-        } else if let Err(error) = self.start() {
+        } else if let Err(error) = self.start(now) {
             source =
                 SourceStatus { mode: String::new(), reason: format!("{error}; {MISSING_WITHOUT_CONNTRACK}"), ..source };
         } else if let Some(follower) = &self.follower {
@@ -128,7 +130,11 @@ impl ConntrackSource {
                 reason: if health.reason.is_empty() { String::new() } else { format!("{}{missing}", health.reason) },
             };
             self.likely.report_limit(now, &mut source);
-            if health.resyncs != std::mem::replace(&mut self.resyncs, health.resyncs) {
+            if let Some(problem) = self.balancers.problem.clone().filter(|_| source.state == SourceState::Ok) {
+                (source.state, source.reason) = (SourceState::Degraded, problem);
+            }
+            let resyncs = health.resyncs + self.balancers.resyncs();
+            if resyncs != std::mem::replace(&mut self.resyncs, resyncs) {
                 self.generation += 1;
             }
             self.report(now, health.losses, health.cpu, updates);
@@ -139,11 +145,15 @@ impl ConntrackSource {
         }
     }
 
-    fn start(&mut self) -> std::io::Result<()> {
-        if self.follower.is_none() {
+    fn start(&mut self, now: Instant) -> std::io::Result<()> {
+        let spawn = || {
             let _in_runtime = self.runtime.enter();
-            self.follower = Some(conntrack::spawn(&self.proc_root, self.nudge.clone(), &self.stop)?);
+            conntrack::spawn(&self.proc_root, self.nudge.clone(), &self.stop)
+        };
+        if self.follower.is_none() {
+            self.follower = Some(spawn()?);
         }
+        self.balancers.update(now, spawn);
         Ok(())
     }
 
@@ -168,12 +178,13 @@ impl ConntrackSource {
         take: impl FnOnce(&dyn TranslationLookup, Option<Vec<UdpFlow>>) -> R,
     ) -> R {
         let Some(follower) = &self.follower else { return take(&NoTranslations, None) };
-        let table = follower.table();
+        let table = self.balancers.behind(follower);
         if needs_index && self.likely.is_due(now, table.len()) {
-            self.likely = AddressPairIndex::of(&table, now);
+            self.likely = AddressPairIndex::of(table.entries(), now);
         }
         let udp_flows = self.udp_schedule.is_due(now).then(|| {
-            let entries = table.entries().filter(|entry| entry.original.protocol != Protocol::Tcp);
+            let entries =
+                table.entries().filter(|entry| entry.original.protocol != Protocol::Tcp || entry.hides_both_ends());
             let flows: Vec<_> = entries.map(udp_flow).collect();
             (self.udp_schedule.listed_at, self.udp_schedule.flows) = (Some(now), flows.len());
             flows
@@ -204,7 +215,7 @@ impl UdpListSchedule {
     }
 }
 
-fn udp_flow(entry: &ConntrackEntry) -> UdpFlow {
+fn udp_flow(entry: ConntrackEntry) -> UdpFlow {
     UdpFlow {
         protocol: entry.original.protocol,
         client: entry.original.source,
@@ -213,6 +224,7 @@ fn udp_flow(entry: &ConntrackEntry) -> UdpFlow {
         translated_client: entry.reply.destination,
         has_reply: entry.replied,
         is_stream: entry.assured,
+        has_ended: entry.closed,
     }
 }
 
@@ -224,7 +236,7 @@ impl CurrentTranslations<'_> {
 
 /// The table and its index in one round.
 struct CurrentTranslations<'a> {
-    table: &'a ConntrackTable,
+    table: &'a ChainedTables<'a>,
     likely: &'a AddressPairIndex,
     is_stale: bool,
     generation: u64,
@@ -340,9 +352,9 @@ impl AddressPairIndex {
         entries > SMALL_TABLE && self.built_at.is_none_or(|at| at != now)
     }
 
-    fn of(table: &ConntrackTable, now: Instant) -> Self {
+    fn of(entries: impl Iterator<Item = ConntrackEntry>, now: Instant) -> Self {
         let mut index = Self { built_at: Some(now), ..Self::default() };
-        for entry in table.entries().filter(|entry| entry.is_translated()) {
+        for entry in entries.filter(ConntrackEntry::is_translated) {
             let ConntrackEntry { original, reply, .. } = entry;
             // The index is for connections whose client port is unknown. So that port is 0 in the translations.
             let without_port = |address: SocketAddr| SocketAddr::new(address.ip(), 0);
@@ -368,7 +380,7 @@ fn add(index: &mut TranslationIndex, key: (Protocol, IpAddr, SocketAddr), transl
 #[cfg(test)]
 mod tests {
     use super::*;
-    use conntrack::{ConntrackChange, ConntrackTuple};
+    use conntrack::{ConntrackChange, ConntrackTable, ConntrackTuple};
 
     fn at(text: &str) -> SocketAddr {
         text.parse().expect("an address")
@@ -426,7 +438,9 @@ mod tests {
         for entry in entries {
             table.apply(ConntrackChange::Seen(entry), now);
         }
-        let likely = AddressPairIndex::of(&table, now);
+        let table = std::sync::Mutex::new(table);
+        let table = ChainedTables { host: table.lock().unwrap(), balancers: Vec::new() };
+        let likely = AddressPairIndex::of(table.entries(), now);
         let now = CurrentTranslations { table: &table, likely: &likely, is_stale: false, generation: 0 };
         let address_translation =
             |source: &str, destination: &str| AddressTranslation { source: at(source), destination: at(destination) };
@@ -499,7 +513,7 @@ mod tests {
                 let entry = entry(&client, "10.96.0.1:443", &format!("10.1.0.{server}:443"), &client);
                 table.apply(ConntrackChange::Seen(entry), now);
             }
-            let index = AddressPairIndex::of(&table, now);
+            let index = AddressPairIndex::of(table.entries().copied(), now);
             let kept = index.outgoing.values().next().expect("one pair of addresses").all();
             let busy = kept.iter().filter(|(_, count)| *count == 2).count();
             assert_eq!((kept.len(), busy), (TRANSLATIONS_MAX, 10));

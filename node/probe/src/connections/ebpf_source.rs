@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use flows::EndedConnections;
+use flows::{ClosedUdpSocket, EndedConnections};
 use limits::Backoff;
 use parking_lot::Mutex;
 use topology::model::fact::{SourceState, SourceStatus};
@@ -99,6 +99,11 @@ impl EbpfSource {
     /// Takes the attempts to connect since the last call.
     pub(super) fn take_attempts(&mut self) -> Vec<ConnectAttempts> {
         self.tracer.as_mut().map(|(tracer, _)| tracer.take_attempts()).unwrap_or_default()
+    }
+
+    /// Takes the UDP sockets that were closed since the last call.
+    pub(super) fn take_closed_udp(&mut self) -> Vec<ClosedUdpSocket> {
+        self.tracer.as_mut().map(|(tracer, _)| tracer.take_closed_udp()).unwrap_or_default()
     }
 
     /// Takes one socket of each network namespace from the last list of [`holders`](Self::holders).

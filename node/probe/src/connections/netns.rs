@@ -51,6 +51,7 @@ pub use cache::LOOK_UPS_MAX;
 pub(super) use enter::open_netns_of;
 pub(crate) use enter::run_in_each_netns;
 pub use enter::run_in_netns;
+pub(super) use enter::run_in_netns_file;
 pub(super) use handle::HeldSocket;
 pub use tcp_info_schedule::TCP_INFO_INTERVAL;
 pub(super) use without_process::NetnsWithoutProcess;

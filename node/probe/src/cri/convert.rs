@@ -40,7 +40,7 @@ pub(super) struct Pod {
     hostname: String,
     /// Network mode of the pod's containers.
     network_mode: String,
-    /// The container that keeps the namespaces of the pod. `None` if it does not run. CRI-O starts a sandbox only for some pods.
+    /// The container that keeps the namespaces of the pod. `None` if it has not run for a while. CRI-O starts a sandbox only for some pods.
     pub(super) sandbox: Option<fact::Container>,
 }
 
@@ -81,6 +81,13 @@ impl Pod {
             ..fact::Container::new(id)
         });
         Some(Self { names, hostname, network_mode, sandbox })
+    }
+
+    /// The same pod after its end. The runtime reports neither its sandbox nor its addresses any more.
+    pub(super) fn ended(mut self) -> Self {
+        self.sandbox =
+            self.sandbox.map(|it| fact::Container { state: ContainerState::Exited(0), init_pid: None, ..it });
+        self
     }
 }
 

@@ -7,13 +7,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use limits::Backoff;
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 use topology::model::fact::{self, ContainerState, Fact};
+use topology::model::workload::pod_uid;
 use topology::{ContainerId, FactKey, ImageId};
 
 use super::client::{RuntimeClient, RuntimeError, RuntimeRequest};
@@ -38,6 +39,9 @@ const REQUESTS_MAX: usize = 8;
 
 /// Longest backoff between two attempts to use a runtime that does not work.
 const RETRY_MAX: Duration = Duration::from_secs(30);
+
+/// An ended pod keeps its sandbox with its addresses for this time. So its servers can name a job that has run for only a moment.
+const ENDED_SANDBOX_KEPT: Duration = Duration::from_secs(90);
 
 /// Whether the runtime works.
 #[derive(Debug)]
@@ -68,6 +72,8 @@ pub(super) struct CriRuntime {
     events: Option<AbortOnDropHandle<()>>,
     /// The pods by their ID. The number is the state that the list showed when the details were read.
     pods: BTreeMap<String, (i32, Pod)>,
+    /// When each pod has ended that still has its sandbox.
+    ended_at: BTreeMap<String, Instant>,
     /// The containers by their ID. The number is the state that the list showed when the details were read. It is `None` if the
     /// runtime has refused the details of the container or of its pod.
     containers: BTreeMap<ContainerId, (Option<i32>, fact::Container)>,
@@ -86,6 +92,7 @@ impl CriRuntime {
             backoff: Backoff::new(POLL_INTERVAL, RETRY_MAX),
             events: None,
             pods: BTreeMap::new(),
+            ended_at: BTreeMap::new(),
             containers: BTreeMap::new(),
             images: BTreeMap::new(),
             is_changed: false,
@@ -99,6 +106,7 @@ impl CriRuntime {
             return;
         }
         self.config.socket().clone_into(&mut self.socket);
+        self.forget_ended_sandboxes(now.clock);
         match timeout(ROUND_TIMEOUT, self.refresh(changed)).await {
             Ok(Ok(())) => {
                 self.backoff.succeeded(now.clock);
@@ -106,6 +114,40 @@ impl CriRuntime {
             }
             Ok(Err(error)) => self.fail(now, error),
             Err(_) => self.fail(now, RuntimeError::Silent(ROUND_TIMEOUT)),
+        }
+    }
+
+    fn forget_ended_sandboxes(&mut self, now: Instant) {
+        let mut before = std::mem::take(&mut self.ended_at);
+        for (id, (_, pod)) in
+            self.pods.iter_mut().filter(|(_, (_, pod))| pod.sandbox.as_ref().is_some_and(|it| !it.state.is_running()))
+        {
+            let ended_at = before.remove(id).unwrap_or(now);
+            if now.saturating_duration_since(ended_at) < ENDED_SANDBOX_KEPT {
+                self.ended_at.insert(id.clone(), ended_at);
+            } else {
+                (pod.sandbox, self.is_changed) = (None, true);
+            }
+        }
+    }
+
+    /// Marks the containers that wait for a restart. Kubernetes replaces a container to restart it, so its runtime calls it exited.
+    fn mark_restarting(&mut self) {
+        let name = |it: &fact::Container| (pod_uid(it).map(str::to_owned), it.name.clone());
+        let mut newest = BTreeMap::new();
+        for (_, container) in self.containers.values() {
+            let attempt = newest.entry(name(container)).or_insert(0);
+            *attempt = container.restart_count.max(*attempt);
+        }
+        let sandboxes = self.pods.values().filter_map(|(_, pod)| pod.sandbox.as_ref());
+        let running: BTreeSet<&str> = sandboxes.filter(|it| it.state.is_running()).filter_map(pod_uid).collect();
+        for (_, container) in self.containers.values_mut() {
+            let Some(exit) = container.last_exit.filter(|exit| exit.is_failure() && container.restart_count > 0) else {
+                continue;
+            };
+            let waits = newest[&name(container)] == container.restart_count
+                && pod_uid(container).is_some_and(|it| running.contains(it));
+            container.state = if waits { ContainerState::Restarting } else { ContainerState::Exited(exit.code) };
         }
     }
 
@@ -154,7 +196,7 @@ impl CriRuntime {
     /// The first process of each container.
     pub(super) fn inits(&self) -> ContainerInits {
         let init = |container: &fact::Container| match container.init_pid {
-            Some(pid) => ContainerInit::Pid(pid),
+            Some(pid) => ContainerInit::of(container, pid),
             None if container.state == ContainerState::Running => ContainerInit::Unknown,
             None => ContainerInit::Stopped,
         };
@@ -171,7 +213,11 @@ impl CriRuntime {
             self.events = Some(AbortOnDropHandle::new(tokio::spawn(events)));
         }
         self.refresh_pods(&client, pods).await?;
-        self.refresh_containers(&client, containers).await
+        self.refresh_containers(&client, containers).await?;
+        if self.is_changed {
+            self.mark_restarting();
+        }
+        Ok(())
     }
 
     async fn refresh_pods(&mut self, client: &RuntimeClient, mut listed: Vec<PodSandbox>) -> Result<(), RuntimeError> {
@@ -184,7 +230,8 @@ impl CriRuntime {
         let responses: Vec<Option<PodSandboxStatusResponse>> = call_all(client, requests).await?;
         for (pod, response) in new.into_iter().zip(responses) {
             if let Some(details) = response.and_then(|response| Pod::of(&response, self.config.runtime)) {
-                self.pods.insert(pod.id.clone(), (pod.state, details));
+                let old = self.pods.remove(&pod.id).filter(|_| details.sandbox.is_none());
+                self.pods.insert(pod.id.clone(), (pod.state, old.map_or(details, |(_, old)| old.ended())));
                 self.is_changed = true;
             }
         }

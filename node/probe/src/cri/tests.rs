@@ -209,7 +209,7 @@ async fn the_containers_of_a_pod_share_the_network_of_its_sandbox() {
     assert_eq!((web.started_at, web.init_pid, web.restart_count), (Some(Timestamp(1_796_126_401_000)), Some(42), 2));
     assert_eq!((&web.env["MODE"], &web.env["DB_PASSWORD"]), (&Some("test".to_owned()), &None));
     assert!(web.mounts.iter().map(|mount| mount.target.as_str()).eq(["/etc/hosts", "/srv"]) && job.oom_killed);
-    assert_eq!(job.state, topology::model::fact::ContainerState::Exited(3));
+    assert_eq!(job.state, topology::model::fact::ContainerState::Restarting, "it has failed again, and its pod runs");
     assert_eq!((job.last_exit.unwrap().to_string().as_str(), web.last_exit), ("exit code 3, out of memory", None));
     let limits = web.limits.clone().unwrap();
     assert_eq!((limits.memory_bytes, limits.cpu_millicores), (Some(4096), Some(500)));

@@ -17,7 +17,7 @@ use hyper::body::Incoming;
 use hyper::{Request, Response};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use topology::{ContainerId, ImageId};
 
 use super::endpoint::DockerEndpoint;
@@ -114,6 +114,22 @@ impl DaemonClient {
     ) -> BoxStream<'static, Result<ContainerStatsResponse, Error>> {
         self.docker.clone().with_timeout(patience).stats(id.as_str(), Some(StatsOptions::default())).boxed()
     }
+}
+
+/// The response of Docker to a `GET` request, or a text for people. For parts of the API whose types differ between versions.
+pub(crate) async fn get_json(endpoint: &DockerEndpoint, path: &str) -> Result<Value, String> {
+    const TIMEOUT: Duration = Duration::from_secs(20);
+    const BYTES_MAX: usize = 32 << 20;
+    let request = async {
+        let response = send(connect(endpoint, None).await?, Request::get(path).body(Full::default())?).await?;
+        successful(response).await
+    };
+    let read = async {
+        let body = request.await.map_err(|error| error.to_string())?.into_body();
+        let bytes = http1::read(body, BYTES_MAX).await.map_err(|error| error.to_string())?;
+        serde_json::from_slice(&bytes).map_err(|error| error.to_string())
+    };
+    timeout(TIMEOUT, read).await.unwrap_or_else(|_| Err("Docker does not respond".to_owned()))
 }
 
 /// The same request with only a path as its address, as the daemon expects it. All requests of the probe only read, so they have no body.

@@ -420,7 +420,7 @@ impl ContainerRegistry {
     /// All containers with their first processes.
     pub(super) fn inits(&self) -> ContainerInits {
         let init = |container: &Container| match (container.init_pid, container.state) {
-            (Some(pid), _) => ContainerInit::Pid(pid),
+            (Some(pid), _) => ContainerInit::of(container, pid),
             // A list has no pids, and the pids of a daemon on another host are not valid here.
             (None, ContainerState::Running | ContainerState::Paused) => ContainerInit::Unknown,
             (None, _) => ContainerInit::Stopped,

@@ -14,6 +14,7 @@ use topology::{ContainerId, Netns};
 use super::procfs::Procfs;
 use super::scanned_process::ScannedProcess;
 use crate::io_counters::{IoCounters, IoMeter};
+use crate::{ContainerInit, RuntimeContainers};
 
 /// The counters are read in one of this many measurements of a container. That is every 4 s with a viewer, and every 20 s without.
 const BUSY_MEASUREMENTS: u32 = 2;
@@ -27,9 +28,6 @@ const NET_DEV_BYTES_MAX: usize = 32 * 1024;
 
 /// Maximum number of processes whose disk IO is added. A container with more has a value only if its cgroup has one.
 const AGGREGATED_PROCESSES_MAX: usize = 256;
-
-/// The only program in the sandbox of a Kubernetes pod. The map hides sandboxes by default.
-const SANDBOX_PROGRAM: &str = "pause";
 
 /// The meters of one container.
 #[derive(Debug, Default)]
@@ -88,6 +86,7 @@ impl ContainerIo {
 pub(super) struct ProcessIoFiles<'a> {
     procfs: &'a mut Procfs,
     processes: &'a BTreeMap<u32, ScannedProcess>,
+    containers: &'a RuntimeContainers,
     host_netns: Option<Netns>,
     /// Most scans read no counters, so they do not need this.
     members: OnceCell<Members<'a>>,
@@ -104,10 +103,11 @@ struct Members<'a> {
 impl<'a> Members<'a> {
     /// The owner of a namespace is its oldest container, because the others have joined it. In a pod, it is the oldest container
     /// after the sandbox.
-    fn of(processes: &'a BTreeMap<u32, ScannedProcess>) -> Self {
+    fn of(processes: &'a BTreeMap<u32, ScannedProcess>, containers: &RuntimeContainers) -> Self {
         let facts = processes.values().map(|known| &known.fact);
         let mut all: Vec<_> = facts.filter_map(|process| Some((process.container.as_ref()?, process))).collect();
-        all.sort_unstable_by_key(|(_, process)| (process.name == SANDBOX_PROGRAM, process.id.start, process.id.pid));
+        let is_sandbox = |id| matches!(containers.find(id), Some((_, ContainerInit::Sandbox(_))));
+        all.sort_by_cached_key(|(id, process)| (is_sandbox(id), process.id.start, process.id.pid));
         let mut members = Self { of_container: BTreeMap::new(), owners: BTreeMap::new() };
         for (id, process) in all {
             let processes = members.of_container.entry(id).or_default();
@@ -125,14 +125,15 @@ impl<'a> ProcessIoFiles<'a> {
     pub(super) fn new(
         procfs: &'a mut Procfs,
         processes: &'a BTreeMap<u32, ScannedProcess>,
+        containers: &'a RuntimeContainers,
         host_netns: Option<Netns>,
     ) -> Self {
-        Self { procfs, processes, host_netns, members: OnceCell::new(), buffer: Vec::new() }
+        Self { procfs, processes, containers, host_netns, members: OnceCell::new(), buffer: Vec::new() }
     }
 
     /// The traffic of a container's namespace. `None` if the namespace belongs to the host or to another container.
     fn network(&mut self, id: &ContainerId) -> Option<(Netns, IoCounters)> {
-        let members = self.members.get_or_init(|| Members::of(self.processes));
+        let members = self.members.get_or_init(|| Members::of(self.processes, self.containers));
         let init = members.of_container.get(id)?.first()?;
         let netns = init.netns?;
         if netns == self.host_netns? || members.owners.get(&netns) != Some(&id) {
@@ -146,7 +147,7 @@ impl<'a> ProcessIoFiles<'a> {
 
     /// The disk IO of a container's processes. The kernel adds the counters of an ended process to those of its parent.
     fn disk(&mut self, id: &ContainerId) -> Option<IoCounters> {
-        let members = self.members.get_or_init(|| Members::of(self.processes));
+        let members = self.members.get_or_init(|| Members::of(self.processes, self.containers));
         let processes = members.of_container.get(id).filter(|all| all.len() <= AGGREGATED_PROCESSES_MAX)?;
         let mut buffer = [0; 512];
         let read = |process: &&Process| {

@@ -198,7 +198,7 @@ impl ProcessScanner {
         let has_changed = self.runtime_containers.of_runtimes() != containers.of_runtimes();
         self.runtime_containers.clone_from(containers);
         let running = containers.of_runtimes().into_iter().filter_map(|(id, (runtime, init))| match init {
-            ContainerInit::Pid(pid) => Some(((pid, runtime), id.clone())),
+            ContainerInit::Pid(pid) | ContainerInit::Sandbox(pid) => Some(((pid, runtime), id.clone())),
             ContainerInit::Stopped | ContainerInit::Unknown => None,
         });
         self.inits = running.collect();
@@ -237,7 +237,9 @@ impl ProcessScanner {
         // The creator of the cgroup of each container that a runtime knows. `None` if the container is stopped.
         let of_runtimes =
             self.runtime_containers.of_runtimes().into_iter().filter_map(|(id, (runtime, init))| match init {
-                ContainerInit::Pid(pid) => Some((id, (runtime, known.get(&pid).and_then(|init| init.creator_of(id))))),
+                ContainerInit::Pid(pid) | ContainerInit::Sandbox(pid) => {
+                    Some((id, (runtime, known.get(&pid).and_then(|init| init.creator_of(id)))))
+                }
                 ContainerInit::Stopped => Some((id, (runtime, None))),
                 ContainerInit::Unknown => None,
             });
@@ -456,7 +458,7 @@ impl ProcessScanner {
             metrics.open_files.push(known.open_files);
         }
         let capacity = HostCapacity { cpus: self.kernel.cpus, memory_bytes: self.kernel.memory_bytes };
-        let mut files = ProcessIoFiles::new(procfs, &self.known, self.host_netns);
+        let mut files = ProcessIoFiles::new(procfs, &self.known, &self.runtime_containers, self.host_netns);
         let (containers, missing) =
             self.containers.measure(now.clock, now.at, capacity, self.inits.values(), &mut files);
         (metrics, containers, missing)

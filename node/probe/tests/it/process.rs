@@ -205,11 +205,12 @@ struct IoLab {
     now: ClockReading,
     /// The counters are multiples of this.
     bytes: u64,
+    containers: RuntimeContainers,
 }
 
 impl IoLab {
     fn new(tree: Tree) -> Self {
-        Self { scan: scan(tree.root()), tree, now: read_clocks(), bytes: 1_000_000 }
+        Self { scan: scan(tree.root()), tree, now: read_clocks(), bytes: 1_000_000, containers: none() }
     }
 
     /// The rates of `WEB` and `REDIS` after one more scan: received, sent, read and written.
@@ -226,7 +227,7 @@ impl IoLab {
         let file = format!("cgroup/unified/system.slice/docker-{WEB}.scope/io.stat");
         self.tree.write(&file, format!("8:0 rbytes={three} wbytes={four} rios=1 wios=1\n").as_bytes());
         self.now = later(self.now, BEAT);
-        let (_, metrics) = self.scan.scan_once(self.now, &none()).metrics.expect("gauges");
+        let (_, metrics) = self.scan.scan_once(self.now, &self.containers).metrics.expect("gauges");
         let row = |name| metrics.containers.binary_search(&id(name).prefix()).expect("a row");
         [WEB, REDIS].map(|name| std::array::from_fn(|column| metrics.rates()[column][row(name)].bytes_per_second()))
     }
@@ -252,12 +253,11 @@ fn only_one_container_shows_the_traffic_of_a_namespace() {
         let link = tree.root().join("3000/ns/net");
         std::fs::remove_file(&link).expect("was there");
         std::os::unix::fs::symlink(format!("net:[{netns}]"), link).expect("linked");
-        if is_sandbox {
-            tree.edit("2000/stat", "(nginx)", "(pause)");
-            tree.write("2000/cmdline", b"/pause\0");
-            tree.remove("2031");
-        }
         let mut lab = IoLab::new(tree);
+        if is_sandbox {
+            let inits = [(id(WEB), ContainerInit::Sandbox(2000)), (id(REDIS), ContainerInit::Pid(3000))];
+            lab.containers.replace(SourceId::Docker, &std::sync::Arc::new(inits.into()));
+        }
         lab.step(100);
         assert_eq!(lab.step(100).map(|[received, ..]| received), want, "{case}");
     }

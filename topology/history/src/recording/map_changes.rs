@@ -8,8 +8,9 @@ use foldhash::quality::RandomState;
 use foldhash::{HashMap, HashSet};
 use topology::cluster::HostEntry;
 use topology::cluster::resolve::{Edge, EdgeList};
+use topology::model::fact::Dialled;
 use topology::model::graph::HostGraph;
-use topology::view::{ViewMembers, client_id, server_id};
+use topology::view::{Projection, ViewMembers};
 use topology::{FactKey, ViewKind};
 
 /// The views of single things. A view of groups changes when the view of their members does.
@@ -118,8 +119,11 @@ impl ChangeDetector {
     fn drawn(&self, edge: &Edge) -> Vec<(u8, u64)> {
         let mut drawn = Vec::with_capacity(LEVELS.len());
         for kind in LEVELS {
-            let Some(client) = client_id(kind, &edge.client) else { continue };
-            let servers = std::iter::once(&edge.server).chain(&edge.servers).filter_map(|it| server_id(kind, it));
+            let ids = Projection::without_services(kind);
+            let Some(client) = ids.client(&edge.client) else { continue };
+            let servers = std::iter::once(&edge.server)
+                .chain(&edge.servers)
+                .filter_map(|it| ids.server(it, edge.port, Dialled::Unknown));
             drawn.extend(servers.map(|server| (level(kind), self.hasher.hash_one((kind, &client, server)))));
         }
         drawn

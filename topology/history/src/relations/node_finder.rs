@@ -5,7 +5,8 @@ use std::sync::OnceLock;
 
 use foldhash::HashMap;
 use topology::cluster::HostEntry;
-use topology::view::{client_id, server_id};
+use topology::model::fact::Dialled;
+use topology::view::Projection;
 use topology::{Cluster, Endpoint, HostId, NodeId, ViewKind};
 
 use super::{End, EndKind};
@@ -55,9 +56,12 @@ impl NodeFinder {
             _ => self.endpoints(end).map(|(_, endpoint)| endpoint.clone()).collect(),
         };
         endpoints.sort_by_key(|endpoint| !is_running(endpoint));
-        let id = if role == Role::Client { client_id } else { server_id };
+        let ids = Projection::new(self.kind, &self.cluster);
+        let id = |endpoint| {
+            if role == Role::Client { ids.client(endpoint) } else { ids.server(endpoint, 0, Dialled::Unknown) }
+        };
         let mut nodes = Vec::new();
-        for node in endpoints.iter().filter_map(|endpoint| id(self.kind, endpoint)) {
+        for node in endpoints.iter().filter_map(id) {
             if nodes.len() < NODES_MAX && !nodes.contains(&node) {
                 nodes.push(node);
             }

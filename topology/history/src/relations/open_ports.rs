@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use topology::describe::ports::HostPort;
+use topology::cluster::objects::ObjectSets;
+use topology::describe::ports::{HostPort, Reachable};
 use topology::model::fact::{Container, Process, Protocol};
-use topology::model::graph::HostGraph;
+use topology::model::graph::{HostGraph, ReplicaNames};
 
 use super::{End, OpenPort};
 
@@ -33,6 +34,15 @@ pub(super) struct FoundPort<'a> {
 }
 
 impl FoundPort<'_> {
+    /// Adds the ways into a Kubernetes cluster that lead to this port of a pod.
+    pub(super) fn add_entrances(&mut self, objects: &ObjectSets) {
+        let Some(container) = self.container.filter(|_| self.row.reachable > Reachable::Container) else { return };
+        self.row.entrances = objects.entrances(&ReplicaNames::of(container), self.row.protocol, self.row.port);
+        if !self.row.entrances.is_empty() {
+            self.row.reachable = Reachable::Network;
+        }
+    }
+
     /// Whether this can be the socket of a UDP client. It looks like that of a server, but most are closed soon.
     pub(super) fn may_be_client(&self) -> bool {
         self.row.protocol == Protocol::Udp && self.row.port >= RANDOM_PORT_MIN && self.row.published.is_empty()
@@ -88,6 +98,7 @@ fn found<'a>(graph: &'a HostGraph, port: HostPort<'a>) -> FoundPort<'a> {
         addresses: listener.iter().map(|listener| listener.key.address).collect(),
         reachable,
         networks: namespace_owner.iter().flat_map(|owner| owner.networks.keys().cloned()).collect(),
+        entrances: Vec::new(),
         users: Vec::new(),
         more_users: 0,
         blind_spot: port.blind_spot().map(str::to_owned),

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 
 use rusqlite::{Connection, params};
 use topology::cluster::HostEntry;
+use topology::cluster::objects::ObjectSets;
 use topology::{Cluster, Timestamp, ViewKind};
 
 use super::inventory::is_tracked;
@@ -126,8 +127,9 @@ impl Queries<'_> {
         })
     }
 
-    pub(super) fn ports(&self, since: Timestamp, host: Option<&HostEntry>) -> Response<OpenPort> {
+    pub(super) fn ports(&self, since: Timestamp, host: Option<&HostEntry>, objects: &ObjectSets) -> Response<OpenPort> {
         let mut found = host.map(|host| open_ports(&host.graph)).unwrap_or_default();
+        found.iter_mut().for_each(|port| port.add_entrances(objects));
         found.sort_by_key(|port| (Reverse(port.row.reachable), port.row.port, port.row.protocol));
         let omitted = found.len().saturating_sub(self.rows_max) as u64;
         let deleted_until = deleted_until(self.file, true)?;

@@ -184,6 +184,9 @@ pub struct OpenPort {
     /// The addresses and ports of the host at which it is published.
     #[schema(value_type = Vec<String>)]
     pub published: Vec<std::net::SocketAddr>,
+    /// The NodePorts, load balancers and Ingresses of Kubernetes that lead to it, as texts for people: `NodePort 30080`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub entrances: Vec<String>,
     /// From where connections can come, if no firewall blocks them.
     pub reachable: Reachable,
     /// The networks of the container.

@@ -188,7 +188,7 @@ impl Relations {
         cluster: &Cluster,
         rows_max: usize,
     ) -> Result<HostResponse<OpenPort>, DatabaseError> {
-        self.ask(rows_max, |queries| queries.ports(since, cluster.host(&self.own)))
+        self.ask(rows_max, |queries| queries.ports(since, cluster.host(&self.own), cluster.objects()))
     }
 
     /// The containers whose stable name has run since a time without an incoming connection, the largest first. The response is empty

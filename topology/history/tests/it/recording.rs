@@ -166,12 +166,20 @@ fn facts(graph: &HostGraph) -> Vec<Fact> {
         unix_listeners,
         symptoms,
         silences,
+        members,
+        pods,
+        objects,
+        complete_sets,
         services,
         status,
     } = graph;
     let mut facts =
         vec![Fact::Host((**host).clone()), Fact::Services((**services).clone()), Fact::Status((**status).clone())];
     facts.extend(containers.values().map(|it| Fact::Container((**it).clone())));
+    facts.extend(members.values().map(|it| Fact::Member((**it).clone())));
+    facts.extend(pods.values().map(|it| Fact::Pod((**it).clone())));
+    facts.extend(objects.values().map(|it| Fact::Object((**it).clone())));
+    facts.extend(complete_sets.values().map(|it| Fact::CompleteSet((**it).clone())));
     facts.extend(images.values().map(|it| Fact::Image((**it).clone())));
     facts.extend(processes.values().map(|it| Fact::Process((**it).clone())));
     facts.extend(listeners.values().map(|it| Fact::Listener((**it).clone())));

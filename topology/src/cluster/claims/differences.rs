@@ -32,6 +32,7 @@ impl ClaimDifferences {
     /// Compares the claims of a host with their next version.
     pub(crate) fn between(old: &AddressClaims, new: &AddressClaims) -> Self {
         let host = old.netns != new.netns
+            || old.cluster != new.cluster
             || old.networks != new.networks
             || old.addresses != new.addresses
             || old.link_addresses != new.link_addresses;
@@ -57,9 +58,11 @@ impl ClaimDifferences {
             let has_moved = |remote| old.has(remote) != new.has(remote);
             self.doors.extend(new.accepted.iter().filter(|(_, it)| has_moved(it.remote)).map(|(door, _)| *door));
             self.published.extend(new.translated.iter().filter(|(_, it)| has_moved(it.remote)).map(|(port, _)| *port));
+            self.published.extend(new.forwarded.iter().filter(|(_, it)| has_moved(it.remote)).map(|(port, _)| *port));
         }
         self.published.extend(old.published.differences(&new.published));
         self.published.extend(old.translated.differences(&new.translated));
+        self.published.extend(old.forwarded.differences(&new.forwarded));
         for claims in [old, new].into_iter().filter(|_| !self.doors.is_empty()) {
             let changed = claims.accepted_ports.iter().filter(|(_, door)| self.doors.contains(door));
             self.came_by.extend(changed.map(|(port, _)| *port));

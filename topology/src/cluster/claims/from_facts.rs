@@ -8,12 +8,12 @@ use foldhash::HashSet;
 
 use super::listening_processes::ListeningProcesses;
 use super::{
-    AcceptedFlow, AddressClaims, AddressConfidence, AddressTarget, Endpoint, ListenerClaim, TranslatedPort, endpoint,
-    of_container, process, published_ports,
+    AcceptedFlow, AddressClaims, AddressConfidence, AddressTarget, Endpoint, ForwardedPort, ListenerClaim,
+    TranslatedPort, endpoint, of_container, process, published_ports,
 };
 use crate::model::address::{self, IpNetwork};
 use crate::model::fact::{Direction, Flow, FlowOwner, InterfaceAddress, Listener, LocalBridge, Namespace};
-use crate::model::graph::HostGraph;
+use crate::model::graph::{HostGraph, Replica};
 use crate::model::id::Netns;
 
 /// Prefix lengths, in bits, of networks that count as local. A wider network would contain much of the Internet.
@@ -22,7 +22,7 @@ const NETWORK_V6: Range<u8> = 32..128;
 
 impl AddressClaims {
     pub(crate) fn of(graph: &HostGraph) -> Self {
-        let mut claims = Self { netns: graph.host.netns, ..Self::default() };
+        let mut claims = Self { netns: graph.host.netns, cluster: graph.kubernetes().cloned(), ..Self::default() };
         let listening = ListeningProcesses::of(graph);
         let own_namespace = graph.host.netns.and_then(|netns| graph.namespaces.get(&netns));
         let further = own_namespace.into_iter().flat_map(|namespace| &namespace.networks);
@@ -33,10 +33,13 @@ impl AddressClaims {
         claims.reserve(graph);
         claims.take_processes(graph);
         claims.take_containers(graph);
+        let pods = graph.pod_replicas();
+        pods.values().for_each(|pod| claims.take_pod(graph, pod));
         claims.take_proxies(graph);
         for namespace in graph.namespaces.values().filter(|it| Some(it.netns) != graph.host.netns) {
             claims.take_namespace(namespace);
         }
+        pods.values().for_each(|pod| claims.take_ended_pod(graph, pod));
         let lans: BTreeSet<IpNetwork> = graph.lan_addresses().filter_map(local_network).collect();
         claims.container_networks.extend(&claims.nets_with_homes() - &lans);
         claims.networks.extend(lans);
@@ -46,6 +49,7 @@ impl AddressClaims {
         for flow in graph.flows.values() {
             claims.take_masquerade(flow);
             match (flow.key.direction, flow.key.owner) {
+                (Direction::Incoming, FlowOwner::Forwarded(server)) => claims.take_forwarded(flow, server),
                 (Direction::Incoming, _) => claims.take_accepted(graph, flow, &listening),
                 (Direction::Outgoing, FlowOwner::Process(id)) if claims.proxies.contains(&id) => {
                     claims.take_proxied(flow);
@@ -75,6 +79,7 @@ impl AddressClaims {
         self.accepted_ports.sort_as_sets();
         self.published.sort();
         self.translated.sort();
+        self.forwarded.sort();
     }
 
     fn take_host_address(&mut self, network: &InterfaceAddress) {
@@ -109,8 +114,8 @@ impl AddressClaims {
     }
 
     /// Finds the owner of each network namespace. The host owns its own namespace. Any other namespace belongs to the
-    /// container that has processes in it. If several containers share the namespace (a pod's sandbox,
-    /// `--network container:…`), it has no owner.
+    /// container that has processes in it. If several containers share the namespace, it has no owner,
+    /// unless they form a pod.
     fn take_processes(&mut self, graph: &HostGraph) {
         let mut shared = HashSet::default();
         for process in graph.processes.values() {
@@ -147,6 +152,42 @@ impl AddressClaims {
             }
             published_ports::of_container(container).for_each(|(outside, to)| self.published.push(outside, to));
         }
+    }
+
+    /// Gives the namespace and the addresses of a pod to its only container, or else to its sandbox.
+    fn take_pod(&mut self, graph: &HostGraph, pod: &Replica) {
+        let (Some(sandbox), Some(owner)) = (&pod.sandbox, pod.sole_owner()) else { return };
+        let Some(netns) = graph.netns_of(sandbox).filter(|netns| !self.is_host_netns(*netns)) else { return };
+        let owner = of_container(&graph.peer, owner);
+        for address in sandbox.networks.values().flatten() {
+            if let Some(home) = self.namespace_addresses.get_mut(address).filter(|home| home.netns == Some(netns)) {
+                home.endpoint = Some(owner.clone());
+            }
+        }
+        self.namespace_owners.insert(netns, owner);
+    }
+
+    /// A job can end before any scan has seen it, but its servers still report its address. The probe keeps that address for a short
+    /// time, and it counts unless somebody else has it.
+    fn take_ended_pod(&mut self, graph: &HostGraph, pod: &Replica) {
+        let ended = pod.sandbox.as_ref().filter(|sandbox| !sandbox.state.is_running());
+        let (Some(sandbox), Some(owner)) = (ended, pod.sole_owner()) else { return };
+        for address in sandbox.networks.values().flatten() {
+            if !self.has(*address) {
+                let endpoint = Some(of_container(&graph.peer, owner));
+                self.namespace_addresses.insert(*address, AddressTarget { endpoint, netns: None });
+                self.address_confidence.insert(*address, AddressConfidence::NamespaceOnly);
+            }
+        }
+    }
+
+    fn take_forwarded(&mut self, flow: &Flow, server: IpAddr) {
+        let Some(via) = flow.via else { return };
+        let [address, remote] = [via.ip(), flow.key.remote].map(|address| address.to_canonical());
+        self.forwarded.push(
+            (flow.key.protocol, via.port()),
+            ForwardedPort { address, remote, server: (server, flow.key.port).into() },
+        );
     }
 
     /// Reads published ports from the command lines of docker-proxies. Ports that Docker reported take precedence, because

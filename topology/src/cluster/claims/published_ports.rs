@@ -53,6 +53,15 @@ pub(super) fn of_proxy(process: &Process) -> Option<PublishedPortEntry> {
     Some(((protocol, port("-host-port")?), to))
 }
 
+/// A host port that leads to a server elsewhere, learned from a forwarded connection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct ForwardedPort {
+    pub(super) address: IpAddr,
+    /// Address of the client.
+    pub(super) remote: IpAddr,
+    pub(super) server: SocketAddr,
+}
+
 /// A host port that leads into a namespace, learned from an accepted connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct TranslatedPort {

@@ -8,7 +8,7 @@ use foldhash::{HashMap, HashSet};
 
 use crate::cluster::claims::{AddressClaims, AddressConfidence};
 use crate::model::address::{self, IpNetwork};
-use crate::model::id::HostId;
+use crate::model::id::{ClusterId, HostId};
 
 /// The host that has an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,11 +42,17 @@ pub(crate) struct AddressIndex {
     inhabited: NetworkCounts,
     /// Hosts that do not report at the moment.
     silent: HashSet<HostId>,
+    /// The Kubernetes cluster of each host that has one.
+    clusters: HashMap<HostId, ClusterId>,
 }
 
 impl AddressIndex {
     /// Replaces the claims of a host. Returns whether the set of networks changed.
     pub(crate) fn update(&mut self, peer: &HostId, old: &AddressClaims, new: &AddressClaims) -> bool {
+        match &new.cluster {
+            Some(cluster) => self.clusters.insert(peer.clone(), cluster.clone()),
+            None => self.clusters.remove(peer),
+        };
         let ranks = [
             (AddressConfidence::Reported, &mut self.told),
             (AddressConfidence::NamespaceOnly, &mut self.inside),
@@ -90,30 +96,39 @@ impl AddressIndex {
         addresses.chain(masks).collect()
     }
 
-    /// The host that has an address.
-    pub(super) fn holder(&self, address: IpAddr) -> AddressHolder<'_> {
+    /// The host that has an address, for a host of `cluster`.
+    pub(super) fn holder(&self, address: IpAddr, cluster: Option<&ClusterId>) -> AddressHolder<'_> {
         let is_ours = || self.networks.have(address);
         let ranks = [&self.told, &self.inside, &self.doubtful];
-        let first = ranks.into_iter().find(|rank| rank.contains_key(&address));
+        let in_cluster =
+            ranks.into_iter().find(|rank| rank.get(&address).is_some_and(|all| self.is_any_in(all, cluster)));
+        let first = in_cluster.or_else(|| ranks.into_iter().find(|rank| rank.contains_key(&address)));
         let first = first.filter(|rank| !std::ptr::eq(*rank, &self.doubtful) || is_ours());
-        first.map_or(AddressHolder::Nobody, |rank| self.only(rank, address))
+        first.map_or(AddressHolder::Nobody, |rank| self.only(rank, address, cluster))
     }
 
     /// The host whose connections have this source address. Masquerade addresses count too.
-    pub(super) fn origin(&self, address: IpAddr) -> AddressHolder<'_> {
-        match self.holder(address) {
-            AddressHolder::Nobody => self.only(&self.masked, address),
+    pub(super) fn origin(&self, address: IpAddr, cluster: Option<&ClusterId>) -> AddressHolder<'_> {
+        match self.holder(address, cluster) {
+            AddressHolder::Nobody => self.only(&self.masked, address, cluster),
             holder => holder,
         }
     }
 
-    fn only<'a>(&self, map: &'a AddressHolders, address: IpAddr) -> AddressHolder<'a> {
+    /// Two Kubernetes clusters often use the same addresses, so the hosts of the own cluster come first.
+    fn only<'a>(&self, map: &'a AddressHolders, address: IpAddr, cluster: Option<&ClusterId>) -> AddressHolder<'a> {
         let Some(holders) = map.get(&address) else { return AddressHolder::Nobody };
-        let mut live = holders.iter().filter(|peer| !self.silent.contains(*peer));
-        match (live.next(), live.next(), holders.as_slice()) {
-            (Some(only), None, _) | (None, None, [only]) => AddressHolder::One(only),
+        let is_in_cluster = self.is_any_in(holders, cluster);
+        let mut all = holders.iter().filter(|peer| !is_in_cluster || self.clusters.get(*peer) == cluster);
+        let mut live = all.clone().filter(|peer| !self.silent.contains(*peer));
+        match (live.next(), live.next(), all.next(), all.next()) {
+            (Some(only), None, ..) | (None, None, Some(only), None) => AddressHolder::One(only),
             _ => AddressHolder::Several,
         }
+    }
+
+    fn is_any_in(&self, hosts: &[HostId], cluster: Option<&ClusterId>) -> bool {
+        cluster.is_some() && hosts.iter().any(|peer| self.clusters.get(peer) == cluster)
     }
 
     /// Whether an address is valid only on one link, or is in a local network. Such an address never belongs to the

@@ -21,15 +21,18 @@ use foldhash::{HashMap, HashSet};
 use super::{Edge, EdgeList};
 use crate::cluster::claims::{AddressClaims, Endpoint};
 use crate::cluster::{Cluster, HostEntry};
-use crate::model::fact::{Direction, Flow, Protocol};
+use crate::model::fact::{Container, Direction, Flow, Protocol};
 use crate::model::id::HostId;
+use crate::model::workload::{is_sandbox, pod_uid};
 
 /// Whether the connections of a flow of `host` may be older than the endpoint that has the remote address now.
 pub(super) fn may_be_older(flow: &Flow, host: &HostId, remote: &Endpoint) -> bool {
     // The next datagram of a socket reaches the next owner.
     let is_sending = flow.open && (flow.key.protocol, flow.key.direction) == (Protocol::Udp, Direction::Outgoing);
     let Some(remote_host) = remote.peer().filter(|_| !is_sending) else { return false };
-    let started_at = remote.container().filter(|_| remote_host == host).and_then(|container| container.started_at);
+    // A short job connects before the runtime has noted its start, and only the flow of its server remains.
+    let container = remote.container().filter(|it| remote_host == host && !is_ended_pod(it));
+    let started_at = container.and_then(|container| container.started_at);
     flow.remote_has_left || started_at.is_some_and(|started_at| flow.first_seen.0 > 0 && started_at > flow.first_seen)
 }
 
@@ -91,7 +94,9 @@ fn endpoints_that_left<'a>(before: &'a EdgeList, host: &HostEntry, cluster: &Clu
 /// Whether `new` is the endpoint that has `left`, and has not restarted. A container keeps its id when it restarts.
 fn has_returned(left: &Endpoint, new: &Endpoint) -> bool {
     let started_at = |endpoint: &Endpoint| endpoint.container().and_then(|container| container.started_at);
-    includes(left, new) && (!matches!(left, Endpoint::Container { .. }) || started_at(left) == started_at(new))
+    let pods = left.container().zip(new.container());
+    pods.is_some_and(|(left, new)| is_ended_pod(new) && pod_uid(left) == pod_uid(new))
+        || includes(left, new) && (!matches!(left, Endpoint::Container { .. }) || started_at(left) == started_at(new))
 }
 
 /// Whether `new` is the same endpoint as `old`, or a part of it.
@@ -99,9 +104,17 @@ fn includes(old: &Endpoint, new: &Endpoint) -> bool {
     old.peer() == new.peer()
         && match (old, new) {
             (Endpoint::Process { process: old, .. }, Endpoint::Process { process: new, .. }) => old.id == new.id,
+            (Endpoint::Container { container, .. }, _) if is_sandbox(container) => {
+                new.container().is_some_and(|new| pod_uid(new) == pod_uid(container))
+            }
             (Endpoint::Container { .. }, _) => is_in_same_container(old, new),
             (old, _) => matches!(old, Endpoint::Host(_)),
         }
+}
+
+/// The edges of a job outlast its processes.
+fn is_ended_pod(container: &Container) -> bool {
+    pod_uid(container).is_some() && !container.state.is_running()
 }
 
 fn is_in_same_container(a: &Endpoint, b: &Endpoint) -> bool {

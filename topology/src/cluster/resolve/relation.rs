@@ -23,6 +23,7 @@ use std::net::IpAddr;
 use foldhash::HashMap;
 
 use crate::cluster::claims::Endpoint;
+use crate::model::fact::Dialled;
 use crate::model::fact::Protocol;
 use endpoint_numbering::RelationKey;
 pub use report::FlowRef;
@@ -46,6 +47,8 @@ pub struct Relation {
     /// The server's address as reported by the client's host. If only the server's host reports, this is the client's
     /// address.
     pub remote: IpAddr,
+    /// What the first of its reports says about the address that the client has used.
+    pub dialled: Dialled,
     /// Flows of the client's end that belong to this relation only.
     pub client_flows: Vec<FlowRef>,
     /// Flows of the server's end that belong to this relation only.
@@ -120,6 +123,7 @@ impl RelationBuilder {
                 port: bond.port,
                 server_port: report.edge.server_socket.1,
                 remote: report.edge.remote.to_canonical(),
+                dialled: Dialled::of(report.flow),
                 client_flows: Vec::new(),
                 server_flows: Vec::new(),
                 shared_client_flows: Vec::new(),

@@ -6,7 +6,7 @@
 //! - the addresses, networks and resolvers of its own host, and the addresses that this host has looked up on others. After such a change,
 //!   all flows of the host are resolved again.
 //!
-//! A flow that had no edge or a doubtful one, or that uses a Unix socket, is always resolved again.
+//! A flow that had no edge or a doubtful one, that is forwarded, or that uses a Unix socket, is always resolved again.
 //! A property test checks that the result equals a resolution
 //! from scratch (`tests/it/reuse.rs`).
 
@@ -88,6 +88,7 @@ impl<'a> ReusableEdges<'a> {
         let has_same_owner = match flow.key.owner {
             FlowOwner::Process(id) => !self.changed_processes.contains(&id),
             FlowOwner::Netns(_) => self.claims.owner(self.graph, flow).as_ref() == Some(edge.local_endpoint()),
+            FlowOwner::Forwarded(_) => false,
         };
         has_same_owner.then_some(edge)
     }

@@ -10,14 +10,17 @@ use crate::model::id::{HostId, Timestamp};
 use crate::model::image_name::image_name;
 use crate::model::liveness::HostLiveness;
 use crate::model::metrics::ByteRate;
+use crate::model::workload::is_sandbox;
+use crate::view::collection::Collection;
 use crate::view::node::{Node, NodeId, NodeSubject};
-use crate::view::{ViewKind, part};
+use crate::view::{Projection, ViewKind};
 
 const NUMBER: &str = "number";
 
 const OF_CONTAINERS: [TableColumn; 2] =
     [column("docker_cpu_total_usage", "CPU", true, NUMBER), column("docker_memory_usage", "Memory", false, NUMBER)];
 
+const OF_PODS: [TableColumn; 2] = [column("state", "State", false, ""), OF_CONTAINERS[0]];
 /// For the replicas of a server.
 const OF_REQUESTS: [TableColumn; 3] = [
     column("requests_per_second", "Requests/s", false, NUMBER),
@@ -43,15 +46,16 @@ struct Members {
 }
 
 /// The children of a node, grouped by view. Views without children are left out.
-pub(super) fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId, now: Timestamp) -> Vec<ChildTable> {
+pub(super) fn of(cluster: &Cluster, kind: ViewKind, parent: &Node, now: Timestamp) -> Vec<ChildTable> {
+    let (id, ids) = (&parent.id, Projection::new(kind, cluster));
     if id.is_outside() || matches!(id, NodeId::Process(..)) {
         return Vec::new();
     }
     let mut members = Members::default();
     for (peer, entry) in cluster.hosts() {
-        members.take_processes(kind, id, peer, entry);
+        members.take_processes(ids, id, peer, entry);
         if !matches!(id, NodeId::Container(_)) {
-            members.take_containers(kind, id, peer, entry);
+            members.take_containers(ids, id, peer, entry);
         }
     }
     let replicas = replicas(cluster, id);
@@ -66,6 +70,7 @@ pub(super) fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId, now: Timestamp)
         ChildTable { id, label, nodes, topology_id, columns }
     };
     let groups = [
+        group("pods", "Pods", ViewKind::Pods.id(), &OF_PODS, pods(cluster, parent)),
         group("containers", "Containers", ViewKind::Containers.id(), &OF_CONTAINERS, members.containers),
         group("replicas", "Replicas", ViewKind::Containers.id(), &OF_CONTAINERS[..1], replicas),
         group("processes", "Processes", ViewKind::Processes.id(), &OF_PROCESSES, members.processes),
@@ -75,11 +80,12 @@ pub(super) fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId, now: Timestamp)
 }
 
 impl Members {
-    fn take_processes(&mut self, kind: ViewKind, id: &NodeId, peer: &HostId, entry: &HostEntry) {
+    fn take_processes(&mut self, ids: Projection<'_>, id: &NodeId, peer: &HostId, entry: &HostEntry) {
         let graph = &entry.graph;
         for process in graph.processes.values() {
             let container = graph.container_of(process).cloned();
-            if part::is_process_of(kind, peer, process, container.as_deref(), id) {
+            let is_pause = ids.kind.has_collections() && container.as_deref().is_some_and(is_sandbox);
+            if !is_pause && ids.has_process(id, peer, process, container.as_deref()) {
                 let id = NodeId::Process(peer.clone(), process.id.pid);
                 let (peer, host, process) = (peer.clone(), graph.host.clone(), process.clone());
                 let subject = NodeSubject::Process { peer, host, process, container };
@@ -88,12 +94,13 @@ impl Members {
         }
     }
 
-    /// Adds a host's containers that belong to the node, without the services of systemd. If the node is the host itself, also adds
+    /// Adds a host's containers that belong to the node, without sandboxes and services of systemd. If the node is the host itself, also adds
     /// their images.
-    fn take_containers(&mut self, kind: ViewKind, id: &NodeId, peer: &HostId, entry: &HostEntry) {
+    fn take_containers(&mut self, ids: Projection<'_>, id: &NodeId, peer: &HostId, entry: &HostEntry) {
         let graph = &entry.graph;
-        let containers = graph.containers.values().filter(|container| !container.id.is_service());
-        for container in containers.filter(|container| part::is_container_of(kind, peer, container, id)) {
+        let containers =
+            graph.containers.values().filter(|container| !container.id.is_service() && !is_sandbox(container));
+        for container in containers.filter(|container| ids.has_container(id, peer, container)) {
             let image = image_name(&container.image);
             if matches!(id, NodeId::Host(_)) && !image.is_empty() {
                 self.images.entry(image.to_owned()).or_insert((0, entry.life)).0 += 1;
@@ -103,6 +110,21 @@ impl Members {
             self.containers.push(node(id, NodeSubject::Container { peer, host, container }, entry.life));
         }
     }
+}
+
+/// The pods of a workload or a Service.
+fn pods(cluster: &Cluster, parent: &Node) -> Vec<Node> {
+    let (NodeSubject::Collection(Collection { replicas, .. }), NodeId::Workload(_) | NodeId::KubernetesService(_)) =
+        (&parent.subject, &parent.id)
+    else {
+        return Vec::new();
+    };
+    let pods = replicas.iter().filter_map(|replica| {
+        let life = replica.host.as_ref().and_then(|(peer, _)| cluster.host(peer)).map_or(parent.life, |host| host.life);
+        let subject = NodeSubject::Collection(Collection { replicas: vec![replica.clone()], ..Collection::default() });
+        Some(node(NodeId::Pod(replica.names().pod?.1.into()), subject, life))
+    });
+    pods.collect()
 }
 
 /// The replicas of a container that serves requests, with itself. Empty if it is the only one.
@@ -116,7 +138,12 @@ fn replicas(cluster: &Cluster, id: &NodeId) -> Vec<Node> {
     let Some(own) = cluster.hosts().find_map(own) else { return Vec::new() };
     let mut found = Vec::new();
     for (peer, entry) in cluster.hosts() {
-        for container in entry.graph.containers.values().filter(|it| it.state.is_running() && name(entry, it) == own) {
+        for container in entry
+            .graph
+            .containers
+            .values()
+            .filter(|it| it.state.is_running() && !is_sandbox(it) && name(entry, it) == own)
+        {
             let (peer, host, container) = (peer.clone(), entry.graph.host.clone(), container.clone());
             let id = NodeId::Container(container.id.clone());
             found.push(node(id, NodeSubject::Container { peer, host, container }, entry.life));

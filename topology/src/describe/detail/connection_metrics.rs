@@ -20,9 +20,11 @@ use foldhash::HashMap;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use crate::cluster::objects::ObjectSets;
 use crate::cluster::resolve::{FlowRef, Relation};
 use crate::cluster::{Cluster, HostEntry};
 use crate::model::fact::{Direction, Evidence, Flow, ProbeStatus, Protocol};
+use crate::model::graph::ReplicaNames;
 use crate::model::id::{HostId, Timestamp};
 use crate::model::liveness::{HostLiveness, StaleSince};
 use crate::model::metrics::{Counters, KnownCounters, RequestFigures, RequestRates, RequestSample};
@@ -178,7 +180,7 @@ pub(crate) fn last_seen(entry: &HostEntry, flow: &Flow) -> Option<Timestamp> {
 }
 
 /// The flows of all hosts, by host and serial.
-pub(super) struct FlowIndex<'a>(HashMap<&'a HostId, HashMap<u32, HostFlow<'a>>>);
+pub(super) struct FlowIndex<'a>(HashMap<&'a HostId, HashMap<u32, HostFlow<'a>>>, &'a ObjectSets);
 
 impl<'a> FlowIndex<'a> {
     pub(super) fn new(cluster: &'a Cluster, relations: &[Relation]) -> Self {
@@ -186,7 +188,8 @@ impl<'a> FlowIndex<'a> {
             let account = |flow: &'a Flow| (flow.serial, HostFlow { entry, flow, relations: 0 });
             entry.graph.flows.values().map(account).collect()
         };
-        let mut tellers = Self(cluster.hosts().map(|(_, entry)| (&entry.graph.peer, by_serial(entry))).collect());
+        let mut tellers =
+            Self(cluster.hosts().map(|(_, entry)| (&entry.graph.peer, by_serial(entry))).collect(), cluster.objects());
         for told in relations.iter().flat_map(flow_refs) {
             let of_host = tellers.0.get_mut(&told.peer);
             if let Some(account) = of_host.and_then(|flows| flows.get_mut(&told.serial)) {
@@ -212,6 +215,17 @@ impl<'a> FlowIndex<'a> {
     pub(super) fn unix_socket(&self, relation: &Relation) -> Option<String> {
         let graph = &self.of(relation).next().filter(|_| relation.protocol == Protocol::Unix)?.entry.graph;
         Some(graph.unix_listeners.get(&relation.remote)?.path.clone())
+    }
+
+    /// The Kubernetes Service that the client has dialled: `shop/web:80`.
+    pub(super) fn service(&self, relation: &Relation) -> Option<String> {
+        let server = ReplicaNames::of(relation.server.container().filter(|it| it.owner.is_some())?);
+        let mut dialled = self.of(relation).filter_map(|it| it.flow.via);
+        // A Service without a selector does not name its pods.
+        let at = |via| {
+            self.1.service_in_front(&server, via).or_else(|| self.1.get(server.cluster?.as_str())?.service_at(via))
+        };
+        dialled.find_map(at).map(|service| service.to_string())
     }
 
     /// The DNS name of the remote address, according to the hosts that report the relation. A name that the flow's own

@@ -15,7 +15,7 @@ use crate::model::fact::Protocol;
 use crate::model::id::HostId;
 use crate::model::metrics::COUNTERS;
 use crate::view::node::NodeId;
-use crate::view::{View, ViewKind, part};
+use crate::view::{Projection, View, ViewKind};
 
 /// Maximum number of rows in a table. If there are more rows, the rows with the most connections are kept.
 pub(super) const ROWS_MAX: usize = 1000;
@@ -36,6 +36,7 @@ fn all_columns() -> impl Iterator<Item = TableColumn> {
     ];
     let counters = COUNTERS.values().map(|name| column(name.id, name.label, false, "number"));
     let texts = [
+        column("service", "Service", false, ""),
         column("socket", "Unix socket", false, ""),
         column("remote", "Remote", false, ""),
         column("name", "DNS name", false, ""),
@@ -61,6 +62,8 @@ struct Row {
     server_port: u16,
     /// Path of the Unix socket.
     socket: Option<String>,
+    /// The Kubernetes Service that the client has used.
+    service: Option<String>,
 }
 
 /// Rows of one direction.
@@ -84,8 +87,7 @@ pub(super) fn of(
     let tellers = FlowIndex::new(cluster, &relations);
     let (mut inbound, mut outbound) = (Rows::default(), Rows::default());
     for relation in relations.iter() {
-        let ends = (part::client_id(kind, &relation.client), part::server_id(kind, &relation.server));
-        let (Some(client), Some(server)) = ends else { continue };
+        let Some((client, server)) = Projection::new(kind, cluster).ends(relation) else { continue };
         let by_address = client.is_outside() || server.is_outside() || relation.protocol == Protocol::Unix;
         if server == *id {
             inbound.take(&client, by_address, relation, &tellers, fetched);
@@ -120,6 +122,7 @@ impl Rows {
             let row = self.rows.entry((other.clone(), relation.port, relation.protocol, address)).or_default();
             row.tally.take_part(part, tellers);
             row.server_port = relation.server_port;
+            row.service = row.service.take().or_else(|| tellers.service(relation));
             if by_address && row.name.is_none() {
                 (row.name, row.socket) = (part.name(tellers), tellers.unix_socket(relation));
             }
@@ -181,6 +184,7 @@ fn cells(
     ];
     let counters = COUNTERS.zip(figures.counters, |name, count| (name.id, count.map(|count| count.to_string())));
     let texts = [
+        ("service", row.service.clone()),
         ("socket", row.socket.clone()),
         ("remote", address.map(|address| address.to_string())),
         ("name", row.name.clone()),

@@ -17,11 +17,12 @@ use crate::cluster::resolve::Relation;
 use crate::describe::metric::{self, MetricRow};
 use crate::describe::summary;
 use crate::model::fact::{Direction, Protocol};
-use crate::model::graph::HostGraph;
+use crate::model::graph::{HostGraph, ReplicaNames};
 use crate::model::id::{HostId, Timestamp};
 use crate::model::metrics::{COUNTERS, CounterName, REQUEST_STEP_MS, REQUEST_STEPS};
+use crate::model::workload::is_sandbox;
 use crate::view::node::NodeId;
-use crate::view::{View, ViewKind, part};
+use crate::view::{Projection, View, ViewKind};
 
 /// Everything the page shows about one edge.
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
@@ -87,6 +88,9 @@ pub struct RelationDetail {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub via: Option<SocketAddr>,
+    /// The Kubernetes Service that the client has used: `shop/web:80`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub service: Option<String>,
     /// The client's address as the server sees it, if the client's host translates it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
@@ -131,8 +135,7 @@ impl EdgeDetail {
         let all = cluster.relations();
         let tellers = FlowIndex::new(cluster, &all);
         let is_of_edge = |relation: &Relation| {
-            part::client_id(kind, &relation.client).as_ref() == Some(source)
-                && part::server_id(kind, &relation.server).as_ref() == Some(target)
+            Projection::new(kind, cluster).ends(relation).is_some_and(|ends| (&ends.0, &ends.1) == (source, target))
         };
         let relations: Vec<&Relation> = all.iter().filter(|relation| is_of_edge(relation)).collect();
         if relations.is_empty() {
@@ -228,6 +231,7 @@ impl RelationDetail {
             address: Some(part.remote)
                 .filter(|remote| !aggregates::is_aggregate(*remote) && relation.protocol != Protocol::Unix),
             via: flows().find_map(|flow| flow.via),
+            service: tellers.service(relation),
             masquerade: flows()
                 .filter(|flow| flow.key.direction == Direction::Outgoing)
                 .find_map(|flow| flow.masquerade),
@@ -251,6 +255,12 @@ impl RelationEnd {
                 let name = &process.name;
                 let label = if name.is_empty() { pid.to_string() } else { format!("{name} ({pid})") };
                 (label, Some(peer), NodeId::Process(peer.clone(), pid), ViewKind::Processes)
+            }
+            Endpoint::Container { peer, container }
+                if is_sandbox(container)
+                    && let Some((name, uid)) = ReplicaNames::of(container).pod =>
+            {
+                (name.to_owned(), Some(peer), NodeId::Pod(uid.into()), ViewKind::Pods)
             }
             Endpoint::Container { peer, container } => {
                 let label = summary::container_label(container).to_owned();

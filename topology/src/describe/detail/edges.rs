@@ -10,7 +10,7 @@ use crate::model::fact::Protocol;
 use crate::model::liveness::StaleSince;
 use crate::model::metrics::RequestFigures;
 use crate::view::node::NodeId;
-use crate::view::{View, part};
+use crate::view::{Projection, View};
 
 /// Maximum number of ports that an edge lists. Its details have all of them.
 const PORTS_MAX: usize = 8;
@@ -32,6 +32,9 @@ pub struct EdgeMetrics {
     pub target: NodeId,
     /// The ports of the server in ascending order, at most eight.
     pub ports: Vec<u16>,
+    /// The Kubernetes Service that the client has used: `shop/web:80`. The details list all of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service: Option<String>,
     /// Number of open connections, if a live host reports it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub open: Option<u32>,
@@ -59,11 +62,8 @@ impl ViewEdges {
     pub fn of_view(drawn: &View, cluster: &Cluster) -> Self {
         let relations = cluster.relations();
         let tellers = FlowIndex::new(cluster, &relations);
-        let kind = drawn.kind();
-        let ends = |relation: &Relation| {
-            Some((part::client_id(kind, &relation.client)?, part::server_id(kind, &relation.server)?))
-        };
-        let mut sorted: Vec<_> = relations.iter().filter_map(|it| Some((ends(it)?, it))).collect();
+        let ids = Projection::new(drawn.kind(), cluster);
+        let mut sorted: Vec<_> = relations.iter().filter_map(|it| Some((ids.ends(it)?, it))).collect();
         sorted.sort_by(|(a, _), (b, _)| a.cmp(b));
         let measure = |of_edge: &[((NodeId, NodeId), &Relation)]| {
             let ((source, target), _) =
@@ -71,7 +71,8 @@ impl ViewEdges {
             let mut tally = TrafficAggregate::default();
             of_edge.iter().for_each(|(_, relation)| tally.take(relation, &tellers));
             let ports = of_edge.iter().filter(|(_, it)| it.protocol != Protocol::Unix).map(|(_, it)| it.port).collect();
-            Some(EdgeMetrics::of((source.clone(), target.clone()), &tally, ports))
+            let service = of_edge.iter().filter_map(|(_, relation)| tellers.service(relation)).min();
+            Some(EdgeMetrics { service, ..EdgeMetrics::of((source.clone(), target.clone()), &tally, ports) })
         };
         let by_edge = sorted.chunk_by(|(a, _), (b, _)| a == b).collect();
         Self { edges: cluster.threads().map(by_edge, measure).flatten().collect() }
@@ -89,6 +90,7 @@ impl EdgeMetrics {
             source,
             target,
             ports,
+            service: None,
             open: figures.open,
             sent: figures.sent,
             received: figures.received,

@@ -10,7 +10,7 @@ use crate::describe::ports::{HostPort, Reachable};
 use crate::model::fact::{Process, Protocol};
 use crate::model::graph::HostGraph;
 use crate::view::node::NodeId;
-use crate::view::{ViewKind, part};
+use crate::view::{Projection, ViewKind};
 
 /// Maximum number of ports. If there are more, those with the lowest numbers are kept.
 const PORTS_MAX: usize = 1000;
@@ -40,10 +40,10 @@ pub struct OpenPort {
 /// The open ports of a node, by number. For a host, these are the ports in its own network namespace, and the published
 /// ports of its containers. Also returns the number of ports that did not fit.
 pub(super) fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId) -> (Vec<OpenPort>, usize) {
-    let mut ports = BTreeMap::new();
-    for graph in cluster.hosts().map(|(_, entry)| &*entry.graph).filter(|graph| may_have(graph, kind, id)) {
+    let (mut ports, ids) = (BTreeMap::new(), Projection::new(kind, cluster));
+    for graph in cluster.hosts().map(|(_, entry)| &*entry.graph).filter(|graph| may_have(graph, ids, id)) {
         for found in HostPort::all(graph) {
-            let Some(processes) = holders(graph, &found, kind, id) else { continue };
+            let Some(processes) = holders(graph, &found, ids, id) else { continue };
             let port = ports.entry((found.port, found.protocol)).or_insert_with(|| OpenPort {
                 port: found.port,
                 protocol: found.protocol,
@@ -64,22 +64,27 @@ pub(super) fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId) -> (Vec<OpenPor
 }
 
 /// Whether a node can have ports on this host. Most nodes are on one host, so this saves most of the work.
-fn may_have(graph: &HostGraph, kind: ViewKind, id: &NodeId) -> bool {
+fn may_have(graph: &HostGraph, ids: Projection<'_>, id: &NodeId) -> bool {
     let peer = &graph.peer;
     matches!(id, NodeId::Host(host) if host == peer)
-        || graph.containers.values().any(|container| part::is_container_of(kind, peer, container, id))
-        || graph.listening_processes().any(|(_, it, container)| part::is_process_of(kind, peer, it, container, id))
+        || graph.containers.values().any(|container| ids.has_container(id, peer, container))
+        || graph.listening_processes().any(|(_, it, container)| ids.has_process(id, peer, it, container))
 }
 
 /// The processes of a node that hold a port. `None` if the port does not belong to the node.
-fn holders<'a>(graph: &'a HostGraph, port: &HostPort<'a>, kind: ViewKind, id: &NodeId) -> Option<Vec<&'a Process>> {
+fn holders<'a>(
+    graph: &'a HostGraph,
+    port: &HostPort<'a>,
+    ids: Projection<'_>,
+    id: &NodeId,
+) -> Option<Vec<&'a Process>> {
     let mut processes: Vec<&Process> = port.processes(graph).collect();
     let belongs = match id {
         NodeId::Host(_) => (port.is_in_host_network && !port.is_forwarder) || !port.published.is_empty(),
-        _ if processes.is_empty() => port.container.is_some_and(|it| part::is_container_of(kind, &graph.peer, it, id)),
+        _ if processes.is_empty() => port.container.is_some_and(|it| ids.has_container(id, &graph.peer, it)),
         _ => {
             let container = |process| graph.container_of(process).map(AsRef::as_ref);
-            processes.retain(|process| part::is_process_of(kind, &graph.peer, process, container(process), id));
+            processes.retain(|process| ids.has_process(id, &graph.peer, process, container(process)));
             !processes.is_empty()
         }
     };

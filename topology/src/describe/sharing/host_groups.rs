@@ -7,6 +7,7 @@ use crate::describe::metadata::HIDDEN;
 use crate::describe::summary::container_label;
 use crate::model::fact::{Container, Mount};
 use crate::model::graph::HostGraph;
+use crate::model::workload::is_sandbox;
 
 /// The containers in this network of Swarm only get requests from its load balancer.
 const SWARM_INGRESS: &str = "ingress";
@@ -54,6 +55,7 @@ pub(super) struct HostContainers<'a> {
 impl<'a> HostContainers<'a> {
     pub(super) fn of(graph: &'a HostGraph) -> Self {
         let mut containers = graph.namespace_owners();
+        containers.retain(|(container, _)| !is_sandbox(container));
         containers.sort_by_cached_key(|(container, _)| container_label(container));
         Self { graph, containers }
     }
@@ -94,10 +96,13 @@ impl<'a> HostContainers<'a> {
         let mut namespaces = BTreeMap::new();
         for &(guest, owner) in self.containers.iter().filter(|(guest, owner)| guest.id != owner.id) {
             let members = namespaces.entry((container_label(owner), &owner.id));
-            members.or_insert_with(|| vec![Member::new(owner, "")]).push(Member::new(guest, ""));
+            members
+                .or_insert_with(|| Vec::from_iter((!is_sandbox(owner)).then(|| Member::new(owner, ""))))
+                .push(Member::new(guest, ""));
         }
         namespaces
             .into_iter()
+            .filter(|(_, members)| members.len() > 1)
             .map(|((name, id), members)| self.group("namespace", id.as_str(), name, members))
             .collect()
     }

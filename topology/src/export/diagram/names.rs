@@ -58,6 +58,16 @@ impl NodeName {
             NodeSubject::Pseudo { host: Some(host) } => Self::placed("Uncontained", "", on(host), grouping),
             NodeSubject::Host { host, .. } => Self::new("", host_name(host), "", Shape::Inside),
             NodeSubject::Group { .. } => Self::new("", or_unnamed(&summary::label(node).0), "", Shape::Inside),
+            NodeSubject::Collection(collection) => {
+                // The names of pods change with each rollout.
+                let name = match (&node.id, collection.replicas.first()) {
+                    (NodeId::Pod(_), Some(pod)) => pod.names().workload.name.into_owned(),
+                    (id, _) => collection.name(id),
+                };
+                let project = collection.project().map_or("", |(.., project)| project);
+                let (group, detail) = if grouping == Grouping::Project { (project, "") } else { ("", project) };
+                Self::new(group, or_unnamed(&name), detail, Shape::Inside)
+            }
             NodeSubject::Service { .. } | NodeSubject::Pseudo { host: None } => {
                 let (label, detail) = summary::label(node);
                 let detail = match node.id {

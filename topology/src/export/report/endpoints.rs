@@ -106,7 +106,7 @@ fn flow_rows(peer: &HostId, entry: &HostEntry, flow: &Flow) -> Vec<(String, Stri
     }
     let pid = match flow.key.owner {
         FlowOwner::Process(id) => Some(id.pid),
-        FlowOwner::Netns(_) => None,
+        FlowOwner::Netns(_) | FlowOwner::Forwarded(_) => None,
     };
     let direction = match flow.key.direction {
         Direction::Incoming => "incoming",

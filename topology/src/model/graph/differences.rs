@@ -24,6 +24,10 @@ impl HostGraph {
         compare_maps(&earlier.silences, &self.silences, |key| keys.push(FactKey::Silence(*key)));
         compare_maps(&earlier.namespaces, &self.namespaces, |netns| keys.push(FactKey::Namespace(*netns)));
         compare_maps(&earlier.names, &self.names, |address| keys.push(FactKey::RemoteName(*address)));
+        compare_maps(&earlier.members, &self.members, |id| keys.push(FactKey::Member(id.clone())));
+        compare_maps(&earlier.pods, &self.pods, |number| keys.push(FactKey::Pod(*number)));
+        compare_maps(&earlier.objects, &self.objects, |number| keys.push(FactKey::Object(*number)));
+        compare_maps(&earlier.complete_sets, &self.complete_sets, |id| keys.push(FactKey::CompleteSet(id.clone())));
         if !self.flows.is_shared_with(&earlier.flows) {
             let [old, new] = [earlier, self].map(|graph| graph.flows.values().map(|flow| (&flow.key, flow)));
             compare(old, new, |key| keys.push(FactKey::Flow(*key)));
@@ -51,6 +55,10 @@ impl HostGraph {
             FactKey::Namespace(netns) => copy(&self.namespaces, netns).map(Fact::Namespace),
             FactKey::RemoteName(address) => copy(&self.names, address).map(Fact::RemoteName),
             FactKey::Flow(key) => self.flows.get(key).cloned().map(Fact::Flow),
+            FactKey::Member(id) => copy(&self.members, id).map(Fact::Member),
+            FactKey::Pod(number) => copy(&self.pods, number).map(Fact::Pod),
+            FactKey::Object(number) => copy(&self.objects, number).map(Fact::Object),
+            FactKey::CompleteSet(id) => copy(&self.complete_sets, id).map(Fact::CompleteSet),
             FactKey::Summary => None,
         }
     }

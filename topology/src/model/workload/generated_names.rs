@@ -37,18 +37,46 @@ pub(super) fn is_generated(name: &str) -> bool {
 /// | `Deployment` | `web-7d4b9c8f6d-x2x5k` |
 /// | `DaemonSet`, `Job` | `web-x2x5k` |
 /// | `CronJob` | `web-29012345-x2x5k` |
+/// | `CronJob` with indexed Jobs | `web-29012345-0-x2x5k` |
 /// | `StatefulSet` | `web-0` |
-pub(super) fn workload(pod: &str) -> &str {
+#[must_use]
+pub fn workload(pod: &str) -> &str {
     let cut = pod.split_at_checked(POD_NAME_BYTES_MAX - POD_SUFFIX_BYTES);
     if let Some((owner, _)) = cut.filter(|(_, suffix)| is_pod_suffix(suffix)) {
         return without_last(owner.trim_end_matches('-'), |word| is_random(word) || is_number(word));
     }
     match pod.rsplit_once('-') {
+        Some((job, suffix))
+            if is_pod_suffix(suffix)
+                && let Some(name) = cron_job_of(job) =>
+        {
+            name
+        }
         Some((owner, suffix)) if is_pod_suffix(suffix) => {
             without_last(owner, |word| (6..=10).contains(&word.len()) && (is_random(word) || is_number(word)))
         }
         _ => without_last(pod, is_number),
     }
+}
+
+/// The name of a pod without the parts that change when it is replaced. It keeps an ordinal, because a Service can select `db-0` alone.
+#[must_use]
+pub fn stable_pod_name(pod: &str) -> &str {
+    let has_ordinal = pod.rsplit_once('-').is_some_and(|(_, word)| word.len() < POD_SUFFIX_BYTES && is_number(word));
+    if has_ordinal { pod } else { workload(pod) }
+}
+
+/// Whether a `CronJob` has created the pod.
+#[must_use]
+pub fn is_scheduled_run(pod: &str) -> bool {
+    pod.rsplit_once('-').is_some_and(|(job, suffix)| is_pod_suffix(suffix) && cron_job_of(job).is_some())
+}
+
+/// The `CronJob` that has created a Job. It appends the planned time in minutes since 1970, which the index of a pod can follow.
+#[must_use]
+pub fn cron_job_of(job: &str) -> Option<&str> {
+    let (name, time) = without_last(job, |word| word.len() < POD_SUFFIX_BYTES && is_number(word)).rsplit_once('-')?;
+    (time.len() == 8 && time.starts_with(['2', '3']) && is_number(time)).then_some(name)
 }
 
 /// Removes the last word of a name, if `is_appended` accepts this word.

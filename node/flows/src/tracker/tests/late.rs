@@ -12,6 +12,7 @@ fn to_server() -> (SocketAddr, AddressTranslation) {
 fn udp(client: &str, server: &str) -> UdpFlow {
     let (client, server) = (at(client), at(server));
     UdpFlow {
+        has_ended: false,
         protocol: Protocol::Udp,
         client,
         requested: server,

@@ -3,7 +3,8 @@
 //!
 //! ```text
 //! UDP, SCTP                all events
-//! TCP, translated          new and removed entries
+//! TCP, both addresses new  all events, because the host may only forward it, and then no socket shows its end
+//! TCP, one address new     new and removed entries
 //! TCP, not translated      nothing
 //! ```
 //!
@@ -48,6 +49,8 @@ enum JumpTarget {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum JumpLabel {
     Tcp,
+    Update,
+    Destination,
     NewOrGone,
     Accept,
     Drop,
@@ -95,7 +98,7 @@ const WHOLE_MESSAGE: u32 = u32::MAX;
 
 /// Builds the filter program.
 fn program(ConntrackEventFilter { has_ipvs }: ConntrackEventFilter) -> Vec<FilterStep> {
-    use JumpLabel::{Accept, Drop, NewOrGone, Tcp};
+    use JumpLabel::{Accept, Destination, Drop, NewOrGone, Tcp, Update};
     let mut steps = Vec::new();
     find(&mut steps, &[attribute::STATUS]);
     steps.push(FilterStep::Do { code: LOAD_WORD_AT_X, operand: ATTRIBUTE_HEADER_BYTES });
@@ -111,7 +114,17 @@ fn program(ConntrackEventFilter { has_ipvs }: ConntrackEventFilter) -> Vec<Filte
     steps.push(if_equal(as_loaded(ENTRY_GONE), JumpTarget::Label(NewOrGone), JumpTarget::Next));
     // A new entry has the flag `NLM_F_CREATE`. An update has no flags.
     steps.push(FilterStep::Do { code: LOAD_HALF_AT, operand: MESSAGE_FLAGS_AT });
-    steps.push(if_equal(0, JumpTarget::Label(Drop), JumpTarget::Label(NewOrGone)));
+    steps.push(if_equal(0, JumpTarget::Label(Update), JumpTarget::Label(NewOrGone)));
+
+    steps.push(FilterStep::Here(Update));
+    steps.push(FilterStep::Do { code: LOAD_MEMORY, operand: STATUS });
+    steps.push(if_set(
+        status::SOURCE_NAT,
+        JumpTarget::Label(if has_ipvs { Accept } else { Destination }),
+        JumpTarget::Label(Drop),
+    ));
+    steps.push(FilterStep::Here(Destination));
+    steps.push(if_set(status::DESTINATION_NAT, JumpTarget::Label(Accept), JumpTarget::Label(Drop)));
 
     steps.push(FilterStep::Here(NewOrGone));
     let otherwise = if has_ipvs { Accept } else { Drop };

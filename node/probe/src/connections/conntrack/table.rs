@@ -78,6 +78,16 @@ impl ConntrackTable {
         Some(AddressTranslation { source: entry.original.source, destination: entry.original.destination })
     }
 
+    /// The translated entry whose client sends packets with these addresses.
+    pub(super) fn starting_as(&self, packets: ConntrackTuple) -> Option<&ConntrackEntry> {
+        self.flows.by_original(packets)
+    }
+
+    /// The translated entry whose server receives packets with these addresses.
+    pub(super) fn ending_as(&self, packets: ConntrackTuple) -> Option<&ConntrackEntry> {
+        self.flows.by_reply(packets.mirrored())
+    }
+
     /// Current entries, the oldest first. Lingering entries are not included.
     pub fn entries(&self) -> impl Iterator<Item = &ConntrackEntry> {
         self.flows.live()

@@ -660,6 +660,45 @@ int inet_sock_set_state(u64 *ctx)
 	return 0;
 }
 
+/* Maximum number of entries of `closed_udp` between two drains. The flows of further sockets have no process. */
+#define CLOSED_UDP_MAX 1024
+
+struct udp_socket {
+	u32 netns;
+	u32 port;
+};
+
+/* The UDP sockets that were closed since the last drain, with their processes. */
+struct {
+	NUMBER(type, HASH);
+	NUMBER(map_flags, BPF_F_NO_PREALLOC);
+	NUMBER(max_entries, CLOSED_UDP_MAX);
+	TYPE(key, struct udp_socket);
+	TYPE(value, struct process);
+} closed_udp SECTION(".maps");
+
+/* Runs when a process closes a socket. The kernel ignores the result, so this program cannot affect the process. */
+SECTION("cgroup/sock_release")
+int sock_release(void *ctx)
+{
+	struct sock *sk = 0;
+
+	/* The context is the socket. The verifier allows its fields to be read only through a copy that is a plain number. */
+	bpf_probe_read_kernel(&sk, sizeof(sk), &(void *){ ctx });
+	if (READ(sk->sk_protocol) != IPPROTO_UDP)
+		return 1;
+
+	struct net *net = READ(sk->__sk_common.skc_net.net);
+	struct udp_socket key = { .netns = READ(net->ns.inum), .port = READ(sk->__sk_common.skc_num) };
+	struct opened opened = {};
+
+	if (key.port)
+		set_owner_to_current(&opened);
+	if (opened.process.pid)
+		bpf_map_update_elem(&closed_udp, &key, &opened.process, BPF_ANY);
+	return 1;
+}
+
 /* The network namespace of a socket. 0 unless it uses TCP or UDP. */
 INLINE u32 inet_netns(struct socket *socket)
 {

@@ -12,10 +12,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aya::maps::{Array, ArrayOfMaps, HashMap as BpfMap, MapData, MapError, PerCpuArray, RingBuf};
-use aya::programs::{BtfTracePoint, Iter};
+use aya::programs::{BtfTracePoint, CgroupAttachMode, CgroupSock, Iter};
 use aya::sys::{Stats, enable_stats};
 use aya::{Btf, Ebpf};
-use flows::{EndedConnections, Task};
+use flows::{ClosedUdpSocket, EndedConnections, Task};
 use topology::{Netns, ProcessId};
 
 use super::account::Account;
@@ -24,6 +24,7 @@ use super::load_error::chain;
 use super::loader::{Failure, load, take};
 use super::series_clients::SeriesClients;
 use super::{ConnectAttempts, Drained, HOLDERS_MAX, LoadError, ReadError};
+use crate::cgroup::CgroupMounts;
 use crate::connections::netns::HeldSocket;
 
 /// The compiled program. Empty if it could not be compiled.
@@ -58,6 +59,8 @@ pub struct Tracer {
     counters: PerCpuArray<MapData, u64>,
     tasks: BpfMap<MapData, decode::ProcessBytes, decode::TaskBytes>,
     attempts: BpfMap<MapData, decode::RelationBytes, u64>,
+    /// From `struct udp_socket` to its process.
+    closed_udp: BpfMap<MapData, [u32; 2], decode::ProcessBytes>,
     ticks: Ticks,
     account: Account,
     /// The last result of [`Tracer::drain`].
@@ -98,6 +101,10 @@ impl Tracer {
         let counters = take(&mut program, "counters")?;
         let tasks = take(&mut program, "tasks")?;
         let attempts = take(&mut program, "attempts")?;
+        let closed_udp = take(&mut program, "closed_udp")?;
+        if let Err(error) = attach_to_cgroups(&mut program, proc_root) {
+            tracing::info!(error = chain(&*error), "short exchanges over UDP have no process");
+        }
         iterator(&mut program)?.load("task_file", btf)?;
         let account = attach(&mut program, btf)?;
         let tracer = Self {
@@ -111,6 +118,7 @@ impl Tracer {
             counters,
             tasks,
             attempts,
+            closed_udp,
             ticks,
             drained: Drained::default(),
             oldest_sockets: BTreeMap::new(),
@@ -160,6 +168,17 @@ impl Tracer {
             self.attempts.remove(&key).ok()?;
             let process = decode::process_of(&key);
             decode::attempts(&key, count, tasks.entry(process).or_insert_with(|| self.task(&process)).clone())
+        };
+        rows.into_iter().filter_map(take).collect()
+    }
+
+    /// Takes the UDP sockets that were closed since the last call.
+    pub fn take_closed_udp(&mut self) -> Vec<ClosedUdpSocket> {
+        let (rows, mut tasks) = (Vec::from_iter(self.closed_udp.iter().map_while(Result::ok)), HashMap::new());
+        let take = |(key @ [netns, port], process): ([u32; 2], _)| {
+            self.closed_udp.remove(&key).ok()?;
+            let task = tasks.entry(process).or_insert_with(|| self.task(&process)).clone()?;
+            Some(ClosedUdpSocket { netns: Netns(netns.into()), port: port.try_into().ok()?, task })
         };
         rows.into_iter().filter_map(take).collect()
     }
@@ -250,6 +269,16 @@ fn attach(program: &mut Ebpf, btf: &Btf) -> Result<Account, Failure> {
     tracepoint.load(TRACEPOINT, btf)?;
     tracepoint.attach()?;
     Ok(Account::of(tracepoint.fd()?.as_fd(), || enable_stats(Stats::RunTime).ok()))
+}
+
+/// Attaches the program for closed sockets. It needs cgroup v2, and all other programs work without it.
+fn attach_to_cgroups(program: &mut Ebpf, proc_root: &Path) -> Result<(), Failure> {
+    let root = CgroupMounts::read(proc_root).unified_root().ok_or("cgroup v2 is not mounted")?;
+    let release: &mut CgroupSock =
+        program.program_mut("sock_release").ok_or("the object has no program")?.try_into()?;
+    release.load()?;
+    release.attach(File::open(root)?, CgroupAttachMode::Single)?;
+    Ok(())
 }
 
 fn iterator(program: &mut Ebpf) -> Result<&mut Iter, Failure> {

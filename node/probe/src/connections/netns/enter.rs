@@ -35,6 +35,15 @@ pub fn run_in_netns<T: Send>(
     seen.map(|seen| (seen, cpu_time))
 }
 
+/// Like [`run_in_netns`], for a namespace that is mounted as a file.
+pub(in crate::connections) fn run_in_netns_file<T: Send>(
+    netns: Netns,
+    file: io::Result<File>,
+    work: impl FnOnce() -> T + Send,
+) -> Result<T, NetnsProblem> {
+    on_a_thread(|| enter_file(netns, file).unwrap_or(Err(NetnsProblem::Enter(Errno::NOENT))).map(|()| work()))?.0
+}
+
 /// Runs `look` in each of these namespaces that can be entered through its pid. Returns the CPU time of the thread that has entered them.
 pub(crate) fn run_in_each_netns(
     proc_root: &Path,

@@ -56,6 +56,7 @@ pub(super) fn path(route: &str, kind: ViewKind, host: PeerId) -> String {
         "{*id}" | "{node}" | "{target}" => node(&ids[0]),
         // The first process of this container has a flow to the first container.
         "{source}" => node(&ids[2]),
+        "{object}" => "one:Deployment:shop:web".to_owned(),
         "{pid}" => "100".to_owned(),
         "{change}" => "stop".to_owned(),
         "{control}" => "docker_stop_container".to_owned(),

@@ -9,7 +9,7 @@ use topology::model::fact::{
 };
 use topology::model::graph::HostGraph;
 use topology::model::units::whole_size;
-use topology::model::workload::{is_sandbox, replica_name};
+use topology::model::workload::{is_sandbox, is_scheduled_run, labels, replica_name};
 use topology::{ImageId, Timestamp};
 
 use crate::relations::change_log::ChangeId;
@@ -17,8 +17,11 @@ use crate::relations::open_ports::is_described;
 use crate::relations::{End, EndKind};
 
 /// Whether the history follows this container. Services of systemd and the sandboxes of pods are no containers for their users.
+/// The run of a `CronJob` is news only if it fails.
 pub(in crate::relations) fn is_tracked(container: &Container) -> bool {
-    is_described(container) && !container.id.is_service() && !is_sandbox(container)
+    let is_routine = container.labels.get(labels::POD_NAME).is_some_and(|pod| is_scheduled_run(pod))
+        && !container.last_exit.is_some_and(ContainerExit::is_failure);
+    is_described(container) && !container.id.is_service() && !is_sandbox(container) && !is_routine
 }
 
 /// Whether a container runtime responds, so that its list of containers is complete. `None` if there is no such source.

@@ -8,9 +8,10 @@ use foldhash::HashMap;
 use super::endpoint_numbering::{EndpointNumber, EndpointNumbering, NumberedEndpoint, RelationKey};
 use crate::cluster::claims::{AddressClaims, Endpoint};
 use crate::cluster::resolve::{Edge, EdgeList};
-use crate::model::fact::{Direction, Flow, Protocol};
+use crate::model::fact::{Direction, Flow, FlowOwner, Protocol};
 use crate::model::graph::HostGraph;
 use crate::model::id::{HostId, Netns};
+use crate::model::workload::is_sandbox;
 
 /// The data that one host contributes to the relations.
 #[derive(Clone, Copy)]
@@ -57,6 +58,17 @@ impl<'a> FlowReport<'a> {
         self.edge.port == port || self.flow.via.is_some_and(|via| via.port() == port)
     }
 
+    /// The number of the container that a server's report names as the client. `None` for a pod, because its containers report for
+    /// themselves.
+    pub(super) fn client_container(&self) -> Option<usize> {
+        match (&self.edge.client, self.client.ident) {
+            (Endpoint::Container { container, .. }, EndpointNumber::Container(number)) if !is_sandbox(container) => {
+                Some(number)
+            }
+            _ => None,
+        }
+    }
+
     pub(super) fn bond(&self) -> RelationKey {
         let is_outside = self.client.host.is_none() || self.server.host.is_none();
         RelationKey {
@@ -72,7 +84,9 @@ impl<'a> FlowReport<'a> {
     /// only a host, and the server's end (`heard`) knows a process on that host. Then the result is the process.
     pub(super) fn server_as(&self, heard: &ServerReport<'a>) -> (NumberedEndpoint, &'a Endpoint) {
         match heard.server {
-            Some(server) if self.server.has(server.0) => server,
+            Some(server) if self.server.has(server.0) || matches!(heard.flow.key.owner, FlowOwner::Forwarded(_)) => {
+                server
+            }
             _ => (self.server, &self.edge.server),
         }
     }
@@ -219,8 +233,7 @@ impl<'a> FlowReports<'a> {
             }
             (None, _) => told.server.container == heard.server.container,
         };
-        is_place
-            && (matches!(heard.client.ident, EndpointNumber::Container(_)) || self.looks_like(told, heard.edge.remote))
+        is_place && (heard.client_container().is_some() || self.looks_like(told, heard.edge.remote))
     }
 
     /// Whether the server's end can see the client of `told` at the address `remote`. Used if the server's end knows

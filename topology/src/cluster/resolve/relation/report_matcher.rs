@@ -99,8 +99,8 @@ impl<'r, 'a> ReportMatcher<'r, 'a> {
                 ReportGroupKey { slot, named: port, via: None, remote: key.remote.to_canonical(), container: None };
             return self.shared(like, None, |_, _| true);
         };
-        let from = match (report.client.ident, report.client.host) {
-            (EndpointNumber::Container(container), _) => ClientOrigin::Container(container),
+        let from = match (report.client_container(), report.client.host) {
+            (Some(container), _) => ClientOrigin::Container(container),
             (_, Some(host)) => ClientOrigin::Host(host),
             (_, None) => return Rc::default(),
         };

@@ -48,7 +48,7 @@ fn only_useful_recorded_events_pass() {
         (0, "ICMP ICMP ICMP", ""),
         (40001, all, "new gone"), // published port
         (40002, all, "new gone"), // masquerade
-        (40003, all, "new gone"), // hairpin
+        (40003, all, all),        // hairpin
         (40004, all, "new gone"), // published port, v6
         (40005, all, ""),         // not translated
         // UDP, translated or not.

@@ -1,0 +1,148 @@
+//! Reads the API server of Kubernetes. It never reads Secrets or ConfigMaps, and writes only for the [controls](Connection::scale).
+//!
+//! - `connection.rs`: the credentials, and single requests.
+//! - `watch.rs`: keeps a copy of one resource up to date.
+//! - `convert.rs`, `pods.rs`: keep the fields that scope shows. No IO.
+
+mod connection;
+mod convert;
+mod pods;
+#[cfg(test)]
+mod tests;
+mod watch;
+
+use std::time::{Duration, Instant};
+
+use kube::Client;
+use limits::Backoff;
+use topology::model::fact::{SourceState, SourceStatus};
+use topology::model::graph::HostGraph;
+use topology::model::workload::is_sandbox;
+use topology::{ClusterId, Timestamp};
+
+pub use connection::{Connection, ControlError};
+
+use super::{Orchestrator, Report};
+use crate::SourceId;
+use watch::{Resource, ResourceState, Watch};
+
+/// Longest delay between two attempts to reach the API server.
+const RETRY_MAX: Duration = Duration::from_secs(10);
+
+/// After this many seconds without its pods, a peer reads its credentials again. They may have been replaced.
+const RECONNECT_S: u64 = 60;
+
+/// After this many seconds, it forgets them.
+const STALE_S: u64 = 3600;
+
+/// The source `kubernetes`.
+pub struct Kubernetes {
+    connection: Connection,
+    node: String,
+    /// The cluster of an earlier run, until the API server responds.
+    cluster: Option<ClusterId>,
+    backoff: Backoff,
+    /// The client and the pods of this node, or why there are none.
+    session: Result<(Client, Watch), String>,
+    /// Since when the pods of this node cannot be read.
+    failing_since: Option<Timestamp>,
+    /// Empty unless this peer is the watcher.
+    cluster_watches: Vec<Watch>,
+    /// When the objects change without an event, because a trouble has lasted long enough.
+    objects_due: Option<Timestamp>,
+}
+
+impl Kubernetes {
+    /// A source for the node with this name. `cluster` is the one that an earlier run has found.
+    #[must_use]
+    pub fn new(connection: Connection, node: &str, cluster: Option<ClusterId>) -> Self {
+        Self {
+            connection,
+            // The kubelet does the same.
+            node: node.to_lowercase(),
+            cluster,
+            backoff: Backoff::new(Duration::from_secs(1), RETRY_MAX),
+            session: Err(String::new()),
+            failing_since: None,
+            cluster_watches: Vec::new(),
+            objects_due: None,
+        }
+    }
+
+    /// A failure keeps an earlier session, which has the last known pods.
+    async fn connect(&mut self) {
+        match self.connection.open().await {
+            Ok((client, cluster)) => {
+                let pods = Watch::start(client.clone(), cluster.clone(), Resource::pods_of(&self.node));
+                (self.session, self.cluster, self.failing_since) = (Ok((client, pods)), Some(cluster), None);
+                self.cluster_watches.clear();
+            }
+            Err(reason) if self.session.is_err() => self.session = Err(reason),
+            Err(_) => {}
+        }
+        self.backoff.failed(Instant::now());
+    }
+
+    fn status(&self, pods: &Watch, host: &HostGraph) -> SourceStatus {
+        let mut reasons: Vec<String> =
+            [pods].into_iter().chain(&self.cluster_watches).filter_map(Watch::problem).collect();
+        reasons.dedup();
+        let has_pods = host.containers.values().any(|it| is_sandbox(it) && it.state.is_running());
+        if has_pods && pods.state() == ResourceState::Current && pods.is_empty() {
+            reasons.push(format!(
+                "the API server has no pod on the node {}: give the name of this node with --hostname",
+                self.node
+            ));
+        }
+        let mode = match pods.state() {
+            ResourceState::Starting => SourceStatus::STARTING,
+            _ if self.cluster_watches.is_empty() => "pods of this node",
+            _ => "whole cluster",
+        };
+        let state = if reasons.is_empty() { SourceState::Ok } else { SourceState::Degraded };
+        SourceStatus { state, mode: mode.to_owned(), reason: reasons.join("; ") }
+    }
+}
+
+impl Orchestrator for Kubernetes {
+    const SOURCES: [SourceId; 2] = [SourceId::Kubernetes, SourceId::KubernetesObjects];
+
+    async fn round(&mut self, host: &HostGraph, is_watcher: bool, now: Timestamp) -> Report {
+        let failed_s = self.failing_since.map_or(0, |since| since.seconds_until(now));
+        if (self.session.is_err() || failed_s >= RECONNECT_S) && self.backoff.is_due(Instant::now()) {
+            self.connect().await;
+        }
+        let member = self.cluster.clone().map(|cluster| (cluster, self.node.clone()));
+        let ((client, pods), cluster) = match (&self.session, &self.cluster) {
+            (Ok(session), Some(cluster)) => (session, cluster),
+            (session, _) => {
+                let reason = session.as_ref().err().cloned().unwrap_or_default();
+                let status = Some(SourceStatus { state: SourceState::Off, mode: String::new(), reason });
+                return Report { status, member, ..Report::default() };
+            }
+        };
+        if !is_watcher {
+            self.cluster_watches.clear();
+        } else if self.cluster_watches.is_empty() {
+            let start = |resource| Watch::start(client.clone(), cluster.clone(), resource);
+            self.cluster_watches = Resource::of_cluster().map(start).into();
+        }
+        let watches = &self.cluster_watches;
+        let is_complete = is_watcher && watches.iter().all(Watch::has_result);
+        let has_changed = || {
+            watches.iter().filter(|it| it.take_changed()).count() > 0 || self.objects_due.is_some_and(|due| due <= now)
+        };
+        let objects = (is_complete && has_changed()).then(|| {
+            let (objects, due) = watch::objects(watches, now);
+            self.objects_due = due;
+            objects
+        });
+        // If the failure of another resource counted, the peers would take turns in listing the whole cluster.
+        let is_reachable = pods.state() == ResourceState::Current;
+        self.failing_since = (!is_reachable).then(|| self.failing_since.unwrap_or(now));
+        // No trouble begins because a copy is outdated.
+        let mut own = watch::objects(std::slice::from_ref(pods), self.failing_since.unwrap_or(now)).0;
+        own.retain(|_| failed_s < STALE_S);
+        Report { status: Some(self.status(pods, host)), member, is_reachable, pods: own, objects }
+    }
+}

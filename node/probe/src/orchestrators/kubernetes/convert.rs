@@ -1,0 +1,240 @@
+//! Keeps the fields of Kubernetes objects that scope shows. Any field may be missing. The fields are described at
+//! <https://kubernetes.io/docs/reference/kubernetes-api/>.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use serde_json::Value;
+use topology::model::fact::{IngressRoute, Object, ObjectKind, Protocol, ServicePort, ServiceSpec, TroubleKind};
+use topology::model::workload::stable_pod_name;
+use topology::{ClusterId, Timestamp};
+
+use crate::orchestrators::{items, number, text, time, trouble};
+
+/// A node that has just joined is not ready for some seconds.
+const NODE_HOLD_S: u64 = 30;
+
+/// What is kept of an object.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Entry {
+    /// An object, and the time in which its trouble is shown.
+    Object(Object, Range<Timestamp>),
+    Endpoints(Endpoints),
+}
+
+/// An `EndpointSlice`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Endpoints {
+    /// The namespace and the name of its Service.
+    service: (String, String),
+    is_ipv6: bool,
+    ready: u32,
+    backends: BTreeSet<String>,
+    /// The ports of the pods, by the name of the Service's port.
+    ports: BTreeMap<String, u16>,
+}
+
+/// Something that is wrong with an object. A normal start or rollout has ended after `hold_s` seconds.
+pub(super) struct Finding<'a> {
+    pub(super) kind: TroubleKind,
+    pub(super) detail: &'a str,
+    pub(super) since: Timestamp,
+    pub(super) hold_s: u64,
+    /// When it ends without a change of the object.
+    pub(super) until: Option<Timestamp>,
+}
+
+/// The objects among some entries at `now`, and the next time at which they change.
+pub(super) fn objects<'a>(
+    entries: impl Iterator<Item = &'a Entry> + Clone,
+    has_endpoints: bool,
+    now: Timestamp,
+) -> (Vec<Object>, Option<Timestamp>) {
+    let mut slices = BTreeMap::<(&str, &str), Vec<&Endpoints>>::new();
+    for entry in entries.clone() {
+        if let Entry::Endpoints(it) = entry {
+            slices.entry((&it.service.0, &it.service.1)).or_default().push(it);
+        }
+    }
+    let (mut objects, mut due) = (Vec::new(), None);
+    for entry in entries {
+        let Entry::Object(object, shown) = entry else { continue };
+        let mut object = object.clone();
+        if object.trouble.is_some() {
+            due = [shown.start, shown.end].into_iter().filter(|at| *at > now).chain(due).min();
+            object.trouble.take_if(|_| !shown.contains(&now));
+        }
+        if let ObjectKind::Service(spec) = &mut object.kind
+            && has_endpoints
+            && spec.kind != "ExternalName"
+        {
+            add_endpoints(
+                spec,
+                slices.get(&(object.namespace.as_str(), object.name.as_str())).map_or(&[], Vec::as_slice),
+            );
+        }
+        objects.push(object.bounded());
+    }
+    (objects, due)
+}
+
+fn add_endpoints(spec: &mut ServiceSpec, slices: &[&Endpoints]) {
+    // With two address families, each pod is in two slices.
+    let ready = |is_ipv6| slices.iter().filter(|it| it.is_ipv6 == is_ipv6).map(|it| it.ready).sum::<u32>();
+    spec.ready = Some(ready(false).max(ready(true)));
+    spec.backends = slices.iter().flat_map(|it| &it.backends).collect::<BTreeSet<_>>().into_iter().cloned().collect();
+    // A named port can have another number in each pod.
+    for port in std::mem::take(&mut spec.ports) {
+        let targets = BTreeSet::from_iter(slices.iter().filter_map(|it| it.ports.get(&port.name).copied()));
+        spec.ports.extend(targets.iter().map(|target| ServicePort { target: Some(*target), ..port.clone() }));
+        spec.ports.extend(targets.is_empty().then_some(port));
+    }
+}
+
+pub(super) fn entry(
+    cluster: &ClusterId,
+    json: &Value,
+    kind: ObjectKind,
+    finding: Option<Finding<'_>>,
+) -> Option<Entry> {
+    let shown = finding
+        .as_ref()
+        .map_or(Timestamp(0)..Timestamp(0), |it| after(it.since, it.hold_s)..it.until.unwrap_or(Timestamp(u64::MAX)));
+    let (namespace, name) =
+        (text(&json["metadata"]["namespace"]).to_owned(), json["metadata"]["name"].as_str()?.to_owned());
+    let trouble = finding.map(|it| trouble(it.kind, it.detail, it.since));
+    Some(Entry::Object(Object { cluster: cluster.clone(), namespace, name, kind, trouble }, shown))
+}
+
+pub(super) fn after(time: Timestamp, seconds: u64) -> Timestamp {
+    Timestamp(time.0.saturating_add(seconds * 1000))
+}
+
+/// The condition of this type, or `null`.
+pub(super) fn condition<'a>(json: &'a Value, kind: &str) -> &'a Value {
+    items(&json["status"]["conditions"]).iter().find(|it| it["type"] == kind).unwrap_or(&Value::Null)
+}
+
+/// A finding that a condition describes.
+pub(super) fn finding(kind: TroubleKind, condition: &Value, hold_s: u64) -> Option<Finding<'_>> {
+    Some(Finding {
+        kind,
+        detail: text(&condition["message"]),
+        since: time(&condition["lastTransitionTime"])?,
+        hold_s,
+        until: None,
+    })
+}
+
+fn workload(controller: &str, desired: &Value, ready: &Value) -> ObjectKind {
+    ObjectKind::Workload {
+        controller: controller.to_owned(),
+        desired: number(desired),
+        ready: number(ready).unwrap_or(0),
+    }
+}
+
+pub(super) fn deployment(cluster: &ClusterId, json: &Value) -> Option<Entry> {
+    let (failure, progress) = (condition(json, "ReplicaFailure"), condition(json, "Progressing"));
+    let found = match () {
+        () if failure["status"] == "True" => finding(TroubleKind::NotStarting, failure, super::pods::START_HOLD_S),
+        () if progress["reason"] == "ProgressDeadlineExceeded" => finding(TroubleKind::StuckRollout, progress, 0),
+        () => None,
+    };
+    entry(cluster, json, workload("Deployment", &json["spec"]["replicas"], &json["status"]["readyReplicas"]), found)
+}
+
+pub(super) fn stateful_set(cluster: &ClusterId, json: &Value) -> Option<Entry> {
+    entry(cluster, json, workload("StatefulSet", &json["spec"]["replicas"], &json["status"]["readyReplicas"]), None)
+}
+
+pub(super) fn daemon_set(cluster: &ClusterId, json: &Value) -> Option<Entry> {
+    entry(
+        cluster,
+        json,
+        workload("DaemonSet", &json["status"]["desiredNumberScheduled"], &json["status"]["numberReady"]),
+        None,
+    )
+}
+
+pub(super) fn cron_job(cluster: &ClusterId, json: &Value) -> Option<Entry> {
+    entry(cluster, json, workload("CronJob", &Value::Null, &Value::Null), None)
+}
+
+/// Only a node with a trouble is kept. A cordoned node is under maintenance.
+pub(super) fn node(cluster: &ClusterId, json: &Value) -> Option<Entry> {
+    let ready =
+        Some(condition(json, "Ready")).filter(|it| it["status"] != "True" && json["spec"]["unschedulable"] != true)?;
+    entry(cluster, json, ObjectKind::Node, Some(finding(TroubleKind::NodeNotReady, ready, NODE_HOLD_S)?))
+}
+
+pub(super) fn service(cluster: &ClusterId, json: &Value) -> Option<Entry> {
+    let spec = &json["spec"];
+    let port = |it: &Value| {
+        let protocol = match text(&it["protocol"]) {
+            "UDP" => Protocol::Udp,
+            "SCTP" => Protocol::Sctp,
+            _ => Protocol::Tcp,
+        };
+        let (target, node_port) = (number(&it["targetPort"]), number(&it["nodePort"]));
+        Some(ServicePort {
+            name: text(&it["name"]).to_owned(),
+            protocol,
+            port: number(&it["port"])?,
+            target,
+            node_port,
+        })
+    };
+    let balancers =
+        items(&json["status"]["loadBalancer"]["ingress"]).iter().flat_map(|it| [&it["ip"], &it["hostname"]]);
+    let external = balancers.chain(items(&spec["externalIPs"])).chain([&spec["externalName"]]);
+    let spec = ServiceSpec {
+        kind: if spec["clusterIP"] == "None" { "Headless" } else { text(&spec["type"]) }.to_owned(),
+        addresses: items(&spec["clusterIPs"]).iter().filter_map(|it| text(it).parse().ok()).collect(),
+        external: external.filter_map(Value::as_str).map(str::to_owned).collect(),
+        ports: items(&spec["ports"]).iter().filter_map(port).collect(),
+        ready: None,
+        backends: Vec::new(),
+    };
+    entry(cluster, json, ObjectKind::Service(Box::new(spec)), None)
+}
+
+pub(super) fn endpoint_slice(_: &ClusterId, json: &Value) -> Option<Entry> {
+    let (metadata, endpoints) = (&json["metadata"], items(&json["endpoints"]));
+    let pods = endpoints.iter().map(|it| &it["targetRef"]).filter(|it| it["kind"] == "Pod");
+    Some(Entry::Endpoints(Endpoints {
+        service: (
+            text(&metadata["namespace"]).to_owned(),
+            metadata["labels"]["kubernetes.io/service-name"].as_str()?.to_owned(),
+        ),
+        is_ipv6: json["addressType"] == "IPv6",
+        // A missing condition means ready.
+        ready: endpoints.iter().filter(|it| it["conditions"]["ready"] != false).count().try_into().ok()?,
+        backends: pods.map(|pod| stable_pod_name(text(&pod["name"])).to_owned()).collect(),
+        ports: items(&json["ports"])
+            .iter()
+            .filter_map(|it| Some((text(&it["name"]).to_owned(), number(&it["port"])?)))
+            .collect(),
+    }))
+}
+
+pub(super) fn ingress(cluster: &ClusterId, json: &Value) -> Option<Entry> {
+    let route = |host: &Value, path: &str, backend: &Value| {
+        let (service, port) = (backend["service"]["name"].as_str()?.to_owned(), &backend["service"]["port"]);
+        let port = port["name"].as_str().map_or_else(|| port["number"].to_string(), str::to_owned);
+        Some(IngressRoute { url: [host.as_str().unwrap_or("*"), path].concat(), service, port })
+    };
+    let of_rule = |rule: &'_ Value| {
+        Vec::from_iter(
+            items(&rule["http"]["paths"])
+                .iter()
+                .filter_map(|it| route(&rule["host"], text(&it["path"]), &it["backend"])),
+        )
+    };
+    let routes = items(&json["spec"]["rules"]).iter().flat_map(of_rule).chain(route(
+        &Value::Null,
+        "",
+        &json["spec"]["defaultBackend"],
+    ));
+    entry(cluster, json, ObjectKind::Ingress(routes.collect()), None)
+}

@@ -1,0 +1,176 @@
+//! The state of a pod, and what is wrong with it. Crash loops are left to the judge, which also finds them without an API server.
+
+use serde_json::Value;
+use topology::ClusterId;
+use topology::model::fact::{ObjectKind, PodStatus, TroubleKind};
+use topology::model::workload::cron_job_of;
+
+use super::convert::{Entry, Finding, after, condition, entry, finding};
+use crate::orchestrators::{items, number, text, time};
+
+/// A pod that cannot start is reported after this many seconds. A registry or a Secret can be missing for a moment.
+pub(super) const START_HOLD_S: u64 = 30;
+
+/// The same for a pod that is not scheduled or not ready. A new node or a large application needs this time.
+const SLOW_HOLD_S: u64 = 60;
+
+/// The same for a pod whose containers are being created. This includes the pull of large images.
+const CREATION_HOLD_S: u64 = 600;
+
+/// An evicted pod stays until somebody deletes it, but its problem ends after this many seconds.
+const EVICTION_SHOWN_S: u64 = 900;
+
+pub(super) fn pod(cluster: &ClusterId, json: &Value) -> Option<Entry> {
+    let metadata = &json["metadata"];
+    let uid = metadata["annotations"]["kubernetes.io/config.mirror"].as_str().or(metadata["uid"].as_str())?;
+    let status = PodStatus {
+        uid: uid.to_owned(),
+        workload: workload(metadata).to_owned(),
+        status: status(json),
+        is_ready: condition(json, "Ready")["status"] == "True" && !is_deleted(json),
+        has_ended: has_ended(json),
+    };
+    entry(cluster, json, ObjectKind::Pod(Box::new(status)), what_is_wrong(json))
+}
+
+/// The name of the controller of a pod. A `ReplicaSet` stands for its Deployment, and a scheduled Job for its `CronJob`.
+fn workload(metadata: &Value) -> &str {
+    let name = text(&metadata["name"]);
+    let Some(owner) = items(&metadata["ownerReferences"]).iter().find(|it| it["controller"] == true) else {
+        return name;
+    };
+    let owner_name = text(&owner["name"]);
+    match text(&owner["kind"]) {
+        "ReplicaSet" => {
+            let labels = &metadata["labels"];
+            let hash = labels["pod-template-hash"].as_str().or(labels["rollouts-pod-template-hash"].as_str());
+            hash.and_then(|hash| owner_name.strip_suffix(hash)?.strip_suffix('-')).unwrap_or(owner_name)
+        }
+        "Job" => cron_job_of(owner_name).unwrap_or(owner_name),
+        // A static pod.
+        "Node" => name.strip_suffix(owner_name).and_then(|it| it.strip_suffix('-')).unwrap_or(name),
+        _ => owner_name,
+    }
+}
+
+fn is_deleted(json: &Value) -> bool {
+    !json["metadata"]["deletionTimestamp"].is_null()
+}
+
+fn has_ended(json: &Value) -> bool {
+    matches!(text(&json["status"]["phase"]), "Succeeded" | "Failed")
+}
+
+/// The states of the containers that do not run and have not succeeded. An init container comes first, and has `true`.
+fn held_up(json: &Value) -> impl Iterator<Item = (bool, &Value)> {
+    let of = |field, is_init| items(&json["status"][field]).iter().map(move |it| (is_init, it));
+    let all = of("initContainerStatuses", true).chain(of("containerStatuses", false));
+    all.filter(|(_, it)| it["state"]["running"].is_null() && it["state"]["terminated"]["exitCode"] != 0)
+}
+
+/// The column STATUS of `kubectl get pods`.
+fn status(json: &Value) -> String {
+    let of_container = held_up(json).find_map(|(is_init, it)| {
+        let reason = it["state"]["waiting"]["reason"].as_str().or(it["state"]["terminated"]["reason"].as_str())?;
+        Some(if is_init && reason != "PodInitializing" { format!("Init:{reason}") } else { reason.to_owned() })
+    });
+    match (text(&json["status"]["phase"]), json["status"]["reason"].as_str()) {
+        ("Succeeded", _) => "Completed".to_owned(),
+        _ if is_deleted(json) => "Terminating".to_owned(),
+        (_, Some(reason)) => reason.to_owned(),
+        (phase, None) => of_container.unwrap_or_else(|| phase.to_owned()),
+    }
+}
+
+fn what_is_wrong(json: &Value) -> Option<Finding<'_>> {
+    let (status, scheduled) = (&json["status"], condition(json, "PodScheduled"));
+    if is_deleted(json) {
+        None
+    } else if status["reason"] == "Evicted" {
+        let changes =
+            items(&status["conditions"]).iter().map(|it| &it["lastTransitionTime"]).chain([&status["startTime"]]);
+        let (since, detail) = (changes.filter_map(time).max()?, text(&status["message"]));
+        Some(Finding {
+            kind: TroubleKind::Evicted,
+            detail,
+            since,
+            hold_s: 0,
+            until: Some(after(since, EVICTION_SHOWN_S)),
+        })
+    } else if has_ended(json) {
+        None
+    } else if scheduled["reason"] == "Unschedulable" {
+        // The sentences after the first one explain why no other pod is preempted.
+        let found = finding(TroubleKind::Unschedulable, scheduled, SLOW_HOLD_S)?;
+        Some(Finding { detail: found.detail.split(". ").next()?, ..found })
+    } else if let Some(found) = ending_without_error(json) {
+        Some(found)
+    } else if held_up(json).next().is_some() {
+        not_starting(json)
+    } else {
+        not_ready(json)
+    }
+}
+
+/// A program that ends at once with the exit code 0 is restarted too, but the judge sees no crash.
+fn ending_without_error(json: &Value) -> Option<Finding<'_>> {
+    const SHORT_S: u64 = 60;
+    let has_ended_at_once = |state: &Value| {
+        let run = &state["terminated"];
+        run["exitCode"] == 0
+            && time(&run["startedAt"])
+                .zip(time(&run["finishedAt"]))
+                .is_some_and(|(from, to)| from.seconds_until(to) < SHORT_S)
+    };
+    let mut containers = items(&json["status"]["containerStatuses"]).iter();
+    let container =
+        containers.find(|it| it["restartCount"].as_u64() >= Some(3) && has_ended_at_once(&it["lastState"]))?;
+    Some(Finding {
+        kind: TroubleKind::NotStarting,
+        detail: "its program ends again and again with exit code 0",
+        since: time(&json["status"]["startTime"])?,
+        hold_s: 0,
+        until: time(&container["state"]["running"]["startedAt"]).map(|started| after(started, SHORT_S)),
+    })
+}
+
+fn not_starting(json: &Value) -> Option<Finding<'_>> {
+    let since = time(&condition(json, "Ready")["lastTransitionTime"])?;
+    held_up(json).find_map(|(_, container)| {
+        let waiting = &container["state"]["waiting"];
+        let (kind, detail, hold_s) = match text(&waiting["reason"]) {
+            "ErrImagePull" | "ImagePullBackOff" | "ErrImageNeverPull" | "InvalidImageName" | "ImageInspectError" => {
+                (TroubleKind::MissingImage, text(&container["image"]), START_HOLD_S)
+            }
+            "CreateContainerConfigError" | "CreateContainerError" => {
+                (TroubleKind::NotStarting, text(&waiting["message"]), START_HOLD_S)
+            }
+            "ContainerCreating" => {
+                (TroubleKind::NotStarting, "its volumes, its network or its image are not ready", CREATION_HOLD_S)
+            }
+            "PodInitializing" => (TroubleKind::NotStarting, "its init containers have not finished", CREATION_HOLD_S),
+            _ => return None,
+        };
+        Some(Finding { kind, detail, since, hold_s, until: None })
+    })
+}
+
+/// A container that has not passed its startup probe, or is in the initial delay of its readiness probe, starts as planned.
+fn not_ready(json: &Value) -> Option<Finding<'_>> {
+    let found = finding(
+        TroubleKind::NotReady,
+        Some(condition(json, "Ready")).filter(|it| it["status"] == "False")?,
+        SLOW_HOLD_S,
+    )?;
+    let mut since = found.since;
+    // A sidecar is an init container that keeps running.
+    let all =
+        |part: &str, fields: [&'static str; 2]| fields.map(|field| items(&json[part][field])).into_iter().flatten();
+    for container in all("status", ["containerStatuses", "initContainerStatuses"]).filter(|it| it["ready"] != true) {
+        let started = time(&container["state"]["running"]["startedAt"]).filter(|_| container["started"] != false)?;
+        let spec = all("spec", ["containers", "initContainers"]).find(|it| it["name"] == container["name"])?;
+        let delay_s: u32 = number(&spec["readinessProbe"]["initialDelaySeconds"]).unwrap_or(0);
+        since = since.max(after(started, delay_s.into()));
+    }
+    Some(Finding { since, ..found })
+}

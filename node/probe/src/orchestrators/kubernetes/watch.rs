@@ -1,0 +1,269 @@
+//! Keeps a copy of one resource up to date: lists it, and then follows its changes.
+//! <https://kubernetes.io/docs/reference/using-api/api-concepts/#efficient-detection-of-changes>
+//!
+//! The `watcher` of `kube` is not used. It does not tell when it has reconnected, so it cannot say whether its copy is current.
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::StreamExt as _;
+use kube::Client;
+use kube::api::{ListParams, WatchEvent, WatchParams};
+use kube::core::Request;
+use limits::Backoff;
+use parking_lot::Mutex;
+use serde_json::Value;
+use tokio::time::{sleep, timeout};
+use tokio_util::task::AbortOnDropHandle;
+use topology::model::fact::Object;
+use topology::{ClusterId, Timestamp};
+
+use super::connection::{Failure, send};
+use super::convert::{self, Entry};
+use super::{RETRY_MAX, pods};
+use crate::orchestrators::{OBJECTS_MAX, items, text};
+
+/// Number of objects in one page of a list. The whole JSON of a page is in memory at once.
+const PAGE_OBJECTS: u32 = 100;
+
+/// The API server ends a watch after this time. One that lasts a little longer has lost its connection.
+const WATCH_DURATION: Duration = Duration::from_secs(120);
+
+/// Interval of the attempts to read a resource that is forbidden or does not exist.
+const REFUSED_INTERVAL: Duration = Duration::from_secs(60);
+
+/// After this many error responses to its first list, the other resources are published without a resource.
+const ERRORS_MAX: u32 = 6;
+
+/// The objects of one kind.
+#[derive(Clone, Debug)]
+pub(super) struct Resource {
+    path: &'static str,
+    /// A field selector.
+    fields: Option<String>,
+    /// Whether the list comes from the cache of the API server, in one page. Older servers would otherwise read all pods from etcd.
+    is_small: bool,
+    convert: fn(&ClusterId, &Value) -> Option<Entry>,
+}
+
+impl Resource {
+    pub(super) fn pods_of(node: &str) -> Self {
+        Self {
+            path: "/api/v1/pods",
+            fields: Some(format!("spec.nodeName={node}")),
+            is_small: !node.is_empty(),
+            convert: pods::pod,
+        }
+    }
+
+    /// The resources of a watcher. `deploy/chart/templates/roles.yaml` allows them.
+    pub(super) fn of_cluster() -> [Self; 9] {
+        let all = |path, convert| Self { path, fields: None, is_small: false, convert };
+        [
+            Self::pods_of(""),
+            all("/api/v1/nodes", convert::node),
+            all("/api/v1/services", convert::service),
+            all("/apis/apps/v1/daemonsets", convert::daemon_set),
+            all("/apis/apps/v1/deployments", convert::deployment),
+            all("/apis/apps/v1/statefulsets", convert::stateful_set),
+            all("/apis/batch/v1/cronjobs", convert::cron_job),
+            all("/apis/networking.k8s.io/v1/ingresses", convert::ingress),
+            all(ENDPOINT_SLICES, convert::endpoint_slice),
+        ]
+    }
+}
+
+const ENDPOINT_SLICES: &str = "/apis/discovery.k8s.io/v1/endpointslices";
+
+/// Whether a copy is up to date.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) enum ResourceState {
+    /// The first list has not ended.
+    #[default]
+    Starting,
+    Current,
+    /// The resource is forbidden or does not exist.
+    Refused(Failure),
+    /// The copy is as it was.
+    Failed(Failure),
+}
+
+/// A copy of a resource. Dropping it ends the watch.
+pub(super) struct Watch {
+    path: &'static str,
+    copy: Arc<Mutex<ResourceCopy>>,
+    _task: AbortOnDropHandle<()>,
+}
+
+#[derive(Default)]
+struct ResourceCopy {
+    /// By the UID of the object.
+    entries: BTreeMap<String, Entry>,
+    state: ResourceState,
+    /// Whether a list has ended, or was given up.
+    has_result: bool,
+    is_changed: bool,
+}
+
+impl Watch {
+    pub(super) fn start(client: Client, cluster: ClusterId, resource: Resource) -> Self {
+        let (path, copy) = (resource.path, Arc::<Mutex<ResourceCopy>>::default());
+        let follower = Follower { client, cluster, resource, copy: copy.clone(), version: None };
+        Self { path, copy, _task: AbortOnDropHandle::new(tokio::spawn(follower.run())) }
+    }
+
+    pub(super) fn state(&self) -> ResourceState {
+        self.copy.lock().state.clone()
+    }
+
+    pub(super) fn has_result(&self) -> bool {
+        self.copy.lock().has_result
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.copy.lock().entries.is_empty()
+    }
+
+    /// Whether the copy has changed since the last call.
+    pub(super) fn take_changed(&self) -> bool {
+        std::mem::take(&mut self.copy.lock().is_changed)
+    }
+
+    /// Why the copy is not complete and current, for people.
+    pub(super) fn problem(&self) -> Option<String> {
+        let (copy, name) = (self.copy.lock(), self.path.rsplit('/').next().unwrap_or_default());
+        match &copy.state {
+            ResourceState::Refused(failure) | ResourceState::Failed(failure) => Some(failure.explained(name)),
+            _ => (copy.entries.len() >= OBJECTS_MAX).then(|| format!("only {OBJECTS_MAX} {name} are shown")),
+        }
+    }
+}
+
+/// The objects of some watches at `now`, and the next time at which they change without an event.
+pub(super) fn objects(watches: &[Watch], now: Timestamp) -> (Vec<Object>, Option<Timestamp>) {
+    let copies: Vec<_> = watches.iter().map(|watch| (watch.path, watch.copy.lock())).collect();
+    // Each cluster has the endpoints of its API server.
+    let has_endpoints = copies.iter().any(|(path, copy)| *path == ENDPOINT_SLICES && !copy.entries.is_empty());
+    convert::objects(copies.iter().flat_map(|(_, copy)| copy.entries.values()), has_endpoints, now)
+}
+
+struct Follower {
+    client: Client,
+    cluster: ClusterId,
+    resource: Resource,
+    copy: Arc<Mutex<ResourceCopy>>,
+    /// The resource version of the copy. `None` if it needs a new list.
+    version: Option<String>,
+}
+
+impl Follower {
+    async fn run(mut self) {
+        let (mut backoff, mut errors) = (Backoff::new(Duration::from_secs(1), RETRY_MAX), 0);
+        loop {
+            let result = match self.version.clone() {
+                Some(version) => timeout(WATCH_DURATION + RETRY_MAX, self.watch(&version))
+                    .await
+                    .unwrap_or_else(|_| Err(Failure::silent())),
+                None => self.list().await,
+            };
+            let pause = match result {
+                Ok(()) => {
+                    backoff.succeeded(Instant::now());
+                    Duration::from_millis(200)
+                }
+                // The server has forgotten the version, or has been restored to an older one.
+                Err(Failure { code: Some(410 | 504), .. }) if self.version.take().is_some() => {
+                    backoff.failed(Instant::now())
+                }
+                // An API server that starts refuses all requests until it has read its roles. So only a repeated refusal counts.
+                Err(failure @ Failure { code: Some(403 | 404), .. }) if self.was_refused() => {
+                    let mut copy = self.copy.lock();
+                    // If only the watch is forbidden, the lists keep the copy fairly current.
+                    if self.version.take().is_none() {
+                        copy.entries.clear();
+                    }
+                    (copy.state, copy.has_result, copy.is_changed) = (ResourceState::Refused(failure), true, true);
+                    REFUSED_INTERVAL
+                }
+                Err(failure) => {
+                    errors += u32::from(failure.code.is_some());
+                    let mut copy = self.copy.lock();
+                    copy.has_result |= errors >= ERRORS_MAX;
+                    copy.state = ResourceState::Failed(failure);
+                    backoff.failed(Instant::now())
+                }
+            };
+            sleep(pause).await;
+        }
+    }
+
+    fn was_refused(&self) -> bool {
+        matches!(
+            self.copy.lock().state,
+            ResourceState::Refused(_) | ResourceState::Failed(Failure { code: Some(403 | 404), .. })
+        )
+    }
+
+    async fn list(&mut self) -> Result<(), Failure> {
+        let mut params = ListParams { field_selector: self.resource.fields.clone(), ..ListParams::default() };
+        params = if self.resource.is_small { params.match_any() } else { params.limit(PAGE_OBJECTS) };
+        let mut entries = BTreeMap::new();
+        loop {
+            let page = send(&self.client, Request::new(self.resource.path).list(&params)).await?;
+            for object in items(&page["items"]) {
+                self.put(&mut entries, object);
+            }
+            params.continue_token =
+                page["metadata"]["continue"].as_str().filter(|it| !it.is_empty()).map(str::to_owned);
+            if params.continue_token.is_none() {
+                self.version = Some(version_of(&page));
+                *self.copy.lock() =
+                    ResourceCopy { entries, state: ResourceState::Current, has_result: true, is_changed: true };
+                return Ok(());
+            }
+        }
+    }
+
+    async fn watch(&mut self, version: &str) -> Result<(), Failure> {
+        let (field_selector, timeout) = (self.resource.fields.clone(), WATCH_DURATION.as_secs().try_into().ok());
+        let request = Request::new(self.resource.path)
+            .watch(&WatchParams { field_selector, timeout, ..WatchParams::default() }, version);
+        let mut events = pin!(self.client.request_events::<Value>(request.map_err(kube::Error::BuildRequest)?).await?);
+        self.copy.lock().state = ResourceState::Current;
+        while let Some(event) = events.next().await.transpose()? {
+            let mut copy = self.copy.lock();
+            self.version = Some(match event {
+                WatchEvent::Added(object) | WatchEvent::Modified(object) => {
+                    copy.is_changed |= self.put(&mut copy.entries, &object);
+                    version_of(&object)
+                }
+                WatchEvent::Deleted(object) => {
+                    copy.is_changed |= copy.entries.remove(text(&object["metadata"]["uid"])).is_some();
+                    version_of(&object)
+                }
+                WatchEvent::Bookmark(bookmark) => bookmark.metadata.resource_version,
+                WatchEvent::Error(status) => return Err(kube::Error::Api(status).into()),
+            });
+        }
+        Ok(())
+    }
+
+    /// Returns whether a field that scope shows has changed.
+    fn put(&self, entries: &mut BTreeMap<String, Entry>, object: &Value) -> bool {
+        let uid = text(&object["metadata"]["uid"]);
+        match (self.resource.convert)(&self.cluster, object) {
+            Some(entry) if entries.get(uid) == Some(&entry) => false,
+            Some(entry) if entries.len() < OBJECTS_MAX || entries.contains_key(uid) => {
+                entries.insert(uid.to_owned(), entry);
+                true
+            }
+            _ => entries.remove(uid).is_some(),
+        }
+    }
+}
+
+fn version_of(object: &Value) -> String {
+    text(&object["metadata"]["resourceVersion"]).to_owned()
+}

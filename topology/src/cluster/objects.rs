@@ -1,0 +1,245 @@
+//! Chooses one complete set of objects for each Kubernetes cluster and each Swarm.
+//!
+//! Several hosts can have a set, for example during a partition, and none has one while a new watcher takes over. Readers get the
+//! freshest complete set. If its host withdraws it or disappears, they keep it as *stale*.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use foldhash::HashMap;
+
+use super::HostEntry;
+use crate::model::fact::{CompleteSet, Member, Object, ObjectKind, Protocol, ServicePort, ServiceSpec};
+use crate::model::graph::{FactMap, ReplicaNames};
+use crate::model::id::{ClusterId, HostId, Timestamp};
+use crate::model::workload::stable_pod_name;
+
+/// A set is dropped after it has been stale for this many seconds.
+const STALE_SECONDS_MAX: u64 = 3600;
+
+/// The objects of all clusters. A clone copies no objects.
+#[derive(Clone, Debug, Default)]
+pub struct ObjectSets(Arc<BTreeMap<ClusterId, ObjectSet>>);
+
+/// The objects of one cluster.
+#[derive(Clone, Debug)]
+pub struct ObjectSet {
+    /// The peer that has published them.
+    pub watcher: HostId,
+    /// Since when they may be outdated, by the clock of this peer.
+    pub stale_since: Option<Timestamp>,
+    /// Grows with each change of the set.
+    pub(crate) version: u64,
+    cluster: ClusterId,
+    /// They can include the objects of another cluster with the same watcher.
+    of_watcher: FactMap<u64, Object>,
+    /// The Services by their namespace and by each of their backends, ordered by name.
+    services: Arc<HashMap<String, Vec<Arc<Object>>>>,
+    ingresses: Arc<[Arc<Object>]>,
+}
+
+/// A Service with one of its ports.
+#[derive(Clone, Copy, Debug)]
+pub struct UsedService<'a> {
+    /// Its names.
+    pub object: &'a Object,
+    /// Its fields.
+    pub spec: &'a ServiceSpec,
+    /// The port.
+    pub port: &'a ServicePort,
+}
+
+impl ObjectSets {
+    /// The set of each cluster.
+    pub fn iter(&self) -> impl Iterator<Item = (&ClusterId, &ObjectSet)> {
+        self.0.iter()
+    }
+
+    /// The set of one cluster.
+    #[must_use]
+    pub fn get(&self, cluster: &str) -> Option<&ObjectSet> {
+        self.0.get(cluster)
+    }
+
+    /// The Services in front of a pod, ordered by name.
+    #[must_use]
+    pub fn services_of(&self, replica: &ReplicaNames<'_>) -> &[Arc<Object>] {
+        let find = || {
+            let set = self.0.get(replica.cluster?)?;
+            set.services.get(&backend_key(replica.workload.project, stable_pod_name(replica.pod?.0)))
+        };
+        find().map_or(&[], Vec::as_slice)
+    }
+
+    /// The NodePorts, load balancers and Ingresses that lead to a port of a pod, as texts for people.
+    #[must_use]
+    pub fn entrances(&self, replica: &ReplicaNames<'_>, protocol: Protocol, target: u16) -> Vec<String> {
+        let (set, mut texts) = (replica.cluster.and_then(|cluster| self.0.get(cluster)), Vec::new());
+        for used in
+            ports(self.services_of(replica)).filter(|it| (it.port.protocol, it.port.target) == (protocol, Some(target)))
+        {
+            texts.extend(used.port.node_port.map(|port| format!("NodePort {port}")));
+            texts
+                .extend(used.spec.external.iter().map(|address| format!("load balancer {address}:{}", used.port.port)));
+            texts.extend(set.into_iter().flat_map(|set| set.ingresses_of(used)).map(|url| format!("Ingress {url}")));
+        }
+        texts
+    }
+
+    /// The Service through which a client has reached a pod at `dialled`.
+    #[must_use]
+    pub fn service_in_front(&self, replica: &ReplicaNames<'_>, dialled: SocketAddr) -> Option<UsedService<'_>> {
+        ports(self.services_of(replica)).find(|it| it.has_address(dialled) || it.port.node_port == Some(dialled.port()))
+    }
+
+    /// The name of a namespace for people. If the mesh has several Kubernetes clusters, it names its cluster: `shop@1a2b3c4d`.
+    #[must_use]
+    pub fn qualified(&self, cluster: Option<&ClusterId>, namespace: &str) -> String {
+        match cluster.filter(|it| it.is_kubernetes() && self.has_several_clusters()) {
+            Some(cluster) => format!("{namespace}@{}", cluster.short()),
+            None => namespace.to_owned(),
+        }
+    }
+
+    /// Whether the mesh has several Kubernetes clusters.
+    pub(crate) fn has_several_clusters(&self) -> bool {
+        self.0.keys().filter(|it| it.is_kubernetes()).count() > 1
+    }
+
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+
+    pub(crate) fn has_same_services(&self, other: &Self) -> bool {
+        self.0.iter().map(|(id, set)| (id, &set.services)).eq(other.0.iter().map(|(id, set)| (id, &set.services)))
+    }
+
+    /// Chooses the sets again. `watchers` are the hosts with a complete set, and a changed set gets `version`. Without the time, no
+    /// withdrawn set is kept. Returns whether a set has changed.
+    pub(super) fn update<'a>(
+        &mut self,
+        watchers: impl Iterator<Item = &'a HostEntry>,
+        now: Option<Timestamp>,
+        version: u64,
+    ) -> bool {
+        let published = watchers.flat_map(|host| {
+            host.graph.complete_sets.values().take(Member::PER_HOST_MAX).map(move |set| Candidate::of(host, set))
+        });
+        let mut candidates: Vec<Candidate<'_>> = published.collect();
+        for old in self.0.values().filter(|_| now.is_some()) {
+            let of_watcher = || candidates.iter().filter(|it| *it.watcher == old.watcher);
+            if of_watcher().count() < Member::PER_HOST_MAX && of_watcher().all(|it| *it.cluster != old.cluster) {
+                let stale_since = old.stale_since.or(now);
+                candidates.push(Candidate {
+                    cluster: &old.cluster,
+                    watcher: &old.watcher,
+                    objects: &old.of_watcher,
+                    stale_since,
+                });
+            }
+        }
+        candidates.retain(|it| {
+            it.stale_since.zip(now).is_none_or(|(since, now)| since.seconds_until(now) < STALE_SECONDS_MAX)
+        });
+        candidates.sort_by_key(|it| (it.cluster, it.stale_since.map(std::cmp::Reverse), it.watcher));
+        candidates.dedup_by_key(|it| it.cluster);
+        let unchanged = |it: &Candidate<'_>| self.0.get(it.cluster).filter(|old| it.is(old));
+        if candidates.len() == self.0.len() && candidates.iter().all(|it| unchanged(it).is_some()) {
+            return false;
+        }
+        let set =
+            |it: &Candidate<'_>| (it.cluster.clone(), unchanged(it).cloned().unwrap_or_else(|| it.indexed(version)));
+        self.0 = Arc::new(candidates.iter().map(set).collect());
+        true
+    }
+}
+
+impl ObjectSet {
+    /// All objects, in no particular order.
+    pub fn objects(&self) -> impl Iterator<Item = &Arc<Object>> {
+        self.of_watcher.values().filter(|it| it.cluster == self.cluster)
+    }
+
+    /// The Service with this address in the cluster.
+    #[must_use]
+    pub fn service_at(&self, address: SocketAddr) -> Option<UsedService<'_>> {
+        ports(self.objects()).find(|it| it.has_address(address))
+    }
+
+    /// The host and the path of each route of an Ingress to a port of a Service.
+    pub fn ingresses_of<'a>(&'a self, used: UsedService<'a>) -> impl Iterator<Item = &'a str> {
+        let routes = self.ingresses.iter().filter(move |it| it.namespace == used.object.namespace).flat_map(|it| {
+            match &it.kind {
+                ObjectKind::Ingress(routes) => routes.as_slice(),
+                _ => &[],
+            }
+        });
+        let is_its_port = move |port: &str| port == used.port.name || port.parse() == Ok(used.port.port);
+        routes.filter(move |it| it.service == used.object.name && is_its_port(&it.port)).map(|it| it.url.as_str())
+    }
+}
+
+impl UsedService<'_> {
+    fn has_address(&self, address: SocketAddr) -> bool {
+        self.port.port == address.port() && self.spec.addresses.contains(&address.ip().to_canonical())
+    }
+}
+
+/// Writes `shop/web:80`.
+impl std::fmt::Display for UsedService<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}/{}:{}", self.object.namespace, self.object.name, self.port.port)
+    }
+}
+
+/// All ports of the Services among some objects.
+pub(crate) fn ports<'a>(objects: impl IntoIterator<Item = &'a Arc<Object>>) -> impl Iterator<Item = UsedService<'a>> {
+    let services = objects.into_iter().filter_map(|object| Some((&**object, object.service()?)));
+    services.flat_map(|(object, spec)| spec.ports.iter().map(move |port| UsedService { object, spec, port }))
+}
+
+/// A set that readers could use.
+struct Candidate<'a> {
+    cluster: &'a ClusterId,
+    watcher: &'a HostId,
+    objects: &'a FactMap<u64, Object>,
+    stale_since: Option<Timestamp>,
+}
+
+impl<'a> Candidate<'a> {
+    fn of(host: &'a HostEntry, set: &'a CompleteSet) -> Self {
+        let silent_since = host.life.stale().and_then(|stale| stale.since);
+        let stale_since = set.stale_since.map(|since| host.clock.ours(since)).or(silent_since);
+        Self { cluster: &set.cluster, watcher: &host.graph.peer, objects: &host.graph.objects, stale_since }
+    }
+
+    fn is(&self, set: &ObjectSet) -> bool {
+        (self.watcher, self.stale_since) == (&set.watcher, set.stale_since)
+            && Arc::ptr_eq(self.objects, &set.of_watcher)
+    }
+
+    fn indexed(&self, version: u64) -> ObjectSet {
+        let mut services = HashMap::<String, Vec<Arc<Object>>>::default();
+        let own = || self.objects.values().filter(|it| it.cluster == *self.cluster);
+        for object in own() {
+            for backend in object.service().into_iter().flat_map(|spec| &spec.backends) {
+                services.entry(backend_key(&object.namespace, backend)).or_default().push(object.clone());
+            }
+        }
+        services.values_mut().for_each(|all| all.sort_by(|one, other| one.name.cmp(&other.name)));
+        ObjectSet {
+            watcher: self.watcher.clone(),
+            stale_since: self.stale_since,
+            version,
+            cluster: self.cluster.clone(),
+            of_watcher: self.objects.clone(),
+            services: Arc::new(services),
+            ingresses: own().filter(|it| matches!(it.kind, ObjectKind::Ingress(_))).cloned().collect(),
+        }
+    }
+}
+
+fn backend_key(namespace: &str, backend: &str) -> String {
+    format!("{namespace}/{backend}")
+}
