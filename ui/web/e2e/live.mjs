@@ -3,7 +3,7 @@
  *
  *   node e2e/live.mjs --url http://HOST:PORT --nodes client,web --edges 'client>web' --screenshot out.png [--open web]
  *
- * More flags: --topology containers, --absent gone,older, --theme dark.
+ * More flags: --topology containers, --absent gone,older, --theme dark, --login LINK from `scope login`.
  * If no DNS server knows the name in --url, --address 10.0.0.1 gives the IP address for this name. Then the script waits
  * until a program responds there, and accepts any certificate.
  *
@@ -21,6 +21,7 @@ import { openBrowser, STEP_MS } from "./browser.mjs";
 const { values: flags } = parseArgs({
   options: {
     url: { type: "string" },
+    login: { type: "string", default: "" },
     address: { type: "string", default: "" },
     topology: { type: "string", default: "" },
     nodes: { type: "string", default: "" },
@@ -71,6 +72,10 @@ function compare({ nodes, edges, absent, peers, explain }) {
 }
 
 async function open(page) {
+  if (flags.login !== "") {
+    await page.goto(flags.login);
+    await page.locator('[aria-label="Nodes"] li').first().waitFor({ state: "attached" });
+  }
   const address = new URL(flags.url);
   const panel = flags.peers === "" ? "" : "?panel=peers";
   if (flags.topology + panel !== "") address.hash = `#/${flags.topology}${panel}`;

@@ -55,6 +55,8 @@ export const strings = {
   parentKinds: {
     hosts: "Host",
     containers: "Container",
+    pods: "Pod",
+    workloads: "Workload",
     "containers-by-image": "Image",
     "containers-by-hostname": "DNS name",
     "processes-by-name": "Program",

@@ -136,7 +136,8 @@ test("the default topology is the preferred one that has nodes", () => {
     [{ processes: 9, containers: 0, hosts: 1 }, "processes"],
     [{ processes: 0, containers: 0, hosts: 1 }, "hosts"],
     [{ processes: 0, containers: 0, hosts: 0 }, "containers"],
-    [{ pods: 2, containers: 4 }, "pods"],
+    [{ pods: 2, workloads: 1, containers: 4 }, "workloads"],
+    [{ pods: 0, workloads: 1, containers: 4 }, "containers"],
     [{ odd: 0 }, "odd"],
     [{}, ""],
   ];

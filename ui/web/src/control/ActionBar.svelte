@@ -3,6 +3,7 @@
   import { offerCommands } from "../commands/offers.svelte";
   import { actionStrings } from "./action-strings";
   import {
+    desiredReplicas,
     isPaneAction,
     parseActions,
     refusals,
@@ -31,6 +32,8 @@
 
   const ACTIONS_INTERVAL_MS = 3000;
   const SIGNALS = ["TERM", "KILL", "INT", "HUP", "QUIT", "USR1", "USR2", "STOP", "CONT"];
+  /** The peer refuses more. */
+  const REPLICAS_MAX = 10_000;
   const SHELLS = ["bash", "zsh", "sh"];
 
   type Question = { type: "command" } | { type: "confirm"; action: Action & { id: Change } };
@@ -42,6 +45,7 @@
   let question = $state.raw<Question | null>(null);
   let command = $state("");
   let signal = $state("TERM");
+  let replicas = $state<number | null>(null);
   let section = $state<HTMLElement>();
 
   const job = $derived(jobs.of(target));
@@ -95,12 +99,13 @@
     const { id } = action;
     if (isPaneAction(id)) onopen({ action: id, target, command: [] });
     else if (isBusy) return;
-    else if (action.needsConfirmation || sendsSignal(id)) ask({ type: "confirm", action: { ...action, id } });
+    else if (action.needsConfirmation || hasField(id)) ask({ type: "confirm", action: { ...action, id } });
     else void jobs.run(target, { ...action, id });
   }
 
   function ask(next: Question): void {
     signal = next.type === "confirm" && next.action.id === "kill" ? "KILL" : "TERM";
+    replicas = desiredReplicas(target);
     question = next;
   }
 
@@ -109,7 +114,8 @@
     if (question?.type === "command") void openTerminal(splitCommand(command));
     if (question?.type !== "confirm") return;
     const { action } = question;
-    void jobs.run(target, action, sendsSignal(action.id) ? signal : "");
+    if (action.id === "scale") void jobs.run(target, action, { replicas: String(replicas) });
+    else void jobs.run(target, action, sendsSignal(action.id) ? { signal } : {});
     void close();
   }
 
@@ -137,6 +143,11 @@
 
   function sendsSignal(change: Change): boolean {
     return change === "kill" || change === "signal";
+  }
+
+  /** Whether the question of a change has a field. The field then gets the focus. */
+  function hasField(change: Change): boolean {
+    return sendsSignal(change) || change === "scale";
   }
 
   function onkeydown(event: KeyboardEvent): void {
@@ -189,6 +200,18 @@
             >
               {#each SIGNALS as name (name)}<option>{name}</option>{/each}
             </select>
+          {:else if id === "scale"}
+            <input
+              class="field"
+              type="number"
+              required
+              min="0"
+              max={REPLICAS_MAX}
+              aria-label={actionStrings.actionReplicas}
+              aria-describedby="question"
+              bind:value={replicas}
+              {@attach focus}
+            />
           {/if}
           <button type="submit" class="button danger"
             >{sendsSignal(id) ? actionStrings.actionSend : label}</button
@@ -200,7 +223,7 @@
           class="button"
           aria-describedby={question.type === "confirm" ? "question" : undefined}
           onclick={close}
-          {@attach question.type === "confirm" && !sendsSignal(question.action.id) && focus}
+          {@attach question.type === "confirm" && !hasField(question.action.id) && focus}
           >{actionStrings.actionCancel}</button
         >
       </form>

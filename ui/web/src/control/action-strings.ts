@@ -1,4 +1,4 @@
-/** The texts of the buttons that control containers and processes. */
+/** The texts of the buttons that control containers, processes and Kubernetes objects. */
 
 export const actionStrings = {
   actions: "Actions",
@@ -11,6 +11,7 @@ export const actionStrings = {
   actionRun: "Run",
   actionCancel: "Cancel",
   actionSignal: "Signal",
+  actionReplicas: "Replicas",
   actionSend: "Send",
   actionForbidden: (labels: readonly string[], reason: string): string => `${labels.join(", ")}: ${reason}`,
   actionsFull: "Too many panes are open at the bottom of the page. Close one first.",
@@ -24,6 +25,9 @@ export const actionStrings = {
     remove: (name: string): string =>
       `Remove ${name}? Its logs and all files outside of volumes are deleted.`,
     signal: (name: string): string => `Send a signal to ${name}?`,
+    scale: (name: string): string => `How many replicas should ${name} have?`,
+    delete: (name: string): string =>
+      `Delete the pod ${name}? If it has a controller, a new pod replaces it.`,
   },
   running: {
     start: "Starting…",
@@ -34,6 +38,8 @@ export const actionStrings = {
     kill: "Sending the signal…",
     remove: "Removing…",
     signal: "Sending the signal…",
+    scale: "Scaling…",
+    delete: "Deleting…",
   },
   done: {
     start: "Started.",
@@ -44,6 +50,8 @@ export const actionStrings = {
     kill: "The signal was sent.",
     remove: "Removed.",
     signal: "The signal was sent.",
+    scale: "The number of replicas was set.",
+    delete: "Kubernetes stops and deletes the pod.",
   },
   actionFailed: (label: string, reason: string): string =>
     `${label} failed: ${reason === "" ? "the peer does not respond" : reason}`,

@@ -4,7 +4,7 @@ import { targetKey } from "../model/pane";
 import { sentence } from "../model/format";
 import { fields, text } from "../model/parse";
 import { request } from "../net/api";
-import { changeUrl } from "../net/control";
+import { changeUrl, type ChangeOptions } from "../net/control";
 import { actionStrings } from "./action-strings";
 
 export interface Job {
@@ -41,8 +41,8 @@ export class Jobs {
     return this.all.find(([other]) => other === key)?.[1];
   }
 
-  /** Asks the host to make a change, and waits for the result. `signal` is only for changes that send a signal. */
-  async run(target: Target, action: Action & { id: Change }, signal = ""): Promise<void> {
+  /** Asks the host to make a change, and waits for the result. */
+  async run(target: Target, action: Action & { id: Change }, options: ChangeOptions = {}): Promise<void> {
     const change = action.id;
     const job: Job = {
       change,
@@ -51,7 +51,7 @@ export class Jobs {
       before: target.run,
     };
     this.set(target, job);
-    const url = changeUrl(document.baseURI, target, change, { signal, started: action.started });
+    const url = changeUrl(document.baseURI, target, change, { ...options, started: action.started });
     const outcome = await request("POST", url);
     if (!outcome.ok) {
       const message = actionStrings.actionFailed(action.label, outcome.message);

@@ -1,12 +1,13 @@
 /** Decides what counts as a change of one node. Ages and metrics are none. */
+import { HIDDEN_ROWS, stateOf } from "../model/collections";
 import type { MetadataRow, NodeSummary } from "../model/protocol";
 import { historyStrings } from "./strings";
 
 const IMAGE_NAME = "docker_image_name";
 const IMAGE_TAG = "docker_image_tag";
 
-/** Rows that change all the time, and rows that {@link propertiesOf} shows in another form. */
-const IGNORED_ROWS: ReadonlySet<string> = new Set(["threads", IMAGE_NAME, IMAGE_TAG]);
+/** Rows that change all the time, hidden rows, and rows that {@link propertiesOf} shows in another form. */
+const IGNORED_ROWS: ReadonlySet<string> = new Set(["threads", IMAGE_NAME, IMAGE_TAG, ...HIDDEN_ROWS]);
 
 /** Rows in which each node differs from the one that it replaces. */
 const ROWS_OF_INSTANCE: ReadonlySet<string> = new Set([
@@ -26,7 +27,7 @@ const START_TOLERANCE_MS = 2000;
 /** A new node replaces a removed one if both have the same identity: the same name, on the same host and in the same container. */
 export function identityOf({ id, label, parents }: NodeSummary): string {
   const places = parents.filter(({ topologyId }) => topologyId === "hosts" || topologyId === "containers");
-  // Only processes and containers have parents. Other nodes are never replaced.
+  // Only processes, containers and pods have parents. Other nodes are never replaced.
   if (places.length === 0) return id;
   return [label, ...places.map((place) => place.label)]
     .map((name) => name.replace(SWARM_TASK, ""))
@@ -68,7 +69,11 @@ function propertiesOf(node: NodeSummary): Map<string, Pick<MetadataRow, "label" 
       label: historyStrings.image,
       value: image ? [image, valueOf(IMAGE_TAG) ?? []].flat().join(":") : "",
     },
-    { id: "members", label: historyStrings.members, value: node.stack ? node.labelMinor : "" },
+    {
+      id: "members",
+      label: historyStrings.members,
+      value: node.stack && stateOf(node) === "" ? node.labelMinor : "",
+    },
     ...node.metadata.filter(
       ({ id, dataType }) => !IGNORED_ROWS.has(id) && dataType !== "duration" && dataType !== "datetime",
     ),

@@ -1,6 +1,6 @@
 /** What a cell shows of its node. */
 import type { NodeSummary } from "../model/protocol";
-import { statusOf } from "../model/status";
+import { staleOf, statusOf } from "../model/status";
 import type { Palette, ThemeName } from "../scene/palette";
 
 /**
@@ -45,7 +45,7 @@ export function looksOf(theme: ThemeName, palette: Palette): Looks {
 }
 
 export function stateOf(node: NodeSummary): CellState {
-  if (node.stale) return "silent";
+  if (staleOf(node)) return "silent";
   if (node.troubles.length > 0) return "trouble";
   return statusOf(node, 0).runState === "running" ? "running" : "stopped";
 }

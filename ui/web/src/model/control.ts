@@ -1,17 +1,18 @@
 /** What can be done with a node: its target on a host, and the actions. */
+import { rowOf, stateOf } from "./collections";
 import { CONTAINER, HOST, PANE_ACTIONS, type PaneAction } from "./pane";
 import { list, quantity, shownText, text, withId, type Fields } from "./parse";
 import type { NodeSummary } from "./protocol";
 
-export type TargetKind = "container" | "process" | "host";
+export type TargetKind = "container" | "process" | "host" | "object";
 
-/** A container, process or host that can be controlled. */
+/** A container, process, host or Kubernetes object that can be controlled. */
 export interface Target {
   kind: TargetKind;
-  /** ID of the peer on the target's host. This peer carries out the actions. */
+  /** ID of the peer on the target's host, or of a peer that reads the object. This peer carries out the actions. */
   host: string;
   hostName: string;
-  /** ID of the container or process. For a host it is empty. */
+  /** ID of the container, process or object. For a host it is empty. */
   id: string;
   name: string;
   run: Run;
@@ -19,7 +20,7 @@ export interface Target {
 
 /** State and uptime of a container. They show whether the container was started, stopped or restarted. */
 export interface Run {
-  /** Empty for processes and hosts. */
+  /** Empty for processes and hosts. For an object, see {@link stateOf}. */
   state: string;
   /** `null` if the container does not run. */
   uptimeSeconds: number | null;
@@ -32,6 +33,9 @@ export function targetOf(topologyId: string, node: NodeSummary): Target | null {
   const host = parent?.id.slice(0, -HOST.length) ?? "";
   const hostName = parent?.label ?? "";
   const run = runOf(node);
+  const object = rowOf(node, "object_id");
+  if (object !== "")
+    return { kind: "object", host: rowOf(node, "object_peer"), hostName, id: object, name, run };
   if (topologyId === "hosts" && id.endsWith(HOST))
     return { kind: "host", host: id.slice(0, -HOST.length), hostName: name, id: "", name, run };
   if (host === "" || node.pseudo) return null;
@@ -43,12 +47,16 @@ export function targetOf(topologyId: string, node: NodeSummary): Target | null {
     : null;
 }
 
-function runOf({ metadata }: NodeSummary): Run {
-  const value = (id: string): string => metadata.find((row) => row.id === id)?.value ?? "";
+function runOf(node: NodeSummary): Run {
   return {
-    state: value("docker_container_state_human"),
-    uptimeSeconds: quantity(value("docker_container_uptime")),
+    state: rowOf(node, "docker_container_state_human") || stateOf(node),
+    uptimeSeconds: quantity(rowOf(node, "docker_container_uptime")),
   };
+}
+
+/** The desired replicas of a workload, from its state: 3 for `2 of 3 ready`. `null` if the state has no such number. */
+export function desiredReplicas({ run }: Target): number | null {
+  return quantity(/ of (\d+) ready$/.exec(run.state)?.[1]);
 }
 
 /**
@@ -61,7 +69,18 @@ export function isComplete(change: Change, before: Run, now: Run): boolean {
 }
 
 /** Actions that change something. */
-export const CHANGES = ["start", "stop", "restart", "pause", "unpause", "kill", "remove", "signal"] as const;
+export const CHANGES = [
+  "start",
+  "stop",
+  "restart",
+  "pause",
+  "unpause",
+  "kill",
+  "remove",
+  "signal",
+  "scale",
+  "delete",
+] as const;
 export type Change = (typeof CHANGES)[number];
 
 export interface Action {

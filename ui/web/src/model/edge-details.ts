@@ -60,6 +60,8 @@ export interface Relation extends DetailedEdgeStats {
   address: string;
   /** The address and port that the client connected to, if address translation replaced them. Otherwise empty. */
   via: string;
+  /** The Kubernetes Service that the client has used, such as `shop/web:80`. Otherwise empty. */
+  service: string;
   /** The client's address as the server sees it, if address translation replaced it. Otherwise empty. */
   masquerade: string;
   /** DNS name of `address`. */
@@ -128,6 +130,7 @@ function parseRelation(raw: unknown, names: Fields<"CounterName">[]): Relation |
       server: parseRelationEnd(f.server),
       address: text(f.address),
       via: text(f.via),
+      service: shownText(f.service),
       masquerade: text(f.masquerade),
       name: shownText(f.name),
       reportedBy: list(f.toldBy, (host) => shownText(host) || null),

@@ -1,5 +1,6 @@
 /** Finds the nodes that are in trouble, silent, new or busiest. */
 import { viewStrings } from "../views/strings";
+import { stateOf } from "./collections";
 import { formatMetricShort } from "./format";
 import { groupOf } from "./grouping";
 import { cpuOf } from "./metrics";
@@ -31,8 +32,10 @@ function silent(nodes: readonly NodeSummary[]): Finding | null {
   const stale = nodes.filter(
     ({ stale, pseudo, stack }) => stale && stale.state !== "unknown" && !pseudo && !stack,
   );
-  // A node without a host is a host itself.
-  const hosts = [...new Set(stale.map((node) => groupOf(node, "host") || node.label))];
+  // A node without a host is a host itself, unless it is a collection.
+  const hosts = [
+    ...new Set(stale.flatMap((node) => groupOf(node, "host") || (stateOf(node) ? [] : node.label))),
+  ];
   return hosts.length === 0
     ? null
     : { kind: "silent", text: viewStrings.silentHosts(hosts), search: "is:stale" };

@@ -4,6 +4,7 @@
  */
 import { boxTitled, FREE, LEFT, RIGHT, titleOf } from "../layout/boxes";
 import { edgeKey } from "../layout/geometry";
+import { stateOf, workloadOf } from "./collections";
 import { sumOfStats, type EdgeStats, type StatsByEdge } from "./edges";
 import type { Graph } from "./graph";
 import { groupOf, isOfService, type Grouping } from "./grouping";
@@ -124,13 +125,16 @@ function stacks(
 
 /**
  * The second grouping of some nodes. For processes, this is their container. For containers, it is their host, or their project if
- * the boxes are hosts. The host is left out if it is the same in the whole box.
+ * the boxes are hosts. The host is left out if it is the same in the whole box. A container of a pod shows its workload, if this has
+ * another name.
  */
 function tagOf(nodes: readonly NodeSummary[], grouping: Grouping, isHostKnown: boolean): string {
   const tagOfOne = (node: NodeSummary): string => {
     if (node.parents.length === 0) return node.labelMinor;
     const container = node.parents.find(({ topologyId }) => topologyId === "containers");
     if (container) return container.label;
+    const workload = workloadOf(node)?.label ?? node.label;
+    if (workload !== node.label) return workload;
     if (grouping === "host") return groupOf(node, "project");
     return isHostKnown ? "" : (groupOf(node, "host").split(".")[0] ?? "");
   };
@@ -153,9 +157,9 @@ export function newOnMap(before: Folding, { shown }: Folding): string[] {
 /** What nodes of a stack have in common. */
 interface Kind {
   box: string;
-  /** The node's name without the name of its box and without the number of the replica. */
+  /** The node's name without the name of its box and without the number of the replica. For a pod, the name of its workload. */
   stem: string;
-  /** Unique for each combination of box, image and stem. */
+  /** Unique for each combination of box, image, stem and Kubernetes workload. */
   key: string;
 }
 
@@ -163,8 +167,10 @@ const SEPARATOR = "\u0001";
 
 function kindOf(node: NodeSummary, graph: Graph, grouping: Grouping, isGrouped: boolean): Kind {
   const box = boxOf(node, graph, grouping, isGrouped);
-  const stem = withoutBox(node.label, titleOf(box)).replace(REPLICA, "");
-  return { box, stem, key: [box, node.rank, stem].join(SEPARATOR) };
+  const workload = workloadOf(node);
+  const isPod = workload !== undefined && stateOf(node) !== "";
+  const stem = isPod ? workload.label : withoutBox(node.label, titleOf(box)).replace(REPLICA, "");
+  return { box, stem, key: [box, node.rank, stem].concat(workload?.id ?? []).join(SEPARATOR) };
 }
 
 /** The number of a replica at the end of a name: `worker-2`, or `worker.2.x3k…` in a Swarm. */
@@ -211,7 +217,8 @@ function* groupSimilar(
   graph: Graph,
   kinds: ReadonlyMap<string, Kind>,
 ): Steps<string[][]> {
-  const imageOf = (node: NodeSummary): string => [kinds.get(node.id)?.box ?? "", node.rank].join(SEPARATOR);
+  const imageOf = (node: NodeSummary): string =>
+    [kinds.get(node.id)?.box ?? "", node.rank, workloadOf(node)?.id].join(SEPARATOR);
   const idle = countBy(nodes.filter(({ id }) => graph.degree(id) === 0).map(imageOf));
   const groups = new Map<string, string[]>();
   yield* each(nodes, (node) => {
@@ -220,7 +227,7 @@ function* groupSimilar(
     const keys = (ids: readonly string[]): string[] =>
       [...new Set(ids.map((id) => kinds.get(id)?.key ?? ""))].sort();
     const isIdle = clients.length + servers.length === 0;
-    // Only processes and containers have parents. Two hosts are never the same.
+    // Only processes, containers and pods have parents. Two hosts, workloads or Services are never the same.
     const key =
       node.parents.length === 0 || node.stack
         ? node.id
@@ -305,7 +312,7 @@ export class MapNodes {
     const { metrics } = members.at(-1) ?? first;
     const summary =
       shown.id === first.id
-        ? { ...first, label, labelMinor: tag, adjacency, metrics }
+        ? { ...first, label, labelMinor: stateOf(first) || tag, adjacency, metrics }
         : stackOf(shown, members);
     this.cache.set(shown, { members, summary });
     return summary;
@@ -326,7 +333,7 @@ function stackOf({ id, label, tag, adjacency }: MapNode, members: readonly NodeS
     ...first,
     id,
     label,
-    labelMinor: notes.filter((note) => note !== "").join(" · ") || tag,
+    labelMinor: notes.filter((note) => note !== "").join(" · ") || statesOf(members) || tag,
     troubles: [...countBy(members.flatMap(({ troubles }) => troubles))].map(
       ([trouble, count]) => `${count} ${trouble}`,
     ),
@@ -336,6 +343,12 @@ function stackOf({ id, label, tag, adjacency }: MapNode, members: readonly NodeS
     metrics: highest(members),
     adjacency,
   };
+}
+
+/** The states of the pods in a stack: `Running`, or `1 Pending, 2 Running`. The rarest state is first. Empty for other nodes. */
+function statesOf(members: readonly NodeSummary[]): string {
+  const states = [...countBy(members.map(stateOf))].sort(([, a], [, b]) => a - b);
+  return states.map(([state, count]) => (states.length > 1 ? `${count} ${state}` : state)).join(", ");
 }
 
 /** The highest value of each metric in a stack, because the busiest node is the interesting one. */

@@ -38,6 +38,8 @@ export function formatPaneHash(pane: Pane, moved: number): string {
     container: `containers~${id}${CONTAINER}`,
     process: `processes~${host};${id}`,
     host: `hosts~${host}${HOST}`,
+    // Objects have no actions that open a pane.
+    object: "",
   }[kind];
   return `${PANE}${pane.action}?${new URLSearchParams({ node: card, moved: String(moved) }).toString()}`;
 }

@@ -5,7 +5,7 @@ import { fields, list, shownText, text, timestamp, withId, type Fields } from ".
 export interface Party {
   /** `PROJECT/WORKLOAD`, `HOST/NAME`, `HOST`, or a name outside the cluster. */
   name: string;
-  /** The peer ID of its host. Empty outside the cluster. */
+  /** The peer ID of its host. Empty outside the cluster, and for a Kubernetes object that is on no host. */
   host: string;
   /** One of its containers, which can have been removed. Empty if it has none. */
   container: string;
@@ -14,6 +14,8 @@ export interface Party {
 export interface FailingEdge {
   client: Party;
   server: Party;
+  /** The address and port that the client connects to. */
+  destination: string;
   /** For example `timed-out`. */
   failure: string;
 }
@@ -60,7 +62,9 @@ const parseParty = withId("name", (f: Fields<"Party">): Party => ({
 function parseEdge(raw: unknown): FailingEdge | null {
   const f = fields<"ProblemEdge">(raw);
   const [client, server] = [parseParty(f?.client), parseParty(f?.server)];
-  return client && server && { client, server, failure: shownText(f?.failure) };
+  return (
+    client && server && { client, server, destination: text(f?.destination), failure: shownText(f?.failure) }
+  );
 }
 
 const parseSilence = withId("subject", (f: Fields<"ActiveSilence">): Silence => ({

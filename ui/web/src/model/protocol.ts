@@ -4,6 +4,7 @@
  * Parsers never throw, because the peer may be older or newer than the page. Unknown fields are ignored, missing lists are
  * empty, and entries without an id are dropped.
  */
+import { COLLECTION_VIEWS } from "./collections";
 import type { StatsByEdge } from "./edges";
 import { parsePeerCounts, type PeerCounts } from "./peer-counts";
 import {
@@ -284,7 +285,10 @@ function parseTopology(raw: unknown): Topology | null {
 
 /** Parses `GET api/topology`. The result is in the order of the navigation bar. */
 export function parseTopologies(raw: unknown): Topology[] {
-  return list(raw, parseTopology).sort((a, b) => a.rank - b.rank || a.name.localeCompare(b.name));
+  const place = ({ id }: Topology): number => COLLECTION_VIEWS.indexOf(id);
+  return list(raw, parseTopology).sort(
+    (a, b) => a.rank - b.rank || place(a) - place(b) || a.name.localeCompare(b.name),
+  );
 }
 
 /** Parses `GET api`. Returns `null` if the response is not an object. */

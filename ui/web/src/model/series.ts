@@ -115,9 +115,10 @@ function isReplica(node: NodeSummary): boolean {
   return isOfService(node) && !/[-_]run[-_][0-9a-f]+$/.test(node.label);
 }
 
-/** The runs of a series have the same program or image, the same parents, and the same project. */
+/** The runs of a series have the same program or image, the same project, and the same parents. Only their pods can differ. */
 function seriesIdOf(node: NodeSummary): string {
-  return ["series:", node.rank, groupOf(node, "project"), ...node.parents.map(({ id }) => id)].join("\u0001");
+  const parents = node.parents.filter(({ topologyId }) => topologyId !== "pods");
+  return ["series:", node.rank, groupOf(node, "project"), ...parents.map(({ id }) => id)].join("\u0001");
 }
 
 /** The nodes, and one more node for each series. */

@@ -1,4 +1,5 @@
 /** The state of the page, and how each event changes it. No sockets, clocks or DOM here. */
+import { stateOf } from "./collections";
 import { clockOffset } from "./clock";
 import type { Mesh } from "./mesh";
 import type { NodeDetail } from "./node-details";
@@ -164,13 +165,15 @@ export function flatten(topologies: readonly Topology[]): Topology[] {
   return topologies.flatMap((topology) => [topology, ...topology.subTopologies]);
 }
 
-/** If the user has not chosen a topology, the page opens the first of these that has nodes. */
-const PREFERRED = ["kube-controllers", "pods", "containers", "processes", "hosts"];
+/** Without pods, the page opens the first of these topologies that has nodes. */
+const PREFERRED = ["containers", "processes", "hosts"];
 
 /** The topology that the page opens if the user has not chosen one. */
 export function defaultTopology(topologies: readonly Topology[]): string {
   const byId = new Map(flatten(topologies).map((topology) => [topology.id, topology]));
-  const filled = PREFERRED.find((id) => (byId.get(id)?.nodeCount ?? 0) > 0);
+  const hasNodes = (id: string): boolean => (byId.get(id)?.nodeCount ?? 0) > 0;
+  // Compose has workloads too, but its users think in containers.
+  const filled = (hasNodes("pods") ? ["workloads", "pods"] : PREFERRED).find(hasNodes);
   return filled ?? (byId.has("containers") ? "containers" : (topologies[0]?.id ?? ""));
 }
 
@@ -237,6 +240,8 @@ function applyDiff(state: State, diff: Diff): State {
     }
     leftOut.delete(node.id);
     structural ||= before?.label !== node.label || !sameList(before.adjacency, node.adjacency);
+    // The state of a pod decides whether a problem marks it.
+    structural ||= before !== undefined && stateOf(before) !== stateOf(node);
     nodes.set(node.id, node);
   }
   // A reset also removes the nodes that are not in the message.

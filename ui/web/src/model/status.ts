@@ -1,5 +1,7 @@
 /** The status of a node as the map and the details show it: running or not, up to date or stale, single or group. */
+import { rowOf, stateOf } from "./collections";
 import { formatAge } from "./format";
+import { timestamp } from "./parse";
 import type { NodeSummary, Stale } from "./protocol";
 
 export type RunState = "running" | "paused" | "stopped";
@@ -8,13 +10,16 @@ export interface NodeStatus {
   runState: RunState;
   /** The state of a node that does not run, such as `exited (1)`. Empty if it runs. */
   stateText: string;
-  /** Set if all hosts that report the node are silent. Then the page shows the last known state of the node. */
+  /** Set if all hosts that report the node are silent, or if its object is outdated. Then the page shows the last known state of the node. */
   stale: Stale["state"] | null;
   /** Time since the last contact with a host that reports the node, for example `3 min`. Empty if there is no such time. */
   age: string;
   /** The first host name at which a proxy serves the node. Empty if there is none. */
   site: string;
-  /** Second line of the label: the age, the troubles, the state, `site` or `labelMinor`. There is room only for the first that exists. */
+  /**
+   * Second line of the label: the age, the troubles, the state, `site` or `labelMinor`. There is room only for the first that
+   * exists. The state of a collection comes before its troubles, unless it looks normal.
+   */
   minor: string;
   /** The line below the name in the details: age, `labelMinor` and state. */
   subtitle: string;
@@ -33,6 +38,9 @@ const RUNNING = /^(running|restarting|up)\b/;
 /** Matches the `labelMinor` of a group with a single member. */
 const ONE_MEMBER = /^1 (process|container)$/;
 
+/** Matches the states of collections that show no trouble. */
+const WELL = /^(Running|\d+ endpoints?|(\d+) of \2 ready)$/;
+
 type Subject = Pick<NodeSummary, "labelMinor" | "stack" | "metadata" | "stale" | "troubles">;
 
 /** The status of a node. `nowMs` is by the peer's clock. */
@@ -40,21 +48,30 @@ export function statusOf(node: Subject, nowMs: number): NodeStatus {
   const state = (node.metadata.find((row) => row.id === STATE_ROW)?.value ?? "").trim().toLowerCase();
   const runState = runStateOf(state);
   const stateText = runState === "running" ? "" : state;
-  const isUnknown = node.stale?.state === "unknown";
-  const age = node.stale && !isUnknown ? formatAge(nowMs - node.stale.sinceMs) : "";
+  const stale = staleOf(node);
+  const isUnknown = stale?.state === "unknown";
+  const age = stale && !isUnknown ? formatAge(nowMs - stale.sinceMs) : "";
+  const troubles = stateOf(node) !== "" && !WELL.test(node.labelMinor) ? "" : node.troubles.join(", ");
   const silence = isUnknown ? "unknown" : age && `${age} ago`;
   const site = node.metadata.find((row) => row.id === URLS_ROW)?.value.split(/[/,]/)[2] ?? "";
   return {
     runState,
     stateText,
-    stale: node.stale?.state ?? null,
+    stale: stale?.state ?? null,
     age,
     site,
-    minor: silence || node.troubles.join(", ") || stateText || site || node.labelMinor,
+    // The replicas of an outdated object still report their state.
+    minor: (node.stale && silence) || troubles || stateText || site || node.labelMinor,
     subtitle: [silence, node.labelMinor, stateText].filter((part) => part !== "").join(" · "),
     isInTrouble: node.troubles.length > 0,
     stack: node.stack && !ONE_MEMBER.test(node.labelMinor),
   };
+}
+
+/** A workload or a Service is also stale while no peer can read it from its orchestrator. */
+export function staleOf(node: Subject): Stale | null {
+  const sinceMs = timestamp(rowOf(node, "stale_since"));
+  return node.stale ?? (sinceMs === null ? null : { state: "suspect", sinceMs });
 }
 
 function runStateOf(state: string): RunState {

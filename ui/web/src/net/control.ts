@@ -19,12 +19,15 @@ export function actionsUrl(page: string, target: Target): string {
   return targetUrl(page, target, "actions", {});
 }
 
-/** The address for a change. `signal` is only for changes that send a signal. */
+/** What the user has chosen for a change: the signal to send, or the number of replicas. */
+export type ChangeOptions = Partial<Record<"signal" | "replicas", string>>;
+
+/** The address for a change. */
 export function changeUrl(
   page: string,
   target: Target,
   change: Change,
-  options: { signal: string; started: string },
+  options: ChangeOptions & { started: string },
 ): string {
   return targetUrl(page, target, change, options);
 }
@@ -73,7 +76,12 @@ export function terminalUrl(
 /** An address below that of the target. Empty parameters are left out. */
 function targetUrl(page: string, target: Target, path: string, params: Record<string, string>): string {
   const { kind, host, id } = target;
-  const folder = { container: ["containers", id], process: ["processes", id], host: [] }[kind];
+  const folder = {
+    container: ["containers", id],
+    process: ["processes", id],
+    object: ["objects", id],
+    host: [],
+  }[kind];
   const parts = [host, ...folder, path].filter((part) => part !== "").map(encodeURIComponent);
   const url = new URL(`api/hosts/${parts.join("/")}`, page);
   url.search = new URLSearchParams(Object.entries(params).filter(([, value]) => value !== "")).toString();

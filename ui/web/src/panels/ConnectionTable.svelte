@@ -77,7 +77,9 @@
       {/if}
       {#each rows as row (row.id)}
         {@const { node, edge } = row}
-        {@const requests = panelStrings.requestNote(row.requests)}
+        {@const notes = [panelStrings.viaService(row.service), panelStrings.requestNote(row.requests)].filter(
+          Boolean,
+        )}
         <tr>
           <th scope="row" title={row.minor === "" ? row.label : `${row.label}, ${row.minor}`}>
             <span class="name">
@@ -101,7 +103,9 @@
           <td class="numeric">{row.sent === null ? "" : formatRate(row.sent)}</td>
           <td class="numeric">{row.received === null ? "" : formatRate(row.received)}</td>
         </tr>
-        {#if requests !== ""}<tr class="requests minor"><td colspan={HEADS.length}>{requests}</td></tr>{/if}
+        {#if notes.length > 0}<tr class="requests minor"
+            ><td colspan={HEADS.length}>{notes.join(" · ")}</td></tr
+          >{/if}
       {/each}
     </tbody>
   {/each}

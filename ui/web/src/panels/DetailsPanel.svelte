@@ -245,7 +245,9 @@
         </p>
       {/if}
       {#if status?.stale}
-        <p class="notice caution">{panelStrings.stale[status.stale](status.age)}</p>
+        <p class="notice caution">
+          {panelStrings.stale[summary?.stale ? status.stale : "object"](status.age)}
+        </p>
       {/if}
       {#if isRaw}
         <RawDetails {card} {name} {moment} />

@@ -23,6 +23,7 @@
   );
   const age = $derived(edge.lastSeenMs === null ? "" : formatAge(nowMs - edge.lastSeenMs));
   const { requests } = $derived(edge);
+  const services = $derived(new Set(edge.relations.flatMap(({ service }) => service || []).sort()));
   const tiles = $derived(
     [
       requests?.rate && requests.errorPercent === null
@@ -36,6 +37,7 @@
   );
   const rows = $derived(
     [
+      row("services", panelStrings.edgeServices, [...services].join(", ")),
       row("protocol", panelStrings.edgeProtocol, requests ? panelStrings.requestProtocol(requests) : ""),
       figure(panelStrings.edgeLatency(50), requests?.percentiles[0], formatMicros),
       figure(panelStrings.edgeLatency(99), requests?.percentiles[2], formatMicros),

@@ -3,6 +3,7 @@
   import type { OpenCharts } from "../charts/address";
   import ChartRange from "../history/ChartRange.svelte";
   import type { Chart } from "../history/charts";
+  import { HIDDEN_ROWS } from "../model/collections";
   import { CONDITION_ROWS, conditionsOf } from "../model/condition";
   import { total } from "../model/node-traffic";
   import type { NodeDetail } from "../model/node-details";
@@ -45,7 +46,9 @@
   const metrics = $derived([...node.metrics].sort((a, b) => a.priority - b.priority));
   const conditions = $derived(conditionsOf(node));
   const metadata = $derived(
-    node.metadata.filter(({ id }) => !CONDITION_ROWS.has(id)).sort((a, b) => a.priority - b.priority),
+    node.metadata
+      .filter(({ id }) => !CONDITION_ROWS.has(id) && !HIDDEN_ROWS.has(id))
+      .sort((a, b) => a.priority - b.priority),
   );
   const first = $derived(metadata.filter((row) => row.priority < MORE_PRIORITY));
   const children = $derived(node.children.filter((group) => group.nodes.length > 0));

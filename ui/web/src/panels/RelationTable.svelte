@@ -42,8 +42,8 @@
   const shown = $derived(all ? sorted : sorted.slice(0, SHOWN));
 
   /** Relations have no ids, but two relations differ in at least one of these values. */
-  function idOf({ client, server, protocol, port, socket, address, via }: Relation): string {
-    return JSON.stringify([client, server, protocol, port, socket, address, via]);
+  function idOf({ client, server, protocol, port, socket, address, via, service }: Relation): string {
+    return JSON.stringify([client, server, protocol, port, socket, address, via, service]);
   }
 
   function note(relation: Relation): string {

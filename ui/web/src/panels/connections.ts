@@ -19,6 +19,8 @@ export interface ConnectionRow extends Traffic {
   serverPort: number;
   /** Path of the Unix socket that replaces the port. Otherwise empty. */
   socket: string;
+  /** The Kubernetes Service that the client has used. Otherwise empty. */
+  service: string;
   /** Number of connections that were open at any time in the last 15 seconds. */
   count: number | null;
   requests: Requests | null;
@@ -77,6 +79,7 @@ function rowsOf(node: NodeDetail, group: ConnectionGroup): ConnectionRow[] {
     port: wholeNumber(connection.values["port"]),
     serverPort: wholeNumber(connection.values["server_port"] ?? connection.values["port"]),
     socket: connection.values["socket"] ?? "",
+    service: connection.values["service"] ?? "",
     count: quantity(connection.values["count"]),
     // A host has too many rows for a second line in each.
     requests: group.topologyId === "hosts" ? null : connection.requests,

@@ -67,6 +67,8 @@ export const panelStrings = {
     gone: (age: string): string =>
       `No data for ${age}. The host is down or cannot be reached. This is the last known state.`,
     unknown: (): string => "The history has no data of this host at this moment. It may have run or not.",
+    object: (age: string): string =>
+      `No data from Kubernetes or Swarm for ${age}. The desired replicas and the endpoints may be outdated.`,
   },
   asAt: (moment: string): string => `As it was at ${moment}`,
   absentAt: (moment: string): string => `This is not on the map of ${moment}`,
@@ -106,6 +108,8 @@ export const panelStrings = {
   requestProtocol: ({ protocol, isSampled }: { protocol: string; isSampled: boolean }): string =>
     (REQUEST_PROTOCOLS[protocol] ?? "unknown, or several") + (isSampled ? "; sampled" : ""),
   requestNote,
+  viaService,
+  edgeServices: "Kubernetes Service",
   edgeOpened: "Opened in total",
   edgeFirstSeen: "First seen",
   edgeLastSeen: "Last seen",
@@ -168,12 +172,17 @@ function requestNote(requests: Requests | null): string {
   return `${formatNumber(rate)} requests/s, ${errors}${latency}`;
 }
 
+function viaService(service: string): string {
+  return service === "" ? "" : `via Service ${service}`;
+}
+
 /** The values of a relation for which the table has no column. */
 function note(relation: Relation, age: string): string[] {
   const { sent, received, rttMicros, requests, counters, opened, reportedBy } = relation;
   return [
     [relation.name, relation.address].filter((part) => part !== "").join(" "),
     relation.socket === "" ? "" : `${relation.socket} (short connections may be missed)`,
+    viaService(relation.service),
     relation.via === "" ? "" : `client connects to ${relation.via}`,
     relation.masquerade === "" ? "" : `server sees client as ${relation.masquerade}`,
     sent === null ? "" : `↑ ${formatRate(sent)}`,

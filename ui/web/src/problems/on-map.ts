@@ -4,10 +4,12 @@
  */
 import { edgeKey } from "../layout/geometry";
 import type { ChangeMarks } from "../model/change-marks";
+import { COLLECTION_VIEWS, workloadOf } from "../model/collections";
 import { groupOf } from "../model/grouping";
 import { CONTAINER, HOST } from "../model/pane";
-import type { Party, Problem } from "../model/problems";
+import type { FailingEdge, Party, Problem } from "../model/problems";
 import { parseNode, type NodeSummary, type Probe } from "../model/protocol";
+import { CollectionIndex, mayHaveFailed, WITHOUT_STACK } from "./collection-index";
 
 type Nodes = ReadonlyMap<string, NodeSummary>;
 
@@ -24,10 +26,36 @@ export interface ProblemOverlay {
 }
 
 /** A node of other views is a group, whose other members can be well. */
-const VIEWS = ["containers", "processes", "hosts"];
+const VIEWS = ["containers", "processes", "hosts", ...COLLECTION_VIEWS];
+
+/** With these kinds, a container has ended. */
+const ENDED = ["out-of-memory", "stopped", "crashed", "crash-loop", "removed"];
 
 /** With these kinds, the problem lists each container that has it. The other replicas on the map are not the cause. */
-const OF_ONE_REPLICA = ["out-of-memory", "stopped", "crashed", "crash-loop", "removed", "failing", "slow"];
+const OF_ONE_REPLICA = [...ENDED, "failing", "slow"];
+
+/** With these kinds, an orchestrator cannot run a workload. They mark its collections also as warnings. */
+const NOT_RUNNING = [
+  "crash-loop",
+  "missing-image",
+  "unschedulable",
+  "not-starting",
+  "evicted",
+  "not-ready",
+  "stuck-rollout",
+  "no-endpoints",
+];
+
+/** `NAMESPACE/NAME`, or `NAMESPACE@CLUSTER/NAME`. No address and no DNS name has this form. */
+const OBJECT_NAME = /^[a-z0-9@-]+\/[a-z0-9.-]+$/;
+
+/** The shapes of placeholders in the views that can show a Kubernetes object. */
+const SHAPES: Readonly<Record<string, string>> = {
+  containers: "hexagon",
+  pods: "heptagon",
+  workloads: "octagon",
+  services: "octagon",
+};
 
 /** Maximum number of edges on the map for one failing edge. Both its ends can have many replicas. */
 const EDGES_MAX = 64;
@@ -50,22 +78,55 @@ export function overlayOf(
   const hostNames = new Map(probes.map(({ id, hostname }) => [id, hostname]));
   for (const node of nodes.values()) {
     const { host, name } = partyOf(node);
-    if (!byName.get(`${host} ${name}`)?.push(node.id)) byName.set(`${host} ${name}`, [node.id]);
+    // A problem can name a Kubernetes workload without a host.
+    for (const key of new Set([`${host} ${name}`, ` ${name}`]))
+      if (!byName.get(key)?.push(node.id)) byName.set(key, [node.id]);
     if (host !== "") hostNames.set(host, groupOf(node, "host"));
   }
 
-  const find = ({ name, host, container }: Party, withReplicas = true): string[] => {
+  const collections = COLLECTION_VIEWS.includes(topologyId) ? new CollectionIndex(nodes) : null;
+
+  const find = (party: Party, withReplicas = true): string[] => {
+    const { name, host, container } = party;
+    if (collections) return collections.of(party).map(({ id }) => id);
     if (topologyId === "hosts" && host !== "") return nodes.has(host + HOST) ? [host + HOST] : [];
     const named = withReplicas || container === "" ? (byName.get(`${host} ${name}`) ?? []) : [];
     return [...new Set([container + CONTAINER, ...named])].filter((id) => nodes.has(id));
   };
+  /** Leaves out the replicas of the subject that do not have the problem. */
+  const findAffected = (party: Party, { subject, kind }: Problem): string[] => {
+    if (party.name !== subject) return find(party);
+    if (topologyId === "pods" && collections && (ENDED.includes(kind) || NOT_RUNNING.includes(kind)))
+      return collections
+        .of(party)
+        .filter(mayHaveFailed)
+        .map(({ id }) => id);
+    return find(party, !OF_ONE_REPLICA.includes(kind));
+  };
   const findOrAdd = (party: Party, problem: Problem): string[] => {
-    const found = find(party, !(party.name === problem.subject && OF_ONE_REPLICA.includes(problem.kind)));
-    const node = found.length === 0 && placeholderOf(party, hostNames.get(party.host) ?? "");
+    const found = findAffected(party, problem);
+    const node =
+      found.length === 0 && placeholderOf(party, hostNames.get(party.host) ?? "", problem.kind, topologyId);
     if (!node) return found;
     overlay.placeholders.set(node.id, node);
     overlay.owners.push({ ids: [node.id], problemId: problem.id });
     return [node.id];
+  };
+  /** Most warnings colour only the servers that clients cannot reach. */
+  const findTroubled = (party: Party, problem: Problem): string[] => {
+    const { isCritical, kind } = problem;
+    const view = viewOf(party, kind);
+    if (!collections) return isCritical && view === topologyId ? findOrAdd(party, problem) : [];
+    if (isCritical && view === "containers" && topologyId === "workloads") return findOrAdd(party, problem);
+    return isCritical || NOT_RUNNING.includes(kind) ? findAffected(party, problem) : [];
+  };
+  const findEnds = ({ client, server, destination }: FailingEdge, problem: Problem): [string[], string[]] => {
+    const services = collections?.servicesOf(server, destination) ?? [];
+    // The view of Services lacks a client that has no working connection.
+    if (services.length > 0)
+      return [client.container === "" ? find(client) : findOrAdd(client, problem), services];
+    const sources = find(client);
+    return [sources, sources.length > 0 ? findOrAdd(server, problem) : []];
   };
   const add = (id: string, list: "troubles" | "adjacency", entry: string): void => {
     const addition = overlay.additions.get(id) ?? { troubles: [], adjacency: [] };
@@ -74,13 +135,10 @@ export function overlayOf(
   };
 
   for (const problem of problems) {
-    // A warning colours only the servers that clients cannot reach.
-    const troubled = problem.parties
-      .filter((party) => problem.isCritical && viewOf(party) === topologyId)
-      .flatMap((party) => findOrAdd(party, problem));
-    for (const { client, server, failure } of problem.edges) {
-      const sources = find(client);
-      const targets = sources.length > 0 ? findOrAdd(server, problem) : [];
+    const troubled = problem.parties.flatMap((party) => findTroubled(party, problem));
+    for (const edge of problem.edges) {
+      const { server, failure } = edge;
+      const [sources, targets] = findEnds(edge, problem);
       if (server.name === problem.subject && (topologyId !== "hosts" || server.host === ""))
         troubled.push(...targets);
       const pairs = sources.flatMap((from) =>
@@ -126,34 +184,45 @@ export function withFailures(marks: ChangeMarks | null, overlay: ProblemOverlay 
 const inWords = (kind: string): string => kind.replaceAll("-", " ");
 
 /** The view whose nodes are such parties. Empty outside the cluster. */
-function viewOf({ name, host, container }: Party): string {
+function viewOf({ name, host, container }: Party, kind: string): string {
+  if (NOT_RUNNING.includes(kind) && OBJECT_NAME.test(name)) return "containers";
   if (host === "") return "";
   return container !== "" ? "containers" : name.includes("/") ? "processes" : "hosts";
 }
 
-/** The name that problems use for a node. Replicas that are not of Compose or Swarm are found only by their container ID. */
+/** The name that problems use for a node. Replicas that are not of Compose, Swarm or Kubernetes are found only by their container ID. */
 function partyOf(node: NodeSummary): Pick<Party, "host" | "name"> {
   const host = node.parents.find(({ topologyId }) => topologyId === "hosts");
   if (!host) return { host: "", name: node.label };
   const project = groupOf(node, "project");
   const service = node.metadata.find(({ id }) => id === "swarm_service" || id === "compose_service");
-  const name = service
-    ? `${project}/${service.value.replace(`${project}_`, "")}`
-    : `${host.label}/${node.label}`;
+  const workload = workloadOf(node)?.label ?? service?.value.replace(`${project}_`, "");
+  const name = workload ? `${project || WITHOUT_STACK}/${workload}` : `${host.label}/${node.label}`;
   return { host: host.id.slice(0, -HOST.length), name };
 }
 
 /** It is in the box of the server and has its name, so the layout gives it the place that the server had. */
-function placeholderOf({ name, host, container }: Party, hostName: string): NodeSummary | null {
-  if (host === "") return parseNode({ id: `problem:${name}`, label: name, shape: "cloud", pseudo: true });
+function placeholderOf(
+  { name, host, container }: Party,
+  hostName: string,
+  kind: string,
+  topologyId: string,
+): NodeSummary | null {
+  const isService = kind === "no-endpoints" && host === "";
+  const shape = isService && topologyId in SHAPES ? "pentagon" : SHAPES[topologyId];
+  if (host === "" && !(shape && OBJECT_NAME.test(name)))
+    return parseNode({ id: `problem:${name}`, label: name, shape: "cloud", pseudo: true });
   const [prefix = "", ...rest] = name.split("/");
+  const isProgram = container === "" && (prefix === hostName || !shape);
+  // A workload has one placeholder for all its containers and hosts.
+  const isShared = host === "" || topologyId === "workloads" || topologyId === "services";
   return parseNode({
-    id: container === "" ? `problem:${name}` : container + CONTAINER,
+    id: container === "" || isShared ? `problem:${name}` : container + CONTAINER,
     label: rest.join("/") || name,
-    labelMinor: hostName,
-    shape: container === "" ? "square" : "hexagon",
+    labelMinor: isShared ? "" : hostName,
+    shape: isProgram ? "square" : (shape ?? "hexagon"),
     pseudo: true,
     metadata: prefix === hostName ? [] : [{ id: "compose_project", label: "Project", value: prefix }],
-    parents: [{ id: host + HOST, label: hostName, topologyId: "hosts" }],
+    parents: isShared ? [] : [{ id: host + HOST, label: hostName, topologyId: "hosts" }],
   });
 }

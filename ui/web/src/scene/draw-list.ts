@@ -108,7 +108,7 @@ export function buildDrawList(scene: Scene, camera: Camera, viewport: Viewport):
     else if (scene.isHighlighted(edge)) highlighted.add(edge, edge.style);
     else if (isClosed ? edge.bundle.length === 0 : !isDrawn(edge, radius)) continue;
     else if (edge.from.shade < 0.99 || edge.to.shade < 0.99) fadedEdges.push(edge);
-    else if (edge.from.status.stale ?? edge.to.status.stale) staleEdges.push(edge);
+    else if (edge.from.node.stale ?? edge.to.node.stale) staleEdges.push(edge);
     else ordinary.add(edge, isClosed ? edge.bundleStyle : edge.style);
   }
   const drawn = ordinary.size + staleEdges.length + fadedEdges.length;

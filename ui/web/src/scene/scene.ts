@@ -158,7 +158,7 @@ export class Scene {
         item.newSinceMs = null;
         changed = true;
       }
-      if (!item.node.stale) continue;
+      if (!item.status.stale) continue;
       const status = statusOf(item.node, clockMs);
       if (status.age === item.status.age) continue;
       item.status = status;

@@ -6,7 +6,7 @@
   import { nodeTraffic } from "../model/node-traffic";
   import type { NodeSummary } from "../model/protocol";
   import { NAME } from "../model/sort";
-  import { statusOf } from "../model/status";
+  import { staleOf, statusOf } from "../model/status";
   import { outlineOf } from "../scene/shapes";
   import type { MapView } from "../scene/map";
   import type { Session } from "../session";
@@ -219,7 +219,7 @@
                   group={node.stack}
                   pseudo={node.pseudo}
                   icon={node.icon}
-                  stale={node.stale?.state ?? null}
+                  stale={staleOf(node)?.state ?? null}
                   colour={map?.colourOf(node, theme.palette)}
                 />
                 <span>{start}</span>{#if end !== ""}<span class="end">{end}</span>{/if}

@@ -1,5 +1,6 @@
 /** The columns that a table of nodes can have, and their values. */
 import { URLS } from "../links/urls";
+import { HIDDEN_ROWS } from "../model/collections";
 import { formatMetric, formatNumber, formatRate, formatValue } from "../model/format";
 import type { Graph } from "../model/graph";
 import type { Traffic } from "../model/node-traffic";
@@ -39,7 +40,13 @@ export interface Column {
 const METADATA_IMPORTANCE: Readonly<Record<string, number>> = {
   pid: 10,
   docker_container_state_human: 10,
+  state: 10,
+  kubernetes_namespace: 11,
+  stale_since: 11,
+  trouble: 12,
+  kind: 12,
   proxy_urls: 13,
+  ports: 31,
   docker_container_uptime: 30,
   uptime: 30,
   docker_container_ports: 31,
@@ -73,7 +80,7 @@ export function columnsOf(nodes: Iterable<NodeSummary>, hasTraffic: boolean): Co
     ...[...metadata.values()].sort((a, b) => a.priority - b.priority).map(metadataColumn),
   ];
   // A peer can send a row with the id of another column.
-  const ids = new Set([NAME]);
+  const ids = new Set([NAME, ...HIDDEN_ROWS]);
   return columns
     .filter(({ id }) => !ids.has(id) && ids.add(id))
     .sort((a, b) => (a.importance || Infinity) - (b.importance || Infinity) || 0);

@@ -3,7 +3,7 @@
   import { edgeKey, type Point } from "../layout/geometry";
   import type { ChangeMark } from "../model/change-marks";
   import { listedNodes } from "../model/graph";
-  import { statusOf } from "../model/status";
+  import { staleOf, statusOf } from "../model/status";
   import type { NodeSummary } from "../model/protocol";
   import { NEW_SLICE, type Steps } from "../model/steps";
   import { outlineOf } from "../scene/shapes";
@@ -92,7 +92,7 @@
 
   function name(node: NodeSummary): string {
     const { clients, servers } = session.graph.of(node.id);
-    const { stateText, age, stale } = statusOf(node, node.stale ? nowMs : 0);
+    const { stateText, age, stale } = statusOf(node, staleOf(node) ? nowMs : 0);
     const { shape } = outlineOf(node.shape);
     const kind = node.pseudo && shape === "square" ? viewStrings.uncontained : viewStrings.kinds[shape];
     return viewStrings.nodeName(

@@ -25,7 +25,7 @@
   );
 </script>
 
-<header>
+<header class:crowded={shown.length > 4} style:--tabs={shown.length}>
   <div class="brand">
     <img src="./logo.svg" alt="" width="24" height="24" />
     <h1>{strings.appName}</h1>
@@ -164,6 +164,23 @@
 
     nav button {
       min-block-size: 38px;
+    }
+  }
+
+  /* The tabs stay in one row. First the search becomes smaller, and then many tabs lose their counts. */
+  @media (width >= 900px) {
+    header > :global(.search) {
+      flex-basis: clamp(130px, 100vw - 340px - var(--tabs) * 120px, 340px);
+    }
+  }
+
+  @media (900px <= width < 1200px) {
+    .crowded nav button {
+      padding-inline: 4px;
+    }
+
+    .crowded .count {
+      display: none;
     }
   }
 

@@ -43,6 +43,9 @@ export const helpStrings = {
   ],
   shapes: [
     ["hexagon", "container"],
+    ["heptagon", "pod"],
+    ["octagon", "workload"],
+    ["pentagon", "Kubernetes Service"],
     ["square", "process"],
     ["circle", "host"],
     ["cloud", "outside the cluster"],
