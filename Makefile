@@ -23,6 +23,11 @@ P ?=
 NAME ?=
 # For `make bench-merge`: another checkout of this project, to compare with.
 OLD ?=
+# For `make image`: the name of the image. It is pushed if the name begins with a registry, such as registry.example.org/scope:1.
+IMAGE ?= scope
+# For `make test-kubernetes`: a directory with the programs of Kubernetes, etcd, CoreDNS and Helm. Without it, they are installed.
+KUBE_BIN ?= $(abspath $(TARGET))/tools/kubernetes/bin
+export KUBE_BIN
 
 WEB := ui/web
 FUZZ := scope/fuzz
@@ -59,7 +64,7 @@ HAS_VM := $(filter x86_64,$(shell uname -m))
 # Sets of tests, see https://nexte.st/docs/filtersets/.
 NEEDS_ROOT := test(needs_root::)
 OTHER_MODES := test(/^matrix::other_modes::/) - test(/::(short_lived_310|masquerade_320)$$/)
-END_TO_END := binary(e2e) - test(/^(dist|drills::all|kernels|openapi|stock_debian|upgrade)::/) - ($(OTHER_MODES))
+END_TO_END := binary(e2e) - test(/^(dist|drills::all|kernels|kubernetes|openapi|stock_debian|upgrade)::/) - ($(OTHER_MODES))
 
 # $(call run-tests,WRAPPER,FLAGS OF CARGO,SET OF TESTS,FLAGS OF NEXTEST): builds tests as the caller, and runs them in the wrapper.
 define run-tests
@@ -100,6 +105,18 @@ estimate:
 dist: setup-dist $(PAGE) ## build a static program and a Debian package for other machines, in target/dist
 	scripts/dist.sh
 
+.PHONY: image
+image: dist ## build the container image IMAGE, and push it if its name has a registry
+	docker build --tag $(IMAGE) --file deploy/Dockerfile $(TARGET)/dist
+	if [[ $(IMAGE) =~ ^[^/]*[.:][^/]*/ ]]; then docker push $(IMAGE); fi
+
+PRINT_MANIFEST = { cat deploy/chart/manifest-header.yaml; PATH=$(KUBE_BIN):$$PATH helm template scope deploy/chart --namespace scope \
+	--set image=scope,existingSecret=scope,createNamespace=true | grep -v '^\# Source:\|^$$'; }
+
+.PHONY: manifest
+manifest: setup-kubernetes ## regenerate deploy/kubernetes.yaml from the Helm chart
+	$(PRINT_MANIFEST) >deploy/kubernetes.yaml
+
 .PHONY: install
 install: build ## install the program in $(PREFIX)/bin; the default of PREFIX is /usr/local
 	$(SUDO) install -D -m 755 $(TARGET)/release/scope $(DESTDIR)$(PREFIX)/bin/scope
@@ -122,14 +139,14 @@ test: ## run what CI runs: all unit tests, and each feature end to end
 
 .PHONY: test-all
 test-all: ## run `make test` and the long tests
-	@IN_TEST_ALL=1 scripts/stages.sh $(TEST_STAGES) test-clang test-drills test-modes test-openapi fuzz test-upgrade test-dist test-vm advisories
+	@IN_TEST_ALL=1 scripts/stages.sh $(TEST_STAGES) test-clang test-drills test-kubernetes test-modes test-openapi fuzz test-upgrade test-dist test-vm advisories
 
 .PHONY: setup
 setup: ## install missing packages that the tests need
 	@scripts/setup.sh test
 
-.PHONY: setup-run setup-unit setup-dist setup-openapi setup-vm
-setup-run setup-unit setup-dist setup-openapi setup-vm: setup-%:
+.PHONY: setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm
+setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm: setup-%:
 	@scripts/setup.sh $*
 
 .PHONY: fmt
@@ -233,6 +250,11 @@ test-clang: setup ## run `test-kernels` with the eBPF programs from the newest c
 test-drills: setup-e2e ## break an application in thirteen ways, and check each diagnosis
 	$(call run-e2e,test(/^drills::all::/))
 
+.PHONY: test-kubernetes
+test-kubernetes: setup-kubernetes setup-e2e ## test the map, the problems and the Helm chart on real clusters of two nodes
+	@$(PRINT_MANIFEST) | diff deploy/kubernetes.yaml - || { echo 'run `make manifest`'; false; }
+	$(call run-e2e,test(/^kubernetes::/))
+
 .PHONY: test-modes
 test-modes: setup-e2e ## test each kind of connection without eBPF and without conntrack
 	$(call run-e2e,$(OTHER_MODES))
@@ -274,6 +296,10 @@ soak: ## check for 45 minutes whether a peer returns the memory that it needed f
 .PHONY: service-cost
 service-cost: ## measure what 1,000 tenants cost the hosted service; takes three minutes
 	@scripts/service-cost.sh
+
+.PHONY: kubernetes-cost
+kubernetes-cost: setup-kubernetes ## measure what the objects of a large Kubernetes cluster cost the peers; takes ten minutes
+	@$(MAKE) --no-print-directory cost-as-root COMMAND=kubernetes-cost
 
 .PHONY: bench-merge
 bench-merge: ## measure how fast a peer merges what other hosts send; OLD=DIR compares with another checkout

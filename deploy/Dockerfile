@@ -1,5 +1,4 @@
-# The image of scope. It contains only the program. Build it after `make dist`:
-#   docker build --tag scope --file deploy/Dockerfile target/dist
+# The image of scope. It contains only the program. `make image` builds it.
 FROM scratch
 COPY scope /usr/bin/scope
 EXPOSE 4030 4040

@@ -1,4 +1,4 @@
-# Starts scope on a host with Docker. Build the image as deploy/Dockerfile says, then run
+# Starts scope on a host with Docker. Build the image with `make image`, then run
 #   SCOPE_PEERS=db1 docker compose --file deploy/compose.yaml up --detach
 # SCOPE_PEERS names one or more hosts that already run scope. Leave it out on the first host. `scope launch --container` does the
 # same without this file.

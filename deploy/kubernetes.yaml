@@ -1,14 +1,11 @@
-# Runs scope on each node of a Kubernetes cluster, version 1.30 or newer. The peers find each other through the headless Service.
-#   1. Push the image of deploy/Dockerfile to your registry, and replace `image: scope` below.
-#   2. Create the secret of the mesh, once:
+# Runs scope on each node of a Kubernetes cluster, without Helm. `make manifest` generates this file from deploy/chart.
+#   1. Push the image of `make image` to your registry, and replace `image: scope` below.
+#   2. kubectl apply --filename deploy/kubernetes.yaml
+#   3. Create the secret of the mesh, once. The pods wait for it:
 #        scope secret new keys
-#        kubectl create namespace scope
 #        kubectl --namespace scope create secret generic scope --from-file keys/join.secret
-#   3. kubectl apply --filename deploy/kubernetes.yaml
 #   4. Open the map on your own machine: scope open NODE --key keys/operator.key
-# On a full node, the pod of scope waits until other pods end. To let it replace other pods, add a `priorityClassName` to the template
-# of the pod. On an older version of Kubernetes, remove `appArmorProfile`, and add this annotation to the template of the pod:
-#   container.apparmor.security.beta.kubernetes.io/scope: unconfined
+---
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -16,6 +13,33 @@ metadata:
   labels:
     # This level allows the pods to use the network and the processes of their node.
     pod-security.kubernetes.io/enforce: privileged
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: scope
+  namespace: scope
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: scope
+rules:
+  # The UID of this namespace identifies the cluster.
+  - { apiGroups: [""], resources: [namespaces], resourceNames: [kube-system], verbs: [get] }
+  - { apiGroups: [""], resources: [nodes, pods, services], verbs: [list, watch] }
+  - { apiGroups: [apps], resources: [daemonsets, deployments, statefulsets], verbs: [list, watch] }
+  - { apiGroups: [batch], resources: [cronjobs], verbs: [list, watch] }
+  - { apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch] }
+  - { apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list, watch] }
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: scope
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: scope }
+subjects:
+  - { kind: ServiceAccount, name: scope, namespace: scope }
 ---
 # The DNS name of this Service leads to the addresses of all peers.
 apiVersion: v1
@@ -51,8 +75,7 @@ spec:
       labels:
         app.kubernetes.io/name: scope
     spec:
-      # scope does not use the API server, so it needs no role and no token.
-      automountServiceAccountToken: false
+      serviceAccountName: scope
       enableServiceLinks: false
       hostNetwork: true
       # scope also opens the sockets of container runtimes through /proc/1/root, which leads to the files of the node.
@@ -60,7 +83,7 @@ spec:
       # With the default policy, pods in the network of their node cannot resolve the DNS names of Services.
       dnsPolicy: ClusterFirstWithHostNet
       tolerations:
-        - operator: Exists
+      - operator: Exists
       containers:
         - name: scope
           image: scope
@@ -85,11 +108,11 @@ spec:
             # A peer on a busy node can respond slowly. This is no reason to restart it.
             timeoutSeconds: 10
           resources:
+            limits:
+              memory: 1Gi
             requests:
               cpu: 20m
               memory: 64Mi
-            limits:
-              memory: 1Gi
           securityContext:
             readOnlyRootFilesystem: true
             # docs/guides/install.md explains each capability. On Linux 5.10, add SYS_RESOURCE.

@@ -7,6 +7,7 @@
 #   scripts/setup.sh test    installs what `make test` needs
 #   scripts/setup.sh vm      also installs what `make test-vm` needs
 #   scripts/setup.sh openapi installs schemathesis, for `make test-openapi`
+#   scripts/setup.sh kubernetes  installs Kubernetes, etcd, CoreDNS and Helm from conda-forge, unless $KUBE_BIN has them
 #   scripts/setup.sh clang   installs the newest clang, for `make test-clang`
 # Tools that Debian lacks go to target/tools.
 set -euo pipefail
@@ -156,6 +157,19 @@ install_schemathesis() {
     ln --symbolic --force ../schemathesis/bin/schemathesis "$TOOLS/bin/"
 }
 
+install_kubernetes() {
+    local own=$TOOLS/kubernetes program missing=()
+    for program in etcd coredns helm kubectl kubelet kube-{apiserver,controller-manager,scheduler,proxy}; do
+        [ -x "${KUBE_BIN:-$own/bin}/$program" ] || missing+=("$program")
+    done
+    if [ ${#missing[@]} -eq 0 ]; then return; fi
+    [ "${KUBE_BIN:-$own/bin}" = "$own/bin" ] || fail "KUBE_BIN lacks ${missing[*]}"
+    has micromamba || fail "Debian has no Kubernetes: install micromamba, or set KUBE_BIN to a directory with ${missing[*]}"
+    echo "setup: installing Kubernetes $1 in $own"
+    micromamba create --yes --quiet --prefix "$own" --override-channels --channel conda-forge \
+        kubernetes-{server,node,client}="$1" kubernetes-helm etcd coredns
+}
+
 need_newest_clang() {
     local newest
     newest=$(apt-cache search --names-only '^clang-[0-9]+$' | cut -d ' ' -f 1 | sort -V | tail -n 1)
@@ -209,7 +223,8 @@ test) need_for_test ;;
 vm) need_for_vm ;;
 openapi) need_for_openapi ;;
 clang) need_newest_clang ;;
-*) fail "usage: scripts/setup.sh run, dist, unit, test, vm, openapi or clang" ;;
+kubernetes) install_kubernetes 1.34.3 ;;
+*) fail "usage: scripts/setup.sh run, dist, unit, test, vm, openapi, kubernetes or clang" ;;
 esac
 
 if [ ${#packages[@]} -gt 0 ]; then install "${packages[@]}"; fi

@@ -25,6 +25,7 @@ mod host_reach;
 mod identity;
 mod joining;
 mod kernels;
+mod kubernetes;
 mod large_packets;
 mod launch;
 mod link_local_peers;

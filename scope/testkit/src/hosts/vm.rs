@@ -40,8 +40,8 @@ impl Vm {
         let root = files.path().join("root");
         add_test_files(&root, &[]);
         image::fill(&root);
-        let pack = r#"strip -o bin/scope "$0" && cp --parents $(ldd "$0" | grep -o '/[^ ]*') . && find . | busybox cpio -o -H newc >../initrd"#;
-        succeed(Command::new("sh").args(["-c", pack, binary()]).current_dir(&root));
+        image::add_program(&root, Path::new(binary()));
+        succeed(Command::new("sh").args(["-c", "find . | busybox cpio -o -H newc >../initrd"]).current_dir(&root));
         let kernel = downloaded(&format!("{suite}.vmlinuz"));
         let vm = Self::boot(qemu(&kernel, Path::new("initrd"), "rdinit=/bin/sh -- /test/agent"), files);
         vm.run(

@@ -10,7 +10,7 @@ use node::probe::cri::{RuntimeClient, RuntimeError, RuntimeRequest};
 use prost::Message;
 use serde_json::json;
 
-use super::image::{IMAGE, archive};
+use super::image::{self, IMAGE};
 use crate::hosts::host::{Host, Namespaces};
 use crate::logs::Log;
 use crate::process::Process;
@@ -54,13 +54,19 @@ impl Containerd {
     /// Starts containerd, waits until it responds and imports [`IMAGE`].
     #[track_caller]
     pub fn start(host: &Host) -> Self {
+        Self::with_subnet(host, "10.88.0.0/16")
+    }
+
+    /// Like [`Self::start`], with other addresses for the pods.
+    #[track_caller]
+    pub fn with_subnet(host: &Host, subnet: &str) -> Self {
         assert!(Path::new("/usr/lib/cni/bridge").exists(), "missing: containernetworking-plugins: run `make setup`");
         let namespaces = host.namespaces().clone();
         let log = Log::create(&format!("containerd-{}", namespaces.name()));
         fs::write(namespaces.path(SETTINGS_FILE), SETTINGS).expect("a host's own /run is writable");
         let bridge = json!({
-            "type": "bridge", "bridge": "cni0", "isDefaultGateway": true,
-            "ipam": { "type": "host-local", "subnet": "10.88.0.0/16", "dataDir": "/run/cni/data" },
+            "type": "bridge", "bridge": "cni0", "isDefaultGateway": true, "hairpinMode": true,
+            "ipam": { "type": "host-local", "subnet": subnet, "dataDir": "/run/cni/data" },
         });
         let ports = json!({ "type": "portmap", "capabilities": { "portMappings": true } });
         let network = json!({ "cniVersion": "0.4.0", "name": "pods", "plugins": [bridge, ports] });
@@ -71,17 +77,22 @@ impl Containerd {
         host.run("mount", &["-t", "tmpfs", "tmpfs", "/var/lib/cni"]);
         let mut daemon = Self { namespaces, process: None, log };
         daemon.serve();
-        let archive = archive(&daemon.namespaces.path("/run"));
-        let archive = format!("/run/{}", archive.file_name().expect("a file").to_string_lossy());
-        daemon.namespaces.run("ctr", &["--namespace", "k8s.io", "images", "import", &archive]);
+        daemon.import(IMAGE, &["sleep", "100000"], image::fill);
+        daemon
+    }
+
+    /// Creates an image. `add_files` gets its root.
+    #[track_caller]
+    pub fn import(&self, name: &str, entrypoint: &[&str], add_files: impl FnOnce(&Path)) {
+        image::archive(&self.namespaces.path("/run/image.tar"), name, entrypoint, add_files);
+        self.namespaces.run("sh", &["-c", "ctr --namespace k8s.io images import /run/image.tar && rm /run/image.tar"]);
         // The CRI plugin learns of the new image by an event, which can arrive a moment later.
         wait_for("the image", BOUND, || {
-            let images = daemon.call(&ListImagesRequest {}).map_err(|error| error.to_string())?.images;
-            ensure(images.iter().any(|image| image.repo_tags.iter().any(|tag| tag.ends_with(IMAGE))), || {
+            let images = self.call(&ListImagesRequest {}).map_err(|error| error.to_string())?.images;
+            ensure(images.iter().any(|image| image.repo_tags.iter().any(|tag| tag.ends_with(name))), || {
                 format!("{images:?}")
             })
         });
-        daemon
     }
 
     /// Starts containerd and waits until it responds. Tests call this after [`Containerd::kill`].

@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::command::output;
+use crate::command::{output, succeed};
 use crate::hosts::host::Namespaces;
 use crate::peers::peer::binary;
 
@@ -37,27 +37,32 @@ pub fn import(namespaces: &Namespaces, program: &str, options: &[&str]) {
     assert!(archive.wait().is_ok_and(|status| status.success()), "tar failed");
 }
 
-/// Writes [`IMAGE`] as a file in the format of `docker save`, for runtimes that cannot build an image. Returns its path.
+/// Writes an image as a file in the format of `docker save`, for runtimes that cannot build an image. `add_files` gets its root.
 #[track_caller]
-pub fn archive(directory: &Path) -> PathBuf {
+pub(crate) fn archive(archive: &Path, name: &str, entrypoint: &[&str], add_files: impl FnOnce(&Path)) {
     let (root, parts) = (temporary_directory(), temporary_directory());
-    fill(root.path());
+    add_files(root.path());
     let layer = parts.path().join("layer.tar");
     tar(root.path(), &layer, &["."]);
     let checksum = output(Command::new("sha256sum").arg(&layer)).stdout;
     let checksum = String::from_utf8_lossy(&checksum[..64]).into_owned();
     let architecture = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
     let config = json!({
-        "os": "linux", "architecture": architecture, "config": { "Cmd": ["sleep", "100000"], "Env": ["PATH=/bin"] },
+        "os": "linux", "architecture": architecture, "config": { "Entrypoint": entrypoint, "Env": ["PATH=/bin"] },
         "rootfs": { "type": "layers", "diff_ids": [format!("sha256:{checksum}")] },
     });
-    let manifest = json!([{ "Config": "config.json", "RepoTags": [IMAGE], "Layers": ["layer.tar"] }]);
+    let manifest = json!([{ "Config": "config.json", "RepoTags": [name], "Layers": ["layer.tar"] }]);
     for (name, content) in [("config.json", config), ("manifest.json", manifest)] {
         fs::write(parts.path().join(name), content.to_string()).expect("a new directory is writable");
     }
-    let archive = directory.join("image.tar");
-    tar(parts.path(), &archive, &["manifest.json", "config.json", "layer.tar"]);
-    archive
+    tar(parts.path(), archive, &["manifest.json", "config.json", "layer.tar"]);
+}
+
+/// Copies a program to `/bin` below `root`, without its symbols and with its libraries.
+#[track_caller]
+pub fn add_program(root: &Path, program: &Path) {
+    let copy = r#"mkdir -p bin && strip -o "bin/${0##*/}" "$0" && for it in $(ldd "$0" | grep -o '/[^ ]*'); do cp --parents "$it" .; done"#;
+    succeed(Command::new("sh").args(["-c", copy]).arg(program).current_dir(root));
 }
 
 fn temporary_directory() -> TempDir {

@@ -36,8 +36,14 @@ impl CertificateAuthority {
 
     /// A certificate for a server. It is valid from the last year until the end of the next year.
     pub fn issue(&self, address: Ipv4Addr) -> ui::Tls {
+        self.issue_for_all(&[address])
+    }
+
+    /// Like [`Self::issue`], for a server with several addresses.
+    pub fn issue_for_all(&self, addresses: &[Ipv4Addr]) -> ui::Tls {
+        let names = Vec::from_iter(addresses.iter().map(Ipv4Addr::to_string));
         let year = i32::from(Timestamp::now().to_zoned(TimeZone::UTC).year());
-        let mut parameters = CertificateParams::new([address.to_string()]).expect("an address is a valid name");
+        let mut parameters = CertificateParams::new(names).expect("an address is a valid name");
         parameters.not_before = date_time_ymd(year - 1, 1, 1);
         parameters.not_after = date_time_ymd(year + 2, 1, 1);
         let key = new_key();

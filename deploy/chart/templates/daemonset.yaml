@@ -1,0 +1,98 @@
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: scope
+  namespace: {{ .Release.Namespace }}
+  labels:
+    app.kubernetes.io/name: scope
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: scope
+  updateStrategy:
+    rollingUpdate:
+      maxUnavailable: 10%
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: scope
+    spec:
+      serviceAccountName: scope
+      enableServiceLinks: false
+      hostNetwork: true
+      # scope also opens the sockets of container runtimes through /proc/1/root, which leads to the files of the node.
+      hostPID: true
+      # With the default policy, pods in the network of their node cannot resolve the DNS names of Services.
+      dnsPolicy: ClusterFirstWithHostNet
+      {{- range $key := list "imagePullSecrets" "nodeSelector" "priorityClassName" "tolerations" }}
+      {{- with get $.Values $key }}
+      {{- dict $key . | toYaml | nindent 6 }}
+      {{- end }}
+      {{- end }}
+      containers:
+        - name: scope
+          image: {{ required "name the image from `make image` with --set image=NAME" .Values.image }}
+          args:
+            - launch
+            - --secret-file=/etc/scope/join.secret
+            - peers.{{ .Release.Namespace }}.svc
+            {{- range .Values.args }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - name: SCOPE_HOSTNAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
+          ports:
+            - name: mesh
+              containerPort: 4030
+            - name: http
+              containerPort: 4040
+          livenessProbe:
+            httpGet:
+              path: /healthz
+              port: http
+            # A peer on a busy node can respond slowly. This is no reason to restart it.
+            timeoutSeconds: 10
+          resources:
+            {{- toYaml .Values.resources | nindent 12 }}
+          securityContext:
+            readOnlyRootFilesystem: true
+            # docs/guides/install.md explains each capability. On Linux 5.10, add SYS_RESOURCE.
+            capabilities:
+              drop: [ALL]
+              add:
+                - DAC_OVERRIDE
+                - KILL
+                - NET_ADMIN
+                - NET_BROADCAST
+                - NET_RAW
+                - SYS_ADMIN
+                - SYS_PTRACE
+            # The default profiles hide the processes of the node.
+            appArmorProfile:
+              type: Unconfined
+            seLinuxOptions:
+              type: spc_t
+          volumeMounts:
+            - name: secret
+              mountPath: /etc/scope
+              readOnly: true
+            - name: state
+              mountPath: /var/lib/scope
+            - name: cgroup
+              mountPath: /sys/fs/cgroup
+              readOnly: true
+      volumes:
+        - name: secret
+          secret:
+            secretName: {{ .Values.existingSecret | default "scope-generated" }}
+            defaultMode: 0400
+        - name: state
+          hostPath:
+            path: /var/lib/scope
+            type: DirectoryOrCreate
+        - name: cgroup
+          hostPath:
+            path: /sys/fs/cgroup

@@ -1,0 +1,30 @@
+# The image from `make image`. No public registry has it.
+image: ""
+imagePullSecrets: []
+
+# The name of a Secret with the key `join.secret`, from `scope secret new DIR`. If it is empty, the chart creates a secret without an
+# operator key. People then log in on one node, and can control only that node.
+existingSecret: ""
+
+# Whether the ClusterRole of scope also allows it to scale Deployments and StatefulSets, and to delete pods.
+controls: false
+
+# Further flags of `scope launch`.
+args: []
+
+resources:
+  requests:
+    cpu: 20m
+    memory: 64Mi
+  limits:
+    memory: 1Gi
+
+tolerations:
+  - operator: Exists
+nodeSelector: {}
+
+# Without a class, the pod of scope waits on a full node until other pods end.
+priorityClassName: ""
+
+# Whether the chart creates its namespace. With `helm install`, use --create-namespace instead.
+createNamespace: false

@@ -1,0 +1,123 @@
+//! Breaks workloads in the ways that Kubernetes knows, and checks each diagnosis.
+
+use std::collections::BTreeMap;
+use std::thread;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use testkit::command::succeed;
+use testkit::lab;
+use testkit::peers::api::Api;
+use testkit::peers::peer;
+use testkit::runtimes::kubernetes::{CLUSTER_BOUND, Kubernetes};
+use testkit::wait::{ensure, holds_for, wait_for};
+
+use super::{SERVER, deploy_shop, launch_with_credentials, object, pod_spec, service, wait_shop, with, workload};
+
+/// Longer than each delay before a problem is shown.
+const QUIET: Duration = Duration::from_secs(70);
+
+#[test]
+fn each_broken_workload_is_one_problem_with_its_cause() {
+    let lab = lab!();
+    let mut cluster = Kubernetes::start(&lab, "iptables");
+    let peers = launch_with_credentials(&cluster);
+    let api = peers[1].api();
+    let changed = |fields: Value| {
+        let mut pod = with(pod_spec(SERVER), json!({ "terminationGracePeriodSeconds": 1 }));
+        pod["containers"][0] = with(pod["containers"][0].take(), fields);
+        pod
+    };
+    let deployment = |name, pod| workload("Deployment", name, pod, json!({}));
+    let mut greedy = pod_spec("busybox dd if=/dev/zero of=/data/file bs=1M count=4; exec sleep 100000");
+    greedy["containers"][0]["volumeMounts"] = json!([{ "name": "data", "mountPath": "/data" }]);
+    greedy["volumes"] = json!([{ "name": "data", "emptyDir": { "sizeLimit": "1Mi" } }]);
+    let gated = with(pod_spec(SERVER), json!({ "schedulingGates": [{ "name": "never" }] }));
+    cluster.control_plane.apply(&[
+        json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "shop" } }),
+        deployment("crashing", pod_spec("echo no settings; sleep 1; exit 3")),
+        deployment("no-image", changed(json!({ "image": "absent:1" }))),
+        deployment("too-large", changed(json!({ "resources": { "requests": { "cpu": "1000" } } }))),
+        deployment("no-secret", changed(json!({ "envFrom": [{ "secretRef": { "name": "absent" } }] }))),
+        deployment("sick", changed(json!({ "readinessProbe": { "tcpSocket": { "port": 1 }, "periodSeconds": 2 } }))),
+        workload("Deployment", "stuck", gated, json!({ "progressDeadlineSeconds": 10 })),
+        service("empty", "nothing", json!({})),
+        service("unused", "nothing", json!({})),
+        deployment("caller", pod_spec("while :; do busybox timeout 2 busybox wget -qO- empty; sleep 1; done")),
+    ]);
+    cluster.control_plane.wait("--namespace shop get serviceaccount default");
+    cluster.control_plane.apply(&[object(
+        "v1",
+        "Pod",
+        "greedy",
+        with(greedy, json!({ "terminationGracePeriodSeconds": 1 })),
+    )]);
+    let wanted = [
+        ("shop/crashing", "crashes again and again: exit code 3"),
+        ("shop/empty", "has no endpoints"),
+        ("shop/greedy", "was evicted: Usage of EmptyDir"),
+        ("shop/no-image", "cannot get its image: absent:1"),
+        ("shop/no-secret", r#"cannot start: secret "absent" not found"#),
+        ("shop/sick", "is not ready"),
+        ("shop/stuck", "is stuck in a rollout"),
+        ("shop/too-large", "cannot be scheduled: 0/2 nodes are available: 2 Insufficient cpu"),
+    ];
+    wait_for("the problems", CLUSTER_BOUND, || {
+        let found = problems(&api)?;
+        let is_found = |(subject, text): &(&str, &str)| found.get(*subject).is_some_and(|it| it.contains(text));
+        ensure(found.len() == wanted.len() && wanted.iter().all(is_found), || format!("{found:#?}"))
+    });
+    let host = cluster
+        .control_plane
+        .kubectl("--namespace shop get pods --selector app=crashing --output jsonpath={..nodeName}");
+    let node = cluster.nodes.iter().find(|it| it.namespaces().name() == host).expect("the node of the pod");
+    assert_eq!(succeed(peer::command(node, "logs").args(["shop/crashing", "-c", "main", "--previous"])), "no settings");
+
+    cluster
+        .control_plane
+        .kubectl("--namespace shop delete deployments,pods --all --cascade=foreground --grace-period=1");
+    cluster.kill_kubelet();
+    wait_for("the problem of the node", CLUSTER_BOUND, || {
+        let found = problems(&api)?;
+        ensure(found.len() == 1 && found.get("beta").is_some_and(|it| it.contains("is not ready as a node")), || {
+            format!("{found:#?}")
+        })
+    });
+}
+
+#[test]
+fn a_rollout_and_a_drain_are_no_problem() {
+    let lab = lab!();
+    let cluster = Kubernetes::start(&lab, "iptables");
+    let peers = launch_with_credentials(&cluster);
+    let (api, plane) = (peers[0].api(), &cluster.control_plane);
+    deploy_shop(&cluster);
+    wait_shop(&api);
+    let has_none = || problems(&api).and_then(|found| ensure(found.is_empty(), || format!("{found:#?}")));
+    thread::scope(|scope| {
+        let work = scope.spawn(|| {
+            for command in
+                ["rollout restart deployment/web", "drain beta --pod-selector app=web --force", "uncordon beta"]
+            {
+                plane.kubectl(&format!("--namespace shop {command}"));
+                plane.wait("--namespace shop rollout status --timeout 60s deployment/web");
+            }
+        });
+        while !work.is_finished() {
+            holds_for("no problem during the work", Duration::from_secs(1), has_none);
+        }
+    });
+    holds_for("no problem after the work", QUIET, has_none);
+}
+
+/// The summary of each problem, by its subject.
+fn problems(api: &Api) -> Result<BTreeMap<String, String>, String> {
+    let response = api.json("/api/problems")?;
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    Ok(response["problems"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .map(|it| (text(&it["subject"]), text(&it["summary"])))
+        .collect())
+}
