@@ -92,6 +92,40 @@ fn the_unit_of_a_peer_drops_capabilities_and_does_not_confine_the_host_shell() {
     assert_eq!(vm.run("stat --format=%u /etc/a /etc/b"), "0\n1");
 }
 
+/// The virtual addresses and the ingress of a Swarm need IPVS.
+#[test]
+fn the_services_of_a_swarm_have_edges_through_virtual_addresses_and_the_ingress() {
+    let _lab = lab!();
+    let vm = boot("bookworm");
+    vm.run("ip link add eth0 up type bridge && ip address add 10.91.0.1/24 dev eth0 && modprobe -a ip_vs ip_vs_rr");
+    vm.run("docker swarm init --advertise-addr 10.91.0.1 && docker network create --driver overlay over");
+    vm.run("cp /test/dist/scope /usr/local/bin && scope install --yes");
+    // Swarm tries to pull an image for minutes, unless it is given by its ID.
+    let image = vm.run(&format!("docker images --quiet --no-trunc {IMAGE}"));
+    let create = |name: &str, options: &str, script: &str| {
+        vm.run(&format!(
+            "docker service create --detach --no-resolve-image --name {name} --network over {options} {image} sh -c '{script}'"
+        ))
+    };
+    create("back", "--replicas 2 --publish 8080:80", "exec traffic serve 80");
+    create("front", "", "while sleep 1; do nc back 80 </dev/null; done");
+    create("nowhere", "--constraint node.labels.absent==1", "true");
+    vm.run(&docker_run("visitor", "", "while sleep 1; do nc 10.91.0.1 8080 </dev/null; done"));
+    wait_for("the edges and the replicas", VM_BOUND, || {
+        let view = vm.view("workloads")?;
+        view.has_exactly(&["back", "front", "nowhere", "visitor"], &[("front", "back"), ("visitor", "back")])?;
+        let to_replicas = vm.view("containers")?.edges().iter().filter(|(_, to)| to.starts_with("back.")).count();
+        let states = [&view.find("back")?["labelMinor"], &view.find("nowhere")?["labelMinor"]];
+        ensure(to_replicas == 4 && states == ["2 of 2 ready", "0 of 1 ready"], || {
+            format!("{to_replicas} edges, {states:?}")
+        })
+    });
+    wait_for("the error of a task", VM_BOUND, || {
+        let problems = vm.json("/api/problems")?.to_string();
+        ensure(problems.contains("swarm/nowhere cannot be scheduled: no suitable node"), || problems)
+    });
+}
+
 /// Follows docs/guides/hosted-service.md.
 #[test]
 fn the_unit_of_the_hosted_service_serves_port_443_without_root() {
@@ -177,7 +211,11 @@ fn check_problems(vm: &Vm) {
         ("pids-full", "--pids-limit 30", "for _ in $(busybox seq 27); do sleep 100000 & done".to_owned()),
         ("files-full", "", "exec 3<&0 4<&0 5<&0 6<&0 7<&0 8<&0; ulimit -n 10".to_owned()),
         ("disk-full", "--volume receipts:/data", fill("/data/file", 2)),
-        ("out-of-memory", "--memory 16m", "busybox tail /dev/zero; sleep 1; exit 137".to_owned()),
+        (
+            "out-of-memory",
+            "--memory 16m",
+            "until [ -e /go ]; do sleep 1; done; busybox tail /dev/zero; sleep 1; exit 137".to_owned(),
+        ),
         ("failing-destination", "", "while sleep 2; do nc wrong 80; done".to_owned()),
     ];
     // Cache that fills the limit is no problem.
@@ -185,6 +223,8 @@ fn check_problems(vm: &Vm) {
     for (kind, options, script) in &cases {
         vm.run(&docker_run(kind, options, &format!("{script}; exec sleep 100000")));
     }
+    // containerd watches for OOM kills only after it has started the container, and misses an earlier one.
+    vm.run("docker exec out-of-memory busybox touch /go");
     let mut wanted = cases.each_ref().map(|(kind, ..)| format!(r#""vm/{kind}" "{kind}""#));
     wanted.sort();
     wait_for("the problems", VM_BOUND, || {
