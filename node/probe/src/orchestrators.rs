@@ -1,4 +1,4 @@
-//! What the control planes of Kubernetes and Docker Swarm know: desired replicas, Services, and why a replica does not run.
+//! Reads the control planes of Kubernetes and Docker Swarm: desired replicas, Services, and why a replica does not run.
 //!
 //! Each peer reads what concerns its own host. The caller says whether this peer is also the *watcher*, which reads the objects of the
 //! whole cluster for all peers.

@@ -6,7 +6,7 @@ use topology::model::fact::{Container, Fact, PodOwner};
 use topology::model::workload::{pod_uid, workload_of_pod};
 use topology::{ClusterId, FactKey};
 
-/// What the source `kubernetes` has reported.
+/// The cluster and the workloads that the source `kubernetes` has reported.
 #[derive(Debug, Default)]
 pub(super) struct PodOwners {
     cluster: Option<ClusterId>,

@@ -85,7 +85,7 @@ impl Collection {
         }
     }
 
-    /// What the orchestrator knows to be wrong with it and its replicas.
+    /// The faults that the orchestrator reports for it and its replicas.
     pub fn troubles(&self) -> impl Iterator<Item = &Trouble> {
         let own = self.object.as_ref().and_then(|it| it.object.trouble.as_deref());
         self.replicas.iter().filter_map(|it| it.trouble()).chain(own)

@@ -47,7 +47,7 @@ pub struct Relation {
     /// The server's address as reported by the client's host. If only the server's host reports, this is the client's
     /// address.
     pub remote: IpAddr,
-    /// What the first of its reports says about the address that the client has used.
+    /// The address that the client has used, according to the first report of the relation.
     pub dialled: Dialled,
     /// Flows of the client's end that belong to this relation only.
     pub client_flows: Vec<FlowRef>,

@@ -66,7 +66,7 @@ pub struct Object {
     pub name: String,
     /// Its kind, with the fields of this kind.
     pub kind: ObjectKind,
-    /// What has been wrong with it for longer than a normal start or rollout takes.
+    /// A fault that has lasted longer than a normal start or rollout takes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble: Option<Box<Trouble>>,
 }
@@ -160,7 +160,7 @@ pub struct IngressRoute {
 /// Something that is wrong with an object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trouble {
-    /// What is wrong.
+    /// The kind of the fault.
     pub kind: TroubleKind,
     /// The name of the image, or the message of the orchestrator.
     pub detail: String,
@@ -253,7 +253,7 @@ impl Object {
     }
 }
 
-/// What the API server adds to a container of a pod.
+/// The cluster and the workload of a container in a pod, according to the API server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PodOwner {
     /// The cluster of the pod.
@@ -263,7 +263,7 @@ pub struct PodOwner {
     pub workload: Option<String>,
 }
 
-/// What a flow says about the address that its client has used. It tells which of several Services has led to a pod.
+/// The address that the client of a flow has used. It tells which of several Services has led to a pod.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Dialled {
     /// The client's host reports this address.
@@ -276,7 +276,7 @@ pub enum Dialled {
 }
 
 impl Dialled {
-    /// What this flow says.
+    /// Reads the address from a flow.
     #[must_use]
     pub fn of(flow: &Flow) -> Self {
         match flow.key.direction {

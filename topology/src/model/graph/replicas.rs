@@ -71,7 +71,7 @@ impl Replica {
         self.object.as_ref()?.pod()
     }
 
-    /// What the API server knows to be wrong.
+    /// The fault that the API server reports for it.
     #[must_use]
     pub fn trouble(&self) -> Option<&Trouble> {
         self.object.as_ref()?.trouble.as_deref()

@@ -14,7 +14,7 @@ use crate::orchestrators::{items, number, text, time, trouble};
 /// A node that has just joined is not ready for some seconds.
 const NODE_HOLD_S: u64 = 30;
 
-/// What is kept of an object.
+/// The fields that scope keeps of an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Entry {
     /// An object, and the time in which its trouble is shown.
