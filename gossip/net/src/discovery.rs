@@ -100,30 +100,34 @@ pub(crate) async fn resolve_host(
 /// dropped, the lookups of a name end when they next find addresses.
 ///
 /// The addresses of [`Config::peers`] become exceptions of `strangers` before they are sent.
-pub async fn run(
+///
+/// `status` lists all names as soon as this function returns, so no reader takes this peer for one that seeks no others.
+pub fn run(
     config: Config,
     strangers: Strangers,
     found: mpsc::Sender<Vec<SocketAddr>>,
     view: watch::Receiver<MeshAddresses>,
     status: watch::Sender<DiscoveryStatus>,
     stop: CancellationToken,
-) {
+) -> impl Future<Output = ()> {
     let targets = lookup::targets(&config);
     status.send_replace(DiscoveryStatus { names: lookup::pending(&targets), ..DiscoveryStatus::default() });
-    let look_up = stop.run_until_cancelled(lookup::follow_all(&targets, &strangers, &found, &status, &view));
-    let register = async {
-        if let Some(dns) = &config.dns
-            && let Some(key) = &dns.update_key
-        {
-            dns_registration::run(dns, key, view.clone(), &status, &stop).await;
-        }
-    };
-    let tell_weave = async {
-        if let Some(dns) = &config.dns
-            && let Some(weave) = &dns.weave
-        {
-            weave_dns::run(weave, dns, view.clone(), &status, &stop).await;
-        }
-    };
-    tokio::join!(look_up, register, tell_weave);
+    async move {
+        let look_up = stop.run_until_cancelled(lookup::follow_all(&targets, &strangers, &found, &status, &view));
+        let register = async {
+            if let Some(dns) = &config.dns
+                && let Some(key) = &dns.update_key
+            {
+                dns_registration::run(dns, key, view.clone(), &status, &stop).await;
+            }
+        };
+        let tell_weave = async {
+            if let Some(dns) = &config.dns
+                && let Some(weave) = &dns.weave
+            {
+                weave_dns::run(weave, dns, view.clone(), &status, &stop).await;
+            }
+        };
+        tokio::join!(look_up, register, tell_weave);
+    }
 }

@@ -9,9 +9,12 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
 use gossip_net::discovery::dns::{self, WeaveConfig};
 use gossip_net::discovery::{
-    Config, DnsUpdateError, LookupError, LookupOutcome, MeshAddresses, RegistrationStatus, WeaveError,
+    self, Config, DiscoveryStatus, DnsUpdateError, LookupError, LookupOutcome, MeshAddresses, RegistrationStatus,
+    WeaveError,
 };
 use hyper::Method;
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
 
 use bind::BindServer;
 use peer::{DiscoveryPeer, at, set, within};
@@ -55,6 +58,16 @@ async fn peers_are_found_while_they_run_and_remove_their_own_records_at_exit() {
 
     assert_eq!(second.stop().await.dns, RegistrationStatus::Withdrawn);
     assert_eq!(bind.dig(MESH, "ANY"), [""; 0]);
+}
+
+#[test]
+fn the_status_lists_the_names_before_the_first_lookup_starts() {
+    let config = Config { peers: vec!["192.0.2.1".parse().expect("an address")], dns: None };
+    let (status, reader) = watch::channel(DiscoveryStatus::default());
+    let (found, view) = (mpsc::channel(1).0, watch::channel(MeshAddresses::default()).1);
+    let _not_polled =
+        discovery::run(config, limits::Strangers::default(), found, view, status, CancellationToken::new());
+    assert_eq!(reader.borrow().names.len(), 1);
 }
 
 #[tokio::test]

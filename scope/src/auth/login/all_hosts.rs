@@ -96,6 +96,7 @@ impl<T> HostResults<T> {
         };
         let seeks_others =
             mesh.discovery.iter().any(|name| is_unresolved(name) || !name.addresses.iter().all(is_known));
+        ensure!(!mesh.peers.is_empty(), "the peer on this machine is still starting; try again");
         let expects_others = self.is_viewer() || (mesh.peers.len() == 1 && seeks_others);
         ensure!(
             !expects_others || self.hosts().any(|host| !host.is_self),
