@@ -11,7 +11,7 @@ mod sources;
 pub use own_port::OwnPort;
 pub use peers::{check_addresses, check_names};
 pub use service::check_service;
-pub use sources::{check_source, check_sources};
+pub use sources::{check_sources, check_statuses};
 
 /// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -56,16 +56,21 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
     stop.cancel();
     drop(reports);
     crate::end(tasks, threads, crate::STOP_TIMEOUT).await;
-    let check = |(id, status): (SourceId, Option<SourceStatus>)| match status {
-        Some(status) => check_source(&id.to_string(), &status),
-        None => Verdict::Failed.of(id.to_string(), format!("no response within {} s", PATIENCE.as_secs())),
-    };
-    Ok(statuses.into_iter().map(check).collect())
+    let reason = format!("no response within {} s", PATIENCE.as_secs());
+    let silent = SourceStatus { state: SourceState::Off, mode: String::new(), reason };
+    let named = statuses.into_iter().map(|(id, status)| (id.to_string(), status.unwrap_or_else(|| silent.clone())));
+    Ok(check_statuses(&Vec::from_iter(named)))
 }
 
-/// Judges the status of a source.
+/// Judges the sources with these names. If a container runtime works, the absent ones are left out.
 #[must_use]
-pub fn check_source(name: &str, status: &SourceStatus) -> Check {
+pub fn check_statuses(sources: &[(String, SourceStatus)]) -> Vec<Check> {
+    let has_runtime = sources.iter().any(|(name, status)| status.is_working_runtime(name));
+    let shown = sources.iter().filter(|(_, status)| !(has_runtime && status.is_absent()));
+    shown.map(|(name, status)| check_source(name, status)).collect()
+}
+
+fn check_source(name: &str, status: &SourceStatus) -> Check {
     let SourceStatus { state, mode, reason } = status;
     let verdict = match state {
         SourceState::Ok => Verdict::Ok,

@@ -185,13 +185,13 @@ impl RunningPeer {
         let us = self.mesh.peers.iter().find(|peer| peer.is_self).map(|peer| peer.id.as_str());
         let own = self.probes.iter().filter(|probe| Some(probe.id.as_str()) == us);
         let sources =
-            own.flat_map(|probe| &probe.sources).map(|source| doctor::check_source(&source.name, &source.status()));
+            Vec::from_iter(own.flat_map(|probe| &probe.sources).map(|source| (source.name.clone(), source.status())));
         let problems = self.mesh.mesh.problems.iter().map(|problem| Verdict::Failed.of("peer", problem));
         [Verdict::Ok.of("peer", format!("runs as process {}", self.pid))]
             .into_iter()
             .chain(problems)
             .chain(history::problems(&self.history).map(|problem| Verdict::Warning.of("history", problem)))
-            .chain(sources)
+            .chain(doctor::check_statuses(&sources))
             .collect()
     }
 

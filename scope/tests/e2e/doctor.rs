@@ -65,6 +65,7 @@ fn a_working_host_passes_all_checks_and_does_not_join_the_mesh() {
     for subject in ["user", "state", "page port", "process", "ebpf", "conntrack", "docker", "mesh port"] {
         diagnosis.passes().says("ok", subject, "");
     }
+    assert!(!diagnosis.text.contains("cri-o"), "{}", diagnosis.text);
     for subject in ["way there", "way back", "MTU", "clock"] {
         diagnosis.says("ok", subject, &address);
     }

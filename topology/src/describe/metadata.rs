@@ -376,9 +376,9 @@ pub(crate) fn missing_metrics(subject: &NodeSubject, entry: &HostEntry, now: Tim
     age.into_iter().chain(problem).collect()
 }
 
-/// State of each source of the host's facts.
+/// State of each source of the host's facts, without the container runtimes that it does not have.
 pub(crate) fn sources_table(entry: &HostEntry) -> Option<MetadataTable> {
-    let sources = entry.graph.status.sources.iter();
+    let sources = entry.graph.status.sources.iter().filter(|(_, source)| !source.is_absent());
     table(("host_sources_", "Sources"), sources.map(|(name, source)| (name.clone(), source_text(name, source, entry))))
 }
 

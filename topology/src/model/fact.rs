@@ -899,6 +899,19 @@ impl SourceStatus {
     pub fn is_unused(&self) -> bool {
         self.state != SourceState::Ok && [Self::ABSENT, Self::DISABLED].contains(&self.mode.as_str())
     }
+
+    /// Whether the source is a container runtime that the host does not have.
+    #[must_use]
+    pub fn is_absent(&self) -> bool {
+        self.is_unused() && self.mode == Self::ABSENT
+    }
+
+    /// Whether the source with this name is a container runtime that responds.
+    #[must_use]
+    pub fn is_working_runtime(&self, name: &str) -> bool {
+        self.state != SourceState::Off
+            && ["docker", "podman", "containerd", "cri-o"].iter().any(|it| name.starts_with(it))
+    }
 }
 
 /// Whether a source works.

@@ -20,6 +20,7 @@ pub(super) fn lines(probes: &[Probe], own: &str) -> Vec<String> {
             lines.extend(table.next());
             lines.extend((!source.reason.is_empty()).then(|| format!("    {}", printable_text(&source.reason))));
         }
+        lines.extend(absent_runtimes(probe).filter(|_| probe.id.as_str() == own));
     }
     if !quiet.is_empty() {
         lines.push(format!("hosts  {} more without problems", quiet.len()));
@@ -28,7 +29,17 @@ pub(super) fn lines(probes: &[Probe], own: &str) -> Vec<String> {
 }
 
 fn listed<'a>(probe: &'a Probe, own: &str) -> impl Iterator<Item = &'a ProbeSource> {
-    probe.sources.iter().filter(move |source| probe.id.as_str() == own || is_faulty(source))
+    probe
+        .sources
+        .iter()
+        .filter(move |source| probe.id.as_str() == own && !source.status().is_absent() || is_faulty(source))
+}
+
+/// One line for the container runtimes that the host does not have. `None` if another one works.
+fn absent_runtimes(Probe { sources, .. }: &Probe) -> Option<String> {
+    let absent = Vec::from_iter(sources.iter().filter(|it| it.status().is_absent()).map(|it| printable_name(&it.name)));
+    let has_runtime = sources.iter().any(|it| it.status().is_working_runtime(&it.name));
+    (!absent.is_empty() && !has_runtime).then(|| format!("  not found: {}", absent.join(", ")))
 }
 
 fn is_faulty(source: &ProbeSource) -> bool {
@@ -78,6 +89,21 @@ mod tests {
             "hosts  2 more without problems",
         ];
         assert_eq!(lines(&parsed::<Vec<_>>(&probes), "c"), want);
+    }
+
+    #[test]
+    fn absent_runtimes_share_one_line_unless_another_runtime_works() {
+        let absent = |name: &str| json!({ "name": name, "state": "off", "mode": "absent", "reason": "no socket" });
+        let cases: [(_, _, &[&str]); 2] = [
+            ("ok", "", &["host   a", "  docker  ok"]),
+            ("off", "it hangs", &["host   a", "  docker  off", "    it hangs", "  not found: cri-o, podman"]),
+        ];
+        for (state, reason, want) in cases {
+            let docker = json!({ "name": "docker", "state": state, "mode": "", "reason": reason });
+            let sources = [absent("cri-o"), docker, absent("podman")];
+            let probes = json!([{ "id": "a", "hostname": "a", "version": "", "lastSeen": null, "sources": sources }]);
+            assert_eq!(lines(&parsed::<Vec<_>>(&probes), "a"), want);
+        }
     }
 
     #[test]

@@ -11,7 +11,7 @@
 {#each probes as probe (probe.id)}
   <h3>{probe.hostname} <span class="minor">{probe.version}</span></h3>
   <ul>
-    {#each probe.sources as source (source.name)}
+    {#each probe.sources.filter(({ mode }) => mode !== "absent") as source (source.name)}
       <li>
         <span class="state-dot {source.state}" aria-hidden="true"></span>
         <b>{source.name}</b>
