@@ -120,3 +120,11 @@ test("CSV quotes what would break a line, and contains no formulas", () => {
   ];
   for (const [value, want] of cases) expect(toCsv([[value, "end"]]), value).toBe(`${want},end\r\n`);
 });
+
+test("the column of the image has its tag", () => {
+  const parents = [{ id: "i", label: "postgres", topologyId: "containers-by-image" }];
+  const metadata = [{ id: "docker_image_tag", label: "Image tag", value: "17" }];
+  const nodes = [node("a", { parents, metadata }), node("b", { parents })];
+  const column = columnsOf(nodes, false).find(({ label }) => label === "Image");
+  expect(nodes.map((entry) => column?.valueOf(entry, contextOf(nodes)))).toEqual(["postgres:17", "postgres"]);
+});

@@ -154,11 +154,14 @@ function parentColumn(topologyId: string): Column {
     unit: "",
     numeric: false,
     importance: topologyId === "hosts" ? 11 : 12,
-    valueOf: ({ parents }) =>
-      parents
+    valueOf: ({ parents, metadata }) => {
+      const tag =
+        topologyId === "containers-by-image" && metadata.find(({ id }) => id === "docker_image_tag");
+      return parents
         .filter((parent) => parent.topologyId === topologyId)
-        .map(({ label }) => label)
-        .join(", "),
+        .map(({ label }) => (tag ? `${label}:${tag.value}` : label))
+        .join(", ");
+    },
     format: String,
   };
 }
