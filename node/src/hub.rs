@@ -32,12 +32,13 @@ use std::future::pending;
 
 use gossip::mesh::{Input, Mesh, Output, Time};
 use gossip::{EntryChange, PeerId, PublishQueue};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use topology::Timestamp;
 use topology::model::codec;
 use tracing::info;
 
+use crate::judge::HostFaults;
 use crate::metrics::PeerMetrics;
 use crate::network::{LocalMeshStatus, NetworkChannels};
 pub(crate) use copied_key::CopiedKey;
@@ -80,6 +81,8 @@ pub(crate) struct Hub {
     remote_watch: topology::cluster::resolve::RemoteWatch,
     /// The connections probe takes these flows.
     pub(crate) flows_to_mark: probe::connections::FlowsToMark,
+    /// The judge reads these.
+    pub(crate) faults: watch::Sender<HostFaults>,
     pub(crate) first_facts: FirstFacts,
     updates: mpsc::Receiver<ProbeUpdate>,
 }
@@ -141,6 +144,7 @@ impl Hub {
             metrics,
             remote_watch: topology::cluster::resolve::RemoteWatch::default(),
             flows_to_mark: probe::connections::FlowsToMark::default(),
+            faults: watch::Sender::default(),
             mesh_status: status,
             first_facts: FirstFacts::default(),
             updates: received,
@@ -289,6 +293,9 @@ impl Hub {
         self.mesh_status.backlog = self.publisher.backlog(now);
         self.mesh_status.reached_limits = self.mesh.reached_limits().collect();
         self.map.send_report(now, &peers, &self.mesh_status);
+        let mut faults = self.mesh_status.faults;
+        faults.has_wrong_clock |= self.map.clocks.differs_from_most;
+        self.faults.send_replace(faults);
         if let Some(addresses) = self.links.changed_addresses() {
             self.mesh.set_addresses(now, addresses);
         }

@@ -63,6 +63,7 @@ pub(crate) struct JudgeTask {
     pub(crate) own: HostId,
     pub(crate) cluster: watch::Receiver<Cluster>,
     pub(crate) signals: SignalQueue,
+    pub(crate) faults: watch::Receiver<HostFaults>,
     /// Without this table, symptoms name no changes, and the judge writes no files either.
     pub(crate) relations: Option<Arc<Relations>>,
     pub(crate) state_dir: StateDir,
@@ -87,6 +88,7 @@ impl JudgeTask {
             }
             let (cluster, (signals, dropped)) = (self.cluster.borrow().clone(), self.signals.take());
             judge.lost_at = (dropped > 0).then_some(now.uptime).or(judge.lost_at);
+            judge.faults = *self.faults.borrow();
             let symptoms = judge.round(now, &cluster, signals);
             files.iter_mut().for_each(|files| files.save(&mut judge, &symptoms, now));
             let facts: BTreeMap<FactKey, Fact> =
@@ -107,6 +109,13 @@ impl JudgeTask {
             sleep(INTERVAL).await;
         }
     }
+}
+
+/// The faults of this host that its links to other peers have revealed.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct HostFaults {
+    pub(crate) has_wrong_clock: bool,
+    pub(crate) loses_large_packets: bool,
 }
 
 /// One time by two clocks.
@@ -140,6 +149,7 @@ impl Serials {
 
 struct Judge {
     own: HostId,
+    faults: HostFaults,
     past: PastUse,
     failing: FailingEdges,
     conditions: Conditions,
@@ -160,6 +170,7 @@ impl Judge {
         let (past, failing, conditions, requests, serials, changes, symptoms) = Default::default();
         Self {
             own,
+            faults: HostFaults::default(),
             past,
             failing,
             conditions,
@@ -198,7 +209,7 @@ impl Judge {
             signals.into_iter().partition(|it| matches!(it, Signal::Attempts { .. }));
         let (requests, others): (Vec<_>, Vec<_>) =
             others.into_iter().partition(|it| matches!(it, Signal::Requests { .. } | Signal::RequestsPaused));
-        let mut verdicts = self.conditions.round(now, &host.graph, others, &mut self.serials);
+        let mut verdicts = self.conditions.round(now, &host.graph, others, self.faults, &mut self.serials);
         verdicts.extend(self.failing.round(now, (cluster, &host.graph), attempts, &self.past, &mut self.serials));
         verdicts.extend(self.requests.round(now, (cluster, host), requests, &mut self.serials));
 

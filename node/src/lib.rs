@@ -204,7 +204,7 @@ async fn run_with_key(
     let (mut hub, HubChannels { updates, map }) = Hub::new(mesh, hub_network, metrics, identity.copied_key());
     let MapChannels { metrics: blocks, clock_requests, cluster, peers } = map;
     hub.first_facts = config.probes.as_ref().map(|it| hub::FirstFacts::of(it.sources())).unwrap_or_default();
-    let flows_to_mark = hub.flows_to_mark.clone();
+    let (flows_to_mark, faults) = (hub.flows_to_mark.clone(), hub.faults.subscribe());
     let mut tasks = JoinSet::new();
     // The hub has its own thread, so that a burst of facts does not delay HTTP requests. It also has its own timers. Otherwise
     // each timer would wake two threads.
@@ -250,6 +250,7 @@ async fn run_with_key(
             own: peer.clone(),
             cluster: cluster.clone(),
             signals: signals.clone(),
+            faults,
             relations: stores.relations.clone(),
             state_dir,
             updates: updates.clone(),

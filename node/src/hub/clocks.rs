@@ -43,6 +43,8 @@ pub(super) struct MeshClocks {
     /// Since when `waiting` is not empty.
     waiting_since: Time,
     problems: Vec<(WrongClock, String)>,
+    /// Whether our clock differs from those of most other hosts. With only two hosts, this is true for both.
+    pub(super) differs_from_most: bool,
     /// The logged problems, each with the time when it last existed.
     logged: BTreeMap<WrongClock, Time>,
 }
@@ -66,6 +68,7 @@ impl MeshClocks {
             waiting: BTreeSet::new(),
             waiting_since: Time::ZERO,
             problems: Vec::new(),
+            differs_from_most: false,
             logged: BTreeMap::new(),
         };
         (clocks, ClockRequests { hosts, results: sender })
@@ -153,7 +156,9 @@ impl MeshClocks {
             let measured = watched.clock.measurement()?;
             Some((host, cluster.host(host)?.graph.name(), measured))
         });
-        self.problems = wrong_clocks(measured, live.count());
+        let others = live.count();
+        self.differs_from_most = 2 * measured.clone().filter(|(.., clock)| clock.is_wrong()).count() > others;
+        self.problems = wrong_clocks(measured, others);
         for (subject, text) in &self.problems {
             if self.logged.insert(subject.clone(), now).is_none() {
                 warn!("{text}");

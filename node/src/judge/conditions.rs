@@ -8,6 +8,7 @@ use std::hash::Hash;
 use std::time::Duration;
 
 use probe::signals::{Holder, Signal};
+use topology::model::clock_offset::OFFSET_MAX_MS;
 use topology::model::fact::{
     Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Limit, Party, SymptomKind,
 };
@@ -15,7 +16,7 @@ use topology::model::graph::HostGraph;
 use topology::model::workload::{Orchestrator, Workload, WorkloadKind, pod_uid, service_name};
 use topology::{ContainerId, Timestamp};
 
-use super::{Moment, RECENT, SUSTAINED, Serials, Verdict};
+use super::{HostFaults, Moment, RECENT, SUSTAINED, Serials, Verdict};
 
 /// Time for which a state must last. Such a symptom is never critical by itself.
 const STATE_HOLD: Duration = Duration::from_secs(6);
@@ -86,11 +87,13 @@ impl Conditions {
         now: Moment,
         graph: &HostGraph,
         signals: Vec<Signal>,
+        faults: HostFaults,
         serials: &mut Serials,
     ) -> Vec<Verdict> {
         signals.into_iter().for_each(|signal| self.take_signal(signal, graph, now));
         self.take_states(graph, now);
         self.take_kills(graph, now);
+        self.take_faults(faults, graph, now);
         self.conditions.retain(|(_, topic), it| match topic {
             Topic::State(_) => it.bad_at == now.uptime,
             Topic::Limit(..) | Topic::Frozen => now.uptime - it.bad_at <= SAMPLE_GRACE,
@@ -186,6 +189,21 @@ impl Conditions {
                 let key = (Party { container: None, ..subject.clone() }, Topic::State("crash loop"));
                 self.note(key, subject, SymptomKind::CrashLoop(exit), since, now);
             }
+        }
+    }
+
+    fn take_faults(&mut self, faults: HostFaults, graph: &HostGraph, now: Moment) {
+        let key = |topic| (Party::of_host(graph), Topic::State(topic));
+        // A time from before a step of the clock can be days off, so the condition begins again.
+        let has_stepped = |Condition { since, .. }: &Condition| {
+            let expected = since.at.0.saturating_add((now.uptime - since.uptime).as_millis() as u64);
+            expected.abs_diff(now.at.0) > OFFSET_MAX_MS
+        };
+        if faults.has_wrong_clock && !self.conditions.get(&key("clock")).is_some_and(has_stepped) {
+            self.note(key("clock"), Party::of_host(graph), SymptomKind::WrongClock, now, now);
+        }
+        if faults.loses_large_packets {
+            self.note(key("packets"), Party::of_host(graph), SymptomKind::LargePacketsLost, now, now);
         }
     }
 

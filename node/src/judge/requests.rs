@@ -43,6 +43,9 @@ const NOTABLE_PERCENT: u64 = 5;
 /// A request is slow if it takes five times as long as 95 % of the usual ones, and at least this many microseconds longer.
 const SLOWER_MICROS: u64 = 250_000;
 
+/// The timeout of a long poll is at least this many microseconds.
+const POLL_MICROS: u64 = 5_000_000;
+
 /// The weight of the past is halved after this time.
 const HALF_LIFE: Duration = Duration::from_mins(30);
 
@@ -76,6 +79,8 @@ struct Call {
     other_host: Option<HostId>,
     /// Whether the client may be the consumer of a queue, which waits on purpose. Only its effects can make such a call critical.
     may_poll: bool,
+    /// Whether the protocol has no long polls.
+    never_polls: bool,
     halved_at: Duration,
     used_at: Duration,
     replicas: BTreeMap<Party, Replica>,
@@ -100,12 +105,29 @@ struct Replica {
 #[derive(Debug)]
 struct Trouble {
     since: Moment,
-    /// The serial, whether the change is gross, and what is worse.
-    verdict: Option<(u32, bool, Worse)>,
+    /// With its serial.
+    verdict: Option<(u32, Finding)>,
     /// In the last round.
-    was_gross: bool,
-    /// Since then, the change is gross although the verdict is not, or the reverse.
+    level: Level,
+    /// Since then, the level differs from that of the verdict.
     differs_since: Option<Moment>,
+}
+
+/// A difference between the recent requests and the usual ones.
+#[derive(Clone, Copy, Debug)]
+struct Finding {
+    level: Level,
+    /// See [`Degradation::makes_wait`].
+    makes_wait: bool,
+    worse: Worse,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Level {
+    Notable,
+    /// The change is gross, but long polls that have become idle would look the same.
+    MayBeIdle,
+    Gross,
 }
 
 #[derive(Debug, Default)]
@@ -145,12 +167,12 @@ impl Requests {
                 call.judge(now.uptime, hold, &host.graph, serials);
             }
             for (party, replica) in &call.replicas {
-                let Some(Trouble { since, verdict: Some((serial, is_gross, worse)), .. }) = replica.trouble else {
+                let Some(Trouble { since, verdict: Some((serial, finding)), .. }) = replica.trouble else {
                     continue;
                 };
                 let server =
                     (!is_server).then(|| Party { host: call.other_host.clone(), ..Party::outside(server.clone()) });
-                let is_gross = is_gross && !call.may_poll;
+                let is_gross = finding.level == Level::Gross && !call.may_poll;
                 let has_good_replica = is_server && !is_gone(party, &host.graph) && call.replicas.iter().any(is_good);
                 let is_from_start = since.uptime.saturating_sub(replica.began_at) < RECOVERY;
                 let degradation = Degradation {
@@ -158,9 +180,10 @@ impl Requests {
                     server,
                     port: key.port,
                     is_gross,
+                    makes_wait: finding.makes_wait,
                     is_from_start,
                     has_good_replica,
-                    worse,
+                    worse: finding.worse,
                 };
                 verdicts.push(Verdict {
                     subject: party.clone(),
@@ -204,6 +227,8 @@ impl Requests {
                 let call = self.calls.entry(key).or_insert_with(|| Call { halved_at: now.uptime, ..Call::default() });
                 let is_outside = direction == Direction::Outgoing && other_host.is_none();
                 call.may_poll = protocol == RequestProtocol::Other || protocol == RequestProtocol::Tls && is_outside;
+                call.never_polls =
+                    matches!(protocol, RequestProtocol::Postgres | RequestProtocol::Mysql | RequestProtocol::Dns);
                 (call.used_at, call.other_host) = (now.uptime, other_host);
                 let new = || Replica { began_at: now.uptime, ..Replica::default() };
                 call.replicas.entry(own).or_insert_with(new).recent.push_back((now, counts));
@@ -229,7 +254,8 @@ impl Call {
             } else {
                 Usual { counts: others(), time: WINDOW }
             };
-            replica.judge(now, &sums[position], &usual, hold, serials);
+            let polls_max = if self.never_polls { 0 } else { usual.idle_polls_max(sums.len()) };
+            replica.judge(now, &sums[position], (&usual, polls_max), hold, serials);
             let window_max = if is_gone(party, graph) { WINDOW } else { WINDOW_MAX };
             let mut left = sums[position].requests();
             let mut is_old = |(at, counts): &mut (Moment, RequestCounts)| {
@@ -250,40 +276,64 @@ impl Call {
     }
 }
 
+impl Usual {
+    /// Maximum number of idle long polls that one of the replicas gets in a window. The client of a long poll waits for each request,
+    /// so fast requests become much fewer when it is idle. The requests to a server that hangs often keep coming.
+    fn idle_polls_max(&self, replicas: usize) -> u64 {
+        if self.counts.latency.percentile(95).is_none_or(|most| most > POLL_MICROS / 5) {
+            return u64::MAX;
+        }
+        let usual = self.counts.requests() * WINDOW.as_secs() / self.time.as_secs().max(1) / replicas as u64;
+        // A worker with long jobs polls more often when it is idle, but less than once a second.
+        (usual * GROSS_PERCENT / 100).max(WINDOW.as_secs())
+    }
+}
+
 impl Replica {
-    fn judge(&mut self, now: Duration, recent: &RequestCounts, usual: &Usual, hold: Duration, serials: &mut Serials) {
+    fn judge(
+        &mut self,
+        now: Duration,
+        recent: &RequestCounts,
+        (usual, polls_max): (&Usual, u64),
+        hold: Duration,
+        serials: &mut Serials,
+    ) {
         let window = self.recent.front().map_or(WINDOW, |(at, _)| WINDOW.max(now - at.uptime));
-        let found = compare(recent, window, usual).filter(|_| usual.counts.requests() >= PAST_MIN);
+        let found = compare(recent, window, usual, polls_max).filter(|_| usual.counts.requests() >= PAST_MIN);
         let last = sum(self.recent.iter().filter(|(at, _)| now - at.uptime < RECOVERY).map(|(_, it)| it));
         let bad = |counts: &RequestCounts, worse| match worse {
             Worse::Errors(..) => counts.failures(),
             Worse::Latency(..) => slow(counts, usual),
         };
         let has_recovered =
-            |&(is_gross, worse): &(bool, Worse)| is_gross && last.requests() >= BAD_MIN && bad(&last, worse) == 0;
-        let Some((is_gross, worse)) = found.filter(|found| !has_recovered(found)) else {
+            |it: &Finding| it.level != Level::Notable && last.requests() >= BAD_MIN && bad(&last, it.worse) == 0;
+        let Some(found @ Finding { worse, .. }) = found.filter(|found| !has_recovered(found)) else {
             if self.trouble.take().is_some() {
                 self.recent.clear();
             }
             return;
         };
-        let percent = if is_gross { GROSS_PERCENT } else { NOTABLE_PERCENT };
+        let percent = if found.level == Level::Notable { NOTABLE_PERCENT } else { GROSS_PERCENT };
         let is_bad = |counts: &RequestCounts| bad(counts, worse) * 100 >= (counts.requests() * percent).max(1);
         let mut bad_rounds = self.recent.iter().filter(|(_, counts)| is_bad(counts)).map(|(at, _)| *at);
         let Some(first) = bad_rounds.next() else { return };
         let last = bad_rounds.next_back().unwrap_or(first);
-        let Trouble { since, verdict, was_gross, differs_since } = self.trouble.get_or_insert(Trouble {
+        let Trouble { since, verdict, level, differs_since } = self.trouble.get_or_insert(Trouble {
             since: first,
             verdict: None,
-            was_gross: false,
+            level: Level::Notable,
             differs_since: Some(first),
         });
-        if std::mem::replace(was_gross, is_gross) != is_gross {
-            *differs_since = Some(if is_gross { first } else { last });
+        match (std::mem::replace(level, found.level), found.level) {
+            (old, new) if old == new => {}
+            (Level::Notable, _) => *differs_since = Some(first),
+            // A rate near the limit of polls must not delay the first verdict for ever.
+            (_, Level::MayBeIdle | Level::Gross) if verdict.is_none() => {}
+            _ => *differs_since = Some(last),
         }
-        differs_since.take_if(|_| verdict.is_some_and(|(_, has_gross, _)| has_gross == is_gross));
+        differs_since.take_if(|_| verdict.is_some_and(|(_, it)| it.level == found.level));
         if let Some(began) = differs_since.take_if(|began| last.uptime.saturating_sub(began.uptime) >= hold) {
-            (*since, *verdict) = (began, Some((serials.next(), is_gross, worse)));
+            (*since, *verdict) = (began, Some((serials.next(), found)));
         }
     }
 }
@@ -307,8 +357,8 @@ fn slow(counts: &RequestCounts, usual: &Usual) -> u64 {
         .map_or(0, |most| counts.latency.count_from((5 * most).max(most + SLOWER_MICROS)))
 }
 
-/// What is worse than usual, and whether the change is gross.
-fn compare(recent: &RequestCounts, window: Duration, usual: &Usual) -> Option<(bool, Worse)> {
+/// Finds the figure that is worse than usual. Up to `polls_max` bad requests can be idle long polls.
+fn compare(recent: &RequestCounts, window: Duration, usual: &Usual, polls_max: u64) -> Option<Finding> {
     let percent = |count: u64, of: &RequestCounts| count * 100 / of.requests().max(1);
     let (errors, usual_errors) = (percent(recent.failures(), recent), percent(usual.counts.failures(), &usual.counts));
     let has_errors =
@@ -317,11 +367,15 @@ fn compare(recent: &RequestCounts, window: Duration, usual: &Usual) -> Option<(b
     let usual_slow = slow(&usual.counts, usual) * window.as_secs() / usual.time.as_secs().max(1);
     let slow = slow(recent, usual);
     let by_errors = Worse::Errors(errors as u8, usual_errors as u8);
-    if has_errors(GROSS_PERCENT) {
-        Some((true, by_errors))
+    let waits = slow + u64::from(recent.unanswered);
+    let gross = |has_timed_out: bool| if has_timed_out && waits <= polls_max { Level::MayBeIdle } else { Level::Gross };
+    let (level, worse) = if has_errors(GROSS_PERCENT) {
+        (gross(recent.unanswered > recent.server_errors), by_errors)
     } else if slow >= BAD_MIN.max(2 * usual_slow) && percent(slow, recent) >= GROSS_PERCENT {
-        Some((true, Worse::Latency(recent.latency.percentile(95)?, usual.counts.latency.percentile(95)?)))
+        let most = recent.latency.percentile(95)?;
+        (gross(most >= POLL_MICROS), Worse::Latency(most, usual.counts.latency.percentile(95)?))
     } else {
-        has_errors(NOTABLE_PERCENT).then_some((false, by_errors))
-    }
+        has_errors(NOTABLE_PERCENT).then_some((Level::Notable, by_errors))?
+    };
+    Some(Finding { level, makes_wait: percent(waits, recent) >= GROSS_PERCENT, worse })
 }

@@ -641,3 +641,120 @@ fn a_server_that_hangs_is_found_although_few_requests_end() {
     shop.pass(50);
     assert_eq!(shop.lines(), ["Critical api failing [web]"]);
 }
+
+/// A client sends a number of HTTP requests to the payment service in a period of seconds. Each gets its response after a time
+/// in milliseconds, or the client gives up.
+#[derive(Clone, Copy, Debug)]
+struct Load(u32, u64, Option<u64>);
+
+impl Shop {
+    /// Both ends count the requests of the API to the payment service. The other signals go on.
+    fn call_payment(&mut self, Load(count, period, millis): Load, seconds: u64) {
+        let counts = match millis {
+            Some(millis) => {
+                let latency = Histogram::of([(1000 * millis, count)]);
+                RequestCounts { responses: count, checked: count, latency, ..RequestCounts::default() }
+            }
+            None => RequestCounts { unanswered: count, ..RequestCounts::default() },
+        };
+        let others = self.signals.len();
+        for _ in 0..seconds / period {
+            self.pass(period - 2);
+            for (end, direction, flow) in [(API, Direction::Outgoing, Some(4)), (PAYMENT, Direction::Incoming, None)] {
+                let (owner, netns, protocol) = (FlowOwner::Process(end.process()), end.netns(), RequestProtocol::Http);
+                let counts = counts.clone();
+                self.signals
+                    .push((end.0, Signal::Requests { owner, netns, direction, port: 80, protocol, flow, counts }));
+            }
+            self.pass(2);
+            self.signals.truncate(others);
+        }
+    }
+}
+
+#[test]
+fn a_long_poll_that_becomes_idle_is_never_critical() {
+    // The load while events flow, and while the polls wait for their timeout.
+    let cases = [
+        (Load(10, 2, Some(5)), Load(1, 20, Some(20_000))),
+        (Load(10, 2, Some(5)), Load(1, 30, None)),
+        (Load(10, 2, Some(5)), Load(1, 10, None)),
+        // 100 consumers.
+        (Load(2000, 2, Some(5)), Load(100, 20, Some(20_000))),
+        (Load(2000, 2, Some(5)), Load(10, 2, None)),
+        // Four workers whose jobs take longer than the timeout.
+        (Load(4, 30, Some(5)), Load(4, 20, Some(20_000))),
+        // 200 browsers that get rare events.
+        (Load(40, 2, Some(10_000)), Load(20, 2, None)),
+    ];
+    let is_critical = |(busy, idle): &(Load, Load)| {
+        let mut shop = Shop::new();
+        for (load, seconds) in [(busy, 420), (idle, 240), (busy, 60), (idle, 240)] {
+            shop.call_payment(*load, seconds);
+        }
+        shop.was_critical
+    };
+    assert_eq!(format!("{:?}", Vec::from_iter(cases.into_iter().filter(is_critical))), "[]");
+}
+
+#[test]
+fn long_waits_are_critical_if_they_cannot_be_long_polls() {
+    const RARE: Load = Load(1, 4, None);
+    let cases: [(Load, Incident, &[&str]); 8] = [
+        (RARE, |_| {}, &["Warning payment failing [api]"]),
+        // The clients do not wait for each other.
+        (Load(4, 2, None), |_| {}, &["Critical payment failing [api]"]),
+        (Load(4, 2, Some(20_000)), |_| {}, &["Critical payment slow [api]"]),
+        // No long poll has such a short timeout.
+        (Load(1, 2, Some(2000)), |_| {}, &["Critical payment slow [api]"]),
+        (RARE, |it| it.signals.push(("b", Signal::Frozen(PAYMENT.process()))), &["Critical payment frozen [api]"]),
+        (RARE, |it| it.use_up(PAYMENT, Limit::Cpu, 90), &["Critical payment throttled [api]"]),
+        // The API fails after it has waited, or for its own reasons.
+        (RARE, |it| it.serve(API, 4, 3_000_000), &["Critical payment failing [api web]"]),
+        (RARE, |it| it.serve(API, 4, 2000), &["Critical api failing [web]", "Warning payment failing [api]"]),
+    ];
+    for (number, (load, incident, want)) in cases.into_iter().enumerate() {
+        let mut shop = Shop::new();
+        shop.serve(API, 0, 2000);
+        shop.call_payment(Load(4, 2, Some(5)), 120);
+        shop.signals.clear();
+        incident(&mut shop);
+        shop.call_payment(load, 80);
+        assert_eq!(shop.lines(), want, "case {number}");
+    }
+}
+
+#[test]
+fn errors_after_idle_long_polls_are_critical_only_if_they_last() {
+    let mut shop = Shop::new();
+    for (errors, period, seconds, want) in
+        [(0, 2, 120, false), (0, 30, 300, false), (4, 2, 20, false), (4, 2, 40, true)]
+    {
+        for _ in 0..seconds / period {
+            shop.signals.clear();
+            shop.pass(period - 2);
+            shop.serve(API, errors, if period == 2 { 2000 } else { 30_000_000 });
+            shop.pass(2);
+        }
+        assert_eq!(shop.was_critical, want, "{errors} errors for {seconds} s");
+    }
+}
+
+#[test]
+fn a_fault_of_a_host_is_a_warning_while_it_lasts() {
+    let mut shop = Shop::new();
+    let steps = [
+        (HostFaults { has_wrong_clock: true, loses_large_packets: false }, "Warning b wrong-clock []"),
+        (HostFaults { has_wrong_clock: false, loses_large_packets: true }, "Warning b large-packets-lost []"),
+        (HostFaults::default(), ""),
+    ];
+    for (faults, want) in steps {
+        shop.judges.get_mut("b").unwrap().faults = faults;
+        shop.pass(10);
+        // NTP sets the clock.
+        shop.now.at.0 -= 3_600_000;
+        shop.pass(10);
+        assert_eq!(shop.lines().concat(), want);
+        assert!(!faults.has_wrong_clock || shop.problems()[0].since <= shop.now.at);
+    }
+}

@@ -197,7 +197,9 @@ impl DirectNetwork {
         status.problems.extend(self.problems());
         status.problems.extend(self.refusals.problems());
         status.problems.extend(self.has_overlap.then(|| OVERLAP.to_owned()));
-        status.problems.extend(self.paths.packet_loss().map(|loss| loss.to_string()));
+        let loss = self.paths.packet_loss();
+        status.faults.loses_large_packets = loss.is_some();
+        status.problems.extend(loss.map(|loss| loss.to_string()));
         status.discovery = self.status.borrow().clone();
     }
 

@@ -7,6 +7,8 @@ use gossip::Backlog;
 use gossip::mesh::ReachedLimit;
 use gossip_net::discovery::DiscoveryStatus;
 
+use crate::judge::HostFaults;
+
 /// The parts of the report that do not come from the mesh itself.
 #[derive(Debug, Default)]
 pub(crate) struct LocalMeshStatus {
@@ -16,6 +18,7 @@ pub(crate) struct LocalMeshStatus {
     pub(crate) listen: Vec<SocketAddr>,
     /// Problems that a person must solve.
     pub(crate) problems: Vec<String>,
+    pub(crate) faults: HostFaults,
     /// The service that this peer uses.
     pub(crate) service: Option<ServiceReport>,
     pub(crate) discovery: DiscoveryStatus,

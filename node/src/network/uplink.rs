@@ -24,6 +24,7 @@ impl UplinkWatch {
         let connected = matches!(*uplink, UplinkStatus::Connected { .. });
         status.service = Some(ServiceReport { url: self.url.to_string(), connected });
         status.problems.extend(problem(&uplink));
+        status.faults.has_wrong_clock = matches!(*uplink, UplinkStatus::Connected { clock_ahead: Some(_) });
     }
 }
 

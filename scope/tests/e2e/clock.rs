@@ -59,7 +59,10 @@ fn a_wrong_clock_is_reported_once_until_it_is_corrected_and_uptimes_stay_right()
         for (api, (clock, subject)) in mesh.apis().iter().zip([(0, "beta"), (ahead, "this host"), (0, "beta")]) {
             wait_for(&format!("an offset of {ahead} s at {}", api.address()), REPORT_BOUND, || {
                 ["alpha", "beta"].iter().try_for_each(|host| check_host(api, clock, host))?;
-                check_report(api, (ahead != 0).then_some((subject, text)), ahead - clock)
+                check_report(api, (ahead != 0).then_some((subject, text)), ahead - clock)?;
+                let problems = api.json("/api/problems")?["problems"].take();
+                let clocks = problems.as_array().into_iter().flatten().filter(|it| it["kind"] == "wrong-clock");
+                ensure(clocks.map(|it| &it["subject"]).eq((ahead != 0).then_some("beta")), || problems.to_string())
             });
         }
     }

@@ -15,6 +15,8 @@ use testkit::peers::peer::{Peer, run};
 use testkit::process::Process;
 use testkit::wait::{ensure, wait_for};
 
+use crate::queries::wait_line;
+
 /// Longest wait for a link to fall silent, or for the next check of a path, on a busy machine.
 const NOTICE_BOUND: Duration = Duration::from_secs(90);
 
@@ -39,6 +41,7 @@ fn peers_work_on_a_path_that_loses_large_packets_and_report_it_until_it_is_repai
     }
     let status = run(&mesh.hosts[0], "status", &[]);
     assert!(String::from_utf8_lossy(&status.stdout).contains(MESSAGE), "{status:?}");
+    wait_line(&mesh.hosts[0], "problems", &[], &["WARNING", "beta loses large packets"]);
 
     mesh.hosts.iter().for_each(Host::remove_firewall);
     for peer in &mesh.peers {

@@ -162,7 +162,7 @@ pub(crate) fn label(node: &Node) -> (String, String) {
 
 fn labels(node: &Node) -> Labels {
     match &node.subject {
-        NodeSubject::Host { peer, host } => of_host(peer, host),
+        NodeSubject::Host { peer, host, .. } => of_host(peer, host),
         NodeSubject::Process { host, process, container, .. } => of_process(host, process, container.as_deref()),
         NodeSubject::Container { host, container, .. } => of_container(host, container),
         NodeSubject::Group { members, .. } => of_group(&node.id, *members),

@@ -128,7 +128,7 @@ fn host_id(peer: &HostId) -> String {
 
 fn take_hosts(cluster: &Cluster, now: Timestamp, put: &mut dyn FnMut(ReportNode)) {
     for (peer, entry) in cluster.hosts() {
-        let subject = NodeSubject::Host { peer: peer.clone(), host: entry.graph.host.clone() };
+        let subject = NodeSubject::Host { peer: peer.clone(), host: entry.graph.host.clone(), troubles: Vec::new() };
         put(ReportNode::of(NodeId::Host(peer.clone()), subject, "host", entry, cluster, now));
     }
 }

@@ -35,6 +35,8 @@ struct Case {
     best_since: Timestamp,
     /// The beginning of the first critical finding.
     critical_since: Option<Timestamp>,
+    /// Whether many of its requests are slow or get no response.
+    makes_wait: bool,
     evidence: Vec<String>,
     parties: BTreeSet<Party>,
     edges: BTreeSet<ProblemEdge>,
@@ -60,14 +62,15 @@ impl<'a> Cases<'a> {
         let all: Vec<_> = all.map(|(host, symptom)| (host, objects::qualified_symptom(cluster, symptom))).collect();
         let symptoms = || all.iter().map(|(host, symptom)| (*host, &**symptom));
         cases.add_troubles();
-        let mut of_clients = Vec::new();
+        let (mut of_servers, mut of_clients) = (Vec::new(), Vec::new());
         for (host, symptom) in symptoms().filter(|(_, symptom)| !matches!(symptom.kind, SymptomKind::Failing(_))) {
             match &symptom.kind {
                 SymptomKind::Degraded(it) if it.server.is_some() => of_clients.push((host, symptom, it)),
-                SymptomKind::Degraded(it) => cases.add_degraded(host, symptom, it),
+                SymptomKind::Degraded(it) => of_servers.push((host, symptom, it)),
                 _ => cases.add_own(host, symptom),
             }
         }
+        of_servers.into_iter().for_each(|(host, symptom, it)| cases.add_degraded(host, symptom, it));
         // A server knows more than its clients: which replica it is, and what has changed.
         of_clients.retain(|(.., it)| it.server.as_ref().is_some_and(|server| !cases.is_explained(server)));
         of_clients.into_iter().for_each(|(host, symptom, it)| cases.add_degraded(host, symptom, it));
@@ -125,8 +128,17 @@ impl<'a> Cases<'a> {
     /// Adds a finding, and returns the case of its subject.
     fn add(&mut self, subject: &str, rule: Rule, since: Timestamp) -> &mut Case {
         let case = self.cases.entry(subject.to_owned()).or_insert_with(|| {
-            let (evidence, parties, edges, affected) = Default::default();
-            Case { best: rule.clone(), best_since: since, critical_since: None, evidence, parties, edges, affected }
+            let (critical_since, makes_wait, evidence, parties, edges, affected) = Default::default();
+            Case {
+                best: rule.clone(),
+                best_since: since,
+                critical_since,
+                makes_wait,
+                evidence,
+                parties,
+                edges,
+                affected,
+            }
         });
         // A crash loop says more than its newest crash.
         if (rule.weight, !rule.harms_clients, since) < (case.best.weight, !case.best.harms_clients, case.best_since) {
@@ -161,7 +173,8 @@ impl<'a> Cases<'a> {
 
     /// Blames the server of requests that have become worse. [`Self::follow_dependencies`] then finds the last such server.
     fn add_degraded(&mut self, host: &HostEntry, symptom: &Symptom, degradation: &Degradation) {
-        let Degradation { client, server, port, is_gross, is_from_start, has_good_replica, worse } = degradation;
+        let Degradation { client, server, port, is_gross, makes_wait, is_from_start, has_good_replica, worse } =
+            degradation;
         let party = server.clone().unwrap_or_else(|| own_party(host, symptom));
         let (mut rule, since) = (rules::of_symptom(&symptom.kind, None), host.clock.ours(symptom.since));
         let mut text = format!("{} on port {port}", sentence(host, &party, self.container_of(&party), &rule));
@@ -179,7 +192,11 @@ impl<'a> Cases<'a> {
             rule.predicate += ", but not on all replicas";
         }
         let case = self.add(&party.name, rule, since);
-        case.note_harm(*is_gross, since);
+        // A server that does not run has no long polls.
+        let is_halted = [rules::FROZEN, rules::PAUSED].contains(&case.best.kind);
+        case.note_harm(*is_gross || *makes_wait && is_halted, since);
+        // Older peers do not set the field.
+        case.makes_wait |= *makes_wait || matches!(worse, Worse::Latency(..));
         case.note(text);
         case.note_change(&party, change);
         case.affected.extend((!client.is_empty()).then(|| client.clone()));
@@ -365,9 +382,8 @@ impl<'a> Cases<'a> {
             let explains = |cause: &&mut Case| {
                 let (Timestamp(first), Timestamp(then)) = (cause.since(), effect.since());
                 let period = first.saturating_sub(EFFECT_EARLIER_MS)..=first.saturating_add(EFFECT_LATER_MS);
-                let is_slow = |case: &Case| case.best.kind == rules::SLOW;
                 let harms = cause.critical_since.is_some()
-                    || is_slow(cause) && is_slow(&effect) && effect.critical_since.is_some();
+                    || cause.makes_wait && effect.makes_wait && effect.critical_since.is_some();
                 harms && cause.affected.contains(&name) && period.contains(&then)
             };
             match self.cases.values_mut().filter(explains).min_by_key(|cause| (cause.best.weight, cause.since())) {

@@ -1,5 +1,6 @@
 //! The table of rules: the words and the weight of each kind of finding.
 
+use crate::model::clock_offset::ADVICE;
 use crate::model::fact::{
     Container, ContainerExit, Degradation, ExitCause, FailingEdge, Failure, Limit, SymptomKind, Trouble, TroubleKind,
     Worse,
@@ -33,8 +34,9 @@ pub(super) struct Rule {
     pub(super) predicate: String,
 }
 
-/// The kind of a problem of latency.
-pub(super) const SLOW: &str = "slow";
+/// The kinds of a server that has its sockets, but does not run.
+pub(super) const FROZEN: &str = "frozen";
+pub(super) const PAUSED: &str = "paused";
 
 const HARMS: bool = true;
 const MAY_HARM: bool = false;
@@ -58,9 +60,18 @@ pub(super) fn of_symptom(symptom: &SymptomKind, container: Option<&Container>) -
             rule("oom-kills", Cause, HARMS, format!("loses processes again and again: {}", out_of_memory(container)))
         }
         SymptomKind::Degraded(degradation) => of_requests(degradation),
-        SymptomKind::Frozen => rule("frozen", Cause, MAY_HARM, "is frozen by a signal such as SIGSTOP"),
-        SymptomKind::Paused => rule("paused", Cause, MAY_HARM, "is paused"),
+        SymptomKind::Frozen => rule(FROZEN, Cause, MAY_HARM, "is frozen by a signal such as SIGSTOP"),
+        SymptomKind::Paused => rule(PAUSED, Cause, MAY_HARM, "is paused"),
         SymptomKind::Unhealthy => rule("unhealthy", Sign, MAY_HARM, "fails its health check"),
+        SymptomKind::WrongClock => {
+            rule("wrong-clock", Harmless, MAY_HARM, format!("has a clock that differs from the others: {ADVICE}"))
+        }
+        SymptomKind::LargePacketsLost => rule(
+            "large-packets-lost",
+            Harmless,
+            MAY_HARM,
+            "loses large packets on the way to another host: check the MTU",
+        ),
         SymptomKind::Exhausted { limit, object, max } => of_limit(*limit, object, *max),
         SymptomKind::Failing(edge) if edge.lost.is_empty() => {
             rule("failing-destination", Harmless, MAY_HARM, of_client(edge))
@@ -93,7 +104,7 @@ fn of_requests(Degradation { worse, is_gross, .. }: &Degradation) -> Rule {
     let (kind, predicate) = match *worse {
         Worse::Errors(percent, _) => ("failing", format!("fails {percent} % of requests")),
         Worse::Latency(now, usual) => {
-            (SLOW, format!("responds slowly: {} instead of {} (p95)", latency(now), latency(usual)))
+            ("slow", format!("responds slowly: {} instead of {} (p95)", latency(now), latency(usual)))
         }
     };
     rule(kind, Weight::Sign, *is_gross, predicate)

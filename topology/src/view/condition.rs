@@ -3,14 +3,15 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::Cluster;
-use crate::model::fact::{Container, ContainerHealth, ContainerState};
+use crate::model::fact::{Container, ContainerHealth, ContainerState, SymptomKind};
+use crate::model::graph::HostGraph;
 use crate::model::id::Timestamp;
 use crate::view::node::NodeSubject;
 
 /// Length of a clock tick in milliseconds. The kernel reports start times in hundredths of a second (`USER_HZ`, time(7)).
 const TICK_MS: u64 = 10;
 
-/// The reasons why a container needs attention. A process has the reasons of its container, and a collection those of its replicas.
+/// The reasons why a host or a container needs attention. A process has the reasons of its container, and a collection those of its replicas.
 pub fn troubles(subject: &NodeSubject) -> impl Iterator<Item = &'static str> {
     let mut troubles: Vec<&str> = match subject {
         NodeSubject::Container { container, .. } | NodeSubject::Process { container: Some(container), .. } => {
@@ -20,11 +21,21 @@ pub fn troubles(subject: &NodeSubject) -> impl Iterator<Item = &'static str> {
             let containers = collection.replicas.iter().filter(|it| it.is_active()).flat_map(|it| &it.containers);
             containers.flat_map(|it| of_container(it)).chain(collection.troubles().map(|it| it.kind.words())).collect()
         }
+        NodeSubject::Host { troubles, .. } => troubles.clone(),
         _ => Vec::new(),
     };
     let mut known = BTreeSet::new();
     troubles.retain(|trouble| known.insert(*trouble));
     troubles.into_iter()
+}
+
+pub(super) fn of_host(graph: &HostGraph) -> Vec<&'static str> {
+    let troubles = graph.symptoms.values().filter_map(|symptom| match symptom.kind {
+        SymptomKind::WrongClock => Some("wrong clock"),
+        SymptomKind::LargePacketsLost => Some("large packets lost"),
+        _ => None,
+    });
+    troubles.collect()
 }
 
 fn of_container(container: &Container) -> impl Iterator<Item = &'static str> {

@@ -226,6 +226,8 @@ pub enum NodeSubject {
         peer: HostId,
         /// Its facts.
         host: Arc<Host>,
+        /// The reasons why it needs attention.
+        troubles: Vec<&'static str>,
     },
     /// A process.
     Process {

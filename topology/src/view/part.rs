@@ -240,7 +240,8 @@ impl<'a> PartBuilder<'a> {
     }
 
     fn take_host(&mut self, graph: &HostGraph) {
-        let subject = NodeSubject::Host { peer: graph.peer.clone(), host: graph.host.clone() };
+        let troubles = super::condition::of_host(graph);
+        let subject = NodeSubject::Host { peer: graph.peer.clone(), host: graph.host.clone(), troubles };
         self.part.know(NodeId::Host(graph.peer.clone()), subject);
     }
 

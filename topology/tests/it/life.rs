@@ -5,9 +5,10 @@ use topology::cluster::ClusterWriter;
 use topology::describe::detail::Detail;
 use topology::describe::summary::Summary;
 use topology::export::report::report;
-use topology::model::fact::{Container, ContainerState, Fact, Host};
+use topology::model::fact::{Container, ContainerState, Fact, Host, Party, Symptom, SymptomKind};
 use topology::model::graph::FactChange;
 use topology::model::metrics::{ContainerMetrics, HostMetrics, MetricBlock};
+use topology::view::condition;
 use topology::{ClockOffset, Cluster, FactKey, HostLiveness, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
 use crate::fixture::{NOW, container_id, peer, write};
@@ -217,6 +218,20 @@ fn a_new_clock_offset_updates_the_nodes_of_its_host() {
         let updated = view.update(&writer.cluster()).updated;
         assert_eq!(updated.iter().map(|node| node.id.clone()).collect::<Vec<_>>(), want, "{ahead_ms} ms ahead");
     }
+}
+
+#[test]
+fn a_fault_of_a_host_is_a_trouble_of_its_node() {
+    let mut writer = ClusterWriter::default();
+    write(&mut writer, PAIR);
+    let mut view = View::of(&writer.cluster(), ViewKind::Hosts, ViewOptions::default());
+    let (subject, kind) = (Party::outside("b".to_owned()), SymptomKind::WrongClock);
+    let (is_in_use, change, servers) = Default::default();
+    let symptom = Symptom { serial: 1, subject, kind, since: NOW, is_in_use, change, servers };
+    writer.apply(&peer("b"), [FactChange::put(Fact::Symptom(symptom))]);
+    let updated = view.update(&writer.cluster()).updated;
+    let troubles = updated.iter().flat_map(|node| condition::troubles(&node.subject));
+    assert_eq!(Vec::from_iter(troubles), ["wrong clock"]);
 }
 
 #[test]

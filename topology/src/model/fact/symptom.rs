@@ -94,6 +94,10 @@ pub enum SymptomKind {
     Paused,
     /// A signal such as `SIGSTOP` has stopped the main process or a server.
     Frozen,
+    /// The clock of the host differs from those of most other hosts, or from that of its hosted service.
+    WrongClock,
+    /// Large packets are lost between the host and another one.
+    LargePacketsLost,
 }
 
 /// The failing connections of a client to one destination, or its failing look-ups of one name.
@@ -133,6 +137,9 @@ pub struct Degradation {
     pub port: u16,
     /// Whether the change is so large that it harms the client.
     pub is_gross: bool,
+    /// Whether many requests are slow or get no response. Without [`Self::is_gross`], they can be long polls.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub makes_wait: bool,
     /// Whether the first requests of this replica were already bad.
     pub is_from_start: bool,
     /// Whether another replica on this host serves the same client well.
