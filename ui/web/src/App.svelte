@@ -124,7 +124,7 @@
     <main class:hides-map={mode !== "map"}>
       {#if mode === "table"}
         {#await import("./table/TablePane.svelte") then { default: TablePane }}
-          <TablePane {session} {theme} {map} {covered} nowMs={shownMs} />
+          <TablePane {session} {covered} nowMs={shownMs} />
         {:catch}
           <Outdated />
         {/await}
@@ -155,7 +155,7 @@
       {/if}
       {#if session.card}
         {#await import("./panels/DetailsPanel.svelte") then { default: DetailsPanel }}
-          <DetailsPanel {session} {account} {panes} nowMs={peerNowMs} {theme} {map} />
+          <DetailsPanel {session} {account} {panes} nowMs={peerNowMs} />
         {:catch}
           <Outdated />
         {/await}

@@ -12,7 +12,7 @@ import { parseProblems } from "../src/model/problems";
 import { parseTopologies, type NodeSummary } from "../src/model/protocol";
 import { SeriesTracker } from "../src/model/series";
 import { INITIAL, reduce, type State } from "../src/model/state";
-import { statusOf } from "../src/model/status";
+import { alertOf, statusOf } from "../src/model/status";
 import EdgeDetails from "../src/panels/EdgeDetails.svelte";
 import NodeDetails from "../src/panels/NodeDetails.svelte";
 import { overlayOf, withOverlay } from "../src/problems/on-map";
@@ -113,7 +113,7 @@ function marked(topologyId: string, problem: object, nodes: NodeSummary[]): stri
     return pseudo ? `${label}?${shape}` : label;
   };
   return [
-    ...[...all.values()].filter(({ troubles }) => troubles.length > 0).map(({ id }) => name(id)),
+    ...[...all.values()].filter(alertOf).map(({ id }) => name(id)),
     ...[...(overlay?.failures.keys() ?? [])].map((key) => endsOf(key).map(name).join(">")),
   ];
 }

@@ -4,6 +4,7 @@ import { endsOf } from "../src/model/change-marks";
 import { groupOf } from "../src/model/grouping";
 import { NO_PROBLEMS, parseProblems } from "../src/model/problems";
 import type { NodeSummary } from "../src/model/protocol";
+import { alertOf, alertText } from "../src/model/status";
 import { overlayOf, withOverlay } from "../src/problems/on-map";
 import { byId, node } from "./fixtures";
 
@@ -26,15 +27,16 @@ function problem(server: object, more: object = {}, client = party("api1")): obj
   return { id: "p", severity: "critical", kind: "out-of-memory", subject, parties: [server], edges, ...more };
 }
 
-/** The nodes in trouble and the failing edges. A placeholder has a `?`. */
+/** The nodes in trouble and the failing edges. A placeholder has a `?`, and a warning is in brackets. */
 function shown(raw: object, nodes: NodeSummary[], topologyId = "containers"): string[] {
   const overlay = overlayOf(parseProblems({ problems: [raw] }), topologyId, byId(nodes));
   const all = withOverlay(byId(nodes), overlay);
   const name = (id: string): string =>
     `${all.get(id)?.label ?? ""}${overlay?.placeholders.has(id) ? "?" : ""}`;
-  const troubled = [...all.values()].filter(({ troubles }) => troubles.length > 0);
+  const text = (one: NodeSummary): string =>
+    alertOf(one) === "warn" ? `(${alertText(one)})` : alertText(one);
   return [
-    ...troubled.map(({ id, troubles }) => `${name(id)}: ${troubles.join()}`),
+    ...[...all.values()].filter(alertOf).map((one) => `${name(one.id)}: ${text(one)}`),
     ...[...(overlay?.failures ?? [])].map(([key, reason]) => `${endsOf(key).map(name).join(">")}: ${reason}`),
   ];
 }
@@ -50,6 +52,12 @@ test.each([
   ["a hidden client", problem(DB), "web1", ["db?: out of memory"]],
   ["a warning without clients", problem(DB, { severity: "warning", edges: [] }), "api1", []],
   [
+    "a warning",
+    problem(DB, { severity: "warning", kind: "throttled", edges: [] }),
+    "api1 db1",
+    ["db1: (throttled)"],
+  ],
+  [
     "a server outside",
     problem(OUTSIDE, { kind: "refused" }),
     "api1",
@@ -63,6 +71,16 @@ test.each([
   ],
 ])("the map of containers shows %s", (_, raw, ids, expected) => {
   expect(shown(raw, ids.split(" ").map(container))).toEqual(expected);
+});
+
+test("slow requests mark the existing edges from the affected clients to the slow replica", () => {
+  const slow = problem(DB, { kind: "slow", edges: [], affected: ["shop/api", "shop/web"] });
+  const adjacency = ["db1;<container>", "db2;<container>"];
+  const clients = ["api1", "backup1"].map((id) => ({ ...container(id), adjacency }));
+  expect(shown(slow, [...clients, ...["web1", "db1", "db2"].map(container)])).toEqual([
+    "db1: slow",
+    "api1>db1: slow",
+  ]);
 });
 
 test("the other views show only what their nodes stand for", () => {

@@ -3,7 +3,6 @@ import { fit, reveal, toMap, toScreen, zoomAt, type Camera, type Viewport } from
 import { directCurve, distanceTo, endDirection, loopCurve, sample } from "../src/layout/curve";
 import { edgeKey, FOOT, NODE_RADIUS } from "../src/layout/geometry";
 import type { LayoutReply } from "../src/layout/messages";
-import { GroupColours } from "../src/scene/palette";
 import { glyphOf } from "../src/scene/glyphs";
 import { weightOfStyle } from "../src/scene/edge-style";
 import { buildDrawList, isDrawn } from "../src/scene/draw-list";
@@ -434,16 +433,6 @@ test("a known service has its own glyph, and an unknown one has an arrow", () =>
   expect(new Set(marks.map((mark) => JSON.stringify(mark))).size).toBe(icons.length);
   for (const [i, mark] of marks.entries())
     expect(mark.flat(2).every((at) => Math.abs(at) <= 1.01) && mark !== outside, icons[i]).toBe(true);
-});
-
-test("ranks keep their colours, and each gets its own while there are enough", () => {
-  const book = new GroupColours(7);
-  const first = ["nginx", "node", "redis", "postgres", "alpine", "mongo", "kafka"].map((rank) =>
-    book.indexOf(rank),
-  );
-  expect(new Set(first).size).toBe(7);
-  expect(book.indexOf("nginx")).toBe(first[0]);
-  expect(book.indexOf("another")).toBeLessThan(7);
 });
 
 test("every shape has an outline, and unknown shapes are circles", () => {

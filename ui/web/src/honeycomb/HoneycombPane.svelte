@@ -5,7 +5,7 @@
   import { groupOf, searchForGroup } from "../model/grouping";
   import { metricOf } from "../model/metrics";
   import type { NodeSummary } from "../model/protocol";
-  import { statusOf } from "../model/status";
+  import { alertOf, alertText, statusOf } from "../model/status";
   import { shortName } from "../model/short-name";
   import type { Session } from "../session";
   import { strings } from "../strings";
@@ -90,7 +90,7 @@
     return (
       node && {
         look: lookOf(node),
-        isInTrouble: node.troubles.length > 0,
+        alert: alertOf(node),
         isPale: session.marked?.has(id) === false,
         name: hasTexts ? shortName(node.label, block.group) : "",
         value: hasTexts ? valueOf(node) : "",
@@ -109,7 +109,7 @@
     return [
       node.label,
       metric ? `${metric.label}: ${valueOf(node) || words.noValue}` : words.states[stateOf(node)],
-      node.troubles.join(", "),
+      alertText(node),
       block.group === node.labelMinor ? subtitle : [block.group, subtitle].filter(Boolean).join(" · "),
       session.reasons?.get(id)?.join(", ") ?? "",
     ].filter((line) => line !== "");

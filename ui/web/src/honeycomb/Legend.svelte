@@ -3,6 +3,7 @@
   import { formatMetric } from "../model/format";
   import { metricOf } from "../model/metrics";
   import type { NodeSummary } from "../model/protocol";
+  import { alertOf } from "../model/status";
   import { stateOf, type CellState, type Look, type Looks } from "./looks";
   import type { Scale } from "./scale";
   import { combStrings as words } from "./strings";
@@ -30,7 +31,6 @@
       count: states.filter((one) => one === state).length,
     }));
   });
-  const troubled = $derived(nodes.filter(({ troubles }) => troubles.length > 0).length);
 
   function rangeOf(step: number): string {
     const [low, high] = [limits[step - 1], limits[step]];
@@ -60,15 +60,15 @@
       >{name} <b>{count}</b>
     </p>
   {/each}
-  <p>
-    <svg viewBox="-8 -8 16 16" aria-hidden="true"
-      ><path
-        class="warning"
-        fill-rule="evenodd"
-        d="M0-7l7.500 13h-15zM-.7-2.500v4.500h1.400v-4.500zM-.7 3v1.400h1.400V3z"
-      /></svg
-    >{words.states.trouble} <b>{troubled}</b>
-  </p>
+  {#each ["warn", "danger"] as const as alert (alert)}<p>
+      <svg viewBox="-8 -8 16 16" aria-hidden="true"
+        ><path
+          style:fill="var(--{alert})"
+          fill-rule="evenodd"
+          d="M0-7l7.500 13h-15zM-.7-2.500v4.500h1.400v-4.500zM-.7 3v1.400h1.400V3z"
+        /></svg
+      >{words.states[alert]} <b>{nodes.filter((node) => alertOf(node) === alert).length}</b>
+    </p>{/each}
 </div>
 
 <style>
@@ -109,10 +109,6 @@
 
   .hollow {
     stroke: var(--off);
-  }
-
-  .warning {
-    fill: var(--danger);
   }
 
   .scale {

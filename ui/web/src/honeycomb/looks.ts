@@ -1,6 +1,6 @@
 /** What a cell shows of its node. */
 import type { NodeSummary } from "../model/protocol";
-import { staleOf, statusOf } from "../model/status";
+import { alertOf, staleOf, statusOf } from "../model/status";
 import type { Palette, ThemeName } from "../scene/palette";
 
 /**
@@ -21,7 +21,7 @@ export interface Look {
   ink: string;
 }
 
-export type CellState = "running" | "trouble" | "stopped" | "silent";
+export type CellState = "running" | "danger" | "warn" | "stopped" | "silent";
 
 export interface Looks {
   steps: Look[];
@@ -36,8 +36,9 @@ export function looksOf(theme: ThemeName, palette: Palette): Looks {
   }));
   const noValue = { fill: "", ink: palette.muted };
   const states = {
-    running: steps[1] ?? noValue,
-    trouble: { fill: palette.danger, ink: palette.surface },
+    running: { fill: palette.areaLine, ink: palette.text },
+    danger: { fill: palette.danger, ink: palette.surface },
+    warn: { fill: palette.warn, ink: palette.surface },
     stopped: { fill: palette.muted, ink: palette.surface },
     silent: noValue,
   };
@@ -46,6 +47,5 @@ export function looksOf(theme: ThemeName, palette: Palette): Looks {
 
 export function stateOf(node: NodeSummary): CellState {
   if (staleOf(node)) return "silent";
-  if (node.troubles.length > 0) return "trouble";
-  return statusOf(node, 0).runState === "running" ? "running" : "stopped";
+  return alertOf(node) || (statusOf(node, 0).runState === "running" ? "running" : "stopped");
 }

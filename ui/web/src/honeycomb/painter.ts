@@ -1,5 +1,6 @@
 /** Draws the cells on a canvas. After an update it draws only the cells that look different. */
 import type { Point } from "../layout/geometry";
+import type { Alert } from "../model/status";
 import type { Palette } from "../scene/palette";
 import { fitText, labelFont, minorFont, textWidth } from "../scene/text";
 import type { Cell, Comb, Size } from "./comb";
@@ -15,7 +16,7 @@ const PALE_ALPHA = 0.16;
 
 export interface Face {
   look: Look;
-  isInTrouble: boolean;
+  alert: Alert;
   /** Whether a search finds other cells, but not this one. */
   isPale: boolean;
   /** Both are empty in small cells. */
@@ -100,16 +101,16 @@ export class Painter {
     const { ctx } = this;
     const radius = comb.radius - Math.min(2, 0.35 + comb.radius * 0.05);
     ctx.globalAlpha = face.isPale ? PALE_ALPHA : 1;
-    if (face.isInTrouble && comb.radius < WARNING_RADIUS_MIN) {
-      this.fill(CORNERS, cell, radius, palette.danger);
+    if (face.alert && comb.radius < WARNING_RADIUS_MIN) {
+      this.fill(CORNERS, cell, radius, palette[face.alert]);
       this.fill(TRIANGLE, cell, 0.55 * radius, palette.surface);
     } else {
       if (face.look.fill !== "") this.fill(CORNERS, cell, radius, face.look.fill);
       else this.outline(CORNERS, cell, radius - 0.6, palette.edge, 1);
       if (face.name !== "") this.drawTexts(cell, face, radius);
-      if (face.isInTrouble && face.name === "") this.drawWarning(cell, 0.68 * radius, palette);
-      else if (face.isInTrouble)
-        this.drawWarning({ x: cell.x, y: cell.y - 0.58 * radius }, 0.24 * radius, palette);
+      if (face.alert && face.name === "") this.drawWarning(cell, 0.68 * radius, palette, face.alert);
+      else if (face.alert)
+        this.drawWarning({ x: cell.x, y: cell.y - 0.58 * radius }, 0.24 * radius, palette, face.alert);
     }
     ctx.globalAlpha = 1;
   }
@@ -122,9 +123,9 @@ export class Painter {
   }
 
   /** A triangle, so that trouble has a shape of its own. */
-  private drawWarning(at: Point, radius: number, palette: Palette): void {
+  private drawWarning(at: Point, radius: number, palette: Palette, colour: "warn" | "danger"): void {
     this.outline(TRIANGLE, at, radius, palette.surface, Math.min(3, radius / 2));
-    this.fill(TRIANGLE, at, radius, palette.danger);
+    this.fill(TRIANGLE, at, radius, palette[colour]);
     if (radius < 5) return;
     this.ctx.fillStyle = palette.surface;
     this.ctx.fillRect(at.x - 0.09 * radius, at.y - 0.45 * radius, 0.18 * radius, 0.55 * radius);
@@ -165,7 +166,7 @@ export class Painter {
 function isSame(a: Face, b: Face): boolean {
   return (
     a.look === b.look &&
-    a.isInTrouble === b.isInTrouble &&
+    a.alert === b.alert &&
     a.isPale === b.isPale &&
     a.name === b.name &&
     a.value === b.value

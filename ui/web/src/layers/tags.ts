@@ -26,9 +26,8 @@ export interface Tag {
   isHollow: boolean;
 }
 
-export function colourOf({ index }: ShownGroup, { groups, neutral }: Palette): string {
-  // The first colour is that of highlighted edges.
-  return groups[1 + (index % (groups.length - 1))] ?? neutral;
+export function colourOf({ index }: ShownGroup, { tags, neutral }: Palette): string {
+  return tags[index % tags.length] ?? neutral;
 }
 
 /** Whether nodes are so small that their boxes get the tags instead. */

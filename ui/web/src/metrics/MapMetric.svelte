@@ -107,11 +107,11 @@
   .node {
     inline-size: 16px;
     block-size: 16px;
-    border: 1.5px solid var(--accent);
+    border: 1.5px solid var(--off);
     border-radius: 50%;
     background: linear-gradient(
       to top,
-      color-mix(in srgb, var(--accent) 45%, transparent) var(--level),
+      color-mix(in srgb, var(--off) 45%, transparent) var(--level),
       transparent 0
     );
   }

@@ -19,7 +19,7 @@ export class FillLayer implements MetricLayer {
   drawBoxes(frame: Frame): void {
     const { ctx } = frame;
     ctx.globalAlpha = BOX_ALPHA;
-    ctx.fillStyle = frame.palette.accent;
+    ctx.fillStyle = frame.palette.neutral;
     for (const area of frame.areas) {
       const { left, top, right, bottom } = boundsOnScreen(frame, area);
       const height = (this.levelOf(frame.scene, area)?.level ?? 0) * (bottom - top - 1);

@@ -329,14 +329,15 @@ function stackOf({ id, label, tag, adjacency }: MapNode, members: readonly NodeS
     running.length < all && running.length > 0 ? `${all - running.length} stopped` : "",
     silent.length < all && silent.length > 0 ? `${silent.length} silent` : "",
   ];
+  const counted = (list: "troubles" | "warnings"): string[] =>
+    [...countBy(members.flatMap((node) => node[list]))].map(([text, count]) => `${count} ${text}`);
   return {
     ...first,
     id,
     label,
     labelMinor: notes.filter((note) => note !== "").join(" · ") || statesOf(members) || tag,
-    troubles: [...countBy(members.flatMap(({ troubles }) => troubles))].map(
-      ([trouble, count]) => `${count} ${trouble}`,
-    ),
+    troubles: counted("troubles"),
+    warnings: counted("warnings"),
     stack: true,
     stale: silent.length === all ? first.stale : null,
     metadata: (running[0] ?? first).metadata,

@@ -74,10 +74,7 @@ export interface NodeSummary {
   id: string;
   label: string;
   labelMinor: string;
-  /**
-   * Key of a group of similar nodes, for example of all containers of one image. These nodes have the same colour and are
-   * placed together.
-   */
+  /** Key of a group of similar nodes, for example of all containers of one image. These nodes are placed together. */
   rank: string;
   shape: string;
   /** Icon of a node outside the cluster, for example `database` for a known service. Empty if the node has none. */
@@ -91,6 +88,8 @@ export interface NodeSummary {
   stale: Stale | null;
   /** Why the node needs attention, for example `unhealthy`. Only the live stream has this. */
   troubles: string[];
+  /** The kinds of its problems that are not critical, for example `slow`. The page adds them: see `problems/on-map.ts`. */
+  warnings: string[];
   /** When the node was created, by the peer's clock. Only the live stream has this. */
   createdMs: number | null;
   metadata: MetadataRow[];
@@ -242,6 +241,7 @@ export const parseNode = withId("id", (f: Fields<"KeyedSummary">, id): NodeSumma
   pseudo: f.pseudo === true,
   stale: parseStale(f.stale),
   troubles: list(f.troubles, shownText),
+  warnings: [],
   createdMs: timestamp(f.created),
   metadata: list(f.metadata, parseMetadata),
   parents: list(f.parents, parseParent),

@@ -6,6 +6,9 @@ import type { NodeSummary, Stale } from "./protocol";
 
 export type RunState = "running" | "paused" | "stopped";
 
+/** `danger` for trouble, `warn` for only warnings. The palette and `app.css` have colours with these names. */
+export type Alert = "" | "warn" | "danger";
+
 export interface NodeStatus {
   runState: RunState;
   /** The state of a node that does not run, such as `exited (1)`. Empty if it runs. */
@@ -23,7 +26,8 @@ export interface NodeStatus {
   minor: string;
   /** The line below the name in the details: age, `labelMinor` and state. */
   subtitle: string;
-  /** Whether the node needs attention. */
+  alert: Alert;
+  /** Whether the node has an alert. */
   isInTrouble: boolean;
   /** Whether the node is drawn as a stack, because it represents several processes or containers. */
   stack: boolean;
@@ -41,7 +45,7 @@ const ONE_MEMBER = /^1 (process|container)$/;
 /** Matches the states of collections that show no trouble. */
 const WELL = /^(Running|\d+ endpoints?|(\d+) of \2 ready)$/;
 
-type Subject = Pick<NodeSummary, "labelMinor" | "stack" | "metadata" | "stale" | "troubles">;
+type Subject = Pick<NodeSummary, "labelMinor" | "stack" | "metadata" | "stale" | "troubles" | "warnings">;
 
 /** The status of a node. `nowMs` is by the peer's clock. */
 export function statusOf(node: Subject, nowMs: number): NodeStatus {
@@ -51,7 +55,7 @@ export function statusOf(node: Subject, nowMs: number): NodeStatus {
   const stale = staleOf(node);
   const isUnknown = stale?.state === "unknown";
   const age = stale && !isUnknown ? formatAge(nowMs - stale.sinceMs) : "";
-  const troubles = stateOf(node) !== "" && !WELL.test(node.labelMinor) ? "" : node.troubles.join(", ");
+  const troubles = stateOf(node) !== "" && !WELL.test(node.labelMinor) ? "" : alertText(node);
   const silence = isUnknown ? "unknown" : age && `${age} ago`;
   const site = node.metadata.find((row) => row.id === URLS_ROW)?.value.split(/[/,]/)[2] ?? "";
   return {
@@ -63,9 +67,19 @@ export function statusOf(node: Subject, nowMs: number): NodeStatus {
     // The replicas of an outdated object still report their state.
     minor: (node.stale && silence) || troubles || stateText || site || node.labelMinor,
     subtitle: [silence, node.labelMinor, stateText].filter((part) => part !== "").join(" · "),
-    isInTrouble: node.troubles.length > 0,
+    alert: alertOf(node),
+    isInTrouble: alertOf(node) !== "",
     stack: node.stack && !ONE_MEMBER.test(node.labelMinor),
   };
+}
+
+export function alertOf({ troubles, warnings }: Subject): Alert {
+  return troubles.length > 0 ? "danger" : warnings.length > 0 ? "warn" : "";
+}
+
+/** The troubles of a node, or else its warnings. Empty if it has neither. */
+export function alertText({ troubles, warnings }: Subject): string {
+  return (troubles.length > 0 ? troubles : warnings).join(", ");
 }
 
 /** A workload or a Service is also stale while no peer can read it from its orchestrator. */

@@ -14,9 +14,7 @@
   import { statusOf } from "../model/status";
   import { cardKey } from "../model/url";
   import { environmentUrl } from "../net/control";
-  import type { MapView } from "../scene/map";
   import { outlineOf } from "../scene/shapes";
-  import type { Theme } from "../theme.svelte";
   import type { Session } from "../session";
   import Icon from "../kit/Icon.svelte";
   import IconButton from "../kit/IconButton.svelte";
@@ -35,11 +33,8 @@
     panes: Panes;
     /** The current time by the peer's clock. */
     nowMs: number;
-    theme: Theme;
-    /** The map, for the colours of its nodes. */
-    map: MapView | undefined;
   }
-  let { session, account, panes, nowMs: presentMs, theme, map }: Props = $props();
+  let { session, account, panes, nowMs: presentMs }: Props = $props();
 
   const MARGIN_PX = 12;
 
@@ -152,8 +147,7 @@
             pseudo={summary.pseudo}
             runState={status.runState}
             stale={status.stale}
-            icon={summary.icon}
-            colour={map?.colourOf(summary, theme.palette)}
+            node={session.nodes.get(summary.id) ?? summary}
           />
         {/if}
         {#if ends}

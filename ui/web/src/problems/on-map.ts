@@ -13,12 +13,14 @@ import { CollectionIndex, mayHaveFailed, WITHOUT_STACK } from "./collection-inde
 
 type Nodes = ReadonlyMap<string, NodeSummary>;
 
+type Addition = Pick<NodeSummary, "troubles" | "warnings" | "adjacency">;
+
 /** What the problems add to the nodes of a view. */
 export interface ProblemOverlay {
   /** Pseudo nodes for the servers that the view lacks. */
   placeholders: Map<string, NodeSummary>;
-  /** The further troubles and servers of nodes, by their ids. */
-  additions: Map<string, Pick<NodeSummary, "troubles" | "adjacency">>;
+  /** The further troubles, warnings and servers of nodes, by their ids. */
+  additions: Map<string, Addition>;
   /** Why each edge fails, by {@link edgeKey}. */
   failures: Map<string, string>;
   /** The problem of each placeholder, and of each failing edge. `ids` has the placeholder, or both ends of the edge. */
@@ -31,10 +33,13 @@ const VIEWS = ["containers", "processes", "hosts", ...COLLECTION_VIEWS];
 /** With these kinds, a container has ended. */
 const ENDED = ["out-of-memory", "stopped", "crashed", "crash-loop", "removed"];
 
-/** With these kinds, the problem lists each container that has it. The other replicas on the map are not the cause. */
-const OF_ONE_REPLICA = [...ENDED, "failing", "slow"];
+/** With these kinds, connections work, but their requests do not. The problem lists the clients, but no edges. */
+const DEGRADED = ["failing", "slow"];
 
-/** With these kinds, an orchestrator cannot run a workload. They mark its collections also as warnings. */
+/** With these kinds, the problem lists each container that has it. The other replicas on the map are not the cause. */
+const OF_ONE_REPLICA = [...ENDED, ...DEGRADED];
+
+/** With these kinds, an orchestrator cannot run a workload. */
 const NOT_RUNNING = [
   "crash-loop",
   "missing-image",
@@ -112,13 +117,13 @@ export function overlayOf(
     overlay.owners.push({ ids: [node.id], problemId: problem.id });
     return [node.id];
   };
-  /** Most warnings colour only the servers that clients cannot reach. */
+  /** Only critical problems add a placeholder for their subject. */
   const findTroubled = (party: Party, problem: Problem): string[] => {
     const { isCritical, kind } = problem;
     const view = viewOf(party, kind);
-    if (!collections) return isCritical && view === topologyId ? findOrAdd(party, problem) : [];
-    if (isCritical && view === "containers" && topologyId === "workloads") return findOrAdd(party, problem);
-    return isCritical || NOT_RUNNING.includes(kind) ? findAffected(party, problem) : [];
+    if (!collections && view !== topologyId) return [];
+    const mayAdd = !collections || (view === "containers" && topologyId === "workloads");
+    return isCritical && mayAdd ? findOrAdd(party, problem) : findAffected(party, problem);
   };
   const findEnds = ({ client, server, destination }: FailingEdge, problem: Problem): [string[], string[]] => {
     const services = collections?.servicesOf(server, destination) ?? [];
@@ -128,14 +133,18 @@ export function overlayOf(
     const sources = find(client);
     return [sources, sources.length > 0 ? findOrAdd(server, problem) : []];
   };
-  const add = (id: string, list: "troubles" | "adjacency", entry: string): void => {
-    const addition = overlay.additions.get(id) ?? { troubles: [], adjacency: [] };
+  const add = (id: string, list: keyof Addition, entry: string): void => {
+    const addition = overlay.additions.get(id) ?? { troubles: [], warnings: [], adjacency: [] };
     addition[list].push(entry);
     overlay.additions.set(id, addition);
   };
 
   for (const problem of problems) {
     const troubled = problem.parties.flatMap((party) => findTroubled(party, problem));
+    for (const name of DEGRADED.includes(problem.kind) ? problem.affected : [])
+      for (const from of find({ name, host: "", container: "" }))
+        for (const to of troubled)
+          if (nodes.get(from)?.adjacency.includes(to)) overlay.failures.set(edgeKey(from, to), problem.kind);
     for (const edge of problem.edges) {
       const { server, failure } = edge;
       const [sources, targets] = findEnds(edge, problem);
@@ -151,7 +160,7 @@ export function overlayOf(
         overlay.owners.push({ ids: [from, to], problemId: problem.id });
       }
     }
-    for (const id of troubled) add(id, "troubles", inWords(problem.kind));
+    for (const id of troubled) add(id, problem.isCritical ? "troubles" : "warnings", inWords(problem.kind));
   }
   return overlay;
 }
@@ -161,12 +170,13 @@ export function withOverlay(nodes: Nodes, overlay: ProblemOverlay | null): Nodes
   if (!overlay) return nodes;
   const all = new Map(nodes);
   for (const [id, node] of overlay.placeholders) all.set(id, node);
-  for (const [id, { troubles, adjacency }] of overlay.additions) {
+  for (const [id, { troubles, warnings, adjacency }] of overlay.additions) {
     const node = all.get(id);
     if (!node) continue;
     all.set(id, {
       ...node,
       troubles: [...new Set([...troubles, ...node.troubles])],
+      warnings: [...new Set(warnings)],
       adjacency: [...new Set([...node.adjacency, ...adjacency])],
     });
   }

@@ -3,7 +3,6 @@
   import { tick, untrack } from "svelte";
   import { offerCommands } from "../commands/offers.svelte";
   import type { NodeSummary } from "../model/protocol";
-  import { GroupColours, PALETTES } from "../scene/palette";
   import type { Session } from "../session";
   import type { Theme } from "../theme.svelte";
   import MetricsNotes from "../views/MetricsNotes.svelte";
@@ -91,10 +90,6 @@
     return totals.length === 0 ? words.noHosts : words.nothingFound;
   });
 
-  const { palette } = $derived(theme);
-  /** The last colour of the map is nearly grey. Here grey means "outside containers". */
-  const colours = new GroupColours(PALETTES.light.groups.length - 1);
-
   $effect(() => {
     void [inside, matches === null];
     scroller?.scrollTo(0, 0);
@@ -156,7 +151,6 @@
     {nowMs}
     scale={isHead ? (usage.capacity ?? usage.value ?? 0) : scale}
     absence={absenceOf(usage)}
-    colourOf={({ rank }) => palette.groups[colours.indexOf(rank)] ?? palette.neutral}
     onopen={({ id, kind }) => session.go.open({ topologyId: TOPOLOGIES[kind], id }, true)}
     onzoom={(target, wanted) => void zoomInto(target, host, wanted)}
   />
@@ -166,7 +160,7 @@
   class="view"
   aria-label={words.label}
   style:padding-inline-end="{covered}px"
-  style:--found={palette.found}
+  style:--found={theme.palette.found}
 >
   <div class="view-tools not-in-kiosk">
     <nav class="minor" aria-label={words.path}>
@@ -324,11 +318,11 @@
   }
 
   .contained {
-    background: var(--accent);
+    background: var(--muted);
   }
 
   .outside {
-    background: var(--off);
+    background: var(--line-strong);
   }
 
   .unused {

@@ -4,8 +4,7 @@
 -->
 <script lang="ts">
   import type { Point } from "../layout/geometry";
-  import type { NodeSummary } from "../model/protocol";
-  import { statusOf } from "../model/status";
+  import { alertOf, statusOf } from "../model/status";
   import Icon from "../kit/Icon.svelte";
   import IconButton from "../kit/IconButton.svelte";
   import Tip from "../kit/Tip.svelte";
@@ -30,7 +29,6 @@
     selected: string;
     /** The current time by the peer's clock. */
     nowMs: number;
-    colourOf: (node: NodeSummary) => string;
     onopen: (usage: Usage) => void;
     /** `wanted` are the parts that the user wants to see. */
     onzoom: (usage: Usage, wanted?: readonly Usage[]) => void;
@@ -74,10 +72,14 @@
     return only ? nameWithin(only, room / CHAR_PX) : `+${box.parts.length}`;
   }
 
+  function colourOf({ node }: Usage): string {
+    return `var(--${alertOf(node) || "muted"})`;
+  }
+
   /** A process has the colour of its container. */
   function colourOfBox(box: Box): string | undefined {
     const owner = [onlyOf(box), box.parent].find((one) => one?.kind === "container");
-    return owner && rest.colourOf(owner.node);
+    return owner && colourOf(owner);
   }
 
   function choose(box: Box): void {
@@ -99,7 +101,7 @@
   class:pale={matches && !matches.concerns(usage)}
   role="group"
   aria-label={nameOf(usage)}
-  style:--colour={container && rest.colourOf(container.node)}
+  style:--colour={container && colourOf(container)}
 >
   <div class="head">
     {#if usage.kind === "outside"}
@@ -276,7 +278,7 @@
   }
 
   .used {
-    background: var(--off);
+    background: var(--line-strong);
   }
 
   /* Without values of the containers, it is unknown how much is outside of them. */
@@ -286,7 +288,7 @@
   }
 
   .contained {
-    background: var(--colour, var(--accent));
+    background: var(--colour, var(--muted));
   }
 
   .funnel {
@@ -317,7 +319,7 @@
   }
 
   .box {
-    --tint: var(--off);
+    --tint: var(--line-strong);
     --strength: 30%;
 
     position: absolute;

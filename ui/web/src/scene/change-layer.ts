@@ -172,5 +172,5 @@ function drawSymbol({ ctx, palette }: Frame, mark: ChangeMark, { x, y }: Point, 
 }
 
 function colourOf(mark: ChangeMark, palette: Palette): string {
-  return mark === "new" ? palette.added : mark === "changed" ? palette.changed : palette.danger;
+  return mark === "new" ? palette.added : mark === "changed" ? palette.warn : palette.danger;
 }

@@ -12,8 +12,6 @@ export interface SceneNode {
   node: NodeSummary;
   outline: Outline;
   status: NodeStatus;
-  /** Index into the palette's `groups`. -1 is `neutral`. */
-  colour: number;
   x: number;
   y: number;
   from: Point;

@@ -88,8 +88,8 @@ function linesOf(
     return { text, font, colour, owner, left: x - half, right: x + half, top, bottom: top + size * 1.15 };
   };
   const isResting = status.runState !== "running" || status.stale !== null;
-  const [colour, minorColour] = status.isInTrouble
-    ? [palette.danger, palette.danger]
+  const [colour, minorColour] = status.alert
+    ? [palette[status.alert], palette[status.alert]]
     : [isResting ? palette.muted : palette.text, palette.muted];
   const top = y + Math.max(4, radius) * 1.16 + 2;
   // Small bold letters need too much room.

@@ -206,11 +206,6 @@ export class MapView {
     this.draw();
   }
 
-  /** The colour that a node has on this map, or would have if it were on the map. */
-  colourOf(node: NodeSummary, palette: Palette): string {
-    return palette.groups[this.scene.colourOf(node)] ?? palette.neutral;
-  }
-
   tidy(): void {
     this.events.onTidy();
     this.queueLayout(true);

@@ -19,7 +19,7 @@ export function drawMarks(frame: Frame): void {
     const { x, y } = frame.onScreen(item);
     const corner = (side: number): Point => ({ x: x + side * radius, y: y - radius * 0.75 });
     ctx.globalAlpha = item.shade * item.presence;
-    if (item.status.isInTrouble) drawBadge(frame, corner(-0.85), "!", palette.danger);
+    if (item.status.isInTrouble) drawBadge(frame, corner(-0.85), "!", colourOf(item, palette));
     else if (item.newSinceMs !== null && !scene.changes?.nodes.has(item.id))
       drawBadge(frame, corner(-0.8), "", palette.accent);
     if (isClosed || detail === "dots") continue;

@@ -28,8 +28,8 @@ interface NodeStyle {
   presence: number;
 }
 
-export function colourOf({ status, colour }: SceneNode, palette: Palette): string {
-  return status.isInTrouble ? palette.danger : (palette.groups[colour] ?? palette.neutral);
+export function colourOf({ status }: SceneNode, palette: Palette): string {
+  return palette[status.alert || "neutral"];
 }
 
 export function nodeStyleOf(item: SceneNode, palette: Palette): NodeStyle {

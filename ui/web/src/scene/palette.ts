@@ -26,17 +26,15 @@ export interface Palette {
   found: string;
   /** Nodes in trouble, and what is gone or missing. Nothing else on the map is red. */
   danger: string;
-  /** Marks of new and of changed nodes and edges. */
+  /** Nodes with a warning, and marks of changed nodes and edges. */
+  warn: string;
+  /** Marks of new nodes and edges. */
   added: string;
-  changed: string;
-  /** Nodes that are not part of the topology, for example the Internet. */
+  /** Nodes without trouble or warning. */
   neutral: string;
-  /**
-   * Colours of node groups. None of them is red or amber, because these mean trouble. Each has a contrast of at least 3:1 on the
-   * background.
-   */
-  groups: readonly string[];
-  /** Opacity of the group's colour inside a node. */
+  /** Colours of the networks or volumes of a layer. None is red, amber or the accent, because these show a state. */
+  tags: readonly string[];
+  /** Opacity of a node's colour inside its outline. */
   tint: number;
 }
 
@@ -53,10 +51,10 @@ export const PALETTES: Readonly<Record<ThemeName, Palette>> = {
     accent: "#3d50df",
     found: "#a21caf",
     danger: "#9c1010",
+    warn: "#a45410",
     added: "#087b52",
-    changed: "#a45410",
     neutral: "#737b8f",
-    groups: ["#3e40da", "#217e8b", "#882ca9", "#5f7802", "#0e86e2", "#535473"],
+    tags: ["#217e8b", "#882ca9", "#5f7802", "#0e86e2", "#535473"],
     tint: 0.1,
   },
   dark: {
@@ -71,10 +69,10 @@ export const PALETTES: Readonly<Record<ThemeName, Palette>> = {
     accent: "#8ea2ff",
     found: "#f0abfc",
     danger: "#ff896f",
+    warn: "#fbb753",
     added: "#3dc196",
-    changed: "#fbb753",
     neutral: "#8a94a9",
-    groups: ["#a5b4ff", "#2dc7b7", "#b388ff", "#8ae592", "#509ac7", "#c9cdec"],
+    tags: ["#2dc7b7", "#b388ff", "#8ae592", "#509ac7", "#c9cdec"],
     tint: 0.18,
   },
 };
@@ -92,10 +90,10 @@ export const HIGH_CONTRAST_PALETTES: Readonly<Record<ThemeName, Palette>> = {
     accent: "#2721c3",
     found: "#731393",
     danger: "#9c1917",
+    warn: "#551f00",
     added: "#015a3b",
-    changed: "#551f00",
     neutral: "#535a70",
-    groups: ["#2721c3", "#126877", "#731393", "#5d7b13", "#1470c9", "#323d5b"],
+    tags: ["#126877", "#731393", "#5d7b13", "#1470c9", "#323d5b"],
     tint: 0.1,
   },
   dark: {
@@ -110,49 +108,10 @@ export const HIGH_CONTRAST_PALETTES: Readonly<Record<ThemeName, Palette>> = {
     accent: "#b3c0ff",
     found: "#f0abfc",
     danger: "#f08f8a",
+    warn: "#fccd65",
     added: "#6ce6ad",
-    changed: "#fccd65",
     neutral: "#a9b2c7",
-    groups: ["#8193fb", "#06e1cf", "#bc86c5", "#9fdc82", "#73b8fd", "#e2ebfd"],
+    tags: ["#06e1cf", "#bc86c5", "#9fdc82", "#73b8fd", "#e2ebfd"],
     tint: 0.18,
   },
 };
-
-/** Maximum number of ranks with a colour. When there are more, the assignment of colours starts again. */
-const RANKS_MAX = 4096;
-
-/**
- * Assigns a colour to each rank. Similar nodes have the same rank. The hash of the rank selects the colour. If another
- * colour has fewer ranks, the next colour with the fewest ranks is taken instead. A rank keeps its colour while the page is
- * open, unless there are more than {@link RANKS_MAX} ranks.
- */
-export class GroupColours {
-  private readonly indexes = new Map<string, number>();
-  private readonly uses: number[];
-
-  constructor(private readonly colours: number) {
-    this.uses = Array<number>(colours).fill(0);
-  }
-
-  indexOf(rank: string): number {
-    const known = this.indexes.get(rank);
-    if (known !== undefined) return known;
-    if (this.indexes.size >= RANKS_MAX) {
-      this.indexes.clear();
-      this.uses.fill(0);
-    }
-    const least = Math.min(...this.uses);
-    let index = hash(rank) % this.colours;
-    while ((this.uses[index] ?? 0) > least) index = (index + 1) % this.colours;
-    this.uses[index] = (this.uses[index] ?? 0) + 1;
-    this.indexes.set(rank, index);
-    return index;
-  }
-}
-
-/** FNV-1a, 32 bits. */
-function hash(text: string): number {
-  let value = 0x811c9dc5;
-  for (let i = 0; i < text.length; i++) value = Math.imul(value ^ text.charCodeAt(i), 0x01000193);
-  return value >>> 0;
-}

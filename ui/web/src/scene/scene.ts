@@ -18,7 +18,7 @@ import type { LayoutReply } from "../layout/messages";
 import { NOTHING_SHOWN, type Folding } from "../model/folding";
 import type { Graph } from "../model/graph";
 import { cpuOf } from "../model/metrics";
-import { statusOf } from "../model/status";
+import { alertOf, alertText, statusOf } from "../model/status";
 import type { NodeSummary } from "../model/protocol";
 import { NO_EDGE_STATS, type StatsByEdge } from "../model/edges";
 import { each, NEW_SLICE, type Steps } from "../model/steps";
@@ -27,7 +27,6 @@ import { PLAIN_STYLE, styleOf, styleOfBundle } from "./edge-style";
 import type { SceneArea, SceneEdge, SceneNode } from "./elements";
 import { emphasisOf, NO_EMPHASIS, NO_FOCUS, type Emphasis, type Focus } from "./focus";
 import type { ChangeLayer, MetricLayer, Overlay } from "./frame";
-import { GroupColours, PALETTES } from "./palette";
 import { outlineOf } from "./shapes";
 
 const APPEAR_MS = 260;
@@ -64,7 +63,6 @@ export class Scene {
   newIds: ReadonlySet<string> = new Set();
   /** The node that the user has dragged, until a layout knows its new place. Other layouts do not move it. */
   held: SceneNode | null = null;
-  private readonly colours = new GroupColours(PALETTES.light.groups.length);
   private graph: Graph | null = null;
   private edgeStats: StatsByEdge = NO_EDGE_STATS;
   private lines: LineMode = "plain";
@@ -109,12 +107,12 @@ export class Scene {
       const before = item.node;
       item.node = node;
       const isSame = node.metadata === before.metadata && node.labelMinor === before.labelMinor;
-      if (isSame && node.label === before.label && node.troubles.join() === before.troubles.join()) return;
+      const isSameAlert = alertOf(node) === alertOf(before) && alertText(node) === alertText(before);
+      if (isSame && isSameAlert && node.label === before.label) return;
       changed = true;
       this.ranking = {};
       item.status = statusOf(node, this.clockMs);
       item.outline = outlineOf(node.shape);
-      item.colour = this.colourOf(node);
     });
     return changed;
   }
@@ -387,7 +385,6 @@ export class Scene {
       node,
       outline: outlineOf(node.shape),
       status: statusOf(node, this.clockMs),
-      colour: this.colourOf(node),
       x: to.x,
       y: to.y,
       from: to,
@@ -404,11 +401,6 @@ export class Scene {
       level: null,
       history: [],
     };
-  }
-
-  /** Index into the palette's `groups`. -1 is `neutral`. */
-  colourOf(node: NodeSummary): number {
-    return node.pseudo ? -1 : this.colours.indexOf(node.rank || node.label);
   }
 
   private edgeOf(key: string | null): SceneEdge | null {

@@ -8,12 +8,10 @@
   import { NAME } from "../model/sort";
   import { staleOf, statusOf } from "../model/status";
   import { outlineOf } from "../scene/shapes";
-  import type { MapView } from "../scene/map";
   import type { Session } from "../session";
   import { fileName } from "../share/file-name";
   import { strings } from "../strings";
   import { viewStrings } from "../views/strings";
-  import type { Theme } from "../theme.svelte";
   import NodeIcon from "../views/NodeIcon.svelte";
   import SortHead from "../kit/SortHead.svelte";
   import { SteadyRows } from "../views/steady-rows.svelte";
@@ -25,15 +23,12 @@
 
   interface Props {
     session: Session;
-    theme: Theme;
-    /** The map, for the colours of its nodes. */
-    map: MapView | undefined;
     /** Width in pixels that a panel covers at the right. */
     covered: number;
     /** The current time by the peer's clock. */
     nowMs: number;
   }
-  let { session, theme, map, covered, nowMs }: Props = $props();
+  let { session, covered, nowMs }: Props = $props();
 
   const ROW_PX = 32;
   /** Rows above and below the visible ones, so that fast scrolling shows no gaps. */
@@ -218,9 +213,8 @@
                   size={20}
                   group={node.stack}
                   pseudo={node.pseudo}
-                  icon={node.icon}
                   stale={staleOf(node)?.state ?? null}
-                  colour={map?.colourOf(node, theme.palette)}
+                  {node}
                 />
                 <span>{start}</span>{#if end !== ""}<span class="end">{end}</span>{/if}
                 {#if silent !== ""}<span class="silent minor">{silent}</span>{/if}

@@ -125,7 +125,7 @@
     if (size.width > 0) map?.resize(size.width, size.height, pixelRatio);
   });
 
-  /** Below these views the map gets no updates. It catches up when the user returns. The table needs the colours of the map. */
+  /** Below these views the map gets no updates. It catches up when the user returns. The table can save a picture of the map. */
   const isPaused = $derived(session.mode === "resources" || session.mode === "honeycomb");
   const updated = $derived(isPaused ? undefined : map);
   $effect.pre(() => map?.setReducedMotion(theme.isStill));

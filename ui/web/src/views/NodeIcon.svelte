@@ -1,5 +1,6 @@
 <script lang="ts">
-  import type { NodeStatus, RunState } from "../model/status";
+  import type { NodeSummary } from "../model/protocol";
+  import { alertOf, type NodeStatus, type RunState } from "../model/status";
   import { glyphOf } from "../scene/glyphs";
   import type { Outline } from "../scene/shapes";
   import { glyphPath, shapePath } from "../scene/svg";
@@ -12,13 +13,11 @@
     pseudo?: boolean;
     /** Whether the node represents a group, even if the group has only one member. */
     group?: boolean;
-    /** Icon of a node outside the cluster. */
-    icon?: string;
     runState?: RunState;
     /** Set if all hosts that report the node are silent. */
     stale?: NodeStatus["stale"];
-    /** Colour of the node on the map. The default is the page's accent colour. */
-    colour?: string | undefined;
+    /** Decides the colour and the drawing inside the shape. */
+    node?: NodeSummary;
   }
   let {
     outline,
@@ -26,15 +25,14 @@
     stack = false,
     pseudo = false,
     group = stack,
-    icon = "",
     runState = "running",
     stale = null,
-    colour,
+    node,
   }: Props = $props();
 
   const hatch = $props.id();
   const path = $derived(shapePath(outline.shape, stack ? 8.5 : 9.5));
-  const glyph = $derived(glyphPath(glyphOf(outline.shape, group, pseudo, icon), 3.6));
+  const glyph = $derived(glyphPath(glyphOf(outline.shape, group, pseudo, node?.icon), 3.6));
   const runs = $derived(runState === "running" && !stale);
   const dashes = $derived(outline.dotted || pseudo || runState !== "running" ? "2.5 2" : undefined);
   const lift = $derived(stack ? "translate(0 -1)" : undefined);
@@ -44,8 +42,7 @@
   width={size}
   height={size}
   viewBox="-12 -12 24 24"
-  color={colour}
-  class:accent={colour === undefined}
+  style:color="var(--{(node && alertOf(node)) || 'off'})"
   aria-hidden="true"
   focusable="false"
 >
@@ -70,10 +67,6 @@
 </svg>
 
 <style>
-  .accent {
-    color: var(--accent);
-  }
-
   path {
     fill: var(--surface);
     stroke: currentColor;

@@ -98,7 +98,12 @@
     return viewStrings.nodeName(
       node.label,
       node.labelMinor,
-      [stateText, ...node.troubles, stale === "unknown" ? stale : viewStrings.silentFor(age)]
+      [
+        stateText,
+        ...node.troubles,
+        ...node.warnings,
+        stale === "unknown" ? stale : viewStrings.silentFor(age),
+      ]
         .filter((part) => part !== "")
         .join(", "),
       kind,

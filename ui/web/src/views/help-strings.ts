@@ -52,8 +52,8 @@ export const helpStrings = {
   ],
   shapeNote:
     "A stack represents several nodes. Pale and dashed: stopped. Two bars: paused. Hatched with a clock: no current data; the label shows the age. " +
-    "Red with “!”: in trouble. +3: three more neighbours, which are pale. 37 →: 37 clients; point at the node to see their lines. " +
+    "Red with “!”: in trouble. Amber with “!”: a warning. +3: three more neighbours, which are pale. 37 →: 37 clients; point at the node to see their lines. " +
     "A click on the title of a box shows only its nodes. A dot: appeared in the last minute. You can drag nodes; tidying up places them again. " +
     "Green plus: new. Amber wave: changed. Red minus: gone. A dashed red line: a usual edge is missing. " +
-    "Arrows point from client to server. Nodes of the same image or program have the same colour.",
+    "Arrows point from client to server.",
 } as const;
