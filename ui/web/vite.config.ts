@@ -1,3 +1,4 @@
+import { appendFile } from "node:fs/promises";
 import { svelte } from "@sveltejs/vite-plugin-svelte";
 import { svelteTesting } from "@testing-library/svelte/vite";
 import type { Plugin } from "vite";
@@ -46,10 +47,29 @@ function replaceAll(code: string, replacements: readonly Replacement[]): string 
   }, code);
 }
 
+/** Adds the logos that have a licence of their own to `licenses.txt`. Vite lists only the licence of their package. */
+const logoNotices: Plugin = {
+  name: "logo-notices",
+  apply: "build",
+  async writeBundle({ dir }, bundle) {
+    const used = Object.values(bundle)
+      .flatMap((file) => (file.type === "chunk" ? Object.entries(file.modules) : []))
+      .find(([id]) => id.endsWith("/simple-icons/index.mjs"))?.[1].renderedExports;
+    const notices = Object.entries(await import("simple-icons")).flatMap(
+      ([name, { title, source, license }]) =>
+        license && used?.includes(name)
+          ? [`- ${title}, from ${source}: https://spdx.org/licenses/${license.type}\n`]
+          : [],
+    );
+    const heading = "## Logos with their own licence\n\nAll logos are trademarks of their owners.";
+    await appendFile(`${dir}/licenses.txt`, `\n${heading}\n\n${notices.join("")}`);
+  },
+};
+
 export default defineConfig({
   // A relative base, so that the page works below any path.
   base: "./",
-  plugins: [svelte(), svelteTesting(), xtermStyles],
+  plugins: [svelte(), svelteTesting(), xtermStyles, logoNotices],
   build: {
     target: "es2022",
     sourcemap: false,

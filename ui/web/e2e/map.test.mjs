@@ -1,6 +1,8 @@
 /** What the map shows: findings, neighbours, paths, ports and names. */
 import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
 import { test } from "node:test";
+import { siPostgresql } from "simple-icons";
 import { API, demo, editJson, freezeLive, nodesOf, open, POSTGRES, PROXY, WEB } from "./demo-fixture.mjs";
 import { assertAccessible, node, page, panel, places, select, waitForNodes } from "./fixture.mjs";
 import { assertReadable, clickNode, clickText, mapTexts, waitForTexts } from "./map-texts.mjs";
@@ -27,6 +29,34 @@ test("findings appear only if there is something, and a click shows exactly thei
   await button("Busiest").click();
   await page.getByRole("complementary").waitFor();
   await waitForTexts(page, [/^[\d.]+%$/]);
+});
+
+test("the map appears without the logos, and all views show them when they arrive", async () => {
+  let release;
+  const released = new Promise((resolve) => (release = resolve));
+  await page.route("**/assets/logo-table.js", (route) => released.then(() => route.continue()));
+  await page.addInitScript(() => {
+    const { fill } = CanvasRenderingContext2D.prototype;
+    window.logos = new Set();
+    CanvasRenderingContext2D.prototype.fill = function (...path) {
+      if (path[0]) window.logos.add(path[0].name);
+      fill.apply(this, path);
+    };
+  });
+  await freezeLive();
+  await open();
+  await select(POSTGRES);
+  await waitForTexts(page, ["postgres"]);
+  const logo = panel(POSTGRES).locator(`path[d="${siPostgresql.path}"]`);
+  assert.equal(await logo.count(), 0);
+
+  release();
+  await logo.waitFor();
+  await page.waitForFunction(() => window.logos.has("postgresql") && window.logos.has("redis"));
+  const saved = page.waitForEvent("download");
+  await button("Share").click();
+  await button("Save the map as SVG").click();
+  assert.ok((await readFile(await (await saved).path(), "utf8")).includes(siPostgresql.path));
 });
 
 test("a click on a finding shows the nodes in trouble, or those of a silent host", async () => {

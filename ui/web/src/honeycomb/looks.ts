@@ -1,7 +1,7 @@
 /** What a cell shows of its node. */
 import type { NodeSummary } from "../model/protocol";
 import { alertOf, staleOf, statusOf } from "../model/status";
-import type { Palette, ThemeName } from "../scene/palette";
+import { PALETTES, type Palette, type ThemeName } from "../scene/palette";
 
 /**
  * The colours of the steps of a scale, the lowest first. Their contrast to the background grows with each step, so colour-blind people
@@ -36,7 +36,8 @@ export function looksOf(theme: ThemeName, palette: Palette): Looks {
   }));
   const noValue = { fill: "", ink: palette.muted };
   const states = {
-    running: { fill: palette.areaLine, ink: palette.text },
+    // With high contrast, the border of a box is too strong as the background of a text.
+    running: { fill: PALETTES[theme].areaLine, ink: palette.text },
     danger: { fill: palette.danger, ink: palette.surface },
     warn: { fill: palette.warn, ink: palette.surface },
     stopped: { fill: palette.muted, ink: palette.surface },

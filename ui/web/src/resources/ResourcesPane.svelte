@@ -235,6 +235,7 @@
 <style>
   section {
     /* Marks boxes that add up to more than their parent. */
+    --outside: color-mix(in srgb, var(--off) 50%, var(--surface));
     --stripes: repeating-linear-gradient(
       135deg,
       transparent 0 5px,
@@ -322,7 +323,7 @@
   }
 
   .outside {
-    background: var(--line-strong);
+    background: var(--outside);
   }
 
   .unused {

@@ -278,7 +278,7 @@
   }
 
   .used {
-    background: var(--line-strong);
+    background: var(--outside);
   }
 
   /* Without values of the containers, it is unknown how much is outside of them. */
@@ -319,7 +319,7 @@
   }
 
   .box {
-    --tint: var(--line-strong);
+    --tint: var(--outside);
     --strength: 30%;
 
     position: absolute;

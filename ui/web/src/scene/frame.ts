@@ -1,5 +1,6 @@
 /** What all functions need that draw a part of one frame. */
 import type { Bounds, Point } from "../layout/geometry";
+import type { Logo } from "../logos/logos.svelte";
 import type { ChangeMarks } from "../model/change-marks";
 import type { FillLevel } from "../model/metrics";
 import type { DrawList } from "./draw-list";
@@ -32,12 +33,14 @@ export interface Canvas2D
       | "fillRect"
       | "strokeRect"
       | "drawImage"
+      | "translate"
+      | "scale"
       | "save"
       | "restore"
     > {
   readonly canvas: { width: number; height: number };
   setTransform(a: number, b: number, c: number, d: number, e: number, f: number): void;
-  fill(): void;
+  fill: (() => void) & ((logo: Logo) => void);
   stroke(): void;
   clip(): void;
 }

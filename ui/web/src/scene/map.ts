@@ -326,7 +326,7 @@ export class MapView {
   }
 
   /** Requests a frame. Several calls result in one frame. */
-  private draw(): void {
+  draw(): void {
     if (this.frame === 0) this.frame = requestAnimationFrame((nowMs) => this.drawNow(nowMs));
   }
 

@@ -1,4 +1,5 @@
 /** Draws single nodes: in full if there are few, from images drawn in advance if there are many. */
+import { LOGO_SIDE, logoOf, type Logo } from "../logos/logos.svelte";
 import type { NodeStatus, RunState } from "../model/status";
 import { glyphOf, traceGlyph } from "./glyphs";
 import type { Palette } from "./palette";
@@ -21,6 +22,7 @@ interface NodeStyle {
   pseudo: boolean;
   /** Icon of a node outside the cluster. Empty if the node has none. */
   icon: string;
+  logo: Logo | null;
   /** Fill level from 0 to 1. -1 if no metric is shown. */
   level: number;
   /** Opacity: see {@link SceneNode}. */
@@ -42,6 +44,7 @@ export function nodeStyleOf(item: SceneNode, palette: Palette): NodeStyle {
     stale: item.status.stale,
     pseudo: item.node.pseudo,
     icon: item.node.icon,
+    logo: item.level ? null : logoOf(item.node),
     level: item.level ? item.level.level : -1,
     shade: item.shade,
     presence: item.presence,
@@ -69,6 +72,7 @@ export function drawNode(
   }
   outline(ctx, style, palette, x, y - lift, radius, line, 1);
   if (style.level >= 0) drawLevel(ctx, style, x, y - lift, radius);
+  else if (style.logo) drawLogo(ctx, style, style.logo, palette, x, y - lift, radius);
   else drawGlyph(ctx, style, x, y - lift, radius);
   if (style.stale) drawClock(ctx, style, palette, x, y - lift, radius);
   else if (style.runState === "paused") drawPause(ctx, style, palette, x, y - lift, radius);
@@ -97,7 +101,7 @@ function outline(
   }
   ctx.fillStyle = runs ? palette.surface : palette.background;
   ctx.fill();
-  if (runs) {
+  if (runs && style.colour !== palette.neutral) {
     ctx.globalAlpha = alpha * palette.tint;
     ctx.fillStyle = style.colour;
     ctx.fill();
@@ -227,13 +231,30 @@ function drawGlyph(ctx: Canvas2D, style: NodeStyle, x: number, y: number, radius
   ctx.globalAlpha = alpha;
 }
 
+function drawLogo(
+  ctx: Canvas2D,
+  style: NodeStyle,
+  logo: Logo,
+  palette: Palette,
+  x: number,
+  y: number,
+  radius: number,
+): void {
+  const side = radius * 1.1;
+  ctx.save();
+  if (style.runState !== "running" || style.stale) ctx.globalAlpha *= 0.5;
+  ctx.translate(x - side / 2, y - side / 2);
+  ctx.scale(side / LOGO_SIDE, side / LOGO_SIDE);
+  ctx.fillStyle = palette.muted;
+  ctx.fill(logo);
+  ctx.restore();
+}
+
 /** Radii of the images in device pixels. The smallest image that is large enough is used, and scaled down. */
 const SPRITE_RADII = [10, 20, 40];
 const LEVEL_STEPS = 8;
 
-/**
- * Maximum number of images. When there are more, all are dropped. Ten shapes, eight colours and nine fill levels need 720.
- */
+/** Maximum number of images. When there are more, all are dropped. 130 logos in three sizes, also as stacks, need 780. */
 const SPRITES_MAX = 1024;
 
 /** Width and height of an image, relative to the radius. There is room for a stack and the outline. */
@@ -258,7 +279,7 @@ export class Sprites {
   ): void {
     const prepared = SPRITE_RADII.find((size) => size >= radius * ratio) ?? 40;
     const step = style.level < 0 ? -1 : Math.round(style.level * LEVEL_STEPS);
-    const key = `${style.outline.shape}${style.outline.dotted ? "." : ""}${style.pseudo ? "~" : ""}${style.stack ? "=" : ""}${style.group ? "+" : ""}${style.icon}${style.runState}${style.stale ?? ""}|${style.colour}|${step}|${prepared}`;
+    const key = `${style.outline.shape}${style.outline.dotted ? "." : ""}${style.pseudo ? "~" : ""}${style.stack ? "=" : ""}${style.group ? "+" : ""}${style.logo?.name ?? style.icon}${style.runState}${style.stale ?? ""}|${style.colour}|${step}|${prepared}`;
     let image = this.images.get(key);
     if (!image) {
       image = prepare(

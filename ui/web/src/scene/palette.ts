@@ -34,7 +34,7 @@ export interface Palette {
   neutral: string;
   /** Colours of the networks or volumes of a layer. None is red, amber or the accent, because these show a state. */
   tags: readonly string[];
-  /** Opacity of a node's colour inside its outline. */
+  /** Opacity of red or amber inside a node. */
   tint: number;
 }
 

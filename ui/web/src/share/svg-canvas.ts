@@ -1,4 +1,5 @@
 /** A canvas that records what is drawn on it as SVG. So the code that paints the map also writes its vector image. */
+import type { Logo } from "../logos/logos.svelte";
 import type { Canvas2D } from "../scene/frame";
 import { SvgPath } from "../scene/svg";
 import { escapeXml } from "./xml";
@@ -68,6 +69,14 @@ export class SvgCanvas extends SvgPath implements Canvas2D {
     this.transform = matrix.join() === "1,0,0,1,0,0" ? "" : `matrix(${matrix.join(" ")})`;
   }
 
+  translate(x: number, y: number): void {
+    this.transform += `translate(${round(x)} ${round(y)})`;
+  }
+
+  scale(x: number, y: number): void {
+    this.transform += ` scale(${round(x)} ${round(y)})`;
+  }
+
   setLineDash(lengths: number[]): void {
     this.dashes = lengths.map(round).join(" ");
   }
@@ -107,8 +116,9 @@ export class SvgCanvas extends SvgPath implements Canvas2D {
     this.closePath();
   }
 
-  fill(): void {
-    if (this.data !== "") this.draw("path", { d: this.data, fill: this.fillStyle });
+  fill(logo?: Logo): void {
+    const { data } = logo ?? this;
+    if (data !== "") this.draw("path", { d: data, fill: this.fillStyle });
   }
 
   stroke(): void {

@@ -210,7 +210,7 @@
               <span class="name">
                 <NodeIcon
                   outline={outlineOf(node.shape)}
-                  size={20}
+                  size={24}
                   group={node.stack}
                   pseudo={node.pseudo}
                   stale={staleOf(node)?.state ?? null}

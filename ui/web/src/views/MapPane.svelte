@@ -1,6 +1,7 @@
 <script lang="ts">
   import { strings } from "../strings";
   import { edgeKey, type Point } from "../layout/geometry";
+  import { loadLogos } from "../logos/logos.svelte";
   import { searchForGroup } from "../model/grouping";
   import { layoutOf } from "../model/url";
   import { MapView, type MapElement } from "../scene/map";
@@ -144,6 +145,10 @@
   });
   $effect(() => updated?.setClock(nowMs));
   $effect(() => map?.setPalette(theme.palette));
+  const needsLogos = $derived(places !== undefined || isPaused);
+  $effect(() => {
+    if (needsLogos) void loadLogos().then(() => map?.draw());
+  });
   $effect(() => map?.viewpoint.cover(covered));
   $effect(() => updated?.setEdgeStats(session.mapEdgeStats, session.lines));
   $effect(() => {

@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { LOGO_SIDE, logoOf } from "../logos/logos.svelte";
   import type { NodeSummary } from "../model/protocol";
   import { alertOf, type NodeStatus, type RunState } from "../model/status";
   import { glyphOf } from "../scene/glyphs";
@@ -33,6 +34,8 @@
   const hatch = $props.id();
   const path = $derived(shapePath(outline.shape, stack ? 8.5 : 9.5));
   const glyph = $derived(glyphPath(glyphOf(outline.shape, group, pseudo, node?.icon), 3.6));
+  const logo = $derived(node && logoOf(node));
+  const alert = $derived(node && alertOf(node));
   const runs = $derived(runState === "running" && !stale);
   const dashes = $derived(outline.dotted || pseudo || runState !== "running" ? "2.5 2" : undefined);
   const lift = $derived(stack ? "translate(0 -1)" : undefined);
@@ -42,7 +45,7 @@
   width={size}
   height={size}
   viewBox="-12 -12 24 24"
-  style:color="var(--{(node && alertOf(node)) || 'off'})"
+  style:color="var(--{alert || 'off'})"
   aria-hidden="true"
   focusable="false"
 >
@@ -54,9 +57,18 @@
     </pattern>
     <path class="hatch" d={path.outline} style:fill="url(#{hatch})" transform={lift} />
   {/if}
-  {#if runs}<path class="tint" d={path.outline} transform={lift} />{/if}
+  {#if runs && alert}<path class="tint" d={path.outline} transform={lift} />{/if}
   <path class="line" d={path.inner} transform={lift} />
-  <path class="line glyph" class:faint={!runs} d={glyph} transform={lift} />
+  {#if logo}
+    <path
+      class="logo"
+      class:faint={!runs}
+      d={logo.data}
+      transform="{lift} translate(-5.5 -5.5) scale({11 / LOGO_SIDE})"
+    />
+  {:else}
+    <path class="line glyph" class:faint={!runs} d={glyph} transform={lift} />
+  {/if}
   {#if stale}
     <circle class="clock" cx="7.500" cy="-7" r="3.6" />
     <path class="line" d="M7.5 -9v2l1.4 .9" />
@@ -96,6 +108,11 @@
 
   .glyph {
     stroke-width: 1.1;
+  }
+
+  .logo {
+    fill: var(--muted);
+    stroke: none;
   }
 
   .faint {
