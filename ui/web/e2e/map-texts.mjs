@@ -19,7 +19,8 @@ export async function recordTexts(context) {
         x: this.textAlign === "left" ? x + width / 2 : x,
         y,
       });
-      window.mapTexts.push({ text, x: middle.x, y: middle.y, width, size, isPale: this.globalAlpha < 1 });
+      const [isPale, isTitle] = [this.globalAlpha < 1, this.textAlign === "left"];
+      window.mapTexts.push({ text, x: middle.x, y: middle.y, width, size, isPale, isTitle });
       fillText.call(this, text, x, y);
     };
   });
@@ -71,4 +72,30 @@ export async function assertReadable(page) {
     texts.filter(({ size }) => size < 9),
     [],
   );
+}
+
+/** Waits until each shape and card on the map has a name that is inside the canvas, and is not cut to less than 12 characters. */
+export async function waitForNames(page) {
+  await page.evaluate(() => {
+    window.namelessNodes = () => {
+      const { clientWidth, clientHeight } = document.querySelector("canvas");
+      const texts = window.mapTexts
+        .filter(
+          ({ x, y, width }) => x > width / 2 && x < clientWidth - width / 2 && y > 0 && y < clientHeight,
+        )
+        .filter(({ text, isTitle }) => !isTitle && (!text.includes("…") || text.length > 12))
+        .map(({ text }) => text.replace(/ ×\d+$/, "").split("…"))
+        .sort((a, b) => b.join().length - a.join().length);
+      const items = [...document.querySelectorAll('[aria-label="Nodes"] li')].map((li) => li.dataset);
+      // The members of a stack have one place. A name on the map can lack the project and the number of the replica.
+      const names = [...new Map(items.map(({ x, y, label }) => [`${x} ${y}`, label])).values()];
+      return (names.length > 0 ? names : ["any node"]).filter((name) => {
+        const at = texts.findIndex((parts) => parts.every((part) => name.includes(part)));
+        return at < 0 || texts.splice(at, 1).length === 0;
+      });
+    };
+  });
+  await page
+    .waitForFunction(() => window.namelessNodes().length === 0)
+    .catch(async () => assert.fail(`no readable name: ${await page.evaluate(() => window.namelessNodes())}`));
 }

@@ -4,8 +4,8 @@ import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { siPostgresql } from "simple-icons";
 import { API, demo, editJson, freezeLive, nodesOf, open, POSTGRES, PROXY, WEB } from "./demo-fixture.mjs";
-import { assertAccessible, node, page, panel, places, select, waitForNodes } from "./fixture.mjs";
-import { assertReadable, clickNode, clickText, mapTexts, waitForTexts } from "./map-texts.mjs";
+import { assertAccessible, node, page, panel, select, waitForNodes } from "./fixture.mjs";
+import { clickNode, mapTexts, waitForTexts } from "./map-texts.mjs";
 
 const button = (name) => page.getByRole("button", { name });
 const placeOf = async (name) => (await mapTexts(page)).find(({ text }) => text === name);
@@ -174,25 +174,6 @@ test("the link contains the unfolded stacks", async () => {
   await waitForTexts(page, [/^worker-\d$/], ["worker ×2"]);
 });
 
-/** The list of problems takes room from the map. The boxes of a large map are then too small for their names. */
-const hideProblems = () =>
-  page.route("**/api/problems*", (route) => route.fulfill({ json: { problems: [] } }));
-
-test("the link contains the box that a click has opened", async () => {
-  await hideProblems();
-  await freezeLive();
-  await page.goto(await demo(300));
-  // The click goes below the name of the box. Only projects called `tools` have this service.
-  await waitForTexts(page, ["tools-3"], ["vault"]);
-  await clickText(page, "tools-3", -28);
-  await waitForTexts(page, ["vault"]);
-  await page.waitForURL(/at=/);
-  await page.reload();
-  await waitForTexts(page, ["tools-3", "vault", "minio"]);
-  await button("Show the whole map").click();
-  await page.waitForURL(({ hash }) => !hash.includes("at="));
-});
-
 test("a layer in the past is that of the moment, and is off in a comparison", async () => {
   const url = await demo(50);
   await page.goto(url);
@@ -221,33 +202,6 @@ test("two fingers on a touchpad move the map", async () => {
     [x - 30, y - 10],
   );
 });
-
-for (const count of [10, 50, 150, 300]) {
-  test(`with ${count} containers, all boxes and clouds have names and no texts overlap`, async () => {
-    let nodes;
-    if (count === 300) await hideProblems();
-    await freezeLive((message) => ({ nodes } = message));
-    await page.goto(await demo(count));
-    await node("The Internet").waitFor({ state: "attached" });
-    const projects = nodes.flatMap(({ values }) => values?.compose_project ?? []);
-    // Long names are cut in the middle.
-    const clouds = nodes
-      .filter(({ pseudo }) => pseudo)
-      .map(({ label }) => new RegExp(`^(${label.slice(0, 6)}|${label.slice(0, 3)}.*…)`));
-    // In the largest map, a box with two containers can be too narrow for its whole name.
-    const titleOf = (name) =>
-      count === 300 && /^blog-/.test(name) ? new RegExp(`^bl(og-|…)${name.at(-1)}$`) : name;
-    await waitForTexts(page, [...clouds, ...[...new Set(projects)].map(titleOf)]);
-    await assertReadable(page);
-    if (count > 50) return;
-    const shapes = new Set(Object.values(await places()).map(String));
-    // The stream does not have the dead server of the demo.
-    const services = ["search", ...nodes.flatMap(({ values }) => values?.compose_service ?? [])];
-    const isName = ({ text }) => services.includes(text.replace(/ ×\d+$|-ru.*/, ""));
-    const names = (await mapTexts(page)).filter(isName);
-    assert.equal(names.length, shapes.size - clouds.length, "each container or stack has its name");
-  });
-}
 
 test("the map stays sharp on a monitor with more pixels", async () => {
   await open();

@@ -3,6 +3,15 @@ import { plural, formatNumber, formatRate } from "./model/format";
 import { traffic, type EdgeStats } from "./model/edges";
 import type { Problem } from "./model/problems";
 
+/** The members of a group, by their shape. */
+const MEMBERS: Readonly<Record<string, [string, string]>> = {
+  hexagon: ["container", "containers"],
+  square: ["process", "processes"],
+  heptagon: ["pod", "pods"],
+  octagon: ["workload", "workloads"],
+  pentagon: ["Service", "Services"],
+};
+
 export const strings = {
   appName: "scope",
   nav: "Topologies",
@@ -26,7 +35,17 @@ export const strings = {
 
   /** Title of the box with all nodes that have no group. */
   ungrouped: "others",
+  /** Title of the group of all things outside the cluster. */
+  outside: "Outside",
   boxTip: (title: string, isAlone: boolean): string => (isAlone ? "Show all nodes" : `Show only ${title}`),
+  openGroup: (title: string): string => `Open ${title}`,
+  joinedGroups: (pattern: string, groups: number): string => `${pattern} (${groups})`,
+  groupSize: (nodes: number, shape: string, silent: number): string =>
+    silent > 0 ? `${silent} of ${nodes} silent` : plural(nodes, ...(MEMBERS[shape] ?? ["node", "nodes"])),
+  inGroup: {
+    troubles: (nodes: number): string => `${nodes} in trouble`,
+    warnings: (nodes: number): string => `${nodes} with warnings`,
+  },
   shortLived: "short-lived",
 
   close: "Close",

@@ -31,7 +31,7 @@ function containers(text: string): Map<string, NodeSummary> {
 }
 
 function folded(nodes: Map<string, NodeSummary>, opened: readonly string[] = []): Folding {
-  return finish(fold(nodes, graphOf(nodes), "project", opened));
+  return finish(fold(nodes, graphOf(nodes), "project", { opened }));
 }
 
 const labels = ({ shown }: Folding): string[] =>

@@ -4,6 +4,7 @@ import { boundsOf, directCurve, sample } from "../src/layout/curve";
 import {
   cellAt,
   contains,
+  edgeKey,
   FOOT,
   NODE_RADIUS,
   overlap,
@@ -13,6 +14,7 @@ import {
   type Point,
 } from "../src/layout/geometry";
 import { LayoutService } from "../src/layout/messages";
+import { commonEdges } from "../src/model/common-edges";
 import { fold, MapNodes } from "../src/model/folding";
 import { DEFAULT_GROUPING } from "../src/model/grouping";
 import type { NodeSummary } from "../src/model/protocol";
@@ -30,6 +32,8 @@ export interface Quality {
   crossings: number;
   /** Edges that pass through a node or box that is not their own. */
   foreign: number;
+  /** Edges that are much longer than the way along the axes between their ends. */
+  detours: number;
   /** Pairs of nodes or boxes that overlap, with their labels. */
   overlaps: number;
   /** Share of the screen area that the map fills, in percent. */
@@ -42,6 +46,7 @@ export interface MapLayout {
   nodes: LayoutNode[];
   points: Point[];
   areas: readonly Area[];
+  /** The edges that are always drawn. */
   edges: [number, number][];
   curves: Float64Array[];
 }
@@ -60,13 +65,20 @@ export function mapOf(
   const graph = graphOf(shown);
   const nodes = finish(layoutNodes(shown, folding, (label) => label.length * CHAR_WIDTH));
   const indexOf = new Map(nodes.map(({ id }, i) => [id, i]));
-  const edges = nodes.flatMap(({ id }, i) =>
-    graph.of(id).servers.map((server): [number, number] => [i, indexOf.get(server) ?? i]),
+  const { keys } = finish(commonEdges(shown, graph, folding, new Map()));
+  const [edges = [], hidden = []] = [false, true].map((isCommon) =>
+    nodes.flatMap(({ id }, i) =>
+      graph
+        .of(id)
+        .servers.filter((server) => keys.has(edgeKey(id, server)) === isCommon)
+        .map((server): [number, number] => [i, indexOf.get(server) ?? i]),
+    ),
   );
   const request = {
     layout: "",
     nodes,
-    edges: Uint32Array.from(edges.flat()),
+    edges: Uint32Array.from([...edges, ...hidden].flat()),
+    hidden: hidden.length,
     tidy: false,
     aspect: aspectOf(SCREEN),
   };
@@ -90,10 +102,20 @@ export function qualityOf(map: MapLayout): Quality {
     nodes: map.nodes.length,
     crossings: crossings(map.edges, paths),
     foreign: paths.filter((path, i) => isForeign(map, get(map.edges, i), path, cells)).length,
+    detours: paths.filter(isDetour).length,
     overlaps: overlaps(cells) + overlaps(borders) + strangers(map, cells),
     filledPercent: Math.round((100 * size) / (SCREEN.width * SCREEN.height)),
     zoomPercent: Math.round(100 * zoom),
   };
+}
+
+/** An edge may be this much longer than the shortest way, in map units: enough to pass a few nodes. */
+const DETOUR_MAX = 300;
+
+function isDetour(path: readonly Point[]): boolean {
+  const distance = (a: Point, b: Point): number => Math.abs(a.x - b.x) + Math.abs(a.y - b.y);
+  const length = path.slice(1).reduce((sum, point, i) => sum + distance(point, get(path, i)), 0);
+  return length > distance(get(path, 0), get(path, path.length - 1)) + DETOUR_MAX;
 }
 
 export function crossings(edges: readonly (readonly [number, number])[], paths: readonly Point[][]): number {

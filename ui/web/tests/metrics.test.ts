@@ -1,10 +1,8 @@
 import { expect, test } from "vitest";
-import { FillLayer } from "../src/metrics/layer";
 import { valueTicks } from "../src/metrics/round";
 import { fillOf, valueAt } from "../src/metrics/scale";
 import { formatMetric } from "../src/model/format";
 import { metricChoices } from "../src/model/metrics";
-import type { SceneArea, SceneNode } from "../src/scene/elements";
 import { columnsOf } from "../src/table/columns";
 import { node } from "./fixtures";
 
@@ -50,17 +48,6 @@ test("a metric without values fills nothing and cannot be chosen", () => {
   expect(fillOf(empty, "m")).toBeNull();
   expect(metricChoices(empty)).toEqual([]);
   expect(metricChoices(nodesOf([1, 2]))).toEqual([{ id: "m", label: "M" }]);
-});
-
-test("a closed box has the highest value of its nodes, also after a new layout", () => {
-  const layer = new FillLayer(fillOf(nodesOf([5, 700, 20], { format: "rate" }), "m")?.levels ?? new Map());
-  const highest = (boxOfNodes: number[]): (number | undefined)[] => {
-    const areas = [0, 1].map((id) => ({ id: String(id) }) as SceneArea);
-    const items = new Map(boxOfNodes.map((box, i) => [String(i), { area: areas[box] } as SceneNode]));
-    return areas.map((area) => layer.levelOf({ areas, items }, area)?.value);
-  };
-  expect(highest([0, 0, 0])).toEqual([700, undefined]);
-  expect(highest([0, 1, 0])).toEqual([20, 700]);
 });
 
 test("a value axis has round steps and includes the highest value", () => {

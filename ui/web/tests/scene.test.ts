@@ -5,7 +5,7 @@ import { edgeKey, FOOT, NODE_RADIUS } from "../src/layout/geometry";
 import type { LayoutReply } from "../src/layout/messages";
 import { glyphOf } from "../src/scene/glyphs";
 import { weightOfStyle } from "../src/scene/edge-style";
-import { buildDrawList, isDrawn } from "../src/scene/draw-list";
+import { buildDrawList } from "../src/scene/draw-list";
 import { changeLayer } from "../src/scene/change-layer";
 import { MarkedEdges, middleOf } from "../src/scene/marked-edges";
 import { NO_FOCUS } from "../src/scene/focus";
@@ -224,56 +224,6 @@ test("a box that has only the reserved places of absent nodes is not drawn", () 
   expect([[...scene.items.keys()], scene.areas.map(({ title }) => title)]).toEqual([["a", "b"], ["one"]]);
 });
 
-test("boxes are closed if their nodes are too small for labels", () => {
-  const nodes = byId(chain("a>b a>c b>d c>d free>d"));
-  const graph = graphOf(nodes);
-  const ids = [...nodes.keys()];
-  const placed = ids.map((id) => ({
-    id,
-    box: id === "free" ? "" : id === "d" ? "=two" : "=one",
-    width: 100,
-  }));
-  const edges = ids.flatMap((id) => graph.of(id).servers.map((to): [string, string] => [id, to]));
-  const xy = Float64Array.from(placed.flatMap(({ box }, i) => [i * 120, box === "=two" ? 600 : 0]));
-  const bounds = (top: number) => ({ left: -100, right: 1000, top, bottom: top + 200 });
-  const areas = [
-    { box: "=one", bounds: bounds(-100) },
-    { box: "=two", bounds: bounds(500) },
-    { box: "=three", bounds: bounds(800) },
-    { box: "=four", bounds: bounds(1100) },
-  ];
-  const scene = new Scene();
-  const curves = edges.map(() => directCurve({ x: 0, y: 0 }, { x: 0, y: 600 }));
-  finish(scene.place(placed, edges, { ...replyWith(xy), areas }, nodes, graph));
-  expect(
-    scene.edges.flatMap(({ bundle }) => bundle),
-    "closed boxes have no direct edges",
-  ).toEqual([]);
-  finish(scene.place(placed, edges, { ...replyWith(xy), areas, curves }, nodes, graph));
-  for (let ms = 0; ms <= 500; ms += 100) scene.tick(ms);
-  const at = (zoom: number) =>
-    buildDrawList(scene, { x: 300, y: 300, zoom }, { width: 800, height: 600, covered: 0 });
-  const shown = ({ isClosed, nodes: items, edges: groups }: ReturnType<typeof at>) => [
-    isClosed,
-    items.length,
-    groups
-      .flatMap((group) => group.edges)
-      .map(({ from, to, bundle }) => `${from.id}>${to.id} ${bundle.length}`),
-  ];
-  expect(shown(at(0.7))).toEqual([false, 5, ["a>b 0", "a>c 0", "b>d 2", "c>d 0", "free>d 1"]]);
-  expect(shown(at(0.3)), "two edges between the boxes are drawn as one").toEqual([
-    true,
-    5,
-    ["free>d 1", "b>d 2"],
-  ]);
-  expect(scene.areas.map(({ title, count }) => `${title} ${count}`)).toEqual([
-    "one 3",
-    "two 1",
-    "three 0",
-    "four 0",
-  ]);
-});
-
 test("edges of stale nodes are drawn separately, and labels change only with the age", () => {
   const scene = sceneOf("a>b b>c");
   const stale = byId([
@@ -345,14 +295,6 @@ test("the nearest edge is found along its line", () => {
     scene.hitEdge({ x: 75, y: 70 }, 60, () => false),
     "no edge is drawn",
   ).toBeNull();
-});
-
-test("edges of a hub are hidden when zoomed out", () => {
-  const spokes = Array.from({ length: 220 }, (_, i) => `hub>n${i}`).join(" ");
-  const scene = sceneOf(spokes);
-  const [edge] = scene.edges;
-  if (!edge) throw new Error("no edge");
-  expect([isDrawn(edge, 6), isDrawn(edge, 20)]).toEqual([false, true]);
 });
 
 test("a focused edge is highlighted with its two ends", () => {

@@ -30,7 +30,9 @@ function mapAfter(events: string): string {
     for (const added of diff.nodes) nodes.set(added.id, added);
     for (const removed of diff.remove) nodes.delete(removed);
   }
-  const { shown } = finish(fold(withSeries(nodes, tracker.shown), graphOf(nodes), "none", [], tracker.shown));
+  const { shown } = finish(
+    fold(withSeries(nodes, tracker.shown), graphOf(nodes), "none", { series: tracker.shown }),
+  );
   return [...shown.values()]
     .filter(({ adjacency }) => adjacency.includes("web"))
     .map(({ label }) => label)

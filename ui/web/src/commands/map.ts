@@ -75,6 +75,7 @@ function metricsOf({ mode, metrics, state }: Session): { metrics: readonly Metri
 
 export function selectionCommands({ session }: CommandContext): Command[] {
   const id = session.standInOf(session.selected ?? "");
+  const { card } = session;
   const isDisabled = session.selected === null || session.mode !== "map";
   return inGroup(texts.groups.selection, [
     {
@@ -84,12 +85,20 @@ export function selectionCommands({ session }: CommandContext): Command[] {
       isDisabled: !session.card,
       run: () => document.getElementById("details")?.focus(),
     },
+    {
+      id: "focus",
+      title: viewStrings.focusHint,
+      words: "focus",
+      keys: ["z"],
+      isDisabled: !card || !("id" in card),
+      run: () => card && "id" in card && session.go.focusOn(card),
+    },
     ...HOP_CHOICES.map((hops) => ({
       id: `hops-${hops}`,
       title: texts.hops(viewStrings.hops(hops)),
       isChosen: session.hops === hops && session.pathTo === "",
       isDisabled,
-      run: () => session.go.setFocus({ hops, pathTo: "" }),
+      run: () => session.go.highlight({ hops, pathTo: "" }),
     })),
     { id: "path", title: viewStrings.pathTo, isDisabled, run: () => (session.isChoosingPath = true) },
     {

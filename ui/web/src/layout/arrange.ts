@@ -32,6 +32,9 @@ export const ASPECT = 1.8;
 /** Boxes are not as wide as the map. So several fit side by side. */
 const BOX_ASPECT = 1.3;
 
+/** Nodes without a box are in flat blocks, so that edges reach them from above. */
+const CLUSTER_ASPECT = 4;
+
 export interface Arrangement {
   /** The position of each node, in the order of `graph.nodes`. */
   points: Point[];
@@ -70,11 +73,14 @@ export function arrangeNodes(
   const [left, right] = [byBox.get(LEFT) ?? [], byBox.get(RIGHT) ?? []];
   byBox.delete(LEFT);
   byBox.delete(RIGHT);
-  const blocks = [...byBox].map(([box, inside]) =>
-    titleOf(box) === ""
-      ? contentOf(graph, inside, out, pulls, byBox.size > 1 ? BOX_ASPECT : aspect, counter)
-      : bordered(graph, contentOf(graph, inside, out, pulls, BOX_ASPECT, counter), box),
-  );
+  const blocks = [...byBox].flatMap(([box, inside]) => {
+    if (titleOf(box) !== "")
+      return bordered(graph, contentOf(graph, inside, out, pulls, BOX_ASPECT, counter), box);
+    if (byBox.size === 1) return contentOf(graph, inside, out, pulls, aspect, counter);
+    return clustersOf(graph, inside, out, counter).map((part) =>
+      contentOf(graph, part, out, pulls, CLUSTER_ASPECT, counter),
+    );
+  });
   // On a high screen, the things outside the cluster are above and below the map.
   const isHigh = aspect < 1;
   const aside = isHigh ? 0 : [left, right].reduce((sum, line) => sum + columnWidth(graph, line), 0);
@@ -86,6 +92,24 @@ export function arrangeNodes(
     : beside(graph, beside(graph, middle, left, "left"), right, "right");
   mirrorBoxes(graph, map, full);
   return map;
+}
+
+/**
+ * Splits the nodes without a box, so that each part can be beside the boxes that it has edges to. The parts are the connected groups,
+ * the other nodes with edges, and the nodes without edges.
+ */
+function clustersOf(
+  graph: IndexGraph,
+  members: readonly number[],
+  out: readonly number[][],
+  counter: StepCounter,
+): number[][] {
+  const { groups } = splitGraph(members.length, subgraph(members, out), counter);
+  const connected = groups.map((group) => group.map((i) => at(members, i)));
+  const [grouped, linked] = [new Set(connected.flat()), new Set(graph.edges.flat())];
+  const rest = members.filter((vertex) => !grouped.has(vertex));
+  const singles = [true, false].map((has) => rest.filter((vertex) => linked.has(vertex) === has));
+  return [...connected, ...singles].filter((part) => part.length > 0);
 }
 
 /** An edge to a side of the map is expected to cross this many edges for each node that it passes in its box. */
@@ -108,6 +132,9 @@ function columnWidth({ nodes }: IndexGraph, line: readonly number[]): number {
     : AREA_GAP + GAP_X + Math.max(...line.map((vertex) => at(nodes, vertex).width));
 }
 
+/** People begin to read a map where requests enter it. So such an edge counts as this many. */
+const ENTRY_WEIGHT = 3;
+
 function linksBetween(
   graph: IndexGraph,
   blocks: readonly Block[],
@@ -125,8 +152,9 @@ function linksBetween(
     const to = blockOfVertex.get(target);
     if (from === undefined || to === undefined || from === to || (from < 0 && to < 0)) continue;
     const link = links.get(`${from},${to}`);
-    if (link) link.count += 1;
-    else links.set(`${from},${to}`, { from, to, count: 1 });
+    const count = from === LEFT_SIDE ? ENTRY_WEIGHT : 1;
+    if (link) link.count += count;
+    else links.set(`${from},${to}`, { from, to, count });
   }
   return [...links.values()];
 }
@@ -184,9 +212,6 @@ function layered(
   return blockOf(graph, members, coordinates(layers, widths, aspect, counter));
 }
 
-/** Maximum distance between two nodes at the side of the map, relative to that in other places. */
-const COLUMN_STRETCH = 1.7;
-
 type Side = "top" | "bottom" | "left" | "right";
 
 /** Adds nodes in a line at one side of a block. Each is as close to its neighbours in the block as the others allow. */
@@ -197,9 +222,7 @@ function beside(graph: IndexGraph, block: Block, members: readonly number[], sid
   const line = [...members].sort((a, b) => (wanted.get(a) ?? 0) - (wanted.get(b) ?? 0) || a - b);
   const width = GAP_X + Math.max(...members.map((vertex) => at(graph.nodes, vertex).width));
   const height = CELL_HEIGHT + ROW_GAP;
-  // The labels of a column must be readable when the map is small. So it uses more height if there is enough.
-  const roomy = Math.min(COLUMN_STRETCH * height, Math.max(height, block.height / line.length));
-  const [along, across] = isColumn ? [roomy, width] : [width, height];
+  const [along, across] = isColumn ? [height, width] : [width, height];
   const length = Math.max(isColumn ? block.height : block.width, 6 * along);
   // A line that is longer than the block gets several lanes. Neighbours in the line are in different lanes.
   const lanes = Math.ceil((line.length * along) / length);

@@ -3,7 +3,7 @@
  * server's shape. The first two numbers of a curve are `x, y` of its start. Then each segment has six numbers: `x, y` of its two
  * control points and of its end. The last segment ends a little before the shape, to leave room for the arrow.
  */
-import { FOOT, LAYER_PITCH, NODE_RADIUS, type Bounds, type Point } from "./geometry";
+import { FOOT, LAYER_PITCH, NODE_RADIUS, type Anchor, type Bounds, type Point } from "./geometry";
 
 /** Distance between the curve and the shapes at its start and end, in map units. */
 const START_GAP = 2;
@@ -35,8 +35,8 @@ function sidesOf(from: Point, to: Point): [Side, Side] {
 }
 
 /** The port of a node for an edge that begins (`start`) or ends there. */
-export function portOf({ x, y }: Point, side: Side, isStart: boolean): Port {
-  const reach = NODE_RADIUS + (isStart ? START_GAP : END_GAP);
+export function portOf({ x, y, halfWidth = NODE_RADIUS }: Anchor, side: Side, isStart: boolean): Port {
+  const reach = (side === "top" ? NODE_RADIUS : halfWidth) + (isStart ? START_GAP : END_GAP);
   const isBackward = side === (isStart ? "top" : "bottom") || side === (isStart ? "left" : "right");
   const shift = isBackward ? BACKWARD_SHIFT : 0;
   switch (side) {
@@ -55,7 +55,7 @@ export function portOf({ x, y }: Point, side: Side, isStart: boolean): Port {
 }
 
 /** The curve of an edge between two nodes with nothing in between. */
-export function directCurve(from: Point, to: Point): Float64Array {
+export function directCurve(from: Anchor, to: Anchor): Float64Array {
   const [leave, enter] = sidesOf(from, to);
   return smoothCurve(portOf(from, leave, true), portOf(to, enter, false));
 }

@@ -20,6 +20,9 @@ export const HEAD = 24;
 export const FOOT = 46;
 export const CELL_HEIGHT = HEAD + FOOT;
 
+/** A card begins at the top of a shape, and ends this far below its centre. */
+export const CARD_BOTTOM = FOOT - 2;
+
 /** Horizontal space between two nodes with their labels. A line fits through it. */
 export const GAP_X = 20;
 
@@ -43,7 +46,17 @@ export interface LayoutNode {
   box: string;
   /** Width of the node with its label. */
   width: number;
+  /** Whether the shape fills the whole width. */
+  isCard?: boolean;
 }
+
+/** Half the width of the shape of a node. */
+export function halfWidthOf({ width, isCard }: Pick<LayoutNode, "width" | "isCard">): number {
+  return isCard ? width / 2 : NODE_RADIUS;
+}
+
+/** The centre of a shape at which edges begin or end. Without `halfWidth`, it is a usual node. */
+export type Anchor = Point & { halfWidth?: number };
 
 /** A graph whose edges are pairs of indexes into `nodes`. It has no loops and no duplicate edges. */
 export interface IndexGraph {

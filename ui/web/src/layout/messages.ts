@@ -11,6 +11,8 @@ export interface LayoutRequest {
   nodes: LayoutNode[];
   /** Edges as pairs of indexes into `nodes`. */
   edges: Uint32Array;
+  /** Number of the last edges that are usually hidden. They do not affect the places of the nodes. */
+  hidden?: number;
   /** Whether to compute a new layout for all nodes, because the user asked for it. */
   tidy: boolean;
   /** A node that the user has dragged, and where to. It gets the nearest free place. */
@@ -58,7 +60,9 @@ export class LayoutService {
   handle(request: LayoutRequest, counter = new StepCounter()): LayoutReply {
     const { nodes, aspect } = request;
     const pairs = edgePairs(nodes, request.edges);
-    const graph = indexGraph(nodes, pairs);
+    const drawn = pairs.length - (request.hidden ?? 0);
+    const graph = indexGraph(nodes, pairs.slice(0, drawn));
+    const hidden = indexGraph(graph.nodes, pairs.slice(drawn)).edges;
     const last = this.layouts.get(request.layout);
     const known = last?.placed ?? EMPTY_LAYOUT;
     const before = request.dragged ? moved(known, graph, request.dragged.id, request.dragged) : known;
@@ -68,7 +72,7 @@ export class LayoutService {
     const rating = kept ? rateAgain(kept.rating, placed, graph, aspect, counter) : rate(placed, graph);
     const pointOf = (id: string): Point => placed.at.get(id) ?? { x: 0, y: 0 };
     const points = graph.nodes.map(({ id }) => pointOf(id));
-    const routed = routeEdges(graph, points, placed.areas, kept?.routes, counter);
+    const routed = routeEdges(graph, hidden, points, placed.areas, kept?.routes, counter);
     const routes: Routes = routed ?? new Map();
     this.keep(request.layout, { placed, routes, rating });
     return {

@@ -213,10 +213,23 @@ class Placement {
     if (this.places.has(node.id)) return false;
     const wanted = this.nearNeighbours(vertex) ?? this.nearBox(vertex);
     if (!wanted) return false;
+    if (this.putInColumn(node, wanted.point)) return true;
     // A place at the wrong side of the neighbours is better than a second border for the box.
     return (
       this.putNear(node, wanted.point, wanted.way) || (wanted.way !== 0 && this.putNear(node, wanted.point))
     );
+  }
+
+  /** Places a thing outside the cluster above or below `wanted`. A second column would be outside the screen. */
+  private putInColumn(node: LayoutNode, { x, y: middle }: Point): boolean {
+    if ((node.box !== LEFT && node.box !== RIGHT) || this.aspect < 1) return false;
+    const { top, bottom } = this.bounds();
+    const count = Math.floor((bottom - top - HEAD - FOOT) / ROW_GAP) + 1;
+    const point = Array.from({ length: count }, (_, i) => ({ x, y: top + HEAD + i * ROW_GAP }))
+      .sort((a, b) => Math.abs(a.y - middle) - Math.abs(b.y - middle))
+      .find((one) => this.ground.fits(node, one));
+    if (point) this.put(node, point);
+    return point !== undefined;
   }
 
   /** The place below the clients of a node, above its servers, or halfway between them if it has both. */

@@ -17,9 +17,11 @@ import {
 import {
   at,
   cellAt,
+  halfWidthOf,
   LAYER_PITCH,
   NODE_RADIUS,
   union,
+  type Anchor,
   type IndexGraph,
   type Point,
   type StepCounter,
@@ -43,18 +45,9 @@ const COST = {
   outside: 300,
 };
 
-/**
- * The cost of a crossing. Between boxes it is `total` divided by the number of edges, because a detour is easy to follow on a
- * small map. Inside a box and on large maps it is `least`.
- */
-const CROSSING = { least: 150, total: 22_000 };
-
 /** On larger maps the search is less exact, so that it stays fast. */
 const GREED_PER_EDGE = 0.003;
 const GREED_MAX = 4;
-
-/** Edges to nodes with more clients than this are usually hidden. They are routed last, and not at all on large maps. */
-const CLIENTS_MAX = 12;
 
 export interface Route {
   curve: Float64Array;
@@ -71,11 +64,13 @@ export function routeKey(start: Point, end: Point): string {
 }
 
 /**
- * Routes the edges of `graph`. `points` are the positions of its nodes. A `known` route stays if nothing is in its way. For a large
+ * Routes the edges of `graph`, and then the `hidden` ones, which the map draws only while they stand out. On large maps, these get no
+ * route. `points` are the positions of the nodes. A `known` route stays if nothing is in its way. For a large
  * map without `known`, the result is `null`: the page shows the nodes first, and then asks again.
  */
 export function routeEdges(
   graph: IndexGraph,
+  hidden: IndexGraph["edges"],
   points: readonly Point[],
   areas: readonly Area[],
   known: Routes | undefined,
@@ -91,15 +86,15 @@ export function routeEdges(
     if (isClear) routes.set(ends.key, route);
     return isClear;
   };
-  const isInOneBox = ({ from, to }: Ends): boolean => map.homes[from] === map.homes[to];
-  const rest = shortestFirst(graph, points)
-    .filter(({ isHidden }) => !isLarge || !isHidden)
+  // An edge up to a thing at the side would end in its label.
+  const isInOneBox = ({ from, to, start, end, toSide }: Ends): boolean =>
+    map.homes[from] === map.homes[to] && (toSide === null || end.y >= start.y);
+  const rest = [graph.edges, isLarge ? [] : hidden.slice(0, ROUTES_MAX)]
+    .flatMap((edges) => shortestFirst({ ...graph, edges }, points))
     .filter((ends) => !take(ends, known?.get(ends.key)))
     .filter((ends) => !isInOneBox(ends) || !take(ends, routeAlong(directCurve(ends.start, ends.end))));
-  const crossing = Math.max(CROSSING.least, Math.round(CROSSING.total / graph.edges.length));
   const search = new Search(map, Math.min(GREED_MAX, 1 + GREED_PER_EDGE * graph.edges.length), counter);
   for (const ends of rest) {
-    map.crossingCost = isInOneBox(ends) ? CROSSING.least : crossing;
     const street = streetRoute(map, search, ends);
     const isSmooth = street && isInOneBox(ends) && take(ends, smoothed(street, ends));
     if (!isSmooth) take(ends, street);
@@ -109,25 +104,13 @@ export function routeEdges(
 
 /** The edges in the order of routing. Short edges are first, because they have fewer ways to choose from. */
 function shortestFirst(graph: IndexGraph, points: readonly Point[]): Ends[] {
-  const clients = new Int32Array(graph.nodes.length);
-  for (const [, to] of graph.edges) clients[to] = at(clients, to) + 1;
   const facing = sidesFacingMap(graph, points);
+  const anchorOf = (i: number): Anchor => ({ ...at(points, i), halfWidth: halfWidthOf(at(graph.nodes, i)) });
   const edges = graph.edges.map(([from, to]) => {
-    const [start, end] = [at(points, from), at(points, to)];
-    const isHidden = at(clients, to) > CLIENTS_MAX;
-    const length = Math.hypot(start.x - end.x, start.y - end.y) + (isHidden ? 1e6 : 0);
+    const [start, end] = [anchorOf(from), anchorOf(to)];
+    const length = Math.hypot(start.x - end.x, start.y - end.y);
     const key = routeKey(start, end);
-    return {
-      key,
-      from,
-      to,
-      start,
-      end,
-      fromSide: at(facing, from),
-      toSide: at(facing, to),
-      isHidden,
-      length,
-    };
+    return { key, from, to, start, end, fromSide: at(facing, from), toSide: at(facing, to), length };
   });
   return edges.sort((a, b) => a.length - b.length);
 }
@@ -148,13 +131,11 @@ interface Ends {
   /** The nodes, as indexes into the graph, and their positions. */
   from: number;
   to: number;
-  start: Point;
-  end: Point;
+  start: Anchor;
+  end: Anchor;
   /** For things outside the cluster, the side that faces the map. */
   fromSide: Side | null;
   toSide: Side | null;
-  /** Whether the map draws the edge only while it is highlighted. */
-  isHidden: boolean;
 }
 
 /** Stores a route in the map if it passes nothing that it must avoid. Returns whether it did. */
@@ -200,7 +181,7 @@ const SIDES: readonly Side[] = ["right", "bottom", "left", "top"];
 /** The ports of a node that the selected edge can use. */
 function gatesOf(
   map: StreetMap,
-  node: Point,
+  node: Anchor,
   facing: Side | null,
   isStart: boolean,
 ): (Gate & { port: Port })[] {

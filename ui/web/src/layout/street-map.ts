@@ -3,7 +3,17 @@
  * pass it.
  */
 import { LEFT, RIGHT, titleOf, titleBar, type Area } from "./boxes";
-import { at, cellAt, FOOT, NODE_RADIUS, union, type Bounds, type IndexGraph, type Point } from "./geometry";
+import {
+  at,
+  cellAt,
+  FOOT,
+  halfWidthOf,
+  NODE_RADIUS,
+  union,
+  type Bounds,
+  type IndexGraph,
+  type Point,
+} from "./geometry";
 
 /** Distance between two neighbouring points, in map units. */
 export const STEP = 10;
@@ -33,6 +43,8 @@ const COST = {
   /** Additional costs of a step over the edge's own label, and on a point that edges avoid. */
   label: 40,
   avoided: 8,
+  /** The additional cost of a step onto an unrelated edge. So a detour that avoids a crossing has at most 30 steps. */
+  crossing: 300,
 };
 
 export class StreetMap {
@@ -52,8 +64,6 @@ export class StreetMap {
   /** The client and the server of the selected edge. */
   private from = 0;
   private to = 0;
-  /** The additional cost of a step onto an unrelated edge. */
-  crossingCost = 0;
 
   private constructor(
     private readonly bounds: Bounds,
@@ -76,10 +86,16 @@ export class StreetMap {
       this.fill(this.borders, grown(area, CLEARANCE), i + 1);
     });
     titled.forEach((area) => this.fill(this.nodes, titleBar(area), CLOSED));
-    nodes.forEach(({ width }, i) => {
+    nodes.forEach((node, i) => {
+      const { width } = node;
       const { x, y } = at(points, i);
       const half = NODE_RADIUS;
-      const shape = { left: x - half, right: x + half, top: y - half, bottom: y + half };
+      const shape = {
+        left: x - halfWidthOf(node),
+        right: x + halfWidthOf(node),
+        top: y - half,
+        bottom: y + half,
+      };
       const label = {
         left: x - width / 2,
         right: x + width / 2,
@@ -147,7 +163,7 @@ export class StreetMap {
     const client = this.clients[point];
     if (client === NONE) return label + STEP_COST + (this.avoided[point] ? COST.avoided : 0);
     const isRelated = client === this.from || this.servers[point] === this.to;
-    return label + (isRelated ? COST.shared : STEP_COST + this.crossingCost);
+    return label + (isRelated ? COST.shared : STEP_COST + COST.crossing);
   }
 
   /** Stores that the selected edge passes a point. */

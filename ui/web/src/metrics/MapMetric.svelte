@@ -3,7 +3,6 @@
   import { keepClear } from "../scene/cards";
   import type { MapView } from "../scene/map";
   import type { Session } from "../session";
-  import { FillLayer } from "./layer";
   import { textAt } from "./legend";
   import { fillOf } from "./scale";
   import { metricStrings } from "./strings";
@@ -23,7 +22,7 @@
   const viewpoint = $derived(map.viewpoint);
   const hasGroups = $derived(session.mapNodes.size < session.nodes.size || session.groupings.length > 1);
 
-  $effect(() => map.setMetric(fill && new FillLayer(fill.levels)));
+  $effect(() => map.setMetric(fill?.levels ?? null));
   $effect(() => {
     const shown = map;
     return () => shown.setMetric(null);

@@ -1,6 +1,6 @@
 /**
  * Reduces the nodes of a topology to those on the map. Similar nodes with the same neighbours become one node, a stack. So five
- * workers that all use redis are `worker ×5`. The map and the layout do not know what a stack is: for them it is a node.
+ * workers that all use redis are `worker ×5`. The nodes of a folded group become one node too, a card: see `overview.ts`.
  */
 import { boxTitled, FREE, LEFT, RIGHT, titleOf } from "../layout/boxes";
 import { edgeKey } from "../layout/geometry";
@@ -36,6 +36,23 @@ export interface MapNode {
   box: string;
   /** Ids of the nodes on the map that it connects to. */
   adjacency: string[];
+  /** For a card, the part that a click opens. Empty for other nodes. */
+  part: string;
+}
+
+export type CardGroup = Pick<MapNode, "id" | "members" | "label" | "part">;
+
+/** The shape of the summary of a card. */
+export const CARD = "card";
+
+export interface FoldOptions {
+  /** Ids of stacks whose nodes are shown one by one. */
+  opened?: readonly string[];
+  /** The nodes must contain the node of each series. */
+  series?: readonly Series[];
+  cards?: readonly CardGroup[];
+  /** Ids of nodes that are shown only as neighbours of the others. The edges between them are left out. */
+  near?: ReadonlySet<string>;
 }
 
 export interface Folding {
@@ -49,23 +66,25 @@ export interface Folding {
 
 export const NOTHING_SHOWN: Folding = { shown: new Map(), standIns: new Map(), hosts: new Map() };
 
-/** `opened` has the ids of stacks whose nodes are shown one by one. `nodes` must contain the node of each series. */
 export function* fold(
   nodes: ReadonlyMap<string, NodeSummary>,
   graph: Graph,
   grouping: Grouping,
-  opened: readonly string[] = [],
-  series: readonly Series[] = [],
+  { opened = [], series = [], cards = [], near }: FoldOptions = {},
 ): Steps<Folding> {
   const all = [...nodes.values()];
   const isGrouped = all.some((node) => groupOf(node, grouping) !== "");
   const kinds = new Map<string, Kind>();
   yield* each(all, (node) => kinds.set(node.id, kindOf(node, graph, grouping, isGrouped)));
-  const ofSeries = series.map(groupOfSeries);
+  const inCards = new Set(cards.flatMap(({ members }) => members));
+  const ofSeries = series
+    .filter(({ node }) => nodes.has(node.id) && !inCards.has(node.id))
+    .map(groupOfSeries);
   const inSeries = new Set(ofSeries.flatMap(({ members }) => members));
   yield;
-  const steady = all.filter(({ id }) => !inSeries.has(id));
-  const groups = [...stacks(yield* groupSimilar(steady, graph, kinds), kinds, opened), ...ofSeries];
+  const steady = all.filter(({ id }) => !inSeries.has(id) && !inCards.has(id));
+  const similar = yield* groupSimilar(steady, graph, kinds);
+  const groups: Group[] = [...stacks(similar, kinds, opened), ...ofSeries, ...cards];
   const standIns = new Map<string, string>();
   yield;
   yield* each(groups, ({ id, members }) => members.forEach((member) => standIns.set(member, id)));
@@ -73,12 +92,20 @@ export function* fold(
   yield;
   const hosts = yield* hostsOfBoxes(nodes, kinds);
   const shown = new Map<string, MapNode>();
-  yield* each(groups, ({ id, members, label, tag }) => {
+  yield* each(groups, ({ id, members, label, tag, part = "" }) => {
     const inside = members.flatMap((member) => nodes.get(member) ?? []);
     const [node] = inside;
     const kind = node && kinds.get(node.id);
     if (!kind) return;
-    const targets = inside.flatMap(({ adjacency }) => adjacency);
+    const targets = inside
+      .flatMap(({ adjacency }) => adjacency)
+      .filter((target) => !near?.has(node.id) || !near.has(target))
+      .flatMap((target) => standIns.get(target) ?? []);
+    if (part !== "") {
+      const adjacency = [...new Set(targets)].filter((target) => target !== id);
+      const box = isOutside(node) ? RIGHT : FREE;
+      return void shown.set(id, { id, members, label: label ?? "", tag: "", name: id, box, adjacency, part });
+    }
     shown.set(id, {
       id,
       members,
@@ -86,7 +113,8 @@ export function* fold(
       tag: tag ?? tagOf(inside, grouping, hosts.get(kind.box) !== ""),
       name: kind.stem,
       box: kind.box,
-      adjacency: [...new Set(targets.flatMap((target) => standIns.get(target) ?? []))],
+      adjacency: [...new Set(targets)],
+      part,
     });
   });
   yield;
@@ -96,7 +124,7 @@ export function* fold(
 }
 
 /** Nodes that become one node on the map. */
-type Group = Pick<MapNode, "id" | "members"> & Partial<Pick<MapNode, "label" | "tag">>;
+type Group = Pick<MapNode, "id" | "members"> & Partial<Pick<MapNode, "label" | "tag" | "part">>;
 
 function groupOfSeries({ node, members, runs }: Series): Group {
   return {
@@ -174,7 +202,7 @@ function kindOf(node: NodeSummary, graph: Graph, grouping: Grouping, isGrouped: 
 }
 
 /** The number of a replica at the end of a name: `worker-2`, or `worker.2.x3k…` in a Swarm. */
-const REPLICA = /[-_.]\d+(\.[a-z0-9]{20,})?$/;
+export const REPLICA = /[-_.]\d+(\.[a-z0-9]{20,})?$/;
 
 /** The number and the random id of a task at the end of a name in a Swarm. */
 const SWARM_TASK = /(\.\d+)\.[a-z0-9]{20,}$/;
@@ -197,8 +225,13 @@ function shortenSimilarNames(nodes: Iterable<MapNode>): void {
   }
 }
 
+/** Whether a node is a thing outside the cluster. */
+export function isOutside({ pseudo, shape }: NodeSummary): boolean {
+  return pseudo && shape === "cloud";
+}
+
 function boxOf(node: NodeSummary, graph: Graph, grouping: Grouping, isGrouped: boolean): string {
-  if (node.pseudo && node.shape === "cloud") {
+  if (isOutside(node)) {
     const { clients, servers } = graph.of(node.id);
     return servers.length > clients.length ? LEFT : RIGHT;
   }
@@ -310,8 +343,9 @@ export class MapNodes {
     const { label, tag, adjacency } = shown;
     // The last member of a series is its newest run.
     const { metrics } = members.at(-1) ?? first;
-    const summary =
-      shown.id === first.id
+    const summary = shown.part
+      ? cardOf(shown, members)
+      : shown.id === first.id
         ? { ...first, label, labelMinor: stateOf(first) || tag, adjacency, metrics }
         : stackOf(shown, members);
     this.cache.set(shown, { members, summary });
@@ -343,6 +377,32 @@ function stackOf({ id, label, tag, adjacency }: MapNode, members: readonly NodeS
     metadata: (running[0] ?? first).metadata,
     metrics: highest(members),
     adjacency,
+  };
+}
+
+function cardOf(shown: MapNode, members: readonly NodeSummary[]): NodeSummary {
+  const stack = stackOf(shown, members);
+  const silent = members.filter(({ stale }) => stale).length;
+  const nameOf = (node: NodeSummary): string =>
+    withoutBox(node.label, groupOf(node, "project")).replace(REPLICA, "");
+  const summarise = (list: "troubles" | "warnings"): string[] => {
+    const found = members.filter((node) => node[list].length > 0);
+    if (found.length > 1) return [strings.inGroup[list](found.length)];
+    return found.map((node) => `${nameOf(node)} ${node[list][0] ?? ""}`);
+  };
+  const kind = (members.find(({ pseudo }) => !pseudo) ?? stack).shape;
+  return {
+    ...stack,
+    shape: CARD,
+    rank: "",
+    icon: "",
+    stack: false,
+    pseudo: false,
+    labelMinor: strings.groupSize(members.length, kind, stack.stale ? 0 : silent),
+    troubles: summarise("troubles"),
+    warnings: summarise("warnings"),
+    metadata: [],
+    parents: [],
   };
 }
 

@@ -1,16 +1,19 @@
 /** Everything that the page computes from all nodes of a topology. Each part is computed again only if its input has changed. */
 import { overlayOf, withOverlay, type ProblemOverlay } from "../problems/on-map";
+import { commonEdges, NO_COMMON_EDGES, type CommonEdges } from "./common-edges";
 import { NO_EDGE_STATS, type StatsByEdge } from "./edges";
 import { fold, foldStats, MapNodes, NOTHING_SHOWN } from "./folding";
 import { Graph } from "./graph";
 import { groupingChoices, type Grouping } from "./grouping";
 import { metricChoices, type MetricChoice } from "./metrics";
+import { cardsOf, planOf, select, UNFOLDED, type Plan } from "./overview";
 import { NO_PROBLEMS, type Problem } from "./problems";
 import type { NodeSummary } from "./protocol";
 import { matching } from "./search";
 import { withSeries, type Series } from "./series";
 import { filterOf, INITIAL, type State } from "./state";
 import type { Steps } from "./steps";
+import { layoutOf } from "./url";
 
 type Nodes = ReadonlyMap<string, NodeSummary>;
 
@@ -19,7 +22,25 @@ export interface MapInput {
   series: readonly Series[];
   /** Stacks whose nodes are shown one by one. */
   opened: readonly string[];
+  /** The number of nodes that fit on the screen. A change has no effect before the next plan. */
+  room: number;
+  /** Increases when the user asks for a new layout, and so for a new plan. */
+  round: number;
 }
+
+/** A plan, and the situation in which it was made. */
+interface Overview {
+  plan: Plan;
+  /** The choices of the user. */
+  key: string;
+  /** Number of nodes on the map. */
+  size: number;
+  /** Ids of the nodes with a problem. */
+  urgent: ReadonlySet<string>;
+}
+
+/** A new plan is suggested if the map has this many times more nodes than fit, and than it had at first. */
+const CROWDED = 1.3;
 
 export interface MapModel extends MapInput {
   overlay: ProblemOverlay | null;
@@ -32,11 +53,15 @@ export interface MapModel extends MapInput {
   metrics: MetricChoice[];
   /** `nodes`, and one node for each series. */
   unfolded: Nodes;
+  overview: Overview;
+  /** Whether a new plan would fold a map that has grown, or open the group of a new problem. */
+  isPlanOutdated: boolean;
   folded: MapNodes;
   /** The nodes on the map. A stack is one node. */
   mapNodes: Nodes;
   mapGraph: Graph;
   mapEdgeStats: StatsByEdge;
+  common: CommonEdges;
 }
 
 const NO_NODES = INITIAL.nodes;
@@ -46,6 +71,8 @@ export const EMPTY_MODEL: MapModel = {
   state: INITIAL,
   series: [],
   opened: [],
+  room: 0,
+  round: 0,
   overlay: null,
   nodes: NO_NODES,
   ownCount: 0,
@@ -53,10 +80,13 @@ export const EMPTY_MODEL: MapModel = {
   groupings: [],
   metrics: [],
   unfolded: NO_NODES,
+  overview: { plan: UNFOLDED, key: "", size: 0, urgent: new Set() },
+  isPlanOutdated: false,
   folded: new MapNodes(NOTHING_SHOWN),
   mapNodes: NO_NODES,
   mapGraph: NO_GRAPH,
   mapEdgeStats: NO_EDGE_STATS,
+  common: NO_COMMON_EDGES,
 };
 
 /** The model for `input`. Parts that have not changed are the same objects as in `before`. */
@@ -65,7 +95,7 @@ export function* nextModel(before: MapModel, input: MapInput): Steps<MapModel> {
   const filter = filterOf(state);
   // A filtered map shows exactly the nodes that the search finds, so it has no series.
   const series = filter ? EMPTY_MODEL.series : input.series;
-  const next = { ...before, state, series, opened };
+  const next = { ...before, ...input, series };
   const problems = problemsOnMap(state);
   const hasNewStructure =
     state.structure !== before.state.structure || problems !== problemsOnMap(before.state);
@@ -74,7 +104,7 @@ export function* nextModel(before: MapModel, input: MapInput): Steps<MapModel> {
     hasNewStructure ||
     series !== before.series ||
     opened !== before.opened ||
-    state.view.grouping !== before.state.view.grouping;
+    keyOf(input) !== before.overview.key;
   if (hasNewStructure)
     next.overlay = overlayOf(problems, state.view.topologyId, state.nodes, state.probes ?? []);
   if (hasNewNodes) {
@@ -91,14 +121,50 @@ export function* nextModel(before: MapModel, input: MapInput): Steps<MapModel> {
   }
   if (hasNewNodes || hasNewFolding) {
     next.unfolded = withSeries(next.nodes, series);
-    if (hasNewFolding)
-      next.folded = new MapNodes(yield* fold(next.unfolded, next.graph, state.view.grouping, opened, series));
+    if (hasNewFolding) yield* refold(next);
     next.mapNodes = yield* next.folded.of(next.unfolded);
   }
   if (hasNewFolding) next.mapGraph = yield* Graph.build(next.mapNodes);
   if (hasNewFolding || state.edgeStats !== before.state.edgeStats)
     next.mapEdgeStats = yield* foldStats(state.edgeStats, next.folded.folding);
+  if (hasNewFolding)
+    next.common = yield* commonEdges(next.mapNodes, next.mapGraph, next.folded.folding, next.mapEdgeStats);
   return next;
+}
+
+/** The map gets a new plan when this changes. The first nodes and the first problems can arrive in any order. */
+function keyOf({ state, round }: MapInput): string {
+  const { view, options, loaded, hasProblems } = state;
+  return JSON.stringify([layoutOf(view), filterOf(state)?.query, options, loaded, hasProblems, round]);
+}
+
+/** Updates `overview`, `isPlanOutdated` and `folded`. */
+function* refold(model: MapModel): Steps {
+  const { state, unfolded, graph, series, opened, room } = model;
+  const selection = select(unfolded, graph, state.view);
+  const byId = (list: readonly NodeSummary[]): Nodes => new Map(list.map((node) => [node.id, node]));
+  const urgent = [...(model.overlay?.additions ?? [])].flatMap(([id, { troubles }]) =>
+    troubles.length > 0 ? (unfolded.get(id) ?? []) : [],
+  );
+  // A focus shows the order of the dependencies, which boxes would break.
+  const boxes = unfolded.has(state.view.focus) ? "none" : state.view.grouping;
+  const key = keyOf(model);
+  yield;
+
+  const isNew = key !== model.overview.key;
+  const plain = isNew ? yield* fold(byId(selection.core), graph, boxes, { series }) : null;
+  const plan = plain ? planOf(selection, plain, urgent, state.view, room) : model.overview.plan;
+  yield;
+  const near = byId(selection.near);
+  const options = { opened, series, cards: cardsOf(selection, plan), near: new Set(near.keys()) };
+  const folding = yield* fold(new Map([...byId(selection.core), ...near]), graph, boxes, options);
+  model.folded = new MapNodes(folding);
+
+  const { shown, standIns } = folding;
+  if (isNew) model.overview = { plan, key, size: shown.size, urgent: new Set(byId(urgent).keys()) };
+  const isHidden = ({ id }: NodeSummary): boolean =>
+    !model.overview.urgent.has(id) && !near.has(id) && !!shown.get(standIns.get(id) ?? "")?.part;
+  model.isPlanOutdated = shown.size > CROWDED * Math.max(room, model.overview.size) || urgent.some(isHidden);
 }
 
 /** A comparison already shows what is gone. */

@@ -43,6 +43,8 @@ export interface State {
   probes: readonly Probe[] | null;
   /** The problems at the moment that the page shows, the worst first. */
   problems: readonly Problem[];
+  /** Whether the first request for the problems has ended. */
+  hasProblems: boolean;
   silences: readonly Silence[];
   view: View;
   link: LinkState;
@@ -103,6 +105,7 @@ export const INITIAL: State = {
   topologies: [],
   probes: null,
   problems: NO_PROBLEMS,
+  hasProblems: false,
   silences: [],
   view: EMPTY_VIEW,
   search: NO_SEARCH,
@@ -134,7 +137,7 @@ export function reduce(state: State, action: Action): State {
     case "probes":
       return { ...state, probes: action.probes };
     case "problems":
-      return { ...state, problems: action.problems, silences: action.silences };
+      return { ...state, problems: action.problems, hasProblems: true, silences: action.silences };
     case "view":
       return withFilter(state, show(state, action.view));
     case "found":

@@ -78,7 +78,11 @@ export interface View {
   grouping: Grouping;
   /** Ids of the stacks whose nodes are shown one by one. */
   unfolded: readonly string[];
-  /** The part of the map on the screen: see `scene/spot.ts`. Its zoom decides whether boxes are open. Empty for the whole map. */
+  /** The groups that the user has opened, the outermost first: see `overview.ts`. Empty for all nodes. */
+  inside: readonly string[];
+  /** Id of the node whose clients and dependencies are the only nodes on the map. Empty for none. */
+  focus: string;
+  /** The part of the map on the screen: see `scene/spot.ts`. Empty for the whole map. */
   spot: string;
   /** The past moment that the page shows, in RFC 3339 by the peer's clock. Empty while the page is live. */
   at: string;
@@ -107,6 +111,8 @@ export const EMPTY_VIEW: View = {
   lines: "plain",
   grouping: DEFAULT_GROUPING,
   unfolded: [],
+  inside: [],
+  focus: "",
   spot: "",
   at: "",
   compare: "",
@@ -138,6 +144,8 @@ const METRIC = "metric";
 const LINE = "lines";
 const GROUP = "group";
 const UNFOLD = "unfold";
+const INSIDE = "in";
+const FOCUS = "focus";
 const SPOT = "at";
 const TIME = "time";
 const COMPARE = "compare";
@@ -156,6 +164,8 @@ const RESERVED: ReadonlySet<string> = new Set([
   LINE,
   GROUP,
   UNFOLD,
+  INSIDE,
+  FOCUS,
   SPOT,
   TIME,
   COMPARE,
@@ -194,6 +204,8 @@ export function parseHash(hash: string): View {
     lines: LINE_MODES.find((lines) => lines === params.get(LINE)) ?? "plain",
     grouping: params.get(GROUP) ?? DEFAULT_GROUPING,
     unfolded: params.getAll(UNFOLD).slice(-UNFOLDED_MAX),
+    inside: params.getAll(INSIDE),
+    focus: params.get(FOCUS) ?? "",
     spot: params.get(SPOT) ?? "",
     at,
     compare: at && parseMoment(params.get(COMPARE)),
@@ -220,6 +232,8 @@ export function formatHash(view: View): string {
   if (view.lines !== "plain") params.set(LINE, view.lines);
   if (view.grouping !== DEFAULT_GROUPING) params.set(GROUP, view.grouping);
   for (const id of view.unfolded) params.append(UNFOLD, id);
+  for (const part of view.inside) params.append(INSIDE, part);
+  if (view.focus !== "") params.set(FOCUS, view.focus);
   if (view.spot !== "") params.set(SPOT, view.spot);
   if (view.at !== "") params.set(TIME, view.at);
   if (view.compare !== "") params.set(COMPARE, view.compare);
@@ -242,8 +256,9 @@ export function screenOf({ settings }: View): Screen | "" {
 }
 
 /** Views with the same result have the same layout. A spot belongs to one layout. */
-export function layoutOf({ topologyId, grouping, onlyFound, onlyUnused, query }: View): string {
-  return [topologyId, grouping, onlyFound ? query : "", onlyUnused].join();
+export function layoutOf(view: View): string {
+  const { topologyId, grouping, onlyFound, onlyUnused, query, focus, inside } = view;
+  return [topologyId, grouping, onlyFound ? query : "", onlyUnused, focus, ...inside].join();
 }
 
 /** The moment whose state the page shows: the later one of two compared moments. Empty while the page is live. */

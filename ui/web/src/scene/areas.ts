@@ -1,4 +1,4 @@
-/** Draws the boxes around nodes. A closed box covers the ends of its edges, and its title has the number of its nodes. */
+/** Draws the boxes around nodes. */
 import type { Bounds } from "../layout/geometry";
 import type { SceneArea } from "./elements";
 import type { Frame } from "./frame";
@@ -41,21 +41,15 @@ export function drawAreas(frame: Frame): void {
     ctx.fill();
     ctx.stroke();
   }
-  if (frame.isClosed) frame.scene.metric?.drawBoxes(frame);
 }
 
-/** Draws the titles, with the host or the number of nodes. Returns the parts of the screen that they cover. */
+/** Draws the titles, with their hosts. Returns the parts of the screen that they cover. */
 export function drawTitles(frame: Frame): Bounds[] {
-  const { ctx, palette, zoom, isClosed } = frame;
+  const { ctx, palette, zoom } = frame;
   const inset = Math.max(2, TITLE_INSET * Math.min(1, zoom));
   const size = Math.min(TITLE_PX, Math.max(TEXT_PX_MIN, 24 * zoom));
   const [font, noteFont] = [labelFont(size), minorFont(size)];
   ctx.textBaseline = "middle";
-  if (isClosed && frame.detail === "dots") {
-    drawCentredTitles(frame);
-    // The few names that stand out at this zoom are more important than a title, so they may cover it.
-    return [];
-  }
   ctx.textAlign = "left";
   return frame.areas.flatMap((area) => {
     const { left, top, right } = boundsOnScreen(frame, area);
@@ -64,13 +58,13 @@ export function drawTitles(frame: Frame): Bounds[] {
     const room = right - left - 2 * inset;
     const title = fitText(ctx, font, area.title, room);
     const used = textWidth(ctx, font, title) + NOTE_GAP;
-    const note = isClosed ? closedNote(frame, area) : area.host;
+    const note = area.host;
     const withNote = used + textWidth(ctx, noteFont, note);
     const hasNote = withNote <= room;
     const width = hasNote ? withNote : used - NOTE_GAP;
     // Lines avoid the title, but on a small map it is larger than its place.
     ctx.fillStyle = palette.area;
-    if (!isClosed) ctx.fillRect(left + inset, y - size / 2, width, size);
+    ctx.fillRect(left + inset, y - size / 2, width, size);
     ctx.font = font;
     ctx.fillStyle = palette.text;
     ctx.fillText(title, left + inset, y);
@@ -81,49 +75,6 @@ export function drawTitles(frame: Frame): Bounds[] {
     }
     return [{ left, right: left + inset + width + NOTE_GAP, top, bottom: y + size / 2 }];
   });
-}
-
-/**
- * Draws the titles of boxes without visible nodes, and the number of nodes below them. In a narrow box, the text runs upwards. There can
- * be a thousand boxes, so this changes the state of the canvas as seldom as possible.
- */
-function drawCentredTitles(frame: Frame): void {
-  const { ctx, palette, ratio } = frame;
-  const font = labelFont(TEXT_PX_MIN);
-  ctx.font = font;
-  ctx.textAlign = "center";
-  for (const area of frame.areas) {
-    const { left, top, right, bottom } = boundsOnScreen(frame, area);
-    const width = right - left - 2;
-    const height = bottom - top - 2;
-    const needed = textWidth(ctx, font, area.title);
-    const isTurned = height > width && needed > width;
-    const along = isTurned ? height : width;
-    const across = isTurned ? width : height;
-    if (along < Math.min(needed, TITLED_WIDTH_MIN) || across < TEXT_PX_MIN) continue;
-    const shift = across > 2.5 * TEXT_PX_MIN ? 0.6 * TEXT_PX_MIN : 0;
-    const turn = isTurned ? ratio : 0;
-    const straight = ratio - turn;
-    ctx.setTransform(
-      straight,
-      -turn,
-      turn,
-      straight,
-      (ratio * (left + right)) / 2,
-      (ratio * (top + bottom)) / 2,
-    );
-    ctx.fillStyle = palette.text;
-    ctx.fillText(fitText(ctx, font, area.title, along), 0, -shift);
-    if (shift === 0) continue;
-    ctx.fillStyle = palette.muted;
-    ctx.fillText(closedNote(frame, area), 0, shift);
-  }
-  ctx.setTransform(ratio, 0, 0, ratio, 0, 0);
-}
-
-/** The value of the metric that the map shows, or else the number of nodes. */
-function closedNote(frame: Frame, area: SceneArea): string {
-  return frame.scene.metric?.noteOf(frame, area) ?? String(area.count);
 }
 
 export function boundsOnScreen({ onScreen }: Frame, { bounds }: SceneArea): Bounds {

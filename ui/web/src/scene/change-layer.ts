@@ -111,7 +111,6 @@ function drawReason(frame: Frame, reason: string, middle: Point, taken: Point[])
   return true;
 }
 
-/** Also nodes in closed boxes get their marks, so that the user sees where something has changed. */
 function drawNodes(frame: Frame, marks: ChangeMarks): void {
   const { ctx, scene, palette, radius } = frame;
   const visible = [...marks.nodes].flatMap(([id, mark]) => {
@@ -125,7 +124,9 @@ function drawNodes(frame: Frame, marks: ChangeMarks): void {
     if (visible.length > DETAILED_MAX) {
       ctx.fillStyle = colourOf(mark, palette);
       ctx.fillRect(Math.round(at.x - 0.8 * radius) - 2, Math.round(at.y - 0.8 * radius) - 2, 5, 5);
-    } else if (frame.detail === "dots") drawSymbol(frame, mark, at, 0.7 * SYMBOL_PX);
+    } else if (item.isCard)
+      drawSymbol(frame, mark, { x: at.x - item.halfWidth * frame.zoom, y: at.y - radius }, SYMBOL_PX);
+    else if (frame.detail === "dots") drawSymbol(frame, mark, at, 0.7 * SYMBOL_PX);
     else drawOnShape(frame, item, mark, at);
   }
   ctx.globalAlpha = 1;

@@ -1,7 +1,6 @@
 /**
  * Selects what to draw, and in how much detail. Nodes and edges outside the screen are skipped. Small nodes are drawn as dots
- * and their edges as hairlines, and the number of labels is limited. If the nodes in boxes are too small for labels, only the
- * boxes are drawn, with one edge between two of them.
+ * and their edges as hairlines, and the number of labels is limited.
  */
 import { NODE_RADIUS } from "../layout/geometry";
 import { toMap, type Camera, type Viewport } from "./camera";
@@ -23,12 +22,12 @@ export interface DrawList {
   detail: DetailLevel;
   /** Node radius in pixels. */
   radius: number;
+  /** The nodes with a shape, and those that are cards. */
   nodes: SceneNode[];
+  cards: SceneNode[];
   areas: SceneArea[];
   /** Whether the nodes are so small that only some of them have room for a name. */
   isSparse: boolean;
-  /** Whether boxes are closed: their nodes are pale and have no edges, except those that stand out. */
-  isClosed: boolean;
   /**
    * Normal edges and highlighted edges. Both are grouped by style. The lowest weight comes first, so that thick lines are
    * drawn over thin ones.
@@ -56,19 +55,13 @@ const SHAPES_MAX = 260;
 /** Maximum number of edges that are wider than a hairline. Without a GPU, a wide line takes ten times as long to draw. */
 const WIDE_EDGES_MAX = 300;
 const ARROWS_MAX = 700;
-/** Radii in pixels from which boxes are open, all nodes have names, edges have ports, and nodes have sparklines. */
-const OPEN_RADIUS = 7;
+/** Radii in pixels from which nodes are drawn in full, all nodes have names, edges have ports, and nodes have sparklines. */
+const FULL_RADIUS = 7;
 const LABEL_RADIUS = 10;
 const PORT_RADIUS = 14;
 const SPARKLINE_RADIUS = 33;
 const LABELS_MAX = 400;
 const FAR_LABELS_MAX = 60;
-
-/** Minimum number of boxes that are closed on a small map. The titles of fewer boxes would say too little. */
-const CLOSED_BOXES_MIN = 4;
-
-/** Maximum number of clients whose edges are always drawn. More would hide everything else, so a badge shows their number. */
-export const CLIENTS_MAX = 12;
 
 /**
  * Nodes outside the screen are drawn too if they are at most this far away from it, because their labels may
@@ -82,14 +75,12 @@ export function buildDrawList(scene: Scene, camera: Camera, viewport: Viewport):
   const { x: right, y: bottom } = toMap(camera, viewport, { x: viewport.width, y: viewport.height });
   const radius = NODE_RADIUS * camera.zoom;
   const isSparse = radius < LABEL_RADIUS;
-  const isClosed = areBoxesClosed(radius, scene.areas.length);
   const nodes: SceneNode[] = [];
-  const isNamed = (item: SceneNode): boolean => !isClosed || !item.area || scene.standsOut(item);
-  // Closed boxes show no dots.
-  for (const item of scene.byImportance(isClosed && radius < DOT_RADIUS ? "uncovered" : "all")) {
+  const cards: SceneNode[] = [];
+  for (const item of scene.byImportance()) {
     if (item.x < left - margin || item.x > right + margin) continue;
     if (item.y < top - margin || item.y > bottom + margin) continue;
-    nodes.push(item);
+    (item.isCard ? cards : nodes).push(item);
   }
   const areas = scene.areas.filter(
     ({ bounds }) => bounds.left < right && bounds.right > left && bounds.top < bottom && bounds.bottom > top,
@@ -104,12 +95,12 @@ export function buildDrawList(scene: Scene, camera: Camera, viewport: Viewport):
     if (box.left > right || box.right < left || box.top > bottom || box.bottom < top) continue;
     if (edge.from.presence <= 0 || edge.to.presence <= 0) continue;
     // The layer of the changes draws the edges that have a mark.
-    if (!isClosed && scene.changes?.edges.has(edge.key)) marked.add(edge, edge.style);
+    if (scene.changes?.edges.has(edge.key)) marked.add(edge, edge.style);
     else if (scene.isHighlighted(edge)) highlighted.add(edge, edge.style);
-    else if (isClosed ? edge.bundle.length === 0 : !isDrawn(edge, radius)) continue;
+    else if (scene.common.keys.has(edge.key)) continue;
     else if (edge.from.shade < 0.99 || edge.to.shade < 0.99) fadedEdges.push(edge);
     else if (edge.from.node.stale ?? edge.to.node.stale) staleEdges.push(edge);
-    else ordinary.add(edge, isClosed ? edge.bundleStyle : edge.style);
+    else ordinary.add(edge, edge.style);
   }
   const drawn = ordinary.size + staleEdges.length + fadedEdges.length;
   const withPorts = isSparse
@@ -117,41 +108,30 @@ export function buildDrawList(scene: Scene, camera: Camera, viewport: Viewport):
     : [...(radius >= PORT_RADIUS ? [...ordinary.all, ...marked.all] : []), ...highlighted.all];
   return {
     detail:
-      radius < DOT_RADIUS ? "dots" : nodes.length > SHAPES_MAX || radius < OPEN_RADIUS ? "sprites" : "shapes",
+      radius < DOT_RADIUS ? "dots" : nodes.length > SHAPES_MAX || radius < FULL_RADIUS ? "sprites" : "shapes",
     radius,
     nodes,
+    cards,
     areas,
     isSparse,
-    isClosed,
     edges: ordinary.all,
     highlightedEdges: highlighted.all,
     staleEdges,
     fadedEdges,
-    wideEdges: drawn <= WIDE_EDGES_MAX && radius >= OPEN_RADIUS,
+    wideEdges: drawn <= WIDE_EDGES_MAX && radius >= FULL_RADIUS,
     thickFrom: ordinary.heaviest(WIDE_EDGES_MAX),
-    arrows: drawn <= ARROWS_MAX && radius >= OPEN_RADIUS,
-    labels: nodes.filter(isNamed).slice(0, radius < OPEN_RADIUS ? FAR_LABELS_MAX : LABELS_MAX),
-    portEdges: withPorts.flatMap(({ edges }) => edges).slice(-LABELS_MAX),
+    arrows: drawn <= ARROWS_MAX && radius >= FULL_RADIUS,
+    labels: nodes.slice(0, radius < FULL_RADIUS ? FAR_LABELS_MAX : LABELS_MAX),
+    portEdges: withPorts
+      .flatMap(({ edges }) => edges)
+      .filter(({ to }) => !to.isCard)
+      .slice(-LABELS_MAX),
   };
-}
-
-/** Whether boxes are closed if nodes have this radius in pixels. */
-export function areBoxesClosed(radius: number, boxes: number): boolean {
-  return radius < OPEN_RADIUS && boxes >= CLOSED_BOXES_MIN;
 }
 
 /** Whether nodes with this radius in pixels have room for a sparkline. */
 export function hasSparklines(radius: number): boolean {
   return radius >= SPARKLINE_RADIUS;
-}
-
-/**
- * Whether an edge is drawn if it is not highlighted. Edges of hubs are hidden if the `radius` of nodes is small. Instead of the
- * edges of very many clients, there is a badge: see `marks.ts`.
- */
-export function isDrawn(edge: SceneEdge, radius: number): boolean {
-  if (edge.to.clients > CLIENTS_MAX) return false;
-  return !edge.ofHub || radius >= OPEN_RADIUS;
 }
 
 /** Groups edges by style. */

@@ -1,5 +1,5 @@
 /** How an edge's statistics change its line: more traffic or connections make it thicker, and a fading edge is paler. */
-import { sumOfStats, traffic, type EdgeStats } from "../model/edges";
+import { traffic, type EdgeStats } from "../model/edges";
 import type { LineMode } from "../model/url";
 
 /**
@@ -51,13 +51,6 @@ export const PLAIN_STYLE: EdgeStyle = 0;
 export function styleOf(stats: EdgeStats | undefined, lines: LineMode): EdgeStyle {
   const marks = (stats?.confirmed === false ? ONE_SIDED : 0) + (stats?.fading ? FADING : 0);
   return marks + weightOf(stats, lines);
-}
-
-/** The style of one line that stands for several edges. A plain line is thicker if it stands for more edges. */
-export function styleOfBundle(all: readonly (EdgeStats | undefined)[], lines: LineMode): EdgeStyle {
-  if (lines === "plain") return Math.min(WEIGHTS - 1, Math.floor(Math.log2(all.length)));
-  const known = all.filter((stats) => stats !== undefined);
-  return known.length === 0 ? PLAIN_STYLE : styleOf(known.reduce(sumOfStats), lines);
 }
 
 export function weightOfStyle(style: EdgeStyle): number {

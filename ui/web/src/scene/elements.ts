@@ -18,9 +18,11 @@ export interface SceneNode {
   to: Point;
   /** Width of the node with its label, in map units. */
   width: number;
+  /** Half the width of its shape, in map units. */
+  halfWidth: number;
+  isCard: boolean;
   /** The border around the node. */
   area: SceneArea | null;
-  clients: number;
   degree: number;
   /** Emphasis from 0 to 1. It is lower if other nodes are in focus. `shadeTo` is the value at the end of the animation. */
   shade: number;
@@ -37,12 +39,9 @@ export interface SceneNode {
 
 /** A titled border on the map. */
 export interface SceneArea {
-  id: string;
   title: string;
   /** The host of all nodes inside. Empty if they are on several hosts. */
   host: string;
-  /** Number of nodes inside. A stack counts as all its nodes. */
-  count: number;
   bounds: Bounds;
 }
 
@@ -54,17 +53,8 @@ export interface SceneEdge {
   to: SceneNode;
   /** The curve around other nodes. `undefined` if the edge is direct. */
   route: Float64Array | undefined;
-  /**
-   * All edges between the same two boxes, if this edge stands for them while boxes are closed. Empty if another edge stands for it,
-   * if both ends are in one box, or if it has no route.
-   */
-  bundle: SceneEdge[];
-  /** The style of the sum of `bundle`. */
-  bundleStyle: EdgeStyle;
   /** The ports of the server. */
   ports: readonly number[];
-  /** Whether one end is a hub, a node with very many edges. Edges of hubs are hidden when zoomed out. */
-  ofHub: boolean;
   style: EdgeStyle;
   curve: Float64Array;
   box: Bounds;

@@ -2,9 +2,7 @@
 import type { Bounds, Point } from "../layout/geometry";
 import type { Logo } from "../logos/logos.svelte";
 import type { ChangeMarks } from "../model/change-marks";
-import type { FillLevel } from "../model/metrics";
 import type { DrawList } from "./draw-list";
-import type { SceneArea } from "./elements";
 import type { Emphasis, Focus } from "./focus";
 import type { Palette } from "./palette";
 import type { Scene } from "./scene";
@@ -54,16 +52,6 @@ export interface Frame extends DrawList {
   zoom: number;
   /** Converts a position on the map to CSS pixels. */
   onScreen: (point: Point) => Point;
-}
-
-/** The metric that the map shows. Its code is loaded later: see `metrics/layer.ts`. */
-export interface MetricLayer {
-  /** By the ids of the nodes on the map. */
-  levels: ReadonlyMap<string, FillLevel>;
-  /** Fills the closed boxes. */
-  drawBoxes(frame: Frame): void;
-  /** The value that a closed box shows. Empty if none of its nodes has one. */
-  noteOf(frame: Frame, area: SceneArea): string;
 }
 
 /** The marks of changes on the map, and the functions that draw them. These are loaded later: see `change-layer.ts`. */

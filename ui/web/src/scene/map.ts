@@ -4,8 +4,9 @@
  */
 import { ASPECT } from "../layout/arrange";
 import { LayoutClient } from "../layout/client";
-import { NODE_RADIUS, type Point } from "../layout/geometry";
+import { edgeKey, NODE_RADIUS, type Point } from "../layout/geometry";
 import type { LayoutReply, LayoutRequest } from "../layout/messages";
+import type { CommonEdges } from "../model/common-edges";
 import type { StatsByEdge } from "../model/edges";
 import { newOnMap, type Folding } from "../model/folding";
 import { Graph } from "../model/graph";
@@ -17,11 +18,11 @@ import { TITLE_HEIGHT } from "./areas";
 import { Arrivals } from "./arrivals";
 import type { SceneEdge, SceneNode } from "./elements";
 import type { Focus } from "./focus";
-import type { ChangeLayer, MetricLayer, Overlay } from "./frame";
+import type { ChangeLayer, Overlay } from "./frame";
 import { Sprites } from "./nodes";
 import { paint } from "./paint";
 import { PALETTES, type Palette } from "./palette";
-import { areBoxesClosed, buildDrawList, DOT_RADIUS, hasSparklines, isDrawn } from "./draw-list";
+import { buildDrawList, DOT_RADIUS, hasSparklines } from "./draw-list";
 import { Gestures } from "./gestures";
 import { labelWidth } from "./labels";
 import { layoutNodes } from "./request";
@@ -36,6 +37,8 @@ export interface MapEvents extends ViewpointEvents {
   onHover(what: MapElement | null, at: Point): void;
   /** A click on an element, or on the background (`null`). */
   onSelect(what: MapElement | null): void;
+  /** A double click on a node that is no card. */
+  onFocus(id: string): void;
   /**
    * Called after each layout, with the positions of the nodes, the possible improvement (`gain` in {@link LayoutReply}), and
    * the number of nodes outside the screen.
@@ -53,7 +56,9 @@ export interface MapContent {
   graph: Graph;
   /** Which nodes are on the map. Another object if nodes or edges have changed. */
   folding: Folding;
-  grouping: string;
+  common: CommonEdges;
+  /** Maps of a topology with different arrangements have different layouts. */
+  arrangement: string;
   /** The search that hides all other nodes. Empty if there is none. */
   filter: string;
   /** The options by which the peer selected the nodes. */
@@ -70,6 +75,9 @@ const EDGE_REACH_COARSE_PX = 16;
 /** The same for a node that is dragged. Otherwise nodes have the reach of edges. */
 const NODE_REACH_PX = 5;
 
+/** The usual limit of desktops for the time between the clicks of a double click. */
+const DOUBLE_CLICK_MS = 500;
+
 export class MapView {
   readonly scene = new Scene();
   readonly viewpoint: Viewpoint;
@@ -85,6 +93,8 @@ export class MapView {
   private ratio = 1;
   private content: MapContent | null = null;
   private frame = 0;
+  /** The last click, if it was on a node. */
+  private clicked: { item: SceneNode; at: Point; atMs: number } | null = null;
   private grabbed: { item: SceneNode; offset: Point } | null = null;
 
   constructor(
@@ -103,7 +113,7 @@ export class MapView {
       zoom: (anchor, factor) => this.viewpoint.zoom(anchor, factor),
       point: (at) => this.events.onHover(this.elementAt(at, EDGE_REACH_PX), at ?? ORIGIN),
       click: (at, coarse) => this.click(at, coarse ? EDGE_REACH_COARSE_PX : EDGE_REACH_PX),
-      doubleClick: (at) => this.viewpoint.zoom(at, 1.8, "fly"),
+      doubleClick: (at) => this.doubleClick(at),
     });
   }
 
@@ -152,11 +162,12 @@ export class MapView {
     const isSameTime = same && before.pastMs === null && content.pastMs === null;
     if (!isSameTime) this.scene.forgetRecent();
     if (!same || before.folding !== content.folding) {
-      const isRegrouped = same && before.grouping !== content.grouping;
+      const isRegrouped = same && before.loaded && before.arrangement !== content.arrangement;
       const isOtherChoice =
         same && (before.filter !== content.filter || !sameOptions(before.options, content.options));
       const waiting = [...this.scene.newIds].filter((id) => content.folding.shown.has(id));
-      const found = isSameTime && !isOtherChoice ? newOnMap(before.folding, content.folding) : [];
+      const found =
+        isSameTime && !isOtherChoice && !isRegrouped ? newOnMap(before.folding, content.folding) : [];
       this.scene.newIds = new Set([...waiting, ...found]);
       // On a filtered map, most edges lead to hidden nodes, so waiting would not help.
       if (!isSameTime || isRegrouped || isOtherChoice || content.filter !== "") this.arrivals.clear();
@@ -169,7 +180,7 @@ export class MapView {
     this.jobs.add(this.refresh());
   }
 
-  setMetric(metric: MetricLayer | null): void {
+  setMetric(metric: Scene["metric"]): void {
     this.scene.metric = metric;
     this.jobs.add(this.refresh());
   }
@@ -247,20 +258,22 @@ export class MapView {
     // An empty map would make the worker forget the layout that the user had before in this topology.
     if (!this.content?.loaded || this.content.nodes.size + this.scene.items.size === 0) return;
     if (layout !== layoutId(this.content)) return;
-    const { graph, folding } = this.content;
+    const { graph, folding, common } = this.content;
     const nodes = this.arrivals.ready(this.content.nodes, graph, folding);
     const index = new Map<string, number>();
     yield* each(nodes.keys(), (id, i) => index.set(id, i));
-    const edges: number[] = [];
+    const [drawn, hidden]: [number[], number[]] = [[], []];
     yield* each(index, ([id, from]) => {
-      for (const server of graph.of(id).servers) edges.push(from, index.get(server) ?? from);
+      for (const server of graph.of(id).servers)
+        (common.keys.has(edgeKey(id, server)) ? hidden : drawn).push(from, index.get(server) ?? from);
     });
     const described = yield* layoutNodes(nodes, folding, (label) => labelWidth(this.ctx, label));
     yield NEW_SLICE; // the worker gets a copy of all nodes
     const request = {
       layout,
       nodes: described,
-      edges: Uint32Array.from(edges),
+      edges: Uint32Array.from([...drawn, ...hidden]),
+      hidden: hidden.length / 2,
       tidy,
       dragged,
       aspect: this.aspect(),
@@ -277,9 +290,9 @@ export class MapView {
     for (let i = 0; i + 1 < request.edges.length; i += 2) {
       edges.push([ids[request.edges[i] ?? 0] ?? "", ids[request.edges[i + 1] ?? 0] ?? ""]);
     }
-    const { nodes, graph, folding } = this.content;
+    const { nodes, graph, folding, common } = this.content;
     const before = this.viewpoint.beforeLayout();
-    yield* this.scene.place(request.nodes, edges, reply, nodes, graph, folding);
+    yield* this.scene.place(request.nodes, edges, reply, nodes, graph, folding, common);
     this.viewpoint.afterLayout(before, ids.filter((id) => nodes.has(id)).length === nodes.size, reply.fresh);
     this.draw();
     yield* this.refresh();
@@ -289,16 +302,21 @@ export class MapView {
     this.events.onPlaced(places, reply.gain, this.viewpoint.outside());
   }
 
-  /** A click on a closed box shows its nodes. Other clicks select something. */
+  /** The first click of a double click can change or move the map. So the second one is ignored. */
   private click(at: Point, reachPx: number): void {
+    const { clicked } = this;
+    const atMs = performance.now();
+    const isNear = clicked && Math.hypot(at.x - clicked.at.x, at.y - clicked.at.y) <= reachPx;
+    if (isNear && atMs - clicked.atMs < DOUBLE_CLICK_MS) return;
     const what = this.elementAt(at, reachPx);
-    const area = this.isClosed() ? this.scene.areaAt(this.viewpoint.toMap(at)) : null;
-    if (what || !area) return this.events.onSelect(what);
-    this.viewpoint.zoomTo(area.bounds);
+    const item = what && "id" in what ? this.scene.items.get(what.id) : undefined;
+    this.clicked = item ? { item, at, atMs } : null;
+    this.events.onSelect(what);
   }
 
-  private isClosed(): boolean {
-    return areBoxesClosed(NODE_RADIUS * this.viewpoint.camera.zoom, this.scene.areas.length);
+  private doubleClick(at: Point): void {
+    if (!this.clicked) this.viewpoint.zoom(at, 1.8, "fly");
+    else if (!this.clicked.item.isCard) this.events.onFocus(this.clicked.item.id);
   }
 
   /** Ratio of width to height of the free part of the screen. Very wide or high maps would be hard to read. */
@@ -314,12 +332,10 @@ export class MapView {
     const point = this.viewpoint.toMap(at);
     const radius = NODE_RADIUS * zoom;
     const area = this.scene.areaAt(point);
-    const isCovered = area !== null && this.isClosed();
     const node = this.scene.hit(point, Math.max(NODE_REACH_PX, reachPx) / zoom);
-    if (node && (!isCovered || radius >= DOT_RADIUS || this.scene.standsOut(node))) return { id: node.id };
-    const hasEdges = radius >= DOT_RADIUS && !this.isClosed();
+    if (node) return { id: node.id };
     const isVisible = (edge: SceneEdge): boolean =>
-      this.scene.isHighlighted(edge) || (hasEdges && isDrawn(edge, radius));
+      this.scene.isHighlighted(edge) || (radius >= DOT_RADIUS && !this.scene.common.keys.has(edge.key));
     const edge = this.scene.hitEdge(point, reachPx / zoom, isVisible);
     if (edge) return { source: edge.from.id, target: edge.to.id };
     return area && point.y < area.bounds.top + TITLE_HEIGHT ? { title: area.title } : null;
@@ -344,11 +360,11 @@ export class MapView {
 }
 
 /**
- * Each topology has a layout for each grouping. So the old places return if the user returns to a grouping. Filtered maps
+ * Each topology has a layout for each arrangement. So the old places return if the user goes back. Filtered maps
  * have a layout of their own, so that their nodes are close together.
  */
-function layoutId({ topologyId, grouping, filter }: MapContent): string {
-  return `${topologyId} ${grouping} ${filter === "" ? "whole" : "filtered"}`;
+function layoutId({ topologyId, arrangement, filter }: MapContent): string {
+  return `${topologyId} ${arrangement} ${filter === "" ? "whole" : "filtered"}`;
 }
 
 function sameOptions(a: MapContent["options"], b: MapContent["options"]): boolean {

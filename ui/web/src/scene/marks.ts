@@ -2,7 +2,7 @@
 import type { Point } from "../layout/geometry";
 import { formatMetric, formatMetricShort } from "../model/format";
 import { cpuOf } from "../model/metrics";
-import { CLIENTS_MAX, hasSparklines } from "./draw-list";
+import { hasSparklines } from "./draw-list";
 import type { SceneNode } from "./elements";
 import type { Frame } from "./frame";
 import { colourOf } from "./nodes";
@@ -12,7 +12,7 @@ import { labelFont, TEXT_PX_MIN, textWidth } from "./text";
 const TWO_LINES_RADIUS = 13;
 
 export function drawMarks(frame: Frame): void {
-  const { ctx, scene, palette, radius, isSparse, isClosed, detail } = frame;
+  const { ctx, scene, palette, radius, isSparse, detail } = frame;
   ctx.textAlign = "center";
   ctx.textBaseline = "middle";
   for (const item of frame.labels) {
@@ -22,18 +22,39 @@ export function drawMarks(frame: Frame): void {
     if (item.status.isInTrouble) drawBadge(frame, corner(-0.85), "!", colourOf(item, palette));
     else if (item.newSinceMs !== null && !scene.changes?.nodes.has(item.id))
       drawBadge(frame, corner(-0.8), "", palette.accent);
-    if (isClosed || detail === "dots") continue;
+    if (detail === "dots") continue;
     const beyond = scene.emphasis.beyond.get(item.id);
     if (beyond) drawBadge(frame, { x: x + radius + 5, y: y + radius * 0.6 }, `+${beyond}`, palette.muted);
-    if (item.clients > CLIENTS_MAX)
-      drawBadge(frame, { x: x - radius - 12, y: y + radius * 0.3 }, `${item.clients} →`, palette.muted);
+    drawCommonEdges(frame, item);
     if (!isSparse) drawMetric(frame, item, { x, y: y - (item.status.stack ? radius * 0.15 : 0) });
+  }
+  for (const item of frame.cards) {
+    ctx.globalAlpha = item.shade * item.presence;
+    if (!isSparse) drawCommonEdges(frame, item);
   }
   ctx.globalAlpha = 1;
 }
 
+/** Counts the clients and the servers of a hub whose edges are not drawn. */
+function drawCommonEdges(frame: Frame, item: SceneNode): void {
+  const { clients = 0, servers = 0 } = frame.scene.common.hubs.get(item.id) ?? {};
+  if (clients + servers === 0) return;
+  const { x, y } = frame.onScreen(item);
+  const { areaLine, text } = frame.palette;
+  const aside = item.halfWidth * frame.zoom + (item.isCard ? -12 : 17);
+  const height = item.isCard ? y - frame.radius - 3 : y - 0.1 * frame.radius;
+  if (clients > 0) drawBadge(frame, { x: x - aside, y: height }, `${clients} →`, areaLine, text);
+  if (servers > 0) drawBadge(frame, { x: x + aside, y: height }, `→ ${servers}`, areaLine, text);
+}
+
 /** A text on a round background. Without a text, this is a dot. */
-function drawBadge({ ctx, palette }: Frame, { x, y }: Point, text: string, colour: string): void {
+function drawBadge(
+  { ctx, palette }: Frame,
+  { x, y }: Point,
+  text: string,
+  colour: string,
+  ink = palette.surface,
+): void {
   const font = labelFont(TEXT_PX_MIN);
   const halfHeight = text === "" ? 4 : 6.5;
   const halfWidth = Math.max(halfHeight, textWidth(ctx, font, text) / 2 + 3);
@@ -42,7 +63,7 @@ function drawBadge({ ctx, palette }: Frame, { x, y }: Point, text: string, colou
   ctx.fillStyle = colour;
   ctx.fill();
   ctx.font = font;
-  ctx.fillStyle = palette.surface;
+  ctx.fillStyle = ink;
   ctx.fillText(text, x, y + 0.5);
 }
 

@@ -2,14 +2,12 @@
 import { drawAreas, drawTitles } from "./areas";
 import type { SceneNode } from "./elements";
 import type { Frame } from "./frame";
+import { drawCards, traceCard } from "./group-cards";
 import { drawLabels, layoutLabels } from "./labels";
 import { drawHighlightedLines, drawLines } from "./lines";
 import { drawMarks, metricOf } from "./marks";
 import { colourOf, drawNode, nodeStyleOf, type Sprites } from "./nodes";
 import { trace } from "./shapes";
-
-/** Opacity of the nodes in closed boxes. */
-const CLOSED_SHADE = 0.7;
 
 /** Maximum number of search results with a ring. */
 const RINGS_MAX = 300;
@@ -19,22 +17,19 @@ export function paint(frame: Frame, sprites: Sprites): void {
   ctx.setTransform(ratio, 0, 0, ratio, 0, 0);
   ctx.fillStyle = frame.palette.background;
   ctx.fillRect(0, 0, ctx.canvas.width / ratio, ctx.canvas.height / ratio);
-  for (const draw of frame.isClosed ? [drawLines, drawAreas] : [drawAreas, drawLines]) draw(frame);
+  drawAreas(frame);
+  drawLines(frame);
   frame.scene.overlay?.drawEdges(frame);
   drawHighlightedLines(frame);
   frame.scene.changes?.drawEdges(frame);
   if (frame.detail === "dots") drawDots(frame);
   else drawNodes(frame, sprites);
+  const cards = drawCards(frame);
   drawRings(frame);
-  const taken = drawTitles(frame).concat(frame.scene.overlay?.drawNodes(frame) ?? []);
+  const taken = drawTitles(frame).concat(cards, frame.scene.overlay?.drawNodes(frame) ?? []);
   drawLabels(frame, layoutLabels(frame, taken));
   drawMarks(frame);
   frame.scene.changes?.drawNodes(frame);
-}
-
-function shadeOf({ isClosed, scene }: Frame, item: SceneNode): number {
-  if (!isClosed || !item.area || scene.standsOut(item)) return item.shade;
-  return Math.min(item.shade, CLOSED_SHADE);
 }
 
 /** Draws nodes as small squares. They are grouped by colour, because changing the colour of a canvas is slow. */
@@ -52,7 +47,7 @@ function drawDots(frame: Frame): void {
     for (const item of items) {
       const { x, y } = onScreen(item);
       const [left, top] = [Math.round(x - side / 2), Math.round(y - side / 2)];
-      ctx.globalAlpha = shadeOf(frame, item) * item.presence * strengthOfDot(frame, item);
+      ctx.globalAlpha = item.shade * item.presence * strengthOfDot(frame, item);
       if (item.status.stale) ctx.strokeRect(left + 0.5, top + 0.5, side - 1, side - 1);
       else ctx.fillRect(left, top, side, side);
       // A frame shows the trouble to people who do not see red.
@@ -73,7 +68,6 @@ function drawNodes(frame: Frame, sprites: Sprites): void {
   for (const item of frame.nodes) {
     const { x, y } = frame.onScreen(item);
     const style = nodeStyleOf(item, palette);
-    style.shade = shadeOf(frame, item);
     // A value takes the place of the glyph.
     if (metricOf(item, frame.radius)) style.level = Math.max(0, style.level);
     const radius = frame.radius * (item.gone ? 1 : 1 - 0.3 * (1 - item.presence) ** 3);
@@ -83,7 +77,8 @@ function drawNodes(frame: Frame, sprites: Sprites): void {
   ctx.globalAlpha = 1;
 }
 
-function drawRings({ ctx, scene, palette, radius, onScreen }: Frame): void {
+function drawRings(frame: Frame): void {
+  const { ctx, scene, palette, radius, onScreen } = frame;
   const ring = (id: string | null | undefined, colour: string, width: number, gap: number): void => {
     const item = scene.items.get(id ?? "");
     if (!item || item.gone) return;
@@ -91,12 +86,21 @@ function drawRings({ ctx, scene, palette, radius, onScreen }: Frame): void {
     ctx.strokeStyle = colour;
     ctx.lineWidth = width;
     ctx.beginPath();
-    trace(ctx, item.outline.shape, x, y - (item.status.stack ? radius * 0.15 : 0), Math.max(radius, 3) + gap);
+    if (item.isCard) traceCard(frame, item, gap - 1);
+    else
+      trace(
+        ctx,
+        item.outline.shape,
+        x,
+        y - (item.status.stack ? radius * 0.15 : 0),
+        Math.max(radius, 3) + gap,
+      );
     ctx.stroke();
   };
-  const { found, hover, selected, keyboard, path } = scene.focus;
+  const { found, hover, selected, keyboard, centre, path } = scene.focus;
   if (found && found.size <= RINGS_MAX) for (const id of found) ring(id, palette.found, 2, 4);
   ctx.globalAlpha = 0.35;
+  ring(centre, palette.accent, 5, 5);
   ring(hover, palette.accent, 4, 4);
   ring(selected, palette.accent, 5, 5);
   ctx.globalAlpha = 1;

@@ -15,6 +15,9 @@ const WIDTH_MAX = 160;
  */
 const OUTSIDE_WIDTH_MIN = 150;
 
+/** Minimum width of a card. It has room for a size and a trouble. */
+const CARD_WIDTH_MIN = 128;
+
 /** Space between a label and the labels beside it. */
 export const LABEL_SPACE = 10;
 
@@ -26,10 +29,12 @@ export function* layoutNodes(
 ): Steps<LayoutNode[]> {
   const found: LayoutNode[] = [];
   yield* each(nodes.values(), ({ id, rank, label }) => {
-    const { name = label, box = "" } = shown.get(id) ?? {};
-    const least = box === LEFT || box === RIGHT ? OUTSIDE_WIDTH_MIN : WIDTH_MIN;
-    const width = Math.min(WIDTH_MAX, Math.max(least, Math.ceil(textWidth(label)) + LABEL_SPACE));
-    found.push({ id, sort: `${rank}\u0000${label}`, name, box, width });
+    const { name = label, box = "", part } = shown.get(id) ?? {};
+    const least = box === LEFT || box === RIGHT ? OUTSIDE_WIDTH_MIN : part ? CARD_WIDTH_MIN : WIDTH_MIN;
+    // The title of a card has a larger font.
+    const text = textWidth(label) * (part ? 1.3 : 1);
+    const width = Math.min(WIDTH_MAX, Math.max(least, Math.ceil(text) + LABEL_SPACE));
+    found.push({ id, sort: `${rank}\u0000${label}`, name, box, width, isCard: !!part });
   });
   return found;
 }

@@ -8,6 +8,7 @@ import {
   cellAt,
   contains,
   edgeKey,
+  halfWidthOf,
   NODE_RADIUS,
   union,
   type Bounds,
@@ -15,18 +16,20 @@ import {
   type Point,
 } from "../layout/geometry";
 import type { LayoutReply } from "../layout/messages";
+import { NO_COMMON_EDGES } from "../model/common-edges";
 import { NOTHING_SHOWN, type Folding } from "../model/folding";
 import type { Graph } from "../model/graph";
-import { cpuOf } from "../model/metrics";
+import { cpuOf, type FillLevel } from "../model/metrics";
 import { alertOf, alertText, statusOf } from "../model/status";
 import type { NodeSummary } from "../model/protocol";
 import { NO_EDGE_STATS, type StatsByEdge } from "../model/edges";
 import { each, NEW_SLICE, type Steps } from "../model/steps";
 import type { LineMode } from "../model/url";
-import { PLAIN_STYLE, styleOf, styleOfBundle } from "./edge-style";
+import { PLAIN_STYLE, styleOf } from "./edge-style";
 import type { SceneArea, SceneEdge, SceneNode } from "./elements";
 import { emphasisOf, NO_EMPHASIS, NO_FOCUS, type Emphasis, type Focus } from "./focus";
-import type { ChangeLayer, MetricLayer, Overlay } from "./frame";
+import type { ChangeLayer, Overlay } from "./frame";
+import { boundsOfCard } from "./group-cards";
 import { outlineOf } from "./shapes";
 
 const APPEAR_MS = 260;
@@ -50,6 +53,7 @@ export class Scene {
   readonly items = new Map<string, SceneNode>();
   edges: SceneEdge[] = [];
   areas: SceneArea[] = [];
+  common = NO_COMMON_EDGES;
   focus: Focus = NO_FOCUS;
   emphasis: Emphasis = NO_EMPHASIS;
   /** The hovered and the selected edge of `focus`, if they are on the map. */
@@ -57,7 +61,8 @@ export class Scene {
   selectedEdge: SceneEdge | null = null;
   reducedMotion = false;
   changes: ChangeLayer | null = null;
-  metric: MetricLayer | null = null;
+  /** The fill levels of the nodes, by their ids. `null` if the map shows no metric. */
+  metric: ReadonlyMap<string, FillLevel> | null = null;
   overlay: Overlay | null = null;
   /** Nodes that get a mark when they are placed, because they are new. */
   newIds: ReadonlySet<string> = new Set();
@@ -71,19 +76,21 @@ export class Scene {
   /** The current time by the peer's clock. Ages are computed with it. */
   private clockMs = 0;
   private sampledPeriod = 0;
-  private ranking: Partial<Record<"all" | "uncovered", SceneNode[]>> = {};
+  private ranking: SceneNode[] | null = null;
   /** Whether a node may be fading in or out. Otherwise a frame need not visit all nodes. */
   private isFading = false;
   private lastTick = 0;
+  private cards: SceneNode[] = [];
   private cells: Map<string, SceneNode[]> | null = null;
 
   clear(): void {
     this.items.clear();
     this.edges = [];
     this.areas = [];
+    this.cards = [];
     this.focus = NO_FOCUS;
     this.emphasis = NO_EMPHASIS;
-    this.ranking = {};
+    this.ranking = null;
     this.hoverEdge = null;
     this.selectedEdge = null;
     this.graph = null;
@@ -98,7 +105,7 @@ export class Scene {
     let changed = false;
     yield* each(this.items.values(), (item) => {
       const node = nodes.get(item.id);
-      const level = this.metric?.levels.get(item.id) ?? null;
+      const level = this.metric?.get(item.id) ?? null;
       changed ||= level?.level !== item.level?.level || level?.value !== item.level?.value;
       if (level?.metricId !== item.level?.metricId) item.history = [];
       item.level = level;
@@ -110,7 +117,7 @@ export class Scene {
       const isSameAlert = alertOf(node) === alertOf(before) && alertText(node) === alertText(before);
       if (isSame && isSameAlert && node.label === before.label) return;
       changed = true;
-      this.ranking = {};
+      this.ranking = null;
       item.status = statusOf(node, this.clockMs);
       item.outline = outlineOf(node.shape);
     });
@@ -130,18 +137,9 @@ export class Scene {
     yield* each(edges, (edge) => {
       const stats = edgeStats.get(edge.key);
       const style = styleOf(stats, lines);
-      const bundleStyle =
-        edge.bundle.length > 1
-          ? styleOfBundle(
-              edge.bundle.map(({ key }) => edgeStats.get(key)),
-              lines,
-            )
-          : style;
       const ports = stats?.ports ?? edge.ports;
-      changed ||=
-        style !== edge.style || bundleStyle !== edge.bundleStyle || ports.join() !== edge.ports.join();
+      changed ||= style !== edge.style || ports.join() !== edge.ports.join();
       edge.style = style;
-      edge.bundleStyle = bundleStyle;
       edge.ports = ports;
     });
     return changed;
@@ -189,29 +187,28 @@ export class Scene {
    * boxes and edges appear together in the last step.
    */
   *place(
-    placed: readonly Pick<LayoutNode, "id" | "box" | "width">[],
+    placed: readonly Pick<LayoutNode, "id" | "box" | "width" | "isCard">[],
     edges: readonly (readonly [string, string])[],
     reply: LayoutReply,
     nodes: ReadonlyMap<string, NodeSummary>,
     graph: Graph,
-    { shown, hosts }: Folding = NOTHING_SHOWN,
+    { hosts }: Folding = NOTHING_SHOWN,
+    common = NO_COMMON_EDGES,
   ): Steps {
     // A running move pauses, because its targets change. It starts again in the last step.
     this.moveStart = null;
     let moved = false;
-    const areas = reply.areas.map((area, i) => ({
+    const areas = reply.areas.map((area) => ({
       ...area,
-      id: `${area.box}${i}`,
       title: titleOf(area.box),
       host: hosts.get(area.box) ?? "",
-      count: 0,
     }));
     const areasOfBox = new Map<string, SceneArea[]>();
     for (const area of areas) areasOfBox.set(area.box, [...(areasOfBox.get(area.box) ?? []), area]);
     const items = new Map<string, SceneNode>();
     /** For each box, whether one of its nodes exists. The others only have reserved places. */
     const isUsed = new Map<string, boolean>();
-    yield* each(placed, ({ id, box, width }, i) => {
+    yield* each(placed, ({ id, box, width, isCard = false }, i) => {
       const node = nodes.get(id);
       if (!isUsed.get(box)) isUsed.set(box, node !== undefined);
       if (!node) return;
@@ -219,9 +216,8 @@ export class Scene {
       const item = this.items.get(id) ?? this.newItem(node, to);
       items.set(id, item);
       moved = this.put(item, node, to, graph) || moved;
-      item.width = width;
+      Object.assign(item, { width, isCard, halfWidth: halfWidthOf({ width, isCard }) });
       item.area = areasOfBox.get(box)?.find(({ bounds }) => contains(bounds, cellAt(to, width))) ?? null;
-      if (item.area) item.area.count += node.stack ? (shown.get(id)?.members.length ?? 1) : 1;
     });
     const connected = yield* connect(items, edges, reply.curves, graph);
     yield* this.style(connected);
@@ -231,6 +227,8 @@ export class Scene {
     this.edges = connected;
     this.areas = areas.filter(({ box }) => isUsed.get(box) ?? true);
     this.graph = graph;
+    this.common = common;
+    this.cards = [...this.items.values()].filter(({ isCard }) => isCard);
     if (this.held) this.drag(this.held, this.held.to);
     if (moved) this.moveStart = this.reducedMotion ? null : "next";
     if (moved && this.reducedMotion) this.settle(1);
@@ -248,7 +246,7 @@ export class Scene {
     const known = { ...focus, hover: onMap(focus.hover), selected: onMap(focus.selected) };
     const emphasis = this.graph ? emphasisOf(known, ends, this.graph) : NO_EMPHASIS;
     this.emphasis = this.overlay?.emphasise(emphasis, known) ?? emphasis;
-    this.ranking = {};
+    this.ranking = null;
     this.isFading = true;
     for (const item of this.items.values()) {
       const shade = this.emphasis.nodes.has(item.id) ? 1 : this.emphasis.othersShade;
@@ -266,24 +264,15 @@ export class Scene {
     return edge === this.hoverEdge || edge === this.selectedEdge || this.emphasis.edges.has(edge.key);
   }
 
-  /** Whether the user wants to see a node even if its box is closed. */
-  standsOut(item: SceneNode): boolean {
-    return item.status.isInTrouble || this.emphasis.nodes.has(item.id) || item.id === this.focus.keyboard;
-  }
-
-  /**
-   * The nodes, the most important first. If there is no room for all names, the first nodes get theirs. `uncovered` has only those
-   * that a closed box does not cover.
-   */
-  byImportance(which: "all" | "uncovered"): readonly SceneNode[] {
+  /** The nodes, the most important first. If there is no room for all names, the first nodes get theirs. */
+  byImportance(): readonly SceneNode[] {
     const { hover, keyboard, selected } = this.focus;
     const rankOf = ({ id, status }: SceneNode): number => {
       if (id === (hover ?? keyboard)) return 4;
       if (id === selected) return 3;
       return this.emphasis.nodes.has(id) ? 2 : Number(status.isInTrouble || !!this.changes?.nodes.has(id));
     };
-    return (this.ranking[which] ??= [...this.items.values()]
-      .filter((item) => which === "all" || !item.area || this.standsOut(item))
+    return (this.ranking ??= [...this.items.values()]
       .map((item) => ({ item, rank: rankOf(item) }))
       .sort((a, b) => b.rank - a.rank || b.item.degree - a.item.degree)
       .map(({ item }) => item));
@@ -299,6 +288,8 @@ export class Scene {
 
   /** The node nearest to a map position, at most `slack` map units outside its shape. */
   hit(point: Point, slack: number): SceneNode | null {
+    const card = this.cards.find((item) => !item.gone && contains(boundsOfCard(item), boundsAt(point)));
+    if (card) return card;
     this.cells ??= this.buildCells();
     const reach = NODE_RADIUS + slack;
     let best: SceneNode | null = null;
@@ -348,9 +339,8 @@ export class Scene {
   }
 
   /** The titled border around a map position. */
-  areaAt({ x, y }: Point): SceneArea | null {
-    const point = { left: x, right: x, top: y, bottom: y };
-    return this.areas.find(({ bounds }) => contains(bounds, point)) ?? null;
+  areaAt(point: Point): SceneArea | null {
+    return this.areas.find(({ bounds }) => contains(bounds, boundsAt(point))) ?? null;
   }
 
   /** The area that the map occupies after all animations. `null` if there are no nodes. */
@@ -363,7 +353,9 @@ export class Scene {
       : union([
           ...cells,
           ...this.areas.map(({ bounds }) => bounds),
-          ...this.edges.flatMap(({ route }) => (route ? [boundsOf(route)] : [])),
+          ...this.edges.flatMap(({ key, route }) =>
+            route && !this.common.keys.has(key) ? [boundsOf(route)] : [],
+          ),
         ]);
   }
 
@@ -372,7 +364,6 @@ export class Scene {
     item.node = node;
     item.status = statusOf(node, this.clockMs);
     item.degree = graph.degree(node.id);
-    item.clients = graph.of(node.id).clients.length;
     if (item === this.held) return false;
     item.from = { x: item.x, y: item.y };
     item.to = to;
@@ -390,8 +381,9 @@ export class Scene {
       from: to,
       to,
       width: 0,
+      halfWidth: NODE_RADIUS,
+      isCard: false,
       area: null,
-      clients: 0,
       degree: 0,
       shade: 1,
       shadeTo: 1,
@@ -443,7 +435,7 @@ export class Scene {
     item.presence = towards(item.presence, item.gone ? 0 : 1, step);
     if (item.gone && item.presence <= 0) {
       this.items.delete(item.id);
-      this.ranking = {};
+      this.ranking = null;
       this.cells = null;
     }
   }
@@ -467,8 +459,6 @@ function* connect(
   curves: LayoutReply["curves"],
   graph: Graph,
 ): Steps<SceneEdge[]> {
-  const bundles = new Map<string, SceneEdge>();
-  const hub = Math.max(24, 1.5 * Math.sqrt(items.size));
   const loops = [...graph.loops].map((id) => [id, id] as const);
   const found: SceneEdge[] = [];
   yield* each([...edges, ...loops], ([fromId, toId], i) => {
@@ -481,33 +471,19 @@ function* connect(
       from,
       to,
       route: curves[i],
-      bundle: [],
-      bundleStyle: PLAIN_STYLE,
       ports: [],
-      ofHub: items.size > 200 && Math.max(from.degree, to.degree) > hub,
       style: PLAIN_STYLE,
       curve: new Float64Array(0),
       box: { left: 0, top: 0, right: 0, bottom: 0 },
     };
     bend(edge, true);
-    addToBundle(bundles, edge);
     found.push(edge);
   });
   return found;
 }
 
-/**
- * Edges between the same two boxes form a bundle. The first one stands for all. An edge without a route is in no bundle: it would pass
- * behind foreign boxes, and seem to end there.
- */
-function addToBundle(bundles: Map<string, SceneEdge>, edge: SceneEdge): void {
-  const { from, to, route } = edge;
-  if (!route || (from.area && from.area === to.area)) return;
-  const end = (item: SceneNode): string => item.area?.id ?? item.id;
-  const key = edgeKey(end(from), end(to));
-  const first = bundles.get(key) ?? edge;
-  first.bundle.push(edge);
-  bundles.set(key, first);
+function boundsAt({ x, y }: Point): Bounds {
+  return { left: x, right: x, top: y, bottom: y };
 }
 
 /**

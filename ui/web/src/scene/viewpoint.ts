@@ -131,10 +131,6 @@ export class Viewpoint {
     this.touch(zoomAt(goal, viewport, toScreen(goal, viewport, goal), ZOOM_STEP ** steps), "fly");
   }
 
-  zoomTo(bounds: Bounds): void {
-    this.touch(fit(bounds, this.viewport), "fly");
-  }
-
   /** Shows the whole map. */
   fit(how: "move" | "fly" = "fly"): void {
     const bounds = this.scene.bounds();

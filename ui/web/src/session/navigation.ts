@@ -3,6 +3,7 @@ import type { Options } from "../net/api";
 import { isFramed, screenToken } from "../net/token";
 import type { Grouping } from "../model/grouping";
 import { withToken } from "../model/login";
+import { entered } from "../model/overview";
 import { defaultTopology } from "../model/state";
 import { DEFAULT_TABLE, type TableView } from "../model/table-view";
 import {
@@ -17,6 +18,7 @@ import {
   type Card,
   type LineMode,
   type Mode,
+  type NodeCard,
   type Panel,
   type Setting,
   type View,
@@ -41,7 +43,16 @@ export class Navigation {
       this.store.family?.subTopologies.some((sub) => sub.id === topologyId);
     const options = related ? view.options : (this.remembered[topologyId] ?? {});
     // Other nodes have other columns.
-    this.navigate({ ...view, topologyId, options, cards: [], unfolded: [], table: DEFAULT_TABLE });
+    this.navigate({
+      ...view,
+      topologyId,
+      options,
+      cards: [],
+      unfolded: [],
+      inside: [],
+      focus: "",
+      table: DEFAULT_TABLE,
+    });
   }
 
   setOption(groupId: string, value: string): void {
@@ -49,13 +60,36 @@ export class Navigation {
     this.navigate({ ...view, options: { ...view.options, [groupId]: value } });
   }
 
-  /** Opens the details of a node of the current topology, or shows the path to it. */
+  /** Opens the details of a node of the current topology, or shows the path to it. Opens a folded group. */
   choose(id: string): void {
-    const card = this.store.cardOf(id);
-    if (card && this.store.isChoosingPath)
-      this.setFocus({ hops: 1, pathTo: this.store.isStack(id) ? card.id : id });
-    else if (card) this.open(card, true);
-    this.store.isChoosingPath = false;
+    const { store } = this;
+    const [card, part] = [store.cardOf(id), store.partOfCard(id)];
+    if (card && store.isChoosingPath) this.highlight({ hops: 1, pathTo: store.nodes.has(id) ? id : card.id });
+    else if (part !== "") this.enter(part);
+    else if (card) this.navigate({ ...store.state.view, ...store.revealing(card.id), cards: [card] });
+    store.isChoosingPath = false;
+  }
+
+  /** Shows only a part of the map, and its neighbours: see `model/overview.ts`. */
+  enter(part: string): void {
+    const { view } = this.store.state;
+    this.navigate({ ...view, inside: entered(view.inside, part), cards: [] });
+  }
+
+  /** Returns to an outer part of the map. */
+  leaveTo(part: Pick<View, "focus" | "inside">): void {
+    this.navigate({ ...this.store.state.view, ...part, cards: [] });
+  }
+
+  /** Shows only the clients and the dependencies of a node, on the map of its topology. */
+  focusOn({ topologyId, id }: NodeCard): void {
+    const isOther = topologyId !== this.store.state.view.topologyId;
+    this.openTopology(topologyId);
+    const whole = { inside: [], cards: [], query: "", onlyFound: false, onlyUnused: false };
+    this.navigate(
+      { ...this.store.state.view, ...whole, mode: "map", focus: id },
+      isOther ? "replace" : "push",
+    );
   }
 
   /** Opens a card on top of the others. With `alone`, the card replaces the others. */
@@ -138,8 +172,8 @@ export class Navigation {
   }
 
   /** Chooses what is highlighted around the selected node. */
-  setFocus(focus: Pick<View, "hops" | "pathTo">): void {
-    this.navigate({ ...this.store.state.view, ...focus });
+  highlight(around: Pick<View, "hops" | "pathTo">): void {
+    this.navigate({ ...this.store.state.view, ...around });
   }
 
   setOnlyFound(onlyFound: boolean): void {
@@ -156,7 +190,7 @@ export class Navigation {
   }
 
   setGrouping(grouping: Grouping): void {
-    this.navigate({ ...this.store.state.view, grouping, unfolded: [] }, "replace");
+    this.navigate({ ...this.store.state.view, grouping, unfolded: [], inside: [] }, "replace");
   }
 
   setSpot(spot: string): void {

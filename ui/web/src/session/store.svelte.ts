@@ -3,11 +3,12 @@ import type { Past } from "../history/past.svelte";
 import { isFramed } from "../net/token";
 import type { ChangeMarks } from "../model/change-marks";
 import { EMPTY_MODEL, nextModel } from "../model/map-model";
+import { entered, parse, partOf, roomOf, titleIn } from "../model/overview";
 import type { Diff, Topology } from "../model/protocol";
 import { idsOf, type SearchResult } from "../model/search";
 import { filterOf, flatten, INITIAL, reduce, type Action, type State } from "../model/state";
 import { JobQueue, NEW_SLICE, type Steps } from "../model/steps";
-import { momentOf, parseHash, screenOf, topCard, type NodeCard, type Setting } from "../model/url";
+import { momentOf, parseHash, screenOf, topCard, type NodeCard, type Setting, type View } from "../model/url";
 import { withFailures } from "../problems/on-map";
 
 export class Store {
@@ -53,6 +54,13 @@ export class Store {
   readonly groupings = $derived(this.model.groupings);
   /** Which nodes the map shows, and in which boxes. */
   readonly folding = $derived(this.model.folded.folding);
+  /** The number of nodes that fit on the screen. The map sets it. */
+  room = roomOf(innerWidth, innerHeight);
+  private round = 0;
+  /** Which groups are folded. */
+  readonly plan = $derived(this.model.overview.plan);
+  readonly isPlanOutdated = $derived(this.model.isPlanOutdated);
+  readonly commonEdges = $derived(this.model.common);
   readonly mapNodes = $derived(this.model.mapNodes);
   readonly mapGraph = $derived(this.model.mapGraph);
   readonly metrics = $derived(this.model.metrics);
@@ -141,7 +149,29 @@ export class Store {
 
   /** Whether `id` is a stack on the map. */
   isStack(id: string): boolean {
-    return this.folding.shown.has(id) && !this.model.unfolded.has(id);
+    return this.folding.shown.get(id)?.part === "" && !this.model.unfolded.has(id);
+  }
+
+  /** The part that a card on the map opens. Empty for other nodes. */
+  partOfCard(id: string): string {
+    return this.folding.shown.get(id)?.part ?? "";
+  }
+
+  /** The changes of the view that bring a node on the map, if it is in a folded group or outside of what the map shows. */
+  revealing(id: string): Partial<View> {
+    const [node, standIn] = [this.nodes.get(id), this.folding.standIns.get(id)];
+    if (!node || this.mode !== "map" || (standIn && !this.partOfCard(standIn))) return {};
+    const { inside, grouping } = this.state.view;
+    const by = standIn ? parse(this.partOfCard(standIn)).by : grouping;
+    const part = partOf(by, titleIn(node, by));
+    if (standIn) return { inside: entered(inside, part) };
+    return { focus: "", inside: inside.length > 0 ? [part] : [] };
+  }
+
+  /** Decides again which groups are folded. */
+  replan(): void {
+    this.round += 1;
+    this.requestModel();
   }
 
   /**
@@ -174,8 +204,8 @@ export class Store {
 
   private *updateModel(): Steps {
     this.isModelRequested = false;
-    const { state, series } = this;
-    const model = yield* nextModel(this.model, { state, series, opened: state.view.unfolded });
+    const { state, series, room, round } = this;
+    const model = yield* nextModel(this.model, { state, series, room, round, opened: state.view.unfolded });
     yield NEW_SLICE; // the page reacts to the model in the same task
     this.model = model;
   }

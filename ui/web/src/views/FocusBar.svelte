@@ -48,7 +48,7 @@
     label={viewStrings.hopsLabel}
     choices={hops}
     chosen={session.pathTo === "" ? [String(session.hops)] : []}
-    onchoose={(count) => session.go.setFocus({ hops: Number(count), pathTo: "" })}
+    onchoose={(count) => session.go.highlight({ hops: Number(count), pathTo: "" })}
   />
   <button
     type="button"

@@ -2,12 +2,13 @@
   import { strings } from "../strings";
   import { edgeKey, type Point } from "../layout/geometry";
   import { loadLogos } from "../logos/logos.svelte";
-  import { searchForGroup } from "../model/grouping";
+  import { partOf, roomOf } from "../model/overview";
   import { layoutOf } from "../model/url";
   import { MapView, type MapElement } from "../scene/map";
   import type { Session } from "../session";
   import type { Theme } from "../theme.svelte";
   import Outdated from "../kit/Outdated.svelte";
+  import Breadcrumbs from "./Breadcrumbs.svelte";
   import EmptyState from "./EmptyState.svelte";
   import FocusBar from "./FocusBar.svelte";
   import MapMetric from "../metrics/MapMetric.svelte";
@@ -51,12 +52,10 @@
     return session.mapNodes.get(source)?.adjacency.includes(target) ? edgeKey(source, target) : null;
   });
   const tip = $derived.by(() => {
+    if (hover !== null && session.partOfCard(hover))
+      return strings.openGroup(session.mapNodes.get(hover)?.label ?? "");
     if (hover !== null) return session.reasons?.get(hover)?.join(", ") ?? "";
-    if (hovered && "title" in hovered)
-      return (
-        searchOfBox(hovered.title) &&
-        strings.boxTip(hovered.title, session.filterQuery === searchOfBox(hovered.title))
-      );
+    if (hovered && "title" in hovered) return isOpen(hovered.title) ? "" : strings.openGroup(hovered.title);
     // The selected edge has no tooltip, because its open details already show more.
     if (hoverEdge === null || hoverEdge === selectedEdge || !hovered || !("source" in hovered)) return "";
     const name = (id: string): string => session.mapNodes.get(id)?.label ?? id;
@@ -95,17 +94,25 @@
         if (what) pointer = at;
       },
       onSelect: (what) => select(what),
+      onFocus: (id) => {
+        const card = session.cardOf(id);
+        if (card) session.go.focusOn(card);
+      },
       onPlaced: (placesNow, gainNow, outsideNow) =>
         ([places, gain, outside] = [placesNow, gainNow, outsideNow]),
       onFit: () => (outside = 0),
       onSpot: (spot) => session.go.setSpot(spot),
-      onTidy: () => session.go.closeStacks(),
+      onTidy: () => {
+        session.go.closeStacks();
+        session.replan();
+      },
     });
     map = view;
     const observer = new ResizeObserver(([entry]) => {
       if (!entry) return;
       const { width, height } = entry.contentRect;
       size = { width, height };
+      session.room = roomOf(width, height);
       pixelRatio = devicePixelRatio;
     });
     observer.observe(pane);
@@ -132,11 +139,23 @@
   $effect.pre(() => map?.setReducedMotion(theme.isStill));
 
   const { options, loaded, pastMs } = $derived(session.shown);
-  const { topologyId, grouping } = $derived(session.shown.view);
+  const { topologyId, grouping, inside, focus } = $derived(session.shown.view);
+  const arrangement = $derived(JSON.stringify([grouping, inside, focus, session.plan]));
   // This runs before the page is updated, so that the worker computes the layout in the meantime.
   $effect.pre(() => {
-    const { mapNodes: nodes, mapGraph: graph, folding, filterQuery: filter } = session;
-    updated?.setContent({ topologyId, loaded, nodes, graph, folding, grouping, filter, options, pastMs });
+    const { mapNodes: nodes, mapGraph: graph, folding, filterQuery: filter, commonEdges: common } = session;
+    updated?.setContent({
+      topologyId,
+      loaded,
+      nodes,
+      graph,
+      folding,
+      common,
+      arrangement,
+      filter,
+      options,
+      pastMs,
+    });
   });
   const spot = $derived(session.state.view.spot);
   const layout = $derived(layoutOf(session.state.view));
@@ -156,10 +175,11 @@
     const { marked, hops, path } = session;
     const found = marked && new Set([...marked].map((id) => session.standInOf(id)));
     const selected = standIn(session.selected);
-    map?.setFocus({
+    updated?.setFocus({
       hover,
       keyboard: standIn(keyboard),
       selected,
+      centre: standIn(focus),
       hops,
       path,
       hoverEdge,
@@ -172,12 +192,13 @@
   });
 
   function select(what: MapElement | null): void {
-    const problemId = what && problemOf(what);
+    const isCard = what !== null && "id" in what && session.partOfCard(what.id) !== "";
+    const problemId = what && !isCard && problemOf(what);
     if (what === null) session.go.closeAll();
     else if (problemId && !session.isChoosingPath) session.openProblem = problemId;
     else if ("id" in what) session.go.choose(what.id);
     else if ("source" in what) selectEdge(what);
-    else if (searchOfBox(what.title) !== "") session.go.toggleFilter(searchOfBox(what.title));
+    else if (!isOpen(what.title)) session.go.enter(partOf(grouping, what.title));
   }
 
   /** The view has no details for a placeholder or a failing edge, so a click opens their problem. */
@@ -195,10 +216,7 @@
     else session.go.choose(hasSource ? source : target);
   }
 
-  /** Empty for the box of the nodes that have no group. */
-  function searchOfBox(title: string): string {
-    return title === strings.ungrouped ? "" : searchForGroup(grouping, title);
-  }
+  const isOpen = (title: string): boolean => inside.includes(partOf(grouping, title));
 </script>
 
 <section
@@ -211,7 +229,7 @@
 >
   <canvas bind:this={canvas} class:stale aria-hidden="true"></canvas>
   {#if !isPaused && (places ?? (loaded && empty))}
-    <MapStrip {session} {map} {covered} {gain} {outside} {nowMs} />
+    <MapStrip {session} {map} {covered} gain={session.isPlanOutdated ? Infinity : gain} {outside} {nowMs} />
   {/if}
   {#if map && session.marks}
     {#await import("./MapChanges.svelte") then { default: MapChanges }}
@@ -230,6 +248,7 @@
   {#if updated && session.shownMetricId}
     <MapMetric {session} map={updated} {covered} />
   {/if}
+  {#if focus !== "" || inside.length > 0}<Breadcrumbs {session} />{/if}
   {#if hasFocusBar}
     <FocusBar {session} {covered} />
   {/if}

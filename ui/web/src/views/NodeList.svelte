@@ -2,7 +2,8 @@
   import { untrack } from "svelte";
   import { edgeKey, type Point } from "../layout/geometry";
   import type { ChangeMark } from "../model/change-marks";
-  import { listedNodes } from "../model/graph";
+  import { CARD } from "../model/folding";
+  import { listedNodes, type Graph } from "../model/graph";
   import { staleOf, statusOf } from "../model/status";
   import type { NodeSummary } from "../model/protocol";
   import { NEW_SLICE, type Steps } from "../model/steps";
@@ -26,10 +27,18 @@
 
   /** Ids of the listed nodes. Without a search, they are computed only when nodes or edges change, not for new metrics. */
   const listed = $derived.by(() => {
-    const { graph, found } = session;
-    return untrack(() => listedNodes(session.nodes, graph, found, LISTED_MAX)).map(({ id }) => id);
+    const { graph, found, folding } = session;
+    return untrack(() => {
+      const isShown = ([id]: [string, unknown]): boolean =>
+        found?.has(id) || folding.shown.get(folding.standIns.get(id) ?? "")?.part === "";
+      const shown = new Map([...session.nodes].filter(isShown));
+      const cards = [...folding.shown.values()].filter(({ part }) => part !== "");
+      cards.sort((a, b) => a.label.localeCompare(b.label));
+      const nodes = listedNodes(shown, graph, found, LISTED_MAX);
+      return { ids: [...cards, ...nodes].map(({ id }) => id), more: shown.size - nodes.length };
+    });
   });
-  const more = $derived(session.nodes.size - listed.length);
+  const { more } = $derived(listed);
 
   interface Row {
     id: string;
@@ -50,7 +59,7 @@
   const nextRows = $derived.by(() => {
     const before = known;
     known = new Map(
-      listed.flatMap(rowOf).map((row) => {
+      listed.ids.flatMap(rowOf).map((row) => {
         const text = JSON.stringify(row);
         return [text, before.get(text) ?? row];
       }),
@@ -69,7 +78,10 @@
 
   /** Empty if the node has left the map. */
   function rowOf(id: string): Row[] {
-    const { nodes, graph, marks } = session;
+    const { marks } = session;
+    const [nodes, graph] = session.partOfCard(id)
+      ? [session.mapNodes, session.mapGraph]
+      : [session.nodes, session.graph];
     const node = nodes.get(id);
     if (!node) return [];
     const servers = graph.of(id).servers.map((server) => ({
@@ -82,7 +94,7 @@
       {
         id,
         label: node.label,
-        name: name(node) + viewStrings.marked(mark),
+        name: name(node, graph) + viewStrings.marked(mark),
         mark,
         servers,
         place: places.get(session.standInOf(id)),
@@ -90,8 +102,8 @@
     ];
   }
 
-  function name(node: NodeSummary): string {
-    const { clients, servers } = session.graph.of(node.id);
+  function name(node: NodeSummary, graph: Graph): string {
+    const { clients, servers } = graph.of(node.id);
     const { stateText, age, stale } = statusOf(node, staleOf(node) ? nowMs : 0);
     const { shape } = outlineOf(node.shape);
     const kind = node.pseudo && shape === "square" ? viewStrings.uncontained : viewStrings.kinds[shape];
@@ -106,7 +118,7 @@
       ]
         .filter((part) => part !== "")
         .join(", "),
-      kind,
+      node.shape === CARD ? viewStrings.foldedGroup : kind,
       clients.length,
       servers.length,
     );

@@ -13,7 +13,7 @@
   let { session }: Props = $props();
 
   let input = $state<HTMLInputElement>();
-  let hints = $state<{ press(key: string): boolean }>();
+  let hints = $state<{ press(event: KeyboardEvent): boolean }>();
   let isOpen = $state(false);
   /** Id of the chosen hint. */
   let active = $state("");
@@ -21,7 +21,7 @@
 
   function onkeydown(event: KeyboardEvent): void {
     if (isComposing(event)) return;
-    if (hints?.press(event.key)) return event.preventDefault();
+    if (hints?.press(event)) return event.preventDefault();
     if (event.key === "Enter") isOpen = false;
     if (event.key !== "Escape") return;
     event.stopPropagation();
@@ -61,7 +61,7 @@
     <kbd aria-hidden="true">/</kbd>
   {/if}
   {#if isOpen}
-    <SearchHints bind:this={hints} {session} bind:active />
+    <SearchHints bind:this={hints} {session} bind:active ondone={() => (isOpen = false)} />
   {/if}
 </div>
 

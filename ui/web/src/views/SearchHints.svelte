@@ -9,8 +9,10 @@
     session: Session;
     /** Id of the chosen hint for `aria-activedescendant`. Empty if none is chosen. */
     active: string;
+    /** Called when the user has chosen a node. */
+    ondone: () => void;
   }
-  let { session, active = $bindable() }: Props = $props();
+  let { session, active = $bindable(), ondone }: Props = $props();
 
   /** Maximum number of found nodes in the list. */
   const NODES_MAX = 6;
@@ -20,6 +22,8 @@
     label: string;
     description: string;
     choose: () => void;
+    /** Only nodes have this. */
+    focus?: () => void;
   }
 
   let fields = $state.raw<readonly SearchField[]>([]);
@@ -40,8 +44,21 @@
       const node = session.nodes.get(id);
       if (hints.length === NODES_MAX) break;
       if (!node) continue;
-      const choose = (): void => session.go.choose(id);
-      hints.push({ id: `found-${hints.length}`, label: node.label, description: reasons.join(", "), choose });
+      const choose = (): void => {
+        session.go.choose(id);
+        ondone();
+      };
+      const focus = (): void => {
+        session.go.focusOn({ topologyId: session.shown.view.topologyId, id });
+        ondone();
+      };
+      hints.push({
+        id: `found-${hints.length}`,
+        label: node.label,
+        description: reasons.join(", "),
+        choose,
+        focus,
+      });
     }
     return hints;
   });
@@ -64,10 +81,11 @@
   });
 
   /** Handles a key of the search box. Returns whether the key was for the list. */
-  export function press(key: string): boolean {
+  export function press({ key, shiftKey }: KeyboardEvent): boolean {
     const count = hints.length + 1; // -1 is the search box itself
     if (key === "ArrowDown") chosen = ((chosen + 2) % count) - 1;
     else if (key === "ArrowUp") chosen = ((chosen + count) % count) - 1;
+    else if (key === "Enter" && shiftKey && found.length > 0) (hints[chosen] ?? found[0])?.focus?.();
     else if (key === "Enter" && hints[chosen]) hints[chosen]?.choose();
     else return false;
     return true;
@@ -84,11 +102,17 @@
           role="option"
           aria-selected={hint.id === active}
           title={hint.description}
-          onclick={() => hint.choose()}
+          onclick={({ target }) => ((target as Element).closest(".focus") ? hint.focus?.() : hint.choose())}
         >
           <span class="label truncate">{hint.label}</span><span class="description minor truncate"
             >{hint.description}</span
           >
+          <!-- An option cannot contain a button. Shift+Enter does the same. -->
+          {#if hint.focus}<span
+              class="focus link"
+              aria-hidden="true"
+              title="{viewStrings.focusHint} (Shift+Enter)">{viewStrings.focusOn}</span
+            >{/if}
         </li>
       {/each}
     </ul>

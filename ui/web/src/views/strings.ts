@@ -98,6 +98,12 @@ export const viewStrings = {
     `Metrics of ${plural(hosts, "host", "hosts")} are up to ${formatAge(ageSeconds * 1000)} old`,
   summariesHelp: "Only 64 hosts send all their metrics. Zoom in or select a node to get those of its host.",
 
+  breadcrumbs: "Part of the map",
+  wholeMap: "Whole map",
+  focusOn: "Focus",
+  focusHint: "Show only its clients and dependencies",
+  focusedOn: (name: string | undefined): string =>
+    name === undefined ? "The node of this focus is gone" : `Clients and dependencies of ${name}`,
   focus: "Around the selected node",
   hopsLabel: "Distance of the highlighted neighbours",
   hops: (hops: number): string => plural(hops, "hop", "hops"),
@@ -125,6 +131,7 @@ export const viewStrings = {
   /** Follows the name of a node or an edge that has the mark of a change. */
   marked: (mark: string | undefined): string => (mark === undefined ? "" : ` (${mark})`),
   connectsTo: "connects to",
+  foldedGroup: "folded group",
   uncontained: "processes outside containers",
   kinds: {
     hexagon: "container",

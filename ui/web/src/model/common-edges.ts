@@ -1,0 +1,71 @@
+/**
+ * Finds the edges that nearly everybody has: those to a DNS server, from a metrics scraper or a health checker, and those of any other
+ * hub. They would hide the structure of the application. So they do not affect the layout, and the map draws them only while they fail
+ * or are highlighted. A badge at the hub counts them.
+ */
+import { edgeKey } from "../layout/geometry";
+import type { StatsByEdge } from "./edges";
+import type { Folding } from "./folding";
+import type { Graph, Neighbours } from "./graph";
+import type { NodeSummary } from "./protocol";
+import { each, type Steps } from "./steps";
+
+/** A node is a hub if it has more clients than this, or more servers. */
+const NEIGHBOURS_MAX = 12;
+
+/** It is also a hub if its clients, or its servers, are in more other groups than this. */
+const GROUPS_MAX = 4;
+
+/** DNS servers and monitors are hubs if they have more neighbours than this. */
+const ROUTINE_MAX = 2;
+
+const DNS_PORT = 53;
+
+/** Images and programs that scrape metrics or check health. */
+const MONITORS =
+  /^(prometheus|vmagent|victoria-metrics|telegraf|alloy|otelcol.*|opentelemetry-collector.*|metricbeat|netdata|blackbox[-_]exporter|uptime-kuma|gatus|kubelet|metrics-server)$/;
+
+export function isMonitor({ rank }: NodeSummary): boolean {
+  return MONITORS.test(rank.split("/").at(-1) ?? "");
+}
+
+export interface CommonEdges {
+  /** By {@link edgeKey}. */
+  keys: ReadonlySet<string>;
+  /** The numbers of the common edges of each hub. */
+  hubs: ReadonlyMap<string, Record<keyof Neighbours, number>>;
+}
+
+export const NO_COMMON_EDGES: CommonEdges = { keys: new Set(), hubs: new Map() };
+
+/** All ids are those of the nodes on the map. */
+export function* commonEdges(
+  nodes: ReadonlyMap<string, NodeSummary>,
+  graph: Graph,
+  { shown }: Folding,
+  stats: StatsByEdge,
+): Steps<CommonEdges> {
+  const keys = new Set<string>();
+  const hubs = new Map<string, Record<keyof Neighbours, number>>();
+  const groupOf = (id: string): string | undefined => (shown.get(id)?.part ? id : shown.get(id)?.box);
+
+  yield* each(nodes.values(), (node) => {
+    const { id } = node;
+    const common = (all: readonly string[], routine: readonly string[]): readonly string[] => {
+      if (all.length <= ROUTINE_MAX) return [];
+      const foreign = all.filter((other) => groupOf(other) !== groupOf(id));
+      if (all.length > NEIGHBOURS_MAX) return all;
+      if (routine.length > ROUTINE_MAX) return routine;
+      return new Set(foreign.map(groupOf)).size > GROUPS_MAX && !shown.get(id)?.part ? foreign : [];
+    };
+    const { clients, servers } = graph.of(id);
+    const isLookup = (client: string): boolean =>
+      stats.get(edgeKey(client, id))?.ports?.join() === String(DNS_PORT);
+    const from = common(clients, clients.filter(isLookup));
+    const to = common(servers, isMonitor(node) ? servers : []);
+    for (const client of from) keys.add(edgeKey(client, id));
+    for (const server of to) keys.add(edgeKey(id, server));
+    if (from.length + to.length > 0) hubs.set(id, { clients: from.length, servers: to.length });
+  });
+  return { keys, hubs };
+}

@@ -1,0 +1,196 @@
+/**
+ * Decides which part of a topology the map shows, and folds its groups into cards if their names do not fit on the screen.
+ *
+ * A **part** names some nodes in the address: `project~shop` is one group, and `project~shop-*` are all groups whose names begin
+ * so. A **card** is one node on the map that stands for a part. A **plan** says which groups are cards. It is made when the user
+ * opens a map, and updates do not change it, because they must not move the nodes.
+ */
+import { strings } from "../strings";
+import { workloadOf } from "./collections";
+import { isMonitor } from "./common-edges";
+import { isOutside, REPLICA, type CardGroup, type Folding } from "./folding";
+import type { Graph } from "./graph";
+import { groupOf, isOfService, type Grouping } from "./grouping";
+import type { NodeSummary } from "./protocol";
+import type { View } from "./url";
+
+type Nodes = ReadonlyMap<string, NodeSummary>;
+
+/** The area that a node with a readable name needs on the screen, with its share of edges and borders, in square pixels. */
+const NODE_AREA = 16_000;
+
+/** Limits of {@link roomOf}. More nodes are hard to survey also on a large screen. */
+const ROOM_MIN = 16;
+const ROOM_MAX = 150;
+
+/** Shares of the room that the open groups, the neighbours of a part, and the things outside the cluster may take. */
+const SHARE = { open: 0.5, near: 0.25, outside: 0.25 };
+
+/** Groups are joined by the shortest beginning of their names that makes at least this many cards. */
+const JOINED_CARDS_MIN = 4;
+
+/** The number of nodes whose names are readable on a map of this size in pixels. */
+export function roomOf(width: number, height: number): number {
+  return Math.min(ROOM_MAX, Math.max(ROOM_MIN, Math.floor((width * height) / NODE_AREA)));
+}
+
+/** The nodes on the map, before any of them are folded. */
+export interface Selection {
+  /** The nodes that the user has asked for. */
+  core: NodeSummary[];
+  /** The other groups with edges to `core`, if the user has opened a group. */
+  near: NodeSummary[];
+}
+
+/** A focus on a node that is gone selects all nodes. */
+export function select(nodes: Nodes, graph: Graph, { focus, inside }: View): Selection {
+  const centre = nodes.get(focus);
+  const all = centre ? dependenciesOf(centre, nodes, graph) : [...nodes.values()];
+  const [first] = inside;
+  if (first === undefined) return { core: all, near: [] };
+
+  const core = new Set(all.filter((node) => inside.every((part) => isIn(node, part))));
+  const others = all.filter((node) => !core.has(node));
+  const linked = new Set([...core].flatMap(({ id }) => graph.neighbours(id)));
+  const keyOf = (node: NodeSummary): string => (isOutside(node) ? node.id : titleIn(node, parse(first).by));
+  const keys = new Set(others.filter(({ id }) => linked.has(id)).map(keyOf));
+  return { core: [...core], near: others.filter((node) => keys.has(keyOf(node))) };
+}
+
+/** A node with its replicas, all that they use, and all that use them, also through other nodes. */
+function dependenciesOf(centre: NodeSummary, nodes: Nodes, graph: Graph): NodeSummary[] {
+  const workload = workloadKey(centre);
+  const replicas = [...nodes.values()].filter((node) => workloadKey(node) === workload);
+  const found = (["servers", "clients"] as const).flatMap((direction) => {
+    const reached = new Set(replicas);
+    for (const node of reached) {
+      // A pseudo node stands for unrelated things, and the users of a monitor do not depend on its targets.
+      if ((node.pseudo || isMonitor(node)) && !replicas.includes(node)) continue;
+      for (const next of graph.of(node.id)[direction].flatMap((id) => nodes.get(id) ?? [])) reached.add(next);
+    }
+    return [...reached];
+  });
+  return [...new Set(found)];
+}
+
+function workloadKey(node: NodeSummary): string {
+  return workloadOf(node)?.id ?? (isOfService(node) ? node.label.replace(REPLICA, "") : node.id);
+}
+
+/** How some nodes become cards. */
+interface Cut {
+  by: Grouping;
+  /** Groups whose titles have the same first characters share a card. This is their number. */
+  depth: number;
+  /** Titles of the groups that are no cards. */
+  open: string[];
+}
+
+export interface Plan {
+  /** `null` if the nodes are not folded. */
+  core: Cut | null;
+  near: Cut | null;
+}
+
+export const UNFOLDED: Plan = { core: null, near: null };
+
+/** `plain` is the map of `core` without cards. The groups of the `urgent` nodes stay open while there is room, in this order. */
+export function planOf(
+  { core, near }: Selection,
+  plain: Folding,
+  urgent: readonly NodeSummary[],
+  { grouping, inside }: View,
+  room: number,
+): Plan {
+  const outsideOf = (nodes: readonly NodeSummary[]): { open: string[]; size: number } => {
+    const { length } = nodes.filter(isOutside);
+    return length <= SHARE.outside * room ? { open: [strings.outside], size: length } : { open: [], size: 0 };
+  };
+  const nearOutside = outsideOf(near);
+  const nearCut = cutOf(near, parse(inside[0] ?? "").by, nearOutside.open, SHARE.near * room);
+  const left = room - nearOutside.size - cardsBy(near, nearCut).size;
+  const plan = { core: null, near: near.length > 0 ? nearCut : null };
+  if (plain.shown.size <= left || grouping === "none") return plan;
+
+  // Containers without projects, or those of one large project, are folded by their hosts.
+  const inner = core.filter((node) => !node.pseudo);
+  const by = [grouping, "host"].find((one) => new Set(inner.map((node) => titleIn(node, one))).size > 1);
+  if (by === undefined) return plan;
+
+  const { open, size: outside } = outsideOf(core);
+  let opened = 0;
+  for (const title of new Set(urgent.map((node) => titleIn(node, by)))) {
+    const members = core.filter((node) => titleIn(node, by) === title);
+    const { size } = new Set(members.map(({ id }) => plain.standIns.get(id)));
+    if (size === 0 || open.includes(title) || opened + size > SHARE.open * room) continue;
+    open.push(title);
+    opened += size;
+  }
+  return { ...plan, core: cutOf(core, by, open, left - outside - opened) };
+}
+
+/** Gives each group its own card if there are at most `max`. Otherwise groups with similar names share one. */
+function cutOf(nodes: readonly NodeSummary[], by: Grouping, open: string[], max: number): Cut {
+  const titles = [...new Set(nodes.map((node) => titleIn(node, by)))].filter((one) => !open.includes(one));
+  if (titles.length <= Math.max(max, JOINED_CARDS_MIN)) return { by, open, depth: Infinity };
+  const count = (depth: number): number => new Set(titles.map((title) => title.slice(0, depth))).size;
+  let depth = 1;
+  // One card for all would lead to the same map again.
+  while (count(depth) < 2 || (count(depth) < JOINED_CARDS_MIN && count(depth + 1) <= max)) depth += 1;
+  return { by, open, depth };
+}
+
+/** The cards of a map. The ids do not depend on the members. */
+export function cardsOf({ core, near }: Selection, plan: Plan): CardGroup[] {
+  const cards = (nodes: readonly NodeSummary[], cut: Cut | null, prefix: string): CardGroup[] =>
+    cut ? [...cardsBy(nodes, cut)].map(([key, members]) => cardOf(prefix + key, members, cut.by)) : [];
+  return [...cards(core, plan.core, "card:"), ...cards(near, plan.near, "near:")];
+}
+
+function cardsBy(nodes: readonly NodeSummary[], { by, depth, open }: Cut): Map<string, NodeSummary[]> {
+  const found = new Map<string, NodeSummary[]>();
+  for (const node of nodes) {
+    const title = titleIn(node, by);
+    const key = isOutside(node) ? title : title.slice(0, depth);
+    if (!open.includes(title) && !found.get(key)?.push(node)) found.set(key, [node]);
+  }
+  return found;
+}
+
+function cardOf(id: string, members: readonly NodeSummary[], by: Grouping): CardGroup {
+  const titles = [...new Set(members.map((node) => titleIn(node, by)))].sort();
+  const [first = "", last = ""] = [titles[0], titles.at(-1)];
+  let common = 0;
+  while (common < first.length && first[common] === last[common]) common += 1;
+  const title = titles.length === 1 ? first : `${first.slice(0, common)}*`;
+  return {
+    id,
+    members: members.map((node) => node.id),
+    label: titles.length === 1 ? title : strings.joinedGroups(title, titles.length),
+    part: partOf(by, title),
+  };
+}
+
+export const partOf = (by: Grouping, title: string): string => `${by}~${title}`;
+
+export function parse(part: string): { by: Grouping; title: string } {
+  const [by = "", ...title] = part.split("~");
+  return { by, title: title.join("~") };
+}
+
+/** The parts of the address after the user has opened `part`. It replaces an open part of the same grouping. */
+export function entered(inside: readonly string[], part: string): string[] {
+  const same = inside.findIndex((one) => parse(one).by === parse(part).by);
+  return [...(same < 0 ? inside : inside.slice(0, same)), part];
+}
+
+/** The title of the group of a node. */
+export function titleIn(node: NodeSummary, by: Grouping): string {
+  return isOutside(node) ? strings.outside : groupOf(node, by) || strings.ungrouped;
+}
+
+function isIn(node: NodeSummary, part: string): boolean {
+  const { by, title } = parse(part);
+  if (!title.endsWith("*")) return titleIn(node, by) === title;
+  return !isOutside(node) && titleIn(node, by).startsWith(title.slice(0, -1));
+}
