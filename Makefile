@@ -289,6 +289,13 @@ fixtures: ## record the frames and files of a new release, which later versions 
 generate: $(PAGE) ## regenerate the OpenAPI document, and the parts of the documents that tests generate
 	SCOPE_ACCEPT=1 $(LINTING_CARGO) test --locked --quiet --workspace --tests -- generated_
 
+.PHONY: pictures
+pictures: ## take the pictures of the README and the guides again, from real containers and from demos
+	$(MAKE) --no-print-directory e2e NAME="shop::the_map history::the_page_shows"
+	cp $(TARGET)/e2e/outage.png $(TARGET)/e2e/changes.png docs/images
+	cp $(TARGET)/e2e/history-compare.png docs/images/compare.png
+	cd $(WEB) && SCOPE_BIN=$(abspath $(TARGET))/debug/scope node e2e/pictures.mjs ../../docs/images
+
 .PHONY: soak
 soak: ## check for 45 minutes whether a peer returns the memory that it needed for containers, a spike and clients
 	@scripts/probe-cost.sh soak

@@ -18,7 +18,7 @@ use testkit::wait::{ensure, wait_for};
 use crate::queries::{ask, wait_line};
 
 /// Longest wait for a diagnosis, or for its end.
-const PROBLEM_BOUND: Duration = Duration::from_secs(150);
+pub(crate) const PROBLEM_BOUND: Duration = Duration::from_secs(150);
 
 /// One way to break the server `shop/NAME` or its client `shop/NAME-client`.
 struct Drill {

@@ -10,7 +10,9 @@ use testkit::peers::browser::{self, picture};
 use testkit::peers::peer::Peer;
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::runtimes::image::IMAGE;
-use testkit::wait::ensure;
+use testkit::wait::{ensure, wait_for};
+
+use crate::drills::PROBLEM_BOUND;
 
 const WEB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../ui/web");
 
@@ -48,6 +50,10 @@ const SERVICES: [(&str, &str, usize, u16, &[&str]); 26] = [
 const FAILING_CHECK: [&str; 3] =
     ["--health-cmd=sleep 3 | nc -w 3 127.0.0.1 9000; exit 1", "--health-interval=1s", "--health-retries=1"];
 
+/// A database that uses too much memory as soon as the file `/fill` exists.
+const DATABASE: &str = "traffic answer 5432 & until busybox rm /fill; do sleep 1; done 2>/dev/null; \
+    busybox tail /dev/zero; sleep 1; exit 137";
+
 #[test]
 fn the_map_of_a_shop_is_readable_and_responds_to_queries() {
     let lab = lab!();
@@ -67,6 +73,20 @@ fn the_map_of_a_shop_is_readable_and_responds_to_queries() {
     let names =
         SERVICES.map(|(_, name, count, ..)| if count == 1 { name.to_owned() } else { format!("{name} ×{count}") });
     browser::run(browser::script("live-shop.mjs").arg(api.url()).arg(picture("shop.png")).args(names));
+
+    let database = docker.address("shop-postgres-1", "bridge", "IPAddress");
+    docker.docker(&["exec", "shop-postgres-1", "sh", "-c", "echo >/fill"]);
+    for client in ["shop-api-1", "shop-payment-1", "shop-worker-1"] {
+        let retry = format!("while sleep 1; do nc -w 1 {database} 5432 -e true; done");
+        docker.docker(&["exec", "--detach", client, "sh", "-c", &retry]);
+    }
+    wait_for("the clients of the dead database", PROBLEM_BOUND, || {
+        let problems = api.json("/api/problems")?;
+        let edges = &problems["problems"][0]["edges"];
+        ensure(edges.as_array().is_some_and(|all| all.len() == 3), || problems.to_string())
+    });
+    // `make pictures` copies this picture to the README.
+    browser::run(browser::script("live-outage.mjs").arg(api.url()).arg(picture("outage.png")));
 }
 
 /// Starts all containers, and returns the number of edges between them.
@@ -76,17 +96,22 @@ fn start(docker: &Dockerd) -> usize {
     for (project, service, count, port, uses) in SERVICES {
         let servers: Vec<String> = uses.iter().flat_map(|server| addresses[server].clone()).collect();
         let client = if servers.is_empty() { String::new() } else { format!("traffic hold 1 {} &", servers.join(" ")) };
-        let script = format!("{client} exec traffic answer {port}");
+        let script =
+            if service == "postgres" { DATABASE.into() } else { format!("{client} exec traffic answer {port}") };
         let labels = [("project", project), ("service", service)]
             .map(|(name, value)| format!("--label=com.docker.compose.{name}={value}"));
-        let check: &[&str] = if service == "mailer" { &FAILING_CHECK } else { &[] };
+        let options: &[&str] = match service {
+            "mailer" => &FAILING_CHECK,
+            "postgres" => &["--memory=48m"],
+            _ => &[],
+        };
         docker.docker(&["tag", IMAGE, service]);
         for number in 1..=count {
             let name = format!("{project}-{service}-{number}");
             docker.docker(
                 &[
                     &["run", "--detach", "--name", &name, &labels[0], &labels[1]],
-                    check,
+                    options,
                     &[service, "sh", "-c", &script],
                 ]
                 .concat(),
