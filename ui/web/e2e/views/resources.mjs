@@ -11,9 +11,10 @@ await onRealPage(async (page) => {
   await row("alpha")
     .getByText(/^[\d.]+ [MG]B of [\d.]+ GB · [\d.]+ %$/)
     .waitFor();
-  await button(/^Outside containers: [\d.]+ [MG]B/, row("alpha")).waitFor();
 
-  // The containers are tiny compared with the machine, so only now they get boxes of their own.
+  // The containers are tiny compared with the machine, so they have boxes of their own only without the rest.
+  await button("Only containers").click();
+  await button(/^Outside containers: [\d.]+ [MG]B/, row("alpha")).waitFor();
   await button("Only containers").click();
   await button(/^Outside containers/, row("alpha")).waitFor({ state: "detached" });
   const cruncher = button(/^cruncher: [\d.]+ [KM]B · [\d.]+ % of beta · limit 64 MB$/, row("beta"));

@@ -34,7 +34,7 @@ export type Mode = (typeof MODES)[number];
 
 /** Parameters of the URL that only parts of the page understand which are loaded later. */
 const SETTINGS = [
-  "boxes", // `containers` if the resources view magnifies only these
+  "boxes", // `all` if the resources view also magnifies the usage outside of containers
   "charts", // the open charts
   "inside", // the host or container that fills the resources view
   "layer", // what the map shows besides connections

@@ -7,7 +7,7 @@
   import type { Theme } from "../theme.svelte";
   import MetricsNotes from "../views/MetricsNotes.svelte";
   import SegmentedControl from "../kit/SegmentedControl.svelte";
-  import { withoutOutside } from "./boxes";
+  import { magnifiedOf } from "./boxes";
   import { Matches } from "./matches";
   import { FirstOrder } from "./order";
   import { Sources } from "./sources.svelte";
@@ -37,7 +37,7 @@
   let sortCount = $state(0);
 
   const resource = $derived(resourceOf(session.state.view.metricId));
-  const onlyContainers = $derived(session.setting("boxes") === "containers");
+  const onlyContainers = $derived(session.setting("boxes") !== "all");
   /** Empty, the id of a host, or this id, a slash and the id of one of its parts. */
   const inside = $derived(session.setting("inside"));
   const [, hostId = "", partId = ""] = $derived(/^([^/]*)\/?(.*)$/s.exec(inside) ?? []);
@@ -106,7 +106,7 @@
   }
 
   function partsOf(usage: Usage | undefined): Usage[] {
-    return (usage && onlyContainers ? withoutOutside(usage) : usage)?.parts ?? [];
+    return usage ? magnifiedOf(usage, onlyContainers).parts : [];
   }
 
   function foundFirst(all: readonly Usage[]): readonly Usage[] {
@@ -191,7 +191,7 @@
       class="button"
       title={words.onlyContainersHint}
       aria-pressed={onlyContainers}
-      onclick={() => session.go.setSetting("boxes", onlyContainers ? "" : "containers")}
+      onclick={() => session.go.setSetting("boxes", onlyContainers ? "all" : "")}
       >{words.onlyContainers}</button
     >
     <button type="button" class="button" title={words.sortHint} onclick={() => (sortCount += 1)}

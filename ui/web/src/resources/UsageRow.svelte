@@ -8,7 +8,7 @@
   import Icon from "../kit/Icon.svelte";
   import IconButton from "../kit/IconButton.svelte";
   import Tip from "../kit/Tip.svelte";
-  import { boxesOf, withoutOutside, type Box } from "./boxes";
+  import { boxesOf, magnifiedOf, withoutOutside, type Box } from "./boxes";
   import type { Matches } from "./matches";
   import { resourceStrings as words } from "./strings";
   import { amountOf, countOf, excessNoteOf, formatAmount, linesOf, nameOf, nameWithin } from "./texts";
@@ -49,7 +49,7 @@
   let width = $state(0);
   let pointed = $state.raw<{ key: string; at: Point } | null>(null);
 
-  const magnified = $derived(onlyContainers ? withoutOutside(usage) : usage);
+  const magnified = $derived(magnifiedOf(usage, onlyContainers));
   const boxes = $derived(boxesOf(magnified, width));
   const tipBox = $derived(boxes.find(({ key }) => key === pointed?.key));
   const status = $derived(statusOf(usage.node, nowMs));
@@ -193,7 +193,7 @@
           {/if}
         </button>
       {:else}
-        <p>{magnified !== usage ? words.noContainers : absence}</p>
+        <p>{absence}</p>
       {/each}
     </div>
   {/if}

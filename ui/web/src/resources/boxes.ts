@@ -60,6 +60,12 @@ function widened(widths: readonly number[], room: number): number[] {
   return widths.map((width) => (width >= BOX_PX_MIN ? width * factor : BOX_PX_MIN));
 }
 
+/** The usage that fills the width. A host without containers always shows its processes. */
+export function magnifiedOf(usage: Usage, onlyContainers: boolean): Usage {
+  const hasContainers = usage.parts.some(({ kind }) => kind === "container");
+  return onlyContainers && hasContainers ? withoutOutside(usage) : usage;
+}
+
 /** A host as if it had only its containers. */
 export function withoutOutside(usage: Usage): Usage {
   const parts = usage.parts.filter(({ kind }) => kind !== "outside");

@@ -3,7 +3,7 @@ import type { Command, CommandContext } from "../commands/command";
 
 export function commands({ session }: CommandContext): Command[] {
   if (session.mode !== "resources") return [];
-  const onlyContainers = session.setting("boxes") === "containers";
+  const onlyContainers = session.setting("boxes") !== "all";
   const group = "Resources";
   return [
     {
@@ -11,7 +11,7 @@ export function commands({ session }: CommandContext): Command[] {
       title: "Show only containers",
       group,
       isChosen: onlyContainers,
-      run: () => session.go.setSetting("boxes", onlyContainers ? "" : "containers"),
+      run: () => session.go.setSetting("boxes", onlyContainers ? "all" : ""),
     },
     {
       id: "resources-all-hosts",

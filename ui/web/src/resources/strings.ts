@@ -42,7 +42,6 @@ export const resourceStrings = {
   loading: "Loading…",
   noParts: "No values of containers and processes.",
   noPartsInPast: "The history has no values of this host's containers and processes.",
-  noContainers: "No running containers.",
   noProcesses: "No known processes.",
   partsFailed: "The peer did not send the containers and processes. The page tries again.",
   hostsFailed: "The peer did not send the hosts of this moment. The page tries again.",
