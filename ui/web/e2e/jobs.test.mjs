@@ -84,6 +84,25 @@ test("what uses the CPU: 1 click", async () => {
   assert.equal(clicks, 1);
 });
 
+test("which image does a container run: 1 click", async () => {
+  await open();
+  await click(page.getByRole("button", { name: "Table", exact: true }));
+  await assertSeen(page.getByRole("grid").getByText("postgres:17", { exact: true }));
+});
+
+test("which containers use the memory: 1 click", async () => {
+  await open();
+  await click(page.getByRole("button", { name: "Resources", exact: true }));
+  const view = page.getByRole("region", { name: "Resources" });
+  await assertSeen(view.getByText(POSTGRES));
+  const outside = view
+    .getByRole("group", { name: "vm-1" })
+    .getByRole("button", { name: /^Outside containers/ });
+  assert.equal(await outside.count(), 0);
+  await view.getByRole("button", { name: "Only containers" }).click();
+  await outside.waitFor();
+});
+
 test("what is in trouble: no click", async () => {
   await freezeLive((_, named) => (named(API).troubles = ["unhealthy"]));
   await open();

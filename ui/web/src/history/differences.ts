@@ -1,10 +1,8 @@
 /** Decides what counts as a change of one node. Ages and metrics are none. */
 import { HIDDEN_ROWS, stateOf } from "../model/collections";
+import { IMAGE_NAME, IMAGE_TAG } from "../model/image";
 import type { MetadataRow, NodeSummary } from "../model/protocol";
 import { historyStrings } from "./strings";
-
-const IMAGE_NAME = "docker_image_name";
-const IMAGE_TAG = "docker_image_tag";
 
 /** Rows that change all the time, hidden rows, and rows that {@link propertiesOf} shows in another form. */
 const IGNORED_ROWS: ReadonlySet<string> = new Set(["threads", IMAGE_NAME, IMAGE_TAG, ...HIDDEN_ROWS]);

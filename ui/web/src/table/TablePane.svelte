@@ -33,7 +33,7 @@
   const ROW_PX = 32;
   /** Rows above and below the visible ones, so that fast scrolling shows no gaps. */
   const SPARE_ROWS = 10;
-  const WIDTH_PX = { name: 190, number: 92, text: 150 };
+  const WIDTH_PX = { name: 190, number: 92, text: 150, wide: 240 };
 
   let scroller = $state<HTMLElement>();
   let grid = $state<HTMLElement>();
@@ -79,8 +79,8 @@
     if (session.selected !== null) choose(rows.findIndex(({ id }) => id === session.selected));
   });
 
-  function widthOf({ numeric }: Column): number {
-    return numeric ? WIDTH_PX.number : WIDTH_PX.text;
+  function widthOf({ numeric, isWide }: Column): number {
+    return numeric ? WIDTH_PX.number : isWide ? WIDTH_PX.wide : WIDTH_PX.text;
   }
 
   /** Columns with text share the free space with the names, so that numbers are not far from the name. */

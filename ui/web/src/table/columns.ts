@@ -3,6 +3,7 @@ import { URLS } from "../links/urls";
 import { HIDDEN_ROWS } from "../model/collections";
 import { formatMetric, formatNumber, formatRate, formatValue } from "../model/format";
 import type { Graph } from "../model/graph";
+import { IMAGE_NAME, parentName } from "../model/image";
 import type { Traffic } from "../model/node-traffic";
 import type { MetadataRow, Metric, NodeSummary } from "../model/protocol";
 import { NAME } from "../model/sort";
@@ -29,6 +30,8 @@ export interface Column {
   numeric: boolean;
   /** Whether the values are lists of addresses, which the table shows as links. */
   hasLinks?: boolean;
+  /** Whether the values are long texts whose end matters, such as images with their tags. */
+  isWide?: boolean;
   /** Columns are shown by default in this order, as many as fit. 0 if the column is only shown on request. */
   importance: number;
   valueOf: (node: NodeSummary, context: Context) => Value;
@@ -76,7 +79,9 @@ export function columnsOf(nodes: Iterable<NodeSummary>, hasTraffic: boolean): Co
     ...[...metrics.values()].sort((a, b) => a.priority - b.priority).map(metricColumn),
     ...(hasTraffic ? TRAFFIC : []),
     ...NEIGHBOURS,
-    ...[...parents].sort().map(parentColumn),
+    ...[...parents]
+      .sort()
+      .map((id) => parentColumn(id, id === "containers-by-image" && metadata.has(IMAGE_NAME))),
     ...[...metadata.values()].sort((a, b) => a.priority - b.priority).map(metadataColumn),
   ];
   // A peer can send a row with the id of another column.
@@ -117,8 +122,8 @@ function metricColumn({ id, label, format }: Metric, place: number): Column {
     label,
     unit: UNITS[format] ?? "",
     numeric: true,
-    // Two metrics come first. For containers, these are CPU and memory. Requests follow the state.
-    importance: place < 2 ? 1 + place : id.startsWith("request") ? 11 : 0,
+    // Two metrics come first. For containers, these are CPU and memory. Requests follow the state, the image and the host.
+    importance: place < 2 ? 1 + place : id.startsWith("request") ? 12 : 0,
     valueOf: (node) => {
       const metric = node.metrics.find((entry) => entry.id === id);
       return metric && !metric.valueEmpty ? metric.value : "";
@@ -147,21 +152,19 @@ const NEIGHBOURS: readonly Column[] = (["clients", "servers"] as const).map((id,
   format: (value) => formatNumber(Number(value)),
 }));
 
-function parentColumn(topologyId: string): Column {
+function parentColumn(topologyId: string, isImage: boolean): Column {
   return {
     id: `in-${topologyId}`,
     label: strings.parentKinds[topologyId] ?? topologyId,
     unit: "",
     numeric: false,
-    importance: topologyId === "hosts" ? 11 : 12,
-    valueOf: ({ parents, metadata }) => {
-      const tag =
-        topologyId === "containers-by-image" && metadata.find(({ id }) => id === "docker_image_tag");
-      return parents
+    isWide: isImage,
+    importance: isImage || topologyId === "hosts" ? 11 : 12,
+    valueOf: (node) =>
+      node.parents
         .filter((parent) => parent.topologyId === topologyId)
-        .map(({ label }) => (tag ? `${label}:${tag.value}` : label))
-        .join(", ");
-    },
+        .map((parent) => parentName(node, parent))
+        .join(", "),
     format: String,
   };
 }
