@@ -107,18 +107,18 @@ test("a row shows the map of its time, which has no marks of the present", async
   await marked("web", "changed").waitFor({ state: "attached" });
 });
 
-test("new destinations are in the panel and in the details of their container", async () => {
+test("the details of a container have its changes, and the panel has the new destinations of all", async () => {
   mock.changes.fill();
   await open();
   await select("api");
-  const list = panel("api").getByRole("list", { name: "New destinations" });
-  assert.match(
-    await list.innerText(),
-    /api.payments.example:443.*node · 203.0.113.7.*telemetry.example.net:8443/s,
-  );
+  const list = panel("api").getByRole("list", { name: "Recent changes" });
+  assert.match(await list.innerText(), /New edge: api → api.payments.example :443 · node.*telemetry/s);
   assert.doesNotMatch(await list.innerText(), /ntpd/);
-  assert.ok(mock.changes.asked.some((path) => /new-outside.*host=tokyo/.test(path)));
-  await panel("api").getByRole("button", { name: "of all containers" }).click();
+  assert.ok(mock.changes.asked.some((path) => /since=1d.*host=tokyo/.test(path)));
+  await assertAccessible();
+  await panel("api").getByRole("button", { name: "Show all changes" }).click();
+  await changes().getByText("changes in the last 24 hours").waitFor();
+  await tab("New destinations").click();
   await row("ntpd").waitFor();
   const names = await changes().getByRole("rowheader").allTextContents();
   assert.deepEqual(

@@ -18,6 +18,13 @@ const rows = (where) => where.locator(".xterm-rows");
 const account = () => page.getByRole("dialog", { name: "Login" });
 const logLine = (text) => pane("Logs: web").locator(".line", { hasText: text });
 
+/** Clicks the button of an action, and then the button of the same name in its confirmation. */
+async function confirm(name) {
+  await action(name).click();
+  await action("Cancel").waitFor();
+  await action(name).click();
+}
+
 /** Waits until a condition in this process is true. */
 async function until(condition, what) {
   const end = Date.now() + 15_000;
@@ -129,7 +136,7 @@ test("forbidden actions are disabled and say why", async () => {
 test("a container can be stopped and started, and only valid actions are shown", async () => {
   await openAs("lifecycle");
   mock.controls.held = [];
-  await action("Stop").click();
+  await confirm("Stop");
   await panel("web").getByText("Stopping…").waitFor();
   assert.equal(await action("Restart").getAttribute("aria-disabled"), "true");
   await until(() => mock.controls.held.length === 1, "the request has arrived");
@@ -155,7 +162,7 @@ test("a change that takes long shows what the host says, until the container has
     ["Stop", "Stopped."],
   ]) {
     mock.controls.held = [];
-    await action(name).click();
+    await confirm(name);
     await panel("web")
       .getByText(`The container runtime still works on this: ${name.toLowerCase()}.`)
       .waitFor();
@@ -164,6 +171,26 @@ test("a change that takes long shows what the host says, until the container has
     mock.controls.held.pop()();
     await panel("web").getByText(done).waitFor();
   }
+});
+
+test("an action that interrupts clients names them, also from the palette, and Enter or Escape cancels it", async () => {
+  await openAs("lifecycle");
+  for (const [name, key] of [
+    ["Stop", "Enter"],
+    ["Restart", "Escape"],
+    ["Pause", "Enter"],
+    ["Kill", "Enter"],
+  ]) {
+    await action(name).waitFor();
+    await page.keyboard.press("Control+k");
+    await page.keyboard.type(`${name} web\n`);
+    await panel("web").getByText("web? client uses it.").waitFor();
+    await action("Cancel").and(page.locator(":focus")).waitFor();
+    await page.keyboard.press(key);
+  }
+  await action("Stop").click();
+  await assertAccessible();
+  assert.deepEqual(mock.controls.changes, []);
 });
 
 test("dangerous actions ask first", async () => {
@@ -185,8 +212,7 @@ test("dangerous actions ask first", async () => {
   await page.keyboard.press("Enter");
   await action("Start").waitFor();
   assert.deepEqual(mock.controls.changes, ["kill web HUP"]);
-  await action("Remove").click();
-  await action("Remove").click();
+  await confirm("Remove");
   await panel("web").getByText("This node no longer exists.").first().waitFor();
   assert.deepEqual(mock.controls.changes, ["kill web HUP", "remove web"]);
   ignoreErrors("status of 404");
@@ -318,7 +344,7 @@ test("many followed logs do not block the other requests of the page", async () 
     await tab.locator(".line", { hasText: "INFO" }).waitFor();
   }
   await select("web");
-  await action("Stop").click();
+  await confirm("Stop");
   await panel("web").getByText("Stopped.").waitFor();
 });
 

@@ -34,14 +34,24 @@ test("no table of the details is wider than the panel", async () => {
   }
 });
 
+test("the details lead with the state and the clients, and end with closed labels", async () => {
+  await open();
+  await select(WEB);
+  await panel(WEB).getByRole("button", { name: "Docker labels", expanded: false }).waitFor();
+  assert.match(
+    await panel(WEB).innerText(),
+    /Running for .*Image example.org\/shop\/web:5.2.*Host vm-1.*Memory.*of 32 GB.*Used by.*Uses.*Info.*Docker labels/s,
+  );
+});
+
 test("values can be copied, and everything is available as JSON", async () => {
   await open();
   await select(WEB);
-  await panel(WEB).getByRole("button", { name: "Copy Image name" }).focus();
+  await panel(WEB).getByRole("button", { name: "Copy Compose project" }).focus();
   await page.keyboard.press("Enter");
   const search = page.getByRole("combobox", { name: "Search nodes" });
   await search.press("Control+V");
-  assert.equal(await search.inputValue(), "example.org/shop/web");
+  assert.equal(await search.inputValue(), "shop");
   await search.fill("");
   await panel(WEB).getByRole("button", { name: "Show as JSON" }).click();
   const text = await panel(WEB).locator("pre").textContent();
@@ -54,8 +64,9 @@ test("a parent can be shown on its own map", async () => {
   await open();
   await select(WEB);
   await panel(WEB)
-    .getByRole("button", { name: `Show ${image} in by image` })
+    .getByRole("button", { name: `Image ${image}:5.2` })
     .click();
+  await panel(image).getByRole("button", { name: "Show in by image" }).click();
   await waitForNodes([
     "traefik",
     image,
@@ -72,6 +83,7 @@ test("a parent can be shown on its own map", async () => {
 test("a server and an edge show their requests, and errors inside TLS are unknown", async () => {
   const { [WEB]: web } = await nodesOf(await open());
   await select(WEB);
+  await panel(web.label).getByRole("button", { name: "Show 7 more" }).click();
   await panel(web.label)
     .getByRole("button", { name: /Latency \(p95\)/ })
     .waitFor();

@@ -41,6 +41,7 @@ async function logIn() {
   await page.goto(link);
   await page.locator(`[aria-label="Nodes"] [data-label="${name}"] button`).first().focus();
   await page.keyboard.press("Enter");
+  await action("Environment variables").click();
   await details().getByText("only-on-its-host").waitFor();
 }
 
@@ -91,6 +92,8 @@ async function silence() {
 }
 
 async function stop() {
+  await action("Stop").click();
+  await details().getByText(`Stop ${name}?`).waitFor();
   await action("Stop").click();
   await details().getByText("Stopped.", { exact: true }).waitFor();
   await action("Start").waitFor();

@@ -52,8 +52,7 @@ async function closeDetails() {
 /** Also checks that the details have no controls. */
 async function expectImage(image) {
   const details = await openDetails(replacedContainer);
-  for (const part of image.split(/:(?=[^/]*$)/))
-    await details.getByText(part, { exact: true }).first().waitFor();
+  await details.getByRole("button", { name: `Image ${image}` }).waitFor();
   assert.equal(
     await details.getByRole("button", { name: /^(Logs|Terminal|Stop|Restart)$/ }).count(),
     0,

@@ -232,13 +232,17 @@ export class MockPeer {
       last: time,
     }));
     const summary = { ...node, metrics, adjacency: unlessEmpty(node.adjacency), troubles: undefined };
+    const clients = [...this.nodes.values()]
+      .filter(({ adjacency }) => adjacency?.includes(id))
+      .map(({ id: nodeId, label }) => ({ id: nodeId, nodeId, label, labelMinor: "", metadata: [] }));
+    const incoming = { id: "incoming-connections", topologyId: topology, label: "Inbound", columns: [] };
     return {
       node: {
         ...summary,
         metadata: unlessEmpty(node.metadata),
         controls: [],
         children: [],
-        connections: [],
+        connections: [{ ...incoming, connections: clients }],
         ports: [],
       },
     };

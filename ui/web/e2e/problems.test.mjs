@@ -2,7 +2,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { demo } from "./demo-fixture.mjs";
-import { assertAccessible, ignoreErrors, node, page, places, waitForNodes } from "./fixture.mjs";
+import {
+  assertAccessible,
+  ignoreErrors,
+  node,
+  page,
+  panel,
+  places,
+  select,
+  waitForNodes,
+} from "./fixture.mjs";
 import { historyOf } from "./history-strip.mjs";
 import { clickText, waitForTexts } from "./map-texts.mjs";
 import { mock, open, url } from "./mock-fixture.mjs";
@@ -70,6 +79,15 @@ test("a problem comes first, and its dead server keeps its place on the map whil
   await list().waitFor({ state: "detached" });
   await waitForNodes(["client", "web", "api"]);
   assert.match(await page.title(), /^Containers/);
+});
+
+test("the details of an affected container have its problem, and not those of others", async () => {
+  mock.problems = [outage(), { ...warning("other"), subject: "other", affected: [] }];
+  await open();
+  await select("web");
+  const problems = panel("web").getByRole("list", { name: "Problems" }).getByRole("listitem");
+  assert.match(await problems.innerText(), /tokyo\/redis was removed, 5 min ago. tokyo\/api cannot reach it/);
+  await assertAccessible();
 });
 
 test("a problem offers the logs, and a start only to a role that may start containers", async () => {

@@ -90,7 +90,7 @@ test("the token of a page at the root keeps its name in the storage", async () =
 test("the page of a tenant offers no controls, and requests nothing outside of its path", async () => {
   await open(invitation(acme), address(acme));
   await select("web");
-  await panel("web").getByText("nginx:latest").waitFor();
+  await panel("web").getByText("Running for").waitFor();
   await page.getByRole("button", { name: "1 host" }).click();
   await page.locator("[data-peer=tokyo]").waitFor();
   await page.getByRole("button", { name: "view", exact: true }).click();

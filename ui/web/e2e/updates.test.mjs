@@ -98,7 +98,7 @@ test("the list and the details show the state of a paused container", async () =
     "worker, tokyo, paused, container, 0 clients, 0 servers",
   );
   await select("worker");
-  await panel("worker").getByText("tokyo · paused").waitFor();
+  await panel("worker").getByText("Paused for").waitFor();
 });
 
 test("new options show the whole map, unless the user has zoomed", async () => {
@@ -153,7 +153,6 @@ test("nodes of a silent host stay on the map and show their age by the peer's cl
   assert.match(await node("web").getByRole("button").textContent(), /^web, tokyo, container/);
   await select("redis");
   await panel("redis").getByText("No data for 3 min. The host may be busy").waitFor();
-  await panel("redis").getByText("3 min ago · osaka").waitFor();
   await page.keyboard.press("Escape");
   await searchBox().fill("stale");
   await page.getByRole("search").getByText("1 of 4").waitFor();

@@ -208,7 +208,9 @@ test.each([
   });
   const target = targetOf("services", workload("web", "1 of 3 ready", CONTROLLED));
   if (!target) throw new Error("no target");
-  render(ActionBar, { props: { target, jobs: new Jobs(), epoch: 0, isFull: false, onopen: vi.fn() } });
+  render(ActionBar, {
+    props: { target, jobs: new Jobs(), clients: [], epoch: 0, isFull: false, onopen: vi.fn() },
+  });
   await fireEvent.click(await screen.findByRole("button", { name: id }));
   expect(posts).toEqual([]);
   if (id === "scale") {

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { actionStrings } from "../src/control/action-strings";
 import { isComplete, parseActions, targetOf, type Change, type Run, type Target } from "../src/model/control";
 import { httpsAddress } from "../src/model/login";
 import { changeUrl } from "../src/net/control";
@@ -60,4 +61,13 @@ test("a signal names the process by its start time, whether the host sends this 
       "http://peer/api/hosts/peer/processes/12/signal?signal=HUP&started=123456",
     );
   }
+});
+
+test.each([
+  [[], "No client was seen recently."],
+  [["a"], "a uses it."],
+  [["a", "b", "c"], "a, b and c use it."],
+  [["a", "b", "c", "d", "e"], "a, b and 3 more use it."],
+])("a confirmation names the clients %j", (names, sentence) => {
+  expect(actionStrings.clients(names)).toBe(sentence);
 });

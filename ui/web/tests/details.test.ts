@@ -2,6 +2,7 @@ import { fireEvent, render, screen, within } from "@testing-library/svelte";
 import { expect, test, vi } from "vitest";
 import { parseDetail, type NodeDetail } from "../src/model/node-details";
 import NodeDetails from "../src/panels/NodeDetails.svelte";
+import StateLine from "../src/panels/StateLine.svelte";
 
 const NOW = Date.parse("2026-11-22T10:00:00Z");
 
@@ -52,7 +53,7 @@ test("metadata is formatted, and less important rows are hidden at first", async
   expect(screen.queryByText("ID")).toBeNull();
 });
 
-test("metrics show their value and a sparkline", () => {
+test("metrics show their value, their limit and a sparkline", async () => {
   const samples = [0, 2, 4].map((s) => ({ date: new Date(NOW + s * 1000).toISOString(), value: s * 10 }));
   show({
     metrics: [
@@ -61,6 +62,7 @@ test("metrics show their value and a sparkline", () => {
         label: "Memory",
         format: "filesize",
         value: 189 * 1024 * 1024,
+        max: 512 * 1024 * 1024,
         priority: 2,
         samples: null,
       },
@@ -70,6 +72,8 @@ test("metrics show their value and a sparkline", () => {
   });
   expect(screen.getByText("40 %")).toBeTruthy();
   expect(screen.getByText("189 MB")).toBeTruthy();
+  expect(screen.getByText("of 512 MB")).toBeTruthy();
+  await fireEvent.click(screen.getByRole("button", { name: "Show 1 more" }));
   expect(screen.getByText("no value")).toBeTruthy();
   expect(screen.getAllByRole("img").map((image) => image.getAttribute("aria-label"))).toEqual([
     "CPU, last two minutes: 0 % to 40 %",
@@ -197,7 +201,8 @@ test("a container shows how it is doing", () => {
     ],
   ];
   for (const [values, fine, trouble] of cases) {
-    show({ metadata: Object.entries(values).map(([id, value]) => row(id, value)) });
+    const metadata = Object.entries(values).map(([id, value]) => row(id, value));
+    render(StateLine, { node: detail({ metadata }), onopen: vi.fn() });
     const items = screen.getAllByRole("listitem");
     const texts = (isTrouble: boolean): string[] =>
       items
@@ -208,7 +213,7 @@ test("a container shows how it is doing", () => {
   }
 });
 
-test("tables show properties, and how many rows were left out", () => {
+test("tables are closed at first, and say how many rows were left out", async () => {
   show({
     tables: [
       {
@@ -221,6 +226,8 @@ test("tables show properties, and how many rows were left out", () => {
       { id: "none", label: "Nothing", type: "property-list", rows: null },
     ],
   });
+  expect(screen.queryByText("core")).toBeNull();
+  await fireEvent.click(screen.getByRole("button", { name: "Docker labels" }));
   expect(screen.getByText("core")).toBeTruthy();
   expect(screen.getByText("3 rows were left out by the host.")).toBeTruthy();
   expect(screen.queryByText("Nothing")).toBeNull();

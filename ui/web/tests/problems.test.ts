@@ -5,6 +5,7 @@ import { groupOf } from "../src/model/grouping";
 import { NO_PROBLEMS, parseProblems } from "../src/model/problems";
 import type { NodeSummary } from "../src/model/protocol";
 import { alertOf, alertText } from "../src/model/status";
+import { problemsOf } from "../src/problems/of-node";
 import { overlayOf, withOverlay } from "../src/problems/on-map";
 import { byId, node } from "./fixtures";
 
@@ -131,4 +132,27 @@ test("the timeline has the problems that overlap it, the critical ones on top", 
     { fromMs: 5000, toMs: 12_000 },
     { fromMs: 15_000, toMs: Infinity },
   ]);
+});
+
+const workload = (label: string): NodeSummary =>
+  node(`/shop/${label};<workload>`, { label, metadata: [{ id: "compose_project", value: "shop" }] });
+
+test.each([
+  ["the cause", "containers", container("db1"), 1],
+  ["another replica of a client", "containers", container("api2"), 1],
+  ["an affected container", "containers", container("web1"), 1],
+  ["another container", "containers", container("mail1"), 0],
+  [
+    "a process of the cause",
+    "processes",
+    node("h;7", { parents: [{ id: "db1;<container>", topologyId: "containers" }] }),
+    1,
+  ],
+  ["an affected workload", "workloads", workload("web"), 1],
+  ["another workload", "workloads", workload("mail"), 0],
+  ["the host of the cause", "hosts", node("h;<host>"), 1],
+  ["another host", "hosts", node("g;<host>"), 0],
+])("the problems in the details of %s", (_, topologyId, shownNode, count) => {
+  const problems = parseProblems({ problems: [problem(DB, { affected: ["shop/api", "shop/web"] })] });
+  expect(problemsOf(problems, topologyId, shownNode)).toHaveLength(count);
 });

@@ -26,6 +26,10 @@ await onRealPage(
     await open("CPU", "cruncher");
     await select("web");
     await open("Memory", "web");
+    await details("web")
+      .getByRole("button", { name: /^Show \d+ more$/ })
+      .first()
+      .click();
     await open("Network out", "web");
     assert.equal(await dock.getByRole("img").count(), 3);
     await chart("Network out", "web")
@@ -47,7 +51,8 @@ await onRealPage(
       await cursor.getAttribute("aria-valuetext"),
       /^[\d:]{8}: cruncher CPU [\d.]+ %, web Memory [\d.,]+ [KM]B, web Network out [\d.,]+ KB\/s$/,
     );
-    assert.equal(await details("web").locator("svg .cursor").count(), 6);
+    const sparklines = details("web").getByRole("img", { name: /last two minutes/ });
+    assert.equal(await details("web").locator("svg .cursor").count(), await sparklines.count());
     await page.mouse.move(5, 5);
     await dock.locator(".dot").first().waitFor({ state: "detached" });
 

@@ -1,5 +1,4 @@
 <script lang="ts">
-  import type { ChangeMark } from "../model/change-marks";
   import type { Session } from "../session";
   import QueryResponse from "./QueryResponse.svelte";
   import type { Change } from "./responses";
@@ -9,7 +8,7 @@
   import type { Period } from "./queries";
   import RowLink from "./RowLink.svelte";
   import Rows from "./Rows.svelte";
-  import { endKey, relationKey } from "./rows";
+  import { endKey, markOf, relationKey } from "./rows";
   import { changeStrings } from "./strings";
   import Time from "./Time.svelte";
 
@@ -24,17 +23,6 @@
 
   const { columns } = changeStrings;
   const rows = $derived(inquiry.report?.rows ?? []);
-
-  function markOf({ kind }: Change): ChangeMark {
-    if (/-(new|created|opened)$/.test(kind)) return "new";
-    return /-(gone|stopped|closed|lost|oom-kill|unhealthy)$/.test(kind) ? "gone" : "changed";
-  }
-
-  function detailOf({ relation, detail }: Change): string {
-    return [relation && changeStrings.port(relation), ...(relation?.programs ?? []), detail]
-      .filter(Boolean)
-      .join(" · ");
-  }
 </script>
 
 <QueryResponse
@@ -67,7 +55,7 @@
       <th scope="row"
         ><RowLink {session} {nodes} label={relation ? changeStrings.edge(relation) : subject.label} /></th
       >
-      <td class="line detail">{detailOf(change)}</td>
+      <td class="line detail">{changeStrings.detail(change)}</td>
       <td class="minor">{subject.host}</td>
       {#if session.hasPast}<MapThen {session} {atMs} {nowMs} />{/if}
     {/snippet}

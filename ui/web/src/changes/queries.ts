@@ -72,9 +72,9 @@ export function queryUrl(
   page: string,
   tab: Tab,
   period: Period,
-  scope: { topology: string; host?: string },
+  scope: { topology: string; host?: string | undefined },
 ): string {
   const url = new URL(QUERIES[tab].path(period), page);
-  for (const [name, value] of Object.entries(scope)) url.searchParams.set(name, value);
+  for (const [name, value] of Object.entries(scope)) if (value) url.searchParams.set(name, value);
   return url.href;
 }

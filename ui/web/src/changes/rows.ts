@@ -1,4 +1,5 @@
 /** Groups, sorts and judges the rows of the responses. */
+import type { ChangeMark } from "../model/change-marks";
 import { sortRows, type Sort } from "../model/sort";
 import {
   REACHES,
@@ -32,6 +33,11 @@ export function byCaller(changes: readonly Change[]): Caller[] {
     callers.set(key, caller);
   }
   return [...callers.values()];
+}
+
+export function markOf({ kind }: Change): ChangeMark {
+  if (/-(new|created|opened)$/.test(kind)) return "new";
+  return /-(gone|stopped|closed|lost|oom-kill|unhealthy)$/.test(kind) ? "gone" : "changed";
 }
 
 const PORT_KEYS: Readonly<Record<string, (port: OpenPort) => number | string>> = {

@@ -1,6 +1,6 @@
 /** The texts of the panel "Changes". */
 import { formatAge, formatBytes, plural, sentence } from "../model/format";
-import type { OpenPort, Relation } from "./responses";
+import type { Change, OpenPort, Relation } from "./responses";
 import type { Period, Tab } from "./queries";
 
 const PERIODS: Readonly<Record<Period, string>> = {
@@ -106,14 +106,17 @@ export const changeStrings = {
     "relation-new": "New edge",
   } as Readonly<Record<string, string>>,
   otherKind: "Changed",
+  detail: ({ relation, detail }: Change): string =>
+    [relation && port(relation), ...(relation?.programs ?? []), detail].filter(Boolean).join(" · "),
+  recent: "Recent changes",
+  recentPeriod: (period: Period): string => `in ${last(period)}`,
+  recentAll: "Show all changes",
 
   outsideSummary: (rows: number, period: Period): string =>
     `${plural(rows, "new destination", "new destinations")} outside the cluster in ${last(period)}`,
   outsideEmpty: (period: Period): string => `No new destination was seen in ${last(period)}`,
   outsideHelp:
     "If a container or a program connects to something outside the cluster for the first time, it appears here with the DNS name and the process. In a terminal: `scope changes --new-outside`",
-  outsidePeriod: (period: Period): string => `in ${last(period)}`,
-  outsideAll: "Show the new destinations of all containers",
   destination: (relation: Relation): string => {
     const { label } = relation.server;
     if (relation.port === 0) return `${label}, ${port(relation)}`;

@@ -22,19 +22,23 @@
   interface Props {
     target: Target;
     jobs: Jobs;
+    /** The names of the nodes that use the target. */
+    clients: readonly string[];
     /** Increases with each login and logout. */
     epoch: number;
     /** Whether no more panes can be opened. */
     isFull: boolean;
     onopen: (pane: Pane) => void;
   }
-  let { target, jobs, epoch, isFull, onopen }: Props = $props();
+  let { target, jobs, clients, epoch, isFull, onopen }: Props = $props();
 
   const ACTIONS_INTERVAL_MS = 3000;
   const SIGNALS = ["TERM", "KILL", "INT", "HUP", "QUIT", "USR1", "USR2", "STOP", "CONT"];
   /** The peer refuses more. */
   const REPLICAS_MAX = 10_000;
   const SHELLS = ["bash", "zsh", "sh"];
+  /** These changes can interrupt clients. So they need a confirmation, which names the clients. */
+  const DISRUPTIVE: readonly Change[] = ["stop", "restart", "pause", "kill", "signal", "delete"];
 
   type Question = { type: "command" } | { type: "confirm"; action: Action & { id: Change } };
 
@@ -99,7 +103,8 @@
     const { id } = action;
     if (isPaneAction(id)) onopen({ action: id, target, command: [] });
     else if (isBusy) return;
-    else if (action.needsConfirmation || hasField(id)) ask({ type: "confirm", action: { ...action, id } });
+    else if (action.needsConfirmation || DISRUPTIVE.includes(id))
+      ask({ type: "confirm", action: { ...action, id } });
     else void jobs.run(target, { ...action, id });
   }
 
@@ -145,11 +150,6 @@
     return change === "kill" || change === "signal";
   }
 
-  /** Whether the question of a change has a field. The field then gets the focus. */
-  function hasField(change: Change): boolean {
-    return sendsSignal(change) || change === "scale";
-  }
-
   function onkeydown(event: KeyboardEvent): void {
     if (event.key !== "Escape") return;
     event.stopPropagation();
@@ -189,14 +189,16 @@
           <button type="submit" class="button strong">{actionStrings.actionRun}</button>
         {:else}
           {@const { id, label } = question.action}
-          <p id="question">{actionStrings.confirm[id](target.name)}</p>
+          <p id="question">
+            {actionStrings.confirm[id](target.name)}
+            {#if DISRUPTIVE.includes(id)}{actionStrings.clients(clients)}{/if}
+          </p>
           {#if sendsSignal(id)}
             <select
               class="field"
               aria-label={actionStrings.actionSignal}
               aria-describedby="question"
               bind:value={signal}
-              {@attach focus}
             >
               {#each SIGNALS as name (name)}<option>{name}</option>{/each}
             </select>
@@ -217,13 +219,13 @@
             >{sendsSignal(id) ? actionStrings.actionSend : label}</button
           >
         {/if}
-        <!-- The cancel button gets the focus. So a container is not removed if somebody holds the enter key down. -->
+        <!-- The cancel button gets the focus. So a container is not stopped or removed if somebody holds the enter key down. -->
         <button
           type="button"
           class="button"
           aria-describedby={question.type === "confirm" ? "question" : undefined}
           onclick={close}
-          {@attach question.type === "confirm" && !hasField(question.action.id) && focus}
+          {@attach question.type === "confirm" && question.action.id !== "scale" && focus}
           >{actionStrings.actionCancel}</button
         >
       </form>

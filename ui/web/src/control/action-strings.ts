@@ -29,6 +29,11 @@ export const actionStrings = {
     delete: (name: string): string =>
       `Delete the pod ${name}? If it has a controller, a new pod replaces it.`,
   },
+  clients: (names: readonly string[]): string => {
+    if (names.length === 0) return "No client was seen recently.";
+    const shown = names.length > 3 ? [...names.slice(0, 2), `${names.length - 2} more`] : names;
+    return `${new Intl.ListFormat("en-GB").format(shown)} ${names.length === 1 ? "uses" : "use"} it.`;
+  },
   running: {
     start: "Starting…",
     stop: "Stopping…",

@@ -58,9 +58,10 @@
     display: flex;
     flex-wrap: wrap;
     align-items: center;
-    justify-content: space-between;
+    justify-content: end;
     gap: 4px 8px;
-    padding: 8px 18px 0;
+    margin-inline-start: auto;
+    padding-block-start: 6px;
     font-variant-numeric: tabular-nums;
   }
 

@@ -1,5 +1,6 @@
 <script lang="ts">
   import type { Snippet } from "svelte";
+  import Icon from "./Icon.svelte";
 
   interface Props {
     title: string;
@@ -9,17 +10,26 @@
     summary?: string;
     /** Explains `summary` in a tooltip. */
     summaryHint?: string;
+    /** Whether the title is a button. The section is then closed at first. */
+    isCollapsible?: boolean;
     children: Snippet;
   }
-  let { title, count, summary = "", summaryHint, children }: Props = $props();
+  let { title, count, summary = "", summaryHint, isCollapsible = false, children }: Props = $props();
+
+  let isOpen = $state(false);
 </script>
 
 <section>
   <h3>
-    {title}{#if count !== undefined}<span>{count}</span>{/if}
+    {#if isCollapsible}
+      <button type="button" aria-expanded={isOpen} onclick={() => (isOpen = !isOpen)}
+        ><Icon name={isOpen ? "up" : "chevron"} size={13} />{title}</button
+      >
+    {:else}{title}{/if}
+    {#if count !== undefined}<span>{count}</span>{/if}
     {#if summary !== ""}<span class="summary" title={summaryHint}>{summary}</span>{/if}
   </h3>
-  {@render children()}
+  {#if isOpen || !isCollapsible}{@render children()}{/if}
 </section>
 
 <style>
@@ -33,6 +43,25 @@
     align-items: baseline;
     gap: 0 7px;
     margin: 0 0 6px;
+  }
+
+  section:has(> h3 > button) {
+    padding-block: 4px 0;
+  }
+
+  h3:last-child {
+    margin: 0;
+  }
+
+  button {
+    padding-block: 4px;
+    font-weight: inherit;
+  }
+
+  button > :global(svg) {
+    display: inline;
+    margin-inline-end: 5px;
+    vertical-align: -2px;
   }
 
   span {

@@ -1,4 +1,5 @@
-/** How a container is doing: its state, its health and its restarts, and which of them are trouble. */
+/** How a node is doing: its state, its health and its restarts, and which of them are trouble. */
+import { rowOf, stateOf } from "./collections";
 import { formatDuration, plural } from "./format";
 import type { NodeSummary } from "./protocol";
 
@@ -13,19 +14,24 @@ const UPTIME = "docker_container_uptime";
 const HEALTH = "docker_container_health";
 const OOM_KILLED = "docker_container_oom_killed";
 const RESTARTS = "docker_container_restart_count";
+const HOST_UPTIME = "uptime";
+const IMAGES = "images";
 
 /** Metadata rows that {@link conditionsOf} shows. */
-export const CONDITION_ROWS: ReadonlySet<string> = new Set([STATE, UPTIME, HEALTH, OOM_KILLED, RESTARTS]);
+export const CONDITION_ROWS = [STATE, UPTIME, HEALTH, OOM_KILLED, RESTARTS, HOST_UPTIME, IMAGES, "state"];
 
-/** Empty for nodes that are no containers. */
-export function conditionsOf({ metadata }: Pick<NodeSummary, "metadata">): Condition[] {
-  const value = (id: string): string => metadata.find((row) => row.id === id)?.value ?? "";
+/** The conditions of a container, a host or a collection. Other nodes have none. */
+export function conditionsOf(node: Pick<NodeSummary, "metadata">): Condition[] {
+  const value = (id: string): string => rowOf(node, id);
   const restarts = Number(value(RESTARTS)) || 0;
   const found: Condition[] = [
     { text: stateText(value(STATE), value(UPTIME)), trouble: troubleOfState(value(STATE)) },
+    { text: value(HOST_UPTIME) && stateText("Up", value(HOST_UPTIME)), trouble: "" },
+    { text: stateOf(node), trouble: value("trouble") === "" ? "" : "warn" },
     { text: value(HEALTH), trouble: value(HEALTH) === "unhealthy" ? "danger" : "" },
     { text: value(OOM_KILLED) && `out of memory: ${value(OOM_KILLED)}`, trouble: "danger" },
     { text: restarts > 0 ? plural(restarts, "restart", "restarts") : "", trouble: "warn" },
+    { text: value(IMAGES), trouble: "" },
   ];
   return found.filter(({ text }) => text !== "");
 }

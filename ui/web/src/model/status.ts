@@ -24,7 +24,7 @@ export interface NodeStatus {
    * exists. The state of a collection comes before its troubles, unless it looks normal.
    */
   minor: string;
-  /** The line below the name in the details: age, `labelMinor` and state. */
+  /** A line for tooltips: age, `labelMinor` and state. */
   subtitle: string;
   alert: Alert;
   /** Whether the node has an alert. */

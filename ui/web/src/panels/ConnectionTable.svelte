@@ -176,8 +176,9 @@
     outline-offset: -2px;
   }
 
-  /* On a phone, cut names would all look the same. */
+  /* On a phone, cut names would all look the same. So the names also get the space of the two counts. */
   @media (width < 560px) {
+    table :global(tr > :is(:nth-child(2), :nth-child(3))),
     .name > .minor {
       display: none;
     }

@@ -8,12 +8,15 @@
   import { formatMoment } from "../history/times";
   import SharedWith from "../layers/SharedWith.svelte";
   import { strings } from "../strings";
+  import { stateOf } from "../model/collections";
   import { targetOf } from "../model/control";
   import type { EdgeEnd } from "../model/edge-details";
   import { includes } from "../model/login";
   import { statusOf } from "../model/status";
   import { cardKey } from "../model/url";
   import { environmentUrl } from "../net/control";
+  import NodeProblems from "../problems/NodeProblems.svelte";
+  import { problemsOf } from "../problems/of-node";
   import { outlineOf } from "../scene/shapes";
   import type { Session } from "../session";
   import Icon from "../kit/Icon.svelte";
@@ -25,6 +28,8 @@
   import EdgeTitle from "./EdgeTitle.svelte";
   import { panelWidth } from "./width";
   import RawDetails from "./RawDetails.svelte";
+  import StateLine from "./StateLine.svelte";
+  import { clientsOf } from "./connections";
   import { panelStrings } from "./strings";
 
   interface Props {
@@ -71,6 +76,12 @@
     return { url: environmentUrl(document.baseURI, target), obstacle, epoch: account.epoch };
   });
   const status = $derived(summary && statusOf(summary, nowMs));
+  /** The second line of the node, unless the state line already has its text. */
+  const subtitle = $derived.by(() => {
+    if (!summary) return "";
+    const shown = [stateOf(summary), ...summary.parents.map(({ label }) => label)];
+    return shown.some((text) => text !== "" && summary.labelMinor.startsWith(text)) ? "" : summary.labelMinor;
+  });
   const ends = $derived(
     edgeCard && {
       source: edge?.source ?? endOf(edgeCard.source),
@@ -90,9 +101,6 @@
   const charts = $derived(
     nodeCard ? { open: openCharts, card: nodeCard, moment, hasHistory: session.hasPast } : undefined,
   );
-  const hasDestinations = $derived(
-    session.hasChanges && !session.isPast && card?.topologyId === "containers",
-  );
 
   let isRaw = $state(false);
   /** On narrow screens the panel covers the whole page, unless logs or terminals are open at the bottom. */
@@ -111,11 +119,6 @@
       run: () => (isRaw = !isRaw),
     },
   ]);
-
-  /** What a parent is, for example `Host`. */
-  function kindOf(topologyId: string): string {
-    return strings.parentKinds[topologyId] ?? session.find(topologyId)?.name ?? topologyId;
-  }
 
   function endOf(id: string): EdgeEnd {
     const known = session.nodes.get(id);
@@ -155,9 +158,7 @@
         {:else}
           <div class="names">
             <h2 class="truncate" title={summary?.label}>{name}</h2>
-            {#if status && status.subtitle !== ""}<p class="minor truncate" title={status.subtitle}>
-                {status.subtitle}
-              </p>{/if}
+            {#if subtitle !== ""}<p class="minor truncate" title={subtitle}>{subtitle}</p>{/if}
           </div>
         {/if}
         {#if width === 0}
@@ -176,36 +177,17 @@
         />
         <IconButton icon="close" label={strings.close} keys="esc" onclick={() => session.go.closeAll()} />
       </div>
-      {#if (summary && summary.parents.length > 0) || elsewhere}
-        <div class="parents">
-          {#each summary?.parents ?? [] as parent (`${parent.topologyId} ${parent.id}`)}
-            {@const topology = session.find(parent.topologyId)}
-            {@const parentCard = { topologyId: parent.topologyId, id: parent.id }}
-            <span class="parent pill">
-              <button type="button" title={parent.label} onclick={() => session.go.open(parentCard)}
-                ><span class="kind">{kindOf(parent.topologyId)}</span>
-                {parent.label}</button
-              >
-              {#if topology}<button
-                  type="button"
-                  class="show"
-                  aria-label={panelStrings.showOnMap(parent.label, topology.name)}
-                  title={panelStrings.showOnMap(parent.label, topology.name)}
-                  onclick={() => session.go.showInTopology(parentCard)}><Icon name="map" size={13} /></button
-                >{/if}
-            </span>
-          {/each}
-          {#if elsewhere}
-            <button type="button" class="elsewhere pill" onclick={() => session.go.showInTopology(card)}>
-              <Icon name="map" size={13} />{panelStrings.showIn(elsewhere.name)}
-            </button>
-          {/if}
-        </div>
+      {#if summary}<StateLine node={summary} onopen={(next) => session.go.open(next)} />{/if}
+      {#if elsewhere}
+        <button type="button" class="elsewhere pill" onclick={() => session.go.showInTopology(card)}>
+          <Icon name="map" size={13} />{panelStrings.showIn(elsewhere.name)}
+        </button>
       {/if}
       {#if target && !session.isPast && !isDemo && !account.isHosted && session.screen === "" && detail.status === "shown"}
         <ActionBar
           {target}
           {jobs}
+          clients={node ? clientsOf(node) : []}
           epoch={account.epoch}
           isFull={panes.isFull}
           onopen={(pane) => panes.open(pane)}
@@ -247,6 +229,7 @@
         <RawDetails {card} {name} {moment} />
       {:else if node}
         {#key cardKey(card)}
+          <NodeProblems problems={problemsOf(session.state.problems, card.topologyId, node)} {nowMs} />
           <NodeDetails
             {node}
             {nowMs}
@@ -256,9 +239,10 @@
             onopen={(next) => session.go.open(next)}
           >
             {#snippet history()}
-              {#if hasDestinations && target}
-                {#await import("../changes/NewDestinations.svelte") then { default: NewDestinations }}
-                  <NewDestinations {session} id={node.id} host={target.host} {nowMs} />
+              {#if session.hasChanges && !session.isPast && !node.pseudo}
+                {@const host = target?.kind === "object" ? undefined : target?.host}
+                {#await import("../changes/RecentChanges.svelte") then { default: RecentChanges }}
+                  <RecentChanges {session} topology={card.topologyId} id={node.id} {host} {nowMs} />
                 {:catch}
                   <Outdated />
                 {/await}
@@ -323,8 +307,8 @@
     display: grid;
     grid-template-columns: minmax(0, 1fr);
     flex: none;
-    gap: 10px;
-    padding: 14px 12px 12px 18px;
+    gap: 6px;
+    padding: 12px 12px 10px 18px;
     border-block-end: 1px solid var(--line);
   }
 
@@ -353,50 +337,8 @@
     line-height: 16px;
   }
 
-  .parents {
-    display: flex;
-    flex-wrap: wrap;
-    gap: 6px;
-  }
-
-  .parent {
-    gap: 0;
-    max-inline-size: 100%;
-    padding: 0;
-    overflow: hidden;
-  }
-
-  .parent button {
-    block-size: 24px;
-    padding-inline: 10px;
-    overflow: hidden;
-    text-overflow: ellipsis;
-    white-space: nowrap;
-  }
-
-  .parent button:hover {
-    background: var(--hover);
-  }
-
-  .parent button:focus-visible {
-    border-radius: 12px;
-    outline-offset: -2px;
-  }
-
-  .kind,
-  .parent .show {
-    color: var(--muted);
-  }
-
-  .parent .show {
-    display: grid;
-    flex: none;
-    place-items: center;
-    padding-inline: 6px 8px;
-    border-inline-start: 1px solid var(--line);
-  }
-
   .elsewhere {
+    justify-self: start;
     background: var(--accent-soft);
     color: var(--accent);
   }

@@ -14,12 +14,14 @@
     chart?: Chart | undefined;
     /** Whether the metric is from a past moment. Then its samples are further apart. */
     isPast?: boolean;
+    /** Whether the metric is a sum of several nodes. Their limits can be the memory of the same host, so their sum is not shown. */
+    isSum?: boolean;
     /** Whether the large chart of the metric is open. */
     isOpen?: boolean;
     /** Absent if the metric has no large chart. */
     ontoggle?: () => void;
   }
-  let { metric, chart, isPast = false, isOpen = false, ontoggle }: Props = $props();
+  let { metric, chart, isPast = false, isSum = false, isOpen = false, ontoggle }: Props = $props();
 
   const WIDTH = 160;
   const HEIGHT = 34;
@@ -35,6 +37,13 @@
     const shown = cursorMs === null && !metric.valueEmpty ? metric : pointed;
     return shown ? formatMetric(metric.format, shown.value) : panelStrings.noValue;
   });
+  /** Only memory and open files have a limit. The maximum of other metrics is 100 % or their highest sample. */
+  const hasLimit = $derived(
+    !isSum &&
+      !metric.valueEmpty &&
+      metric.max > 0 &&
+      (metric.format === "filesize" || metric.id === "open_files_count"),
+  );
   const label = $derived(
     spark
       ? (chart ? panelStrings.chart : metric.valueEmpty ? panelStrings.sparklineOld : panelStrings.sparkline)(
@@ -65,6 +74,9 @@
     <span class="label minor truncate"
       >{chart && isPointed && pointed ? formatMoment(pointed.atMs, period.toMs) : metric.label}</span
     ><span class="value" class:pointed={cursorMs !== null}>{value}</span>
+    {#if hasLimit}<span class="limit minor"
+        >{panelStrings.ofLimit(formatMetric(metric.format, metric.max))}</span
+      >{/if}
   </p>
   {#if spark}
     <svg viewBox="0 0 {WIDTH} {HEIGHT}" preserveAspectRatio="none" role="img" aria-label={label}>
@@ -123,8 +135,9 @@
   p {
     display: flex;
     align-items: baseline;
-    justify-content: space-between;
-    gap: 8px;
+    flex-wrap: wrap;
+    justify-content: end;
+    gap: 0 4px;
     padding-inline: 11px;
   }
 
@@ -133,7 +146,12 @@
     padding-block-end: 9px;
   }
 
+  .limit {
+    white-space: nowrap;
+  }
+
   .value {
+    margin-inline-start: auto;
     font-weight: 600;
     font-variant-numeric: tabular-nums;
     white-space: nowrap;

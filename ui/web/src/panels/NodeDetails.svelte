@@ -3,13 +3,13 @@
   import type { OpenCharts } from "../charts/address";
   import ChartRange from "../history/ChartRange.svelte";
   import type { Chart } from "../history/charts";
-  import { HIDDEN_ROWS } from "../model/collections";
-  import { CONDITION_ROWS, conditionsOf } from "../model/condition";
+  import { HIDDEN_ROWS, stateOf } from "../model/collections";
+  import { CONDITION_ROWS } from "../model/condition";
+  import { IMAGE_NAME, IMAGE_TAG } from "../model/image";
   import { total } from "../model/node-traffic";
-  import type { NodeDetail } from "../model/node-details";
+  import type { MetadataTable, NodeDetail } from "../model/node-details";
   import { MORE_PRIORITY } from "../model/protocol";
   import type { Card, NodeCard } from "../model/url";
-  import Conditions from "./Conditions.svelte";
   import { portsOf, serversOf } from "./connections";
   import ConnectionTable from "./ConnectionTable.svelte";
   import Environment from "./Environment.svelte";
@@ -36,19 +36,19 @@
   }
   let { node, nowMs, charts, values, onchart, onopen, history }: Props = $props();
 
-  /** Number of metrics that are shown until the user asks for more. */
-  const METRICS_SHOWN = 6;
+  /** Number of metrics that are shown until the user asks for more. One row leaves room for the clients on the first screen. */
+  const METRICS_SHOWN = 2;
+  const LIMITS = "limit_";
+  /** The state line shows these rows, or only programs need them. */
+  const OMITTED_ROWS = new Set([...CONDITION_ROWS, IMAGE_NAME, IMAGE_TAG, ...HIDDEN_ROWS]);
 
   let allMetrics = $state(false);
   let stored = $state.raw<((metricId: string) => Chart) | null>(null);
   let allInfo = $state(false);
 
   const metrics = $derived([...node.metrics].sort((a, b) => a.priority - b.priority));
-  const conditions = $derived(conditionsOf(node));
   const metadata = $derived(
-    node.metadata
-      .filter(({ id }) => !CONDITION_ROWS.has(id) && !HIDDEN_ROWS.has(id))
-      .sort((a, b) => a.priority - b.priority),
+    node.metadata.filter(({ id }) => !OMITTED_ROWS.has(id)).sort((a, b) => a.priority - b.priority),
   );
   const first = $derived(metadata.filter((row) => row.priority < MORE_PRIORITY));
   const children = $derived(node.children.filter((group) => group.nodes.length > 0));
@@ -65,7 +65,17 @@
   }
 </script>
 
-{#if conditions.length > 0}<Conditions {conditions} />{/if}
+{#snippet closedTables(list: readonly MetadataTable[])}
+  {#each list as table (table.id)}
+    <Section title={table.label} count={table.rows.length} isCollapsible>
+      {#if values && table.id === "docker_env_"}
+        {#key values.epoch}<Environment {table} url={values.url} obstacle={values.obstacle} {nowMs} />{/key}
+      {:else}
+        <PropertyTable {table} {nowMs} />
+      {/if}
+    </Section>
+  {/each}
+{/snippet}
 
 {#if metrics.length > 0}
   <div class="metrics">
@@ -73,18 +83,39 @@
         {metric}
         chart={stored?.(metric.id)}
         isPast={Boolean(charts?.moment)}
+        isSum={node.stack || stateOf(node) !== ""}
         isOpen={charts?.open.has({ ...charts.card, metricId: metric.id }) ?? false}
         ontoggle={() => toggleChart(metric.id)}
       />{/each}
-    <ShowMore hidden={metrics.length - METRICS_SHOWN} bind:open={allMetrics} />
   </div>
-  {#if charts?.hasHistory && !node.stack}<ChartRange
-      open={charts.open}
-      card={charts.card}
-      moment={charts.moment}
-      {nowMs}
-      onchange={(chartOf) => (stored = chartOf)}
-    />{/if}
+  <div class="tools">
+    <ShowMore hidden={metrics.length - METRICS_SHOWN} bind:open={allMetrics} />
+    {#if charts?.hasHistory && !node.stack}<ChartRange
+        open={charts.open}
+        card={charts.card}
+        moment={charts.moment}
+        {nowMs}
+        onchange={(chartOf) => (stored = chartOf)}
+      />{/if}
+  </div>
+{/if}
+
+{@render closedTables(tables.filter(({ id }) => id === LIMITS))}
+
+{#if ports.rows.length > 0}
+  <Section
+    title={panelStrings.usedBy}
+    count={clients.length + ports.more}
+    summary={panelStrings.total(total(clients))}
+    summaryHint={panelStrings.totalHint}
+  >
+    <ConnectionTable
+      label={panelStrings.usedBy}
+      groups={ports.rows.map((port) => ({ id: port.id, port, rows: port.clients }))}
+      {onopen}
+    />
+    {#if ports.more > 0}<p class="footnote">{panelStrings.relationsMore(ports.more)}</p>{/if}
+  </Section>
 {/if}
 
 {#if servers.rows.length > 0}
@@ -103,30 +134,7 @@
   </Section>
 {/if}
 
-{#if ports.rows.length > 0}
-  <Section
-    title={panelStrings.usedBy}
-    count={clients.length + ports.more}
-    summary={panelStrings.total(total(clients))}
-    summaryHint={panelStrings.totalHint}
-  >
-    <ConnectionTable
-      label={panelStrings.usedBy}
-      groups={ports.rows.map((port) => ({ id: port.id, port, rows: port.clients }))}
-      {onopen}
-    />
-    {#if ports.more > 0}<p class="footnote">{panelStrings.relationsMore(ports.more)}</p>{/if}
-  </Section>
-{/if}
-
 {@render history?.()}
-
-{#if metadata.length > 0}
-  <Section title={panelStrings.info}>
-    <PropertyList rows={allInfo ? metadata : first} {nowMs} />
-    <ShowMore hidden={metadata.length - first.length} bind:open={allInfo} />
-  </Section>
-{/if}
 
 {#each children as group (group.topologyId + group.label)}
   <Section title={group.label} count={group.nodes.length}>
@@ -140,15 +148,14 @@
   </Section>
 {/each}
 
-{#each tables as table (table.id)}
-  <Section title={table.label} count={table.rows.length}>
-    {#if values && table.id === "docker_env_"}
-      {#key values.epoch}<Environment {table} url={values.url} obstacle={values.obstacle} {nowMs} />{/key}
-    {:else}
-      <PropertyTable {table} {nowMs} />
-    {/if}
+{#if metadata.length > 0}
+  <Section title={panelStrings.info}>
+    <PropertyList rows={allInfo ? metadata : first} {nowMs} />
+    <ShowMore hidden={metadata.length - first.length} bind:open={allInfo} />
   </Section>
-{/each}
+{/if}
+
+{@render closedTables(tables.filter(({ id }) => id !== LIMITS))}
 
 <style>
   .metrics {
@@ -156,5 +163,17 @@
     grid-template-columns: repeat(2, minmax(0, 1fr));
     gap: 8px;
     padding: 12px 18px 0;
+  }
+
+  .tools {
+    display: flex;
+    align-items: baseline;
+    justify-content: space-between;
+    gap: 12px;
+    padding-inline: 18px;
+  }
+
+  .tools > :global(.link) {
+    flex: none;
   }
 </style>

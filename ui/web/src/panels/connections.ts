@@ -71,6 +71,13 @@ export function portsOf(node: NodeDetail): { rows: PortRow[]; more: number } {
   return { rows, more: group?.more ?? 0 };
 }
 
+/** The names of the other nodes that use this one, in alphabetical order. */
+export function clientsOf(node: NodeDetail): string[] {
+  const connections = node.connections.find(({ id }) => id === INCOMING)?.connections ?? [];
+  const names = connections.filter(({ nodeId }) => nodeId !== node.id).map(({ label, id }) => label || id);
+  return [...new Set(names)].sort((a, b) => a.localeCompare(b));
+}
+
 function rowsOf(node: NodeDetail, group: ConnectionGroup): ConnectionRow[] {
   return group.connections.map((connection) => ({
     id: connection.id,
@@ -100,6 +107,7 @@ function namesOf(
 ): { label: string; minor: string } {
   const name = label || id;
   const remote = values["name"] || values["remote"] || "";
+  if (remote === name) return { label: name, minor: "" };
   if (remote === "") return { label: name, minor: labelMinor };
   return node.pseudo ? { label: name, minor: remote } : { label: remote, minor: name };
 }

@@ -51,8 +51,6 @@ export const panelStrings = {
       .join("  "),
   totalHint: "↑ sent and ↓ received by this node, per second",
 
-  showOnMap: (name: string, topology: string): string => `Show ${name} in ${topology}`,
-
   json: "Show as JSON",
   jsonLabel: "JSON of the details",
   jsonFailed: "The peer did not send the details.",
@@ -124,6 +122,7 @@ export const panelStrings = {
     `${plural(more, "more connection is", "more connections are")} not listed.`,
   info: "Info",
   truncated: (rows: number): string => `${plural(rows, "row was", "rows were")} left out by the host.`,
+  ofLimit: (limit: string): string => `of ${limit}`,
   noValue: "no value",
   chartToggle: (label: string): string => `Chart of ${label}`,
   chartHint: (isOpen: boolean): string => (isOpen ? "Close the chart" : "Open as a chart"),

@@ -201,7 +201,7 @@ function viewOf({ name, host, container }: Party, kind: string): string {
 }
 
 /** The name that problems use for a node. Replicas that are not of Compose, Swarm or Kubernetes are found only by their container ID. */
-function partyOf(node: NodeSummary): Pick<Party, "host" | "name"> {
+export function partyOf(node: NodeSummary): Pick<Party, "host" | "name"> {
   const host = node.parents.find(({ topologyId }) => topologyId === "hosts");
   if (!host) return { host: "", name: node.label };
   const project = groupOf(node, "project");
