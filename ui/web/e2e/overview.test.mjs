@@ -52,6 +52,8 @@ test("a search result opens its group and its details", async () => {
   await page.getByRole("option", { name: "shop-4-postgres-1" }).click();
   await panel("shop-4-postgres-1").waitFor();
   await waitForTexts(page, ["postgres", "worker ×5"], ["shop-2"]);
+  await panel("shop-4-postgres-1").getByRole("button", { name: "Focus" }).click();
+  await waitForTexts(page, ["shop-4-postgres", "shop-4-backup"], ["shop-4-redis"]);
 });
 
 test("one action shows only the clients and dependencies of a node, with a link of its own", async () => {

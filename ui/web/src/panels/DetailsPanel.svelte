@@ -19,6 +19,7 @@
   import { problemsOf } from "../problems/of-node";
   import { outlineOf } from "../scene/shapes";
   import type { Session } from "../session";
+  import { viewStrings } from "../views/strings";
   import Icon from "../kit/Icon.svelte";
   import IconButton from "../kit/IconButton.svelte";
   import NodeIcon from "../views/NodeIcon.svelte";
@@ -167,6 +168,15 @@
             label={collapseLabel}
             onclick={() => (wantsMap = !wantsMap)}
           />
+        {/if}
+        {#if nodeCard && detail.status === "shown"}
+          <button
+            type="button"
+            class="button"
+            title="{viewStrings.focusHint} (z)"
+            onclick={() => session.go.focusOn(nodeCard)}
+            ><Icon name="focus" size={14} />{viewStrings.focusOn}</button
+          >
         {/if}
         <IconButton
           icon="json"
