@@ -15,7 +15,6 @@
   import Footer from "./views/Footer.svelte";
   import RefusedMap from "./views/RefusedMap.svelte";
   import ShutOut from "./views/ShutOut.svelte";
-  import Toolbar from "./views/Toolbar.svelte";
   import UsagePane from "./views/UsagePane.svelte";
 
   const PRELOAD_DELAY_MS = 800;
@@ -105,12 +104,8 @@
 
 <div class="page">
   {#if screen === ""}
-    <TopBar {session} {account} {theme} onopen={(dialog) => keyboard.open(dialog)} />
-    {#if account.isShutOut}
-      <ShutOut {account} />
-    {:else}
-      <Toolbar {context} />
-    {/if}
+    <TopBar {context} onopen={(dialog) => keyboard.open(dialog)} />
+    {#if account.isShutOut}<ShutOut {account} />{/if}
   {/if}
   {#if !account.isShutOut}
     {#if problems.length > 0 && screen !== "embed"}
@@ -177,16 +172,6 @@
         <Outdated />
       {/await}
     {/if}
-    {#if session.isPast || session.state.peer?.hasHistory}
-      {#await import("./history/TimeStrip.svelte") then { default: TimeStrip }}
-        <!-- The strip loads the maps of the past, so a screen needs it too. -->
-        <div style:display={screen === "" ? "contents" : "none"}>
-          <TimeStrip {session} {map} nowMs={peerNowMs} />
-        </div>
-      {:catch}
-        <Outdated />
-      {/await}
-    {/if}
     {#if panes.list.length > 0}
       {#await import("./control/PaneDock.svelte") then { default: PaneDock }}
         <!-- The past has no controls. Logs and terminals keep running, and return with the present. -->
@@ -197,6 +182,15 @@
         <Outdated />
       {/await}
     {/if}
+    <Footer {session} {nowMs}>
+      {#if session.isPast || session.state.peer?.hasHistory}
+        {#await import("./history/TimeStrip.svelte") then { default: TimeStrip }}
+          <TimeStrip {session} {map} nowMs={peerNowMs} />
+        {:catch}
+          <Outdated />
+        {/await}
+      {/if}
+    </Footer>
   {/if}
   {#if screen !== ""}
     {#await import("./screens/ScreenLine.svelte") then { default: ScreenLine }}
@@ -204,8 +198,6 @@
     {:catch}
       <Outdated />
     {/await}
-  {:else if !account.isShutOut}
-    <Footer {session} {nowMs} />
   {/if}
 </div>
 {#if screen !== "embed"}
@@ -224,7 +216,7 @@
   }
 
   /* If the window is not high enough, only the map and the panes become smaller. */
-  .page > :global(:is(header, .toolbar, footer)) {
+  .page > :global(:is(header, footer)) {
     flex: none;
   }
 
@@ -237,6 +229,15 @@
     /* Panes at the bottom leave room for the details. */
     min-block-size: 180px;
     overflow: hidden;
+  }
+
+  /* The row of problems covers the upper margin of the map (`scene/camera.ts`). So no node moves when the row appears. */
+  .page:has(> :global(.problem-row)) {
+    --problem-row: 44px;
+  }
+
+  main > :global(.pane) {
+    margin-block-start: calc(-1 * var(--problem-row, 0px));
   }
 
   .hides-map > :global(.pane) {

@@ -5,7 +5,6 @@ import { Jobs } from "../src/control/jobs.svelte";
 import { endsOf } from "../src/model/change-marks";
 import { targetOf } from "../src/model/control";
 import { parseEdge } from "../src/model/edge-details";
-import { findingsOf } from "../src/model/findings";
 import { fold, MapNodes } from "../src/model/folding";
 import { parseDetail } from "../src/model/node-details";
 import { parseProblems } from "../src/model/problems";
@@ -96,11 +95,6 @@ test.each([
 test("an outdated object is stale", () => {
   const web = workload("web", "1 of 1 ready", { stale_since: new Date(0).toISOString() });
   expect(statusOf(web, 180_000)).toMatchObject({ stale: "suspect", age: "3 min", minor: "1 of 1 ready" });
-});
-
-test("a stale workload is no silent host", () => {
-  const web: NodeSummary = { ...workload("web"), stale: { state: "gone", sinceMs: 0 } };
-  expect(finish(findingsOf([web], 0))).toEqual([]);
 });
 
 /** The nodes in trouble and the failing edges. A placeholder has a `?` and its shape. */

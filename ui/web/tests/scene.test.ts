@@ -41,9 +41,9 @@ test("a fitted map is inside the free part of the screen", () => {
     const camera = fit(bounds, VIEWPORT);
     const low = toScreen(camera, VIEWPORT, { x: bounds.left, y: bounds.top });
     const high = toScreen(camera, VIEWPORT, { x: bounds.right, y: bounds.bottom });
-    expect(low.x).toBeGreaterThan(20);
-    expect(high.x, "left of the zoom buttons").toBeLessThan(740);
-    expect(low.y).toBeGreaterThan(15);
+    expect(low.x).toBeGreaterThan(15);
+    expect(high.x).toBeLessThan(785);
+    expect(low.y, "below the row of problems").toBeGreaterThan(44);
     expect(high.y).toBeLessThan(550);
   }
 });

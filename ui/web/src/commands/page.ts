@@ -1,11 +1,11 @@
 /** Commands that also work without access to the map: the settings of this browser, the token and the help. */
+import { openPopover } from "../kit/open-popover";
 import type { Preference } from "../preference.svelte";
 import { strings } from "../strings";
 import { viewStrings } from "../views/strings";
 import { inGroup, type Command, type CommandContext } from "./command";
 import type { Keyboard } from "./keyboard.svelte";
 import { commandStrings as texts } from "./strings";
-import { openPopover } from "./view";
 
 /** Each of these commands switches a setting on or off. */
 export function settingCommands({ theme }: CommandContext, singleKeys: Preference): Command[] {
@@ -31,7 +31,7 @@ export function pageCommands({ session, account }: CommandContext, keyboard: Key
       title: account.isLoggedIn ? texts.showLogin : strings.loginButton,
       words: "login token account",
       isDisabled: account.status === null || account.isShutOut || session.screen !== "",
-      run: () => openPopover("account"),
+      run: () => openPopover("menu"),
     },
     {
       id: "logout",

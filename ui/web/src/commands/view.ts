@@ -1,10 +1,12 @@
 /** Commands that choose what the page shows: the mode, the topology, the search and the panels. */
 import { TABS } from "../changes/queries";
+import { openPopover } from "../kit/open-popover";
 import { afterChoosing, chosenValues, optionChoices } from "../model/options";
 import { MODES, type Panel } from "../model/url";
 import { closePanel, hasFocus } from "../panels/close";
 import type { Session } from "../session";
 import { MODE_KEYS } from "../views/mode-keys";
+import { viewStrings } from "../views/strings";
 import { inGroup, type Command, type CommandContext } from "./command";
 import { commandStrings as texts } from "./strings";
 
@@ -69,6 +71,12 @@ export function searchCommands({ session }: CommandContext): Command[] {
       isDisabled: query === "",
       run: () => session.go.setOnlyFound(!onlyFound),
     },
+    ...viewStrings.filters.map(({ value, title }) => ({
+      id: `filter-${value}`,
+      title,
+      isChosen: session.filterQuery === value,
+      run: () => session.go.toggleFilter(value),
+    })),
     {
       id: "search-clear",
       title: texts.clearSearch,
@@ -106,13 +114,6 @@ export function panelCommands({ session }: CommandContext): Command[] {
     },
     { id: "escape", title: texts.escape, keys: ["Escape"], run: () => escape(session) },
   ]);
-}
-
-/** Uses the button of the popover, so that the tab key leads into the popover. */
-export function openPopover(id: string): void {
-  const button = document.querySelector<HTMLElement>(`[popovertarget="${id}"]`);
-  button?.focus();
-  button?.click();
 }
 
 /**

@@ -49,7 +49,7 @@
 </div>
 
 <style>
-  /* The notes are above the choice of lines. */
+  /* The notes are above the tools of the selected node. */
   .notes {
     position: absolute;
     grid-area: 1 / 1 / 2 / 2;
@@ -78,7 +78,7 @@
     color: var(--past);
   }
 
-  /* A narrow map has no free side. While it compares, it has no findings, so their row is free. */
+  /* A narrow map has no free side. */
   @media (width < 760px) {
     .compared:not(.table) {
       inset-block: 4px auto;

@@ -1,4 +1,4 @@
-<!-- The strip below the map. It says which time the page shows. Opened, it lets the user choose another one. -->
+<!-- The part of the bottom bar that names a past time. Opened, it lets the user choose another one. -->
 <script lang="ts">
   import { onMount, tick, untrack } from "svelte";
   import { inGroup } from "../commands/command";
@@ -155,18 +155,12 @@
   }
 </script>
 
-<section
-  class="strip"
-  class:open={isOpen}
-  class:past={session.isPast}
-  aria-label={historyStrings.history}
-  aria-busy={past.isLoading}
->
+<section class:past={session.isPast} aria-label={historyStrings.history} aria-busy={past.isLoading}>
   {#if session.isPast}
     <div class="tint"></div>
   {/if}
-  <div class="head">
-    <p class="time" role="status" aria-live={timeline.held || lastMs !== undefined ? "off" : "polite"}>
+  {#if fileEnd !== "" || lastMs !== undefined}
+    <p class="time" role="status" aria-live="off">
       {#if fileEnd !== ""}<span class="file" title={historyStrings.fileHint}>{historyStrings.file}</span>{/if}
       {#if lastMs !== undefined}
         <Icon name="clock" size={14} />
@@ -187,58 +181,55 @@
             ></span
           >
         {/if}
-      {:else if session.state.link.status === "live"}
-        <span class="state-dot"></span><b class="live">{historyStrings.live}</b>
       {/if}
     </p>
-    <span class="end" role="status">{past.end ? historyStrings.ends[past.end] : ""}</span>
-    {#if session.isPast && fileEnd === ""}
-      <button type="button" class="button back" title={historyStrings.backToLiveHint} onclick={backToLive}
-        ><span class="state-dot"></span>{historyStrings.backToLive}</button
-      >
-    {/if}
-    {#if isOpen}
-      <div class="tools" bind:this={tools}>
-        {#each ["earlier", "later"] as const as direction (direction)}
-          <button
-            type="button"
-            class="button step {direction}"
-            aria-label={historyStrings.steps[direction]}
-            aria-disabled={past.end === direction || (direction === "later" && !session.isPast)}
-            title="{historyStrings.steps[direction]} ({direction === 'earlier' ? '←' : '→'})"
-            onclick={() => step(direction, false)}><Icon name="back" size={14} /></button
-          >
-        {/each}
-        <TimeField latestMs={() => timeline.latestMs()} ongo={goToTyped} />
+  {/if}
+  <span class="end" role="status">{past.end ? historyStrings.ends[past.end] : ""}</span>
+  {#if session.isPast && fileEnd === ""}
+    <button type="button" class="button back" title={historyStrings.backToLiveHint} onclick={backToLive}
+      ><span class="state-dot"></span>{historyStrings.backToLive}</button
+    >
+  {/if}
+  {#if isOpen}
+    <div class="tools" bind:this={tools}>
+      {#each ["earlier", "later"] as const as direction (direction)}
         <button
           type="button"
-          class="button"
-          aria-pressed={past.markers.compare !== ""}
-          title={historyStrings.compareHint}
-          onclick={toggleComparison}>{historyStrings.compare}</button
+          class="button step {direction}"
+          aria-label={historyStrings.steps[direction]}
+          aria-disabled={past.end === direction || (direction === "later" && !session.isPast)}
+          title="{historyStrings.steps[direction]} ({direction === 'earlier' ? '←' : '→'})"
+          onclick={() => step(direction, false)}><Icon name="back" size={14} /></button
         >
-      </div>
+      {/each}
+      <TimeField latestMs={() => timeline.latestMs()} ongo={goToTyped} />
+      <button
+        type="button"
+        class="button"
+        aria-pressed={past.markers.compare !== ""}
+        title={historyStrings.compareHint}
+        onclick={toggleComparison}>{historyStrings.compare}</button
+      >
+    </div>
+  {/if}
+  <button
+    type="button"
+    class="toggle bar-button"
+    bind:this={toggle}
+    aria-expanded={isOpen}
+    title={historyStrings.historyHint}
+    onclick={() => (timeline.isOpen = !isOpen)}
+  >
+    {#if !isOpen && overview?.problem}
+      <span class="warn" role="img" aria-label={historyStrings.problem}><Icon name="warn" size={13} /></span>
     {/if}
-    <button
-      type="button"
-      class="toggle"
-      bind:this={toggle}
-      aria-expanded={isOpen}
-      title={historyStrings.historyHint}
-      onclick={() => (timeline.isOpen = !isOpen)}
-    >
-      {#if !isOpen && overview?.problem}
-        <span class="warn" role="img" aria-label={historyStrings.problem}><Icon name="warn" size={13} /></span
-        >
-      {/if}
-      {#if !isOpen && overview && span}
-        <span class="preview"
-          ><Bars {span} bars={timeline.bars} gaps={overview.gaps} problems={timeline.problemSpans} /></span
-        >
-      {/if}
-      <span class="name">{historyStrings.history}</span><Icon name={isOpen ? "chevron" : "up"} size={13} />
-    </button>
-  </div>
+    {#if !isOpen && overview && span}
+      <span class="preview"
+        ><Bars {span} bars={timeline.bars} gaps={overview.gaps} problems={timeline.problemSpans} /></span
+      >
+    {/if}
+    <span class="name">{historyStrings.history}</span><Icon name={isOpen ? "chevron" : "up"} size={13} />
+  </button>
   {#if isOpen}
     <div class="body">
       <div class="axis">
@@ -269,20 +260,9 @@
 </section>
 
 <style>
-  /* The height does not depend on the time that is shown, because the map would move if it changed. */
-  .strip {
-    position: relative;
-    flex: none;
-    padding-inline: 16px;
-    background: var(--surface);
-    border-block-start: 1px solid var(--line);
-    font-size: 12px;
-    font-variant-numeric: tabular-nums;
-  }
-
-  .past {
-    background: var(--past-soft);
-    border-color: color-mix(in srgb, var(--past) 45%, transparent);
+  /* The parts of the strip share the row of the bottom bar. */
+  section {
+    display: contents;
   }
 
   .tint {
@@ -294,10 +274,8 @@
     pointer-events: none;
   }
 
-  .head,
   .time,
   .tools,
-  .toggle,
   .back {
     display: flex;
     align-items: center;
@@ -305,27 +283,13 @@
     white-space: nowrap;
   }
 
-  .head {
-    gap: 0 12px;
-  }
-
   .time {
+    flex: 4 1 0;
+    order: -1;
     min-inline-size: 0;
-    block-size: 30px;
+    max-inline-size: max-content;
+    block-size: 38px;
     color: var(--past);
-  }
-
-  .toggle {
-    flex: none;
-  }
-
-  .open .time {
-    block-size: 40px;
-    font-size: 13px;
-  }
-
-  .live {
-    color: var(--ok);
   }
 
   .state-dot {
@@ -368,9 +332,14 @@
   }
 
   .end {
-    flex: 1;
-    white-space: nowrap;
-    color: var(--muted);
+    position: absolute;
+    inset-block-end: 100%;
+    inset-inline-start: 0;
+    background: var(--past-soft);
+  }
+
+  .end:not(:empty) {
+    padding: 4px 16px;
   }
 
   .step {
@@ -383,24 +352,7 @@
   }
 
   .toggle {
-    gap: 4px;
-    block-size: 26px;
-    margin-inline-end: -6px;
-    padding-inline: 6px;
-    border-radius: var(--radius-s);
-    color: var(--muted);
-  }
-
-  /* A click anywhere on the thin strip opens it. */
-  .strip:not(.open, .past) .toggle::before {
-    content: "";
-    position: absolute;
-    inset: 0;
-  }
-
-  .toggle:hover {
-    background: var(--hover);
-    color: var(--text);
+    margin-inline-end: -8px;
   }
 
   .warn {
@@ -410,12 +362,14 @@
 
   .preview {
     position: relative;
-    inline-size: 180px;
+    inline-size: 120px;
     block-size: 14px;
     margin-inline: 4px 8px;
   }
 
   .body {
+    flex-basis: 100%;
+    min-inline-size: 0;
     min-block-size: 116px;
     padding-block-end: 8px;
   }
@@ -426,23 +380,13 @@
   }
 
   @media (width < 760px) {
-    .strip {
-      padding-inline: 12px;
-    }
-
-    .head {
-      display: grid;
-      grid-template-columns: minmax(0, 1fr) auto auto;
-      gap: 0 6px;
+    .time {
+      max-inline-size: none;
     }
 
     .wide,
-    .past .preview {
+    .preview {
       display: none;
-    }
-
-    .toggle {
-      grid-area: 1 / 3;
     }
 
     /* The time needs the room. Screen readers still read the name. */
@@ -453,30 +397,17 @@
     }
 
     .tools {
-      grid-area: 2 / 1 / 3 / 4;
+      flex-basis: 100%;
+      order: 1;
       margin-block-end: 8px;
-    }
-
-    .end {
-      position: absolute;
-      inset-block-end: calc(100% - 1px);
-      inset-inline-start: 0;
-      background: var(--past-soft);
-    }
-
-    .end:not(:empty) {
-      padding: 4px 12px;
     }
 
     .step {
       inline-size: 40px;
     }
 
-    .preview {
-      inline-size: 120px;
-    }
-
     .body {
+      order: 1;
       min-block-size: 124px;
     }
 

@@ -125,7 +125,7 @@
     {
       id: "honeycomb-tidy",
       title: words.tidy,
-      group: viewStrings.asHoneycomb,
+      group: viewStrings.modes.honeycomb,
       keys: ["a"],
       run: () => (tidyCount += 1),
     },

@@ -15,8 +15,10 @@
     /** The chosen values. There can be several if the choices belong to an option group with `union`. */
     chosen: readonly string[];
     onchoose: (value: Value) => void;
+    /** Gets the choice that has the pointer or the focus, and `null` afterwards. */
+    onpreview?: (value: Value | null) => void;
   }
-  let { label, choices, chosen, onchoose }: Props = $props();
+  let { label, choices, chosen, onchoose, onpreview }: Props = $props();
 </script>
 
 <div class="segments" role="group" aria-label={label}>
@@ -26,6 +28,10 @@
       aria-pressed={chosen.includes(choice.value)}
       title={choice.title}
       onclick={() => onchoose(choice.value)}
+      onpointerenter={() => onpreview?.(choice.value)}
+      onpointerleave={() => onpreview?.(null)}
+      onfocus={() => onpreview?.(choice.value)}
+      onblur={() => onpreview?.(null)}
     >
       {#if choice.icon}<Icon name={choice.icon} size={14} />{/if}<span>{choice.label}</span
       >{#if choice.badge}<span class="badge">{choice.badge}</span>{/if}

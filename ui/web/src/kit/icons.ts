@@ -2,6 +2,7 @@
 export const ICONS = {
   search: "M7 2.500a4.5 4.5 0 1 0 0 9a4.5 4.5 0 0 0 0-9M10.3 10.300L13.5 13.5",
   close: "M4 4l8 8M12 4l-8 8",
+  menu: "M2.5 4h11M2.5 8h11M2.5 12h11",
   back: "M9.5 3.500L5 8l4.5 4.5",
   plus: "M8 3.500v9M3.5 8h9",
   minus: "M3.5 8h9",
@@ -35,7 +36,6 @@ export const ICONS = {
   columns: "M2.5 3h11v10h-11zM6.200 3v10M9.800 3v10",
   paste: "M5.5 3.500H3.500v10h9v-10h-2M5.5 2.300h5v2.400h-5z",
   filter: "M2.5 3.500h11L9.500 8.500v4.500l-3-1.500v-3z",
-  layers: "M8 2.5l6 3.500l-6 3.500L2 6zM2 10l6 3.500l6-3.500",
   focus: "M8 6a2 2 0 1 0 0 4a2 2 0 0 0 0-4M8 1.500V6M8 10v4.500M1.500 8H6M10 8h4.500",
   reload: "M13 8a5 5 0 1 1-1.500-3.600M13 2.500v3h-3",
 } as const;

@@ -62,10 +62,10 @@
   .legend {
     position: absolute;
     inset-block-end: 52px;
-    inset-inline-end: calc(62px + var(--covered));
+    inset-inline-end: calc(12px + var(--covered));
     display: grid;
     gap: 5px;
-    max-inline-size: calc(100% - 72px - var(--covered));
+    max-inline-size: calc(100% - 28px - var(--covered));
     padding: 8px 12px;
     border-radius: var(--radius);
     font-size: 12px;
@@ -122,7 +122,7 @@
   /* The tools and the list of a layer fill the bottom of a narrow map. */
   @media (width < 760px) {
     .legend {
-      inset-block: 46px auto;
+      inset-block: 52px auto;
       inset-inline: 16px auto;
       padding-block: 5px;
       gap: 2px;

@@ -1,11 +1,8 @@
 /** The texts of the metric on the map. */
 
 export const metricStrings = {
-  chooser: "Fill nodes by",
-  short: "Fill",
+  fill: "Fill",
   none: "None",
-  absent: "No values",
-  hint: "Point to preview, click to keep.",
 
   legend: "Scale of the metric",
   preview: "preview",

@@ -1,7 +1,4 @@
-/**
- * The nodes of a view such as "by image" are groups. They have no state, no age and no metrics. So the findings of such a view come from
- * the members of the groups, which are the nodes of the main topology.
- */
+/** A second live stream, for the nodes of another topology than that of the map. */
 import { LiveNodes } from "../model/live";
 import type { NodeSummary } from "../model/protocol";
 import { INITIAL, reduce } from "../model/state";

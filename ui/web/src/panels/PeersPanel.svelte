@@ -3,9 +3,11 @@
   import { strings } from "../strings";
   import { formatAge, formatBytes, formatNumber } from "../model/format";
   import { shortId, versionOf, type MeshPeer } from "../model/mesh";
+  import { groupProblems, sourceProblems } from "../model/sources";
   import type { Session } from "../session";
   import { unwatchedStrings } from "../unwatched/strings";
   import { unwatched } from "../unwatched/watch.svelte";
+  import { viewStrings } from "../views/strings";
   import Icon from "../kit/Icon.svelte";
   import IconButton from "../kit/IconButton.svelte";
   import { panelStrings } from "./strings";
@@ -23,9 +25,12 @@
   let { session, isHosted, nowMs, covered, onclose }: Props = $props();
 
   const OPENER = "peers-button";
+  /** Maximum number of failing sources. The list of sources has all. */
+  const FAILING_MAX = 2;
 
   let heading = $state<HTMLElement>();
   const mesh = $derived(session.state.mesh);
+  const failing = $derived(groupProblems(sourceProblems(session.state.probes ?? [])));
   const { peersColumns: heads } = panelStrings;
 
   // Moves the focus into the panel if the user opened it with its button, but not if the URL of the page opened it.
@@ -54,6 +59,9 @@
     {#if mesh && mesh.listen.length > 0}<p class="minor truncate">
         {panelStrings.peersListen(mesh.listen.join(", "))}
       </p>{/if}
+    {#if session.state.probes?.length}
+      <button type="button" class="button" popovertarget="sources">{viewStrings.sourcesTitle}</button>
+    {/if}
     <IconButton icon="close" label={strings.close} keys="esc" onclick={onclose} />
   </header>
   <!-- svelte-ignore a11y_no_noninteractive_tabindex (a scrolling region must be reachable by keyboard) -->
@@ -63,6 +71,16 @@
     {:else}
       {#each mesh.problems as problem, i (i)}
         <p class="notice caution"><Icon name="warn" size={14} /><span>{problem}</span></p>
+      {/each}
+      {#each failing.slice(0, FAILING_MAX) as { source, hosts }, i (i)}
+        {@const text = viewStrings.sourceProblem(
+          source.name,
+          viewStrings.sourceStates[source.state],
+          source.reason,
+        )}
+        <p class="notice caution">
+          <Icon name="warn" size={14} /><span class="truncate">{text} ({viewStrings.list(hosts)})</span>
+        </p>
       {/each}
       {#if mesh.open}<p class="minor">{panelStrings.peersOpen}</p>{/if}
       {#if unwatched.response.total > 0 && !session.isPast && session.screen === ""}
@@ -157,11 +175,7 @@
     outline-offset: 4px;
   }
 
-  header p {
-    flex: 1;
-  }
-
-  header > :global(.icon-button) {
+  header > :global(button:first-of-type) {
     margin-inline-start: auto;
   }
 

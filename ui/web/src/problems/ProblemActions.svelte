@@ -18,8 +18,12 @@
     account: Account;
     panes: Panes;
     problem: Problem;
+    /** Whether there is room for only two buttons. Then the comparison gives way to the logs and the start. */
+    isShort?: boolean;
+    /** Runs before the logs or the comparison open. */
+    onleave?: () => void;
   }
-  let { session, account, panes, problem }: Props = $props();
+  let { session, account, panes, problem, isShort = false, onleave }: Props = $props();
 
   const ACTIONS_INTERVAL_MS = 5000;
   /** A cause, such as a deployment, comes a moment before the first symptom. */
@@ -58,8 +62,14 @@
     });
   });
 
+  function openLogs(target: Target): void {
+    onleave?.();
+    panes.open({ action: "logs", target, command: [] });
+  }
+
   /** The history can begin after the problem. Only the peer knows its first and its last moment. */
   async function compare(): Promise<void> {
+    onleave?.();
     const beforeMs = problem.sinceMs - BEFORE_MS;
     const period = { from: rfc3339(beforeMs), to: rfc3339(problem.sinceMs), step: "60" };
     const outcome = await request("GET", pathUrl(document.baseURI, "api/history", period));
@@ -72,7 +82,7 @@
   }
 </script>
 
-<div>
+<div class:short={isShort}>
   {#if target && logs}
     {@const isOff = !logs.isAllowed || panes.isFull}
     <button
@@ -80,10 +90,10 @@
       class="button"
       aria-disabled={isOff}
       title={logs.isAllowed ? undefined : logs.reason}
-      onclick={() => isOff || panes.open({ action: "logs", target, command: [] })}>{logs.label}</button
+      onclick={() => isOff || openLogs(target)}>{logs.label}</button
     >
   {/if}
-  {#if session.hasPast}
+  {#if session.hasPast && !(isShort && target && logs && start)}
     <button type="button" class="button" title={problemStrings.whatChangedHint} onclick={compare}
       >{problemStrings.whatChanged}</button
     >
@@ -97,7 +107,7 @@
       onclick={() => isBusy || jobs.run(target, start)}>{start.label}</button
     >
   {/if}
-  <p role="status">
+  <p role="status" class:truncate={isShort}>
     {#if job}<Prose text={job.message} />{/if}
   </p>
 </div>
@@ -109,6 +119,19 @@
     align-items: center;
     gap: 6px;
     font-size: 12px;
+  }
+
+  .short {
+    flex: none;
+    flex-wrap: nowrap;
+    max-inline-size: 50%;
+  }
+
+  /* The sentence of the problem needs the room. */
+  @media (width < 760px) {
+    .short {
+      display: none;
+    }
   }
 
   .button:not(:hover, [aria-disabled="true"]) {

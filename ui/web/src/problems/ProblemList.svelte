@@ -1,12 +1,15 @@
-<!-- The problems above the map, the worst first. -->
+<!-- The worst problem in one row above the map, and a dialog with all problems. -->
 <script lang="ts">
+  import { onDestroy } from "svelte";
   import type { Account } from "../account.svelte";
   import type { Panes } from "../control/panes.svelte";
   import { formatMoment } from "../history/times";
   import Icon from "../kit/Icon.svelte";
+  import { openPopover } from "../kit/open-popover";
+  import Popover from "../kit/Popover.svelte";
   import { formatAge } from "../model/format";
+  import type { Problem } from "../model/problems";
   import type { Session } from "../session";
-  import { strings } from "../strings";
   import ProblemActions from "./ProblemActions.svelte";
   import SilenceControl from "./SilenceControl.svelte";
   import { problemStrings } from "./strings";
@@ -20,140 +23,182 @@
   }
   let { session, account, panes, nowMs }: Props = $props();
 
-  /** Maximum number of problems that the list shows until the user asks for more. */
-  const FIRST_MAX = 3;
+  /** The actions ask the host of the subject again and again, so only this many closed problems have them. */
+  const WITH_ACTIONS_MAX = 3;
 
-  let showsAll = $state(false);
   const { problems } = $derived(session.state);
-  /** A warning has a row only if nothing is worse. */
-  const firstCount = $derived(
-    Math.max(1, Math.min(FIRST_MAX, problems.filter(({ isCritical }) => isCritical).length)),
-  );
-  const shown = $derived(
-    problems.filter(({ id }, i) => showsAll || i < firstCount || id === session.openProblem),
-  );
-  const hidden = $derived(problems.filter((problem) => !shown.includes(problem)));
+  const [worst] = $derived(problems);
+
+  // A click on the map can open a problem too. The dialog waits for the end of this click, which would close it again.
+  $effect(() => {
+    if (session.openProblem === "") return undefined;
+    const timer = setTimeout(() => openPopover("problems"));
+    return () => clearTimeout(timer);
+  });
+  onDestroy(() => (session.openProblem = ""));
 </script>
 
-<section aria-label={problemStrings.problems}>
-  <ul role="list">
-    {#each shown as problem, i (problem.id)}
-      {@const isOpen = problem.id === session.openProblem}
-      <li class:critical={problem.isCritical}>
-        <button
-          type="button"
-          class="sentence"
-          aria-expanded={isOpen}
-          onclick={() => (session.openProblem = isOpen ? "" : problem.id)}
-        >
-          <Icon name="warn" size={problem.isCritical ? 16 : 13} />
-          <span>
-            <span class="hidden-visually"
-              >{problem.isCritical ? problemStrings.critical : problemStrings.warning}</span
-            >
-            <b>{problem.summary}</b>, {problemStrings.ago(formatAge(nowMs - problem.sinceMs))}.
-            {problem.impact && `${problem.impact}.`}
-            <Icon name={isOpen ? "up" : "chevron"} size={13} />
-          </span>
-        </button>
-        <!-- The actions ask the host of the subject again and again, so only few problems have them. -->
-        {#if session.screen === "" && (isOpen || (problem.isCritical && i < FIRST_MAX))}
-          <ProblemActions {session} {account} {panes} {problem} />
-        {/if}
-        {#if problem.silence || (session.screen === "" && (isOpen || problem.isCritical))}
-          {@const { subject, parties, edges, silence } = problem}
-          {@const own = parties.filter(({ host }) => host !== "")}
-          {@const hosts = (own.length > 0 ? own : edges.map(({ client }) => client)).map(({ host }) => host)}
-          <SilenceControl {session} {account} {subject} {hosts} {silence} />
-        {/if}
-        {#if isOpen}
-          <dl class="terms">
-            <dt>{problemStrings.since}</dt>
-            <dd>{formatMoment(problem.sinceMs, nowMs)}</dd>
-            <dt>{problemStrings.evidence}</dt>
-            {#each problem.evidence as line, k (k)}<dd>{line}</dd>{:else}<dd>{problem.summary}</dd>{/each}
-            {#if problem.affected.length > 0}
-              <dt>{problemStrings.affected}</dt>
-              <dd>{problem.affected.join(", ")}</dd>
-            {/if}
-          </dl>
-        {/if}
-      </li>
-    {/each}
-  </ul>
-  {#if problems.length > firstCount && (showsAll || hidden.length > 0)}
-    <button type="button" class="more link" aria-expanded={showsAll} onclick={() => (showsAll = !showsAll)}>
-      {showsAll ? problemStrings.fewer : problemStrings.more(strings.problemCount(hidden))}
+{#snippet sentence({ isCritical, summary, sinceMs, impact }: Problem)}
+  <Icon name="warn" />
+  <span class="text">
+    <span class="hidden-visually">{isCritical ? problemStrings.critical : problemStrings.warning}</span>
+    <b>{summary}</b>, {problemStrings.ago(formatAge(nowMs - sinceMs))}.
+    {impact && `${impact}.`}
+  </span>
+{/snippet}
+
+{#if worst}
+  <section class="problem-row" class:critical={worst.isCritical} aria-label={problemStrings.problems}>
+    <p class="sentence">{@render sentence(worst)}</p>
+    {#if session.screen === "" && worst.isCritical}
+      {#key worst.id}<ProblemActions {session} {account} {panes} problem={worst} isShort />{/key}
+    {/if}
+    <button type="button" class="more bar-button" popovertarget="problems">
+      {problems.length > 1 ? problemStrings.more(problems.length - 1) : problemStrings.details}
+      <Icon name="chevron" size={13} />
     </button>
-  {/if}
-</section>
+  </section>
+{/if}
+<Popover
+  id="problems"
+  label={problemStrings.all}
+  bar="top"
+  width={720}
+  onchange={(isOpen) => (session.openProblem = isOpen ? session.openProblem || (worst?.id ?? "") : "")}
+>
+  {#snippet children(close)}
+    <ul role="list">
+      {#each problems as problem, i (problem.id)}
+        {@const isOpen = problem.id === session.openProblem}
+        <li class:critical={problem.isCritical}>
+          <button
+            type="button"
+            class="sentence"
+            aria-expanded={isOpen}
+            onclick={() => (session.openProblem = isOpen ? "" : problem.id)}
+          >
+            {@render sentence(problem)}
+            <Icon name={isOpen ? "up" : "chevron"} />
+          </button>
+          {#if session.screen === "" && (isOpen || (problem.isCritical && i < WITH_ACTIONS_MAX))}
+            <ProblemActions {session} {account} {panes} {problem} onleave={close} />
+          {/if}
+          {#if problem.silence || (session.screen === "" && (isOpen || problem.isCritical))}
+            {@const { subject, parties, edges, silence } = problem}
+            {@const own = parties.filter(({ host }) => host !== "")}
+            {@const hosts = (own.length > 0 ? own : edges.map(({ client }) => client)).map(
+              ({ host }) => host,
+            )}
+            <SilenceControl {session} {account} {subject} {hosts} {silence} />
+          {/if}
+          {#if isOpen}
+            <dl class="terms">
+              <dt>{problemStrings.since}</dt>
+              <dd>{formatMoment(problem.sinceMs, nowMs)}</dd>
+              <dt>{problemStrings.evidence}</dt>
+              {#each problem.evidence as line, k (k)}<dd>{line}</dd>{:else}<dd>{problem.summary}</dd>{/each}
+              {#if problem.affected.length > 0}
+                <dt>{problemStrings.affected}</dt>
+                <dd>{problem.affected.join(", ")}</dd>
+              {/if}
+            </dl>
+          {/if}
+        </li>
+      {/each}
+    </ul>
+  {/snippet}
+</Popover>
 
 <style>
-  section {
-    position: relative;
-    display: flex;
-    flex: none;
-    align-items: start;
-    max-block-size: 40%;
-    overflow-y: auto;
-    border-block-end: 1px solid var(--line);
-    background: var(--surface);
-  }
-
-  section:has(.critical) {
-    background: var(--danger-soft);
-  }
-
-  ul {
-    flex: 1;
-    min-inline-size: 0;
-  }
-
+  section,
   li {
     display: flex;
-    flex-wrap: wrap;
     align-items: center;
-    gap: 4px 16px;
-    padding: 4px 16px;
-    font-size: 12px;
     overflow-wrap: anywhere;
 
     --severity: var(--warn);
   }
 
-  li + li {
-    border-block-start: 1px solid var(--line);
+  .critical {
+    --severity: var(--danger);
   }
 
-  .critical {
-    padding-block: 8px;
-    font-size: 14px;
+  /* `App.svelte` sets the height. */
+  section {
+    position: relative;
+    flex: none;
+    gap: 14px;
+    block-size: var(--problem-row);
+    padding-inline: 20px 8px;
+    border-block-end: 1px solid var(--line);
+    background: var(--surface);
+  }
 
-    --severity: var(--danger);
+  :global(header ~ #problems) {
+    --top: 92px;
+
+    /* The top bar has two rows. */
+    @media (width < 1000px) {
+      --top: 120px;
+    }
+  }
+
+  section.critical {
+    background: var(--danger-soft);
   }
 
   .sentence {
     display: flex;
-    gap: 8px;
+    gap: 10px;
     text-align: start;
   }
 
-  .sentence > :global(svg) {
-    margin-block-start: 2px;
-    color: var(--severity);
-  }
-
-  .sentence span :global(svg) {
-    vertical-align: -2px;
-  }
-
+  .sentence > :global(svg:first-child),
   b {
     color: var(--severity);
   }
 
+  .text {
+    flex: 1;
+    line-height: 17px;
+  }
+
+  section .sentence {
+    align-items: center;
+  }
+
+  section .text {
+    display: -webkit-box;
+    overflow: hidden;
+    -webkit-box-orient: vertical;
+    -webkit-line-clamp: 2;
+    line-clamp: 2;
+  }
+
+  .more {
+    margin-inline-start: auto;
+    font-size: 12px;
+  }
+
+  li {
+    flex-wrap: wrap;
+    gap: 8px 0;
+    padding-inline-start: 26px;
+  }
+
+  li + li {
+    margin-block-start: 12px;
+    padding-block-start: 12px;
+    border-block-start: 1px solid var(--line);
+  }
+
+  li .sentence {
+    flex: 1 0 calc(100% + 26px);
+    margin-inline-start: -26px;
+  }
+
   dl {
     flex-basis: 100%;
-    padding: 2px 0 4px 24px;
     row-gap: 2px;
   }
 
@@ -166,25 +211,15 @@
     grid-column: 2;
   }
 
-  .more {
-    position: sticky;
-    inset-block-start: 0;
-    padding: 4px 16px 4px 0;
-    font-size: 12px;
-  }
-
-  section:has(.critical) .more {
-    padding-block: 12px;
-  }
-
   @media (width < 760px) {
     section {
-      display: block;
+      gap: 0;
+      padding-inline: 12px 4px;
+      font-size: 12px;
     }
 
-    section .more,
-    section:has(.critical) .more {
-      padding: 0 40px 6px;
+    section :global(svg) {
+      display: none;
     }
   }
 </style>

@@ -23,10 +23,10 @@ export const ZOOM_MAX = 3;
 /** Maximum zoom of {@link fit}, so that a map with few nodes does not look huge. */
 const FIT_ZOOM_MAX = 1.6;
 
-/** Space around the fitted map in pixels, for the findings at the top, the zoom buttons at the right and the numbers at the bottom. */
-const MARGIN = { left: 24, right: 72, top: 46, bottom: 48 };
-/** On narrow screens, the space at the left and at the right is at most this share of the width. */
-const MARGIN_SHARE = { left: 0.03, right: 0.14 };
+/** Space around the fitted map in pixels. The row of problems lies in the top margin, and the zoom buttons in the bottom margin. */
+const MARGIN = { side: 20, top: 48, bottom: 42 };
+/** On narrow screens, the space at each side is at most this share of the width. */
+const SIDE_SHARE = 0.03;
 /** On screens that are higher than wide, the last row has the names of clouds. They need this much more space in pixels. */
 const CLOUD_NAMES = 20;
 
@@ -63,15 +63,12 @@ export function panBy(camera: Camera, dx: number, dy: number): Camera {
 }
 
 /** The part of the screen that the whole map may fill, as distances from the sides. */
-export function margins(
-  viewport: Viewport,
-): Record<"left" | "right" | "bottom" | "width" | "height", number> {
+export function margins(viewport: Viewport): Record<"left" | "bottom" | "width" | "height", number> {
   const free = viewport.width - viewport.covered;
-  const left = Math.min(MARGIN.left, free * MARGIN_SHARE.left);
-  const right = Math.min(MARGIN.right, free * MARGIN_SHARE.right);
+  const left = Math.min(MARGIN.side, free * SIDE_SHARE);
   const bottom = MARGIN.bottom + (viewport.width < viewport.height ? CLOUD_NAMES : 0);
   const height = viewport.height - MARGIN.top - bottom;
-  return { left, right, bottom, width: Math.max(80, free - left - right), height: Math.max(80, height) };
+  return { left, bottom, width: Math.max(80, free - 2 * left), height: Math.max(80, height) };
 }
 
 /** Ratio of width to height of the space for the whole map. */
@@ -80,17 +77,14 @@ export function aspectOf(viewport: Viewport): number {
   return width / height;
 }
 
-/** The camera that shows all of `bounds`. The map is in the centre, or further left if the zoom buttons would cover it. */
+/** The camera that shows all of `bounds`. */
 export function fit(bounds: Bounds, viewport: Viewport): Camera {
-  const free = viewport.width - viewport.covered;
-  const { left, right, bottom, width, height } = margins(viewport);
+  const { bottom, width, height } = margins(viewport);
   const across = width / Math.max(1, bounds.right - bounds.left);
   const down = height / Math.max(1, bounds.bottom - bounds.top);
   const zoom = clamp(Math.min(across, down), ZOOM_MIN, FIT_ZOOM_MAX);
-  const half = (zoom * (bounds.right - bounds.left)) / 2;
-  const aside = clamp(half - (free / 2 - right), 0, (right - left) / 2);
   return {
-    x: (bounds.left + bounds.right) / 2 + aside / zoom,
+    x: (bounds.left + bounds.right) / 2,
     y: (bounds.top + bounds.bottom) / 2 + (bottom - MARGIN.top) / 2 / zoom,
     zoom,
   };

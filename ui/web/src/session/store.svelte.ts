@@ -64,7 +64,7 @@ export class Store {
   readonly mapNodes = $derived(this.model.mapNodes);
   readonly mapGraph = $derived(this.model.mapGraph);
   readonly metrics = $derived(this.model.metrics);
-  /** The metric at which the user points in the chooser. Empty for the choice "None". It is not in the address. */
+  /** The metric at which the user points in the menu "View". Empty for the choice "None". It is not in the address. */
   previewedMetricId = $state<string | null>(null);
   /** The metric that fills the nodes now. Empty for none. */
   readonly shownMetricId = $derived(this.previewedMetricId ?? this.state.view.metricId);

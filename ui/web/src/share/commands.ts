@@ -1,5 +1,5 @@
 import type { Command, CommandContext } from "../commands/command";
-import { openPopover } from "../commands/view";
+import { openPopover } from "../kit/open-popover";
 import { viewStrings } from "../views/strings";
 import { copyLink } from "./copy-link";
 import { FORMATS, isPossible, saveAs, titleOf, type Format } from "./formats";
@@ -7,7 +7,7 @@ import { FORMATS, isPossible, saveAs, titleOf, type Format } from "./formats";
 const GROUP = "Share";
 
 export function commands(context: CommandContext): Command[] {
-  // A screen has no toolbar, so it has no place for the menu and its notices.
+  // A screen has no top bar, so it has no place for the menu and its notices.
   if (context.session.screen !== "") return [];
   return [
     {

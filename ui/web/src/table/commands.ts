@@ -1,6 +1,6 @@
 /** The commands of the table. */
 import type { Command, CommandContext } from "../commands/command";
-import { openPopover } from "../commands/view";
+import { openPopover } from "../kit/open-popover";
 import { tableStrings } from "./strings";
 
 export function commands({ session }: CommandContext): Command[] {

@@ -1,5 +1,6 @@
 import type { Command, CommandContext } from "../commands/command";
 import { commandStrings } from "../commands/strings";
+import { openPopover } from "../kit/open-popover";
 import { unwatchedStrings } from "./strings";
 
 export function commands({ session }: CommandContext): Command[] {
@@ -10,7 +11,7 @@ export function commands({ session }: CommandContext): Command[] {
       group: commandStrings.groups.panels,
       // The list belongs to the footer, which a screen does not have.
       isDisabled: session.isPast || session.screen !== "",
-      run: () => document.getElementById("unwatched")?.showPopover(),
+      run: () => openPopover("unwatched"),
     },
   ];
 }

@@ -17,7 +17,6 @@ const ports = (all: readonly number[]): string => `${all.length === 1 ? "port" :
 export const unwatchedStrings = {
   title: "Machines that are not watched",
   command: "Show the machines that are not watched",
-  short: (count: number): string => `${formatNumber(count)} not watched`,
   sentence: (count: number): string =>
     count === 0
       ? "You have dismissed all machines that talk to these hosts but are not watched."

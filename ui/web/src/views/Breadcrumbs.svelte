@@ -2,10 +2,12 @@
 <script lang="ts">
   import Icon from "../kit/Icon.svelte";
   import { parse } from "../model/overview";
+  import { keepClear } from "../scene/cards";
+  import type { Viewpoint } from "../scene/viewpoint";
   import type { Session } from "../session";
   import { viewStrings } from "./strings";
 
-  let { session }: { session: Session } = $props();
+  let { session, viewpoint }: { session: Session; viewpoint: Viewpoint } = $props();
 
   const { focus, inside } = $derived(session.shown.view);
   const centre = $derived(session.nodes.get(focus)?.label);
@@ -16,7 +18,7 @@
   ]);
 </script>
 
-<div class="on-map not-in-kiosk" role="navigation" aria-label={viewStrings.breadcrumbs}>
+<div class="card low" role="navigation" aria-label={viewStrings.breadcrumbs} {@attach keepClear(viewpoint)}>
   {#each steps.slice(0, -1) as { label, ...part }, i (i)}
     <button type="button" class="link" onclick={() => session.go.leaveTo(part)}>
       {#if i === 0}<Icon name="back" size={13} />{/if}{label}
@@ -29,9 +31,14 @@
 <style>
   div {
     position: absolute;
-    inset-block-start: 8px;
-    inset-inline-start: 16px;
-    max-inline-size: calc(100% - 32px);
+    inset-block-start: calc(var(--problem-row, 0px) + 8px);
+    inset-inline-start: 12px;
+    display: flex;
+    align-items: center;
+    gap: 8px;
+    max-inline-size: calc(100% - 24px);
+    padding: 3px 12px 3px 8px;
+    border-radius: var(--radius);
   }
 
   button {

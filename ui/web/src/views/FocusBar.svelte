@@ -42,7 +42,7 @@
   class="bar card low"
   role="group"
   aria-label={viewStrings.focus}
-  style:max-inline-size="calc(100% - {covered + 84}px)"
+  style:max-inline-size="calc(100% - {covered + 144}px)"
 >
   <SegmentedControl
     label={viewStrings.hopsLabel}

@@ -1,259 +1,202 @@
+<!-- The bottom bar: the state of the connection and of the hosts, the size of the map, and the history. -->
 <script lang="ts">
-  import { viewStrings } from "./strings";
-  import { NO_PEERS } from "../model/peer-counts";
-  import { groupProblems, sourceProblems } from "../model/sources";
-  import type { Session } from "../session";
-  import { unwatchedStrings } from "../unwatched/strings";
-  import UnwatchedPopover from "../unwatched/UnwatchedPopover.svelte";
-  import { unwatched } from "../unwatched/watch.svelte";
+  import type { Snippet } from "svelte";
   import Icon from "../kit/Icon.svelte";
+  import Outdated from "../kit/Outdated.svelte";
+  import Popover from "../kit/Popover.svelte";
+  import { NO_PEERS } from "../model/peer-counts";
+  import { sourceProblems } from "../model/sources";
+  import type { Session } from "../session";
+  import { strings } from "../strings";
+  import { unwatchedStrings } from "../unwatched/strings";
+  import { unwatched } from "../unwatched/watch.svelte";
   import SourceList from "./SourceList.svelte";
+  import { viewStrings } from "./strings";
 
   interface Props {
     session: Session;
     nowMs: number;
+    /** The time strip. A screen has no bars, but needs the strip, which loads the maps of the past. */
+    children: Snippet;
   }
-  let { session, nowMs }: Props = $props();
+  let { session, nowMs, children }: Props = $props();
 
-  /** Maximum number of problems shown in the footer. The list of sources shows all. */
-  const SHOWN_MAX = 2;
-
-  let areSourcesOpen = $state(false);
-  const link = $derived(session.state.link);
+  const { link, peer } = $derived(session.state);
+  const isShown = $derived(session.screen === "");
   const probes = $derived(session.state.probes ?? []);
-  const problems = $derived(sourceProblems(probes));
-  const peer = $derived(session.state.peer);
   const peerCounts = $derived(peer?.peerCounts ?? NO_PEERS);
-  /** Number of hosts on the map. Peers that only show the map, such as `scope open`, are not counted. */
-  const hosts = $derived(probes.length);
   /** The state of the mesh is not recorded, so a past map counts its hosts. */
   const silent = $derived(
     session.isPast
       ? probes.filter(({ stale }) => stale && stale.state !== "unknown").length
       : peerCounts.suspect + peerCounts.gone,
   );
-  /** The time strip says whether the page is live or shows the past. Then the footer only reports problems. */
-  const isInStrip = $derived(
-    session.isPast || (session.past && link.status === "live" && !session.requests.socketsBlocked),
+  /** Peers that only show the map, such as `scope open`, are not counted as hosts. */
+  const hosts = $derived(
+    silent > 0 ? viewStrings.hostsSilent(silent, probes.length) : viewStrings.hosts(probes.length),
   );
+  const faults = $derived.by(() => {
+    const sources = sourceProblems(probes).length;
+    return [
+      peer?.meshProblems ? viewStrings.meshProblems(peer.meshProblems) : "",
+      sources > 0 ? viewStrings.problems(sources) : "",
+    ].filter(Boolean);
+  });
+  const isWrong = $derived(silent > 0 || faults.length > 0);
+  /** The time strip names a past moment. */
   const status = $derived.by(() => {
-    if (isInStrip) return "";
+    if (session.isPast) return "";
     if (link.status === "live")
       return session.requests.socketsBlocked ? viewStrings.liveWithoutSockets : viewStrings.live;
     if (link.status === "connecting") return viewStrings.connecting;
     return viewStrings.retryIn(Math.max(0, Math.ceil((link.retryAtMs - nowMs) / 1000)));
   });
+  const hidden = $derived(session.topology?.filteredCount ?? 0);
+
+  const asksUnwatched = $derived(isShown && !session.isPast && link.status === "live");
+  $effect(() => (asksUnwatched ? unwatched.start() : undefined));
 </script>
 
-<footer class="minor">
-  <span class="link {link.status}" class:hidden-visually={isInStrip} role="status"
-    ><span class="state-dot" aria-hidden="true"></span>{status}</span
-  >
-  {#if link.status === "lost"}
-    <button type="button" class="retry" onclick={() => session.requests.retryNow()}
-      >{viewStrings.retryNow}</button
-    >
-  {/if}
-  {#if session.state.probes}
-    <button
-      type="button"
-      id="peers-button"
-      class="sources"
-      aria-expanded={session.peersOpen}
-      aria-controls={session.peersOpen ? "peers" : undefined}
-      title="{viewStrings.peersHint} (p)"
-      onclick={() => session.go.setPanel(session.peersOpen ? "" : "peers")}
-    >
-      {#if silent > 0}
-        <span class="silent"><Icon name="warn" size={13} />{viewStrings.hostsSilent(silent, hosts)}</span>
-      {:else}
-        {viewStrings.hosts(hosts)}
+<footer class="minor" class:past={session.isPast} style:display={isShown ? null : "none"}>
+  {#if isShown}
+    <div class="status">
+      <p class="state {link.status}" class:hidden-visually={session.isPast} role="status">
+        <span class="state-dot" aria-hidden="true"></span><span class="truncate">{status}</span>
+      </p>
+      {#if link.status === "lost"}
+        <button type="button" class="pill caution" onclick={() => session.requests.retryNow()}
+          >{viewStrings.retryNow}</button
+        >
       {/if}
-      {#if peer && peer.meshProblems > 0}<span class="limited"
-          >· {viewStrings.meshProblems(peer.meshProblems)}</span
-        >{/if}
-      {#if peer?.openMesh}<span>· {viewStrings.openMesh}</span>{/if}
-      <Icon name="chevron" size={12} />
-    </button>
+      {#if session.state.probes}
+        <button
+          type="button"
+          id="peers-button"
+          class="bar-button"
+          class:warn={isWrong}
+          aria-expanded={session.peersOpen}
+          aria-controls={session.peersOpen ? "peers" : undefined}
+          title="{viewStrings.peersHint} (p)"
+          onclick={() => session.go.setPanel(session.peersOpen ? "" : "peers")}
+        >
+          {#if isWrong}<Icon name="warn" size={13} />{/if}
+          <span class="truncate"
+            >{[hosts, ...faults, ...(peer?.openMesh ? [viewStrings.openMesh] : [])].join(" · ")}</span
+          >
+          <Icon name={session.peersOpen ? "chevron" : "up"} size={13} />
+        </button>
+      {/if}
+      <span class="hidden-visually" role="status">{silent > 0 ? hosts : ""}</span>
+      {#if session.mode === "map" && session.shown.loaded}
+        <p class="counts truncate">
+          {#if session.state.leftOut.size > 0}
+            <span class="warn">{viewStrings.leftOut(session.state.leftOut.size)}</span>
+          {/if}
+          <span>{strings.nodeCount(session.nodes.size)}</span>
+          <span>{strings.edgeCount(session.graph.edgeCount)}</span>
+          {#if hidden > 0}<span>{viewStrings.hiddenCount(hidden)}</span>{/if}
+          {#if session.hiddenCount > 0}
+            <span>{viewStrings.hiddenBySearch(session.hiddenCount, session.state.view.onlyUnused)}</span>
+          {/if}
+        </p>
+      {/if}
+    </div>
   {/if}
-  <span class="hidden-visually" role="status">{silent > 0 ? viewStrings.hostsSilent(silent, hosts) : ""}</span
-  >
-  {#if unwatched.count > 0 && !session.isPast}
-    <button
-      type="button"
-      class="sources"
-      popovertarget="unwatched"
-      title={unwatchedStrings.sentence(unwatched.count)}
-    >
-      {unwatchedStrings.short(unwatched.count)}
-      <Icon name="chevron" size={12} />
-    </button>
-  {/if}
-  {#if probes.length > 0}
-    <button type="button" class="sources" popovertarget="sources">
-      {problems.length === 0 ? viewStrings.sourcesOk : viewStrings.problems(problems.length)}
-      <Icon name="chevron" size={12} />
-    </button>
-  {/if}
-  <span class="problems" class:none={problems.length === 0}>
-    {#each groupProblems(problems).slice(0, SHOWN_MAX) as { source, hosts } (`${source.name} ${source.state} ${source.reason}`)}
-      {@const reason = viewStrings.sourceProblem(
-        source.name,
-        viewStrings.sourceStates[source.state],
-        source.reason,
-      )}
-      <span class="problem" title="{reason} ({viewStrings.list(hosts)})"
-        ><Icon name="warn" size={13} /><span class="truncate">{reason}</span></span
-      >
-    {/each}
-  </span>
-  {#if peer}
-    <span class="peer truncate"
-      >{viewStrings.servedBy} <b>{peer.hostname}</b> {viewStrings.version(peer.version)}</span
-    >
-  {/if}
+  {@render children()}
 </footer>
 
-{#if !session.isPast}<UnwatchedPopover {session} />{/if}
-
-<div
-  id="sources"
-  popover="auto"
-  aria-label={viewStrings.sourcesTitle}
-  ontoggle={({ newState }) => (areSourcesOpen = newState === "open")}
->
-  {#if areSourcesOpen}
-    <SourceList {probes} />
-  {/if}
-</div>
+<Popover id="sources" label={viewStrings.sourcesTitle} bar="bottom" width={440}>
+  <SourceList {probes} />
+</Popover>
+<Popover id="unwatched" label={unwatchedStrings.title} bar="bottom" width={480}>
+  {#await import("../unwatched/MachineList.svelte") then { default: MachineList }}
+    <MachineList />
+  {:catch}
+    <Outdated />
+  {/await}
+</Popover>
 
 <style>
+  /* The height does not depend on the texts or the time, because the map would move if it changed. */
   footer {
+    position: relative;
     display: flex;
+    flex-wrap: wrap;
     align-items: center;
-    gap: 0 14px;
-    min-inline-size: 0;
-    min-block-size: 32px;
+    gap: 0 10px;
     padding-inline: 16px;
-    overflow: auto hidden;
-    scrollbar-width: none;
     background: var(--surface);
     border-block-start: 1px solid var(--line);
-    white-space: nowrap;
-  }
-
-  .link {
-    display: inline-flex;
-    align-items: center;
-    gap: 7px;
     font-variant-numeric: tabular-nums;
   }
 
-  .link:hover {
-    text-decoration: none;
+  .past {
+    background: var(--past-soft);
+    border-color: color-mix(in srgb, var(--past) 45%, transparent);
   }
 
-  .link.live .state-dot {
-    background: var(--ok);
-  }
-
-  .link.live {
-    color: var(--ok);
-  }
-
-  .link.connecting {
-    color: var(--muted);
-  }
-
-  .link.lost {
-    color: var(--warn);
-    font-weight: 550;
-  }
-
-  .link.lost .state-dot {
-    background: var(--warn);
-  }
-
-  .retry {
-    padding: 2px 8px;
-    border-radius: 4px;
-    background: var(--warn-soft);
-    color: var(--warn);
-  }
-
-  .sources {
-    display: inline-flex;
-    align-items: center;
-    gap: 4px;
-    block-size: 24px;
-    padding-inline: 6px;
-    border-radius: 4px;
-    transition: background var(--quick);
-  }
-
-  .sources:hover {
-    background: var(--hover);
-    color: var(--text);
-  }
-
-  .silent,
-  .limited {
-    color: var(--warn);
-  }
-
-  .silent {
-    display: inline-flex;
-    align-items: center;
-    gap: 5px;
-    font-weight: 550;
-  }
-
-  .problems {
+  .status,
+  .state {
     display: flex;
-    flex: 1;
-    gap: 12px;
+    align-items: center;
+    gap: 7px;
     min-inline-size: 0;
-    overflow: hidden;
+    white-space: nowrap;
   }
 
-  .problem {
-    display: inline-flex;
-    align-items: center;
-    gap: 5px;
-    min-inline-size: 0;
+  .status {
+    flex: 1;
+    gap: 10px;
+    block-size: 38px;
+  }
+
+  .live {
+    color: var(--ok);
+    font-weight: 550;
+  }
+
+  .lost,
+  .warn {
     color: var(--warn);
+    font-weight: 550;
+  }
+
+  .state-dot {
+    background: currentColor;
+  }
+
+  .state {
+    flex: none;
+    max-inline-size: 70%;
+  }
+
+  .bar-button {
+    flex-shrink: 1;
+  }
+
+  .counts {
+    flex: 1;
+  }
+
+  .counts span + span::before {
+    content: "·";
+    margin-inline: 2px 6px;
   }
 
   @media (width < 760px) {
     footer {
-      flex-wrap: wrap;
-      padding: 4px 10px;
+      column-gap: 6px;
+      padding-inline: 12px;
     }
 
-    .problems {
-      order: 1;
-      flex-basis: 100%;
-      flex-direction: column;
-      gap: 0;
+    .status {
+      gap: 2px;
     }
 
-    .none {
+    /* A past time needs the whole row. The tabs show the number of nodes too. */
+    .past .status,
+    .counts span:not(.warn) {
       display: none;
     }
-
-    .peer {
-      margin-inline-start: auto;
-    }
-  }
-
-  .peer b {
-    color: var(--text);
-    font-weight: 550;
-  }
-
-  #sources {
-    inset: auto auto 40px 16px;
-    inline-size: min(440px, calc(100vw - 32px));
-    max-block-size: 60vh;
   }
 </style>

@@ -12,7 +12,6 @@
   import EmptyState from "./EmptyState.svelte";
   import FocusBar from "./FocusBar.svelte";
   import MapMetric from "../metrics/MapMetric.svelte";
-  import MapStrip from "./MapStrip.svelte";
   import MapTools from "./MapTools.svelte";
   import NodeList from "./NodeList.svelte";
 
@@ -33,7 +32,7 @@
   /** Distance between the pointer and the tooltip, in pixels. */
   const TIP_GAP = 12;
   /** If the pointer is further than this from the top of the map, in pixels, the tooltip is above the pointer. */
-  const TIP_ROOM = 70;
+  const TIP_ROOM = 110;
 
   let canvas = $state<HTMLCanvasElement>();
   let pane = $state<HTMLElement>();
@@ -228,9 +227,6 @@
   )}
 >
   <canvas bind:this={canvas} class:stale aria-hidden="true"></canvas>
-  {#if !isPaused && (places ?? (loaded && empty))}
-    <MapStrip {session} {map} {covered} gain={session.isPlanOutdated ? Infinity : gain} {outside} {nowMs} />
-  {/if}
   {#if map && session.marks}
     {#await import("./MapChanges.svelte") then { default: MapChanges }}
       <MapChanges {session} {map} marks={session.marks} />
@@ -248,7 +244,7 @@
   {#if updated && session.shownMetricId}
     <MapMetric {session} map={updated} {covered} />
   {/if}
-  {#if focus !== "" || inside.length > 0}<Breadcrumbs {session} />{/if}
+  {#if map && (focus !== "" || inside.length > 0)}<Breadcrumbs {session} viewpoint={map.viewpoint} />{/if}
   {#if hasFocusBar}
     <FocusBar {session} {covered} />
   {/if}
@@ -280,7 +276,14 @@
   {:else if !loaded && !stale}
     <p class="loading" role="status">{strings.loading}</p>
   {/if}
-  <MapTools {session} {map} {covered} {hasFocusBar} />
+  <MapTools
+    {session}
+    {map}
+    {covered}
+    {hasFocusBar}
+    gain={session.isPlanOutdated ? Infinity : gain}
+    {outside}
+  />
 </section>
 
 <style>

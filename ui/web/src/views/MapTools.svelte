@@ -1,125 +1,102 @@
+<!-- The hints and the zoom buttons. They lie in the margin below the fitted map: see `scene/camera.ts`. -->
 <script lang="ts">
-  import { hasLayers } from "../layers/choice";
-  import LayerButton from "../layers/LayerButton.svelte";
-  import LayerChooser from "../layers/LayerChooser.svelte";
-  import { strings } from "../strings";
-  import { viewStrings } from "./strings";
+  import { untrack } from "svelte";
+  import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
+  import type { NodeSummary } from "../model/protocol";
   import type { MapView } from "../scene/map";
   import type { Session } from "../session";
-  import { LINE_MODES } from "../model/url";
-  import IconButton from "../kit/IconButton.svelte";
-  import SegmentedControl from "../kit/SegmentedControl.svelte";
+  import MetricsNotes from "./MetricsNotes.svelte";
+  import { viewStrings } from "./strings";
 
   interface Props {
     session: Session;
     map: MapView | undefined;
     covered: number;
-    /** Whether the tools for the selected node take the place of the bottom row. */
+    /** Whether the tools for the selected node take the place of the hints. */
     hasFocusBar: boolean;
+    /** How much a new layout would improve the map: see `gain` in `LayoutReply`. */
+    gain: number;
+    /** Number of nodes outside the screen after the last layout. */
+    outside: number;
   }
-  let { session, map, covered, hasFocusBar }: Props = $props();
+  let { session, map, covered, hasFocusBar, gain, outside }: Props = $props();
 
-  let tools = $state<HTMLElement>();
-  /** Whether to show the choice of line modes. Without edge statistics all modes look the same. */
-  const weighable = $derived(session.edgeStats.size > 0 || session.lines !== "plain");
-  const lines = LINE_MODES.map((value) => ({
-    value,
-    label: viewStrings.lines[value],
-    title: viewStrings.linesHint,
-  }));
-  const isLayered = $derived(hasLayers(session) && session.nodes.size > 0);
-  const hidden = $derived(session.topology?.filteredCount ?? 0);
+  /** Minimum improvement for which a new layout is suggested. */
+  const GAIN_HINT = 1.35;
 
+  // Nobody clicks the hint on a wall screen, whose layout would become worse for weeks.
   $effect(() => {
-    if (tools) tools.style.insetInlineEnd = `${16 + covered}px`;
+    if (session.screen === "kiosk" && gain >= GAIN_HINT) untrack(() => map?.tidy());
   });
+
+  function* nodesOnScreen(): Generator<NodeSummary> {
+    const { folding, nodes } = session;
+    for (const item of map?.scene.items.values() ?? []) {
+      const members = map?.viewpoint.isOnScreen(item) ? folding.shown.get(item.id)?.members : undefined;
+      yield* members?.flatMap((id) => nodes.get(id) ?? []) ?? [];
+    }
+  }
 </script>
 
-<div class="bottom not-on-screens" style:visibility={hasFocusBar ? "hidden" : null}>
-  {#if weighable}
-    <div class="lines on-map minor">
-      <span aria-hidden="true">{viewStrings.linesLabel}</span>
-      <SegmentedControl
-        label={viewStrings.linesLabel}
-        choices={lines}
-        chosen={[session.lines]}
-        onchoose={(value) => session.go.setLineMode(LINE_MODES.find((one) => one === value) ?? "plain")}
-      />
-    </div>
-  {/if}
-  {#if isLayered}<LayerChooser {session} />{/if}
-
-  <p class="counts on-map minor">
-    <span>{strings.nodeCount(session.nodes.size)}</span>
-    <span>{strings.edgeCount(session.graph.edgeCount)}</span>
-    {#if hidden > 0}<span>{viewStrings.hiddenCount(hidden)}</span>{/if}
-    {#if session.hiddenCount > 0}<span
-        >{viewStrings.hiddenBySearch(session.hiddenCount, session.state.view.onlyUnused)}</span
-      >{/if}
-    {#if session.state.leftOut.size > 0}<span class="warn"
-        >{viewStrings.leftOut(session.state.leftOut.size)}</span
-      >{/if}
-  </p>
-</div>
-
-<div class="tools not-in-kiosk card low" bind:this={tools}>
-  {#if isLayered}<LayerButton {session} />{/if}
-  <IconButton icon="plus" label={viewStrings.zoomIn} keys="+" onclick={() => map?.viewpoint.zoomBy(1)} />
-  <IconButton icon="minus" label={viewStrings.zoomOut} keys="−" onclick={() => map?.viewpoint.zoomBy(-1)} />
-  <IconButton icon="fit" label={viewStrings.fit} keys="f" onclick={() => map?.viewpoint.fit()} />
-  <IconButton icon="tidy" label={viewStrings.tidy} keys="a" onclick={() => map?.tidy()} />
+<div class="row" style:inset-inline-end="{covered + 12}px">
+  <div class="hints" style:visibility={hasFocusBar ? "hidden" : null}>
+    {#if outside > 0}
+      <button type="button" class="pill" onclick={() => map?.viewpoint.fit()}
+        ><Icon name="fit" size={13} />{viewStrings.outside(outside)}</button
+      >
+    {/if}
+    {#if gain >= GAIN_HINT}
+      <button type="button" class="pill" onclick={() => map?.tidy()}
+        ><Icon name="tidy" size={13} />{viewStrings.tidyHint}</button
+      >
+    {/if}
+    {#if session.mode === "map" || session.mode === "table"}<MetricsNotes {session} {nodesOnScreen} />{/if}
+  </div>
+  <div class="zoom not-in-kiosk card low">
+    <IconButton icon="minus" label={viewStrings.zoomOut} keys="−" onclick={() => map?.viewpoint.zoomBy(-1)} />
+    <IconButton icon="plus" label={viewStrings.zoomIn} keys="+" onclick={() => map?.viewpoint.zoomBy(1)} />
+    <IconButton icon="fit" label={viewStrings.fit} keys="f" onclick={() => map?.viewpoint.fit()} />
+  </div>
 </div>
 
 <style>
-  .bottom {
+  .row {
     position: absolute;
-    inset-block-end: 12px;
-    inset-inline: 16px 60px;
+    inset-block-end: 8px;
+    inset-inline-start: 8px;
     display: flex;
-    flex-wrap: wrap;
     align-items: center;
-    gap: 4px 14px;
+    justify-content: end;
+    gap: 4px;
     pointer-events: none;
-  }
-
-  .counts {
-    flex-wrap: wrap;
-    gap: 0 6px;
-    font-variant-numeric: tabular-nums;
-    pointer-events: none;
-  }
-
-  .counts span + span::before {
-    content: "·";
-    margin-inline-end: 6px;
-  }
-
-  .warn {
-    color: var(--warn);
-  }
-
-  .tools {
-    position: absolute;
-    inset-block-end: 14px;
-    inset-inline-end: 16px;
-    display: flex;
-    flex-direction: column;
-    padding: 3px;
-    border-radius: var(--radius);
     transition: inset-inline-end var(--quick);
   }
 
-  /* Wide screens have `LayerChooser` instead. */
-  @media (width >= 760px) {
-    .tools > :global(.layer-button) {
-      display: none;
-    }
+  .row > * {
+    display: flex;
+    pointer-events: auto;
   }
 
-  /* Narrow screens have room for one row. The tabs show the number of nodes too. */
-  @media (width < 560px) {
-    .lines ~ .counts span:not(.warn) {
-      display: none;
-    }
+  .hints {
+    gap: 8px;
+    padding: 4px;
+    overflow-x: auto;
+    scrollbar-width: none;
+  }
+
+  .pill {
+    flex: none;
+    background: var(--surface);
+    box-shadow: 0 0 0 1px var(--line-strong);
+    color: var(--accent);
+  }
+
+  .pill:hover {
+    box-shadow: 0 0 0 1.5px currentColor;
+  }
+
+  .zoom {
+    border-radius: var(--radius);
   }
 </style>

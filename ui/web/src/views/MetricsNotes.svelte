@@ -43,7 +43,6 @@
 <style>
   p {
     flex: none;
-    padding: 4px 11px;
   }
 
   .minor {

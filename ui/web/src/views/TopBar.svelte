@@ -1,20 +1,22 @@
 <script lang="ts">
-  import { strings } from "../strings";
-  import type { Account } from "../account.svelte";
+  import type { CommandContext } from "../commands/command";
   import type { Dialog } from "../commands/keyboard.svelte";
-  import type { Session } from "../session";
-  import type { Theme } from "../theme.svelte";
+  import Icon from "../kit/Icon.svelte";
+  import SharePopover from "../share/SharePopover.svelte";
+  import { strings } from "../strings";
+  import MainMenu from "./MainMenu.svelte";
   import SearchBox from "./SearchBox.svelte";
-  import PageTools from "./PageTools.svelte";
+  import { viewStrings } from "./strings";
+  import ViewMenu from "./ViewMenu.svelte";
 
   interface Props {
-    session: Session;
-    account: Account;
-    theme: Theme;
+    context: CommandContext;
     onopen: (dialog: Dialog) => void;
   }
-  let { session, account, theme, onopen }: Props = $props();
+  let { context, onopen }: Props = $props();
 
+  const { session, account } = $derived(context);
+  const missing = $derived(session.missingEdges);
   const shown = $derived(
     session.topologies.filter(
       (main) =>
@@ -25,7 +27,7 @@
   );
 </script>
 
-<header class:crowded={shown.length > 4} style:--tabs={shown.length}>
+<header class:crowded={shown.length > 4}>
   <div class="brand">
     <img src="./logo.svg" alt="" width="24" height="24" />
     <h1>{strings.appName}</h1>
@@ -42,20 +44,40 @@
       </button>
     {/each}
   </nav>
-  {#if !account.isShutOut}<SearchBox {session} />{/if}
-  <div class="tools">
-    <PageTools {account} {theme} {onopen} />
-  </div>
+  {#if !account.isShutOut}
+    <SearchBox {session} />
+    <ViewMenu {context} />
+    {#if session.hasChanges}
+      <button
+        type="button"
+        id="changes-button"
+        class="bar-button"
+        title={missing.length > 0 ? viewStrings.missingEdges(missing) : viewStrings.changesHint}
+        aria-expanded={session.changesOpen}
+        onclick={() => session.go.setPanel(session.changesOpen ? "" : "changes")}
+      >
+        <Icon name="changes" size={15} />
+        <span class="wide-only">{viewStrings.changes}</span>
+        {#if missing.length > 0}
+          <span class="count missing"
+            >{missing.length} <span class="wide-only">{viewStrings.missing}</span></span
+          >
+        {/if}
+      </button>
+    {/if}
+  {/if}
+  <MainMenu {context} {onopen} />
+  <SharePopover {context} />
 </header>
 
 <style>
   header {
     display: flex;
     align-items: center;
-    gap: 0 16px;
+    gap: 0 6px;
     min-inline-size: 0;
     min-block-size: 52px;
-    padding-inline: 16px;
+    padding-inline: 16px 8px;
     background: var(--surface);
     border-block-end: 1px solid var(--line);
   }
@@ -64,7 +86,7 @@
     display: flex;
     align-items: center;
     gap: 9px;
-    padding-inline-end: 4px;
+    padding-inline-end: 12px;
   }
 
   h1 {
@@ -75,7 +97,7 @@
 
   nav {
     display: flex;
-    flex: 1;
+    flex: 1 0 auto;
     flex-wrap: wrap;
     align-self: stretch;
     gap: 2px;
@@ -141,20 +163,42 @@
     color: var(--accent);
   }
 
-  .tools {
-    display: flex;
-    justify-content: end;
-    gap: 2px;
-    /* The room for the buttons that are loaded later. */
-    min-inline-size: 126px;
+  .missing {
+    background: var(--danger-soft);
+    color: var(--danger);
+  }
+
+  header > :global(.search) {
+    margin-inline-end: 4px;
+  }
+
+  /* The bar stays in one row. First the search becomes smaller, then many tabs lose their counts, and then the buttons their texts. */
+  @media (width < 1400px) {
+    .crowded nav button {
+      padding-inline: 7px;
+    }
+
+    .crowded nav button:not([aria-current]) .count {
+      display: none;
+    }
+  }
+
+  @media (width < 1200px) {
+    header :global(.wide-only) {
+      position: absolute;
+      clip-path: inset(50%);
+    }
   }
 
   /* On narrow screens the tabs are below the search. */
-  @media (width < 900px) {
+  @media (width < 1000px) {
     header {
       flex-wrap: wrap;
-      gap: 0 10px;
-      padding: 8px 10px 0;
+      padding: 8px 8px 0 12px;
+    }
+
+    header > :global(.search) {
+      flex: 1 1 0;
     }
 
     nav {
@@ -167,29 +211,26 @@
     }
   }
 
-  /* The tabs stay in one row. First the search becomes smaller, and then many tabs lose their counts. */
-  @media (width >= 900px) {
-    header > :global(.search) {
-      flex-basis: clamp(130px, 100vw - 340px - var(--tabs) * 120px, 340px);
-    }
-  }
-
-  @media (900px <= width < 1200px) {
-    .crowded nav button {
-      padding-inline: 4px;
-    }
-
-    .crowded .count {
-      display: none;
-    }
-  }
-
-  /* The search needs the room. */
   @media (width < 560px) {
-    h1,
-    .tools :global(.level) {
+    header {
+      column-gap: 2px;
+    }
+
+    .brand {
+      padding-inline-end: 6px;
+    }
+
+    h1 {
       position: absolute;
       clip-path: inset(50%);
+    }
+
+    nav button {
+      padding-inline: 7px;
+    }
+
+    nav button:not([aria-current]) .count {
+      display: none;
     }
   }
 </style>

@@ -5,13 +5,18 @@ import type { GROUPINGS } from "../model/grouping";
 export const viewStrings = {
   subNav: "Grouping",
   all: "All",
-  toolbar: "View",
-  options: (changed: number): string => (changed === 0 ? "Options" : `Options (${changed})`),
+  view: "View",
+  /** Follows the number of choices that differ from their default. */
+  changed: "changed",
   showAs: "Show the nodes as",
-  asMap: "Map",
-  asTable: "Table",
-  asResources: "Resources",
-  asHoneycomb: "Honeycomb",
+  modes: { map: "Map", table: "Table", resources: "Resources", honeycomb: "Honeycomb" },
+  filtersLabel: "Only",
+  /** Each value is a search. */
+  filters: [
+    { value: "is:trouble", label: "In trouble", title: "Show only the nodes in trouble" },
+    { value: "is:stale", label: "Silent", title: "Show only the nodes of silent hosts" },
+    { value: "new:10m", label: "New", title: "Show only the nodes that are new in the last 10 minutes" },
+  ],
   changes: "Changes",
   changesHint: "What has changed, what is missing, open ports, and unused containers (c)",
 
@@ -32,7 +37,7 @@ export const viewStrings = {
   linkNotCopied:
     "The browser does not allow copying. Copy the address of the page instead: it contains the view.",
   share: "Share",
-  shareHint: "Save the map as a file, or show it on another screen",
+  shareItem: "Share or save as a file…",
 
   loginLevels: {
     view: "may see the map",
@@ -73,7 +78,7 @@ export const viewStrings = {
   emptyTitle: (topology: string): string => `Nothing to show in ${topology}`,
   emptyNoProbes: "No host has sent data yet. After a start this takes a few seconds.",
   emptyHidden: (nodes: number): string =>
-    `${plural(nodes, "node is", "nodes are")} hidden by the options above.`,
+    `${plural(nodes, "node is", "nodes are")} hidden by the options in the menu View.`,
   emptySearch: (nodes: number, isFilter: boolean): string =>
     `The ${isFilter ? "filter" : "search"} hides ${plural(nodes, "node", "nodes")}.`,
   showAll: "Show all nodes",
@@ -150,15 +155,9 @@ export const viewStrings = {
   linesHint: "What the thickness of the lines shows (l)",
   lines: { plain: "Plain", connections: "Connections", traffic: "Traffic", requests: "Requests" },
 
-  findings: "Findings",
-  silentHosts: (hosts: readonly string[]): string =>
-    hosts.length === 1 ? `${hosts.join()} is silent` : `${hosts.length} hosts are silent`,
-  inTrouble: (nodes: readonly string[]): string =>
-    `${nodes.length} in trouble: ${nodes.slice(0, 3).join(" · ")}${nodes.length > 3 ? " · …" : ""}`,
+  missing: "missing",
   missingEdges: (edges: readonly string[]): string =>
     `${plural(edges.length, "edge is", "edges are")} missing: ${edges.slice(0, 2).join(" · ")}${edges.length > 2 ? " · …" : ""}`,
-  newNodes: (nodes: number, minutes: number): string => `${nodes} new in the last ${minutes} min`,
-  busiest: (name: string, cpu: string): string => `Busiest: ${name}, ${cpu} CPU`,
 
   hiddenCount: (hidden: number): string => `${hidden} hidden by options`,
   hiddenBySearch: (hidden: number, isFilter: boolean): string =>
@@ -183,9 +182,8 @@ export const viewStrings = {
   openMesh: "open mesh",
   meshProblems: (problems: number): string => plural(problems, "mesh problem", "mesh problems"),
   silentFor: (age: string): string => (age === "" ? "" : `no data for ${age}`),
-  peersHint: "Peers of this mesh and the connections to them",
+  peersHint: "Peers of this mesh, their data sources, and machines that are not watched",
 
-  sourcesOk: "all sources ok",
   problems: (problems: number): string => plural(problems, "source with problems", "sources with problems"),
   sourceProblem: (source: string, state: string, reason: string): string =>
     `${source}: ${reason === "" ? state : reason}`,
@@ -193,8 +191,9 @@ export const viewStrings = {
   sourcesTitle: "Data sources",
   list: (names: readonly string[]): string => names.join(", "),
 
+  menu: "Menu",
   login: "Login",
-  loginAs: (level: string): string => `Logged in: ${level}`,
-  version: (version: string): string => `v${version.replace(/^v/, "")}`,
-  servedBy: "served by",
+  loggedIn: "Logged in",
+  loginAs: (level: string): string => `Logged in with the role ${level}`,
+  servedBy: (host: string, version: string): string => `served by ${host}, v${version.replace(/^v/, "")}`,
 } as const;
