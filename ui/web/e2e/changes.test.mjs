@@ -15,7 +15,7 @@ import { mock, open } from "./mock-fixture.mjs";
 import { DAY } from "./mock-changes.mjs";
 import { MockHistory } from "./mock-history.mjs";
 
-const button = () => page.getByRole("button", { name: "Changes", exact: true });
+const button = () => page.getByRole("button", { name: /^Changes/ });
 const changes = () => page.getByRole("region", { name: "Changes" });
 const row = (text) => changes().getByRole("row").filter({ hasText: text });
 const tab = (name) => changes().getByRole("tab", { name });
@@ -72,18 +72,18 @@ test("a missing edge is on the map while the panel is closed, and nothing else i
   mock.changes.fill();
   await page.clock.install();
   await open();
-  const finding = page.getByRole("button", { name: "1 edge is missing: web → redis" });
-  await finding.waitFor();
+  const notice = page.getByRole("button", { name: "Changes 1 missing" });
+  assert.equal(await notice.getAttribute("title"), "1 edge is missing: web → redis");
   await waitForColour(RED);
   assert.deepEqual(mock.changes.asked, ["api/changes?only=missing&topology=containers"]);
-  await finding.click();
+  await page.goto(`${page.url()}?panel=changes&tab=missing`);
   assert.match(await row("web → redis").innerText(), /:6379.*166 of 168 hours.*25 min ago/s);
 
   await page.keyboard.press("c");
   await changes().waitFor({ state: "detached" });
   mock.changes.rows.missing = [];
   await page.clock.fastForward("01:01");
-  await finding.waitFor({ state: "detached" });
+  await notice.waitFor({ state: "detached" });
   await waitForColour(RED, false);
   assert.equal(mock.changes.asked.length, 2);
 });

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
+import { chooseInMenu, menuButton } from "./bars.mjs";
 import { assertAccessible, browser, ignoreErrors, page, panel, select, watch } from "./fixture.mjs";
 import { mock, open, url } from "./mock-fixture.mjs";
 import { container, hostNode } from "./synthetic.mjs";
@@ -15,7 +16,7 @@ async function openAs(level, label = "web") {
 const action = (name, label = "web") => panel(label).getByRole("button", { name, exact: true });
 const pane = (name) => page.getByRole("region", { name, exact: true }).first();
 const rows = (where) => where.locator(".xterm-rows");
-const account = () => page.getByRole("dialog", { name: "Login" });
+const account = () => page.getByRole("region", { name: "Login" });
 const logLine = (text) => pane("Logs: web").locator(".line", { hasText: text });
 
 /** Clicks the button of an action, and then the button of the same name in its confirmation. */
@@ -45,11 +46,11 @@ test("a login link is exchanged once, disappears from the URL, and survives a re
   const code = mock.controls.createCode("exec");
   await open(`#login=${code}`);
   assert.doesNotMatch(page.url(), /login/);
-  await page.getByRole("button", { name: "exec", exact: true }).click();
+  await menuButton(page, "Logged in").click();
   await account().getByText("may open terminals in containers").waitFor();
   await account().getByText("4f5e6a7b8c9d0e1f").waitFor();
   await page.reload();
-  await page.getByRole("button", { name: "exec", exact: true }).click();
+  await menuButton(page, "Logged in").click();
   await account().getByRole("button", { name: "Log out" }).click();
   await account().getByRole("heading", { name: "Not logged in" }).waitFor();
   await account().getByLabel("Login link").fill(`${url}#login=${code}`);
@@ -63,7 +64,7 @@ test("a login link also works in a tab that already shows the map", async () => 
   await select("web");
   const before = page.url();
   await page.goto(`${url}#login=${mock.controls.createCode("exec")}`);
-  await page.getByRole("button", { name: "exec", exact: true }).waitFor();
+  await menuButton(page, "Logged in").waitFor();
   await panel("web").waitFor();
   assert.equal(page.url(), before);
 });
@@ -123,7 +124,7 @@ test("forbidden actions are disabled and say why", async () => {
   await action("Stop").click({ force: true });
   // The page is open already, so the browser only changes the hash.
   await page.goto(`${url}#login=${mock.controls.createCode("logs")}`);
-  await page.getByRole("button", { name: "logs", exact: true }).waitFor();
+  await menuButton(page, "Logged in").waitFor();
   assert.doesNotMatch(page.url(), /login/);
   await select("web");
   await panel("web")
@@ -562,7 +563,7 @@ test("closing a terminal ends its session, and so does a logout", async () => {
 
   await action("Terminal").click();
   await terminal();
-  await page.getByRole("button", { name: "exec", exact: true }).click();
+  await menuButton(page, "Logged in").click();
   await account().getByRole("button", { name: "Log out" }).click();
   await until(() => mock.controls.terminals.size === 0, "the session has ended");
 });
@@ -662,9 +663,9 @@ test("several panes share the width, and their borders can be moved", async () =
   await action("Terminal").click();
   await terminal();
   await assertAccessible();
-  await page.getByRole("button", { name: "Switch to the dark theme" }).click();
+  await chooseInMenu(page, "Switch to the dark theme");
   await assertAccessible();
-  await page.getByRole("button", { name: "Switch to the light theme" }).click();
+  await chooseInMenu(page, "Switch to the light theme");
 });
 
 test("a host has a shell, if its peer allows that", async () => {

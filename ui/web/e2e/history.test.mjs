@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { beforeEach, test } from "node:test";
+import { chooseInView, menuButton, openMenu, openView } from "./bars.mjs";
 import { assertAccessible, ignoreErrors, page, places, select, waitForNodes } from "./fixture.mjs";
 import { mock, url } from "./mock-fixture.mjs";
 import { historyOf } from "./history-strip.mjs";
@@ -30,7 +31,7 @@ const entries = () => page.evaluate(() => window.history.length);
 async function openLive(hash = "") {
   await page.goto(url + hash);
   await waitForNodes(LIVE);
-  await ui.strip.getByText("Live", { exact: true }).waitFor();
+  await page.getByRole("contentinfo").getByText("Live", { exact: true }).waitFor();
   await ui.open();
   await ui.slider().waitFor();
 }
@@ -108,7 +109,7 @@ test("arrow keys go from change to change, and no node moves, even after a momen
 
 test("details, search, table and counts are those of the moment, and the past has no controls", async () => {
   await page.goto(`${url}#token=${mock.controls.createToken("logs")}`);
-  await page.getByRole("button", { name: "logs", exact: true }).waitFor();
+  await menuButton(page, "Logged in").waitFor();
   await openLive("#/containers?columns=docker_container_uptime");
   await select("web");
   const controls = ui.details("web").getByRole("button", { name: "Logs", exact: true });
@@ -125,12 +126,13 @@ test("details, search, table and counts are those of the moment, and the past ha
   await ui.details("mailer").getByText("This is not on the map of").waitFor();
   await page.getByRole("button", { name: "Close" }).click();
   await page.getByText("Unknown at this moment: kyoto").waitFor();
-  await page.getByTitle("by image: 5 nodes").waitFor();
+  await (await openView(page)).getByTitle("by image: 5 nodes").waitFor();
+  await page.keyboard.press("Escape");
   await page.getByRole("combobox", { name: "Search nodes" }).fill("cron");
   await page.getByText("1 of 5").waitFor();
   // The peer has sent this node only once, at a later moment.
   await page.getByRole("combobox", { name: "Search nodes" }).fill("client");
-  await page.getByRole("button", { name: "Table" }).click();
+  await chooseInView(page, "Table");
   await page.getByRole("row", { name: "client" }).getByText("1h 5m").waitFor();
 
   await page.goto(`${url}#/hosts?time=${iso(times.start)}`);
@@ -229,7 +231,7 @@ test("a file starts at its end and has no present, and a peer without a history 
 
   mock.history = undefined;
   await page.goto(url);
-  await page.getByText("served by").waitFor();
+  await (await openMenu(page)).getByText("served by").waitFor();
   await page.getByRole("contentinfo").getByText("Live", { exact: true }).waitFor();
   assert.equal(await ui.strip.count(), 0);
 });

@@ -1,6 +1,7 @@
 /** What people want to know from the page, and how many clicks they need until the response is on the screen. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { menuButton } from "./bars.mjs";
 import { API, demo, editJson, freezeLive, open, POSTGRES, REDIS, WEB } from "./demo-fixture.mjs";
 import { browser, node, page, panel, waitForNodes, watch } from "./fixture.mjs";
 import * as map from "./map-texts.mjs";
@@ -65,9 +66,10 @@ test("what does web depend on: 1 click", async () => {
   assert.equal(clicks, 1);
 });
 
-test("what uses the CPU: 1 click", async () => {
+test("what uses the CPU: 2 clicks", async () => {
   await open();
   clicks = 0;
+  await click(page.getByRole("button", { name: /^View:/ }));
   await click(page.getByRole("button", { name: "Table", exact: true }));
   const rows = page.getByRole("grid").getByRole("row");
   await assertSeen(rows.nth(1));
@@ -81,7 +83,7 @@ test("what uses the CPU: 1 click", async () => {
     "the largest first",
   );
   assert.equal(shares.filter((share) => share > 0).length, 5);
-  assert.equal(clicks, 1);
+  assert.equal(clicks, 2);
 });
 
 test("which image does a container run: 1 click", async () => {
@@ -106,7 +108,6 @@ test("which containers use the memory: 1 click", async () => {
 test("what is in trouble: no click", async () => {
   await freezeLive((_, named) => (named(API).troubles = ["unhealthy"]));
   await open();
-  await assertSeen(page.getByRole("button", { name: `1 in trouble: ${API} unhealthy` }));
   await map.waitForTexts(page, ["!", "unhealthy"]);
 });
 
@@ -131,7 +132,7 @@ test("which ports of a host are open, and who uses them: 2 clicks", async () => 
   assert.equal(clicks, 2);
 });
 
-test("give a colleague this view: 1 click, also on a page without encryption", async () => {
+test("give a colleague this view: 2 clicks, also on a page without encryption", async () => {
   // The browser offers its new clipboard functions only to encrypted pages and to those of the same machine.
   const address = (await demo()).replace("127.0.0.1", "other-machine.test");
   await open(
@@ -140,9 +141,10 @@ test("give a colleague this view: 1 click, also on a page without encryption", a
   );
   await node(WEB).waitFor({ state: "attached" });
   clicks = 0;
+  await click(menuButton(page));
   await click(page.getByRole("button", { name: "Copy a link to this view" }));
   await page.getByText("The link is copied. It opens exactly this view.").waitFor();
-  assert.equal(clicks, 1);
+  assert.equal(clicks, 2);
   const search = page.getByRole("combobox", { name: "Search nodes" });
   await search.fill("");
   await search.press("Control+V");

@@ -22,7 +22,7 @@ const screenshot = (name) => screenshots && page.screenshot({ path: join(screens
 try {
   await page.goto(url);
   await page.getByRole("list", { name: "Nodes" }).waitFor({ state: "attached" });
-  await page.getByRole("button", { name: "Changes", exact: true }).click();
+  await page.getByRole("button", { name: /^Changes/ }).click();
   await rows("Replaced", replacedContainer, newImage).first().waitFor();
   await panel.getByText("did not respond, so").filter({ hasText: silentHost }).waitFor();
   await screenshot("changes");

@@ -77,7 +77,7 @@ async function expectSilentOrAbsent(label) {
 
 async function openLiveMap() {
   await page.goto(url);
-  await ui.strip.getByText("Live", { exact: true }).waitFor();
+  await page.getByRole("contentinfo").getByText("Live", { exact: true }).waitFor();
   await expectRunning(edge[0]);
   await ui.open();
 }
@@ -173,7 +173,7 @@ async function expectDifferences() {
 async function returnToLive() {
   await ui.slider().focus();
   await page.keyboard.press("Shift+L");
-  await ui.strip.getByText("Live", { exact: true }).waitFor();
+  await page.getByRole("contentinfo").getByText("Live", { exact: true }).waitFor();
   await ui.edge(...edge).waitFor({ state: "detached" });
 }
 

@@ -10,6 +10,7 @@
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { menuButton } from "./bars.mjs";
 import { openBrowser } from "./browser.mjs";
 
 const [check, ...parameters] = process.argv.slice(2);
@@ -32,7 +33,7 @@ async function invited(link, emptyLink, directory) {
 
   await page.goto(emptyLink);
   await page.getByText("sudo scope launch --service-token=…").waitFor();
-  await page.getByRole("button", { name: "view", exact: true }).click();
+  await menuButton(page, "Logged in").click();
   await page.getByText("Invitation ID").waitFor();
   await screenshot("empty");
 

@@ -5,6 +5,7 @@
  *
  * Each NAME must be on the first map. The exit code is 0 if the page shows what is expected.
  */
+import { chooseInView } from "./bars.mjs";
 import { openBrowser } from "./browser.mjs";
 import { assertReadable, clickNode, clickText, recordTexts, waitForTexts } from "./map-texts.mjs";
 
@@ -14,15 +15,13 @@ try {
   await recordTexts(context);
   await page.goto(url);
   await waitForTexts(page, names);
-  const trouble = page.getByRole("button", { name: "1 in trouble: shop-mailer-1 unhealthy" });
-  await trouble.waitFor();
-  await page.getByRole("button", { name: "new in the last 10 min" }).waitFor();
+  await waitForTexts(page, ["unhealthy"]);
   await page.screenshot({ path: screenshot });
   await assertReadable(page);
 
   await clickText(page, "blog");
   await waitForTexts(page, ["mariadb", ":3306"], ["redis"]);
-  await trouble.click();
+  await chooseInView(page, "In trouble");
   await waitForTexts(page, ["mailer", "unhealthy"], ["mariadb", "redis"]);
 
   await page.goto("about:blank");

@@ -1,8 +1,9 @@
-/** What the map shows: findings, neighbours, paths, ports and names. */
+/** What the map shows: filters, neighbours, paths, ports and names. */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { siPostgresql } from "simple-icons";
+import { chooseInMenu, chooseInView } from "./bars.mjs";
 import { API, demo, editJson, freezeLive, nodesOf, open, POSTGRES, PROXY, WEB } from "./demo-fixture.mjs";
 import { assertAccessible, node, page, panel, select, waitForNodes } from "./fixture.mjs";
 import { clickNode, mapTexts, waitForTexts } from "./map-texts.mjs";
@@ -10,25 +11,17 @@ import { clickNode, mapTexts, waitForTexts } from "./map-texts.mjs";
 const button = (name) => page.getByRole("button", { name });
 const placeOf = async (name) => (await mapTexts(page)).find(({ text }) => text === name);
 
-/** The finding of a demo with 50 containers. */
-const SILENT = "vm-4.example.org is silent";
 const staleLabels = async (url) =>
   Object.values(await nodesOf(url))
     .filter(({ stale }) => stale)
     .map(({ label }) => label);
 
-test("findings appear only if there is something, and a click shows exactly their nodes", async () => {
+test("a filter shows exactly the new nodes, and a second click shows all again", async () => {
   await open();
-  await button("Busiest").waitFor();
-  const findings = await page.getByRole("group", { name: "Findings" }).getByRole("button").allTextContents();
-  assert.match(findings.join("|"), /^1 new in the last 10 min\|Busiest[^|]*$/);
-  await button("1 new in the last 10 min").click();
+  await chooseInView(page, "New");
   await waitForNodes([WEB]);
-  await button("1 new in the last 10 min").click();
+  await chooseInView(page, "New");
   await waitForTexts(page, ["proxy", "web", "api", "redis", "postgres"]);
-  await button("Busiest").click();
-  await page.getByRole("complementary").waitFor();
-  await waitForTexts(page, [/^[\d.]+%$/]);
 });
 
 test("the map appears without the logos, and all views show them when they arrive", async () => {
@@ -54,12 +47,12 @@ test("the map appears without the logos, and all views show them when they arriv
   await logo.waitFor();
   await page.waitForFunction(() => window.logos.has("postgresql") && window.logos.has("redis"));
   const saved = page.waitForEvent("download");
-  await button("Share").click();
+  await chooseInMenu(page, "Share");
   await button("Save the map as SVG").click();
   assert.ok((await readFile(await (await saved).path(), "utf8")).includes(siPostgresql.path));
 });
 
-test("a click on a finding shows the nodes in trouble, or those of a silent host", async () => {
+test("filters show the nodes in trouble, or those of a silent host", async () => {
   // The trouble of a demo lasts only for seconds.
   await freezeLive(({ nodes }) =>
     nodes.forEach((node) => (node.troubles = node.label === API ? ["out of memory"] : [])),
@@ -69,31 +62,15 @@ test("a click on a finding shows the nodes in trouble, or those of a silent host
   );
   const url = await demo(50);
   await page.goto(url);
-  await button(`1 in trouble: ${API} out of memory`).click();
+  await chooseInView(page, "In trouble");
   await waitForNodes([API]);
-  await button(SILENT).click();
+  await chooseInView(page, "Silent");
   await waitForNodes(await staleLabels(url));
   for (const colorScheme of ["dark", "light"]) {
     await page.emulateMedia({ colorScheme });
     await page.locator(`html[data-theme="${colorScheme}"]`).waitFor();
     await assertAccessible();
   }
-});
-
-test("in a view of groups, the findings count the members", async () => {
-  await freezeLive((_, named) => Object.assign(named(API) ?? {}, { troubles: ["unhealthy"] }));
-  await page.goto(`${await demo()}#/containers-by-image`);
-  await button(`1 in trouble: ${API} unhealthy`).waitFor();
-  await button("Busiest").click();
-  await button("Show in Containers").waitFor();
-});
-
-test("in a view of groups, a click on a silent host shows its containers", async () => {
-  const url = await demo(50);
-  await page.goto(`${url}#/containers-by-image`);
-  await button(SILENT).click();
-  await page.waitForURL(/#\/containers\?/);
-  await waitForNodes(await staleLabels(url));
 });
 
 test("more hops show more neighbours, and a badge counts the hidden ones", async () => {
@@ -174,20 +151,34 @@ test("the link contains the unfolded stacks", async () => {
   await waitForTexts(page, [/^worker-\d$/], ["worker ×2"]);
 });
 
+test("the link contains the zoom", async () => {
+  await open();
+  await button("Zoom in").click();
+  await page.waitForURL(/at=/);
+  const before = await placeOf("api");
+  await page.reload();
+  await waitForTexts(page, ["api"]);
+  assert.ok(Math.abs((await placeOf("api")).y - before.y) < 10);
+  await button("Show the whole map").click();
+  await page.waitForURL(({ hash }) => !hash.includes("at="));
+});
+
 test("a layer in the past is that of the moment, and is off in a comparison", async () => {
   const url = await demo(50);
   await page.goto(url);
-  await button("not watched").waitFor();
+  await page.keyboard.press("p");
+  await page.getByText("not watched").waitFor();
   // The demo has recorded this moment, because it already serves the map.
   const timeMs = Math.ceil(Date.now() / 1000) * 1000;
   await page.waitForFunction((timeMs) => Date.now() > timeMs, timeMs);
   const request = page.waitForRequest(/api\/sharing/);
   await page.goto("about:blank");
-  await page.goto(`${url}#/containers?layer=networks&time=${new Date(timeMs).toISOString()}`);
+  await page.goto(`${url}#/containers?panel=peers&layer=networks&time=${new Date(timeMs).toISOString()}`);
   const list = page.getByRole("region", { name: "Networks" });
   await list.getByText(/of 28 possible pairs talk/).waitFor();
   assert.equal(Date.parse(new URL((await request).url()).searchParams.get("timestamp")), timeMs);
-  assert.equal(await button("not watched").count(), 0);
+  await page.getByRole("rowheader", { name: /^vm-4/ }).waitFor();
+  assert.equal(await page.getByText("not watched").count(), 0);
   await button("Compare").click();
   await list.getByText("Layers are off").waitFor();
 });

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { pipeline } from "node:stream";
 import { test } from "node:test";
+import { chooseInMenu, chooseInView, openMenu, openView } from "./bars.mjs";
 import { API, demo, editJson, freezeLive, open, PROXY, REDIS, SHOP, WEB } from "./demo-fixture.mjs";
 import { startDemo } from "./demo.mjs";
 import {
@@ -23,7 +24,6 @@ const HOSTS = ["vm-1", "vm-2", "The Internet", "api.stripe.com"];
 /** A text that only the details of the container have. */
 const WEB_COMMAND = "/usr/local/bin/web --config";
 
-const metricChooser = () => page.getByRole("button", { name: "Fill nodes by" });
 const searchBox = () => page.getByRole("combobox", { name: "Search nodes" });
 
 test("the page lists the nodes and their connections, and ignores unknown fields", async () => {
@@ -77,13 +77,12 @@ test("details show data and links to other nodes, and Back and esc return", asyn
 test("a copied link opens the same view", async () => {
   const url = await open();
   await select(API);
-  await metricChooser().click();
-  await page.getByRole("menuitemradio", { name: "Memory" }).click();
+  await chooseInView(page, "Memory");
   const { hash } = new URL(page.url());
   await page.goto("about:blank");
   await open(hash, url);
   await panel(API).waitFor();
-  assert.match(await metricChooser().textContent(), /Memory$/);
+  await (await openView(page)).getByRole("button", { name: "Memory", pressed: true }).waitFor();
 });
 
 test("the search marks the nodes that the peer finds, and esc clears it", async () => {
@@ -128,8 +127,7 @@ test("the search suggests fields and values, says why a node matches, and what i
 
 test("options change the map, and the back button restores it", async () => {
   await open();
-  await page.getByRole("button", { name: "Options" }).click();
-  await page.getByRole("group", { name: "stopped" }).getByRole("button", { name: "Stopped" }).click();
+  await chooseInView(page, "Stopped");
   await page.getByRole("heading", { name: /^Nothing/ }).waitFor();
   await waitForNodes([]);
   assert.match(page.url(), /stopped=stopped/);
@@ -137,25 +135,9 @@ test("options change the map, and the back button restores it", async () => {
   await waitForNodes(SHOP);
 });
 
-test("all tabs and options are visible at any width", async () => {
-  await open();
-  await page.getByRole("button", { name: "Options" }).click();
-  for (const width of [820, 1280, 400]) {
-    await page.setViewportSize({ width, height: 800 });
-    const outside = await page.$$eval(".page > header button, .toolbar button, footer button", (buttons) =>
-      buttons
-        .filter((button) => !button.closest("[popover]") && getComputedStyle(button).display !== "none")
-        .map((button) => [button.textContent.trim(), button.getBoundingClientRect()])
-        .filter(([, box]) => box.left < 0 || box.right > innerWidth || box.width === 0)
-        .map(([text]) => text),
-    );
-    assert.deepEqual(outside, [], `at ${width} px`);
-  }
-});
-
 test("groupings and topologies have their own maps, and the back button returns", async () => {
   await open();
-  await page.getByRole("button", { name: /^by image/ }).click();
+  await chooseInView(page, "by image");
   await waitForNodes([
     "traefik",
     "example.org/shop/web",
@@ -180,7 +162,7 @@ test("the chosen theme is remembered", async () => {
   const dark = () =>
     page.evaluate(() => getComputedStyle(document.body).backgroundColor === "rgb(13, 17, 25)");
   assert.equal(await dark(), false);
-  await page.getByRole("button", { name: "Switch to the dark theme" }).click();
+  await chooseInMenu(page, "Switch to the dark theme");
   assert.equal(await dark(), true);
   await open("", url);
   assert.equal(await dark(), true);
@@ -214,9 +196,8 @@ test("an empty map shows the reason", async () => {
   });
   await page.goto(`${await demo()}#/containers`);
   await page.getByRole("heading", { name: "Nothing to show in Containers" }).waitFor();
-  const reason = page.getByText("docker: not reachable at /var/run/docker.sock");
-  await reason.first().waitFor();
-  assert.equal(await reason.count(), 2, "in the middle of the map and in the footer");
+  await page.getByText("docker: not reachable at /var/run/docker.sock").waitFor();
+  await page.getByRole("button", { name: "1 source with problems" }).waitFor();
 });
 
 /**
@@ -272,7 +253,7 @@ test("a peer without a table of relations has no button for changes, and gets no
   const asked = [];
   page.on("request", (request) => request.url().includes("api/changes") && asked.push(request.url()));
   await open("#/containers?panel=changes");
-  await page.getByText("served by").waitFor();
+  await (await openMenu(page)).getByText("served by").waitFor();
   const parts = [
     page.getByRole("button", { name: "Changes", exact: true }),
     page.getByRole("region", { name: "Changes" }),
@@ -356,7 +337,7 @@ test("the peers panel opens by click, key or link, and closes with esc", async (
   await page.goto(url + hash);
   await peers.getByRole("button", { name: "vm-2" }).click();
   await page.getByRole("complementary").waitFor();
-  await page.locator("canvas").click({ position: { x: 5, y: 5 } });
+  await page.locator("canvas").click({ position: { x: 5, y: 60 } });
   await page.getByRole("complementary").waitFor({ state: "detached" });
   await peers.waitFor();
   await page.keyboard.press("p");
@@ -407,7 +388,6 @@ test("an edge shows its traffic in a tooltip, and its details after a click", as
     Object.assign(edge, traffic, { relations }, changed);
   });
   await open();
-  await page.getByRole("group", { name: "Lines" }).waitFor();
   const before = await places();
   const { x, y } = await pointAt("web → redis", "web");
   // The text is in the tooltip and in an element for screen readers.
@@ -442,7 +422,6 @@ test("an edge shows its traffic in a tooltip, and its details after a click", as
 
 test("a tap near an edge opens it, and a node has priority over its edges", async () => {
   await open();
-  await page.getByRole("group", { name: "Lines" }).waitFor();
   const { x, y } = await pointAt("web → redis", "web");
   const tap = (clientX, clientY) =>
     page.locator("canvas").evaluate(
@@ -486,16 +465,14 @@ test("the line mode changes the edges and the link, but moves no node", async ()
   // New metrics would change the picture too.
   await freezeLive();
   await open();
-  const lines = page.getByRole("group", { name: "Lines" });
   const shot = async () => {
     await page.evaluate(
       () => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done))),
     );
     return (await page.locator("canvas").screenshot()).toString("base64");
   };
-  await lines.waitFor();
   const [before, plain] = [await places(), await shot()];
-  await lines.getByRole("button", { name: "Connections" }).click();
+  await chooseInView(page, "Connections");
   assert.match(page.url(), /lines=connections/);
   const connections = await shot();
   await page.keyboard.press("l");
@@ -504,7 +481,7 @@ test("the line mode changes the edges and the link, but moves no node", async ()
   assert.equal(new Set([plain, connections, traffic]).size, 3);
   assert.deepEqual(await places(), before);
   await page.reload();
-  await lines.locator('[aria-pressed="true"]', { hasText: "Traffic" }).waitFor();
+  await (await openView(page)).getByRole("button", { name: "Traffic", pressed: true }).waitFor();
 });
 
 test("a known service has its own glyph", async () => {
@@ -539,7 +516,7 @@ test("axe finds no problem, in both themes and with all panels", async () => {
       await edgeButton("Uses", API).click();
       await edgeCard(WEB, API).getByRole("table", { name: "Connections" }).waitFor();
     },
-    () => page.getByRole("button", { name: "Switch to the dark theme" }).click(),
+    () => chooseInMenu(page, "Switch to the dark theme"),
     async () => {
       await varyMesh();
       await page.keyboard.press("p");

@@ -19,6 +19,7 @@ import { MINUTE_MS, MockHistory } from "./mock-history.mjs";
 
 const list = () => page.getByRole("region", { name: "Problems" });
 const button = (name) => list().getByRole("button", { name });
+const all = () => page.getByRole("dialog", { name: "All problems" });
 const ago = (minutes) => new Date(mock.now() - minutes * MINUTE_MS).toISOString();
 const party = (name) => ({
   name: `tokyo/${name}`,
@@ -60,18 +61,19 @@ test("a problem comes first, and its dead server keeps its place on the map whil
   mock.problems = [outage(), warning("one"), warning("two")];
   mock.remove(mock.byName("redis").id);
   await refresh();
-  await button("tokyo/redis was removed, 5 min ago. tokyo/api cannot reach it.").waitFor();
+  await list().getByText("tokyo/redis was removed, 5 min ago. tokyo/api cannot reach it.").waitFor();
   assert.match(await page.title(), /^1 problem, 2 warnings · Containers/);
   await waitForTexts(page, ["redis", "removed", "refused"]);
   await node("api").getByText("redis (refused)").waitFor({ state: "attached" });
   assert.deepEqual(await places(), before);
 
   await clickText(page, "refused");
-  await list().getByText("tokyo/api cannot connect to <img src=x>: refused").waitFor();
-  await list().getByText("tokyo/api, tokyo/web").waitFor();
-  assert.equal(await button("is paused").count(), 0);
-  await button("+ 2 warnings").click();
-  await button("two is paused").waitFor();
+  await all().getByText("tokyo/api cannot connect to <img src=x>: refused").waitFor();
+  await all().getByText("tokyo/api, tokyo/web").waitFor();
+  await page.keyboard.press("Escape");
+  assert.equal(await list().getByText("is paused").count(), 0);
+  await button("+ 2 more").click();
+  await all().getByRole("button", { name: "two is paused" }).waitFor();
   await assertAccessible();
 
   mock.problems = [];
@@ -118,9 +120,9 @@ test("the timeline marks problems, the past has its own, and one click compares 
   await ui.strip.locator(".problem").nth(1).waitFor();
   await page.mouse.click(...(await ui.pointOf(mock.now() - 25 * MINUTE_MS)));
   await ui.strip.getByText(ended.summary).waitFor();
-  await button(ended.summary).waitFor();
+  await list().getByText(ended.summary).waitFor();
   await ui.button("Back to live").click();
-  await button("was removed").waitFor();
+  await list().getByText("was removed").waitFor();
   await button("What changed").click();
   await ui.waitForTime(sinceMs - MINUTE_MS);
   await ui.node("redis").and(page.locator('[data-mark="gone"]')).waitFor({ state: "attached" });
@@ -138,9 +140,9 @@ test("the page works with a peer that knows no problems", async () => {
 
 test("the demo has a problem", async () => {
   await page.goto(await demo(20));
-  await button(
-    /shop\/search was killed: out of memory .* shop\/api and shop\/scheduler cannot reach it/,
-  ).waitFor();
+  await list()
+    .getByText(/shop\/search was killed: out of memory .*\s+shop\/api and shop\/scheduler cannot reach it/)
+    .waitFor();
   await waitForTexts(page, ["search"]);
   await node("shop-api-1").getByText("search (unreachable)").waitFor({ state: "attached" });
 });

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { after, beforeEach, test } from "node:test";
+import { menuButton } from "./bars.mjs";
 import { assertAccessible, page, panel, select } from "./fixture.mjs";
 import { mock, open, url } from "./mock-fixture.mjs";
 import { MockPeer } from "./mock.mjs";
@@ -63,7 +64,7 @@ test("one browser keeps the invitations of two tenants, and sends each only to i
   await open(invitation(acme), address(acme));
   await open(invitation(globex), address(globex));
   await open("", address(acme));
-  await page.getByRole("button", { name: "view", exact: true }).click();
+  await menuButton(page, "Logged in").click();
   await page.getByRole("button", { name: "Log out" }).click();
   await shutOut().waitFor();
   await open("", address(globex));
@@ -84,7 +85,7 @@ test("the token of a page at the root keeps its name in the storage", async () =
   );
   await page.goto("about:blank");
   await open("", url);
-  await page.getByRole("button", { name: "exec", exact: true }).waitFor();
+  await menuButton(page, "Logged in").waitFor();
 });
 
 test("the page of a tenant offers no controls, and requests nothing outside of its path", async () => {
@@ -93,7 +94,7 @@ test("the page of a tenant offers no controls, and requests nothing outside of i
   await panel("web").getByText("Running for").waitFor();
   await page.getByRole("button", { name: "1 host" }).click();
   await page.locator("[data-peer=tokyo]").waitFor();
-  await page.getByRole("button", { name: "view", exact: true }).click();
+  await menuButton(page, "Logged in").click();
   await page.getByText("Invitation ID").waitFor();
   await page.getByText("This service only shows the map.").waitFor();
   await page.getByRole("button", { name: "Help and shortcuts" }).click();

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
+import { chooseInMenu, chooseInView } from "./bars.mjs";
 import { API, demo, freezeLive, open, SHOP, WEB } from "./demo-fixture.mjs";
 import { assertAccessible, page, panel, places } from "./fixture.mjs";
 
@@ -14,14 +15,14 @@ test("map and table share selection, search and options, and the map does not mo
   const before = await places();
   await page.getByRole("combobox", { name: "Search nodes" }).fill("name:web or name:redis");
   await page.keyboard.press("Tab");
-  await page.getByRole("button", { name: "Table", exact: true }).click();
+  await chooseInView(page, "Table");
   await grid()
     .getByRole("row", { name: /^shop-web/ })
     .click();
   await panel(WEB).waitFor();
   assert.equal((await names()).length, 2);
   assert.match(page.url(), /view=table/);
-  await page.getByRole("button", { name: "Map", exact: true }).click();
+  await chooseInView(page, "Map");
   await grid().waitFor({ state: "detached" });
   await panel(WEB).waitFor();
   assert.equal(
@@ -31,10 +32,9 @@ test("map and table share selection, search and options, and the map does not mo
   assert.deepEqual(await places(), before);
   await page.goBack();
   await grid().locator('[aria-selected="true"]', { hasText: WEB }).waitFor();
-  await page.getByRole("button", { name: "Options" }).click();
-  await page.getByRole("group", { name: "stopped" }).getByRole("button", { name: "Stopped" }).click();
+  await chooseInView(page, "Stopped");
   await grid().getByRole("rowheader").first().waitFor({ state: "detached" });
-  await page.getByRole("group", { name: "stopped" }).getByRole("button", { name: "Both" }).click();
+  await chooseInView(page, "Both");
   await page.getByRole("combobox", { name: "Search nodes" }).fill("name:nothing");
   await page.getByText("0 nodes, 7 hidden by the search").waitFor();
   await page.getByText("No node matches the search.").waitFor();
@@ -135,7 +135,7 @@ test("axe finds no problem in the table, in both themes", async () => {
   await page.getByRole("button", { name: "Columns" }).click();
   await assertAccessible();
   await page.keyboard.press("Escape");
-  await page.getByRole("button", { name: "Switch to the dark theme" }).click();
+  await chooseInMenu(page, "Switch to the dark theme");
   await grid().getByRole("row").nth(1).click();
   await page.getByRole("complementary").waitFor();
   await assertAccessible();

@@ -1,6 +1,7 @@
 /** How the page reacts to changes of the map. A demo cannot change on command, so these tests use the mock peer. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { chooseInView } from "./bars.mjs";
 import { ignoreErrors, node, page, panel, places, select, waitForNodes } from "./fixture.mjs";
 import { mapTexts, waitForTexts } from "./map-texts.mjs";
 import { mock, open } from "./mock-fixture.mjs";
@@ -106,12 +107,10 @@ test("new options show the whole map, unless the user has zoomed", async () => {
   const before = mock.view.bind(mock);
   mock.view = (topology, params) =>
     params.get("stopped") === "both" ? [...before(topology, params), ...lone] : before(topology, params);
-  const both = () =>
-    page.getByRole("group", { name: "stopped" }).getByRole("button", { name: "Both" }).click();
+  const both = () => chooseInView(page, "Both");
   const hint = page.getByRole("button", { name: /out of view$/ });
   const arrived = () => node("lone-59").waitFor({ state: "attached" });
   await open();
-  await page.getByRole("button", { name: "Options" }).click();
   await both();
   await arrived();
   await places();
@@ -179,13 +178,12 @@ test("live, suspect and gone nodes look different", async () => {
   assert.equal(new Set(looks.map((image) => image.toString("base64"))).size, 3, "live, suspect and gone");
 });
 
-test("on a phone, a hint at new nodes outside the screen is visible beside long findings", async () => {
-  mock.put({ ...mock.byName("api"), troubles: ["restarting", "unhealthy", "out of memory"] });
+test("on a phone, a hint at new nodes outside the screen is visible", async () => {
   await page.setViewportSize({ width: 390, height: 800 });
   await open();
   mock.put(...Array.from({ length: 60 }, (_, i) => container(`lone-${i}`)));
   const { x, width } = await button("out of view").boundingBox();
-  assert.ok(x + width < 390);
+  assert.ok(x > 0 && x + width < 390);
 });
 
 test("containers that live for seconds are one node that stays in place", async () => {

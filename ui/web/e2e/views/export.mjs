@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { chooseInMenu } from "../bars.mjs";
 import { waitForTexts } from "../map-texts.mjs";
 import { checkLooks, onRealPage, PAGE_URL, PICTURES } from "../real-page.mjs";
 
@@ -9,7 +10,7 @@ const NAMES = ["web", "db", "proxy", "cruncher"];
 
 await onRealPage(async (page) => {
   await waitForTexts(page, NAMES);
-  await openMenu(page);
+  await openShare(page);
   await checkLooks(page, "share");
   await page.keyboard.press("Escape");
 
@@ -21,14 +22,14 @@ await onRealPage(async (page) => {
   await checkFilter(page);
 });
 
-async function openMenu(page) {
-  await page.getByRole("button", { name: "Share", exact: true }).click();
+async function openShare(page) {
+  await chooseInMenu(page, "Share");
   await page.getByRole("heading", { name: "Save as a file" }).waitFor();
 }
 
 /** Clicks "Save WHAT", and returns the content of the file. */
 async function save(page, what, name) {
-  await openMenu(page);
+  await openShare(page);
   const [file] = await Promise.all([
     page.waitForEvent("download"),
     page.getByRole("button", { name: `Save ${what}` }).click(),
@@ -116,7 +117,7 @@ async function checkDiagrams(page) {
 
 async function checkFailure(page) {
   await page.route("**/api/report", (route) => route.abort());
-  await openMenu(page);
+  await openShare(page);
   await page.getByRole("button", { name: "Save everything as JSON" }).click();
   await page.getByText("The file was not saved. The peer does not respond.").waitFor();
 }

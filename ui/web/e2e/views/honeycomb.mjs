@@ -1,5 +1,6 @@
 /** The honeycomb shows real containers in groups, with their metrics, for pointer and keyboard. */
 import assert from "node:assert/strict";
+import { chooseInView, openView } from "../bars.mjs";
 import { mapTexts, waitForTexts } from "../map-texts.mjs";
 import { checkLooks, onRealPage } from "../real-page.mjs";
 
@@ -11,7 +12,7 @@ await onRealPage(async (page) => {
     return { x, y };
   };
 
-  await page.getByRole("button", { name: "Honeycomb" }).click();
+  await chooseInView(page, "Honeycomb");
   await view.getByText("Running 7").waitFor();
   await waitForTexts(page, ["gallery", "media", "reports", "web", "db", "cruncher"]);
 
@@ -21,7 +22,8 @@ await onRealPage(async (page) => {
   await waitForTexts(page, [/^[\d.]+ [KM]B$/]);
   await checkLooks(page, "honeycomb");
 
-  await page.getByRole("combobox").filter({ hasText: "by host" }).selectOption("host");
+  await (await openView(page)).getByLabel("Boxes").selectOption("host");
+  await page.keyboard.press("Escape");
   await waitForTexts(page, ["alpha", "beta", "cruncher"], ["gallery"]);
   await cells.press("PageDown");
   await cells
@@ -43,6 +45,6 @@ await onRealPage(async (page) => {
   await page.locator("#search").blur();
 
   // The map got no updates meanwhile. It now shows the new grouping.
-  await page.getByRole("button", { name: "Map", exact: true }).click();
+  await chooseInView(page, "Map");
   await waitForTexts(page, ["alpha", "beta", ":5432"]);
 });

@@ -1,5 +1,6 @@
 /** The layers show real networks, volumes and namespaces, and the host names of proxies are links. */
 import assert from "node:assert/strict";
+import { chooseInView } from "../bars.mjs";
 import { clickNode, waitForTexts } from "../map-texts.mjs";
 import { checkLooks, onRealPage } from "../real-page.mjs";
 
@@ -14,7 +15,7 @@ async function showsNetworks(page) {
   const places = () =>
     page.$$eval("[data-label][data-x]", (all) => all.map(({ dataset }) => [dataset.x, dataset.y]));
   const before = await places();
-  await page.getByRole("group", { name: "Layer" }).getByRole("button", { name: "Networks" }).click();
+  await chooseInView(page, "Networks");
   const list = page.getByRole("region", { name: "Networks" });
   await list.getByRole("button", { name: /front.*1 of 1 possible pair talks/ }).waitFor();
   await list.getByRole("button", { name: /vpn.*network namespace, used by download/ }).waitFor();
@@ -49,7 +50,7 @@ async function showsLinksAndSharers(page) {
   await assertLink(page.locator(".pane"));
 
   await page.keyboard.press("Escape");
-  await page.getByRole("button", { name: "Table" }).click();
+  await chooseInView(page, "Table");
   await assertLink(page.getByRole("grid"));
 }
 

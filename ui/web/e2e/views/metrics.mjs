@@ -1,6 +1,7 @@
 /** The map previews and pins each metric of containers, and the details and the table have the rates. */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
+import { chooseInView, openView } from "../bars.mjs";
 import { waitForTexts } from "../map-texts.mjs";
 import { checkLooks, onRealPage } from "../real-page.mjs";
 
@@ -24,17 +25,16 @@ async function waitForValue(page, name, unit, low, high) {
 }
 
 await onRealPage(async (page) => {
-  const chooser = page.getByRole("button", { name: "Fill nodes by" });
-  const choice = (name) => page.getByRole("menuitemradio", { name });
+  const choice = (name) => page.getByRole("group", { name: "Fill" }).getByRole("button", { name });
   const legend = page.getByRole("group", { name: "Scale of the metric" });
   const pinned = () => /metric=(\w+)/.exec(page.url())?.[1];
   await waitForTexts(page, ["web", "db", "backup", "cruncher"]);
 
   // The pointer and the focus preview a metric.
-  await chooser.click();
+  await openView(page);
   await choice("Disk written").hover();
   assert.deepEqual(
-    (await page.getByRole("menuitemradio").allTextContents()).map((text) => text.trim()),
+    (await choice().allTextContents()).map((text) => text.trim()),
     [
       "None",
       "CPU",
@@ -50,7 +50,7 @@ await onRealPage(async (page) => {
   await waitForValue(page, "backup", "/s", 200 * KB, 5 * MB);
   await waitForValue(page, "db", "/s", 0, 50 * KB);
   assert.match(await legend.innerText(), /Disk written\s+logarithmic\s+preview\s+≤ 1 KB\/s/);
-  await page.keyboard.press("ArrowDown");
+  await choice("CPU").focus();
   await waitForValue(page, "cruncher", "%", 0.3, 100);
   assert.match(await legend.innerText(), /CPU\s+linear/);
   assert.equal(pinned(), undefined);
@@ -59,10 +59,9 @@ await onRealPage(async (page) => {
   await waitForTexts(page, ["web"], [/\/s$/]);
 
   // A click pins it. After another preview, the pinned metric returns.
-  await chooser.click();
-  await choice("Network out").click();
+  await chooseInView(page, "Network out");
   assert.equal(pinned(), "docker_network_sent");
-  await chooser.click();
+  await openView(page);
   await choice("Network in").hover();
   await waitForValue(page, "db", "/s", 80 * KB, 500 * KB);
   await page.mouse.move(5, 5);
@@ -72,7 +71,7 @@ await onRealPage(async (page) => {
   await checkLooks(page, "metrics");
 
   // The table has the rates on request, and CSV has their exact values.
-  await page.getByRole("button", { name: "Table", exact: true }).click();
+  await chooseInView(page, "Table");
   await page.getByRole("row", { name: "backup" }).waitFor();
   assert.equal(await page.getByRole("columnheader", { name: "Disk written" }).count(), 0);
   await page.getByRole("button", { name: "Columns" }).click();

@@ -1,5 +1,6 @@
 /** The command palette, the keys, high contrast and reduced motion. */
 import assert from "node:assert/strict";
+import { chooseInMenu, menuButton } from "../bars.mjs";
 import { waitForTexts } from "../map-texts.mjs";
 import { checkLooks, LOGS_LINK, onRealPage } from "../real-page.mjs";
 
@@ -40,8 +41,8 @@ async function pressKeysBeforeTheirCodeArrives(page) {
 
 async function usePalette(page) {
   const option = (name) => palette(page).getByRole("option", { name });
-  const button = page.getByRole("button", { name: "Commands" });
-  await button.click();
+  const button = menuButton(page);
+  await chooseInMenu(page, "Commands");
   assert.equal(await option("Show the table").locator("kbd").textContent(), "t");
   await checkLooks(page, "palette");
   await page.keyboard.type("web\n");

@@ -81,6 +81,7 @@ async function checkLogs(page) {
 }
 
 async function checkTable(page) {
+  await page.getByRole("button", { name: /^View:/ }).tap();
   await page.getByRole("button", { name: "Table" }).tap();
   await page.getByRole("columnheader", { name: "Memory" }).waitFor();
   await page.getByRole("button", { name: "Name" }).tap();

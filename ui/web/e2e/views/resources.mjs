@@ -1,5 +1,6 @@
 /** The resources view shows the real usage of hosts, containers and processes. */
 import assert from "node:assert/strict";
+import { chooseInView } from "../bars.mjs";
 import { checkLooks, onRealPage } from "../real-page.mjs";
 
 await onRealPage(async (page) => {
@@ -7,7 +8,7 @@ await onRealPage(async (page) => {
   const row = (name) => view.getByRole("group", { name, exact: true });
   const button = (name, within = view) => within.getByRole("button", { name });
 
-  await button("Resources", page).click();
+  await chooseInView(page, "Resources");
   await row("alpha")
     .getByText(/^[\d.]+ [MG]B of [\d.]+ GB · [\d.]+ %$/)
     .waitFor();

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { assertNoViolations } from "../accessibility.mjs";
+import { chooseInMenu } from "../bars.mjs";
 import { clickNode, waitForTexts } from "../map-texts.mjs";
 import { checkLooks, LOGS_LINK, onRealPage, PAGE_DIST, PAGE_URL, VIEW_LINK } from "../real-page.mjs";
 
@@ -28,7 +29,7 @@ await onRealPage(
 );
 
 async function createLinks(page) {
-  await page.getByRole("button", { name: "Share", exact: true }).click();
+  await chooseInMenu(page, "Share");
   const link = page.getByLabel("Link for a wall screen");
   assert.equal(await link.inputValue(), `${PAGE_URL}#/containers?screen=kiosk`);
   await page.getByLabel("View link or token").fill(LOGS_LINK);
