@@ -30,7 +30,7 @@ pub struct Summary {
     pub label: String,
     /// Second line of its label.
     pub label_minor: String,
-    /// Similar nodes have the same rank. Clients order and colour nodes by their rank.
+    /// Similar nodes have the same rank. Clients order nodes by their rank.
     pub rank: String,
     /// Shape of the node.
     pub shape: &'static str,

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { chooseInMenu, chooseInView, menuButton, openMenu, openView } from "./bars.mjs";
-import { controlsOutsideMap } from "./calm.mjs";
+import { assertCalm, assertFewControls } from "./calm.mjs";
 import { demo, editJson, freezeLive, open as openDemo } from "./demo-fixture.mjs";
 import { assertAccessible, page } from "./fixture.mjs";
 import { mapTexts, waitForTexts } from "./map-texts.mjs";
@@ -11,7 +11,6 @@ import { MockHistory } from "./mock-history.mjs";
 
 const DESKTOP = { width: 1440, height: 900 };
 const PHONE = { width: 390, height: 844 };
-const CONTROLS_MAX = 15;
 
 const button = (name) => page.getByRole("button", { name });
 const problems = () => page.getByRole("region", { name: "Problems" });
@@ -59,8 +58,7 @@ test("with all tabs of Kubernetes, a login and several problems, the page has fe
   await open(`#/containers?login=${mock.controls.createCode("exec")}`);
   for (const name of ["Services", "1 missing", "Logged in", "Logs", "Start", "+ 2 more", "1 host", "History"])
     await button(name).waitFor();
-  const controls = await controlsOutsideMap(page);
-  assert.ok(controls.length <= CONTROLS_MAX, controls.join(" | "));
+  await assertFewControls(page);
 
   for (const width of [1440, 1400, 1200, 1000, 760, 390]) {
     await page.setViewportSize({ width, height: 800 });
@@ -92,20 +90,7 @@ for (const size of [DESKTOP, PHONE]) {
     await page.setViewportSize(size);
     await page.goto(await demo(20));
     await problems().getByText("shop/search was killed: out of memory").waitFor();
-    await waitForTexts(page, ["shop"]);
-    await page.keyboard.press("f");
-    const covered = await page.evaluate(
-      (texts) =>
-        texts.filter(({ x, y, size }) =>
-          [y - size / 2, y + size / 2].some(
-            (edge) => document.elementFromPoint(x, edge)?.tagName !== "CANVAS",
-          ),
-        ),
-      await textsInWindow(),
-    );
-    assert.deepEqual(covered, []);
-    const controls = await controlsOutsideMap(page);
-    assert.ok(controls.length <= CONTROLS_MAX, controls.join(" | "));
+    await assertCalm(page);
   });
 }
 

@@ -7,17 +7,18 @@
  */
 import { chooseInView } from "./bars.mjs";
 import { openBrowser } from "./browser.mjs";
-import { assertReadable, clickNode, clickText, recordTexts, waitForTexts } from "./map-texts.mjs";
+import { assertCalm } from "./calm.mjs";
+import { clickNode, clickText, recordTexts, waitForTexts } from "./map-texts.mjs";
 
 const [url, screenshot, ...names] = process.argv.slice(2);
-const { context, page, close } = await openBrowser();
+const { context, page, close } = await openBrowser({ viewport: { width: 1440, height: 900 } });
 try {
   await recordTexts(context);
   await page.goto(url);
   await waitForTexts(page, names);
   await waitForTexts(page, ["unhealthy"]);
   await page.screenshot({ path: screenshot });
-  await assertReadable(page);
+  await assertCalm(page);
 
   await clickText(page, "blog");
   await waitForTexts(page, ["mariadb", ":3306"], ["redis"]);

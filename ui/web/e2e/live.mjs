@@ -4,6 +4,7 @@
  *   node e2e/live.mjs --url http://HOST:PORT --nodes client,web --edges 'client>web' --screenshot out.png [--open web]
  *
  * More flags: --topology containers, --absent gone,older, --theme dark, --login LINK from `scope login`.
+ * With --calm, the first screen must pass the checks of `calm.mjs`.
  * If no DNS server knows the name in --url, --address 10.0.0.1 gives the IP address for this name. Then the script waits
  * until a program responds there, and accepts any certificate.
  *
@@ -17,6 +18,8 @@
 import { rename, writeFile } from "node:fs/promises";
 import { parseArgs } from "node:util";
 import { openBrowser, STEP_MS } from "./browser.mjs";
+import { assertCalm } from "./calm.mjs";
+import { recordTexts } from "./map-texts.mjs";
 
 const { values: flags } = parseArgs({
   options: {
@@ -32,6 +35,7 @@ const { values: flags } = parseArgs({
     peers: { type: "string", default: "" },
     "peers-later": { type: "string", default: "" },
     "screenshot-later": { type: "string", default: "" },
+    calm: { type: "boolean", default: false },
     theme: { type: "string", default: "light" },
   },
 });
@@ -145,12 +149,15 @@ async function main() {
   };
   const later = { ...want, peers: parsePeers(flags["peers-later"]) };
   const colorScheme = flags.theme === "dark" ? "dark" : "light";
-  const { page, close } = await openBrowser({ colorScheme }, addressFlags());
+  const viewport = { width: 1440, height: 900 };
+  const { context, page, close } = await openBrowser({ colorScheme, viewport }, addressFlags());
   const errors = [];
   page.on("pageerror", (error) => errors.push(String(error)));
   try {
+    await recordTexts(context);
     await open(page);
     await check(page, want);
+    if (flags.calm) await assertCalm(page);
     await openDetails(page);
     if (later.peers.length > 0) {
       await screenshot(page, flags.screenshot);

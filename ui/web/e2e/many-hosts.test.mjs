@@ -41,7 +41,7 @@ test("with 70 hosts, the resources view requests only the processes of the hosts
     "request",
     (request) => request.url().includes("api/topology/hosts/") && requested.add(request.url()),
   );
-  await page.goto(`${await demo(1700)}#/containers?view=resources`);
+  await page.goto(`${await demo(1700)}#/containers?view=resources&boxes=all`);
   // The host vm-70 is silent, so it has no boxes.
   const rows = page.locator(".rows").getByRole("group");
   const waitForBoxes = () =>

@@ -1,9 +1,12 @@
 /** Large maps: cards of folded groups, the focus, and the edges of hubs. */
 import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
+import { assertCalm } from "./calm.mjs";
 import { demo, freezeLive } from "./demo-fixture.mjs";
 import { assertAccessible, node, page, panel, places } from "./fixture.mjs";
-import { assertReadable, clickNode, clickText, mapTexts, waitForNames, waitForTexts } from "./map-texts.mjs";
+import { clickNode, clickText, mapTexts, waitForTexts } from "./map-texts.mjs";
+import { mock, url } from "./mock-fixture.mjs";
+import { cluster } from "./synthetic.mjs";
 
 beforeEach(() => page.setViewportSize({ width: 1440, height: 900 }));
 
@@ -17,11 +20,10 @@ async function openFrozen(containers, hash = "") {
 }
 
 for (const count of [10, 50, 150, 3000, 300]) {
-  test(`with ${count} containers, everything on the first screen has a readable name`, async () => {
+  test(`with ${count} containers, the first screen has readable names and few controls`, async () => {
     await openFrozen(count);
     await waitForTexts(page, count > 10 ? ["postgres", "search"] : ["postgres"]);
-    await waitForNames(page);
-    await assertReadable(page);
+    await assertCalm(page);
   });
 }
 
@@ -41,6 +43,7 @@ test("a click opens a group, the link contains it, and Back returns to the same 
   await page.waitForURL(/in=project.*blog-2/);
   await page.reload();
   await waitForTexts(page, ["wordpress", "mariadb", "shop-2"], ["search"]);
+  await assertCalm(page);
   await assertAccessible();
   await page.getByRole("button", { name: "Whole map", exact: true }).click();
   await waitForTexts(page, ["search"], ["wordpress"]);
@@ -65,7 +68,7 @@ test("one action shows only the clients and dependencies of a node, with a link 
   await isFocused();
   await page.reload();
   await isFocused();
-  await waitForNames(page);
+  await assertCalm(page);
 
   const { x, y } = (await mapTexts(page)).find(({ text }) => text === "shop-2-api ×2");
   await page.locator("canvas").dblclick({ position: { x, y: y - 35 } });
@@ -79,4 +82,30 @@ test("the edges of a scraper are a badge until it is selected", async () => {
   await waitForTexts(page, ["prometheus", "→ 3"], [":9100"]);
   await clickNode(page, "prometheus");
   await waitForTexts(page, [":9100"]);
+});
+
+test("at 300 containers, the cause needs no click, and the clients of a database need two", async () => {
+  await openFrozen(300);
+  await page.getByRole("region", { name: "Problems" }).getByText("does not respond").waitFor();
+  await waitForTexts(page, ["search", "out of memory"]);
+  await clickText(page, "blog-4");
+  await clickNode(page, "mariadb");
+  await panel("blog-4-mariadb-1")
+    .getByRole("table", { name: "Used by" })
+    .getByText("blog-4-wordpress-1")
+    .waitFor();
+});
+
+test("at 300 containers, logs need three actions, and the changes of the last hour one", async () => {
+  mock.put(...cluster(300));
+  mock.changes.fill();
+  await page.goto(`${url}#/containers?login=${mock.controls.createCode("logs")}`);
+  await waitForTexts(page, [/^\d+ containers$/], ["web"]);
+  await search("client");
+  await page.getByRole("option", { name: "client" }).click();
+  await panel("client").getByRole("button", { name: "Logs" }).click();
+  await page.getByRole("region", { name: "Logs: client" }).waitFor();
+
+  await page.getByRole("banner").getByRole("button", { name: "Changes" }).click();
+  await page.getByText("changes in the last hour").waitFor();
 });

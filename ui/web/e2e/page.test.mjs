@@ -486,17 +486,13 @@ test("the line mode changes the edges and the link, but moves no node", async ()
 
 test("a known service has its own glyph", async () => {
   const service = "api.stripe.com";
-  let changed = {};
-  await editJson("**/api/topology/containers/service-*", ({ node }) => Object.assign(node, changed));
   await open();
   assert.match(await node(service).getByRole("button").textContent(), /^api.stripe.com, Stripe, outside/);
   await select(service);
-  const payment = await panel(service).locator("svg .glyph").first().getAttribute("d");
-  changed = { icon: "unheard-of" };
-  await page.waitForFunction(
-    (was) => document.querySelector("aside svg .glyph")?.getAttribute("d") !== was,
-    payment,
-  );
+  const glyphOf = (name) => panel(name).locator("svg .glyph").first().getAttribute("d");
+  const payment = await glyphOf(service);
+  await select("The Internet");
+  assert.notEqual(await glyphOf("The Internet"), payment);
 });
 
 test("axe finds no problem, in both themes and with all panels", async () => {

@@ -22,8 +22,8 @@ import { aspectOf, fit, type Viewport } from "../src/scene/camera";
 import { layoutNodes } from "../src/scene/request";
 import { finish, graphOf } from "./fixtures";
 
-/** The pane of the map on a small laptop. The layout, and so each limit in `map-quality.json`, depends on its aspect. */
-export const SCREEN: Viewport = { width: 1224, height: 668, covered: 0 };
+/** The map on a screen of 1280 × 800 pixels. */
+export const SCREEN: Viewport = { width: 1280, height: 708, covered: 0 };
 
 export interface Quality {
   /** Number of nodes on the map, after similar ones became stacks. */

@@ -49,7 +49,7 @@ fn the_chart_creates_a_closed_mesh_that_shows_all_edges() {
     let link = links.split_whitespace().find(|word| word.starts_with("http://localhost")).expect("a link");
     let mut script = browser::script_on(cluster.nodes[0].namespaces(), "live.mjs");
     script.args(["--login", link, "--url", "http://localhost:4040", "--topology", "workloads", "--open", "web"]);
-    script.args(["--edges", "client>web,client>db,outsider>db", "--absent", "dns", "--screenshot"]);
+    script.args(["--edges", "client>web,client>db,outsider>db", "--absent", "dns", "--calm", "--screenshot"]);
     browser::run(script.arg(picture("workloads.png")));
 
     let secret = || plane.kubectl("--namespace scope get secret scope-generated --output jsonpath={.data}");

@@ -24,7 +24,7 @@ export const ZOOM_MAX = 3;
 const FIT_ZOOM_MAX = 1.6;
 
 /** Space around the fitted map in pixels. The row of problems lies in the top margin, and the zoom buttons in the bottom margin. */
-const MARGIN = { side: 20, top: 48, bottom: 42 };
+const MARGIN = { side: 20, top: 56, bottom: 42 };
 /** On narrow screens, the space at each side is at most this share of the width. */
 const SIDE_SHARE = 0.03;
 /** On screens that are higher than wide, the last row has the names of clouds. They need this much more space in pixels. */

@@ -45,7 +45,8 @@ export class MarkedEdges {
 
   private add(scene: Scene, key: string): Line | undefined {
     const [from, to] = endsOf(key).map((id) => scene.items.get(id));
-    if (!from || !to) return undefined;
+    // An edge inside a folded group is not on the map.
+    if (!from || !to || (from === to && from.isCard)) return undefined;
     const ends = [from.x, from.y, to.x, to.y].join();
     const known = this.added.get(key);
     if (known?.ends === ends) return known;

@@ -1,5 +1,5 @@
 /** Decides where the camera is: it follows the user's gestures, the selection, the link and new layouts. */
-import { NODE_RADIUS, type Bounds, type Point } from "../layout/geometry";
+import { NODE_RADIUS, type Point } from "../layout/geometry";
 import {
   fit,
   interpolate,

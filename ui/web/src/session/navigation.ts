@@ -25,6 +25,9 @@ import {
 } from "../model/url";
 import type { Store } from "./store.svelte";
 
+/** A filter applies to the whole map, not only to the open group. */
+const WHOLE_MAP = { inside: [], focus: "" };
+
 export class Navigation {
   /** Last options of each visited topology, by topology id. */
   private remembered: Readonly<Record<string, Options>> = {};
@@ -123,7 +126,7 @@ export class Navigation {
   }
 
   setOnlyUnused(onlyUnused: boolean): void {
-    this.navigate({ ...this.store.state.view, onlyUnused, onlyFound: false, cards: [] });
+    this.navigate({ ...this.store.state.view, ...WHOLE_MAP, onlyUnused, onlyFound: false, cards: [] });
   }
 
   /** Shows the view in the URL, after the user has changed it. */
@@ -168,7 +171,7 @@ export class Navigation {
   /** Shows only the nodes that a search finds. If it is the current search, shows all nodes again. */
   toggleFilter(search: string): void {
     const query = search === this.store.filterQuery ? "" : search;
-    this.navigate({ ...this.store.state.view, query, onlyFound: query !== "", cards: [] });
+    this.navigate({ ...this.store.state.view, ...WHOLE_MAP, query, onlyFound: query !== "", cards: [] });
   }
 
   /** Chooses what is highlighted around the selected node. */
@@ -177,7 +180,7 @@ export class Navigation {
   }
 
   setOnlyFound(onlyFound: boolean): void {
-    this.navigate({ ...this.store.state.view, onlyFound, onlyUnused: false }, "replace");
+    this.navigate({ ...this.store.state.view, ...WHOLE_MAP, onlyFound, onlyUnused: false }, "replace");
   }
 
   setLineMode(lines: LineMode): void {
