@@ -1,7 +1,7 @@
 /** What people want to know from the page, and how many clicks they need until the response is on the screen. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { menuButton } from "./bars.mjs";
+import { chooseInView, menuButton } from "./bars.mjs";
 import { API, demo, editJson, freezeLive, open, POSTGRES, REDIS, WEB } from "./demo-fixture.mjs";
 import { browser, node, page, panel, waitForNodes, watch } from "./fixture.mjs";
 import * as map from "./map-texts.mjs";
@@ -86,15 +86,15 @@ test("what uses the CPU: 2 clicks", async () => {
   assert.equal(clicks, 2);
 });
 
-test("which image does a container run: 1 click", async () => {
+test("which image does a container run: 2 clicks", async () => {
   await open();
-  await click(page.getByRole("button", { name: "Table", exact: true }));
+  await chooseInView(page, "Table");
   await assertSeen(page.getByRole("grid").getByText("postgres:17", { exact: true }));
 });
 
-test("which containers use the memory: 1 click", async () => {
+test("which containers use the memory: 2 clicks", async () => {
   await open();
-  await click(page.getByRole("button", { name: "Resources", exact: true }));
+  await chooseInView(page, "Resources");
   const view = page.getByRole("region", { name: "Resources" });
   await assertSeen(view.getByText(POSTGRES));
   const outside = view
@@ -115,8 +115,8 @@ test("only one compose project: 1 click", async () => {
   await page.goto(await demo(30));
   clicks = 0;
   await clickTitle("blog");
-  await waitForNodes(["blog-wordpress-1", "blog-mariadb-1"]);
-  await map.waitForTexts(page, ["blog", "mariadb"], ["shop"]);
+  await waitForNodes(["blog-wordpress-1", "blog-mariadb-1", "shop"]);
+  await map.waitForTexts(page, ["blog", "mariadb", "shop"], ["postgres"]);
   assert.equal(clicks, 1);
 });
 

@@ -153,12 +153,14 @@ test("the link contains the unfolded stacks", async () => {
 
 test("the link contains the zoom", async () => {
   await open();
-  await button("Zoom in").click();
+  await waitForTexts(page, ["api", "proxy"]);
+  const distance = async () => (await placeOf("api")).y - (await placeOf("proxy")).y;
+  const whole = await distance();
+  await button("Zoom out").click();
   await page.waitForURL(/at=/);
-  const before = await placeOf("api");
   await page.reload();
-  await waitForTexts(page, ["api"]);
-  assert.ok(Math.abs((await placeOf("api")).y - before.y) < 10);
+  await waitForTexts(page, ["api", "proxy"]);
+  assert.ok((await distance()) < 0.8 * whole);
   await button("Show the whole map").click();
   await page.waitForURL(({ hash }) => !hash.includes("at="));
 });

@@ -3,6 +3,7 @@ import { EMPTY_MODEL, nextModel, type MapModel } from "../src/model/map-model";
 import { entered } from "../src/model/overview";
 import { parseProblems } from "../src/model/problems";
 import type { NodeSummary } from "../src/model/protocol";
+import { IN_TROUBLE, matching } from "../src/model/search";
 import { INITIAL } from "../src/model/state";
 import { EMPTY_VIEW, type View } from "../src/model/url";
 import { edgeKey } from "../src/layout/geometry";
@@ -118,6 +119,7 @@ test("each container of any cluster is a few clicks away, and no map on the way 
   const numbered = (stem: string, count: number): string[] => times(count, (i) => stem + i).split(" ");
   const clusters = [
     containers(projects("shop", "s", ...numbered("shop-", 120), ...numbered("team", 40))),
+    containers(projects("*", "Outside", "a*", "🚀x", "🚀y", "🚁z", ...numbered("a", 30))),
     containers(projects(...numbered("review-app-of-pull-request-", 300))),
     containers(
       times(200, (i) => `one/s${i}x`),
@@ -129,10 +131,11 @@ test("each container of any cluster is a few clicks away, and no map on the way 
     const seen = new Set<string>();
     const visit = (inside: string[], clicks: number): void => {
       const { shown } = modelOf(nodes, { room: 20, view: { inside } }).folded.folding;
-      // The things outside the cluster have no groups.
-      if (inside[0] !== "project~Outside") expect(shown.size, inside.join()).toBeLessThanOrEqual(20);
+      // The things outside the cluster have no groups, so their map can be crowded.
+      if (inside[0] !== "project~") expect(shown.size, inside.join()).toBeLessThanOrEqual(20);
       expect(clicks).toBeLessThanOrEqual(4);
       for (const { id, part, members } of shown.values()) {
+        expect(() => encodeURIComponent(id + part)).not.toThrow();
         if (part === "") members.forEach((member) => seen.add(member));
         else if (id.startsWith("card:")) visit(entered(inside, part), clicks + 1);
       }
@@ -149,7 +152,37 @@ test("a focus has the replicas of a node, and the chains of their clients and se
   );
   const { standIns } = modelOf(nodes, { room: 20, view: { focus: "a/api-1" } }).folded.folding;
   expect([...standIns.keys()].sort().join(" ")).toBe("a/api-1 a/api-2 a/db a/job a/web in m/prometheus out");
-  expect(modelOf(nodes, { room: 20, view: { focus: "gone" } }).mapNodes.size).toBe(nodes.length);
+});
+
+test("a focus keeps its nodes while its workload is gone, and follows its next replica", () => {
+  const view = { focus: "a/api" };
+  const others = `${projects("b", "c", "d")} a/web a/db`;
+  const before = modelOf(containers(`${others} a/web>a/api-1 a/api-1>a/db`), { view });
+  const gone = modelOf(containers(others), { view, before });
+  const replaced = modelOf(containers(`${others} a/web>a/api-2`), { view, before: gone });
+  expect([before, gone, replaced].map(mapOf)).toEqual([
+    ["api>db", "db", "web>api"],
+    ["db", "web"],
+    ["api", "web>api"],
+  ]);
+});
+
+test("the filter for trouble keeps the subject of a problem", () => {
+  const result = { query: IN_TROUBLE, matches: new Map(), hidden: 0, incomplete: "" };
+  expect([...matching(modelOf(THREE, { broken: ["b/db"] }).nodes, result).keys()]).toEqual(["b/db"]);
+});
+
+test("the edges of a focus are drawn, however many they are", () => {
+  const nodes = containers(times(13, (i) => `a/s${i}x>a/db`));
+  expect(modelOf(nodes, { room: 20, view: { focus: "a/db" } }).common.keys.size).toBe(0);
+});
+
+test("the first neighbour of an open group is a card, and a map that was empty is folded", () => {
+  const view = { inside: ["project~a"] };
+  const before = modelOf(containers(projects("a", "b")), { view });
+  const linked = modelOf(containers(`${projects("a", "b")} a/db>b/db`), { view, before });
+  expect(mapOf(linked)).toEqual(["[b]", "api>db", "db>[b]", "web>api"]);
+  expect(mapOf(modelOf(THREE, { before: modelOf([]) }))).toEqual(mapOf(modelOf(THREE)));
 });
 
 test("the edges of DNS servers, monitors and other hubs are common, and those of a database are not", () => {

@@ -26,14 +26,6 @@
       ></span>
     {/if}
   {/each}
-  {#each problems as { fromMs, toMs, isCritical }, i (i)}
-    <span
-      class="problem"
-      class:critical={isCritical}
-      style:left="{Math.min(width - LEAST_PX, x(fromMs))}px"
-      style:width="{Math.max(LEAST_PX, x(toMs) - x(fromMs))}px"
-    ></span>
-  {/each}
   <svg {width} {height}>
     {#each bars as bar (bar.fromMs)}
       {@const barHeight = Math.max(LEAST_PX, height * bar.height)}
@@ -47,6 +39,14 @@
       />
     {/each}
   </svg>
+  {#each problems as { fromMs, toMs, isCritical }, i (i)}
+    <span
+      class="problem"
+      class:critical={isCritical}
+      style:left="{Math.min(width - LEAST_PX, x(fromMs))}px"
+      style:width="{Math.max(LEAST_PX, x(toMs) - x(fromMs))}px"
+    ></span>
+  {/each}
 </div>
 
 <style>

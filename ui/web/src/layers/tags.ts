@@ -45,12 +45,13 @@ export function drawNodeTags(
   const { hover, selected, keyboard } = scene.focus;
   const hasRoom = ({ id, area }: SceneNode): boolean =>
     !areTagsOnBoxes(frame) || [hover, selected, keyboard].includes(id) || (!area && !frame.isSparse);
-  const tagged = frame.labels.filter((item) => byNode.has(item.id) && hasRoom(item));
+  const tagged = [...frame.cards, ...frame.labels].filter((item) => byNode.has(item.id) && hasRoom(item));
   const covered = tagged.slice(0, TAGGED_MAX).flatMap((item) => {
     const tags = tagsOf(byNode.get(item.id) ?? [], chosen, palette, item.id);
     const { x, y } = frame.onScreen(item);
     ctx.globalAlpha = item.shade * item.presence;
-    return drawRow(frame, tags, { x: x + 0.6 * radius + 1, y: y - 0.55 * radius - 3 });
+    const ofCard = { x: x - item.halfWidth * frame.zoom + 6, y: y - radius - 4 };
+    return drawRow(frame, tags, item.isCard ? ofCard : { x: x + 0.6 * radius + 1, y: y - 0.55 * radius - 3 });
   });
   ctx.globalAlpha = 1;
   return covered;

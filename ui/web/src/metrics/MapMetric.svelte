@@ -20,7 +20,7 @@
   /** A preview alone must not move the map. */
   const isPinned = $derived(Boolean(session.state.view.metricId));
   const viewpoint = $derived(map.viewpoint);
-  const hasGroups = $derived(session.mapNodes.size < session.nodes.size || session.groupings.length > 1);
+  const hasGroups = $derived(session.mapNodes.size < session.nodes.size);
 
   $effect(() => map.setMetric(fill?.levels ?? null));
   $effect(() => {

@@ -9,6 +9,6 @@ export const metricStrings = {
   kinds: { linear: "linear", logarithmic: "logarithmic", share: "share of each host’s maximum" },
   levels: ["Empty", "Half full", "Full"],
   atMost: (value: string): string => `≤ ${value}`,
-  highest: "Stacks and closed boxes show their highest value.",
+  highest: "Stacks and cards show their highest value.",
   noValues: "No node has a value of the chosen metric.",
 } as const;

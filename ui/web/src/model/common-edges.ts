@@ -3,9 +3,10 @@
  * hub. They would hide the structure of the application. So they do not affect the layout, and the map draws them only while they fail
  * or are highlighted. A badge at the hub counts them.
  */
+import { FREE } from "../layout/boxes";
 import { edgeKey } from "../layout/geometry";
 import type { StatsByEdge } from "./edges";
-import type { Folding } from "./folding";
+import { isOutside, type Folding } from "./folding";
 import type { Graph, Neighbours } from "./graph";
 import type { NodeSummary } from "./protocol";
 import { each, type Steps } from "./steps";
@@ -38,19 +39,28 @@ export interface CommonEdges {
 
 export const NO_COMMON_EDGES: CommonEdges = { keys: new Set(), hubs: new Map() };
 
-/** All ids are those of the nodes on the map. */
+/** All ids are those of the nodes on the map. The edges of the `centres` of a focus are never common. */
 export function* commonEdges(
   nodes: ReadonlyMap<string, NodeSummary>,
   graph: Graph,
   { shown }: Folding,
   stats: StatsByEdge,
+  centres: ReadonlySet<string> = new Set(),
 ): Steps<CommonEdges> {
   const keys = new Set<string>();
   const hubs = new Map<string, Record<keyof Neighbours, number>>();
-  const groupOf = (id: string): string | undefined => (shown.get(id)?.part ? id : shown.get(id)?.box);
+  // Nearly every host talks to itself.
+  if (graph.loops.size > Math.max(ROUTINE_MAX, nodes.size / 2))
+    for (const id of graph.loops) keys.add(edgeKey(id, id));
 
   yield* each(nodes.values(), (node) => {
     const { id } = node;
+    if (centres.has(id)) return;
+    // Edges to the outside cross the whole map. For them, each node without a box counts as a group.
+    const groupOf = (other: string): string | undefined => {
+      const { part, box } = shown.get(other) ?? {};
+      return part || (box === FREE && isOutside(node)) ? other : box;
+    };
     const common = (all: readonly string[], routine: readonly string[]): readonly string[] => {
       if (all.length <= ROUTINE_MAX) return [];
       const foreign = all.filter((other) => groupOf(other) !== groupOf(id));
@@ -58,7 +68,8 @@ export function* commonEdges(
       if (routine.length > ROUTINE_MAX) return routine;
       return new Set(foreign.map(groupOf)).size > GROUPS_MAX && !shown.get(id)?.part ? foreign : [];
     };
-    const { clients, servers } = graph.of(id);
+    const isOther = (other: string): boolean => !centres.has(other);
+    const [clients, servers] = [graph.of(id).clients.filter(isOther), graph.of(id).servers.filter(isOther)];
     const isLookup = (client: string): boolean =>
       stats.get(edgeKey(client, id))?.ports?.join() === String(DNS_PORT);
     const from = common(clients, clients.filter(isLookup));

@@ -202,7 +202,7 @@ function kindOf(node: NodeSummary, graph: Graph, grouping: Grouping, isGrouped: 
 }
 
 /** The number of a replica at the end of a name: `worker-2`, or `worker.2.x3k…` in a Swarm. */
-export const REPLICA = /[-_.]\d+(\.[a-z0-9]{20,})?$/;
+const REPLICA = /[-_.]\d+(\.[a-z0-9]{20,})?$/;
 
 /** The number and the random id of a task at the end of a name in a Swarm. */
 const SWARM_TASK = /(\.\d+)\.[a-z0-9]{20,}$/;
@@ -344,7 +344,7 @@ export class MapNodes {
     // The last member of a series is its newest run.
     const { metrics } = members.at(-1) ?? first;
     const summary = shown.part
-      ? cardOf(shown, members)
+      ? summaryOfCard(shown, members)
       : shown.id === first.id
         ? { ...first, label, labelMinor: stateOf(first) || tag, adjacency, metrics }
         : stackOf(shown, members);
@@ -380,7 +380,7 @@ function stackOf({ id, label, tag, adjacency }: MapNode, members: readonly NodeS
   };
 }
 
-function cardOf(shown: MapNode, members: readonly NodeSummary[]): NodeSummary {
+function summaryOfCard(shown: MapNode, members: readonly NodeSummary[]): NodeSummary {
   const stack = stackOf(shown, members);
   const silent = members.filter(({ stale }) => stale).length;
   const nameOf = (node: NodeSummary): string =>
@@ -424,7 +424,7 @@ function highest(members: readonly NodeSummary[]): Metric[] {
 
 /** The statistics of the edges on the map. Those of a stack are the sums of its members. */
 export function* foldStats(stats: StatsByEdge, { standIns, shown }: Folding): Steps<StatsByEdge> {
-  if (shown.size === standIns.size) return stats;
+  if (shown.size === standIns.size && [...shown.values()].every(({ part }) => part === "")) return stats;
   const found = new Map<string, EdgeStats>();
   yield* each(stats, ([key, one]) => {
     const [source = "", target = ""] = key.split("\u0000");

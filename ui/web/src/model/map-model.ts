@@ -56,6 +56,8 @@ export interface MapModel extends MapInput {
   overview: Overview;
   /** Whether a new plan would fold a map that has grown, or open the group of a new problem. */
   isPlanOutdated: boolean;
+  /** The nodes of the focus, by their ids on the map. */
+  centres: ReadonlySet<string>;
   folded: MapNodes;
   /** The nodes on the map. A stack is one node. */
   mapNodes: Nodes;
@@ -82,6 +84,7 @@ export const EMPTY_MODEL: MapModel = {
   unfolded: NO_NODES,
   overview: { plan: UNFOLDED, key: "", size: 0, urgent: new Set() },
   isPlanOutdated: false,
+  centres: new Set(),
   folded: new MapNodes(NOTHING_SHOWN),
   mapNodes: NO_NODES,
   mapGraph: NO_GRAPH,
@@ -128,7 +131,13 @@ export function* nextModel(before: MapModel, input: MapInput): Steps<MapModel> {
   if (hasNewFolding || state.edgeStats !== before.state.edgeStats)
     next.mapEdgeStats = yield* foldStats(state.edgeStats, next.folded.folding);
   if (hasNewFolding)
-    next.common = yield* commonEdges(next.mapNodes, next.mapGraph, next.folded.folding, next.mapEdgeStats);
+    next.common = yield* commonEdges(
+      next.mapNodes,
+      next.mapGraph,
+      next.folded.folding,
+      next.mapEdgeStats,
+      next.centres,
+    );
   return next;
 }
 
@@ -138,20 +147,21 @@ function keyOf({ state, round }: MapInput): string {
   return JSON.stringify([layoutOf(view), filterOf(state)?.query, options, loaded, hasProblems, round]);
 }
 
-/** Updates `overview`, `isPlanOutdated` and `folded`. */
+/** Updates `overview`, `isPlanOutdated`, `centres` and `folded`. */
 function* refold(model: MapModel): Steps {
   const { state, unfolded, graph, series, opened, room } = model;
-  const selection = select(unfolded, graph, state.view);
+  const key = keyOf(model);
+  // An empty map has no node that a new plan could move.
+  const isNew = key !== model.overview.key || model.folded.folding.shown.size === 0;
+  const selection = select(unfolded, graph, state.view, isNew ? NOTHING_SHOWN : model.folded.folding);
   const byId = (list: readonly NodeSummary[]): Nodes => new Map(list.map((node) => [node.id, node]));
   const urgent = [...(model.overlay?.additions ?? [])].flatMap(([id, { troubles }]) =>
     troubles.length > 0 ? (unfolded.get(id) ?? []) : [],
   );
   // A focus shows the order of the dependencies, which boxes would break.
-  const boxes = unfolded.has(state.view.focus) ? "none" : state.view.grouping;
-  const key = keyOf(model);
+  const boxes = state.view.focus === "" ? state.view.grouping : "none";
   yield;
 
-  const isNew = key !== model.overview.key;
   const plain = isNew ? yield* fold(byId(selection.core), graph, boxes, { series }) : null;
   const plan = plain ? planOf(selection, plain, urgent, state.view, room) : model.overview.plan;
   yield;
@@ -161,6 +171,7 @@ function* refold(model: MapModel): Steps {
   model.folded = new MapNodes(folding);
 
   const { shown, standIns } = folding;
+  model.centres = new Set(selection.centres.flatMap(({ id }) => standIns.get(id) ?? []));
   if (isNew) model.overview = { plan, key, size: shown.size, urgent: new Set(byId(urgent).keys()) };
   const isHidden = ({ id }: NodeSummary): boolean =>
     !model.overview.urgent.has(id) && !near.has(id) && !!shown.get(standIns.get(id) ?? "")?.part;

@@ -1,16 +1,16 @@
 /**
  * Decides which part of a topology the map shows, and folds its groups into cards if their names do not fit on the screen.
  *
- * A **part** names some nodes in the address: `project~shop` is one group, and `project~shop-*` are all groups whose names begin
+ * A **part** names some nodes in the address: `project~shop` is one group, and `project^shop-` are all groups whose names begin
  * so. A **card** is one node on the map that stands for a part. A **plan** says which groups are cards. It is made when the user
  * opens a map, and updates do not change it, because they must not move the nodes.
  */
 import { strings } from "../strings";
-import { workloadOf } from "./collections";
+import { rowOf, workloadOf } from "./collections";
 import { isMonitor } from "./common-edges";
-import { isOutside, REPLICA, type CardGroup, type Folding } from "./folding";
+import { isOutside, type CardGroup, type Folding } from "./folding";
 import type { Graph } from "./graph";
-import { groupOf, isOfService, type Grouping } from "./grouping";
+import { groupOf, type Grouping } from "./grouping";
 import type { NodeSummary } from "./protocol";
 import type { View } from "./url";
 
@@ -26,6 +26,9 @@ const ROOM_MAX = 150;
 /** Shares of the room that the open groups, the neighbours of a part, and the things outside the cluster may take. */
 const SHARE = { open: 0.5, near: 0.25, outside: 0.25 };
 
+/** The title of the group of the things outside the cluster. No other group has it. */
+const OUTSIDE = "";
+
 /** Groups are joined by the shortest beginning of their names that makes at least this many cards. */
 const JOINED_CARDS_MIN = 4;
 
@@ -36,31 +39,47 @@ export function roomOf(width: number, height: number): number {
 
 /** The nodes on the map, before any of them are folded. */
 export interface Selection {
+  /** The nodes of the focus. */
+  centres: NodeSummary[];
   /** The nodes that the user has asked for. */
   core: NodeSummary[];
   /** The other groups with edges to `core`, if the user has opened a group. */
   near: NodeSummary[];
 }
 
-/** A focus on a node that is gone selects all nodes. */
-export function select(nodes: Nodes, graph: Graph, { focus, inside }: View): Selection {
-  const centre = nodes.get(focus);
-  const all = centre ? dependenciesOf(centre, nodes, graph) : [...nodes.values()];
-  const [first] = inside;
-  if (first === undefined) return { core: all, near: [] };
+/** While the nodes of the focus are gone, the map keeps those of `before`. */
+export function select(nodes: Nodes, graph: Graph, { focus, inside }: View, before: Folding): Selection {
+  const centres = focus === "" ? [] : replicasOf(focus, nodes);
+  const all =
+    centres.length > 0
+      ? dependenciesOf(centres, nodes, graph)
+      : [...nodes.values()].filter(({ id }) => focus === "" || before.standIns.has(id));
+  const parts = inside.map(parse);
+  const [first] = parts;
+  if (first === undefined) return { centres, core: all, near: [] };
 
-  const core = new Set(all.filter((node) => inside.every((part) => isIn(node, part))));
+  const core = new Set(all.filter((node) => parts.every((part) => isIn(node, part))));
   const others = all.filter((node) => !core.has(node));
   const linked = new Set([...core].flatMap(({ id }) => graph.neighbours(id)));
-  const keyOf = (node: NodeSummary): string => (isOutside(node) ? node.id : titleIn(node, parse(first).by));
+  const keyOf = (node: NodeSummary): string => (isOutside(node) ? node.id : titleIn(node, first.by));
   const keys = new Set(others.filter(({ id }) => linked.has(id)).map(keyOf));
-  return { core: [...core], near: others.filter((node) => keys.has(keyOf(node))) };
+  return { centres, core: [...core], near: others.filter((node) => keys.has(keyOf(node))) };
 }
 
-/** A node with its replicas, all that they use, and all that use them, also through other nodes. */
-function dependenciesOf(centre: NodeSummary, nodes: Nodes, graph: Graph): NodeSummary[] {
-  const workload = workloadKey(centre);
-  const replicas = [...nodes.values()].filter((node) => workloadKey(node) === workload);
+/** The name of a node for `View.focus`. It includes the other replicas, and survives a redeployment. */
+export function focusOf(node: NodeSummary): string {
+  const service = rowOf(node, "compose_service") || rowOf(node, "swarm_service");
+  return workloadOf(node)?.id ?? (service === "" ? node.id : `${groupOf(node, "project")}/${service}`);
+}
+
+function replicasOf(focus: string, nodes: Nodes): NodeSummary[] {
+  const named = nodes.get(focus);
+  const name = named ? focusOf(named) : focus;
+  return [...nodes.values()].filter((node) => focusOf(node) === name);
+}
+
+/** Some nodes, all that they use, and all that use them, also through other nodes. */
+function dependenciesOf(replicas: readonly NodeSummary[], nodes: Nodes, graph: Graph): NodeSummary[] {
   const found = (["servers", "clients"] as const).flatMap((direction) => {
     const reached = new Set(replicas);
     for (const node of reached) {
@@ -71,10 +90,6 @@ function dependenciesOf(centre: NodeSummary, nodes: Nodes, graph: Graph): NodeSu
     return [...reached];
   });
   return [...new Set(found)];
-}
-
-function workloadKey(node: NodeSummary): string {
-  return workloadOf(node)?.id ?? (isOfService(node) ? node.label.replace(REPLICA, "") : node.id);
 }
 
 /** How some nodes become cards. */
@@ -104,12 +119,12 @@ export function planOf(
 ): Plan {
   const outsideOf = (nodes: readonly NodeSummary[]): { open: string[]; size: number } => {
     const { length } = nodes.filter(isOutside);
-    return length <= SHARE.outside * room ? { open: [strings.outside], size: length } : { open: [], size: 0 };
+    return length <= SHARE.outside * room ? { open: [OUTSIDE], size: length } : { open: [], size: 0 };
   };
   const nearOutside = outsideOf(near);
   const nearCut = cutOf(near, parse(inside[0] ?? "").by, nearOutside.open, SHARE.near * room);
   const left = room - nearOutside.size - cardsBy(near, nearCut).size;
-  const plan = { core: null, near: near.length > 0 ? nearCut : null };
+  const plan = { core: null, near: inside.length > 0 ? nearCut : null };
   if (plain.shown.size <= left || grouping === "none") return plan;
 
   // Containers without projects, or those of one large project, are folded by their hosts.
@@ -119,9 +134,9 @@ export function planOf(
 
   const { open, size: outside } = outsideOf(core);
   let opened = 0;
+  const groups = cardsBy(core, { by, depth: Infinity, open: [] });
   for (const title of new Set(urgent.map((node) => titleIn(node, by)))) {
-    const members = core.filter((node) => titleIn(node, by) === title);
-    const { size } = new Set(members.map(({ id }) => plain.standIns.get(id)));
+    const { size } = new Set(groups.get(title)?.map(({ id }) => plain.standIns.get(id)));
     if (size === 0 || open.includes(title) || opened + size > SHARE.open * room) continue;
     open.push(title);
     opened += size;
@@ -133,17 +148,28 @@ export function planOf(
 function cutOf(nodes: readonly NodeSummary[], by: Grouping, open: string[], max: number): Cut {
   const titles = [...new Set(nodes.map((node) => titleIn(node, by)))].filter((one) => !open.includes(one));
   if (titles.length <= Math.max(max, JOINED_CARDS_MIN)) return { by, open, depth: Infinity };
-  const count = (depth: number): number => new Set(titles.map((title) => title.slice(0, depth))).size;
-  let depth = 1;
-  // One card for all would lead to the same map again.
-  while (count(depth) < 2 || (count(depth) < JOINED_CARDS_MIN && count(depth + 1) <= max)) depth += 1;
+  const count = (depth: number): number => new Set(titles.map((title) => beginning(title, depth))).size;
+  let depth = commonBeginning(titles).length + 1;
+  while (count(depth) < JOINED_CARDS_MIN && count(depth + 1) <= max) depth += 1;
   return { by, open, depth };
+}
+
+/** The first `length` code units of a text, and one more if they end within a character. */
+function beginning(text: string, length: number): string {
+  return text.slice(0, (text.codePointAt(length - 1) ?? 0) > 0xffff ? length + 1 : length);
+}
+
+function commonBeginning(titles: readonly string[]): string {
+  const sorted = [...titles].sort();
+  const [first, last] = [[...(sorted[0] ?? "")], [...(sorted.at(-1) ?? "")]];
+  const end = first.findIndex((char, i) => char !== last[i]);
+  return first.slice(0, end < 0 ? undefined : end).join("");
 }
 
 /** The cards of a map. The ids do not depend on the members. */
 export function cardsOf({ core, near }: Selection, plan: Plan): CardGroup[] {
   const cards = (nodes: readonly NodeSummary[], cut: Cut | null, prefix: string): CardGroup[] =>
-    cut ? [...cardsBy(nodes, cut)].map(([key, members]) => cardOf(prefix + key, members, cut.by)) : [];
+    cut ? [...cardsBy(nodes, cut)].map(([key, members]) => groupCard(prefix + key, members, cut.by)) : [];
   return [...cards(core, plan.core, "card:"), ...cards(near, plan.near, "near:")];
 }
 
@@ -151,46 +177,48 @@ function cardsBy(nodes: readonly NodeSummary[], { by, depth, open }: Cut): Map<s
   const found = new Map<string, NodeSummary[]>();
   for (const node of nodes) {
     const title = titleIn(node, by);
-    const key = isOutside(node) ? title : title.slice(0, depth);
+    const key = beginning(title, depth);
     if (!open.includes(title) && !found.get(key)?.push(node)) found.set(key, [node]);
   }
   return found;
 }
 
-function cardOf(id: string, members: readonly NodeSummary[], by: Grouping): CardGroup {
-  const titles = [...new Set(members.map((node) => titleIn(node, by)))].sort();
-  const [first = "", last = ""] = [titles[0], titles.at(-1)];
-  let common = 0;
-  while (common < first.length && first[common] === last[common]) common += 1;
-  const title = titles.length === 1 ? first : `${first.slice(0, common)}*`;
-  return {
-    id,
-    members: members.map((node) => node.id),
-    label: titles.length === 1 ? title : strings.joinedGroups(title, titles.length),
-    part: partOf(by, title),
-  };
+function groupCard(id: string, members: readonly NodeSummary[], by: Grouping): CardGroup {
+  const titles = [...new Set(members.map((node) => titleIn(node, by)))];
+  const part = titles.length === 1 ? partOf(by, titles.join()) : `${by}^${commonBeginning(titles)}`;
+  const label = titles.length === 1 ? nameOf(part) : strings.joinedGroups(nameOf(part), titles.length);
+  return { id, members: members.map((node) => node.id), label, part };
 }
 
 export const partOf = (by: Grouping, title: string): string => `${by}~${title}`;
 
-export function parse(part: string): { by: Grouping; title: string } {
-  const [by = "", ...title] = part.split("~");
-  return { by, title: title.join("~") };
+export function parse(part: string): { by: Grouping; title: string; isPrefix: boolean } {
+  const [, by = "", separator, title = ""] = /^([^~^]*)([~^])(.*)$/s.exec(part) ?? [];
+  return { by, title, isPrefix: separator === "^" };
 }
 
-/** The parts of the address after the user has opened `part`. It replaces an open part of the same grouping. */
+/** The name of a part for people. */
+export function nameOf(part: string): string {
+  const { title, isPrefix } = parse(part);
+  return isPrefix ? `${title}*` : title || strings.outside;
+}
+
+/** The parts of the address after the user has opened `part`. It replaces an open part of the same grouping that does not contain it. */
 export function entered(inside: readonly string[], part: string): string[] {
-  const same = inside.findIndex((one) => parse(one).by === parse(part).by);
+  const { by, title } = parse(part);
+  const same = inside
+    .map(parse)
+    .findIndex(
+      (one, i) => one.by === by && (!one.isPrefix || !title.startsWith(one.title) || inside[i] === part),
+    );
   return [...(same < 0 ? inside : inside.slice(0, same)), part];
 }
 
 /** The title of the group of a node. */
 export function titleIn(node: NodeSummary, by: Grouping): string {
-  return isOutside(node) ? strings.outside : groupOf(node, by) || strings.ungrouped;
+  return isOutside(node) ? OUTSIDE : groupOf(node, by) || strings.ungrouped;
 }
 
-function isIn(node: NodeSummary, part: string): boolean {
-  const { by, title } = parse(part);
-  if (!title.endsWith("*")) return titleIn(node, by) === title;
-  return !isOutside(node) && titleIn(node, by).startsWith(title.slice(0, -1));
+function isIn(node: NodeSummary, { by, title, isPrefix }: ReturnType<typeof parse>): boolean {
+  return isPrefix ? titleIn(node, by).startsWith(title) : titleIn(node, by) === title;
 }

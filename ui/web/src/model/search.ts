@@ -1,5 +1,7 @@
 /** What the peer says about searches. It evaluates them itself. docs/reference/search.md describes their language. */
 import { fields, list, number, record, shownText, text, wholeNumber, withId, type Fields } from "./parse";
+import type { NodeSummary } from "./protocol";
+import { alertOf } from "./status";
 
 /** The response of `GET api/search/{t}`. */
 export interface SearchResult {
@@ -38,11 +40,18 @@ const SUGGESTIONS_MAX = 7;
 /** The ids of the matching nodes. */
 export const idsOf = (result: SearchResult): ReadonlySet<string> => new Set(result.matches.keys());
 
-/** The nodes that match. */
-export const matching = <T>(
-  nodes: ReadonlyMap<string, T>,
-  { matches }: SearchResult,
-): ReadonlyMap<string, T> => new Map([...nodes].filter(([id]) => matches.has(id)));
+/** The search for the nodes in trouble. */
+export const IN_TROUBLE = "is:trouble";
+
+/** The nodes that match. The page marks the subjects of problems itself, so the peer does not know that these are in trouble. */
+export function matching(
+  nodes: ReadonlyMap<string, NodeSummary>,
+  { query, matches }: SearchResult,
+): ReadonlyMap<string, NodeSummary> {
+  return new Map(
+    [...nodes].filter(([id, node]) => matches.has(id) || (query === IN_TROUBLE && alertOf(node))),
+  );
+}
 
 export function parseResult(raw: unknown, query: string): SearchResult {
   const f = fields<"SearchResult">(raw);

@@ -80,7 +80,7 @@ export interface View {
   unfolded: readonly string[];
   /** The groups that the user has opened, the outermost first: see `overview.ts`. Empty for all nodes. */
   inside: readonly string[];
-  /** Id of the node whose clients and dependencies are the only nodes on the map. Empty for none. */
+  /** The node or workload whose clients and dependencies are the only nodes on the map: see `focusOf`. Empty for none. */
   focus: string;
   /** The part of the map on the screen: see `scene/spot.ts`. Empty for the whole map. */
   spot: string;

@@ -8,8 +8,8 @@ export interface Focus {
   hover: string | null;
   selected: string | null;
   keyboard: string | null;
-  /** The node whose clients and dependencies the map shows. */
-  centre: string | null;
+  /** The nodes whose clients and dependencies the map shows. */
+  centres: Iterable<string>;
   /** Number of edges from the selected node up to which other nodes stand out. */
   hops: number;
   /** The nodes of a path from the selected node. If it is not empty, it stands out instead of the neighbours. */
@@ -25,7 +25,7 @@ export const NO_FOCUS: Focus = {
   hover: null,
   selected: null,
   keyboard: null,
-  centre: null,
+  centres: [],
   hops: 1,
   path: [],
   hoverEdge: null,

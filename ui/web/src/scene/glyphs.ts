@@ -96,7 +96,7 @@ export function glyphOf(shape: Shape, stack: boolean, pseudo: boolean, icon = ""
   if (mark) return mark;
   if (shape === "cloud") return OUTSIDE;
   if (pseudo) return [];
-  if (shape === "hexagon") return stack ? LAYERS : CONTAINER;
+  if (["hexagon", "heptagon", "octagon"].includes(shape)) return stack ? LAYERS : CONTAINER;
   if (shape === "square") return PROCESS;
   if (shape === "circle") return HOST;
   return [];

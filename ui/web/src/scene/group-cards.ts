@@ -1,6 +1,8 @@
 /** Draws the card of a folded group: its name, its size, and its troubles. It fills the place of a node and its label. */
 import { CARD_BOTTOM, NODE_RADIUS, type Bounds } from "../layout/geometry";
 import { formatMetricShort } from "../model/format";
+import { alertText } from "../model/status";
+import { viewStrings } from "../views/strings";
 import type { SceneNode } from "./elements";
 import type { Frame } from "./frame";
 import { fitText, labelFont, minorFont, TEXT_PX_MIN } from "./text";
@@ -70,7 +72,7 @@ function drawTexts({ ctx, palette, zoom }: Frame, item: SceneNode, bounds: Bound
     { text: node.label, font: labelFont(titleSize), colour: status.stale ? palette.muted : palette.text },
     { text: note, font: minorFont(noteSize), colour: palette.muted },
     {
-      text: status.minor === node.labelMinor ? "" : status.minor,
+      text: status.stale ? viewStrings.silentFor(status.age) : alertText(node),
       font: minorFont(noteSize),
       colour: palette[status.alert || "warn"],
     },

@@ -52,7 +52,11 @@ export function layoutLabels(frame: Frame, taken: readonly Bounds[]): Label[] {
   };
   const named = frame.labels.map((item) => linesOf(frame, item)).filter(({ names }) => names.some(place));
   for (const { seconds } of named) seconds.some(place);
-  for (const { edge, ports } of arrowsOf(frame.portEdges)) placesOfPorts(frame, edge, ports).some(place);
+  const shapes = frame.portEdges.length > 0 ? frame.nodes.map((item) => coreOf(frame, item)) : [];
+  const placeBeside = (label: Label): boolean =>
+    !shapes.some((shape) => overlap(label, shape)) && place(label);
+  for (const { edge, ports } of arrowsOf(frame.portEdges))
+    placesOfPorts(frame, edge, ports).some(placeBeside);
   return placed;
 }
 
@@ -105,6 +109,13 @@ function linesOf(
   const widths = status.minor === status.site ? [Math.max(width, SITE_WIDTH_MAX), width] : [width];
   const second = (most: number): Label => line(status.minor, minorFont(size), minorColour, name.bottom, most);
   return { names, seconds: widths.map(second) };
+}
+
+/** The part of the screen that the glyph or logo of a node covers. */
+function coreOf({ radius, onScreen }: Frame, item: SceneNode): Bounds {
+  const { x, y } = onScreen(item);
+  const half = 0.7 * radius;
+  return { left: x - half, right: x + half, top: y - half, bottom: y + half };
 }
 
 function tipOf({ curve }: SceneEdge): Point {

@@ -159,7 +159,7 @@ export class MapView {
     }
     this.viewpoint.layout = layoutId(content);
     // Nodes that appear because the user goes to another time are not new.
-    const isSameTime = same && before.pastMs === null && content.pastMs === null;
+    const isSameTime = same && before.loaded && before.pastMs === null && content.pastMs === null;
     if (!isSameTime) this.scene.forgetRecent();
     if (!same || before.folding !== content.folding) {
       const isRegrouped = same && before.loaded && before.arrangement !== content.arrangement;

@@ -97,10 +97,10 @@ function drawRings(frame: Frame): void {
       );
     ctx.stroke();
   };
-  const { found, hover, selected, keyboard, centre, path } = scene.focus;
+  const { found, hover, selected, keyboard, centres, path } = scene.focus;
   if (found && found.size <= RINGS_MAX) for (const id of found) ring(id, palette.found, 2, 4);
   ctx.globalAlpha = 0.35;
-  ring(centre, palette.accent, 5, 5);
+  for (const id of centres) ring(id, palette.accent, 5, 5);
   ring(hover, palette.accent, 4, 4);
   ring(selected, palette.accent, 5, 5);
   ctx.globalAlpha = 1;

@@ -1,6 +1,7 @@
 /** Describes the nodes of the map to the layout. */
 import { LEFT, RIGHT } from "../layout/boxes";
 import { NODE_RADIUS, type LayoutNode } from "../layout/geometry";
+import { stateOf } from "../model/collections";
 import type { Folding } from "../model/folding";
 import type { NodeSummary } from "../model/protocol";
 import { each, type Steps } from "../model/steps";
@@ -18,6 +19,9 @@ const OUTSIDE_WIDTH_MIN = 150;
 /** Minimum width of a card. It has room for a size and a trouble. */
 const CARD_WIDTH_MIN = 128;
 
+/** Width of a state such as `2 of 2 ready`, which is below the name of each pod and workload. */
+const STATE_WIDTH = 62;
+
 /** Space between a label and the labels beside it. */
 export const LABEL_SPACE = 10;
 
@@ -28,13 +32,16 @@ export function* layoutNodes(
   textWidth: (label: string) => number,
 ): Steps<LayoutNode[]> {
   const found: LayoutNode[] = [];
-  yield* each(nodes.values(), ({ id, rank, label }) => {
+  yield* each(nodes.values(), (node) => {
+    const { id, rank, label } = node;
     const { name = label, box = "", part } = shown.get(id) ?? {};
     const least = box === LEFT || box === RIGHT ? OUTSIDE_WIDTH_MIN : part ? CARD_WIDTH_MIN : WIDTH_MIN;
     // The title of a card has a larger font.
-    const text = textWidth(label) * (part ? 1.3 : 1);
+    const text = Math.max(textWidth(label) * (part ? 1.3 : 1), stateOf(node) ? STATE_WIDTH : 0);
+    // `shop-2` comes before `shop-10`.
+    const order = part ? label.replace(/\d+/g, (digits) => digits.padStart(6, "0")) : label;
     const width = Math.min(WIDTH_MAX, Math.max(least, Math.ceil(text) + LABEL_SPACE));
-    found.push({ id, sort: `${rank}\u0000${label}`, name, box, width, isCard: !!part });
+    found.push({ id, sort: `${rank}\u0000${order}`, name, box, width, isCard: !!part });
   });
   return found;
 }

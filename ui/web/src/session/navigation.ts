@@ -3,7 +3,7 @@ import type { Options } from "../net/api";
 import { isFramed, screenToken } from "../net/token";
 import type { Grouping } from "../model/grouping";
 import { withToken } from "../model/login";
-import { entered } from "../model/overview";
+import { entered, focusOf } from "../model/overview";
 import { defaultTopology } from "../model/state";
 import { DEFAULT_TABLE, type TableView } from "../model/table-view";
 import {
@@ -25,7 +25,7 @@ import {
 } from "../model/url";
 import type { Store } from "./store.svelte";
 
-/** A filter applies to the whole map, not only to the open group. */
+/** Another topology or a filter ends the focus, and leaves the open group. */
 const WHOLE_MAP = { inside: [], focus: "" };
 
 export class Navigation {
@@ -52,8 +52,7 @@ export class Navigation {
       options,
       cards: [],
       unfolded: [],
-      inside: [],
-      focus: "",
+      ...WHOLE_MAP,
       table: DEFAULT_TABLE,
     });
   }
@@ -69,7 +68,7 @@ export class Navigation {
     const [card, part] = [store.cardOf(id), store.partOfCard(id)];
     if (card && store.isChoosingPath) this.highlight({ hops: 1, pathTo: store.nodes.has(id) ? id : card.id });
     else if (part !== "") this.enter(part);
-    else if (card) this.navigate({ ...store.state.view, ...store.revealing(card.id), cards: [card] });
+    else if (card) this.open(card, true);
     store.isChoosingPath = false;
   }
 
@@ -87,18 +86,20 @@ export class Navigation {
   /** Shows only the clients and the dependencies of a node, on the map of its topology. */
   focusOn({ topologyId, id }: NodeCard): void {
     const isOther = topologyId !== this.store.state.view.topologyId;
+    const node = isOther ? undefined : this.store.nodes.get(id);
     this.openTopology(topologyId);
     const whole = { inside: [], cards: [], query: "", onlyFound: false, onlyUnused: false };
     this.navigate(
-      { ...this.store.state.view, ...whole, mode: "map", focus: id },
+      { ...this.store.state.view, ...whole, mode: "map", focus: node ? focusOf(node) : id },
       isOther ? "replace" : "push",
     );
   }
 
-  /** Opens a card on top of the others. With `alone`, the card replaces the others. */
+  /** Opens a card on top of the others. With `alone`, the card replaces the others, and the map shows its node. */
   open(card: Card, alone = false): void {
     const { view } = this.store.state;
-    this.navigate(openCard(alone ? { ...view, cards: [] } : view, card));
+    const shown = "id" in card && card.topologyId === view.topologyId ? this.store.revealing(card.id) : {};
+    this.navigate(openCard(alone ? { ...view, ...shown, cards: [] } : view, card));
   }
 
   /** Switches to the topology of `card`. Keeps this card open and closes the others. */

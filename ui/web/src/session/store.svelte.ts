@@ -60,6 +60,7 @@ export class Store {
   /** Which groups are folded. */
   readonly plan = $derived(this.model.overview.plan);
   readonly isPlanOutdated = $derived(this.model.isPlanOutdated);
+  readonly centres = $derived(this.model.centres);
   readonly commonEdges = $derived(this.model.common);
   readonly mapNodes = $derived(this.model.mapNodes);
   readonly mapGraph = $derived(this.model.mapGraph);
@@ -165,7 +166,7 @@ export class Store {
     const by = standIn ? parse(this.partOfCard(standIn)).by : grouping;
     const part = partOf(by, titleIn(node, by));
     if (standIn) return { inside: entered(inside, part) };
-    return { focus: "", inside: inside.length > 0 ? [part] : [] };
+    return { focus: "", inside: this.nodes.size > this.room ? [part] : [] };
   }
 
   /** Decides again which groups are folded. */

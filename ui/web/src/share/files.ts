@@ -11,6 +11,8 @@ import { authorization } from "../net/token";
 import type { Session } from "../session";
 import { columnsOf, elapsedSince, nodeRows } from "../table/columns";
 import { csvFile } from "../table/csv";
+import { nameOf as nameOfPart } from "../model/overview";
+import { viewStrings } from "../views/strings";
 import { fileName } from "./file-name";
 import type { Format } from "./formats";
 import { exceedsMermaid } from "./mermaid";
@@ -77,8 +79,11 @@ async function png(source: Source): Promise<Export> {
 
 function picture({ session, map, theme }: Source): Picture {
   const metric = session.metrics.find(({ id }) => id === session.shown.view.metricId);
+  const centres = [...session.centres]
+    .slice(0, 1)
+    .map((id) => viewStrings.focusedOn(session.mapNodes.get(id)?.label));
   const caption = shareStrings.caption(
-    session.title,
+    [session.title, ...centres, ...session.shown.view.inside.map(nameOfPart)].join(" / "),
     session.filterQuery,
     metric?.label ?? "",
     shownMs(session),

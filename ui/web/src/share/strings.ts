@@ -6,8 +6,8 @@ export const shareStrings = {
   copyLink: "Copy link",
   rows: {
     link: { title: "Link", hint: "Opens exactly this view" },
-    picture: { title: "Picture", hint: "The whole map" },
-    diagram: { title: "Diagram", hint: "Text for a README" },
+    picture: { title: "Picture", hint: "The map, with its folded groups" },
+    diagram: { title: "Diagram", hint: "All groups, as text for a README" },
     tables: { title: "Tables", hint: "CSV for spreadsheets" },
     data: { title: "Data", hint: "JSON for scripts" },
   },

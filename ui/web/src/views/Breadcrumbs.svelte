@@ -1,7 +1,7 @@
 <!-- Says which part of the topology the map shows, and leads back to the whole. -->
 <script lang="ts">
   import Icon from "../kit/Icon.svelte";
-  import { parse } from "../model/overview";
+  import { nameOf } from "../model/overview";
   import { keepClear } from "../scene/cards";
   import type { Viewpoint } from "../scene/viewpoint";
   import type { Session } from "../session";
@@ -10,11 +10,13 @@
   let { session, viewpoint }: { session: Session; viewpoint: Viewpoint } = $props();
 
   const { focus, inside } = $derived(session.shown.view);
-  const centre = $derived(session.nodes.get(focus)?.label);
+  const [centre = ""] = $derived(session.centres);
   const steps = $derived([
     { label: viewStrings.wholeMap, focus: "", inside: [] },
-    ...(focus === "" ? [] : [{ label: viewStrings.focusedOn(centre), focus, inside: [] }]),
-    ...inside.map((part, i) => ({ label: parse(part).title, focus, inside: inside.slice(0, i + 1) })),
+    ...(focus === ""
+      ? []
+      : [{ label: viewStrings.focusedOn(session.mapNodes.get(centre)?.label), focus, inside: [] }]),
+    ...inside.map((part, i) => ({ label: nameOf(part), focus, inside: inside.slice(0, i + 1) })),
   ]);
 </script>
 
@@ -26,6 +28,8 @@
     <span class="minor" aria-hidden="true">/</span>
   {/each}
   <b class="truncate" aria-current="location">{steps.at(-1)?.label}</b>
+  {#if session.mapNodes.size === 0 && inside.length > 0}<span class="minor">{viewStrings.emptyGroup}</span
+    >{/if}
 </div>
 
 <style>

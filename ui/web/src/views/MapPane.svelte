@@ -137,7 +137,9 @@
   const updated = $derived(isPaused ? undefined : map);
   $effect.pre(() => map?.setReducedMotion(theme.isStill));
 
-  const { options, loaded, pastMs } = $derived(session.shown);
+  const { options, pastMs } = $derived(session.shown);
+  /** The problems decide which groups are folded. */
+  const loaded = $derived(session.shown.loaded && (session.shown.hasProblems || session.plan.core === null));
   const { topologyId, grouping, inside, focus } = $derived(session.shown.view);
   const arrangement = $derived(JSON.stringify([grouping, inside, focus, session.plan]));
   // This runs before the page is updated, so that the worker computes the layout in the meantime.
@@ -178,7 +180,7 @@
       hover,
       keyboard: standIn(keyboard),
       selected,
-      centre: standIn(focus),
+      centres: session.centres,
       hops,
       path,
       hoverEdge,
@@ -192,6 +194,7 @@
 
   function select(what: MapElement | null): void {
     const isCard = what !== null && "id" in what && session.partOfCard(what.id) !== "";
+    if (isCard) hovered = null;
     const problemId = what && !isCard && problemOf(what);
     if (what === null) session.go.closeAll();
     else if (problemId && !session.isChoosingPath) session.openProblem = problemId;
@@ -244,7 +247,10 @@
   {#if updated && session.shownMetricId}
     <MapMetric {session} map={updated} {covered} />
   {/if}
-  {#if map && (focus !== "" || inside.length > 0)}<Breadcrumbs {session} viewpoint={map.viewpoint} />{/if}
+  {#if map && loaded && (focus !== "" || inside.length > 0)}<Breadcrumbs
+      {session}
+      viewpoint={map.viewpoint}
+    />{/if}
   {#if hasFocusBar}
     <FocusBar {session} {covered} />
   {/if}
@@ -276,14 +282,7 @@
   {:else if !loaded && !stale}
     <p class="loading" role="status">{strings.loading}</p>
   {/if}
-  <MapTools
-    {session}
-    {map}
-    {covered}
-    {hasFocusBar}
-    gain={session.isPlanOutdated ? Infinity : gain}
-    {outside}
-  />
+  <MapTools {session} {map} {covered} {hasFocusBar} {gain} {outside} />
 </section>
 
 <style>

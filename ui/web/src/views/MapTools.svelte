@@ -25,9 +25,11 @@
   /** Minimum improvement for which a new layout is suggested. */
   const GAIN_HINT = 1.35;
 
+  const needsTidying = $derived(gain >= GAIN_HINT || session.isPlanOutdated);
+
   // Nobody clicks the hint on a wall screen, whose layout would become worse for weeks.
   $effect(() => {
-    if (session.screen === "kiosk" && gain >= GAIN_HINT) untrack(() => map?.tidy());
+    if (session.screen === "kiosk" && needsTidying) untrack(() => map?.tidy());
   });
 
   function* nodesOnScreen(): Generator<NodeSummary> {
@@ -46,7 +48,7 @@
         ><Icon name="fit" size={13} />{viewStrings.outside(outside)}</button
       >
     {/if}
-    {#if gain >= GAIN_HINT}
+    {#if needsTidying}
       <button type="button" class="pill" onclick={() => map?.tidy()}
         ><Icon name="tidy" size={13} />{viewStrings.tidyHint}</button
       >

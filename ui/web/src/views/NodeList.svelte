@@ -35,7 +35,10 @@
       const cards = [...folding.shown.values()].filter(({ part }) => part !== "");
       cards.sort((a, b) => a.label.localeCompare(b.label));
       const nodes = listedNodes(shown, graph, found, LISTED_MAX);
-      return { ids: [...cards, ...nodes].map(({ id }) => id), more: shown.size - nodes.length };
+      return {
+        ids: [...cards.slice(0, LISTED_MAX), ...nodes].map(({ id }) => id),
+        more: shown.size - nodes.length,
+      };
     });
   });
   const { more } = $derived(listed);

@@ -56,7 +56,7 @@
     {onkeydown}
   />
   {#if session.found}
-    <SearchResult {session} found={session.found?.size ?? 0} />
+    <SearchResult {session} found={session.state.view.onlyFound ? session.nodes.size : session.found.size} />
   {:else}
     <kbd aria-hidden="true">/</kbd>
   {/if}

@@ -40,7 +40,9 @@
   );
   const found = $derived.by(() => {
     const hints: Hint[] = [];
-    for (const [id, reasons] of result?.matches ?? []) {
+    const isNamed = ([id]: [string, unknown]): number =>
+      Number(session.nodes.get(id)?.label.includes(query.trim()) ?? 0);
+    for (const [id, reasons] of [...(result?.matches ?? [])].sort((a, b) => isNamed(b) - isNamed(a))) {
       const node = session.nodes.get(id);
       if (hints.length === NODES_MAX) break;
       if (!node) continue;

@@ -1,6 +1,7 @@
 /** The texts of the components in this folder. */
 import { formatAge, plural } from "../model/format";
 import type { GROUPINGS } from "../model/grouping";
+import { IN_TROUBLE } from "../model/search";
 
 export const viewStrings = {
   subNav: "Grouping",
@@ -13,7 +14,7 @@ export const viewStrings = {
   filtersLabel: "Only",
   /** Each value is a search. */
   filters: [
-    { value: "is:trouble", label: "In trouble", title: "Show only the nodes in trouble" },
+    { value: IN_TROUBLE, label: "In trouble", title: "Show only the nodes in trouble" },
     { value: "is:stale", label: "Silent", title: "Show only the nodes of silent hosts" },
     { value: "new:10m", label: "New", title: "Show only the nodes that are new in the last 10 minutes" },
   ],
@@ -105,6 +106,7 @@ export const viewStrings = {
 
   breadcrumbs: "Part of the map",
   wholeMap: "Whole map",
+  emptyGroup: "has no nodes at this time",
   focusOn: "Focus",
   focusHint: "Show only its clients and dependencies",
   focusedOn: (name: string | undefined): string =>
