@@ -167,14 +167,31 @@ test("a focus keeps its nodes while its workload is gone, and follows its next r
   ]);
 });
 
+test("many things outside are folded before the groups, and a focus never folds its own node", () => {
+  const nodes = containers(`${projects("a", "b")} in>a/web ${times(30, (i) => `a/api>site${i}`)}`);
+  expect(mapOf(modelOf(nodes)).join()).toMatch(/^\[Outside\],api>db,api>db>\[Outside\],db,db,in>web/);
+  const ring = containers(times(12, (i) => `p${i}/db>p${(i + 1) % 12}/db`));
+  expect(mapOf(modelOf(ring, { view: { focus: "p3/db" } }))).toContain("db>[p4]");
+});
+
+test("joined groups have a word in common", () => {
+  const names = ["tax", "api", "auth", ...times(40, (i) => `team-${i}`).split(" ")];
+  expect(mapOf(modelOf(containers(projects(...names))))).toEqual([
+    "[api]",
+    "[auth]",
+    "[tax]",
+    "[team-* (40)]",
+  ]);
+});
+
 test("the filter for trouble keeps the subject of a problem", () => {
   const result = { query: IN_TROUBLE, matches: new Map(), hidden: 0, incomplete: "" };
   expect([...matching(modelOf(THREE, { broken: ["b/db"] }).nodes, result).keys()]).toEqual(["b/db"]);
 });
 
 test("the edges of a focus are drawn, however many they are", () => {
-  const nodes = containers(times(13, (i) => `a/s${i}x>a/db`));
-  expect(modelOf(nodes, { room: 20, view: { focus: "a/db" } }).common.keys.size).toBe(0);
+  const nodes = containers(times(50, (i) => `a/s${i}x>a/db`));
+  expect(modelOf(nodes, { room: 99, view: { focus: "a/db" } }).common.keys.size).toBe(0);
 });
 
 test("the first neighbour of an open group is a card, and a map that was empty is folded", () => {
@@ -194,7 +211,8 @@ test("the edges of DNS servers, monitors and other hubs are common, and those of
   const toDns = clients.map((id): [string, string] => [id, "a/dns"]);
   expect(hubsOf("a/x>a/dns a/y>a/dns a/z>a/dns a/scraper>a/dns", toDns)).toEqual(["3>a/dns>0"]);
   expect(hubsOf(clients.map((id) => `a/prometheus>${id}`).join(" "))).toEqual(["0>a/prometheus>3"]);
-  expect(hubsOf(times(12, (i) => `a/s${i}x>a/db`))).toEqual([]);
-  expect(hubsOf(times(13, (i) => `a/s${i}x>a/db`))).toEqual(["13>a/db>0"]);
+  expect(hubsOf(times(12, (i) => `a/s${i}x>a/db a/s${i}x>a/t${i}x`))).toEqual([]);
+  expect(hubsOf(times(13, (i) => `a/s${i}x>a/db a/s${i}x>a/t${i}x`))).toEqual(["13>a/db>0"]);
+  expect(hubsOf(times(13, (i) => `a/gateway>a/s${i}x`))).toEqual([]);
   expect(hubsOf(`a/web>a/logs ${times(5, (i) => `p${i}/web>a/logs`)}`)).toEqual(["5>a/logs>0"]);
 });

@@ -7,7 +7,7 @@ import { glyphOf } from "../src/scene/glyphs";
 import { weightOfStyle } from "../src/scene/edge-style";
 import { buildDrawList } from "../src/scene/draw-list";
 import { changeLayer } from "../src/scene/change-layer";
-import { MarkedEdges, middleOf } from "../src/scene/marked-edges";
+import { MarkedEdges, pointAlong } from "../src/scene/marked-edges";
 import { NO_FOCUS } from "../src/scene/focus";
 import { Scene } from "../src/scene/scene";
 import { outlineOf } from "../src/scene/shapes";
@@ -138,7 +138,7 @@ test("a missing edge goes around the node between its ends, and follows a dragge
   expect(distanceTo(directCurve(a, c), b.x, b.y, 1000)).toBeLessThan(NODE_RADIUS);
   expect(distanceTo(curve(), b.x, b.y, 1000)).toBeGreaterThan(NODE_RADIUS);
   scene.drag(c, { x: -500, y: 0 });
-  expect(middleOf(curve()).x).toBeCloseTo(-250, -1);
+  expect(pointAlong(curve(), 0.5).x).toBeCloseTo(-250, -1);
 });
 
 test("a node that is gone is pale until the marks are removed", () => {

@@ -11,8 +11,11 @@ import type { Graph, Neighbours } from "./graph";
 import type { NodeSummary } from "./protocol";
 import { each, type Steps } from "./steps";
 
-/** A node is a hub if it has more clients than this, or more servers. */
+/** A node is a hub if it has more clients than this, or more servers, unless these are most of the edges on the map. */
 const NEIGHBOURS_MAX = 12;
+
+/** More lines than this cannot be followed in any case, also at a card. */
+const LINES_MAX = 40;
 
 /** It is also a hub if its clients, or its servers, are in more other groups than this. */
 const GROUPS_MAX = 4;
@@ -62,11 +65,12 @@ export function* commonEdges(
       return part || (box === FREE && isOutside(node)) ? other : box;
     };
     const common = (all: readonly string[], routine: readonly string[]): readonly string[] => {
-      if (all.length <= ROUTINE_MAX) return [];
+      if (all.length > LINES_MAX) return all;
+      if (all.length <= ROUTINE_MAX || shown.get(id)?.part) return [];
       const foreign = all.filter((other) => groupOf(other) !== groupOf(id));
-      if (all.length > NEIGHBOURS_MAX) return all;
+      if (all.length > NEIGHBOURS_MAX && 2 * all.length <= graph.edgeCount) return all;
       if (routine.length > ROUTINE_MAX) return routine;
-      return new Set(foreign.map(groupOf)).size > GROUPS_MAX && !shown.get(id)?.part ? foreign : [];
+      return new Set(foreign.map(groupOf)).size > GROUPS_MAX ? foreign : [];
     };
     const isOther = (other: string): boolean => !centres.has(other);
     const [clients, servers] = [graph.of(id).clients.filter(isOther), graph.of(id).servers.filter(isOther)];

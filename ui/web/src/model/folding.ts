@@ -187,7 +187,7 @@ interface Kind {
   box: string;
   /** The node's name without the name of its box and without the number of the replica. For a pod, the name of its workload. */
   stem: string;
-  /** Unique for each combination of box, image, stem and Kubernetes workload. */
+  /** Unique for each combination of box, image, stem, and Kubernetes workload or project. */
   key: string;
 }
 
@@ -198,7 +198,7 @@ function kindOf(node: NodeSummary, graph: Graph, grouping: Grouping, isGrouped: 
   const workload = workloadOf(node);
   const isPod = workload !== undefined && stateOf(node) !== "";
   const stem = isPod ? workload.label : withoutBox(node.label, titleOf(box)).replace(REPLICA, "");
-  return { box, stem, key: [box, node.rank, stem].concat(workload?.id ?? []).join(SEPARATOR) };
+  return { box, stem, key: [box, node.rank, stem, workload?.id ?? groupOf(node, "project")].join(SEPARATOR) };
 }
 
 /** The number of a replica at the end of a name: `worker-2`, or `worker.2.x3k…` in a Swarm. */

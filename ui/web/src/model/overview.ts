@@ -29,7 +29,7 @@ const SHARE = { open: 0.5, near: 0.25, outside: 0.25 };
 /** The title of the group of the things outside the cluster. No other group has it. */
 const OUTSIDE = "";
 
-/** Groups are joined by the shortest beginning of their names that makes at least this many cards. */
+/** Joined groups are split until there are this many cards. Fewer groups than this share no card if there is room. */
 const JOINED_CARDS_MIN = 4;
 
 /** The number of nodes whose names are readable on a map of this size in pixels. */
@@ -95,8 +95,8 @@ function dependenciesOf(replicas: readonly NodeSummary[], nodes: Nodes, graph: G
 /** How some nodes become cards. */
 interface Cut {
   by: Grouping;
-  /** Groups whose titles have the same first characters share a card. This is their number. */
-  depth: number;
+  /** The groups whose titles begin with one of these texts share a card. */
+  prefixes: string[];
   /** Titles of the groups that are no cards. */
   open: string[];
 }
@@ -128,13 +128,19 @@ export function planOf(
   if (plain.shown.size <= left || grouping === "none") return plan;
 
   // Containers without projects, or those of one large project, are folded by their hosts.
-  const inner = core.filter((node) => !node.pseudo);
-  const by = [grouping, "host"].find((one) => new Set(inner.map((node) => titleIn(node, one))).size > 1);
+  const inner = core.filter((node) => !isOutside(node));
+  const titlesBy = (one: Grouping): string[] => [...new Set(inner.map((node) => titleIn(node, one)))];
+  const hasGroups = (one: Grouping): boolean =>
+    new Set(inner.flatMap((node) => (node.pseudo ? [] : titleIn(node, one)))).size > 1;
+  const by = [grouping, "host"].find(hasGroups);
+  const { open, size: outside } = outsideOf(core);
+  const fitsWithoutOutside = plain.shown.size - (core.length - inner.length) < left;
+  if (open.length === 0 && inner.length > 0 && (by === undefined || fitsWithoutOutside))
+    return { ...plan, core: { by: grouping, open: titlesBy(grouping), prefixes: [] } };
   if (by === undefined) return plan;
 
-  const { open, size: outside } = outsideOf(core);
   let opened = 0;
-  const groups = cardsBy(core, { by, depth: Infinity, open: [] });
+  const groups = groupBy(core, (node) => titleIn(node, by));
   for (const title of new Set(urgent.map((node) => titleIn(node, by)))) {
     const { size } = new Set(groups.get(title)?.map(({ id }) => plain.standIns.get(id)));
     if (size === 0 || open.includes(title) || opened + size > SHARE.open * room) continue;
@@ -146,12 +152,31 @@ export function planOf(
 
 /** Gives each group its own card if there are at most `max`. Otherwise groups with similar names share one. */
 function cutOf(nodes: readonly NodeSummary[], by: Grouping, open: string[], max: number): Cut {
-  const titles = [...new Set(nodes.map((node) => titleIn(node, by)))].filter((one) => !open.includes(one));
-  if (titles.length <= Math.max(max, JOINED_CARDS_MIN)) return { by, open, depth: Infinity };
-  const count = (depth: number): number => new Set(titles.map((title) => beginning(title, depth))).size;
-  let depth = commonBeginning(titles).length + 1;
-  while (count(depth) < JOINED_CARDS_MIN && count(depth + 1) <= max) depth += 1;
-  return { by, open, depth };
+  const titles = [...cardsBy(nodes, { by, open, prefixes: [] }).keys()];
+  if (titles.length <= Math.max(max, JOINED_CARDS_MIN)) return { by, open, prefixes: [] };
+  const prefixes: string[] = [];
+  const queue = [titles];
+  let count = 1;
+  for (const joined of queue) {
+    if (joined.length === 1) continue;
+    const prefix = commonBeginning(joined);
+    const parts = [...groupBy(joined, (title) => beginning(title, prefix.length + 1)).values()];
+    const isWord =
+      /[^\p{L}\p{N}]$/u.test(prefix) || !joined.some((one) => /^\p{L}/u.test(one.slice(prefix.length)));
+    const isBetter = !isWord || Math.min(count, joined.length) < JOINED_CARDS_MIN;
+    // One card for all would lead to the same map again.
+    if (count === 1 || (isBetter && count - 1 + parts.length <= max)) {
+      queue.push(...parts);
+      count += parts.length - 1;
+    } else prefixes.push(prefix);
+  }
+  return { by, open, prefixes };
+}
+
+function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, T[]> {
+  const groups = new Map<string, T[]>();
+  for (const item of items) if (!groups.get(keyOf(item))?.push(item)) groups.set(keyOf(item), [item]);
+  return groups;
 }
 
 /** The first `length` code units of a text, and one more if they end within a character. */
@@ -167,20 +192,30 @@ function commonBeginning(titles: readonly string[]): string {
 }
 
 /** The cards of a map. The ids do not depend on the members. */
-export function cardsOf({ core, near }: Selection, plan: Plan): CardGroup[] {
+export function cardsOf({ centres, core, near }: Selection, plan: Plan): CardGroup[] {
   const cards = (nodes: readonly NodeSummary[], cut: Cut | null, prefix: string): CardGroup[] =>
     cut ? [...cardsBy(nodes, cut)].map(([key, members]) => groupCard(prefix + key, members, cut.by)) : [];
-  return [...cards(core, plan.core, "card:"), ...cards(near, plan.near, "near:")];
+  const inFocus = new Set(centres);
+  return [
+    ...cards(
+      core.filter((node) => !inFocus.has(node)),
+      plan.core,
+      "card:",
+    ),
+    ...cards(near, plan.near, "near:"),
+  ];
 }
 
-function cardsBy(nodes: readonly NodeSummary[], { by, depth, open }: Cut): Map<string, NodeSummary[]> {
-  const found = new Map<string, NodeSummary[]>();
-  for (const node of nodes) {
+/** The clients outside the cluster are never folded, because the requests begin there. */
+function cardsBy(nodes: readonly NodeSummary[], { by, prefixes, open }: Cut): Map<string, NodeSummary[]> {
+  const opened = new Set(open);
+  const folded = nodes.filter(
+    (node) => !opened.has(titleIn(node, by)) && !(isOutside(node) && node.adjacency.length > 0),
+  );
+  return groupBy(folded, (node) => {
     const title = titleIn(node, by);
-    const key = beginning(title, depth);
-    if (!open.includes(title) && !found.get(key)?.push(node)) found.set(key, [node]);
-  }
-  return found;
+    return prefixes.find((prefix) => title.startsWith(prefix)) ?? title;
+  });
 }
 
 function groupCard(id: string, members: readonly NodeSummary[], by: Grouping): CardGroup {

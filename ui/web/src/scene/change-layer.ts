@@ -2,12 +2,12 @@
  * Draws what is new, gone, changed or missing. Each mark has its own colour, shape and symbol, so that colour-blind people can
  * distinguish them. The page loads this file when it has the first marks.
  */
-import { edgeKey, type Point } from "../layout/geometry";
+import { edgeKey, overlap, type Bounds, type Point } from "../layout/geometry";
 import type { ChangeMark, ChangeMarks } from "../model/change-marks";
 import type { SceneNode } from "./elements";
 import type { ChangeLayer, Frame } from "./frame";
 import { drawCurves } from "./lines";
-import { MarkedEdges, middleOf, type MarkedEdge } from "./marked-edges";
+import { MarkedEdges, pointAlong, type MarkedEdge } from "./marked-edges";
 import type { Palette } from "./palette";
 import { trace } from "./shapes";
 import { labelFont, textWidth } from "./text";
@@ -23,6 +23,9 @@ const REASON_PX = 11;
 
 /** If the radius of nodes is smaller, in pixels, a reason would hide its edge and the labels near it. */
 const REASON_RADIUS = 16;
+
+/** The places of a reason or a symbol, as shares of the length of its edge. The first free one is taken. */
+const SHARES = [0.5, 0.65, 0.35, 0.8, 0.2];
 
 /** Opacity of the marked edges outside the focus. */
 const PALE_ALPHA = 0.3;
@@ -40,8 +43,11 @@ export function changeLayer(marks: ChangeMarks): ChangeLayer {
   const edges = new MarkedEdges(marks.edges);
   return {
     ...marks,
-    drawEdges: (frame) => drawEdges(frame, visibleEdges(frame, edges), marks),
-    drawNodes: (frame) => drawNodes(frame, marks),
+    drawEdges: (frame) => drawEdges(frame, visibleEdges(frame, edges)),
+    drawSymbols: (frame, texts) => {
+      drawEdgeSymbols(frame, visibleEdges(frame, edges), marks, texts);
+      drawNodes(frame, marks);
+    },
   };
 }
 
@@ -59,15 +65,17 @@ function isVisible({ ctx, ratio, radius, onScreen }: Frame, topLeft: Point, bott
   return Math.min(high.x, high.y, width - low.x, height - low.y) > -margin;
 }
 
-function drawEdges(frame: Frame, edges: readonly MarkedEdge[], { reasons }: ChangeMarks): void {
+/** A missing edge leads to no neighbour, so one end in the focus is enough. */
+function isPale({ scene }: Frame, { from, to }: MarkedEdge): boolean {
+  const { nodes } = scene.emphasis;
+  return nodes.size > 0 && !nodes.has(from.id) && !nodes.has(to.id);
+}
+
+function drawEdges(frame: Frame, edges: readonly MarkedEdge[]): void {
   const isDetailed = edges.length <= DETAILED_MAX;
-  const { nodes: inFocus } = frame.scene.emphasis;
-  // A missing edge leads to no neighbour, so one end in the focus is enough.
-  const isPale = ({ from, to }: MarkedEdge): boolean =>
-    inFocus.size > 0 && !inFocus.has(from.id) && !inFocus.has(to.id);
   for (const mark of MARKS) {
     for (const pale of [true, false]) {
-      const same = edges.filter((edge) => edge.mark === mark && isPale(edge) === pale);
+      const same = edges.filter((edge) => edge.mark === mark && isPale(frame, edge) === pale);
       const { alpha, width, dashes } = LINES[mark];
       drawCurves(frame, same, {
         colour: colourOf(mark, frame.palette),
@@ -78,37 +86,63 @@ function drawEdges(frame: Frame, edges: readonly MarkedEdge[], { reasons }: Chan
       });
     }
   }
-  if (!isDetailed || frame.isSparse) return;
-  const taken: Point[] = [];
-  for (const edge of edges.filter((one) => !isPale(one))) {
-    const middle = middleOf(edge.curve);
-    const reason = reasons?.get(edgeKey(edge.from.id, edge.to.id));
-    if (reason === undefined || !drawReason(frame, reason, middle, taken))
-      drawSymbol(frame, edge.mark, frame.onScreen(middle), 0.85 * SYMBOL_PX);
+}
+
+/** Marks each edge with the reason of its failure, or else with a symbol. Both avoid `texts`. */
+function drawEdgeSymbols(
+  frame: Frame,
+  edges: readonly MarkedEdge[],
+  { reasons }: ChangeMarks,
+  texts: readonly Bounds[],
+): void {
+  if (edges.length > DETAILED_MAX || frame.isSparse) return;
+  const { ctx, scene, zoom, radius } = frame;
+  const taken = [...texts];
+  const place = ({ curve }: MarkedEdge, width: number, height: number): Bounds | undefined => {
+    for (const share of SHARES) {
+      const point = pointAlong(curve, share);
+      const { x, y } = frame.onScreen(point);
+      const bounds = {
+        left: x - width / 2,
+        right: x + width / 2,
+        top: y - height / 2,
+        bottom: y + height / 2,
+      };
+      const hitsNode = [-0.5, 0.5].some((side) =>
+        scene.hit({ ...point, x: point.x + (side * width) / zoom }, 0),
+      );
+      if (hitsNode || taken.some((other) => overlap(bounds, other))) continue;
+      taken.push(bounds);
+      return bounds;
+    }
+    return undefined;
+  };
+  for (const edge of edges.filter((one) => !isPale(frame, one))) {
+    const reason = radius < REASON_RADIUS ? undefined : reasons?.get(edgeKey(edge.from.id, edge.to.id));
+    const ofReason =
+      reason && place(edge, textWidth(ctx, labelFont(REASON_PX), reason) + REASON_PX, REASON_PX + 4);
+    const ofSymbol = !ofReason && place(edge, 2 * SYMBOL_PX, 2 * SYMBOL_PX);
+    if (ofReason) drawReason(frame, reason, ofReason);
+    if (ofSymbol)
+      drawSymbol(
+        frame,
+        edge.mark,
+        { x: ofSymbol.left + SYMBOL_PX, y: ofSymbol.top + SYMBOL_PX },
+        0.85 * SYMBOL_PX,
+      );
   }
 }
 
-/** Writes why an edge fails, if there is room beside the nodes and the reasons in `taken`. Returns whether the edge needs no symbol. */
-function drawReason(frame: Frame, reason: string, middle: Point, taken: Point[]): boolean {
-  const { ctx, palette, radius, scene, zoom } = frame;
-  if (radius < REASON_RADIUS) return false;
-  const { x, y } = frame.onScreen(middle);
-  const font = labelFont(REASON_PX);
-  const [width, height] = [textWidth(ctx, font, reason) + REASON_PX, REASON_PX + 4];
-  if (taken.some((other) => Math.abs(other.x - x) < width && Math.abs(other.y - y) < height)) return true;
-  if ([-0.5, 0.5].some((side) => scene.hit({ ...middle, x: middle.x + (side * width) / zoom }, 0)))
-    return false;
-  taken.push({ x, y });
+function drawReason({ ctx, palette }: Frame, reason: string, { left, top, right, bottom }: Bounds): void {
   ctx.beginPath();
-  ctx.roundRect(x - width / 2, y - height / 2, width, height, height / 2);
+  ctx.roundRect(left, top, right - left, bottom - top, (bottom - top) / 2);
   ctx.fillStyle = palette.danger;
   ctx.fill();
-  ctx.font = font;
+  ctx.font = labelFont(REASON_PX);
   ctx.textAlign = "center";
   ctx.textBaseline = "middle";
   ctx.fillStyle = palette.surface;
-  ctx.fillText(reason, x, y);
-  return true;
+  ctx.fillText(reason, (left + right) / 2, (top + bottom) / 2);
 }
 
 function drawNodes(frame: Frame, marks: ChangeMarks): void {
@@ -119,8 +153,8 @@ function drawNodes(frame: Frame, marks: ChangeMarks): void {
   });
   for (const { item, mark } of visible) {
     const at = frame.onScreen(item);
-    const isPale = scene.emphasis.nodes.size > 0 && !scene.emphasis.nodes.has(item.id);
-    ctx.globalAlpha = item.presence * (isPale ? PALE_ALPHA : 1);
+    const isOutside = scene.emphasis.nodes.size > 0 && !scene.emphasis.nodes.has(item.id);
+    ctx.globalAlpha = item.presence * (isOutside ? PALE_ALPHA : 1);
     if (visible.length > DETAILED_MAX) {
       ctx.fillStyle = colourOf(mark, palette);
       ctx.fillRect(Math.round(at.x - 0.8 * radius) - 2, Math.round(at.y - 0.8 * radius) - 2, 5, 5);

@@ -57,7 +57,8 @@ export interface Frame extends DrawList {
 /** The marks of changes on the map, and the functions that draw them. These are loaded later: see `change-layer.ts`. */
 export interface ChangeLayer extends ChangeMarks {
   drawEdges(frame: Frame): void;
-  drawNodes(frame: Frame): void;
+  /** `texts` are the parts of the screen that the symbols of edges must not cover. */
+  drawSymbols(frame: Frame, texts: readonly Bounds[]): void;
 }
 
 /** A layer with networks or volumes. It is loaded later: see `layers/overlay.ts`. */

@@ -87,14 +87,14 @@ function bent(curve: Float64Array, distance: number): Float64Array {
   return Float64Array.of(x0, y0, x1 + dx, y1 + dy, x2 + dx, y2 + dy, x3, y3);
 }
 
-/** The point at half the length of a curve. */
-export function middleOf(curve: Float64Array): Point {
+/** The point at a share of the length of a curve. */
+export function pointAlong(curve: Float64Array, share: number): Point {
   const points = sample(curve, 8);
   const steps = points.slice(1).map((to, i) => {
     const from = points[i] ?? to;
     return { from, to, length: Math.hypot(to.x - from.x, to.y - from.y) };
   });
-  let rest = steps.reduce((sum, { length }) => sum + length, 0) / 2;
+  let rest = steps.reduce((sum, { length }) => sum + length, 0) * share;
   for (const { from, to, length } of steps) {
     if (rest < length)
       return { x: from.x + ((to.x - from.x) * rest) / length, y: from.y + ((to.y - from.y) * rest) / length };

@@ -27,9 +27,10 @@ export function paint(frame: Frame, sprites: Sprites): void {
   const cards = drawCards(frame);
   drawRings(frame);
   const taken = drawTitles(frame).concat(cards, frame.scene.overlay?.drawNodes(frame) ?? []);
-  drawLabels(frame, layoutLabels(frame, taken));
+  const labels = layoutLabels(frame, taken);
+  drawLabels(frame, labels);
   drawMarks(frame);
-  frame.scene.changes?.drawNodes(frame);
+  frame.scene.changes?.drawSymbols(frame, [...taken, ...labels]);
 }
 
 /** Draws nodes as small squares. They are grouped by colour, because changing the colour of a canvas is slow. */

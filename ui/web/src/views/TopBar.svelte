@@ -186,6 +186,8 @@
   @media (width < 1200px) {
     header :global(.wide-only) {
       position: absolute;
+      inline-size: 1px;
+      overflow: hidden;
       clip-path: inset(50%);
     }
   }
