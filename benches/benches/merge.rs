@@ -34,7 +34,7 @@ fn keys(c: &mut Criterion) {
         let mut replica = Replica::new(origins::reader(), origins::limits());
         let mut plain: Vec<_> = (0..origins).map(PlainKeyOrigin::new).collect();
         for origin in &mut plain {
-            replica.apply(&origin.write(KEYS)).expect("the first interval of an origin");
+            replica.try_apply(&origin.write(KEYS)).expect("the first interval of an origin");
         }
         let mut turn = (0..plain.len()).cycle();
         for keys in [1, 10, 1000] {
@@ -43,7 +43,7 @@ fn keys(c: &mut Criterion) {
                 b.iter_batched_ref(
                     || turn.next().map(|turn| plain[turn].write(keys)).expect("at least one origin"),
                     |interval| {
-                        let applied = replica.apply(interval).expect("in order");
+                        let applied = replica.try_apply(interval).expect("in order");
                         assert!(matches!(applied, ApplyOutcome::Changed(changes) if changes.len() == keys as usize));
                     },
                     BatchSize::NumIterations(if keys < 1000 { 2000 } else { 100 }),
@@ -65,11 +65,11 @@ fn hosts(c: &mut Criterion) {
             let (mut replica, mut writer, origin) = origins::cluster(hosts);
             let peer = origin.peer.clone();
             let mut churn = ChangingHost::new(origin);
-            replica.apply(&churn.first).expect("in order");
+            replica.try_apply(&churn.first).expect("in order");
             b.iter_batched_ref(
                 || churn.next(),
                 |interval| {
-                    let Ok(ApplyOutcome::Changed(changes)) = replica.apply(interval) else { panic!("in order") };
+                    let Ok(ApplyOutcome::Changed(changes)) = replica.try_apply(interval) else { panic!("in order") };
                     writer.apply(&peer, changes.iter().map(origins::decode));
                     writer.cluster()
                 },
@@ -107,9 +107,9 @@ fn signed(c: &mut Criterion) {
     let mut group = c.benchmark_group("merge/signed");
     let mut replica = Replica::new(origins::reader(), origins::limits());
     let origin = HostOrigin::new(3, HOSTS);
-    replica.apply(&origin.snapshot()).expect("the first interval of an origin");
+    replica.try_apply(&origin.snapshot()).expect("the first interval of an origin");
     let mut churn = ChangingHost::new(origin);
-    replica.apply(&churn.first).expect("in order");
+    replica.try_apply(&churn.first).expect("in order");
     let mut churn = || (churn.next(), churn.origin.state_hash());
     let (interval, state) = churn();
     replica.apply_signed(&interval, &state).expect("in order");
@@ -249,7 +249,7 @@ fn cold(c: &mut Criterion) {
 fn snapshot(c: &mut Criterion) {
     let mut origin = HostOrigin::new(3, HOSTS);
     let mut replica = Replica::new(origins::reader(), origins::limits());
-    replica.apply(&origin.snapshot()).expect("the first interval of an origin");
+    replica.try_apply(&origin.snapshot()).expect("the first interval of an origin");
     origin.publish(origin.host.churn(0));
     let snapshot = origin.snapshot();
     let mut group = c.benchmark_group("merge");
@@ -257,7 +257,7 @@ fn snapshot(c: &mut Criterion) {
     group.bench_function("snapshot", |b| {
         b.iter_batched_ref(
             || replica.clone(),
-            |replica| assert_eq!(replica.apply(&snapshot), Ok(ApplyOutcome::Replaced)),
+            |replica| assert_eq!(replica.try_apply(&snapshot), Ok(ApplyOutcome::Replaced)),
             BatchSize::LargeInput,
         );
     });
@@ -272,7 +272,7 @@ fn digest(c: &mut Criterion) {
     for number in 0..ORIGINS {
         let mut origin = PlainKeyOrigin::new(number);
         let interval = origin.write(10);
-        replica.apply(&interval).expect("the first interval of an origin");
+        replica.try_apply(&interval).expect("the first interval of an origin");
         let ahead = u64::from(number % 100 == 0);
         theirs.push((interval.origin(), Version(interval.span().until.0 + ahead)));
     }

@@ -177,7 +177,7 @@ pub fn decode(change: &EntryChange) -> FactChange {
 /// If the interval does not follow the replica's state.
 pub fn apply(replica: &mut Replica, interval: &Interval) -> Vec<EntryChange> {
     let differences = replica.differences(interval);
-    match replica.apply(interval) {
+    match replica.try_apply(interval) {
         Ok(ApplyOutcome::Changed(changes)) => changes.to_vec(),
         Ok(ApplyOutcome::Replaced) => differences.unwrap_or_else(|| interval.changes().to_vec()),
         other => panic!("the interval is in order, but the result is {other:?}"),
@@ -194,7 +194,7 @@ pub fn cluster(hosts: u32) -> (Replica, ClusterWriter, HostOrigin) {
     let mut writer = ClusterWriter::default();
     for number in 0..hosts {
         let origin = HostOrigin::new(number, hosts);
-        replica.apply(&origin.snapshot()).expect("the first interval of an origin");
+        replica.try_apply(&origin.snapshot()).expect("the first interval of an origin");
         writer.apply(&origin.peer, origin.host.changes());
     }
     let _ = writer.cluster();

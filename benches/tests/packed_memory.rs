@@ -53,8 +53,8 @@ fn the_memory_of_removed_facts_is_freed() {
     let keys = origin.host.facts().into_iter().map(|fact| fact.key()).filter(|key| *key != FactKey::Host);
     let removals = origin.publish(keys.map(FactChange::Remove).collect());
     let mut replica = Replica::packed(reader(), ReplicaLimits::default());
-    replica.apply(&snapshot).expect("the first interval");
-    replica.apply(&removals).expect("the next interval");
+    replica.try_apply(&snapshot).expect("the first interval");
+    replica.try_apply(&removals).expect("the next interval");
     replica.collect(removals.origin().peer, removals.span().until);
     let bytes = bytes_freed_by(|| assert!(replica.forget(snapshot.origin().peer)));
     assert!(bytes < 1000, "{bytes} bytes");
@@ -91,7 +91,7 @@ fn assert_highest_bytes(intervals: &[Interval], bytes_max: isize) {
     let mut replica = Replica::packed(reader(), ReplicaLimits::default());
     let (mut highest, mut collect_next) = (0, Version::ZERO);
     for (step, interval) in intervals.iter().enumerate() {
-        replica.apply(interval).expect("the intervals are in order");
+        replica.try_apply(interval).expect("the intervals are in order");
         if step % STEPS_PER_COLLECTION == 0 {
             replica.collect(peer, std::mem::replace(&mut collect_next, interval.span().until));
         }

@@ -175,7 +175,7 @@ fn nothing() -> ResumePosition {
 fn push(handle: OriginHandle, origin: OriginId, span: VersionRange, changes: &[EntryChange]) -> Message {
     let mut replica = Replica::new(ME, ReplicaLimits::default());
     let interval = Interval::new(origin, span, changes.to_vec()).expect("the changes are in order");
-    replica.apply(&interval).expect("a snapshot leaves no gap");
+    replica.try_apply(&interval).expect("a snapshot leaves no gap");
     let state = replica.origin(origin.peer).expect("the origin was just applied").state_hash();
     let head = SignedStateHash { version: span.complete_at, state, signature: [0; SIGNATURE_BYTES] };
     Message::Push { handle, head, span, payload: encode_payload(changes) }

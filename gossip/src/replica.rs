@@ -1,5 +1,6 @@
 //! The replica: the state of all origins that a peer holds.
 
+mod crdt;
 pub(crate) mod packed_origin;
 pub(crate) mod partial_interval;
 pub(crate) mod stored_origin;
@@ -19,6 +20,9 @@ use crate::{EntryChange, EntryKey, Interval, OriginId, OriginState, PeerId, Stat
 /// This is a join-semilattice: of two states of a peer, the one with the higher epoch wins. If the epochs are equal, the one
 /// with the higher version wins. So intervals may arrive in any order, late, twice or never. [`ReplicaLimits`] limits the
 /// size of the replica.
+///
+/// The replica implements [`crdts::CmRDT`] and [`crdts::CvRDT`]. These traits, [`Replica::try_apply`] and
+/// [`Replica::apply_signed`] share one join. The two methods also check the sender and the limits, and return the changes.
 #[derive(Debug, Clone)]
 pub struct Replica {
     local: PeerId,
@@ -108,6 +112,18 @@ pub enum ReplicaResponse {
     /// The changes that the requester lacks, or the first part of them. The interval is a snapshot if the requester holds
     /// nothing of the peer's newest run, or if tombstones that the requester needs were dropped.
     Interval(Interval),
+}
+
+/// The way from the held state of an origin to the end of an interval.
+enum JoinStep<'a> {
+    /// The replica holds this state or a newer one.
+    Keep,
+    /// Write these changes of the interval, which follow the held version.
+    Append(&'a [EntryChange]),
+    /// Write these differences between the held state and a newer snapshot of the same run.
+    Patch(Vec<EntryChange>),
+    /// Replace the held state with the snapshot.
+    Replace,
 }
 
 impl Replica {
@@ -201,14 +217,14 @@ impl Replica {
     ///
     /// # Errors
     /// [`ApplyError`]; the replica is unchanged.
-    pub fn apply<'a>(&mut self, interval: &'a Interval) -> Result<ApplyOutcome<'a>, ApplyError> {
+    pub fn try_apply<'a>(&mut self, interval: &'a Interval) -> Result<ApplyOutcome<'a>, ApplyError> {
         if interval.origin().peer == self.local {
             return Err(ApplyError::LocalPeer(interval.origin()));
         }
         self.join(interval, None, self.limits)
     }
 
-    /// Like [`Replica::apply`], but refuses an interval that does not lead to `state`. If the origin has signed `state`
+    /// Like [`Replica::try_apply`], but refuses an interval that does not lead to `state`. If the origin has signed `state`
     /// (see [`SignedStateHash`](crate::wire::signing::SignedStateHash)), relays cannot change the interval unnoticed.
     ///
     /// A newer snapshot replaces the held state even if the two states have different values for the same key and version.
@@ -238,7 +254,7 @@ impl Replica {
         self.join(interval, Some(state), ReplicaLimits { bytes_max, ..self.limits })
     }
 
-    /// Like [`Replica::apply`], for an interval that the local peer published.
+    /// Like [`Replica::try_apply`], for an interval that the local peer published.
     ///
     /// # Errors
     /// [`ApplyError`]; the replica is unchanged.
@@ -256,13 +272,25 @@ impl Replica {
         signed: Option<&StateHash>,
         limits: ReplicaLimits,
     ) -> Result<ApplyOutcome<'a>, ApplyError> {
+        match self.step_to(interval, signed.is_some())? {
+            JoinStep::Keep => Ok(ApplyOutcome::Known),
+            JoinStep::Append(changes) => {
+                self.write(interval, changes, signed, limits).map(|()| ApplyOutcome::Changed(changes))
+            }
+            JoinStep::Patch(writes) => self.write(interval, &writes, signed, limits).map(|()| ApplyOutcome::Replaced),
+            JoinStep::Replace => self.replace(interval, signed, limits),
+        }
+    }
+
+    /// Compares an interval with the held state of its peer.
+    fn step_to<'a>(&self, interval: &'a Interval, is_signed: bool) -> Result<JoinStep<'a>, ApplyError> {
         let (origin, span) = (interval.origin(), interval.span());
         if !span.is_whole() {
             let (until, complete_at) = (span.until, span.complete_at);
             return Err(ApplyError::Incomplete { origin, until, complete_at });
         }
         match self.origins.get(&origin.peer) {
-            Some(held) if held.id().epoch > origin.epoch => Ok(ApplyOutcome::Known),
+            Some(held) if held.id().epoch > origin.epoch => Ok(JoinStep::Keep),
             Some(held) if held.id().epoch == origin.epoch => {
                 let is_newer = span.until > held.version();
                 // A newer snapshot mostly repeats the held entries. Then only the differences are hashed and written.
@@ -270,24 +298,22 @@ impl Replica {
                     && interval.is_snapshot()
                     && let Some(writes) = held.writes_towards(interval)
                 {
-                    self.write(interval, &writes, signed, limits)?;
-                    return Ok(ApplyOutcome::Replaced);
+                    return Ok(JoinStep::Patch(writes));
                 }
-                if !(signed.is_some() && interval.is_snapshot()) {
+                if !(is_signed && interval.is_snapshot()) {
                     agrees(held, interval)?;
                 }
                 if !is_newer {
-                    Ok(ApplyOutcome::Known)
+                    Ok(JoinStep::Keep)
                 } else if interval.is_snapshot() {
-                    self.replace(interval, signed, limits)
+                    Ok(JoinStep::Replace)
                 } else if span.since <= held.version() {
-                    let changes = interval.changes_after(held.version());
-                    self.write(interval, changes, signed, limits).map(|()| ApplyOutcome::Changed(changes))
+                    Ok(JoinStep::Append(interval.changes_after(held.version())))
                 } else {
                     Err(ApplyError::Gap { from: self.position(origin.peer), since: span.since })
                 }
             }
-            _ if interval.is_snapshot() => self.replace(interval, signed, limits),
+            _ if interval.is_snapshot() => Ok(JoinStep::Replace),
             _ => Err(ApplyError::Gap { from: self.position(origin.peer), since: span.since }),
         }
     }

@@ -73,7 +73,7 @@ proptest! {
                 Step::Receive { start, writes, is_signed_correctly } => {
                     let interval = interval(&plain, start, writes);
                     let mut signer = unlimited.clone();
-                    let is_valid = signer.apply(&interval).is_ok() && is_signed_correctly;
+                    let is_valid = signer.try_apply(&interval).is_ok() && is_signed_correctly;
                     let state = signer.origin(WRITER).filter(|_| is_valid);
                     let signed = state.map_or(StateHash::from_bytes([0; 32]), OriginState::state_hash);
 
@@ -103,7 +103,7 @@ fn a_packed_origin_can_be_larger_than_a_payload() {
     // One large interval, then many that are each small enough for a merge.
     for keys in std::iter::once(0..150).chain((15..40).map(|step| step * 10..step * 10 + 10)) {
         let interval = interval(&plain, Start::Next, keys.map(|key| (key, Some(value.clone()))).collect());
-        assert_eq!(packed.apply(&interval), plain.apply(&interval));
+        assert_eq!(packed.try_apply(&interval), plain.try_apply(&interval));
     }
     assert_eq!(packed.footprint(WRITER).entries, 400);
     assert_same(&packed, &plain);

@@ -31,7 +31,7 @@ fn apply_accepts_only_intervals_without_a_gap() {
     for ((epoch, version), (its_epoch, since, until), want) in cases {
         let mut replica = replica_at(epoch, version);
         let interval = interval(A, its_epoch, since, until);
-        let got = match replica.apply(&interval) {
+        let got = match replica.try_apply(&interval) {
             Ok(ApplyOutcome::Known) => "known".to_owned(),
             Ok(ApplyOutcome::Replaced) => "replaced".to_owned(),
             Ok(ApplyOutcome::Changed(changes)) => {
@@ -54,8 +54,8 @@ fn a_response_begins_at_the_position_of_the_asking_peer() {
     let mut changes = interval(A, 2, 2, 9).into_changes();
     changes[0] = removal(3, "key 1");
     changes[3] = removal(6, "key 2");
-    replica.apply(&first).unwrap();
-    replica.apply(&Interval::new(first.origin(), whole(2, 9), changes).unwrap()).unwrap();
+    replica.try_apply(&first).unwrap();
+    replica.try_apply(&Interval::new(first.origin(), whole(2, 9), changes).unwrap()).unwrap();
     replica.collect(A, Version(4));
 
     // Columns: epoch, version and `removals_after` of the asking peer; the budget in bytes; the response.
@@ -94,7 +94,7 @@ fn another_value_under_a_known_version_is_reported_and_not_applied() {
         let key = lie.key.clone();
         let interval = Interval::new(origin(A, 1), whole(since, until), changes).unwrap();
         let want = ApplyError::Equivocation { origin: origin(A, 1), version: Version(5), key };
-        assert_eq!(replica.apply(&interval), Err(want), "({since}, {until}]");
+        assert_eq!(replica.try_apply(&interval), Err(want), "({since}, {until}]");
         assert_eq!(replica.position(A).version, Version(6));
         assert_eq!(replica.origin(A).unwrap().get(b"key 5").unwrap(), b"value");
     }
@@ -109,7 +109,7 @@ fn a_newer_signed_snapshot_replaces_a_state_with_another_value() {
     };
     let state = |snapshot: &Interval| {
         let mut other = Replica::new(LOCAL, ReplicaLimits::default());
-        other.apply(snapshot).unwrap();
+        other.try_apply(snapshot).unwrap();
         other.origin(A).unwrap().state_hash()
     };
     let mut replica = replica_at(1, 6);
@@ -127,7 +127,7 @@ fn a_newer_signed_snapshot_replaces_a_state_with_another_value() {
 fn the_origin_of_the_local_peer_is_written_only_locally() {
     let mut replica = Replica::new(LOCAL, ReplicaLimits::default());
     let own = interval(LOCAL, 1, 0, 3);
-    assert_eq!(replica.apply(&own), Err(ApplyError::LocalPeer(own.origin())));
+    assert_eq!(replica.try_apply(&own), Err(ApplyError::LocalPeer(own.origin())));
     assert_eq!(replica.record(&own), Ok(ApplyOutcome::Replaced));
 
     let other = interval(A, 1, 0, 3);
@@ -135,7 +135,7 @@ fn the_origin_of_the_local_peer_is_written_only_locally() {
     assert_eq!(replica.record(&other), Err(want));
 
     let newer = interval(A, 1, 0, 5);
-    replica.apply(&newer).unwrap();
+    replica.try_apply(&newer).unwrap();
     let mut theirs = replica.clone();
     theirs.forget(A);
     theirs.forget(LOCAL);
@@ -149,7 +149,7 @@ fn a_cut_interval_is_refused() {
     let span = VersionRange { since: Version(4), until: Version(6), complete_at: Version(9) };
     let cut = Interval::new(origin(A, 1), span, interval(A, 1, 4, 6).into_changes()).unwrap();
     let want = ApplyError::Incomplete { origin: origin(A, 1), until: Version(6), complete_at: Version(9) };
-    assert_eq!(replica.apply(&cut), Err(want));
+    assert_eq!(replica.try_apply(&cut), Err(want));
     assert_eq!(replica.position(A).version, Version(4));
 }
 
@@ -182,10 +182,10 @@ fn an_interval_that_exceeds_a_limit_is_refused_and_changes_nothing() {
     ];
     for (interval, want) in cases {
         let mut replica = Replica::new(LOCAL, limits);
-        replica.apply(&crate::replica::interval(A, 1, 0, 4)).unwrap();
-        replica.apply(&crate::replica::interval(B, 1, 0, 1)).unwrap();
+        replica.try_apply(&crate::replica::interval(A, 1, 0, 4)).unwrap();
+        replica.try_apply(&crate::replica::interval(B, 1, 0, 1)).unwrap();
         let before = crate::replica_cluster::state(&replica);
-        let got = replica.apply(&interval).map(|_| ());
+        let got = replica.try_apply(&interval).map(|_| ());
         assert_eq!(got, want.map_err(ApplyError::Limit), "{:?}", interval.span());
         assert_eq!(crate::replica_cluster::state(&replica) == before, want.is_err(), "{:?}", interval.span());
     }
@@ -195,9 +195,9 @@ fn an_interval_that_exceeds_a_limit_is_refused_and_changes_nothing() {
 fn tombstones_beyond_the_limit_are_collected_oldest_first() {
     let limits = ReplicaLimits { tombstones_per_origin_max: 2, ..ReplicaLimits::default() };
     let mut replica = Replica::new(LOCAL, limits);
-    replica.apply(&interval(A, 1, 0, 5)).unwrap();
+    replica.try_apply(&interval(A, 1, 0, 5)).unwrap();
     let removals = (1..=4).map(|key| removal(5 + key, &format!("key {key}"))).collect();
-    replica.apply(&Interval::new(origin(A, 1), whole(5, 9), removals).unwrap()).unwrap();
+    replica.try_apply(&Interval::new(origin(A, 1), whole(5, 9), removals).unwrap()).unwrap();
 
     let held = replica.origin(A).unwrap();
     assert_eq!((held.tombstones(), held.gc_version()), (2, Version(7)));
@@ -210,7 +210,7 @@ fn a_snapshot_leaves_no_tombstones() {
     changes.push(removal(5, "key 2")); // possible if the parts come from different senders
     let snapshot = Interval::new(origin(A, 1), whole(0, 5), changes).unwrap();
     let mut replica = replica_at(0, 0);
-    assert_eq!(replica.apply(&snapshot), Ok(ApplyOutcome::Replaced));
+    assert_eq!(replica.try_apply(&snapshot), Ok(ApplyOutcome::Replaced));
 
     let held = replica.origin(A).unwrap();
     assert_eq!((held.tombstones(), held.gc_version()), (0, Version(5)));
@@ -230,7 +230,7 @@ fn nothing_is_held_of_a_forgotten_peer() {
 fn replica_at(epoch: u64, version: u64) -> Replica {
     let mut replica = Replica::new(LOCAL, ReplicaLimits::default());
     if version > 0 {
-        replica.apply(&interval(A, epoch, 0, version)).unwrap();
+        replica.try_apply(&interval(A, epoch, 0, version)).unwrap();
     }
     replica
 }

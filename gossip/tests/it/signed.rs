@@ -41,7 +41,7 @@ fn only_what_the_origin_wrote_is_accepted() {
         ("an empty snapshot", (0, 6), vec![], false),
     ];
     let mut origin = held();
-    origin.apply(&interval((3, 6), &WRITES)).unwrap();
+    origin.try_apply(&interval((3, 6), &WRITES)).unwrap();
     let signed = origin.origin(ORIGIN.peer).unwrap().state_hash();
     for (case, (since, until), writes, taken) in cases {
         let mut replica = held();
@@ -63,7 +63,7 @@ fn only_what_the_origin_wrote_is_accepted() {
 fn a_key_written_twice_counts_once() {
     let twice = [(4, "c", Some("x")), (5, "b", Some("y")), (6, "c", None), (7, "b", Some("z"))];
     let mut once = held();
-    once.apply(&interval((3, 7), &twice)).unwrap();
+    once.try_apply(&interval((3, 7), &twice)).unwrap();
     let signed = once.origin(ORIGIN.peer).unwrap().state_hash();
     let mut replica = held();
     assert!(replica.apply_signed(&interval((3, 7), &twice), &signed).is_ok());
@@ -85,7 +85,7 @@ fn a_first_state_is_accepted_only_as_it_was_signed() {
 fn held() -> Replica {
     let mut replica = Replica::new(PeerId::from_bytes([0; 32]), ReplicaLimits::default());
     let writes = [(1, "a", Some("A")), (2, "b", Some("B")), (3, "c", Some("C"))];
-    replica.apply(&interval((0, 3), &writes)).unwrap();
+    replica.try_apply(&interval((0, 3), &writes)).unwrap();
     replica
 }
 

@@ -122,7 +122,7 @@ fn a_response_within_the_budget_fits_into_a_frame() {
         let origin = OriginId { peer: PeerId::from_bytes([1; 32]), epoch: Epoch(1) };
         let span = VersionRange::whole(Version::ZERO, Version(entries.len() as u64));
         let mut replica = Replica::new(PeerId::from_bytes([0; 32]), ReplicaLimits::default());
-        replica.apply(&Interval::new(origin, span, entries).unwrap()).unwrap();
+        replica.try_apply(&Interval::new(origin, span, entries).unwrap()).unwrap();
 
         let response = replica.respond(&OriginPosition::nothing(origin.peer), INTERVAL_BUDGET_BYTES);
         let ReplicaResponse::Interval(interval) = response else {

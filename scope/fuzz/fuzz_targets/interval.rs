@@ -73,7 +73,7 @@ fn check_forged(replica: &mut Replica, interval: &Interval) {
 fn check_signed(replica: &mut Replica, interval: &Interval) {
     let before = state(replica);
     let mut trusting = replica.clone();
-    let want = trusting.apply(interval);
+    let want = trusting.try_apply(interval);
     let signed = trusting.origin(PEER).map_or(StateHash::from_bytes([0; 32]), OriginState::state_hash);
     match (&want, replica.apply_signed(interval, &signed)) {
         // A signed snapshot is checked only by its hash, so it may contradict the held state.
