@@ -309,10 +309,10 @@ kubernetes-cost: setup-kubernetes ## measure what the objects of a large Kuberne
 	@$(MAKE) --no-print-directory cost-as-root COMMAND=kubernetes-cost
 
 .PHONY: bench-merge
-bench-merge: ## measure how fast a peer merges what other hosts send; OLD=DIR compares with another checkout
+bench-merge: ## measure how fast a peer merges what other hosts send; OLD=DIR compares with another checkout; JSON=1; CHART=FILE
 	$(if $(OLD),cd $(OLD) && cargo build --locked --release --package benches --bin bench-merge --target-dir target)
-	cargo build $(RELEASE) --bin bench-merge
-	$(TARGET)/release/bench-merge $(if $(OLD),--against $(OLD)/target/release/bench-merge)
+	@cargo build $(RELEASE) --bin bench-merge
+	@$(TARGET)/release/bench-merge $(if $(OLD),--against $(OLD)/target/release/bench-merge) $(if $(JSON),--json) $(if $(CHART),--chart $(CHART))
 
 .PHONY: bench-history
 # The allocator gets the settings of a peer, see scope/src/process/memory.rs.

@@ -95,13 +95,12 @@ impl HostOrigin {
     /// Host `number` of `hosts`. It has published all its facts.
     #[must_use]
     pub fn new(number: u32, hosts: u32) -> HostOrigin {
-        HostOrigin::with_id(number, hosts, origin_id(number))
+        HostOrigin::with_id(SyntheticHost::new(number, hosts), origin_id(number))
     }
 
     /// Like [`HostOrigin::new`], with another id. Only the id of a real key can have a valid signature.
     #[must_use]
-    pub fn with_id(number: u32, hosts: u32, id: OriginId) -> HostOrigin {
-        let host = SyntheticHost::new(number, hosts);
+    pub fn with_id(host: SyntheticHost, id: OriginId) -> HostOrigin {
         let local = LocalOrigin::new(id, limits());
         let replica = Replica::new(id.peer, limits());
         let mut origin = HostOrigin { host, peer: host.peer(), local, replica };

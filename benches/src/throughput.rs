@@ -4,7 +4,7 @@
 //! ```text
 //!  Workload ── frames ──▶ Receiver: Mesh ─▶ decode facts ─▶ ClusterWriter ─▶ Cluster
 //!     │
-//!     └── the same keys and values ──▶ Alternative: crdts::Map, HashMap, SHA-256, BLAKE3, memcpy
+//!     └── the same keys and values ──▶ Alternative: the Replica alone, crdts::Map, HashMap, SHA-256, BLAKE3, memcpy
 //! ```
 //!
 //! The receiver runs the mesh and the cluster of a real peer, with real signatures. It has no network, no probes and no timers.
@@ -15,6 +15,7 @@ mod receiver;
 mod stages;
 mod workload;
 
+pub mod chart;
 pub mod report;
 
 pub use alternatives::Alternative;

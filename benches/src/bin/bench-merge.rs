@@ -1,4 +1,4 @@
-//! Prints the table of `make bench-merge`, or compares this build with another one.
+//! Prints the tables of `make bench-merge`, or compares this build with another one.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
@@ -6,12 +6,13 @@ use std::process::{Child, ChildStdout, Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
 use benches::HOSTS;
-use benches::throughput::{
-    Alternative, Measurement, Receiver, Scenario, Workload, configure_allocator, median_of, report,
-};
+use benches::throughput::report::ScenarioResult;
+use benches::throughput::{Measurement, Receiver, Scenario, Workload, chart, configure_allocator, median_of, report};
 use topology::{Cluster, View, ViewKind, ViewOptions};
 
-const USAGE: &str = "usage: bench-merge                    print the table
+const USAGE: &str = "usage: bench-merge                    print the tables
+       bench-merge --json             print the results as JSON
+       bench-merge --chart FILE       print the tables, and write a chart as SVG
        bench-merge --against PROGRAM  compare with the bench-merge of another build
        bench-merge --row NAME         measure one row for each line of input, and print plain numbers:
                                       bytes per host, then nanoseconds in total and of each stage";
@@ -28,8 +29,11 @@ fn main() -> ExitCode {
     configure_allocator();
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let result = match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        [] => {
-            print_table();
+        [] => print_tables(None),
+        ["--chart", file] => print_tables(Some(Path::new(file))),
+        ["--json"] => {
+            let (results, views) = measure_all();
+            println!("{:#}", report::json(&results, views));
             Ok(())
         }
         ["--against", program] => compare_with(Path::new(program)),
@@ -39,20 +43,24 @@ fn main() -> ExitCode {
     result.inspect_err(|error| eprintln!("{error}")).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
 }
 
-fn print_table() {
-    println!("{}\n\n{}", report::machine(), report::header());
-    for scenario in Scenario::ALL {
-        let workload = Workload::of(scenario);
-        println!("{}", report::row(&scenario.name(), &workload, &median_of(|| Receiver::measure(&workload))));
-        for alternative in Alternative::ALL {
-            let name = format!("  {}", alternative.name());
-            println!("{}", report::row(&name, &workload, &median_of(|| alternative.measure(&workload))));
-        }
-    }
+/// Returns the results of all scenarios, and the time to render all views. The progress goes to standard error.
+fn measure_all() -> (Vec<ScenarioResult>, Duration) {
+    let measure = |(number, scenario): (usize, Scenario)| {
+        eprintln!("measuring {} of {}: {}", number + 1, Scenario::ALL.len(), scenario.name());
+        ScenarioResult::measure(scenario)
+    };
+    let results = Scenario::ALL.into_iter().enumerate().map(measure).collect();
     let cluster = cluster_of_views();
-    println!("{}", report::line(VIEWS, [report::time(median_of(|| measure_views(&cluster)).time)]));
-    println!("\n\"bytes\" are compressed for a peer, and plain for the others. \"per host\" is heap memory.");
+    (results, median_of(|| measure_views(&cluster)).time)
+}
+
+fn print_tables(chart_file: Option<&Path>) -> Result<(), String> {
+    let (results, views) = measure_all();
+    println!("{}\n\n{}\n", report::machine(), report::tables(&results));
+    println!("Rendering {VIEWS}, from scratch takes {}.", report::time(views));
     println!("docs/design/benchmarks.md explains the rows.");
+    let Some(file) = chart_file else { return Ok(()) };
+    std::fs::write(file, chart::svg(&results)).map_err(|error| format!("cannot write {}: {error}", file.display()))
 }
 
 fn cluster_of_views() -> Cluster {
@@ -89,8 +97,11 @@ fn compare_with(old_program: &Path) -> Result<(), String> {
     let new_program = std::env::current_exe().map_err(|error| format!("cannot find this program: {error}"))?;
     let header = ["old", "new", "faster", "old memory", "new memory", "share"].map(str::to_owned);
     println!("{}\n\n{}", report::machine(), report::line("", header));
+    let mut result = Ok(());
     for name in Scenario::ALL.map(Scenario::name).into_iter().chain([VIEWS.to_owned()]) {
-        let (old, new) = median_turn(Build::start(old_program, &name)?, Build::start(&new_program, &name)?)?;
+        // An older build may lack a row. The other rows are still useful.
+        let turn = median_turn(Build::start(old_program, &name)?, Build::start(&new_program, &name)?);
+        let Ok((old, new)) = turn.map_err(|error| result = Err(format!("{name}: {error}"))) else { continue };
         let faster = format!("{:.2} ×", old.time.div_duration_f64(new.time));
         let memory = old
             .bytes_per_host
@@ -99,7 +110,7 @@ fn compare_with(old_program: &Path) -> Result<(), String> {
         let cells = [report::time(old.time), report::time(new.time), faster].into_iter();
         println!("{}", report::line(&name, cells.chain(memory.into_iter().flatten())));
     }
-    Ok(())
+    result
 }
 
 /// Measures both builds in turns, and returns the turn with the median ratio. The speed of a shared machine changes from second

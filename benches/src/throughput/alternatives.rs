@@ -1,20 +1,24 @@
-//! Simpler things that a program could do with the same keys and values. They get the bytes after decompression, check no
-//! signature, decode no fact and find no edge.
+//! The merge alone, and simpler things that a program could do with the same keys and values. They get the bytes after
+//! decompression, check no signature, decode no fact and find no edge.
 
 use std::collections::HashMap;
 use std::hint::black_box;
 use std::time::Instant;
 
-use gossip::{EntryChange, Interval, PeerId};
+use crdts::CmRDT as _;
+use gossip::{EntryChange, Interval, PeerId, Replica, ReplicaLimits};
 use sha2::{Digest as _, Sha256};
 
 use super::workload::{Round, keys_and_values};
 use super::{Measurement, Workload, heap};
+use crate::origins;
 use crate::whole_state::CrdtMapState;
 
-/// A row of the table to compare a peer with.
+/// A way to process the keys and values of a workload without the rest of a peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Alternative {
+    /// Applies each interval as an operation to the [`Replica`] of scope. The replica also hashes each new entry.
+    Replica,
     /// Applies each change as an operation to a `Map` of the `crdts` crate. It resolves conflicts with vector clocks.
     CrdtsMap,
     /// Stores each change in the standard library's `HashMap`. The last change wins, whatever its version is.
@@ -28,21 +32,28 @@ pub enum Alternative {
 }
 
 impl Alternative {
-    /// All alternatives, in the order of the table.
-    pub const ALL: [Alternative; 5] = [Self::CrdtsMap, Self::HashMap, Self::Sha256, Self::Blake3, Self::Memcpy];
+    /// The alternatives that store the entries.
+    pub const STORES: [Alternative; 3] = [Self::Replica, Self::CrdtsMap, Self::HashMap];
+
+    /// The alternatives that only read the bytes.
+    pub const READERS: [Alternative; 3] = [Self::Sha256, Self::Blake3, Self::Memcpy];
 
     /// The name in the table.
     #[must_use]
     pub fn name(self) -> &'static str {
-        ["crdts::Map", "HashMap", "SHA-256", "BLAKE3", "memcpy"][self as usize]
+        ["scope", "crdts::Map", "HashMap", "SHA-256", "BLAKE3", "memcpy"][self as usize]
     }
 
     /// Measures one pass through a workload.
     #[must_use]
     pub fn measure(self, workload: &Workload) -> Measurement {
         match self {
-            Alternative::CrdtsMap => measure_store(workload, CrdtMapState::write),
-            Alternative::HashMap => measure_store(workload, write_to_hash_map),
+            Alternative::Replica => {
+                let replica = Replica::new(origins::reader(), ReplicaLimits::default());
+                measure_store(workload, replica, Replica::apply)
+            }
+            Alternative::CrdtsMap => measure_store(workload, CrdtMapState::default(), |map, it| map.write(&it)),
+            Alternative::HashMap => measure_store(workload, PlainMaps::new(), |maps, it| write_to_hash_map(maps, &it)),
             Alternative::Sha256 => measure_bytes(workload, |bytes, _| _ = black_box(Sha256::digest(bytes))),
             Alternative::Blake3 => measure_bytes(workload, |bytes, _| _ = black_box(blake3::hash(bytes))),
             Alternative::Memcpy => measure_bytes(workload, |bytes, copy| black_box(copy).copy_from_slice(bytes)),
@@ -62,12 +73,12 @@ fn write_to_hash_map(maps: &mut PlainMaps, interval: &Interval) {
     }
 }
 
-fn measure_store<S: Default>(workload: &Workload, write: impl Fn(&mut S, &Interval)) -> Measurement {
-    let mut store = S::default();
-    let mut write_all = |rounds: &[Round]| intervals(rounds).for_each(|interval| write(&mut store, interval));
-    write_all(&workload.before);
+/// Each store gets its own copy of the intervals, and drops it. The copy shares the bytes, and is made before the measurement.
+fn measure_store<S>(workload: &Workload, mut store: S, write: impl Fn(&mut S, Interval)) -> Measurement {
+    intervals(&workload.before).for_each(|interval| write(&mut store, interval.clone()));
+    let measured: Vec<Interval> = intervals(&workload.measured).cloned().collect();
     let start = Instant::now();
-    write_all(&workload.measured);
+    measured.into_iter().for_each(|interval| write(&mut store, interval));
     let time = start.elapsed() / workload.rounds();
     Measurement { time, stages: None, bytes_per_host: heap::bytes_per_host(store, workload.hosts) }
 }

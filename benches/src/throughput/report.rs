@@ -1,9 +1,12 @@
-//! Formats measurements for people.
+//! The results of all scenarios, as tables for people and as JSON.
 
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use super::{Measurement, Stage, Workload};
+use serde_json::{Map, Value, json};
+
+use super::workload::RoundSize;
+use super::{Alternative, Measurement, Receiver, Scenario, Stage, Workload, median_of};
 
 /// Width of the first column.
 const NAME_CHARS: usize = 28;
@@ -27,22 +30,98 @@ pub fn machine() -> String {
     )
 }
 
-/// The first line of the table.
-#[must_use]
-pub fn header() -> String {
-    let columns = ["time", "keys/s", "hosts/s", "bytes", "per host"];
-    line("", columns.into_iter().chain(Stage::ALL.map(Stage::name)).map(str::to_owned))
+/// All measurements of one scenario. Each is the mean of a round, in the pass with the median time.
+#[derive(Debug)]
+pub struct ScenarioResult {
+    pub(super) name: String,
+    pub(super) size: RoundSize,
+    /// In the order of [`Alternative::STORES`].
+    pub(super) stores: [Measurement; 3],
+    /// In the order of [`Alternative::READERS`].
+    pub(super) readers: [Measurement; 3],
+    /// The whole way from frames to the cluster.
+    pub(super) peer: Measurement,
 }
 
-/// The line of a measurement.
+impl ScenarioResult {
+    /// Measures a scenario. This takes at least ten seconds.
+    #[must_use]
+    pub fn measure(scenario: Scenario) -> ScenarioResult {
+        let workload = Workload::of(scenario);
+        let measure = |alternative: Alternative| median_of(|| alternative.measure(&workload));
+        ScenarioResult {
+            name: scenario.name(),
+            size: workload.round_size(),
+            stores: Alternative::STORES.map(measure),
+            readers: Alternative::READERS.map(measure),
+            peer: median_of(|| Receiver::measure(&workload)),
+        }
+    }
+
+    fn keys_per_second(&self, measured: &Measurement) -> String {
+        scaled(self.size.keys as f64 / measured.time.as_secs_f64(), [" ", " k", " M", " G"])
+    }
+
+    fn to_json(&self) -> Value {
+        let cost = |it: &Measurement| json!({ "seconds": it.time.as_secs_f64(), "bytes_per_host": it.bytes_per_host });
+        let by_name = |names: [Alternative; 3], costs: &[Measurement; 3]| -> Map<_, _> {
+            names.iter().zip(costs).map(|(name, it)| (name.name().to_owned(), cost(it))).collect()
+        };
+        let stages = Stage::ALL.iter().zip(self.peer.stages.into_iter().flatten());
+        let stages: Map<_, _> = stages.map(|(stage, time)| (stage.name().into(), time.as_secs_f64().into())).collect();
+        json!({
+            "name": self.name,
+            "keys": self.size.keys,
+            "received_bytes": self.size.received_bytes,
+            "plain_bytes": self.size.plain_bytes,
+            "merge": by_name(Alternative::STORES, &self.stores),
+            "peer": cost(&self.peer),
+            "stage_seconds": stages,
+            "read": by_name(Alternative::READERS, &self.readers),
+        })
+    }
+}
+
+/// The results as one JSON object. `views` is the time to render all views from scratch.
 #[must_use]
-pub fn row(name: &str, workload: &Workload, measured: &Measurement) -> String {
-    let size = workload.round_size();
-    let rate = |count: usize| scaled(count as f64 / measured.time.as_secs_f64(), [" ", " k", " M", " G"]);
-    let received = bytes(if measured.stages.is_some() { size.received_bytes } else { size.plain_bytes });
-    let memory = measured.bytes_per_host.map(bytes).unwrap_or_default();
-    let cells = [time(measured.time), rate(size.keys), rate(size.hosts), received, memory];
-    line(name, cells.into_iter().chain(measured.stages.into_iter().flatten().map(time)))
+pub fn json(results: &[ScenarioResult], views: Duration) -> Value {
+    let scenarios: Vec<Value> = results.iter().map(ScenarioResult::to_json).collect();
+    json!({ "machine": machine(), "scenarios": scenarios, "views_seconds": views.as_secs_f64() })
+}
+
+/// The results as three tables.
+#[must_use]
+pub fn tables(results: &[ScenarioResult]) -> String {
+    let table = |title: &str, columns: &[&str], cells: &dyn Fn(&ScenarioResult) -> Vec<String>| {
+        let header = line("", columns.iter().map(ToString::to_string));
+        let rows: Vec<String> = results.iter().map(|result| line(&result.name, cells(result))).collect();
+        format!("{title}\n{header}\n{}", rows.join("\n"))
+    };
+    let memory = |it: &Measurement| it.bytes_per_host.map(bytes).unwrap_or_default();
+    let stores = Alternative::STORES.map(Alternative::name);
+    let merge = table(
+        "1. The CRDT merge alone, beside two maps that get the same keys and values: time, then memory per host",
+        &[&["keys"], &stores[..], &stores[..]].concat(),
+        &|it| {
+            let (times, sizes) = (it.stores.map(|it| time(it.time)), it.stores.each_ref().map(memory));
+            [&[it.size.keys.to_string()], &times[..], &sizes[..]].concat()
+        },
+    );
+    let peer = table(
+        "2. The whole way from received frames to the map, and the time of each stage",
+        &[&["received", "per host", "keys/s", "time"], &Stage::ALL.map(Stage::name)[..]].concat(),
+        &|it| {
+            let totals =
+                [bytes(it.size.received_bytes), memory(&it.peer), it.keys_per_second(&it.peer), time(it.peer.time)];
+            totals.into_iter().chain(it.peer.stages.into_iter().flatten().map(time)).collect()
+        },
+    );
+    let read = table(
+        "3. For scale: the time to read the same keys and values once",
+        &[&["bytes"], &Alternative::READERS.map(Alternative::name)[..]].concat(),
+        &|it| [&[bytes(it.size.plain_bytes)], &it.readers.map(|it| time(it.time))[..]].concat(),
+    );
+    [merge, peer, read].join("\n\n")
 }
 
 /// A line with a name, and cells that are aligned to the right.

@@ -6,6 +6,7 @@ use gossip::wire::peer_record::{PEER_RECORD_KEY, PeerRecord};
 use gossip::wire::signing::{ClusterId, Ed25519, SignedStateHash};
 use gossip::{EntryKey, Epoch, Interval, OriginId, PeerId, wire};
 use libp2p_identity::Keypair;
+use topology::demo::synthetic::SyntheticHost;
 
 use crate::HOSTS;
 use crate::origins::HostOrigin;
@@ -21,6 +22,11 @@ const CHANGES_PER_HOST: u32 = 10;
 pub enum Scenario {
     /// One host changes 26 keys. The hosts take turns, so their facts are not in the processor's fastest caches.
     Change {
+        /// Size of the cluster.
+        hosts: u32,
+    },
+    /// Like [`Scenario::Change`], but each host has 5,110 facts instead of 511.
+    ChangeOfLargeHost {
         /// Size of the cluster.
         hosts: u32,
     },
@@ -40,9 +46,10 @@ pub enum Scenario {
 
 impl Scenario {
     /// The rows of the table. Weave Scope's benchmark merges five reports from each of 50 hosts.
-    pub const ALL: [Scenario; 6] = [
+    pub const ALL: [Scenario; 7] = [
         Scenario::Change { hosts: HOSTS },
         Scenario::Change { hosts: 1000 },
+        Scenario::ChangeOfLargeHost { hosts: HOSTS },
         Scenario::Burst { hosts: HOSTS },
         Scenario::Join { hosts: HOSTS, reports: 1 },
         Scenario::Join { hosts: HOSTS, reports: 5 },
@@ -54,6 +61,7 @@ impl Scenario {
     pub fn name(self) -> String {
         match self {
             Scenario::Change { hosts } => format!("one change, {hosts} hosts"),
+            Scenario::ChangeOfLargeHost { hosts } => format!("one change, {hosts} large hosts"),
             Scenario::Burst { hosts } => format!("burst, {hosts} hosts"),
             Scenario::Join { hosts, reports: 1 } => format!("join, {hosts} hosts"),
             Scenario::Join { hosts, reports } => format!("join, {hosts} hosts × {reports} reports"),
@@ -86,7 +94,6 @@ pub(super) struct Round {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct RoundSize {
     pub(super) keys: usize,
-    pub(super) hosts: usize,
     pub(super) received_bytes: usize,
     /// Length of the keys and values after decompression.
     pub(super) plain_bytes: usize,
@@ -96,8 +103,15 @@ impl Workload {
     /// Creates the frames of a scenario. Equal scenarios give equal frames.
     #[must_use]
     pub fn of(scenario: Scenario) -> Workload {
-        let (Scenario::Change { hosts } | Scenario::Burst { hosts } | Scenario::Join { hosts, .. }) = scenario;
-        let mut senders: Vec<Sender> = (0..hosts).map(|number| Sender::new(number, hosts)).collect();
+        let (Scenario::Change { hosts }
+        | Scenario::ChangeOfLargeHost { hosts }
+        | Scenario::Burst { hosts }
+        | Scenario::Join { hosts, .. }) = scenario;
+        let host = |number| match scenario {
+            Scenario::ChangeOfLargeHost { .. } => SyntheticHost::new(number, hosts).large(),
+            _ => SyntheticHost::new(number, hosts),
+        };
+        let mut senders: Vec<Sender> = (0..hosts).map(|number| Sender::new(number, host(number))).collect();
         let neighbour = OriginId { peer: key_of(hosts).1, epoch: Epoch(1) };
         let hello = Message::Hello { origin: neighbour, keep: true };
         let mut before = vec![Round { frames: frames([hello]), ..Round::default() }];
@@ -113,14 +127,14 @@ impl Workload {
                 }
                 vec![Round::of(names, reports)]
             }
-            Scenario::Change { .. } | Scenario::Burst { .. } => {
+            Scenario::Change { .. } | Scenario::ChangeOfLargeHost { .. } | Scenario::Burst { .. } => {
                 before.push(Round::of(names, reports));
                 senders.truncate(HOSTS as usize);
                 let mut burst = |step| senders.iter_mut().map(|sender| sender.change(step)).collect::<Vec<_>>();
                 let bursts = (1..=CHANGES_PER_HOST).map(&mut burst);
                 match scenario {
-                    Scenario::Change { .. } => bursts.flatten().map(|push| Round::of([], vec![push])).collect(),
-                    _ => bursts.map(|pushes| Round::of([], pushes)).collect(),
+                    Scenario::Burst { .. } => bursts.map(|pushes| Round::of([], pushes)).collect(),
+                    _ => bursts.flatten().map(|push| Round::of([], vec![push])).collect(),
                 }
             }
         };
@@ -136,7 +150,6 @@ impl Workload {
         let mean = |of: fn(&Round) -> usize| self.measured.iter().map(of).sum::<usize>() / self.measured.len();
         RoundSize {
             keys: mean(|round| round.intervals.iter().map(|interval| interval.changes().len()).sum()),
-            hosts: mean(|round| round.intervals.len()).min(self.hosts as usize),
             plain_bytes: mean(|round| round.intervals.iter().flat_map(keys_and_values).map(<[u8]>::len).sum()),
             received_bytes: mean(|round| round.frames.iter().map(Bytes::len).sum()),
         }
@@ -178,10 +191,10 @@ struct Sender {
 
 impl Sender {
     /// The host has published its facts and its peer record, and it has taken the step 0 of its changes.
-    fn new(number: u32, hosts: u32) -> Sender {
+    fn new(number: u32, host: SyntheticHost) -> Sender {
         let (key, peer) = key_of(number);
         let id = OriginId { peer, epoch: Epoch(1) };
-        let mut origin = HostOrigin::with_id(number, hosts, id);
+        let mut origin = HostOrigin::with_id(host, id);
         let addresses = vec![(std::net::Ipv4Addr::from(0x0a00_0001 + number), 4030).into()];
         let record = PeerRecord { agent: "scope/bench".into(), addresses, chain: 0, anchor: [0; 8], beat_ms: 30_000 };
         origin.write([(EntryKey::new(PEER_RECORD_KEY).expect("a short key"), Some(record.encode()))]);

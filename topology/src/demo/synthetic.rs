@@ -23,6 +23,8 @@ const ROOT_NETNS: Netns = Netns(4_026_531_840);
 pub struct SyntheticHost {
     number: u32,
     hosts: u32,
+    /// See [`SyntheticHost::large`].
+    scale: u32,
 }
 
 fn ip(a: u8, b: u8, c: u8, d: u32) -> IpAddr {
@@ -38,7 +40,17 @@ impl SyntheticHost {
     /// Host `number` of a cluster with `hosts` hosts. If `hosts` is 0, it counts as 1.
     #[must_use]
     pub fn new(number: u32, hosts: u32) -> Self {
-        Self { number, hosts: hosts.max(1) }
+        Self { number, hosts: hosts.max(1), scale: 1 }
+    }
+
+    /// The same host with ten times as many facts. It has more processes, listeners and flows, and the same changes.
+    #[must_use]
+    pub fn large(self) -> Self {
+        Self { scale: 10, ..self }
+    }
+
+    fn processes(self) -> u32 {
+        PROCESSES * self.scale
     }
 
     /// The peer on this host.
@@ -79,16 +91,16 @@ impl SyntheticHost {
         self.container_of(process).map_or(ROOT_NETNS, |container| Netns(4_026_532_000 + u64::from(container)))
     }
 
-    /// All facts of the host. Their number is [`FACTS_PER_HOST`].
+    /// All facts of the host. Their number is [`FACTS_PER_HOST`], unless the host is [large](Self::large).
     #[must_use]
     pub fn facts(self) -> Vec<Fact> {
         let mut facts = vec![Fact::Host(self.host())];
         facts.extend((0..IMAGES).map(|number| Fact::Image(self.image(number))));
         facts.extend((0..self.containers()).map(|number| Fact::Container(self.container(number))));
-        facts.extend((0..PROCESSES).map(|number| Fact::Process(self.process(number))));
-        facts.extend((0..PROCESSES / 2).map(|number| Fact::Listener(self.listener(number * 2))));
-        let flows = FACTS_PER_HOST - facts.len();
-        facts.extend((0..u32::try_from(flows).expect("a few hundred")).map(|serial| Fact::Flow(self.flow(serial))));
+        facts.extend((0..self.processes()).map(|number| Fact::Process(self.process(number))));
+        facts.extend((0..self.processes() / 2).map(|number| Fact::Listener(self.listener(number * 2))));
+        let flows = FACTS_PER_HOST * self.scale as usize - facts.len();
+        facts.extend((0..u32::try_from(flows).expect("a few thousand")).map(|serial| Fact::Flow(self.flow(serial))));
         facts
     }
 
@@ -126,7 +138,7 @@ impl SyntheticHost {
     #[must_use]
     pub fn metrics(self, at: Timestamp) -> Vec<MetricBlock> {
         let seconds = u32::try_from(at.0 / 1000 % 100).expect("less than 100");
-        let processes = 0..PROCESSES;
+        let processes = 0..self.processes();
         let containers = 0..self.containers();
         // One container in `among` transfers something.
         let rates = |among: u32, bytes: u32| {
@@ -249,7 +261,7 @@ impl SyntheticHost {
 
     /// The port on which a process listens: 8000 in a container, and a different port for each process outside containers.
     fn port(self, process: u32) -> u16 {
-        if self.container_of(process).is_some() { 8000 } else { 9000 + u16::try_from(process).expect("at most 110") }
+        if self.container_of(process).is_some() { 8000 } else { 9000 + u16::try_from(process).expect("at most 1,100") }
     }
 
     fn listener(self, process: u32) -> Listener {
@@ -268,8 +280,8 @@ impl SyntheticHost {
     /// Flows alternate between four kinds: to a container of this host, to a published port of another host, from another
     /// host, and to an address outside the cluster.
     fn flow(self, serial: u32) -> Flow {
-        let process = serial % PROCESSES;
-        let server = (serial / PROCESSES + process) % self.containers();
+        let process = serial % self.processes();
+        let server = (serial / self.processes() + process) % self.containers();
         let neighbour = (self.number + 1 + serial / 40) % self.hosts;
         let (direction, remote, port) = match serial % 4 {
             0 => (Direction::Outgoing, Self::container_address(server), 8000),
