@@ -1,18 +1,19 @@
-//! Checks that the edges after small changes equal those of a resolution from scratch. The facts are random. They have few
+//! Checks that the edges and problems after small changes equal those of a resolution from scratch. The facts are random. They have few
 //! different ids, addresses and ports, so most of them concern each other.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
 use proptest::prelude::*;
 use proptest::sample::select;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
     Container, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener, ListenerKey, Namespace,
-    Port, Process, Protocol, RemoteName,
+    Party, Port, Process, Protocol, RemoteName, Symptom, SymptomKind,
 };
 use topology::model::graph::FactChange;
 use topology::model::services::{RulePattern, ServiceRule};
-use topology::{Cluster, ContainerId, FactKey, HostId, HostLiveness, Netns, ProcessId, Timestamp};
+use topology::model::workload::labels;
+use topology::{Cluster, ContainerId, FactKey, HostId, HostLiveness, Netns, ProcessId, Timestamp, problems};
 
 use crate::incremental::afresh;
 
@@ -29,12 +30,45 @@ const INSIDE: &[[u8; 4]] = &[[172, 17, 0, 2], [172, 17, 0, 3], [10, 0, 9, 1], [1
 const OF_HOSTS: &[[u8; 4]] = &[[10, 0, 0, 0], [10, 0, 0, 1], [10, 0, 0, 2]];
 const OTHER: &[[u8; 4]] = &[[127, 0, 0, 1], [172, 17, 0, 1], [10, 0, 0, 99], [203, 0, 113, 1]];
 
-fn address(of: &'static [[u8; 4]]) -> impl Strategy<Value = IpAddr> {
-    select(of).prop_map(IpAddr::from)
+const ALL_INTERFACES: &[[u8; 4]] = &[[0; 4]];
+
+/// The shares of IPv6 addresses, UDP sockets and containers in pods in one test case. A case that mixed them evenly would have few
+/// facts that concern each other.
+#[derive(Clone, Copy, Debug)]
+struct Mix {
+    ipv6: f64,
+    udp: f64,
+    pods: f64,
 }
 
-fn any_address() -> impl Strategy<Value = IpAddr> {
-    prop_oneof![address(INSIDE), address(OF_HOSTS), address(OTHER)]
+fn mix() -> impl Strategy<Value = Mix> {
+    prop::array::uniform3(select(&[0.0, 0.0, 0.5, 1.0][..])).prop_map(|[ipv6, udp, pods]| Mix { ipv6, udp, pods })
+}
+
+/// An IPv6 address with the same role. The addresses of one /24 network get the same /64 network.
+fn ipv6([a, b, c, d]: [u8; 4]) -> IpAddr {
+    IpAddr::V6(match a {
+        0 => Ipv6Addr::UNSPECIFIED,
+        127 => Ipv6Addr::LOCALHOST,
+        203 => Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, d.into()),
+        _ => Ipv6Addr::new(0xfd00, a.into(), b.into(), c.into(), 0, 0, 1, d.into()),
+    })
+}
+
+fn address(mix: Mix, of: &'static [[u8; 4]]) -> impl Strategy<Value = IpAddr> {
+    (select(of), prop::bool::weighted(mix.ipv6)).prop_map(|(it, is_ipv6)| if is_ipv6 { ipv6(it) } else { it.into() })
+}
+
+fn any_address(mix: Mix) -> impl Strategy<Value = IpAddr> {
+    prop_oneof![address(mix, INSIDE), address(mix, OF_HOSTS), address(mix, OTHER)]
+}
+
+fn protocol(mix: Mix) -> impl Strategy<Value = Protocol> {
+    prop::bool::weighted(mix.udp).prop_map(|is_udp| if is_udp { Protocol::Udp } else { Protocol::Tcp })
+}
+
+fn interface(name: &str, address: IpAddr) -> InterfaceAddress {
+    InterfaceAddress::new(name, address, if address.is_ipv4() { 24 } else { 64 })
 }
 
 fn seldom<T: std::fmt::Debug>(value: impl Strategy<Value = T>) -> impl Strategy<Value = Option<T>> {
@@ -54,31 +88,45 @@ fn netns_of(process: u8) -> Netns {
 }
 
 fn host_at(addresses: impl IntoIterator<Item = IpAddr>) -> Fact {
-    let mut networks = vec![InterfaceAddress::new("docker0", [172, 17, 0, 1].into(), 16)];
-    networks.extend(addresses.into_iter().map(|address| InterfaceAddress::new("eth0", address, 24)));
+    let mut networks =
+        vec![InterfaceAddress::new("docker0", [172, 17, 0, 1].into(), 16), interface("docker0", ipv6([172, 17, 0, 1]))];
+    networks.extend(addresses.into_iter().map(|address| interface("eth0", address)));
     Fact::Host(Host { netns: Some(Netns(0)), networks, ..Host::default() })
 }
 
-fn host() -> impl Strategy<Value = Fact> {
-    prop::collection::vec(address(OF_HOSTS), 0..3).prop_map(host_at)
+fn host(mix: Mix) -> impl Strategy<Value = Fact> {
+    prop::collection::vec(address(mix, OF_HOSTS), 0..3).prop_map(host_at)
 }
 
-fn container() -> impl Strategy<Value = Fact> {
-    (1..NAMESPACES, address(INSIDE), any::<bool>(), any::<bool>()).prop_map(
-        |(number, address, is_published, has_pid)| {
-            let published = is_published.then(|| SocketAddr::from(([0; 4], 8080)));
+/// The labels of a container in one of two pods.
+fn pod_labels() -> impl Strategy<Value = Vec<(&'static str, &'static str)>> {
+    (select(&["a", "b"][..]), select(&[labels::POD_SANDBOX, (labels::POD_CONTAINER, "app")][..])).prop_map(
+        |(pod, role)| vec![(labels::POD_NAMESPACE, "shop"), (labels::POD_NAME, pod), (labels::POD_UID, pod), role],
+    )
+}
+
+fn container(mix: Mix) -> impl Strategy<Value = Fact> {
+    let published = prop::option::of(address(mix, ALL_INTERFACES).prop_map(|address| SocketAddr::new(address, 8080)));
+    let port =
+        (protocol(mix), published).prop_map(|(protocol, published)| Port { container_port: 80, protocol, published });
+    let labels = (prop::bool::weighted(mix.pods), pod_labels()).prop_map(|(is_in_pod, labels)| {
+        labels.into_iter().filter(|_| is_in_pod).map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+    });
+    (1..NAMESPACES, address(mix, INSIDE), port, any::<bool>(), labels).prop_map(
+        |(number, address, port, has_pid, labels)| {
             Fact::Container(Container {
                 networks: [("bridge".into(), vec![address])].into(),
-                ports: vec![Port { container_port: 80, protocol: Protocol::Tcp, published }],
+                ports: vec![port],
                 init_pid: has_pid.then_some(number.into()),
+                labels,
                 ..Container::new(container_id(number))
             })
         },
     )
 }
 
-fn process() -> impl Strategy<Value = Fact> {
-    (0..PROCESSES, 0..PROCESSES, seldom(address(INSIDE))).prop_map(|(number, parent, proxy_to)| {
+fn process(mix: Mix) -> impl Strategy<Value = Fact> {
+    (0..PROCESSES, 0..PROCESSES, seldom(address(mix, INSIDE))).prop_map(|(number, parent, proxy_to)| {
         let proxy = |to| format!("-proto tcp -host-ip 0.0.0.0 -host-port 8080 -container-ip {to} -container-port 80");
         Fact::Process(Process {
             name: if proxy_to.is_some() { "docker-proxy" } else { "app" }.into(),
@@ -91,50 +139,50 @@ fn process() -> impl Strategy<Value = Fact> {
     })
 }
 
-fn listener() -> impl Strategy<Value = Fact> {
-    (0..PROCESSES, select(PORTS)).prop_map(|(owner, port)| {
-        let key = ListenerKey { netns: netns_of(owner), protocol: Protocol::Tcp, address: [0; 4].into(), port };
-        Fact::Listener(Listener { key, v6_only: false, owners: vec![process_id(owner)] })
-    })
+fn listener(mix: Mix) -> impl Strategy<Value = Fact> {
+    (0..PROCESSES, protocol(mix), address(mix, ALL_INTERFACES), select(PORTS)).prop_map(
+        |(owner, protocol, address, port)| {
+            let key = ListenerKey { netns: netns_of(owner), protocol, address, port };
+            Fact::Listener(Listener { key, v6_only: false, owners: vec![process_id(owner)] })
+        },
+    )
 }
 
-fn flow() -> impl Strategy<Value = Fact> {
+fn flow(mix: Mix) -> impl Strategy<Value = Fact> {
     let key = (
         0..PROCESSES + NAMESPACES,
         select(&[Direction::Incoming, Direction::Outgoing][..]),
-        any_address(),
+        protocol(mix),
+        any_address(mix),
         select(PORTS),
     );
-    let via = prop::option::of((address(OF_HOSTS), select(PORTS)));
-    (key, via, seldom(address(OF_HOSTS)), seldom(Just(())), any::<u32>()).prop_map(
-        |((number, direction, remote, port), via, masquerade, has_left, serial)| {
+    let via = prop::option::of((address(mix, OF_HOSTS), select(PORTS)));
+    (key, via, seldom(address(mix, OF_HOSTS)), seldom(Just(())), any::<u32>()).prop_map(
+        |((number, direction, protocol, remote, port), via, masquerade, has_left, serial)| {
             let netns = netns_of(number);
             let owner =
                 if number < PROCESSES { FlowOwner::Process(process_id(number)) } else { FlowOwner::Netns(netns) };
-            let key = FlowKey { owner, direction, protocol: Protocol::Tcp, remote, port };
+            let key = FlowKey { owner, direction, protocol, remote, port };
             let (via, remote_has_left) = (via.map(SocketAddr::from), has_left.is_some());
             Fact::Flow(Flow { via, masquerade, remote_has_left, ..Flow::new(key, serial, netns, Timestamp(10)) })
         },
     )
 }
 
-fn namespace() -> impl Strategy<Value = Fact> {
-    (1..NAMESPACES, select(&["eth0", "lo"][..]), address(INSIDE)).prop_map(|(number, interface, address)| {
-        Fact::Namespace(Namespace {
-            netns: netns_of(number),
-            networks: vec![InterfaceAddress::new(interface, address, 24)],
-        })
+fn namespace(mix: Mix) -> impl Strategy<Value = Fact> {
+    (1..NAMESPACES, select(&["eth0", "lo"][..]), address(mix, INSIDE)).prop_map(|(number, name, address)| {
+        Fact::Namespace(Namespace { netns: netns_of(number), networks: vec![interface(name, address)] })
     })
 }
 
-fn remote_name() -> impl Strategy<Value = Fact> {
-    (address(OTHER), select(&["a.example.com", "b.example.com"][..])).prop_map(|(address, name)| {
+fn remote_name(mix: Mix) -> impl Strategy<Value = Fact> {
+    (address(mix, OTHER), select(&["a.example.com", "b.example.com"][..])).prop_map(|(address, name)| {
         Fact::RemoteName(RemoteName { address, names: vec![name.into()], receivers: Vec::new(), reverse: None })
     })
 }
 
-fn fact() -> impl Strategy<Value = Fact> {
-    prop_oneof![2 => container(), 6 => process(), 3 => listener(), 16 => flow(), 1 => namespace(), 1 => remote_name(), 1 => host()]
+fn fact(mix: Mix) -> impl Strategy<Value = Fact> {
+    prop_oneof![2 => container(mix), 6 => process(mix), 3 => listener(mix), 16 => flow(mix), 1 => namespace(mix), 1 => remote_name(mix), 1 => host(mix)]
 }
 
 #[derive(Clone, Debug)]
@@ -145,12 +193,15 @@ enum Change {
     /// A container gets another start time and keeps its addresses.
     Restart(u8, Timestamp),
     Liveness(HostLiveness),
+    /// The container with this number gets a symptom.
+    Symptom(u8, SymptomKind),
 }
 
-fn change() -> impl Strategy<Value = Change> {
+fn change(mix: Mix) -> impl Strategy<Value = Change> {
     prop_oneof![
         1 => select(vec![HostLiveness::Live, HostLiveness::Gone { since: Timestamp(1) }]).prop_map(Change::Liveness),
-        10 => fact().prop_map(|fact| Change::Put(Box::new(fact))),
+        10 => fact(mix).prop_map(|fact| Change::Put(Box::new(fact))),
+        2 => (1..NAMESPACES, select(vec![SymptomKind::Unhealthy, SymptomKind::Paused])).prop_map(|(number, kind)| Change::Symptom(number, kind)),
         6 => any::<usize>().prop_map(Change::Remove),
         2 => (1..NAMESPACES, 0..20_u64).prop_map(|(number, at)| Change::Restart(number, Timestamp(at))),
     ]
@@ -160,10 +211,10 @@ fn host_id(number: u8) -> HostId {
     HostId::new(&format!("host-{number}")).expect("an id")
 }
 
-/// Each host begins with its own address, and with a rule that makes each DNS name a service.
+/// Each host begins with its own addresses, and with a rule that makes each DNS name a service.
 fn initial_facts(number: u8) -> [Fact; 2] {
     let rule = ServiceRule { pattern: RulePattern::Suffix("example.com".into()), name: None, icon: None, group: None };
-    [host_at([[10, 0, 0, number].into()]), Fact::Services(vec![rule])]
+    [host_at([[10, 0, 0, number].into(), ipv6([10, 0, 0, number])]), Fact::Services(vec![rule])]
 }
 
 fn fact_change(cluster: &Cluster, host: &HostId, change: Change) -> Option<FactChange> {
@@ -178,7 +229,21 @@ fn fact_change(cluster: &Cluster, host: &HostId, change: Change) -> Option<FactC
             keys.extend(graph.listeners.keys().copied().map(FactKey::Listener));
             keys.extend(graph.namespaces.keys().copied().map(FactKey::Namespace));
             keys.extend(graph.names.keys().copied().map(FactKey::RemoteName));
+            keys.extend(graph.symptoms.keys().copied().map(FactKey::Symptom));
             Some(FactChange::Remove(keys.swap_remove(number.checked_rem(keys.len())?)))
+        }
+        Change::Symptom(number, kind) => {
+            let subject = Party::of_container(graph, graph.containers.get(&container_id(number))?);
+            let (serial, since, (change, servers)) = (number.into(), Timestamp(5), Default::default());
+            Some(FactChange::put(Fact::Symptom(Symptom {
+                serial,
+                subject,
+                kind,
+                since,
+                is_in_use: true,
+                change,
+                servers,
+            })))
         }
         Change::Restart(number, at) => {
             let container = Container::clone(graph.containers.get(&container_id(number))?);
@@ -187,13 +252,22 @@ fn fact_change(cluster: &Cluster, host: &HostId, change: Change) -> Option<FactC
     }
 }
 
+/// The number of a host, and a fact or a change of this host.
+type OnHost<T> = (u8, T);
+
+/// The first facts, and then the steps.
+fn history(mix: Mix) -> impl Strategy<Value = (Vec<OnHost<Fact>>, Vec<Vec<OnHost<Change>>>)> {
+    let first_fact = fact(mix).prop_filter("no host", |it| !matches!(it, Fact::Host(_)));
+    let step = prop::collection::vec((0..HOSTS, change(mix)), 1..3);
+    (prop::collection::vec((0..HOSTS, first_fact), 0..300), prop::collection::vec(step, 1..40))
+}
+
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(100))]
+    #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
     fn the_edges_after_small_changes_equal_those_of_a_resolution_from_scratch(
-        first_facts in prop::collection::vec((0..HOSTS, fact().prop_filter("no host", |it| !matches!(it, Fact::Host(_)))), 0..300),
-        steps in prop::collection::vec(prop::collection::vec((0..HOSTS, change()), 1..3), 1..40),
+        (first_facts, steps) in mix().prop_flat_map(history),
     ) {
         let mut writer = ClusterWriter::default();
         for (host, fact) in (0..HOSTS).flat_map(|host| initial_facts(host).map(|fact| (host, fact))).chain(first_facts) {
@@ -203,8 +277,8 @@ proptest! {
         for step in steps {
             for (host, change) in step {
                 if let Change::Liveness(life) = change {
- writer.set_life(&host_id(host), life);
- }
+                    writer.set_life(&host_id(host), life);
+                }
                 writer.apply(&host_id(host), fact_change(&cluster, &host_id(host), change));
             }
             cluster = writer.cluster();
@@ -214,6 +288,7 @@ proptest! {
                 prop_assert!(entry.edges == scratch.edges, "edges of {}: {:#?}", peer, difference);
             }
             prop_assert!(cluster.relations() == afresh.relations(), "relations");
+            prop_assert_eq!(problems::of(&cluster), problems::of(&afresh));
         }
     }
 }
