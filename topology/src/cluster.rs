@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use foldhash::HashMap;
+use rpds::RedBlackTreeMapSync;
 
 use crate::cluster::aggregates::InternetAddresses;
 use crate::cluster::claims::{AddressClaims, ClaimDifferences};
@@ -113,10 +114,11 @@ fn take_summary(summary: &mut Option<MetricSummary>, change: &FactChange) -> boo
     true
 }
 
-/// The merged state at one moment. A clone copies no facts.
+/// The merged state at one moment. A clone takes constant time.
 #[derive(Clone, Debug, Default)]
 pub struct Cluster {
-    hosts: BTreeMap<HostId, Arc<HostEntry>>,
+    /// A persistent map: a change copies only the path to its host.
+    hosts: RedBlackTreeMapSync<HostId, Arc<HostEntry>>,
     version: u64,
     /// Service rules that are not used, by host. Most hosts have none.
     refused: Arc<BTreeMap<HostId, RejectedHostRules>>,
@@ -282,16 +284,24 @@ impl ClusterWriter {
         sources: BTreeMap<&HostId, S>,
         changes_of: impl Fn(S) -> C + Sync,
     ) {
-        for peer in sources.keys() {
-            self.apply(peer, []);
-        }
-        let entries = self.cluster.hosts.iter_mut().filter(|(peer, _)| sources.contains_key(peer));
-        let entries: Vec<_> = entries.map(|(_, entry)| Arc::make_mut(entry)).collect();
-        let tasks = entries.into_iter().zip(sources).collect();
-        let results = self.cluster.threads.map(tasks, |(entry, (peer, source))| (peer, entry.take(changes_of(source))));
-        for (peer, differs) in results.collect::<Vec<_>>() {
+        let tasks = sources.into_iter().map(|(peer, source)| (peer, self.remove_entry(peer), source)).collect();
+        let results = self.cluster.threads.map(tasks, |(peer, mut entry, source)| {
+            let differs = Arc::make_mut(&mut entry).take(changes_of(source));
+            (peer, entry, differs)
+        });
+        for (peer, entry, differs) in results.collect::<Vec<_>>() {
+            self.cluster.hosts.insert_mut(peer.clone(), entry);
             self.changed(peer, differs);
         }
+    }
+
+    /// Takes the entry of a host out of the cluster, so that another thread can change it without a copy. An unknown host gets a
+    /// new entry.
+    fn remove_entry(&mut self, peer: &HostId) -> Arc<HostEntry> {
+        self.apply(peer, []);
+        let entry = self.cluster.hosts[peer].clone();
+        self.cluster.hosts.remove_mut(peer);
+        entry
     }
 
     /// Adds blocks to the metrics of a host.
@@ -351,7 +361,8 @@ impl ClusterWriter {
     pub fn forget(&mut self, peer: &HostId) {
         self.lives.remove(peer);
         self.index.set_silent(peer, false);
-        let Some(entry) = self.cluster.hosts.remove(peer) else { return };
+        let Some(entry) = self.cluster.hosts.get(peer).cloned() else { return };
+        self.cluster.hosts.remove_mut(peer);
         self.cluster.version += 1;
         self.cluster.relations = Arc::default();
         self.outdated_claims.remove(peer);
@@ -382,9 +393,11 @@ impl ClusterWriter {
 
     /// The entry of a host, for changes. Copies the entry if a published cluster shares it.
     fn entry(&mut self, peer: &HostId) -> &mut HostEntry {
-        let life = self.lives.get(peer).copied().unwrap_or_default();
-        let entry = self.cluster.hosts.entry(peer.clone()).or_insert_with(|| Arc::new(HostEntry::new(peer, life)));
-        Arc::make_mut(entry)
+        if !self.cluster.hosts.contains_key(peer) {
+            let life = self.lives.get(peer).copied().unwrap_or_default();
+            self.cluster.hosts.insert_mut(peer.clone(), Arc::new(HostEntry::new(peer, life)));
+        }
+        Arc::make_mut(self.cluster.hosts.get_mut(peer).expect("the host has an entry"))
     }
 
     /// Derives the claims of the changed hosts from their facts.
