@@ -3,7 +3,7 @@
 use std::hint::black_box;
 use std::time::Duration;
 
-use benches::{HOSTS, views, writer};
+use benches::{HOSTS, VIEW_KINDS, views, writer};
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use topology::demo::synthetic::{FACTS_PER_HOST, SyntheticHost};
 use topology::describe::summary::Summary;
@@ -38,7 +38,7 @@ fn cold(c: &mut Criterion) {
 fn full(c: &mut Criterion) {
     let cluster = writer(HOSTS).cluster();
     let mut group = c.benchmark_group("render/full");
-    for kind in ViewKind::ALL {
+    for kind in VIEW_KINDS {
         let view = View::of(&cluster, kind, ViewOptions::defaults(kind));
         assert!(view.stats().nodes > 1, "{} has nothing to draw", kind.id());
         group.bench_function(kind.id(), |b| {
@@ -47,7 +47,7 @@ fn full(c: &mut Criterion) {
     }
     group.bench_function("all-stats", |b| {
         b.iter_with_large_drop(|| {
-            let views = ViewKind::ALL.map(|kind| View::of(&cluster, kind, ViewOptions::defaults(kind)));
+            let views = VIEW_KINDS.map(|kind| View::of(&cluster, kind, ViewOptions::defaults(kind)));
             (views.each_ref().map(View::stats), views)
         });
     });

@@ -12,6 +12,16 @@ use topology::{Timestamp, View, ViewKind, ViewOptions};
 /// Number of hosts in most benchmarks.
 pub const HOSTS: u32 = 50;
 
+/// The views that are measured. The synthetic hosts have no orchestrator, so its views are left out.
+pub const VIEW_KINDS: [ViewKind; 6] = [
+    ViewKind::Containers,
+    ViewKind::ContainersByHostname,
+    ViewKind::ContainersByImage,
+    ViewKind::Hosts,
+    ViewKind::Processes,
+    ViewKind::ProcessesByName,
+];
+
 /// A cluster with this number of hosts, with their facts and metrics.
 #[must_use]
 pub fn writer(hosts: u32) -> ClusterWriter {
@@ -24,8 +34,21 @@ pub fn writer(hosts: u32) -> ClusterWriter {
     writer
 }
 
-/// An empty view of each kind, with the default options.
+/// An empty view of each of the [`VIEW_KINDS`], with the default options.
 #[must_use]
 pub fn views() -> Vec<View> {
-    ViewKind::ALL.into_iter().map(|kind| View::new(kind, ViewOptions::defaults(kind))).collect()
+    VIEW_KINDS.into_iter().map(|kind| View::new(kind, ViewOptions::defaults(kind))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_measured_view_has_edges() {
+        let cluster = writer(3).cluster();
+        for kind in VIEW_KINDS {
+            assert!(View::of(&cluster, kind, ViewOptions::defaults(kind)).stats().edges > 0, "{kind:?}");
+        }
+    }
 }

@@ -5,10 +5,10 @@ use std::path::Path;
 use std::process::{Child, ChildStdout, Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
-use benches::HOSTS;
 use benches::throughput::report::ScenarioResult;
 use benches::throughput::{Measurement, Receiver, Scenario, Workload, chart, configure_allocator, median_of, report};
-use topology::{Cluster, View, ViewKind, ViewOptions};
+use benches::{HOSTS, VIEW_KINDS};
+use topology::{Cluster, View, ViewOptions};
 
 const USAGE: &str = "usage: bench-merge                    print the tables
        bench-merge --json             print the results as JSON
@@ -70,7 +70,7 @@ fn cluster_of_views() -> Cluster {
 /// Renders all views from scratch, and counts their nodes and edges.
 fn measure_views(cluster: &Cluster) -> Measurement {
     let start = Instant::now();
-    let views = ViewKind::ALL.map(|kind| View::of(cluster, kind, ViewOptions::defaults(kind)));
+    let views = VIEW_KINDS.map(|kind| View::of(cluster, kind, ViewOptions::defaults(kind)));
     assert!(views.iter().all(|view| view.stats().edges > 0), "each view has edges");
     Measurement { time: start.elapsed(), ..Measurement::default() }
 }
