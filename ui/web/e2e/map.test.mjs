@@ -63,7 +63,8 @@ test("filters show the nodes in trouble, or those of a silent host", async () =>
   const url = await demo(50);
   await page.goto(url);
   await chooseInView(page, "In trouble");
-  await waitForNodes([API]);
+  // The killed container of the demo's outage is in trouble too.
+  await waitForNodes([API, "search"]);
   await chooseInView(page, "Silent");
   await waitForNodes(await staleLabels(url));
   for (const colorScheme of ["dark", "light"]) {
