@@ -109,13 +109,15 @@ fn requests_and_errors_of_real_servers_are_counted_and_survive_a_killed_peer() {
         let is_right = |it: &Value| ["protocol", "total", "totalErrors"].iter().all(|field| it[field] == want[field]);
         ensure(matches!(found[..], [only] if is_right(only)), || format!("{route} to port {port}: {}", json!(found)))
     };
-    // The edges disappear 45 seconds after their last connection.
+    // The edges disappear 45 seconds after their last connection, so each is checked while the clients go on to the next port.
     let mut open = Vec::from_iter(routes.iter().flat_map(|(route, _)| cases().map(move |case| (*route, case))));
-    wait_for("the requests", Duration::from_secs(40), || {
-        let mut errors = Vec::new();
-        open.retain(|(route, (name, port))| check(route, name, *port).map_err(|error| errors.push(error)).is_err());
-        ensure(errors.is_empty(), || errors.join("\n"))
-    });
+    while !open.is_empty() {
+        wait_for("the requests to one more port", Duration::from_secs(60), || {
+            let (before, mut errors) = (open.len(), Vec::new());
+            open.retain(|(route, (name, port))| check(route, name, *port).map_err(|error| errors.push(error)).is_err());
+            ensure(open.len() < before, || errors.join("\n"))
+        });
+    }
 
     for peer in &mut mesh.peers {
         peer.process().signal(Signal::KILL);
