@@ -272,6 +272,12 @@ impl FailureDetector {
         Ok(ReportOutcome::Current)
     }
 
+    /// Whether [`FailureDetector::on_report`] would pass a report on, unless it is forged.
+    pub(super) fn is_report_new(&self, ix: PeerIndex, beat: Heartbeat) -> bool {
+        let last = self.last_heartbeat(ix).filter(|last| last.chain == beat.chain && self.row(ix).life.is_some());
+        last.is_some_and(|last| beat.count > last.count || (beat.count == last.count && !self.is_lost(ix)))
+    }
+
     /// Handles a report that needs no proof.
     pub(super) fn on_trusted_report(&mut self, now: Time, ix: PeerIndex) {
         self.mark_lost(now, ix, LossCause::Report);

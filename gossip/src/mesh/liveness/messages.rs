@@ -65,6 +65,7 @@ impl Liveness {
     }
 
     /// Handles a neighbour's report that a peer is lost. The neighbour gets a later heartbeat as soon as there is one.
+    /// Each host has a budget for reports that this peer must pass on.
     pub(in crate::mesh) fn on_lost(
         &mut self,
         cx: &mut Context,
@@ -75,6 +76,12 @@ impl Liveness {
     ) -> Result<Evidence, ProtocolViolation> {
         if ix == LOCAL_PEER {
             self.on_heartbeat_request(cx, via, ix, (beat.chain, beat.count));
+            return Ok(Evidence::Nothing);
+        }
+        let host = cx.link(via).host;
+        if self.detector.is_report_new(ix, beat) && !cx.budgets.take_report(cx.now, host) {
+            cx.link(via).useless += 1;
+            cx.link(via).origin_state_mut(ix).awaits_heartbeat = true;
             return Ok(Evidence::Nothing);
         }
         match self.detector.on_report(cx.now, ix, OriginId { peer: cx.peers[ix].id, epoch }, beat) {

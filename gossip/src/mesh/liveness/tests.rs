@@ -50,6 +50,24 @@ fn a_report_goes_to_all_neighbours_and_the_response_to_the_reporter() {
 }
 
 #[test]
+fn a_neighbour_cannot_flood_the_mesh_with_false_reports() {
+    let (mut liveness, mut cx) = peer();
+    cx.link(B).host = [192, 0, 2, 2].into();
+    let chain = chain(&cx, FAR);
+    // The peer responds to each report. Returns whether the report was passed on.
+    let mut report = |cx: &mut Context, via, count| {
+        liveness.on_lost(cx, via, FAR, EPOCH, chain.beat(count).unwrap()).unwrap();
+        assert_eq!(liveness.poll_event(cx), None);
+        liveness.on_heartbeat(cx, B, FAR, EPOCH, chain.beat(count + 1).unwrap()).unwrap();
+        queued(cx, B) == [FAR]
+    };
+    assert_eq!((1..=300).filter(|count| report(&mut cx, A, *count)).count(), 256);
+    assert!(report(&mut cx, B, 301), "another neighbour has its own budget");
+    cx.now += Duration::from_secs(5);
+    assert_eq!([302, 303].map(|count| report(&mut cx, A, count)), [true, false]);
+}
+
+#[test]
 fn a_roll_call_is_forwarded_once_and_responded() {
     let (mut liveness, mut cx) = peer();
     cx.link(B).origin_state_mut(LOCAL_PEER).is_child = true;

@@ -1,5 +1,5 @@
 //! Limits what one host can add to the memory of this peer: the number of new peers that it announces, and the memory that
-//! its data takes after decompression. Also limits its needless roll calls. A host with many keys or connections still counts
+//! its data takes after decompression. Also limits its needless roll calls and its reports. A host with many keys or connections still counts
 //! as one host.
 
 use std::collections::BTreeMap;
@@ -40,6 +40,10 @@ const EXTRA_BYTES_PER_SECOND: u64 = 256 * 1024;
 /// with links to many peers can cause more.
 const ROLL_CALLS: Rate = Rate { burst: 3, tokens: 1, per: Duration::from_secs(60) };
 
+/// Each new report that a peer is lost goes to all peers, and the receiver cannot tell whether it is true. The burst is enough for a
+/// partition, because reports arrive from all neighbours. Without a report, a lost peer becomes suspect when its heartbeat is overdue.
+const REPORTS: Rate = Rate { burst: 256, tokens: 1, per: Duration::from_secs(5) };
+
 /// Maximum number of stored budgets. If there is no room for another budget, the budget that will be full again first
 /// is dropped. A host without a stored budget has a full budget.
 const BUDGETS_MAX: usize = 4096;
@@ -59,6 +63,7 @@ struct SenderBudget {
     data_bytes: TokenBucket,
     extra_bytes: TokenBucket,
     roll_calls: TokenBucket,
+    reports: TokenBucket,
 }
 
 const DATA: Rate = Rate::per_second(DATA_BYTES_PER_SECOND, DATA_BYTES as u64);
@@ -80,6 +85,11 @@ impl SenderBudgets {
     /// Uses the budget for one needless roll call. Returns whether the host may send it now.
     pub(in crate::mesh) fn take_roll_call(&mut self, now: Time, host: IpAddr) -> bool {
         self.of(host).roll_calls.try_take(now, 1, ROLL_CALLS)
+    }
+
+    /// Uses the budget for one new report. Returns whether the host may send it now.
+    pub(in crate::mesh) fn take_report(&mut self, now: Time, host: IpAddr) -> bool {
+        self.of(host).reports.try_take(now, 1, REPORTS)
     }
 
     /// Memory that a payload of this length may take now.
@@ -123,7 +133,7 @@ impl SenderBudgets {
 impl SenderBudget {
     fn full_at(&self, peers: Rate) -> Time {
         let bytes = self.data_bytes.full_at(DATA).max(self.extra_bytes.full_at(EXTRA));
-        bytes.max(self.peers.full_at(peers)).max(self.roll_calls.full_at(ROLL_CALLS))
+        bytes.max(self.peers.full_at(peers)).max(self.roll_calls.full_at(ROLL_CALLS)).max(self.reports.full_at(REPORTS))
     }
 }
 
