@@ -1,10 +1,10 @@
 //! The merged state of all hosts. One [`ClusterWriter`] applies changes of origins. Readers get an immutable
-//! [`Cluster`]. All copies of a cluster share the facts, so a copy is cheap. A change of one host rebuilds the entry of
-//! that host, and the edges of other hosts that depend on the changed part.
+//! [`Cluster`]. All copies of a cluster share the facts, so a copy is cheap. A change resolves only the flows that
+//! depend on the changed facts, on their host and on others.
 
 pub mod aggregates;
 pub(crate) mod claims;
-mod host_resolution;
+mod host_change;
 pub mod objects;
 pub mod resolve;
 pub(crate) mod threads;
@@ -13,14 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use foldhash::HashMap;
-use rpds::RedBlackTreeMapSync;
 
 use crate::cluster::aggregates::InternetAddresses;
-use crate::cluster::claims::{AddressClaims, ClaimDifferences};
-use crate::cluster::resolve::{
-    AddressIndex, DependentHosts, Edge, EdgeList, HostEdges, OutdatedEdges, Relation, Resolution,
-    ResolutionDependencies, ResolvedFacts,
-};
+use crate::cluster::claims::{AddressClaims, HostIndex};
+use crate::cluster::resolve::{AddressIndex, Dependencies, EdgeMap, HostEdges, HostResolution, InputId, Relation};
 use crate::cluster::threads::Threads;
 use crate::model::clock_offset::ClockOffset;
 use crate::model::fact::Fact;
@@ -30,7 +26,8 @@ use crate::model::key::FactKey;
 use crate::model::liveness::HostLiveness;
 use crate::model::metrics::{HostMetrics, MetricBlock, MetricHistory, MetricSummary};
 use crate::model::services::{self, RejectedHostRules, RejectedRule, RuleCheckResults, ServiceCatalog, ServiceRule};
-use host_resolution::HostResolution;
+use crate::model::shared_map::SharedMap;
+use host_change::HostChange;
 use objects::ObjectSets;
 
 /// Maximum number of hosts whose new edges are in memory before they replace the old ones.
@@ -46,7 +43,7 @@ pub struct HostEntry {
     /// Its main metric values, which are up to half a minute old.
     pub summary: Option<MetricSummary>,
     /// Edges that follow from the host's flows.
-    pub edges: Arc<EdgeList>,
+    pub edges: EdgeMap,
     /// Whether the host still reports.
     pub life: HostLiveness,
     /// Offset of its clock from the clock of this peer.
@@ -55,8 +52,10 @@ pub struct HostEntry {
     /// status cannot change a view.
     pub version: u64,
     pub(crate) claims: Arc<AddressClaims>,
-    /// See [`Resolution::confirming_edges`].
-    pub(crate) confirming_edges: Arc<Vec<Edge>>,
+    pub(crate) index: HostIndex,
+    /// Edges of flows that may be older than their remote endpoint. They are not drawn. Those of incoming flows can confirm a
+    /// client's report.
+    pub(crate) confirming_edges: EdgeMap,
 }
 
 impl HostEntry {
@@ -66,12 +65,13 @@ impl HostEntry {
             graph: Arc::new(HostGraph::new(peer.clone())),
             metrics: Arc::default(),
             summary: None,
-            edges: Arc::default(),
+            edges: EdgeMap::default(),
             life,
             clock: ClockOffset::default(),
             version: 0,
             claims: Arc::default(),
-            confirming_edges: Arc::default(),
+            index: HostIndex::default(),
+            confirming_edges: EdgeMap::default(),
         }
     }
 
@@ -117,8 +117,7 @@ fn take_summary(summary: &mut Option<MetricSummary>, change: &FactChange) -> boo
 /// The merged state at one moment. A clone takes constant time.
 #[derive(Clone, Debug, Default)]
 pub struct Cluster {
-    /// A persistent map: a change copies only the path to its host.
-    hosts: RedBlackTreeMapSync<HostId, Arc<HostEntry>>,
+    hosts: SharedMap<(HostId, Arc<HostEntry>)>,
     version: u64,
     /// Service rules that are not used, by host. Most hosts have none.
     refused: Arc<BTreeMap<HostId, RejectedHostRules>>,
@@ -189,18 +188,6 @@ impl Cluster {
     }
 }
 
-/// The input and the lookups of the last resolution of a host's flows.
-#[derive(Debug, Default)]
-struct LastResolution {
-    /// `None` if the next resolution must not reuse any edge.
-    facts: Option<ResolvedFacts>,
-    /// The lookups of all edges. They include those of removed flows, until all flows are resolved again.
-    dependencies: ResolutionDependencies,
-    /// The number of flows when all were resolved, plus the lookups that were added since then. If this is more than twice the
-    /// current number of flows, all are resolved again. So the lookups of removed flows take limited memory.
-    lookups: usize,
-}
-
 /// Applies changes and publishes clusters. A writer has a single owner, and readers never wait for the writer.
 ///
 /// Facts are stored immediately. Claims and edges are updated only when [`Self::cluster`] is called. So the flows of a
@@ -209,8 +196,9 @@ struct LastResolution {
 pub struct ClusterWriter {
     cluster: Cluster,
     index: AddressIndex,
-    resolutions: HashMap<HostId, LastResolution>,
-    dependent_hosts: DependentHosts,
+    /// The facts of each host at the last call of [`Self::cluster`].
+    resolved: HashMap<HostId, Arc<HostGraph>>,
+    dependencies: Dependencies,
     /// Service rules by host. `rules_in_use` is a selection from these rules. The cluster has the compiled selection.
     rules: BTreeMap<HostId, Arc<Vec<ServiceRule>>>,
     rules_in_use: Vec<ServiceRule>,
@@ -218,10 +206,8 @@ pub struct ClusterWriter {
     problems: Vec<RejectedRule>,
     /// Whether `rules` changed.
     are_rules_outdated: bool,
-    /// Hosts whose claims must be rebuilt.
-    outdated_claims: BTreeSet<HostId>,
-    /// Hosts with flows that must be resolved again.
-    outdated_edges: BTreeMap<HostId, OutdatedEdges>,
+    /// Hosts whose facts differ from those in `resolved`.
+    changed_hosts: BTreeSet<HostId>,
     /// Liveness of all silent hosts, including hosts without facts.
     lives: BTreeMap<HostId, HostLiveness>,
     /// Hosts with a complete set of objects.
@@ -243,13 +229,11 @@ impl ClusterWriter {
     /// changes.
     #[must_use]
     pub fn cluster(&mut self) -> Cluster {
-        self.rebuild_claims();
+        self.take_changes();
         if std::mem::take(&mut self.are_rules_outdated) {
             self.rebuild_services();
         }
-        while !self.outdated_edges.is_empty() {
-            self.resolve_some();
-        }
+        while self.resolve_some() {}
         self.choose_objects();
         self.cluster.clone()
     }
@@ -270,8 +254,7 @@ impl ClusterWriter {
         has_changed
     }
 
-    /// Applies changes of one origin. The first change of a map after [`Self::cluster`] copies this map, because the published
-    /// cluster shares it. Each call that changes flows copies the host's list of flows, so pass many changes at once.
+    /// Applies changes of one origin.
     pub fn apply(&mut self, peer: &HostId, changes: impl IntoIterator<Item = FactChange>) {
         let is_new = !self.cluster.hosts.contains_key(peer);
         let differs = self.entry(peer).take(changes);
@@ -290,7 +273,7 @@ impl ClusterWriter {
             (peer, entry, differs)
         });
         for (peer, entry, differs) in results.collect::<Vec<_>>() {
-            self.cluster.hosts.insert_mut(peer.clone(), entry);
+            self.cluster.hosts.insert((peer.clone(), entry));
             self.changed(peer, differs);
         }
     }
@@ -299,9 +282,7 @@ impl ClusterWriter {
     /// new entry.
     fn remove_entry(&mut self, peer: &HostId) -> Arc<HostEntry> {
         self.apply(peer, []);
-        let entry = self.cluster.hosts[peer].clone();
-        self.cluster.hosts.remove_mut(peer);
-        entry
+        self.cluster.hosts.remove(peer).expect("the host has an entry").1
     }
 
     /// Adds blocks to the metrics of a host.
@@ -335,9 +316,10 @@ impl ClusterWriter {
         let is_news = self.index.set_silent(peer, !life.is_live());
         let Some(entry) = self.cluster.hosts.get(peer).filter(|entry| entry.life != life) else { return };
         if is_news {
-            let contested = self.index.contested(&entry.claims);
-            let others = self.resolutions.iter().filter(|(_, last)| last.dependencies.has_any(&contested));
-            outdate_all(&mut self.outdated_edges, others.map(|(other, _)| other));
+            self.index
+                .contested(&entry.claims)
+                .into_iter()
+                .for_each(|it| self.dependencies.changed(InputId::address(it)));
         }
         let Some(entry) = self.cluster.hosts.get_mut(peer).map(Arc::make_mut) else { return };
         entry.life = life;
@@ -361,17 +343,14 @@ impl ClusterWriter {
     pub fn forget(&mut self, peer: &HostId) {
         self.lives.remove(peer);
         self.index.set_silent(peer, false);
-        let Some(entry) = self.cluster.hosts.get(peer).cloned() else { return };
-        self.cluster.hosts.remove_mut(peer);
+        let Some((_, entry)) = self.cluster.hosts.remove(peer) else { return };
         self.cluster.version += 1;
         self.cluster.relations = Arc::default();
-        self.outdated_claims.remove(peer);
+        self.changed_hosts.remove(peer);
         self.watchers.remove(peer);
-        self.outdated_edges.remove(peer);
-        let mut last = self.resolutions.remove(peer).unwrap_or_default();
-        self.dependent_hosts.replace(peer, &mut last.dependencies, ResolutionDependencies::default());
-        let (old, new) = (&entry.claims, &AddressClaims::default());
-        self.replace_claims(peer, &ClaimDifferences::between(old, new), old, new);
+        self.replace_claims(peer, &entry.claims, &AddressClaims::default());
+        let resolved = self.resolved.remove(peer);
+        self.dependencies.forget(peer, resolved.iter().flat_map(|graph| graph.flows.keys().copied()));
         self.take_rules(peer);
     }
 
@@ -388,32 +367,40 @@ impl ClusterWriter {
             self.watchers.insert(peer.clone());
         }
         self.cluster.relations = Arc::default();
-        self.outdated_claims.insert(peer.clone());
+        self.changed_hosts.insert(peer.clone());
     }
 
     /// The entry of a host, for changes. Copies the entry if a published cluster shares it.
     fn entry(&mut self, peer: &HostId) -> &mut HostEntry {
         if !self.cluster.hosts.contains_key(peer) {
             let life = self.lives.get(peer).copied().unwrap_or_default();
-            self.cluster.hosts.insert_mut(peer.clone(), Arc::new(HostEntry::new(peer, life)));
+            self.cluster.hosts.insert((peer.clone(), Arc::new(HostEntry::new(peer, life))));
         }
         Arc::make_mut(self.cluster.hosts.get_mut(peer).expect("the host has an entry"))
     }
 
-    /// Derives the claims of the changed hosts from their facts.
-    fn rebuild_claims(&mut self) {
-        let outdated = std::mem::take(&mut self.outdated_claims);
-        let entries = outdated.iter().filter_map(|peer| self.cluster.hosts.get(peer));
-        let tasks = entries.map(|entry| (entry.graph.clone(), entry.claims.clone())).collect();
-        let rebuilt = self.cluster.threads.map(tasks, |(graph, old)| {
-            let new = Arc::new(AddressClaims::of(&graph));
-            (graph.peer.clone(), ClaimDifferences::between(&old, &new), old, new)
-        });
-        for (peer, differences, old, new) in rebuilt {
-            self.replace_claims(&peer, &differences, &old, &new);
-            self.entry(&peer).claims = new;
+    /// Updates the claims of the changed hosts, and outdates the flows that depend on the changes.
+    fn take_changes(&mut self) {
+        let changed = std::mem::take(&mut self.changed_hosts);
+        let with_old_facts = |peer: &HostId| {
+            let entry = self.cluster.hosts.get(peer)?;
+            let old = self.resolved.insert(peer.clone(), entry.graph.clone());
+            Some((old.unwrap_or_else(|| Arc::new(HostGraph::new(peer.clone()))), entry.clone()))
+        };
+        let tasks = changed.iter().filter_map(with_old_facts).collect();
+        for (peer, change) in
+            self.cluster.threads.map(tasks, |(old, entry)| (old.peer.clone(), HostChange::of(&old, &entry)))
+        {
+            let HostChange { claims, index, inputs, flows } = change;
+            self.entry(&peer).index = index;
+            if let Some(new) = claims {
+                let old = std::mem::replace(&mut self.entry(&peer).claims, new.clone());
+                self.dependencies.outdate_all(&peer);
+                self.replace_claims(&peer, &old, &new);
+            }
+            self.dependencies.outdate(&peer, flows);
+            inputs.into_iter().for_each(|input| self.dependencies.changed(input));
             self.take_rules(&peer);
-            self.outdated_edges.entry(peer).or_default().own = differences;
         }
     }
 
@@ -440,81 +427,48 @@ impl ClusterWriter {
             Arc::make_mut(&mut self.cluster.internet).services = Arc::new(services);
             self.problems = problems;
             self.rules_in_use = rules.iter().map(|rule| (*rule).clone()).collect();
-            outdate_all(&mut self.outdated_edges, self.cluster.hosts.keys());
+            self.cluster.hosts.keys().for_each(|peer| self.dependencies.outdate_all(peer));
         }
         let verdicts = RuleCheckResults::new(&rules, &self.problems);
         let refused = self.rules.iter().filter_map(|(peer, own)| Some((peer.clone(), verdicts.refused(own)?)));
         self.cluster.refused = Arc::new(refused.collect());
     }
 
-    /// Replaces the claims of a host in the indexes, and marks the edges of other hosts that can change.
-    fn replace_claims(
-        &mut self,
-        peer: &HostId,
-        differences: &ClaimDifferences,
-        old: &AddressClaims,
-        new: &AddressClaims,
-    ) {
-        if differences.layout {
-            InternetAddresses::replace_claims(&mut self.cluster.internet, old, new);
-        }
-        if differences.layout && self.index.update(peer, old, new) {
+    /// Replaces the claims of a host in the indexes, and outdates the flows that have looked up one of its addresses.
+    fn replace_claims(&mut self, peer: &HostId, old: &AddressClaims, new: &AddressClaims) {
+        InternetAddresses::replace_claims(&mut self.cluster.internet, old, new);
+        if self.index.update(peer, old, new) {
             // The networks of all hosts decide which addresses belong to the Internet. These networks have changed, so
             // the edges of every host can change.
-            outdate_all(&mut self.outdated_edges, self.cluster.hosts.keys());
-        } else if !differences.is_empty() {
-            for (address, asker) in self.dependent_hosts.of(differences, new).filter(|(_, asker)| *asker != peer) {
-                let last = self.resolutions.get(asker);
-                if let Some(outdated) =
-                    last.and_then(|last| last.dependencies.outdated_at(address, differences, [old, new]))
-                {
-                    self.outdated_edges.entry(asker.clone()).or_default().add(outdated);
-                }
-            }
+            self.cluster.hosts.keys().for_each(|peer| self.dependencies.outdate_all(peer));
         }
+        let addresses = BTreeSet::from_iter(old.indexed_addresses().chain(new.indexed_addresses()));
+        addresses.into_iter().for_each(|address| self.dependencies.changed(InputId::address(address)));
     }
 
-    /// Resolves the outdated flows of up to [`RESOLVED_AT_ONCE`] hosts.
-    fn resolve_some(&mut self) {
-        let with_old_facts = |(peer, outdated): (HostId, OutdatedEdges)| {
-            let entry = &**self.cluster.hosts.get(&peer)?;
-            Some((entry, self.resolutions.get_mut(&peer).and_then(|last| last.facts.take()), outdated))
-        };
-        let outdated = std::iter::from_fn(|| self.outdated_edges.pop_first()).take(RESOLVED_AT_ONCE);
-        let tasks = outdated.filter_map(with_old_facts).collect();
-        let (cluster, index) = (&self.cluster, &self.index);
-        let resolve = |(entry, old_facts, outdated): (_, Option<ResolvedFacts>, _)| {
-            HostResolution::of(entry, old_facts.as_ref(), &outdated, cluster, index)
-        };
-        for resolution in cluster.threads.map(tasks, resolve).collect::<Vec<_>>() {
-            self.store_resolution(resolution);
+    /// Resolves the outdated flows of up to [`RESOLVED_AT_ONCE`] hosts. Returns whether there were any.
+    fn resolve_some(&mut self) -> bool {
+        let outdated = Vec::from_iter(std::iter::from_fn(|| self.dependencies.pop_outdated()).take(RESOLVED_AT_ONCE));
+        let (cluster, index, has_work) = (&self.cluster, &self.index, !outdated.is_empty());
+        let resolve = |(peer, flows)| Some((HostResolution::of(cluster.host(&peer)?, &flows, cluster, index), peer));
+        for (resolution, peer) in cluster.threads.map(outdated, resolve).flatten().collect::<Vec<_>>() {
+            self.store_resolution(&peer, resolution);
         }
+        has_work
     }
 
-    /// Stores the edges and lookups of a host. The version of the host's entry grows if its edges changed.
-    fn store_resolution(&mut self, resolved: HostResolution) {
-        let HostResolution { graph, resolution, is_complete, differs } = resolved;
-        let Resolution { edges, confirming_edges, dependencies, has_edge } = resolution;
-        let (peer, flows) = (graph.peer.clone(), graph.flows.values().len());
-        let last = self.resolutions.entry(peer.clone()).or_default();
-        if is_complete {
-            self.dependent_hosts.replace(&peer, &mut last.dependencies, dependencies);
-            last.lookups = flows;
-        } else {
-            last.lookups += self.dependent_hosts.add(&peer, &mut last.dependencies, dependencies);
+    /// Stores the edges of a host and their inputs. The version of the host's entry grows if its edges changed.
+    fn store_resolution(&mut self, peer: &HostId, HostResolution { edges, confirming_edges, inputs }: HostResolution) {
+        inputs.into_iter().for_each(|(flow, inputs)| self.dependencies.set_inputs(peer, flow, inputs));
+        let is_same = |old: &HostEntry| {
+            old.edges.is_shared_with(&edges) && old.confirming_edges.is_shared_with(&confirming_edges)
+        };
+        if self.cluster.host(peer).is_none_or(is_same) {
+            return;
         }
-        last.facts = has_edge.filter(|_| last.lookups <= 2 * flows).map(|has_edge| ResolvedFacts { graph, has_edge });
-
-        let Some(entry) = self.cluster.hosts.get_mut(&peer).filter(|_| differs).map(Arc::make_mut) else { return };
         self.last_version += 1;
-        entry.version = self.last_version;
-        entry.edges = Arc::new(edges);
-        entry.confirming_edges = Arc::new(confirming_edges);
+        let (version, entry) = (self.last_version, self.entry(peer));
+        (entry.version, entry.edges, entry.confirming_edges) = (version, edges, confirming_edges);
         self.cluster.relations = Arc::default();
     }
-}
-
-/// Marks all edges of some hosts as outdated.
-fn outdate_all<'a>(outdated: &mut BTreeMap<HostId, OutdatedEdges>, hosts: impl Iterator<Item = &'a HostId>) {
-    hosts.for_each(|peer| outdated.entry(peer.clone()).or_default().all = true);
 }

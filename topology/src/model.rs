@@ -13,6 +13,7 @@ pub mod metrics;
 pub mod redaction;
 pub mod rfc3339;
 pub mod services;
+pub mod shared_map;
 pub mod units;
 pub mod usage;
 pub mod workload;

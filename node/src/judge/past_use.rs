@@ -109,9 +109,9 @@ impl PastUse {
         {
             self.served.extend([server.name.clone(), graph.name().to_owned()].map(|name| (name, self.now)));
         }
-        let is_connection = edge.seen_from == Direction::Outgoing && edge.protocol == Protocol::Tcp;
+        let is_connection = edge.flow.direction == Direction::Outgoing && edge.flow.protocol == Protocol::Tcp;
         let Some(client) = client.filter(|_| is_connection) else { return };
-        let address = flow.via.unwrap_or(SocketAddr::new(edge.remote, edge.port));
+        let address = flow.via.unwrap_or(SocketAddr::new(edge.flow.remote, edge.flow.port));
         let address = SocketAddr::new(address.ip().to_canonical(), address.port());
         let names = names_of(graph, address.ip(), flow.netns);
         let server = server.unwrap_or_else(|| outside(&names, address.ip()));

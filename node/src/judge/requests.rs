@@ -202,7 +202,7 @@ impl Requests {
 
     fn take(&mut self, now: Moment, cluster: &Cluster, host: &HostEntry, signals: Vec<Signal>) {
         let edges: HashMap<u32, _> =
-            host.edges.iter().filter(|_| !signals.is_empty()).map(|it| (it.serial, it)).collect();
+            host.edges.values().filter(|_| !signals.is_empty()).map(|it| (it.serial, it)).collect();
         for signal in signals {
             let Signal::Requests { owner, netns, direction, port, protocol, flow, counts } = signal else { continue };
             // The server behind a port forwarder has the same requests.
@@ -217,7 +217,7 @@ impl Requests {
                 (Direction::Incoming, edge) => edge.and_then(|it| past_use::party(cluster, &it.client)),
                 (Direction::Outgoing, None) => continue,
                 (Direction::Outgoing, Some(edge)) => past_use::party(cluster, &edge.server).or_else(|| {
-                    Some(past_use::outside(&past_use::names_of(&host.graph, edge.remote, netns), edge.remote))
+                    Some(past_use::outside(&past_use::names_of(&host.graph, edge.flow.remote, netns), edge.flow.remote))
                 }),
             };
             // The past belongs to the workload, on whichever host it runs.

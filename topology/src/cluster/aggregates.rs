@@ -80,8 +80,7 @@ impl InternetAddresses {
 
 /// The public networks of a host. A single address is a network with the longest prefix.
 fn public_networks(claims: &AddressClaims) -> BTreeSet<IpNetwork> {
-    let translated = claims.masquerade_addresses.iter().chain(&claims.translated_addresses).copied();
-    let addresses = claims.all_addresses().chain(translated).map(|address| address::network(address, u8::MAX));
+    let addresses = claims.indexed_addresses().map(|address| address::network(address, u8::MAX));
     let is_public = |(first, prefix): &IpNetwork| address::private_block(*first).is_none_or(|block| block.1 > *prefix);
     addresses.chain(claims.local.iter().copied()).filter(is_public).collect()
 }

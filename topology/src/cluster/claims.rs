@@ -6,90 +6,41 @@
 //! The server is the endpoint that accepted connections at this port. If no endpoint or several endpoints accepted connections
 //! there, the server is the endpoint that listens at this port. If no endpoint listens there, the owner of the namespace counts
 //! as the server.
+//!
+//! [`AddressClaims`] has the addresses, which change when a container starts or stops. [`HostIndex`] has the listeners and the incoming
+//! flows, which change all the time. [`HostLookup`] reads both.
 
-mod differences;
 mod endpoint;
 mod from_facts;
-mod listening_processes;
-mod port_table;
+mod host_index;
+mod host_lookup;
 mod published_ports;
+mod servers;
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 
 use foldhash::{HashMap, HashSet};
 
 use crate::model::address::{self, IpNetwork};
-use crate::model::fact::{Flow, FlowOwner, Process, Protocol};
-use crate::model::graph::HostGraph;
-use crate::model::id::{ClusterId, HostId, Netns, ProcessId};
+use crate::model::fact::{Flow, Protocol};
+use crate::model::id::{ClusterId, ContainerId, Netns, ProcessId};
 
-pub(crate) use differences::ClaimDifferences;
 pub use endpoint::Endpoint;
-use listening_processes::Holder;
-use port_table::PortTable;
-use published_ports::{ForwardedPort, PublishedPort, TranslatedPort};
-
-/// Returns whether a server can see the client of a flow at this address.
-pub(crate) type ClientAddressFilter<'a> = dyn Fn(IpAddr) -> bool + 'a;
+pub(crate) use host_index::HostIndex;
+pub(crate) use host_lookup::HostLookup;
+use published_ports::PublishedPort;
+pub(crate) use servers::{ClientAddressFilter, ResolvedServer, SERVERS_MAX};
 
 /// A port of a network namespace, where connections end.
 pub(crate) type NamespacePort = (Netns, Protocol, u16);
-
-/// Maximum number of servers for one flow. Usually, one port of a host leads to fewer servers.
-pub(crate) const SERVERS_MAX: usize = 64;
-
-/// The server of a connection, and where the connection ends.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ResolvedServer {
-    pub(crate) endpoint: Endpoint,
-    /// The namespace where the connection ends, if known.
-    pub(crate) netns: Option<Netns>,
-    /// The port where the connection ends. If the client connected to a published port, that port can have another
-    /// number.
-    pub(crate) port: u16,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct ListenerClaim {
-    address: IpAddr,
-    v6_only: bool,
-    endpoint: Endpoint,
-}
-
-impl ListenerClaim {
-    /// How well the listener matches an address: 0 if it is bound to this address, 1 if it is bound to all addresses.
-    /// `None` if it does not match.
-    fn fit(&self, to: IpAddr) -> Option<u8> {
-        let covers = match self.address {
-            IpAddr::V4(_) => to.is_ipv4(),
-            IpAddr::V6(_) => to.is_ipv6() || !self.v6_only,
-        };
-        match self.address {
-            exact if exact == to => Some(0),
-            wildcard if wildcard.is_unspecified() && covers => Some(1),
-            _ => None,
-        }
-    }
-}
 
 /// Where an address of a container or namespace leads. Both fields are `None` if several namespaces have the address.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct AddressTarget {
     /// The container, if it is the only one in the namespace.
-    endpoint: Option<Endpoint>,
+    container: Option<ContainerId>,
     netns: Option<Netns>,
-}
-
-/// Accepted connections of one flow.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct AcceptedFlow {
-    remote: IpAddr,
-    /// Address that the client connected to, if address translation changed it.
-    via: Option<SocketAddr>,
-    /// The endpoint that accepted the connections.
-    endpoint: Endpoint,
-    holder: Holder,
 }
 
 /// How certain it is that an address belongs to this host. This can be uncertain, because an interface in a namespace
@@ -107,7 +58,7 @@ pub(crate) enum AddressConfidence {
     Doubtful,
 }
 
-/// All claims of one host.
+/// The addresses of one host, and where they lead.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct AddressClaims {
     netns: Option<Netns>,
@@ -139,45 +90,23 @@ pub(crate) struct AddressClaims {
     pub(crate) masquerade_addresses: BTreeSet<IpAddr>,
     /// Destination addresses that this host's address translation replaces, and that no interface on this host has.
     pub(crate) translated_addresses: BTreeSet<IpAddr>,
-    offers: PortTable<NamespacePort, ListenerClaim>,
-    /// Accepted connections by the port where they end.
-    accepted: PortTable<NamespacePort, AcceptedFlow>,
-    /// Namespace ports where connections were accepted, by port number. Each namespace port is listed under its own
-    /// number and under the number of the port that clients connected to.
-    accepted_ports: PortTable<(Protocol, u16), NamespacePort>,
-    published: PortTable<(Protocol, u16), PublishedPort>,
-    /// Published ports, learned from accepted connections. These entries are used if Docker does not report the port.
-    translated: PortTable<(Protocol, u16), TranslatedPort>,
-    /// Ports whose connections the host forwards to servers that do not see their clients.
-    forwarded: PortTable<(Protocol, u16), ForwardedPort>,
+    /// The published ports in their order. Those of a runtime come before those of a docker-proxy with the same number.
+    published: Vec<((Protocol, u16), PublishedPort)>,
+    /// The pids of the first processes of the containers.
+    init_pids: HashSet<u32>,
     /// The docker-proxies.
-    pub(crate) proxies: HashSet<ProcessId>,
+    proxies: HashSet<ProcessId>,
     /// Ports to which a docker-proxy forwards connections.
     pub(crate) proxied: HashSet<NamespacePort>,
-    /// Owner of each network namespace: the host, the only container in it, or else the sandbox of its pod.
-    namespace_owners: HashMap<Netns, Endpoint>,
+    /// Owner of each network namespace but the host's: the only container in it, or else the sandbox of its pod.
+    namespace_owners: HashMap<Netns, ContainerId>,
 }
 
 impl AddressClaims {
-    /// The endpoint at the local end of a flow.
-    pub(crate) fn owner(&self, graph: &HostGraph, flow: &Flow) -> Option<Endpoint> {
-        match flow.key.owner {
-            FlowOwner::Process(id) => process(graph, id),
-            FlowOwner::Netns(netns) => self.namespace_owners.get(&netns).cloned(),
-            FlowOwner::Forwarded(_) => None,
-        }
-    }
-
     /// Whether an endpoint of this host is a docker-proxy. A connection to a docker-proxy counts as a connection to the
     /// container behind the proxy.
     pub(crate) fn is_docker_proxy(&self, endpoint: &Endpoint) -> bool {
         matches!(endpoint, Endpoint::Process { process, .. } if endpoint::is_docker_proxy(process, self.netns))
-    }
-
-    /// The container that has `address` on this host. If several containers share the namespace, this is the sandbox of their pod, or
-    /// `None`.
-    pub(crate) fn container(&self, address: IpAddr) -> Option<&Endpoint> {
-        self.namespace_addresses.get(&address)?.endpoint.as_ref()
     }
 
     /// Addresses of this host, its containers and its namespaces, without duplicates. Addresses that are valid only on
@@ -185,6 +114,11 @@ impl AddressClaims {
     pub(crate) fn all_addresses(&self) -> impl Iterator<Item = IpAddr> {
         let inside = self.namespace_addresses.keys().filter(|address| !self.addresses.contains(*address));
         self.addresses.iter().chain(inside).copied().filter(|address| !address::is_link_scoped(*address))
+    }
+
+    /// All addresses under which the index of the cluster knows this host.
+    pub(crate) fn indexed_addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.all_addresses().chain(self.masquerade_addresses.iter().chain(&self.translated_addresses).copied())
     }
 
     /// How certain it is that an address belongs to this host. `None` if this host does not have the address, or if the
@@ -215,206 +149,12 @@ impl AddressClaims {
         !around.any(|net| shared().any(|own| address::contains(*net, *own)))
     }
 
-    /// The server at a port of a network namespace. `to` is the address that the client connected to, and `from`
-    /// selects the possible addresses of the client.
-    ///
-    /// If one endpoint accepted all connections from these addresses, this endpoint is the server. Otherwise the result is
-    /// the listener, which stands for all endpoints that accept its connections.
-    pub(crate) fn server_at_port(
-        &self,
-        door: NamespacePort,
-        to: IpAddr,
-        from: &ClientAddressFilter<'_>,
-    ) -> Option<Endpoint> {
-        let accepted = self.accepted.get(door);
-        let mut holders = accepted.filter(|it| from(it.remote)).map(|it| &it.endpoint);
-        if let Some(first) = holders.next()
-            && holders.all(|holder| holder == first)
-        {
-            return Some(first.clone());
-        }
-        let offers = self.offers.get(door);
-        let best = offers.filter_map(|offer| Some((offer.fit(to)?, &offer.endpoint))).min_by_key(|(fit, _)| *fit);
-        best.map(|(_, endpoint)| endpoint.clone())
-    }
-
-    /// Whether a port of a namespace accepted connections from one of these addresses. False if the namespace is unknown.
-    pub(crate) fn has_accepted(
-        &self,
-        socket: (Option<Netns>, u16),
-        protocol: Protocol,
-        from: &ClientAddressFilter<'_>,
-    ) -> bool {
-        self.accepted_at(socket, protocol).any(|it| from(it.remote))
-    }
-
-    /// Like [`Self::has_accepted`], but only the listening processes and their descendants count.
-    pub(crate) fn has_server_accepted(
-        &self,
-        socket: (Option<Netns>, u16),
-        protocol: Protocol,
-        from: &ClientAddressFilter<'_>,
-    ) -> bool {
-        self.accepted_at(socket, protocol).any(|it| it.holder == Holder::Server && from(it.remote))
-    }
-
-    /// The addresses from which a port has accepted connections, without those that can be left from an earlier server.
-    pub(crate) fn accepted_from(
-        &self,
-        socket: (Option<Netns>, u16),
-        protocol: Protocol,
-    ) -> impl Iterator<Item = IpAddr> {
-        self.accepted_at(socket, protocol).filter(|it| it.holder != Holder::Other).map(|it| it.remote)
-    }
-
-    fn accepted_at(
-        &self,
-        (netns, port): (Option<Netns>, u16),
-        protocol: Protocol,
-    ) -> impl Iterator<Item = &AcceptedFlow> {
-        netns.into_iter().flat_map(move |netns| self.accepted.get((netns, protocol, port)))
-    }
-
-    /// The server behind `to:port`, where `to` is an address of this host or of one of its namespaces.
-    pub(crate) fn server_at_address(
-        &self,
-        protocol: Protocol,
-        to: IpAddr,
-        port: u16,
-        from: &ClientAddressFilter<'_>,
-    ) -> Option<ResolvedServer> {
-        if self.namespace_addresses.contains_key(&to) {
-            return self.behind_home(protocol, to, port, from);
-        }
-        if let Some(published) = self.publication(protocol, to, port) {
-            // Behind docker-proxy or masquerade, the container sees all clients at the bridge's address. So it is
-            // unknown which connections belong to this client, and the connections of all clients are searched. If one
-            // process accepted all these connections, this process is the server.
-            return self.behind_home(protocol, published.container, published.container_port, &|_| true);
-        }
-        if self.forwarded_to(protocol, (to, port).into(), from).next().is_some() {
-            return None;
-        }
-        if let Some(translation) = self.translation(protocol, to, port, from) {
-            let TranslatedPort { netns, port, .. } = *translation;
-            let serving = self.server_at_port((netns, protocol, port), to, from);
-            let endpoint = serving.or_else(|| translation.tenant.clone())?;
-            return Some(ResolvedServer { endpoint, netns: Some(netns), port });
-        }
-        let netns = self.netns?;
-        let endpoint = self
-            .server_at_port((netns, protocol, port), to, from)
-            .filter(|endpoint| !self.is_docker_proxy(endpoint))?;
-        Some(ResolvedServer { endpoint, netns: Some(netns), port })
-    }
-
-    /// The servers to which this host has forwarded the connections of a client to `dialled`.
-    pub(crate) fn forwarded_to(
-        &self,
-        protocol: Protocol,
-        dialled: SocketAddr,
-        from: &ClientAddressFilter<'_>,
-    ) -> impl Iterator<Item = SocketAddr> {
-        let all = self.forwarded.get((protocol, dialled.port()));
-        all.filter(move |it| it.address == dialled.ip() && from(it.remote)).map(|it| it.server)
-    }
-
-    fn behind_home(
-        &self,
-        protocol: Protocol,
-        to: IpAddr,
-        port: u16,
-        from: &ClientAddressFilter<'_>,
-    ) -> Option<ResolvedServer> {
-        let AddressTarget { endpoint, netns } = self.namespace_addresses.get(&to)?;
-        let serving = netns.and_then(|netns| self.server_at_port((netns, protocol, port), to, from));
-        let endpoint = serving.or_else(|| endpoint.clone())?;
-        Some(ResolvedServer { endpoint, netns: *netns, port })
-    }
-
     fn publication(&self, protocol: Protocol, to: IpAddr, port: u16) -> Option<&PublishedPort> {
-        let published = self.published.get((protocol, port));
+        let rest = &self.published[self.published.partition_point(|(outside, _)| *outside < (protocol, port))..];
+        let published = rest.iter().take_while(|(outside, _)| *outside == (protocol, port)).map(|(_, it)| it);
         // A published port must lead to an address of a container. The lookup at the address of a container ignores
         // published ports, so there is no loop.
         published.filter(|it| self.namespace_addresses.contains_key(&it.container)).find(|it| it.fits(to))
-    }
-
-    /// The place where connections to `to:port` ended. If some of them came from the client (see `from`), only these
-    /// count. `None` if the connections ended in different places, for example behind a load balancer.
-    fn translation(
-        &self,
-        protocol: Protocol,
-        to: IpAddr,
-        port: u16,
-        from: &ClientAddressFilter<'_>,
-    ) -> Option<&TranslatedPort> {
-        let all = self.translated.get((protocol, port)).filter(|it| it.address == to);
-        let is_known = all.clone().any(|it| from(it.remote));
-        let mut some = all.filter(|it| !is_known || from(it.remote));
-        let first = some.next()?;
-        some.all(|it| (it.netns, it.port) == (first.netns, first.port)).then_some(first)
-    }
-
-    /// The endpoints that accepted connections from the client of a flow: processes of a container, or servers behind a
-    /// load-balanced port. `place` is the server that was found for the flow. If `place` is a process, the result is
-    /// empty, because the server is already known. Returns at most [`SERVERS_MAX`] endpoints.
-    pub(crate) fn servers(
-        &self,
-        place: Option<&ResolvedServer>,
-        flow: &Flow,
-        from: &ClientAddressFilter<'_>,
-    ) -> Box<[Endpoint]> {
-        let (protocol, to, port) = (flow.key.protocol, flow.key.remote.to_canonical(), flow.key.port);
-        let names = |named: u16| named == port || flow.via.is_some_and(|via| via.port() == named);
-        let is_named = |it: &AcceptedFlow| it.via.is_none_or(|via| via.ip().to_canonical() == to);
-        // Without address translation, a connection to an address of the host ends in the host's own namespace.
-        let named = |door: &NamespacePort, it: &AcceptedFlow| match it.via {
-            Some(via) => via.port() == port,
-            None => door.2 == port && self.is_host_netns(door.0),
-        };
-        let at = |port| self.accepted_ports.get((protocol, port)).copied();
-        match place {
-            _ if to.is_loopback() => Box::default(),
-            Some(ResolvedServer { endpoint: Endpoint::Process { .. }, .. }) => Box::default(),
-            Some(ResolvedServer { netns: Some(netns), port: inside, .. }) => {
-                self.holders([(*netns, protocol, *inside)], from, |_, it| it.via.is_none_or(|via| names(via.port())))
-            }
-            Some(ResolvedServer { endpoint, port, .. }) => {
-                self.holders(at(*port), from, |_, it| it.endpoint.container() == endpoint.container())
-            }
-            None => self.holders(at(port), from, |door, it| named(door, it) && is_named(it)),
-        }
-    }
-
-    fn holders(
-        &self,
-        doors: impl IntoIterator<Item = NamespacePort>,
-        from: &ClientAddressFilter<'_>,
-        is_meant: impl Fn(&NamespacePort, &AcceptedFlow) -> bool,
-    ) -> Box<[Endpoint]> {
-        let mut holders: Vec<Endpoint> = Vec::new();
-        for door in doors {
-            let accepted = self.accepted.get(door);
-            for it in accepted.filter(|it| !it.remote.is_loopback() && from(it.remote) && is_meant(&door, it)) {
-                if holders.len() >= SERVERS_MAX {
-                    return holders.into();
-                }
-                if !holders.contains(&it.endpoint) && !self.is_docker_proxy(&it.endpoint) {
-                    holders.push(it.endpoint.clone());
-                }
-            }
-        }
-        holders.into()
-    }
-
-    /// Whether the server behind an address is searched by port alone. This is the case for the host's own addresses,
-    /// and for addresses whose namespace or container is unknown.
-    pub(crate) fn is_by_port(&self, address: IpAddr) -> bool {
-        self.addresses.contains(&address)
-            || self
-                .namespace_addresses
-                .get(&address)
-                .is_some_and(|home| home.netns.is_none() || home.endpoint.is_none())
     }
 
     /// Whether this is the host's own namespace.
@@ -424,7 +164,7 @@ impl AddressClaims {
 
     /// The place where connections to an address of this host or of its namespaces end. Published ports are not taken
     /// into account.
-    pub(crate) fn door(&self, to: IpAddr, protocol: Protocol, port: u16) -> Option<NamespacePort> {
+    fn door(&self, to: IpAddr, protocol: Protocol, port: u16) -> Option<NamespacePort> {
         let netns = self.namespace_addresses.get(&to).map_or(self.netns, |home| home.netns);
         netns.map(|netns| (netns, protocol, port))
     }
@@ -439,9 +179,7 @@ impl AddressClaims {
         }
         let of_client = |home: &AddressTarget| match home.netns {
             Some(netns) => netns == flow.netns,
-            None => {
-                home.endpoint.as_ref().and_then(Endpoint::container).is_some_and(|it| client.container() == Some(it))
-            }
+            None => client.container().is_some_and(|it| home.container.as_ref() == Some(&it.id)),
         };
         self.namespace_addresses.get(&remote).is_some_and(of_client)
     }
@@ -452,18 +190,4 @@ impl AddressClaims {
         let is_ours = || self.addresses.contains(&remote) || self.masquerade_addresses.contains(&remote);
         self.is_from(flow, client, remote) || (flow.masquerade.is_none() && is_ours())
     }
-}
-
-/// The endpoint for a process id. `None` if the graph has no such process.
-pub(super) fn process(graph: &HostGraph, id: ProcessId) -> Option<Endpoint> {
-    graph.processes.get(&id).map(|process| of_process(graph, process))
-}
-
-fn of_process(graph: &HostGraph, process: &std::sync::Arc<Process>) -> Endpoint {
-    let container = graph.container_of(process).cloned();
-    Endpoint::Process { peer: graph.peer.clone(), process: process.clone(), container }
-}
-
-fn of_container(peer: &HostId, container: &std::sync::Arc<crate::model::fact::Container>) -> Endpoint {
-    Endpoint::Container { peer: peer.clone(), container: container.clone() }
 }

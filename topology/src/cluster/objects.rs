@@ -216,7 +216,7 @@ impl<'a> Candidate<'a> {
 
     fn is(&self, set: &ObjectSet) -> bool {
         (self.watcher, self.stale_since) == (&set.watcher, set.stale_since)
-            && Arc::ptr_eq(self.objects, &set.of_watcher)
+            && self.objects.is_shared_with(&set.of_watcher)
     }
 
     fn indexed(&self, version: u64) -> ObjectSet {

@@ -48,13 +48,13 @@
 //!   server. Then the edges lead to the servers' host.
 
 mod address_index;
+mod cluster_lookup;
 mod confirmations;
 mod dependencies;
-mod edge_list;
 mod flow_endpoints;
+mod host_resolution;
 mod owner_changes;
 mod relation;
-mod reuse;
 
 use std::cell::OnceCell;
 use std::net::{IpAddr, SocketAddr};
@@ -63,22 +63,21 @@ use std::sync::Arc;
 use foldhash::HashMap;
 
 pub(crate) use address_index::{AddressIndex, NetworkCounts};
-pub(crate) use dependencies::{DependentHosts, ResolutionDependencies};
-pub use edge_list::EdgeList;
+pub(crate) use dependencies::{Dependencies, Input, InputId, InputLog};
+pub(crate) use host_resolution::HostResolution;
 pub use owner_changes::RemoteWatch;
 pub use relation::{FlowRef, Relation};
 pub(crate) use relation::{HostEdges, relations};
-pub(crate) use reuse::{OutdatedEdges, ResolvedFacts, ReusableEdges};
 
 use crate::cluster::aggregates;
-use crate::cluster::claims::{self, AddressClaims, ClientAddressFilter, Endpoint, ResolvedServer};
+use crate::cluster::claims::{self, ClientAddressFilter, Endpoint, HostLookup, ResolvedServer};
 use crate::model::address;
-use crate::model::fact::{Direction, Flow, FlowOwner, InterfaceAddress, Protocol};
-use crate::model::graph::HostGraph;
+use crate::model::fact::{Direction, Flow, FlowKey, FlowOwner, InterfaceAddress, Protocol};
 use crate::model::id::{ContainerId, HostId, Netns, ProcessId};
-use crate::model::services::{Service, ServiceCatalog};
+use crate::model::services::Service;
+use crate::model::shared_map::{MapEntry, SharedMap};
 use address_index::AddressHolder;
-use edge_list::NextEdge;
+use cluster_lookup::ClusterLookup;
 use owner_changes::may_be_older;
 
 /// The ports of DNS, and of DNS over TLS.
@@ -91,14 +90,8 @@ pub struct Edge {
     pub client: Endpoint,
     /// The endpoint that accepts the connections.
     pub server: Endpoint,
-    /// Protocol of the connections.
-    pub protocol: Protocol,
-    /// Port of the server, from the flow's key.
-    pub port: u16,
-    /// Remote address, from the flow's key.
-    pub remote: IpAddr,
-    /// Direction of the flow: outgoing if the client's host reported it.
-    pub seen_from: Direction,
+    /// Key of the flow. Its direction is outgoing if the client's host has reported it.
+    pub flow: FlowKey,
     /// Serial number of the flow at its origin. It identifies the flow's metrics.
     pub serial: u32,
     /// Where connections end on the server's host: the network namespace, if known, and the port. For a published port,
@@ -111,24 +104,13 @@ pub struct Edge {
 
 impl Edge {
     fn of(flow: &Flow, client: Endpoint, server: Endpoint, server_socket: (Option<Netns>, u16)) -> Self {
-        let key = flow.key;
-        Self {
-            client,
-            server,
-            protocol: key.protocol,
-            port: key.port,
-            remote: key.remote,
-            seen_from: key.direction,
-            serial: flow.serial,
-            server_socket,
-            servers: Box::default(),
-        }
+        Self { client, server, flow: flow.key, serial: flow.serial, server_socket, servers: Box::default() }
     }
 
     /// The endpoint at the local end of the flow.
     #[must_use]
     pub fn local_endpoint(&self) -> &Endpoint {
-        match self.seen_from {
+        match self.flow.direction {
             Direction::Outgoing => &self.client,
             Direction::Incoming => &self.server,
         }
@@ -137,7 +119,7 @@ impl Edge {
     /// The endpoint at the remote end of the flow.
     #[must_use]
     pub fn remote_endpoint(&self) -> &Endpoint {
-        match self.seen_from {
+        match self.flow.direction {
             Direction::Outgoing => &self.server,
             Direction::Incoming => &self.client,
         }
@@ -145,71 +127,36 @@ impl Edge {
 
     /// Whether this edge was created from `flow`.
     pub(crate) fn is_of(&self, flow: &Flow) -> bool {
-        let key = flow.key;
-        self.serial == flow.serial
-            && (self.seen_from, self.protocol, self.remote, self.port)
-                == (key.direction, key.protocol, key.remote, key.port)
+        self.flow == flow.key
     }
 }
 
-/// Data of all hosts for lookups.
-pub(crate) struct ClusterLookup<'a> {
-    pub(crate) index: &'a AddressIndex,
-    pub(crate) services: &'a ServiceCatalog,
-    pub(crate) claims_of: &'a dyn Fn(&HostId) -> Option<&'a AddressClaims>,
-}
+/// The edges of one host, by the keys of their flows.
+pub type EdgeMap = SharedMap<Arc<Edge>>;
 
-/// The result for the flows of one host. Both lists are in the order of the flows.
-pub(crate) struct Resolution {
-    pub(crate) edges: EdgeList,
-    /// Edges of flows that may be older than their remote endpoint. They are not drawn. Those of incoming flows can confirm a
-    /// client's report.
-    pub(crate) confirming_edges: Vec<Edge>,
-    /// The lookups on other hosts that the edges depend on, without those of reused edges.
-    pub(crate) dependencies: ResolutionDependencies,
-    /// For each flow, whether it has an edge in `edges`. `None` if an edge depends on other flows of the host. Then the next
-    /// resolution must not reuse any edge.
-    pub(crate) has_edge: Option<Vec<bool>>,
-}
+impl MapEntry for Arc<Edge> {
+    type Key = FlowKey;
+    type Value = Edge;
 
-/// Resolves the flows of one host, except those that have an edge in `reusable`. `old_edges` is the previous result.
-pub(crate) fn resolve<'a>(
-    (graph, own): (&'a HostGraph, &'a AddressClaims),
-    around: &'a ClusterLookup<'a>,
-    old_edges: &EdgeList,
-    mut reusable: Option<ReusableEdges<'a>>,
-) -> Resolution {
-    let (clients, agreeing, asked) = Default::default();
-    let mut resolver = FlowResolver { graph, own, around, clients, agreeing, asked, lists_reports: false };
-    let mut resolved = Vec::with_capacity(graph.flows.values().len());
-    for flow in graph.flows.values() {
-        if let Some(edge) = reusable.as_mut().and_then(|reusable| reusable.edge_of(flow)) {
-            resolved.push((flow, false, edge));
-        } else if let Some((is_doubtful, edge)) = resolver.edge_of(flow) {
-            resolved.push((flow, is_doubtful, NextEdge::Single(Arc::new(edge))));
-        }
+    fn key(&self) -> &FlowKey {
+        &self.flow
     }
-    resolver.doubt_explained(&mut resolved);
-    let doubtful = resolved.extract_if(.., |(_, is_doubtful, _)| *is_doubtful);
-    let confirming_edges = doubtful.map(|(.., edge)| edge.into_owned()).collect();
-    let mut with_edge = resolved.iter().map(|(flow, ..)| *flow).peekable();
-    let has_edge = graph.flows.values().map(|flow| with_edge.next_if(|it| std::ptr::eq(*it, flow)).is_some());
-    let has_edge = resolver.clients.get().is_none().then(|| has_edge.collect());
-    let edges = old_edges.next(resolved.into_iter().map(|(.., edge)| edge).collect());
-    Resolution { edges, confirming_edges, dependencies: resolver.asked, has_edge }
+
+    fn value(&self) -> &Edge {
+        self
+    }
 }
 
+/// Resolves flows of one host.
 struct FlowResolver<'a> {
-    graph: &'a HostGraph,
-    own: &'a AddressClaims,
-    around: &'a ClusterLookup<'a>,
+    own: HostLookup<'a>,
+    around: ClusterLookup<'a>,
     /// The client of each target, or `None` if the target has several clients. Computed on first use, because few hosts
     /// need it.
     clients: OnceCell<HashMap<FlowTarget, Option<ClientIdentity>>>,
-    /// A cache, because many flows have the same remote address. For each address, the claims of its host. `None` if the address
-    /// means another machine there, see [`AddressClaims::agrees_on`].
-    agreeing: HashMap<IpAddr, Option<&'a AddressClaims>>,
-    asked: ResolutionDependencies,
+    /// A cache, because many flows have the same remote address. For each address, its host. `None` if the address
+    /// means another machine there, see [`claims::AddressClaims::agrees_on`].
+    agreeing: HashMap<IpAddr, Option<HostLookup<'a>>>,
     /// Whether [`FoundServer::reported_at`] is filled. Only hosts with marked flows need it.
     lists_reports: bool,
 }
@@ -251,10 +198,10 @@ fn runs_in(client: &Endpoint) -> ClientIdentity {
     }
 }
 
-fn clients(graph: &HostGraph, own: &AddressClaims) -> HashMap<FlowTarget, Option<ClientIdentity>> {
+fn clients(flows: &SharedMap<Flow>, own: HostLookup<'_>) -> HashMap<FlowTarget, Option<ClientIdentity>> {
     let mut clients = HashMap::default();
-    for flow in graph.flows.values().filter(|flow| flow.key.direction == Direction::Outgoing) {
-        let Some(client) = own.owner(graph, flow).map(|client| runs_in(&client)) else { continue };
+    for flow in flows.values().filter(|flow| flow.key.direction == Direction::Outgoing) {
+        let Some(client) = own.owner(flow.key.owner).map(|client| runs_in(&client)) else { continue };
         let known = clients.entry(target(flow)).or_insert_with(|| Some(client.clone()));
         if known.as_ref() != Some(&client) {
             *known = None;
@@ -264,24 +211,28 @@ fn clients(graph: &HostGraph, own: &AddressClaims) -> HashMap<FlowTarget, Option
 }
 
 impl<'a> FlowResolver<'a> {
+    fn new(own: HostLookup<'a>, around: ClusterLookup<'a>) -> Self {
+        Self { own, around, clients: OnceCell::new(), agreeing: HashMap::default(), lists_reports: false }
+    }
+
     /// Returns whether the flow may be older than its remote endpoint, and the edge.
     fn edge_of(&mut self, flow: &Flow) -> Option<(bool, Edge)> {
         match flow.key.direction {
             Direction::Outgoing if flow.key.protocol == Protocol::Unix => {
-                let server = claims::process(self.graph, self.graph.unix_listeners.get(&flow.key.remote)?.owner)?;
-                Some((false, Edge::of(flow, self.own.owner(self.graph, flow)?, server, (None, 0))))
+                let server = self.own.process(self.own.unix_listener(flow.key.remote)?.owner)?;
+                Some((false, Edge::of(flow, self.own.owner(flow.key.owner)?, server, (None, 0))))
             }
             Direction::Outgoing => self.outgoing(flow),
             Direction::Incoming => {
-                self.incoming(flow).map(|edge| (may_be_older(flow, &self.graph.peer, &edge.client), edge))
+                self.incoming(flow).map(|edge| (may_be_older(flow, self.own.peer, &edge.client), edge))
             }
         }
     }
 
     /// Returns [`FoundServer::is_doubtful`] and the edge.
     fn outgoing(&mut self, flow: &Flow) -> Option<(bool, Edge)> {
-        let client = self.own.owner(self.graph, flow)?;
-        if self.own.is_docker_proxy(&client) {
+        let client = self.own.owner(flow.key.owner)?;
+        if self.own.claims.is_docker_proxy(&client) {
             return None; // The edge comes from the client's connection to the published port.
         }
         let FoundServer { place, servers, is_doubtful, .. } = self.server(flow, &client)?;
@@ -294,30 +245,31 @@ impl<'a> FlowResolver<'a> {
             return Some(FoundServer::outside(Endpoint::Internet, port));
         }
         let own = self.own;
-        if !own.is_host_netns(flow.netns) && self.is_loopback_in(flow.netns, to) {
+        if !own.claims.is_host_netns(flow.netns) && self.is_loopback_in(flow.netns, to) {
             let from = |remote: IpAddr| remote.is_loopback() || remote == to;
             let endpoint = own.server_at_port((flow.netns, protocol, port), to, &from)?;
             let place = ResolvedServer { endpoint, netns: Some(flow.netns), port };
             return Some(self.inside(flow, own, (place, Box::default()), &from));
         }
-        if to.is_loopback() || own.has(to) {
-            let from = |remote| own.is_from(flow, client, remote);
-            let place = own.knows_for(flow.netns, to).then(|| own.server_at_address(protocol, to, port, &from))??;
+        if to.is_loopback() || own.claims.has(to) {
+            let from = |remote| own.claims.is_from(flow, client, remote);
+            let place =
+                own.claims.knows_for(flow.netns, to).then(|| own.server_at_address(protocol, to, port, &from))??;
             // A connection to a published port of the client's own host can be masqueraded (hairpin NAT).
-            let is_turned = own.addresses.contains(&to);
-            let from = |remote| from(remote) || (is_turned && own.may_be_from(flow, client, remote));
+            let is_turned = own.claims.addresses.contains(&to);
+            let from = |remote| from(remote) || (is_turned && own.claims.may_be_from(flow, client, remote));
             let servers = self.servers_of(own, Some(&place), flow, client, &from);
             return Some(self.inside(flow, own, (place, servers), &from));
         }
-        let endpoint = match self.holder_of_socket(to, protocol, port) {
+        let endpoint = match self.holder(to) {
             AddressHolder::One(peer) => {
-                let claims = self.claims_that_agree(peer, flow.netns, to)?;
+                let host = self.host_that_agrees(peer, flow.netns, to)?;
                 // Connections from an address of the server's own host do not come from this client.
-                let from = |remote| !claims.has(remote) && own.may_be_from(flow, client, remote);
-                let place = claims.server_at_address(protocol, to, port, &from);
-                let servers = self.servers_of(claims, place.as_ref(), flow, client, &from);
+                let from = |remote| !host.claims.has(remote) && own.claims.may_be_from(flow, client, remote);
+                let place = host.server_at_address(protocol, to, port, &from);
+                let servers = self.servers_of(host, place.as_ref(), flow, client, &from);
                 let on_host = || ResolvedServer { endpoint: Endpoint::Host(peer.clone()), netns: None, port };
-                return Some(self.inside(flow, claims, (place.unwrap_or_else(on_host), servers), &from));
+                return Some(self.inside(flow, host, (place.unwrap_or_else(on_host), servers), &from));
             }
             AddressHolder::Several => return None,
             AddressHolder::Nobody => self.outside(to, Some(flow.netns))?,
@@ -325,28 +277,28 @@ impl<'a> FlowResolver<'a> {
         // A recursive resolver asks thousands of servers in the Internet, so only the configured ones get a node there.
         let is_resolver = DNS_PORTS.contains(&port)
             && (matches!(endpoint, Endpoint::Unknown { .. })
-                || endpoint == Endpoint::Internet && self.graph.host.resolvers.contains(&to));
+                || endpoint == Endpoint::Internet && self.own.machine().resolvers.contains(&to));
         let endpoint = if is_resolver { Endpoint::Service(Arc::new(Service::dns_resolver(to))) } else { endpoint };
         Some(FoundServer::outside(endpoint, port))
     }
 
     /// Whether connections to `address` stay in the namespace `netns`, even if other namespaces have the address too.
     fn is_loopback_in(&self, netns: Netns, address: IpAddr) -> bool {
-        let namespace = || self.graph.namespaces.get(&netns).filter(|_| !self.own.is_host_netns(netns));
+        let namespace = || self.own.namespace(netns).filter(|_| !self.own.claims.is_host_netns(netns));
         let is_it = |network: &InterfaceAddress| network.address == address && network.is_on_loopback();
         address.is_loopback() || namespace().is_some_and(|namespace| namespace.networks.iter().any(is_it))
     }
 
-    /// A server in the cluster. `claims` are those of its host.
+    /// A server in the cluster. `host` is its host.
     fn inside(
         &self,
         flow: &Flow,
-        claims: &AddressClaims,
+        host: HostLookup<'_>,
         (place, servers): (ResolvedServer, Box<[Endpoint]>),
         from: &ClientAddressFilter<'_>,
     ) -> FoundServer {
-        let accepted = || claims.accepted_from((place.netns, place.port), flow.key.protocol).filter(|it| from(*it));
-        let may_be_older = may_be_older(flow, &self.graph.peer, &place.endpoint);
+        let accepted = || host.accepted_from((place.netns, place.port), flow.key.protocol, from);
+        let may_be_older = may_be_older(flow, self.own.peer, &place.endpoint);
         let is_doubtful = may_be_older && servers.is_empty() && accepted().next().is_none();
         let mut reported_at = Vec::new();
         if self.lists_reports && may_be_older == flow.remote_has_left {
@@ -362,56 +314,56 @@ impl<'a> FlowResolver<'a> {
     /// The value for [`Edge::servers`]. Empty if it is unknown which client uses which server. This is the case if the
     /// servers are in several containers and the target has other clients on this host.
     fn servers_of(
-        &mut self,
-        claims: &AddressClaims,
+        &self,
+        host: HostLookup<'_>,
         place: Option<&ResolvedServer>,
         flow: &Flow,
         client: &Endpoint,
         from: &ClientAddressFilter<'_>,
     ) -> Box<[Endpoint]> {
-        let mut servers = claims.servers(place, flow, from);
+        let mut servers = host.servers(place, flow, from);
         let dialled = SocketAddr::new(flow.key.remote.to_canonical(), flow.key.port);
-        let forwarded = claims.forwarded_to(flow.key.protocol, dialled, from).take(claims::SERVERS_MAX);
-        for server in forwarded.filter(|_| place.is_none()) {
-            // The edge depends on a third host now. This call keeps the next resolution from reusing it.
-            self.clients.get_or_init(|| clients(self.graph, self.own));
-            servers = servers.into_iter().chain(self.forwarded_server(flow, server)).collect();
+        if place.is_none() {
+            let forwarded = host.forwarded_to(flow.key.protocol, dialled, from).take(claims::SERVERS_MAX);
+            servers =
+                servers.into_iter().chain(forwarded.filter_map(|server| self.forwarded_server(flow, server))).collect();
         }
         let is_one_place = place.is_some() || servers.windows(2).all(|two| runs_in(&two[0]) == runs_in(&two[1]));
         if is_one_place {
             return servers;
         }
-        let clients = self.clients.get_or_init(|| clients(self.graph, self.own));
+        let flows = self.own.flows();
+        let clients = self.clients.get_or_init(|| clients(flows, self.own));
         let is_alone = clients.get(&target(flow)).is_none_or(|known| *known == Some(runs_in(client)));
         if is_alone { servers } else { Box::default() }
     }
 
     /// The server to which a host has forwarded the connections of a flow.
-    fn forwarded_server(&mut self, flow: &Flow, server: SocketAddr) -> Option<Endpoint> {
+    fn forwarded_server(&self, flow: &Flow, server: SocketAddr) -> Option<Endpoint> {
         let (protocol, to, port) = (flow.key.protocol, server.ip(), server.port());
-        let claims = match self.own.has(to) {
+        let host = match self.own.claims.has(to) {
             true => self.own,
-            false => match self.holder_of_socket(to, protocol, port) {
-                AddressHolder::One(peer) => (self.around.claims_of)(peer)?,
+            false => match self.holder(to) {
+                AddressHolder::One(peer) => self.around.host(peer)?,
                 AddressHolder::Several | AddressHolder::Nobody => return None,
             },
         };
-        Some(claims.server_at_address(protocol, to, port, &|_| true)?.endpoint)
+        Some(host.server_at_address(protocol, to, port, &|_| true)?.endpoint)
     }
 
     fn incoming(&mut self, flow: &Flow) -> Option<Edge> {
         let server = match flow.key.owner {
             FlowOwner::Forwarded(server) => self.forwarded_server(flow, (server, flow.key.port).into())?,
-            _ => self.own.owner(self.graph, flow)?,
+            _ => self.own.owner(flow.key.owner)?,
         };
         let from = flow.key.remote.to_canonical();
         if self.is_loopback_in(flow.netns, from) {
             return None; // The client is in the same namespace, and the edge comes from its own flow.
         }
         let client = self.client_at_address(flow.netns, from)?;
-        if !self.own.is_docker_proxy(&server) {
+        if !self.own.claims.is_docker_proxy(&server) {
             let door = (flow.netns, flow.key.protocol, flow.key.port);
-            if client == Endpoint::Host(self.graph.peer.clone()) && self.own.proxied.contains(&door) {
+            if client == Endpoint::Host(self.own.peer.clone()) && self.own.claims.proxied.contains(&door) {
                 // A docker-proxy forwarded these connections. The edge comes from the proxy's incoming flow or from the
                 // client's flow.
                 return None;
@@ -421,8 +373,12 @@ impl<'a> FlowResolver<'a> {
         // It is unknown on which address of this host the proxy accepted the connection. If the port does not lead to
         // the same place on all addresses, there is no edge.
         let (protocol, port) = (flow.key.protocol, flow.key.port);
-        let mut behind =
-            self.own.addresses.iter().filter_map(|to| self.own.server_at_address(protocol, *to, port, &|_| false));
+        let mut behind = self
+            .own
+            .claims
+            .addresses
+            .iter()
+            .filter_map(|to| self.own.server_at_address(protocol, *to, port, &|_| false));
         let first = behind.next()?;
         let behind = behind.all(|other| other == first).then_some(first)?;
         Some(Edge::of(flow, client, behind.endpoint, (behind.netns, behind.port)))
@@ -433,41 +389,35 @@ impl<'a> FlowResolver<'a> {
         if aggregates::is_aggregate(from) {
             return Some(Endpoint::Internet);
         }
-        if self.own.has(from) {
-            if !self.own.knows_for(netns, from) {
+        if self.own.claims.has(from) {
+            if !self.own.claims.knows_for(netns, from) {
                 return None;
             }
-            let container = self.own.container(from).cloned();
-            return Some(container.unwrap_or_else(|| Endpoint::Host(self.graph.peer.clone())));
+            return Some(self.own.endpoint_at(from));
         }
         if address::is_link_scoped(from) {
             return self.outside(from, None);
         }
-        self.asked.ask(from);
-        match self.around.index.origin(from, self.own.cluster.as_ref()) {
-            AddressHolder::One(peer) => {
-                let claims = self.claims_that_agree(peer, netns, from)?;
-                Some(claims.container(from).cloned().unwrap_or_else(|| Endpoint::Host(peer.clone())))
-            }
+        match self.around.origin(from, self.own.claims.cluster.as_ref()) {
+            AddressHolder::One(peer) => Some(self.host_that_agrees(peer, netns, from)?.endpoint_at(from)),
             AddressHolder::Several => None,
             AddressHolder::Nobody => self.outside(from, None),
         }
     }
 
     /// The host that has an address. For a link-local address, the result is `Nobody`, because many hosts can have it.
-    fn holder_of_socket(&mut self, to: IpAddr, protocol: Protocol, port: u16) -> AddressHolder<'a> {
+    fn holder(&self, to: IpAddr) -> AddressHolder<'a> {
         if address::is_link_scoped(to) {
             return AddressHolder::Nobody;
         }
-        self.asked.ask_socket(to, protocol, port);
-        self.around.index.holder(to, self.own.cluster.as_ref())
+        self.around.holder(to, self.own.claims.cluster.as_ref())
     }
 
-    /// The claims of another host, if `address` means the same machine there as in the namespace `netns` of this host.
-    fn claims_that_agree(&mut self, peer: &HostId, netns: Netns, address: IpAddr) -> Option<&'a AddressClaims> {
-        let find = || (self.around.claims_of)(peer).filter(|claims| self.own.agrees_on(address, claims));
-        let claims = (*self.agreeing.entry(address).or_insert_with(find))?;
-        let inside = self.graph.namespaces.get(&netns);
+    /// Another host, if `address` means the same machine there as in the namespace `netns` of this host.
+    fn host_that_agrees(&mut self, peer: &HostId, netns: Netns, address: IpAddr) -> Option<HostLookup<'a>> {
+        let find = || self.around.host(peer).filter(|host| self.own.claims.agrees_on(address, host.claims));
+        let host = (*self.agreeing.entry(address).or_insert_with(find))?;
+        let inside = self.own.namespace(netns);
         for network in inside.iter().flat_map(|namespace| &namespace.networks) {
             if !(network.contains(address) && network.has_neighbours()) {
                 continue;
@@ -475,12 +425,11 @@ impl<'a> FlowResolver<'a> {
             // If the other host also has the namespace's own address, the two hosts have separate networks with the
             // same range.
             let own = network.address.to_canonical();
-            self.asked.ask(own);
-            if claims.has(own) {
+            if host.claims.has(own) {
                 return None;
             }
         }
-        Some(claims)
+        Some(host)
     }
 
     /// The endpoint at an address that no host has. If the endpoint is a server, `client` is the network namespace of its
@@ -488,19 +437,18 @@ impl<'a> FlowResolver<'a> {
     /// looks up the server's name before it connects. A name that only another namespace received is not used, because
     /// a container can run a DNS server that returns false names.
     fn outside(&self, address: IpAddr, client: Option<Netns>) -> Option<Endpoint> {
-        let known = client.and_then(|netns| Some((netns, self.graph.names.get(&address)?)));
+        let known = client.and_then(|netns| Some((netns, self.own.names(address)?)));
         let received = known.into_iter().flat_map(|(netns, known)| known.received_by(netns));
         let reverse = known.and_then(|(_, known)| known.reverse.as_deref());
-        if let Some(service) = self.around.services.find_unambiguous(address, received, reverse) {
+        if let Some(service) = self.around.services().find_unambiguous(address, received, reverse) {
             return Some(Endpoint::Service(service));
         }
-        let index = self.around.index;
-        if client.is_some() && index.is_translation_address(address) {
+        if client.is_some() && self.around.is_translation_address(address) {
             return None;
         }
-        if let Some((network, prefix)) = index.unknown_network(&self.own.networks, address) {
+        if let Some((network, prefix)) = self.around.unknown_network(&self.own.claims.networks, address) {
             return Some(Endpoint::Unknown { network, prefix });
         }
-        (!index.is_local(address)).then_some(Endpoint::Internet)
+        (!self.around.is_local(address)).then_some(Endpoint::Internet)
     }
 }

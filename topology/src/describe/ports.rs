@@ -109,8 +109,11 @@ impl<'a> RunningContainers<'a> {
                 published.entry((port.protocol, at.port())).or_default().push(at.ip());
             }
         }
-        let inside = graph.processes.values().rev().filter(|process| process.netns != graph.host.netns);
-        let by_netns = inside.filter_map(|process| Some((process.netns?, &**graph.container_of(process)?))).collect();
+        let inside = graph.processes.values().filter(|process| process.netns != graph.host.netns);
+        let mut by_netns = HashMap::default();
+        for (netns, container) in inside.filter_map(|process| Some((process.netns?, graph.container_of(process)?))) {
+            by_netns.entry(netns).or_insert(&**container);
+        }
         let namespace_owners = owners.into_iter().map(|(container, owner)| (&container.id, owner)).collect();
         Self { graph, namespace_owners, by_netns, published }
     }

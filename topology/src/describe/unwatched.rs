@@ -140,14 +140,14 @@ struct Contact<'a> {
 }
 
 fn contacts(entry: &HostEntry) -> impl Iterator<Item = Contact<'_>> {
-    let unknown = entry.edges.iter().filter_map(|edge| match *edge.remote_endpoint() {
+    let unknown = entry.edges.values().filter_map(|edge| match *edge.remote_endpoint() {
         Endpoint::Unknown { network, prefix } => Some((edge.serial, (edge, (network, prefix)))),
         _ => None,
     });
     let by_serial: HashMap<u32, (&Edge, IpNetwork)> = unknown.collect();
     entry.graph.flows.values().filter_map(move |flow| {
         let &(edge, network) = by_serial.get(&flow.serial).filter(|(edge, _)| edge.is_of(flow))?;
-        Some(Contact { flow, local: edge.local_endpoint(), address: edge.remote.to_canonical(), network })
+        Some(Contact { flow, local: edge.local_endpoint(), address: edge.flow.remote.to_canonical(), network })
     })
 }
 

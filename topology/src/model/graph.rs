@@ -2,24 +2,21 @@
 //! one.
 
 mod differences;
-mod flow_table;
 mod networking;
 mod replicas;
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::model::fact::{
-    CompleteSet, Container, Fact, Host, Image, Listener, ListenerKey, Member, Namespace, Object, ProbeStatus, Process,
-    RemoteName, Silence, Symptom, UnixListener,
+    CompleteSet, Container, Fact, Flow, FlowKey, Host, Image, Listener, ListenerKey, Member, Namespace, Object,
+    ProbeStatus, Process, RemoteName, Silence, Symptom, UnixListener,
 };
 use crate::model::id::{ClusterId, ContainerId, HostId, ImageId, Netns, ProcessId};
 use crate::model::key::FactKey;
 use crate::model::services::ServiceRule;
+use crate::model::shared_map::{MapEntry, SharedMap};
 
-use flow_table::FlowChange;
-pub use flow_table::FlowTable;
 pub use networking::NetworkKind;
 pub use replicas::{Replica, ReplicaNames};
 
@@ -32,11 +29,22 @@ pub enum FactChange {
     Remove(FactKey),
 }
 
-/// Most changes are flows, so room for them is reserved, up to this number.
-const RESERVED_FLOWS_MAX: usize = 512;
-
 /// The facts of one kind, by their keys.
-pub type FactMap<K, V> = Arc<BTreeMap<K, Arc<V>>>;
+pub type FactMap<K, V> = SharedMap<(K, Arc<V>)>;
+
+/// Most facts are flows, so they are stored without a pointer and without a copy of their key.
+impl MapEntry for Flow {
+    type Key = FlowKey;
+    type Value = Self;
+
+    fn key(&self) -> &FlowKey {
+        &self.key
+    }
+
+    fn value(&self) -> &Self {
+        self
+    }
+}
 
 /// The facts of one host.
 #[derive(Clone, Debug)]
@@ -56,7 +64,7 @@ pub struct HostGraph {
     /// Listening Unix sockets.
     pub unix_listeners: FactMap<IpAddr, UnixListener>,
     /// Flows.
-    pub flows: FlowTable,
+    pub flows: SharedMap<Flow>,
     /// Network namespaces, except the host's own.
     pub namespaces: FactMap<Netns, Namespace>,
     /// DNS names of the addresses that the host's flows lead to.
@@ -81,16 +89,12 @@ pub struct HostGraph {
 
 /// Stores a value under `key`. Returns whether it differs from the previous value.
 fn put<K: Ord + Clone, V: PartialEq>(map: &mut FactMap<K, V>, key: K, value: V) -> bool {
-    if map.get(&key).is_some_and(|old| **old == value) {
-        return false;
-    }
-    Arc::make_mut(map).insert(key, Arc::new(value));
-    true
+    map.put((key, Arc::new(value)))
 }
 
 /// Removes the value under `key`. Returns whether there was one.
-fn remove<K: Ord + Clone, V>(map: &mut FactMap<K, V>, key: &K) -> bool {
-    map.contains_key(key) && Arc::make_mut(map).remove(key).is_some()
+fn remove<E: MapEntry>(map: &mut SharedMap<E>, key: &E::Key) -> bool {
+    map.remove(key).is_some()
 }
 
 fn set<V: PartialEq>(slot: &mut Arc<V>, value: V) -> bool {
@@ -116,21 +120,21 @@ impl HostGraph {
         Self {
             peer,
             host: Arc::default(),
-            containers: Arc::default(),
-            images: Arc::default(),
-            processes: Arc::default(),
-            listeners: Arc::default(),
-            unix_listeners: Arc::default(),
-            flows: FlowTable::default(),
-            namespaces: Arc::default(),
-            names: Arc::default(),
+            containers: SharedMap::default(),
+            images: SharedMap::default(),
+            processes: SharedMap::default(),
+            listeners: SharedMap::default(),
+            unix_listeners: SharedMap::default(),
+            flows: SharedMap::default(),
+            namespaces: SharedMap::default(),
+            names: SharedMap::default(),
             services: Arc::default(),
-            symptoms: Arc::default(),
-            silences: Arc::default(),
-            members: Arc::default(),
-            pods: Arc::default(),
-            objects: Arc::default(),
-            complete_sets: Arc::default(),
+            symptoms: SharedMap::default(),
+            silences: SharedMap::default(),
+            members: SharedMap::default(),
+            pods: SharedMap::default(),
+            objects: SharedMap::default(),
+            complete_sets: SharedMap::default(),
             status: Arc::default(),
         }
     }
@@ -138,20 +142,18 @@ impl HostGraph {
     /// Applies changes. Returns whether they can change claims, edges or views. The summary is ignored, because it is not part
     /// of the graph.
     pub(crate) fn apply(&mut self, changes: impl IntoIterator<Item = FactChange>) -> bool {
-        let changes = changes.into_iter();
-        let (mut differs, mut flows) =
-            (false, Vec::with_capacity(changes.size_hint().1.unwrap_or(0).min(RESERVED_FLOWS_MAX)));
+        let mut differs = false;
         for change in changes {
             differs |= match change {
-                FactChange::Put(fact) => self.put(*fact, &mut flows),
-                FactChange::Remove(key) => self.remove(&key, &mut flows),
+                FactChange::Put(fact) => self.put(*fact),
+                FactChange::Remove(key) => self.remove(&key),
             };
         }
-        self.flows.apply(flows) || differs
+        differs
     }
 
-    /// Stores a fact, and returns whether this can change claims, edges or views. A flow is only added to `flows`.
-    fn put(&mut self, fact: Fact, flows: &mut Vec<FlowChange>) -> bool {
+    /// Stores a fact, and returns whether this can change claims, edges or views.
+    fn put(&mut self, fact: Fact) -> bool {
         match fact {
             Fact::Host(host) => set(&mut self.host, host),
             Fact::Status(status) => {
@@ -165,10 +167,7 @@ impl HostGraph {
             Fact::UnixListener(it) => put(&mut self.unix_listeners, it.address, it.bounded()),
             Fact::Symptom(it) => put(&mut self.symptoms, it.serial, it.bounded()),
             Fact::Silence(it) => put(&mut self.silences, it.key(), it),
-            Fact::Flow(it) => {
-                flows.push((it.key, Some(it)));
-                false
-            }
+            Fact::Flow(it) => self.flows.put(it),
             Fact::Namespace(it) => put(&mut self.namespaces, it.netns, it),
             Fact::RemoteName(it) => put(&mut self.names, it.address, it.bounded()),
             Fact::Services(rules) => set(&mut self.services, rules),
@@ -181,7 +180,7 @@ impl HostGraph {
     }
 
     /// Like [`Self::put`], for a removal.
-    fn remove(&mut self, key: &FactKey, flows: &mut Vec<FlowChange>) -> bool {
+    fn remove(&mut self, key: &FactKey) -> bool {
         match key {
             FactKey::Host => set(&mut self.host, Host::default()),
             FactKey::Status => {
@@ -195,10 +194,7 @@ impl HostGraph {
             FactKey::UnixListener(address) => remove(&mut self.unix_listeners, address),
             FactKey::Symptom(serial) => remove(&mut self.symptoms, serial),
             FactKey::Silence(key) => remove(&mut self.silences, key),
-            FactKey::Flow(key) => {
-                flows.push((*key, None));
-                false
-            }
+            FactKey::Flow(key) => remove(&mut self.flows, key),
             FactKey::Namespace(netns) => remove(&mut self.namespaces, netns),
             FactKey::RemoteName(address) => remove(&mut self.names, address),
             FactKey::Services => set(&mut self.services, Vec::new()),
@@ -214,8 +210,7 @@ impl HostGraph {
     /// that started last is returned.
     #[must_use]
     pub fn process(&self, pid: u32) -> Option<&Arc<Process>> {
-        let [from, to] = [0, u64::MAX].map(|start| ProcessId { pid, start });
-        self.processes.range(from..=to).next_back().map(|(_, process)| process)
+        self.processes.with_prefix(pid, |id| id.pid).last().map(|(_, process)| process)
     }
 
     /// The container that a process runs in. `None` if it runs in no container, or if the container's fact is missing.

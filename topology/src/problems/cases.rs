@@ -356,7 +356,7 @@ impl<'a> Cases<'a> {
             return;
         }
         for (_, host) in self.cluster.hosts().filter(|(_, host)| host.life.is_live()) {
-            for edge in host.edges.iter().filter(|edge| edge.seen_from == Direction::Outgoing) {
+            for edge in host.edges.values().filter(|edge| edge.flow.direction == Direction::Outgoing) {
                 let Some(server) = edge.server.container() else { continue };
                 let subject = containers.get(&server.id).or_else(|| self.lost.get(edge.server.peer()?));
                 let Some(case) = subject.and_then(|subject| self.cases.get_mut(subject)) else { continue };

@@ -33,9 +33,9 @@ impl<'a> LostHosts<'a> {
     /// Whether one of them has been silent for half a minute, and its last facts show clients on other machines.
     pub(super) fn have_served(&self) -> bool {
         self.hosts.iter().filter(|host| matches!(host.life, HostLiveness::Gone { .. })).any(|host| {
-            host.edges.iter().any(|edge| {
+            host.edges.values().any(|edge| {
                 let is_peer = matches!(&edge.server, Endpoint::Process { process, .. } if process.is_peer());
-                edge.seen_from == Direction::Incoming && edge.client.peer() != Some(&host.graph.peer) && !is_peer
+                edge.flow.direction == Direction::Incoming && edge.client.peer() != Some(&host.graph.peer) && !is_peer
             })
         })
     }

@@ -38,7 +38,7 @@ pub(super) struct HostPart {
 
 impl HostPart {
     pub(super) fn of(ids: Projection<'_>, options: ViewOptions, entry: &HostEntry) -> Self {
-        let part = Self { edges: Vec::with_capacity(entry.edges.iter().len()), life: entry.life, ..Self::default() };
+        let part = Self { edges: Vec::with_capacity(entry.edges.len()), life: entry.life, ..Self::default() };
         let mut builder = PartBuilder::new(ids, part);
         let graph = &entry.graph;
         match ids.kind.members() {
@@ -55,7 +55,7 @@ impl HostPart {
         if ids.kind == ViewKind::Services {
             builder.take_edges(entry.flows_with_edges().filter_map(|(flow, edge)| Some((edge?, Dialled::of(flow)))));
         } else {
-            builder.take_edges(entry.edges.iter().map(|edge| (edge, Dialled::Unknown)));
+            builder.take_edges(entry.edges.values().map(|edge| (edge, Dialled::Unknown)));
         }
         builder.part
     }

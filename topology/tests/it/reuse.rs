@@ -284,7 +284,7 @@ proptest! {
             cluster = writer.cluster();
             let afresh = afresh(&cluster);
             for ((peer, entry), (_, scratch)) in cluster.hosts().zip(afresh.hosts()) {
-                let difference = entry.edges.iter().zip(scratch.edges.iter()).find(|(a, b)| a != b);
+                let difference = entry.edges.values().zip(scratch.edges.values()).find(|(a, b)| a != b);
                 prop_assert!(entry.edges == scratch.edges, "edges of {}: {:#?}", peer, difference);
             }
             prop_assert!(cluster.relations() == afresh.relations(), "relations");

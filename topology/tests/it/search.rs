@@ -40,7 +40,8 @@ fn shop() -> Cluster {
     let alpha = peer("alpha");
     let cluster = writer.cluster();
     let graph = &cluster.host(&alpha).expect("in the text").graph;
-    let container = |name: &str| Container::clone(&graph.containers[&container_id("alpha", name)]);
+    let container =
+        |name: &str| Container::clone(graph.containers.get(&container_id("alpha", name)).expect("a container"));
     let label = |name: &str, value: &str| (name.to_owned(), value.to_owned());
     let web = Container {
         created_at: Timestamp(NOW.0 - 5 * MINUTE_MS),

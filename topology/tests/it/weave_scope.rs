@@ -40,7 +40,7 @@ fn writer() -> ClusterWriter {
         started_at: Some(Timestamp(NOW.0 - 24 * 60_000)),
         env: [("MODE".into(), Some("test".into())), ("TOKEN".into(), None)].into(),
         runtime: "docker".into(),
-        ..(*graph.containers[&container_id("a", "web")]).clone()
+        ..(**graph.containers.get(&container_id("a", "web")).expect("a container")).clone()
     };
     let host = Host { cpus: 4, os: "Debian 13".into(), ..(*graph.host).clone() };
     writer.apply(&peer("a"), [Fact::Container(web), Fact::Host(host)].map(FactChange::put));

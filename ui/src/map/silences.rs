@@ -193,7 +193,7 @@ impl SilenceFollower {
                     Ok(())
                 }));
             } else if !silences.is_empty() {
-                if !self.read.get(peer).is_some_and(|old| Arc::ptr_eq(old, silences)) {
+                if !self.read.get(peer).is_some_and(|old| old.is_shared_with(silences)) {
                     learn(auth, &host.graph).for_each(|silence| report(auth.silences.set(silence, now)));
                 }
                 read.insert(peer.clone(), silences.clone());

@@ -100,7 +100,9 @@ impl Samples {
     /// The host of the client reports an edge, if there is one. So a sum over all hosts counts each connection once.
     fn add_edges(&mut self, cluster: &Cluster, host: &HostEntry) {
         let mut requests = BTreeMap::<(String, String), RequestSample>::new();
-        for edge in host.edges.iter().filter(|it| it.seen_from == Direction::Outgoing || it.client.peer().is_none()) {
+        for edge in
+            host.edges.values().filter(|it| it.flow.direction == Direction::Outgoing || it.client.peer().is_none())
+        {
             let (Some(client), Some(server), Some(flow)) =
                 (name_of(cluster, &edge.client), name_of(cluster, &edge.server), host.metrics.flow(edge.serial))
             else {

@@ -14,7 +14,7 @@ async fn the_metrics_have_containers_edges_and_problems() {
     let sample = ContainerSample { memory_kib: 2, ..ContainerSample::default() };
     let rows = host.graph.containers.keys().map(|id| (id.prefix(), sample));
     served.measure(MetricBlock::Containers(ContainerMetrics::of_rows(Timestamp(1), rows)));
-    let serials = vec![host.edges.iter().next().expect("an edge").serial];
+    let serials = vec![host.edges.values().next().expect("an edge").serial];
     served.measure(MetricBlock::Flows(FlowMetrics { serials, open: vec![3], ..FlowMetrics::default() }));
     served.put(paused(1, "a\"# HELP b"));
     let text = String::from_utf8(served.get("/metrics").await.body.to_vec()).expect("a text");

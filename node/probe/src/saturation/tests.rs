@@ -1,7 +1,6 @@
 use std::fs;
 use std::net::{TcpListener, TcpStream};
 use std::process::{Command, Stdio};
-use std::sync::Arc;
 
 use rustix::fs::StatVfs;
 use rustix::process::{Pid, WaitOptions, kill_process, waitpid};
@@ -46,7 +45,7 @@ impl Bench {
                 .collect(),
             ..Container::new(id.clone())
         };
-        Arc::make_mut(&mut self.graph.containers).insert(id.clone(), container.into());
+        self.graph.containers.insert((id.clone(), container.into()));
         id
     }
 
@@ -54,7 +53,7 @@ impl Bench {
         let start = ProcessStat::parse(&fs::read(format!("/proc/{pid}/stat")).unwrap()).unwrap().start;
         let mut process = Process::new(ProcessId { pid, start });
         change(&mut process);
-        Arc::make_mut(&mut self.graph.processes).insert(process.id, process.into());
+        self.graph.processes.insert((process.id, process.into()));
         ProcessId { pid, start }
     }
 
@@ -231,7 +230,7 @@ fn a_full_accept_queue_is_reported() {
     let netns = crate::connections::netns::of(Path::new("/proc"), std::process::id()).unwrap();
     let owner = bench.add_process(std::process::id(), |it| it.netns = Some(netns));
     let key = ListenerKey { netns, protocol: Protocol::Tcp, address: address.ip(), port: address.port() };
-    Arc::make_mut(&mut bench.graph.listeners).insert(key, Listener { key, v6_only: false, owners: vec![owner] }.into());
+    bench.graph.listeners.insert((key, Listener { key, v6_only: false, owners: vec![owner] }.into()));
     let _clients = [(); 3].map(|()| TcpStream::connect(address).unwrap());
     let usage = bench.usage();
     assert!(usage.contains(&format!("host AcceptQueue({}) 100% of 2", address.port())), "{usage:?}");

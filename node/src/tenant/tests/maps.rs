@@ -76,9 +76,7 @@ impl TestPeer {
 fn content(cluster: &watch::Receiver<Cluster>) -> BTreeMap<HostId, (bool, String, usize)> {
     let cluster = cluster.borrow();
     let hosts = cluster.hosts();
-    hosts
-        .map(|(id, host)| (id.clone(), (host.life.is_live(), format!("{:?}", host.graph), host.edges.iter().len())))
-        .collect()
+    hosts.map(|(id, host)| (id.clone(), (host.life.is_live(), format!("{:?}", host.graph), host.edges.len()))).collect()
 }
 
 #[tokio::test]

@@ -2,12 +2,11 @@
 //! and hosts that fall silent or return.
 
 use std::hash::BuildHasher as _;
-use std::sync::Arc;
 
+use foldhash::HashMap;
 use foldhash::quality::RandomState;
-use foldhash::{HashMap, HashSet};
 use topology::cluster::HostEntry;
-use topology::cluster::resolve::{Edge, EdgeList};
+use topology::cluster::resolve::{Edge, EdgeMap};
 use topology::model::fact::Dialled;
 use topology::model::graph::HostGraph;
 use topology::view::{Projection, ViewMembers};
@@ -60,12 +59,12 @@ impl ChangeDetector {
     pub(super) fn add_host(&mut self, host: &HostEntry) {
         self.change.note(ALL_LEVELS);
         self.change.fills_cluster = true;
-        self.compare_edges(&EdgeList::default(), &host.edges);
+        self.compare_edges(&EdgeMap::default(), &host.edges);
     }
 
     pub(super) fn remove_host(&mut self, host: &HostEntry) {
         self.change.note(ALL_LEVELS);
-        self.compare_edges(&host.edges, &EdgeList::default());
+        self.compare_edges(&host.edges, &EdgeMap::default());
     }
 
     /// `keys` are the facts that differ.
@@ -76,7 +75,7 @@ impl ChangeDetector {
         keys.iter().for_each(|key| self.change.note(changed_levels(key, &old.graph, &new.graph)));
         self.change.fills_cluster |=
             known_kinds(&old.graph).iter().zip(known_kinds(&new.graph)).any(|(old, new)| new && !old);
-        if !Arc::ptr_eq(&old.edges, &new.edges) {
+        if !old.edges.is_shared_with(&new.edges) {
             self.compare_edges(&old.edges, &new.edges);
         }
     }
@@ -98,10 +97,8 @@ impl ChangeDetector {
         std::mem::take(&mut self.change)
     }
 
-    /// Two versions of a list share most of their edges. These are recognised by their address, and skipped.
-    fn compare_edges(&mut self, old: &EdgeList, new: &EdgeList) {
-        let mut only_old: HashSet<*const Edge> = old.iter().map(std::ptr::from_ref).collect();
-        for edge in new.iter().filter(|edge| !only_old.remove(&std::ptr::from_ref(*edge))) {
+    fn compare_edges(&mut self, old: &EdgeMap, new: &EdgeMap) {
+        for edge in new.differences(old).filter_map(|[_, new]| new) {
             let mut levels = 0;
             for (level, hash) in self.drawn(edge) {
                 let reports = self.reports.entry(hash).or_default();
@@ -110,7 +107,7 @@ impl ChangeDetector {
             }
             self.change.note(levels);
         }
-        for edge in old.iter().filter(|edge| only_old.contains(&std::ptr::from_ref(*edge))) {
+        for edge in new.differences(old).filter_map(|[old, _]| old) {
             self.ended.push(self.drawn(edge));
         }
     }
@@ -123,7 +120,7 @@ impl ChangeDetector {
             let Some(client) = ids.client(&edge.client) else { continue };
             let servers = std::iter::once(&edge.server)
                 .chain(&edge.servers)
-                .filter_map(|it| ids.server(it, edge.port, Dialled::Unknown));
+                .filter_map(|it| ids.server(it, edge.flow.port, Dialled::Unknown));
             drawn.extend(servers.map(|server| (level(kind), self.hasher.hash_one((kind, &client, server)))));
         }
         drawn

@@ -164,12 +164,12 @@ impl Inventory {
     fn outdated_parts(&self, graph: &HostGraph, time: Time) -> (bool, bool) {
         let Some((old, compared_at)) = &self.compared else { return (true, true) };
         let is_due = time.since(*compared_at) >= TIMEOUT_INTERVAL;
-        let containers = !Arc::ptr_eq(&old.containers, &graph.containers)
+        let containers = !old.containers.is_shared_with(&graph.containers)
             || !Arc::ptr_eq(&old.status, &graph.status)
             || !Arc::ptr_eq(&old.host, &graph.host)
             || (*compared_at < START_DURATION && (is_due || time.uptime >= START_DURATION));
-        let may_know_more_owners = self.ports.lacks_owners && !Arc::ptr_eq(&old.processes, &graph.processes);
-        let ports = !Arc::ptr_eq(&old.listeners, &graph.listeners)
+        let may_know_more_owners = self.ports.lacks_owners && !old.processes.is_shared_with(&graph.processes);
+        let ports = !old.listeners.is_shared_with(&graph.listeners)
             || (is_due && (self.ports.has_timeouts() || may_know_more_owners));
         (containers, containers || ports)
     }

@@ -102,13 +102,13 @@ impl NodeFinder {
     }
 
     fn outside_with_edge(&self) -> HashMap<IpAddr, Endpoint> {
-        let edges = self.cluster.hosts().flat_map(|(_, host)| host.edges.iter());
+        let edges = self.cluster.hosts().flat_map(|(_, host)| host.edges.values());
         // A known service depends on the DNS name, which can differ between two clients of one address.
         let unknown = edges.filter(|edge| match edge.remote_endpoint() {
             Endpoint::Service(service) => service.resolver_address().is_some(),
             endpoint => endpoint.peer().is_none(),
         });
-        unknown.map(|edge| (edge.remote.to_canonical(), edge.remote_endpoint().clone())).collect()
+        unknown.map(|edge| (edge.flow.remote.to_canonical(), edge.remote_endpoint().clone())).collect()
     }
 }
 

@@ -3,27 +3,35 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::ops::Range;
+use std::sync::Arc;
 
 use foldhash::HashSet;
 
-use super::listening_processes::ListeningProcesses;
-use super::{
-    AcceptedFlow, AddressClaims, AddressConfidence, AddressTarget, Endpoint, ForwardedPort, ListenerClaim,
-    TranslatedPort, endpoint, of_container, process, published_ports,
-};
+use super::{AddressClaims, AddressConfidence, AddressTarget, NamespacePort, endpoint, published_ports};
 use crate::model::address::{self, IpNetwork};
-use crate::model::fact::{Direction, Flow, FlowOwner, InterfaceAddress, Listener, LocalBridge, Namespace};
+use crate::model::fact::{Container, Direction, Flow, FlowOwner, InterfaceAddress, LocalBridge, Namespace, Process};
 use crate::model::graph::{HostGraph, Replica};
-use crate::model::id::Netns;
+use crate::model::id::{ContainerId, Netns};
+use crate::model::workload::pod_uid;
 
 /// Prefix lengths, in bits, of networks that count as local. A wider network would contain much of the Internet.
 const NETWORK_V4: Range<u8> = 8..32;
 const NETWORK_V6: Range<u8> = 32..128;
 
+/// What a flow shows about the address translation of its host. Most flows show nothing.
+#[derive(Default, PartialEq, Eq)]
+struct FlowTranslation {
+    /// An entry of [`AddressClaims::masquerade_addresses`].
+    masquerade: Option<IpAddr>,
+    /// An entry of [`AddressClaims::translated_addresses`].
+    translated: Option<IpAddr>,
+    /// An entry of [`AddressClaims::proxied`].
+    proxied: Option<NamespacePort>,
+}
+
 impl AddressClaims {
     pub(crate) fn of(graph: &HostGraph) -> Self {
         let mut claims = Self { netns: graph.host.netns, cluster: graph.kubernetes().cloned(), ..Self::default() };
-        let listening = ListeningProcesses::of(graph);
         let own_namespace = graph.host.netns.and_then(|netns| graph.namespaces.get(&netns));
         let further = own_namespace.into_iter().flat_map(|namespace| &namespace.networks);
         for network in graph.host.networks.iter().chain(further.filter(|it| !address::is_link_scoped(it.address))) {
@@ -39,47 +47,56 @@ impl AddressClaims {
         for namespace in graph.namespaces.values().filter(|it| Some(it.netns) != graph.host.netns) {
             claims.take_namespace(namespace);
         }
-        pods.values().for_each(|pod| claims.take_ended_pod(graph, pod));
+        pods.values().for_each(|pod| claims.take_ended_pod(pod));
         let lans: BTreeSet<IpNetwork> = graph.lan_addresses().filter_map(local_network).collect();
         claims.container_networks.extend(&claims.nets_with_homes() - &lans);
         claims.networks.extend(lans);
-        for listener in graph.listeners.values() {
-            claims.take_listener(graph, listener);
-        }
         for flow in graph.flows.values() {
-            claims.take_masquerade(flow);
-            match (flow.key.direction, flow.key.owner) {
-                (Direction::Incoming, FlowOwner::Forwarded(server)) => claims.take_forwarded(flow, server),
-                (Direction::Incoming, _) => claims.take_accepted(graph, flow, &listening),
-                (Direction::Outgoing, FlowOwner::Process(id)) if claims.proxies.contains(&id) => {
-                    claims.take_proxied(flow);
-                }
-                (Direction::Outgoing, _) => {}
-            }
+            let FlowTranslation { masquerade, translated, proxied } = claims.translation_of(flow);
+            claims.masquerade_addresses.extend(masquerade);
+            claims.translated_addresses.extend(translated);
+            claims.proxied.extend(proxied);
         }
-        claims.sort_ports();
+        claims.published.sort_by_key(|(outside, _)| *outside);
         claims
+    }
+
+    /// Whether these claims of `old` can be wrong for `new`. Both graphs must have [the same setup](HostGraph::has_same_setup).
+    pub(crate) fn are_outdated(&self, old: &HostGraph, new: &HostGraph) -> bool {
+        let translation = |flow: Option<&Flow>| flow.map(|flow| self.translation_of(flow)).unwrap_or_default();
+        new.containers.differences(&old.containers).any(|pair| !have_same_claims(pair))
+            || new
+                .processes
+                .differences(&old.processes)
+                .flatten()
+                .flatten()
+                .any(|(_, process)| self.depend_on(process, new))
+            || new.flows.differences(&old.flows).any(|[old, new]| translation(old) != translation(new))
+    }
+
+    /// Whether the start or the end of a process can change the claims. Most processes only repeat what the first process of their
+    /// container shows.
+    fn depend_on(&self, process: &Process, graph: &HostGraph) -> bool {
+        let is_like_init = |(netns, container): (Netns, &Arc<Container>)| {
+            let init = container.init_pid.and_then(|pid| graph.process(pid));
+            init.is_some_and(|init| init.netns == Some(netns) && init.container == process.container)
+        };
+        self.init_pids.contains(&process.id.pid)
+            || endpoint::is_docker_proxy(process, self.netns)
+            || !self.occupied_by(process, graph).is_none_or(is_like_init)
+    }
+
+    /// The network namespace of a process and its container, unless it uses the network of the host.
+    fn occupied_by<'a>(&self, process: &Process, graph: &'a HostGraph) -> Option<(Netns, &'a Arc<Container>)> {
+        let netns = process.netns.filter(|netns| !self.is_host_netns(*netns))?;
+        Some((netns, graph.container_of(process).filter(|container| !container.id.is_service())?))
     }
 
     /// Gives the larger tables their usual size, so that they seldom grow.
     fn reserve(&mut self, graph: &HostGraph) {
-        let incoming = graph.flows.values().filter(|flow| flow.key.direction == Direction::Incoming).count();
-        self.namespace_owners.reserve(graph.containers.len() + 1);
+        self.namespace_owners.reserve(graph.containers.len());
         self.namespace_addresses.reserve(graph.containers.len());
         self.runtime_namespaces.reserve(graph.containers.len());
-        self.published.reserve(graph.containers.len());
-        self.offers.reserve(graph.listeners.len());
-        self.accepted.reserve(incoming);
-        self.accepted_ports.reserve(incoming);
-    }
-
-    fn sort_ports(&mut self) {
-        self.offers.sort();
-        self.accepted.sort();
-        self.accepted_ports.sort_as_sets();
-        self.published.sort();
-        self.translated.sort();
-        self.forwarded.sort();
     }
 
     fn take_host_address(&mut self, network: &InterfaceAddress) {
@@ -113,34 +130,27 @@ impl AddressClaims {
         self.namespace_addresses.keys().filter_map(around).collect()
     }
 
-    /// Finds the owner of each network namespace. The host owns its own namespace. Any other namespace belongs to the
+    /// Finds the owner of each network namespace. Each namespace but the host's belongs to the
     /// container that has processes in it. If several containers share the namespace, it has no owner,
     /// unless they form a pod.
     fn take_processes(&mut self, graph: &HostGraph) {
         let mut shared = HashSet::default();
         for process in graph.processes.values() {
-            let (Some(netns), Some(container)) = (process.netns, graph.container_of(process)) else { continue };
-            if Some(netns) == self.netns || container.id.is_service() || shared.contains(&netns) {
-                continue;
-            }
-            let endpoint = || of_container(&graph.peer, container);
-            let tenant = self.namespace_owners.entry(netns).or_insert_with(endpoint);
-            if tenant.container().is_none_or(|it| it.id != container.id) {
+            let occupied = self.occupied_by(process, graph).filter(|(netns, _)| !shared.contains(netns));
+            let Some((netns, container)) = occupied else { continue };
+            if *self.namespace_owners.entry(netns).or_insert_with(|| container.id.clone()) != container.id {
                 shared.insert(netns);
                 self.namespace_owners.remove(&netns);
             }
         }
-        if let Some(netns) = self.netns {
-            self.namespace_owners.insert(netns, Endpoint::Host(graph.peer.clone()));
-        }
     }
 
     fn take_containers(&mut self, graph: &HostGraph) {
+        self.init_pids.extend(graph.containers.values().filter_map(|container| container.init_pid));
         for container in graph.containers.values().filter(|it| it.state.is_running() && !it.is_in_host_network()) {
             let netns = container.init_pid.and_then(|pid| graph.process(pid)).and_then(|process| process.netns);
-            let endpoint = of_container(&graph.peer, container);
-            let is_alone = netns.is_none_or(|netns| self.namespace_owners.get(&netns) == Some(&endpoint));
-            let home = AddressTarget { endpoint: is_alone.then_some(endpoint), netns };
+            let is_alone = netns.is_none_or(|netns| self.namespace_owners.get(&netns) == Some(&container.id));
+            let home = AddressTarget { container: is_alone.then(|| container.id.clone()), netns };
             for address in container.networks.values().flatten().map(IpAddr::to_canonical) {
                 let is_taken = self.namespace_addresses.insert(address, home.clone()).is_some();
                 if is_taken {
@@ -150,7 +160,7 @@ impl AddressClaims {
             if !container.networks.is_empty() {
                 self.runtime_namespaces.extend(netns);
             }
-            published_ports::of_container(container).for_each(|(outside, to)| self.published.push(outside, to));
+            self.published.extend(published_ports::of_container(container));
         }
     }
 
@@ -158,36 +168,26 @@ impl AddressClaims {
     fn take_pod(&mut self, graph: &HostGraph, pod: &Replica) {
         let (Some(sandbox), Some(owner)) = (&pod.sandbox, pod.sole_owner()) else { return };
         let Some(netns) = graph.netns_of(sandbox).filter(|netns| !self.is_host_netns(*netns)) else { return };
-        let owner = of_container(&graph.peer, owner);
         for address in sandbox.networks.values().flatten() {
             if let Some(home) = self.namespace_addresses.get_mut(address).filter(|home| home.netns == Some(netns)) {
-                home.endpoint = Some(owner.clone());
+                home.container = Some(owner.id.clone());
             }
         }
-        self.namespace_owners.insert(netns, owner);
+        self.namespace_owners.insert(netns, owner.id.clone());
     }
 
     /// A job can end before any scan has seen it, but its servers still report its address. The probe keeps that address for a short
     /// time, and it counts unless somebody else has it.
-    fn take_ended_pod(&mut self, graph: &HostGraph, pod: &Replica) {
+    fn take_ended_pod(&mut self, pod: &Replica) {
         let ended = pod.sandbox.as_ref().filter(|sandbox| !sandbox.state.is_running());
         let (Some(sandbox), Some(owner)) = (ended, pod.sole_owner()) else { return };
         for address in sandbox.networks.values().flatten() {
             if !self.has(*address) {
-                let endpoint = Some(of_container(&graph.peer, owner));
-                self.namespace_addresses.insert(*address, AddressTarget { endpoint, netns: None });
+                self.namespace_addresses
+                    .insert(*address, AddressTarget { container: Some(owner.id.clone()), netns: None });
                 self.address_confidence.insert(*address, AddressConfidence::NamespaceOnly);
             }
         }
-    }
-
-    fn take_forwarded(&mut self, flow: &Flow, server: IpAddr) {
-        let Some(via) = flow.via else { return };
-        let [address, remote] = [via.ip(), flow.key.remote].map(|address| address.to_canonical());
-        self.forwarded.push(
-            (flow.key.protocol, via.port()),
-            ForwardedPort { address, remote, server: (server, flow.key.port).into() },
-        );
     }
 
     /// Reads published ports from the command lines of docker-proxies. Ports that Docker reported take precedence, because
@@ -195,9 +195,7 @@ impl AddressClaims {
     fn take_proxies(&mut self, graph: &HostGraph) {
         for process in graph.processes.values().filter(|it| endpoint::is_docker_proxy(it, graph.host.netns)) {
             self.proxies.insert(process.id);
-            if let Some((outside, to)) = published_ports::of_proxy(process) {
-                self.published.push(outside, to);
-            }
+            self.published.extend(published_ports::of_proxy(process));
         }
     }
 
@@ -221,11 +219,10 @@ impl AddressClaims {
             let is_plain = tenant.is_some() || address::is_private(address);
             self.address_confidence
                 .insert(address, if is_plain { AddressConfidence::NamespaceOnly } else { AddressConfidence::Doubtful });
-            self.namespace_addresses.insert(address, AddressTarget { endpoint: tenant.cloned(), netns: Some(netns) });
+            self.namespace_addresses.insert(address, AddressTarget { container: tenant.cloned(), netns: Some(netns) });
             return;
         };
-        let is_that_container =
-            home.endpoint.as_ref().is_some_and(|endpoint| tenant.is_none_or(|tenant| tenant == endpoint));
+        let is_that_container = home.container.as_ref().is_some_and(|id| tenant.is_none_or(|tenant| tenant == id));
         match home.netns {
             Some(known) if known == netns => {}
             None if is_that_container => home.netns = Some(netns),
@@ -234,55 +231,33 @@ impl AddressClaims {
         }
     }
 
-    fn take_listener(&mut self, graph: &HostGraph, listener: &Listener) {
-        let key = listener.key;
-        let endpoint = match listener.owners.iter().find_map(|id| process(graph, *id)) {
-            Some(endpoint) => endpoint,
-            None => match self.namespace_owners.get(&key.netns) {
-                Some(endpoint) => endpoint.clone(),
-                None => return,
-            },
-        };
-        let offer = ListenerClaim { address: key.address.to_canonical(), v6_only: listener.v6_only, endpoint };
-        self.offers.push((key.netns, key.protocol, key.port), offer);
-    }
-
-    fn take_masquerade(&mut self, flow: &Flow) {
-        if let Some(mask) = flow.masquerade.map(|address| address.to_canonical())
-            && self.is_of_no_interface(mask)
-        {
-            self.masquerade_addresses.insert(mask);
-        }
-    }
-
-    /// Adds an outgoing flow of a docker-proxy.
-    fn take_proxied(&mut self, flow: &Flow) {
-        self.proxied.extend(self.door(flow.key.remote.to_canonical(), flow.key.protocol, flow.key.port));
-    }
-
-    fn take_accepted(&mut self, graph: &HostGraph, flow: &Flow, listening: &ListeningProcesses) {
-        let key = flow.key;
-        if let Some(endpoint) = self.owner(graph, flow) {
-            let door = (flow.netns, key.protocol, key.port);
-            for port in [Some(key.port), flow.via.map(|via| via.port())].into_iter().flatten() {
-                self.accepted_ports.push((key.protocol, port), door);
+    fn translation_of(&self, flow: &Flow) -> FlowTranslation {
+        let of_no_interface =
+            |address: IpAddr| Some(address.to_canonical()).filter(|it| !it.is_loopback() && !self.has(*it));
+        let mut translation =
+            FlowTranslation { masquerade: flow.masquerade.and_then(of_no_interface), ..FlowTranslation::default() };
+        match (flow.key.direction, flow.key.owner) {
+            (Direction::Incoming, FlowOwner::Process(_) | FlowOwner::Netns(_)) => {
+                translation.translated = flow.via.and_then(|via| of_no_interface(via.ip()));
             }
-            let holder = listening.holder(graph, door, &endpoint);
-            let accepted = AcceptedFlow { remote: key.remote.to_canonical(), via: flow.via, endpoint, holder };
-            self.accepted.push(door, accepted);
-        }
-        if let Some(via) = flow.via {
-            let translation = TranslatedPort::of(flow, via, self.namespace_owners.get(&flow.netns).cloned());
-            if self.is_of_no_interface(translation.address) {
-                self.translated_addresses.insert(translation.address);
+            (Direction::Outgoing, FlowOwner::Process(id)) if self.proxies.contains(&id) => {
+                translation.proxied = self.door(flow.key.remote.to_canonical(), flow.key.protocol, flow.key.port);
             }
-            self.translated.push((key.protocol, via.port()), translation);
+            _ => {}
         }
+        translation
     }
+}
 
-    fn is_of_no_interface(&self, address: IpAddr) -> bool {
-        !address.is_loopback() && !self.has(address)
-    }
+/// Whether two versions of a container certainly lead to the same claims. The containers of a pod also depend on each other.
+fn have_same_claims(versions: [Option<&(ContainerId, Arc<Container>)>; 2]) -> bool {
+    let [Some((_, old)), Some((_, new))] = versions else { return false };
+    let [old, new] = [old, new].map(|it| {
+        pod_uid(it)
+            .is_none()
+            .then(|| (it.state.is_running(), it.is_in_host_network(), it.init_pid, &it.networks, &it.ports))
+    });
+    old.is_some() && old == new
 }
 
 /// The network of an address. `None` if it contains no other machines, or is too wide.

@@ -1,11 +1,8 @@
-//! Host ports that lead into containers. There are three sources: Docker, the command line of a `docker-proxy`, and
-//! accepted connections whose original destination is known.
+//! Host ports that lead into containers. There are two sources: Docker, and the command line of a `docker-proxy`.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 
-use super::Endpoint;
-use crate::model::fact::{Container, Flow, Process, Protocol};
-use crate::model::id::Netns;
+use crate::model::fact::{Container, Process, Protocol};
 
 /// A host port that leads to a container, as reported by Docker or its proxy.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,34 +48,6 @@ pub(super) fn of_proxy(process: &Process) -> Option<PublishedPortEntry> {
     let (address, container) = (address("-host-ip")?, address("-container-ip")?);
     let to = PublishedPort { address, container, container_port: port("-container-port")? };
     Some(((protocol, port("-host-port")?), to))
-}
-
-/// A host port that leads to a server elsewhere, learned from a forwarded connection.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct ForwardedPort {
-    pub(super) address: IpAddr,
-    /// Address of the client.
-    pub(super) remote: IpAddr,
-    pub(super) server: SocketAddr,
-}
-
-/// A host port that leads into a namespace, learned from an accepted connection.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct TranslatedPort {
-    pub(super) address: IpAddr,
-    /// Address of the client.
-    pub(super) remote: IpAddr,
-    pub(super) netns: Netns,
-    pub(super) port: u16,
-    /// Owner of the namespace.
-    pub(super) tenant: Option<Endpoint>,
-}
-
-impl TranslatedPort {
-    pub(super) fn of(flow: &Flow, via: SocketAddr, tenant: Option<Endpoint>) -> Self {
-        let [address, remote] = [via.ip(), flow.key.remote].map(|address| address.to_canonical());
-        Self { address, remote, netns: flow.netns, port: flow.key.port, tenant }
-    }
 }
 
 #[cfg(test)]

@@ -7,54 +7,50 @@ use std::net::IpAddr;
 
 use foldhash::HashSet;
 
-use super::{Edge, FlowResolver, NextEdge};
+use super::{Edge, EdgeMap, FlowResolver};
 use crate::model::fact::{Direction, Flow, Protocol};
 use crate::model::id::{HostId, Netns};
 
 /// The host, namespace, port and protocol at which connections end.
-type ServerSocket<'a> = (Option<&'a HostId>, (Option<Netns>, u16), Protocol);
+type ServerSocket = (Option<HostId>, (Option<Netns>, u16), Protocol);
 
-fn server_socket(edge: &Edge) -> ServerSocket<'_> {
-    (edge.server.peer(), edge.server_socket, edge.protocol)
+fn server_socket(edge: &Edge) -> ServerSocket {
+    (edge.server.peer().cloned(), edge.server_socket, edge.flow.protocol)
 }
 
-/// A flow with its edge, and whether the edge is doubtful.
-pub(super) type ResolvedFlow<'a> = (&'a Flow, bool, NextEdge<'a>);
+/// The reports of servers that flows without a mark explain.
+pub(super) struct ExplainedReports(HashSet<(ServerSocket, IpAddr)>);
+
+impl ExplainedReports {
+    /// Whether the server of an edge reports its client only at explained `addresses`.
+    pub(super) fn contain(&self, edge: &Edge, addresses: &[IpAddr]) -> bool {
+        addresses.iter().all(|at| self.0.contains(&(server_socket(edge), *at)))
+    }
+}
 
 impl FlowResolver<'_> {
-    /// Makes the edge of each marked flow doubtful, if flows without a mark explain all reports that confirm it.
-    pub(super) fn doubt_explained(&mut self, resolved: &mut [ResolvedFlow<'_>]) {
-        let outgoing = || {
-            let all = resolved.iter().enumerate();
-            all.filter(|(_, (flow, is_doubtful, _))| !is_doubtful && flow.key.direction == Direction::Outgoing)
-        };
-        let marked = || outgoing().filter(|(_, (flow, ..))| flow.remote_has_left);
-        let sockets: HashSet<ServerSocket<'_>> = marked().map(|(_, (.., edge))| server_socket(edge)).collect();
-        if sockets.is_empty() {
-            return;
-        }
-        let mut explained = HashSet::default();
-        for (_, (flow, _, edge)) in outgoing() {
-            if !flow.remote_has_left && sockets.contains(&server_socket(edge)) {
+    /// The explained reports of the servers of the `marked` edges. `edges` must be up to date for all flows without a mark.
+    pub(super) fn explained_reports<'e>(
+        &mut self,
+        marked: impl Iterator<Item = &'e Edge>,
+        edges: &EdgeMap,
+    ) -> ExplainedReports {
+        let (sockets, mut explained) = (HashSet::from_iter(marked.map(server_socket)), HashSet::default());
+        let outgoing = edges.values().filter(|edge| edge.flow.direction == Direction::Outgoing);
+        for edge in outgoing.filter(|edge| sockets.contains(&server_socket(edge))) {
+            if let Some(flow) = self.own.flows().get(&edge.flow).filter(|flow| !flow.remote_has_left) {
                 explained.extend(self.reported_at(flow, edge).into_iter().map(|at| (server_socket(edge), at)));
             }
         }
-        let mut doubtful = Vec::new();
-        for (index, (flow, _, edge)) in marked() {
-            let addresses = self.reported_at(flow, edge);
-            if !addresses.is_empty() && addresses.iter().all(|at| explained.contains(&(server_socket(edge), *at))) {
-                doubtful.push(index);
-            }
-        }
-        for index in doubtful {
-            resolved[index].1 = true;
-        }
+        ExplainedReports(explained)
     }
 
     /// The addresses at which the server of an outgoing flow reports its client. Empty if a marked flow needs no confirmation,
     /// or if a flow without a mark may be older than its server.
-    fn reported_at(&mut self, flow: &Flow, edge: &Edge) -> Vec<IpAddr> {
+    pub(super) fn reported_at(&mut self, flow: &Flow, edge: &Edge) -> Vec<IpAddr> {
         self.lists_reports = true;
-        self.server(flow, &edge.client).map(|found| found.reported_at).unwrap_or_default()
+        let found = self.server(flow, &edge.client);
+        self.lists_reports = false;
+        found.map(|found| found.reported_at).unwrap_or_default()
     }
 }

@@ -1,104 +1,183 @@
-//! Dependencies between hosts. To resolve the flows of a host, the claims of other hosts are searched, and these lookups are
-//! recorded. If a port has another server now, the flows to this port are resolved again. If an address has another endpoint, all
-//! flows of the hosts that looked it up are resolved again.
+//! Finds the flows that a change can affect, on all hosts.
+//!
+//! The resolution of a flow logs each [`Input`] that it reads. When an input changes, the flows that have read it are outdated, and only
+//! these are resolved again. Build systems and `salsa` work in the same way. A property test checks that the result equals a
+//! resolution from scratch (`tests/it/reuse.rs`).
 
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, Hash};
 use std::net::IpAddr;
 
-use foldhash::{HashMap, HashSet};
+use foldhash::fast::RandomState;
+use foldhash::quality::FixedState;
+use hashbrown::HashTable;
+use slab::Slab;
+use smallvec::SmallVec;
 
-use super::OutdatedEdges;
-use crate::cluster::claims::{AddressClaims, ClaimDifferences};
-use crate::model::fact::Protocol;
-use crate::model::id::HostId;
+use crate::cluster::claims::NamespacePort;
+use crate::model::fact::{FlowKey, Protocol};
+use crate::model::id::{ContainerId, HostId};
 
-/// Addresses that the resolution of one host's flows looked up on other hosts, each with the ports that were looked up there.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct ResolutionDependencies(HashMap<IpAddr, HashSet<(Protocol, u16)>>);
+/// A part of one host that can change on its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Input<'a> {
+    /// All flows and their edges. This input changes whenever a flow of the host is outdated.
+    AnyFlow,
+    /// The processes with this pid, and their containers.
+    Process(u32),
+    Container(&'a ContainerId),
+    /// The listeners of a port, and the flows that end there.
+    NamespacePort(NamespacePort),
+    /// The incoming flows of all namespaces with this port.
+    Port(Protocol, u16),
+    /// The DNS names of an address.
+    Names(IpAddr),
+    /// The Unix socket with this address.
+    UnixListener(IpAddr),
+}
 
-impl ResolutionDependencies {
-    pub(super) fn ask(&mut self, address: IpAddr) {
-        self.0.entry(address).or_default();
-    }
-
-    pub(super) fn ask_socket(&mut self, address: IpAddr, protocol: Protocol, port: u16) {
-        self.0.entry(address).or_default().insert((protocol, port));
-    }
-
-    /// Whether one of these addresses was looked up.
-    pub(crate) fn has_any(&self, addresses: &[IpAddr]) -> bool {
-        addresses.iter().any(|address| self.0.contains_key(address))
-    }
-
-    /// The lookups of an address that can have another result after the claims of another host changed from `old` to `new`.
-    /// `None` if no lookup can.
-    pub(crate) fn outdated_at(
-        &self,
-        address: IpAddr,
-        differences: &ClaimDifferences,
-        [old, new]: [&AddressClaims; 2],
-    ) -> Option<OutdatedEdges> {
-        if differences.host || differences.addresses.contains(&address) {
-            return Some(OutdatedEdges { all: true, ..OutdatedEdges::default() });
-        }
-        let ports = self.0.get(&address)?.iter().filter(|(protocol, port)| {
-            differences.ports.contains(port)
-                && [old, new].into_iter().any(|claims| differences.has_socket(claims, address, *protocol, *port))
-        });
-        let targets: HashSet<_> = ports.map(|(protocol, port)| (*protocol, address, *port)).collect();
-        (!targets.is_empty()).then(|| OutdatedEdges { targets, ..OutdatedEdges::default() })
+impl Input<'_> {
+    pub(crate) fn of(self, host: &HostId) -> InputId {
+        InputId::hash((host, self))
     }
 }
 
-/// Hosts by the addresses that were looked up for their flows. With this index, the hosts that a change can affect are
-/// found without checking all hosts.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct DependentHosts(HashMap<IpAddr, BTreeSet<HostId>>);
+/// The hash of an input. If two inputs have the same hash, a flow is resolved without need, which changes nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct InputId(u32);
 
-impl DependentHosts {
-    /// Adds `new` to the lookups of a host, which are in `known`. Returns the number of addresses and ports that were not known.
-    pub(crate) fn add(
-        &mut self,
-        peer: &HostId,
-        known: &mut ResolutionDependencies,
-        new: ResolutionDependencies,
-    ) -> usize {
-        let mut added = 0;
-        for (address, ports) in new.0 {
-            let known_ports = known.0.entry(address).or_insert_with(|| {
-                self.0.entry(address).or_default().insert(peer.clone());
-                added += 1;
-                HashSet::default()
-            });
-            added += ports.into_iter().filter(|port| known_ports.insert(*port)).count();
-        }
-        added
+impl InputId {
+    /// The hosts that have an address, and their claims.
+    pub(crate) fn address(address: IpAddr) -> Self {
+        Self::hash(address)
     }
 
-    /// Replaces the lookups of a host, which are in `known`.
-    pub(crate) fn replace(&mut self, peer: &HostId, known: &mut ResolutionDependencies, new: ResolutionDependencies) {
-        for address in new.0.keys().filter(|address| !known.0.contains_key(*address)) {
-            self.0.entry(*address).or_default().insert(peer.clone());
-        }
-        for address in known.0.keys().filter(|address| !new.0.contains_key(*address)) {
-            let Some(askers) = self.0.get_mut(address) else { continue };
-            askers.remove(peer);
-            if askers.is_empty() {
-                self.0.remove(address);
+    fn hash(input: impl Hash) -> Self {
+        Self(u32::try_from(FixedState::default().hash_one(input) >> 32).expect("the upper half has 32 bits"))
+    }
+}
+
+/// The inputs of one flow, sorted and without duplicates. Most flows have up to four.
+pub(crate) type Inputs = SmallVec<[InputId; 4]>;
+
+/// Collects the inputs of one flow.
+#[derive(Default)]
+pub(crate) struct InputLog(RefCell<Vec<InputId>>);
+
+impl InputLog {
+    pub(crate) fn add(&self, input: InputId) {
+        self.0.borrow_mut().push(input);
+    }
+
+    /// The inputs since the last call.
+    pub(super) fn take(&self) -> Inputs {
+        let mut inputs = self.0.borrow_mut();
+        inputs.sort_unstable();
+        inputs.dedup();
+        inputs.drain(..).collect()
+    }
+}
+
+/// The flows of a host that must be resolved again.
+#[derive(Debug, Default)]
+pub(crate) struct OutdatedFlows {
+    /// Whether all current flows are outdated too.
+    pub(super) all: bool,
+    /// They include flows that were removed.
+    pub(super) keys: BTreeSet<FlowKey>,
+}
+
+#[derive(Debug)]
+struct Reader {
+    host: HostId,
+    flow: FlowKey,
+    inputs: Inputs,
+}
+
+/// The inputs of all flows of the cluster. A removed flow leaves nothing behind.
+#[derive(Debug, Default)]
+pub(crate) struct Dependencies {
+    readers: Slab<Reader>,
+    /// The positions in `readers`, by the hash of host and flow.
+    positions: HashTable<u32>,
+    hasher: RandomState,
+    /// Each input with the positions of its readers.
+    reads: BTreeSet<(InputId, u32)>,
+    outdated: BTreeMap<HostId, OutdatedFlows>,
+}
+
+impl Dependencies {
+    /// Outdates the flows that have read an input.
+    pub(crate) fn changed(&mut self, input: InputId) {
+        for at in readers_of(&self.reads, input) {
+            let Reader { host, flow, .. } = &self.readers[at];
+            let outdated = match self.outdated.get_mut(host) {
+                Some(outdated) => outdated,
+                None => self.outdated.entry(host.clone()).or_default(),
+            };
+            if !outdated.all {
+                outdated.keys.insert(*flow);
             }
         }
-        *known = new;
     }
 
-    /// The lookups of the changed host's addresses, and of those that it no longer has. Each is listed with the host that made it.
-    pub(crate) fn of<'a>(
-        &'a self,
-        differences: &'a ClaimDifferences,
-        new: &'a AddressClaims,
-    ) -> impl Iterator<Item = (IpAddr, &'a HostId)> {
-        let of_host = new.all_addresses().chain(new.masquerade_addresses.iter().copied());
-        let unchanged = of_host.filter(|address| !differences.addresses.contains(address));
-        let addresses = unchanged.chain(differences.addresses.iter().copied());
-        addresses.flat_map(|address| self.0.get(&address).into_iter().flatten().map(move |asker| (address, asker)))
+    /// Outdates flows of a host that were added, changed or removed.
+    pub(crate) fn outdate(&mut self, host: &HostId, flows: Vec<FlowKey>) {
+        if !flows.is_empty() {
+            self.outdated.entry(host.clone()).or_default().keys.extend(flows);
+        }
     }
+
+    /// Outdates the current flows of a host.
+    pub(crate) fn outdate_all(&mut self, host: &HostId) {
+        self.outdated.entry(host.clone()).or_default().all = true;
+    }
+
+    /// The next host with outdated flows. The caller must pass each of them to [`Self::set_inputs`].
+    pub(crate) fn pop_outdated(&mut self) -> Option<(HostId, OutdatedFlows)> {
+        let (host, mut flows) = self.outdated.pop_first()?;
+        let readers = readers_of(&self.reads, Input::AnyFlow.of(&host)).map(|at| &self.readers[at]);
+        flows.keys.extend(readers.filter(|reader| reader.host == host).map(|reader| reader.flow));
+        Some((host, flows))
+    }
+
+    /// Replaces the inputs of a flow. A removed flow has none.
+    pub(crate) fn set_inputs(&mut self, host: &HostId, flow: FlowKey, inputs: Inputs) {
+        let Self { readers, positions, hasher, .. } = self;
+        let key_at = |at: &u32| (&readers[*at as usize].host, readers[*at as usize].flow);
+        let entry = positions.entry(
+            hasher.hash_one((host, flow)),
+            |at| key_at(at) == (host, flow),
+            |at| hasher.hash_one(key_at(at)),
+        );
+        let entry = entry.or_insert_with(|| {
+            // Doubling would waste too much memory.
+            readers.reserve_exact(if readers.len() == readers.capacity() { readers.len() / 8 + 64 } else { 0 });
+            let at = readers.insert(Reader { host: host.clone(), flow, inputs: Inputs::new() });
+            u32::try_from(at).expect("fewer than 2³² flows")
+        });
+        let position = *entry.get();
+        let old = &mut readers[position as usize].inputs;
+        for input in old.iter().filter(|input| inputs.binary_search(input).is_err()) {
+            self.reads.remove(&(*input, position));
+        }
+        self.reads
+            .extend(inputs.iter().filter(|input| old.binary_search(input).is_err()).map(|input| (*input, position)));
+        if inputs.is_empty() {
+            readers.remove(entry.remove().0 as usize);
+        } else {
+            *old = inputs;
+        }
+    }
+
+    /// Removes a host. `flows` must contain all its flows with inputs.
+    pub(crate) fn forget(&mut self, host: &HostId, flows: impl Iterator<Item = FlowKey>) {
+        flows.for_each(|flow| self.set_inputs(host, flow, Inputs::new()));
+        self.outdated.remove(host);
+    }
+}
+
+fn readers_of(reads: &BTreeSet<(InputId, u32)>, input: InputId) -> impl Iterator<Item = usize> {
+    reads.range((input, 0)..).take_while(move |(other, _)| *other == input).map(|(_, at)| *at as usize)
 }

@@ -4,20 +4,20 @@ use std::net::IpAddr;
 
 use super::Edge;
 use crate::cluster::HostEntry;
-use crate::cluster::claims::Endpoint;
+use crate::cluster::claims::{Endpoint, HostLookup};
 use crate::model::fact::{Direction, Flow};
 
 impl HostEntry {
     /// All flows in the order of their keys, each with its edge.
     pub fn flows_with_edges(&self) -> impl Iterator<Item = (&Flow, Option<&Edge>)> {
-        let mut edges = self.edges.iter().peekable();
+        let mut edges = self.edges.values().peekable();
         self.graph.flows.values().map(move |flow| (flow, edges.next_if(|edge| edge.is_of(flow))))
     }
 
     /// The endpoint at the local end of a flow. `None` if its process has no fact, or if containers share its namespace.
     #[must_use]
     pub fn owner_of(&self, flow: &Flow) -> Option<Endpoint> {
-        self.claims.owner(&self.graph, flow)
+        HostLookup::new(self, None).owner(flow.key.owner)
     }
 
     /// Whether an endpoint of this host is a docker-proxy.

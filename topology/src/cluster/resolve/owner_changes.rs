@@ -14,12 +14,11 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
 
-use super::{Edge, EdgeList};
-use crate::cluster::claims::{AddressClaims, Endpoint};
+use super::{Edge, EdgeMap};
+use crate::cluster::claims::{AddressClaims, Endpoint, HostLookup};
 use crate::cluster::{Cluster, HostEntry};
 use crate::model::fact::{Container, Direction, Flow, Protocol};
 use crate::model::id::HostId;
@@ -48,8 +47,8 @@ impl RemoteWatch {
     pub fn compare(&mut self, host: &HostId, before: &Cluster, now: &Cluster) -> BTreeMap<u32, bool> {
         let mut marks = BTreeMap::new();
         let entries = before.host(host).zip(now.host(host));
-        let Some((old, new)) = entries.filter(|(old, new)| !Arc::ptr_eq(&old.edges, &new.edges)) else { return marks };
-        for edge in new.edges.iter().chain(new.confirming_edges.iter()) {
+        let Some((old, new)) = entries.filter(|(old, new)| !old.edges.is_shared_with(&new.edges)) else { return marks };
+        for edge in new.edges.values().chain(new.confirming_edges.values()) {
             if self.left.get(&edge.serial).is_some_and(|left| has_returned(left, edge.remote_endpoint())) {
                 marks.insert(edge.serial, false);
             }
@@ -68,9 +67,9 @@ impl RemoteWatch {
 }
 
 /// The remote endpoints of the edges `before` that are no longer those of the host's flows, with the serial numbers of the flows.
-fn endpoints_that_left<'a>(before: &'a EdgeList, host: &HostEntry, cluster: &Cluster) -> Vec<(u32, &'a Endpoint)> {
-    let before: HashMap<u32, &Edge> = before.iter().map(|edge| (edge.serial, edge)).collect();
-    let mut edges = host.edges.iter().peekable();
+fn endpoints_that_left<'a>(before: &'a EdgeMap, host: &HostEntry, cluster: &Cluster) -> Vec<(u32, &'a Endpoint)> {
+    let before: HashMap<u32, &Edge> = before.values().map(|edge| (edge.serial, edge)).collect();
+    let mut edges = host.edges.values().peekable();
     let left = |flow: &Flow| {
         let new = edges.next_if(|edge| edge.is_of(flow));
         let old = before.get(&flow.serial).copied()?.remote_endpoint();
@@ -79,7 +78,7 @@ fn endpoints_that_left<'a>(before: &'a EdgeList, host: &HostEntry, cluster: &Clu
         }
         let has_left = match new {
             // An edge also disappears for a moment when the local process ends.
-            None => host.claims.owner(&host.graph, flow).is_some(),
+            None => host.owner_of(flow).is_some(),
             Some(new) => {
                 let server_host = || cluster.host(new.server.peer()?);
                 !includes(old, new.remote_endpoint())
@@ -126,14 +125,14 @@ fn is_in_same_container(a: &Endpoint, b: &Endpoint) -> bool {
 fn is_handed_over(flow: &Flow, old: &Endpoint, new: &Edge, own: &AddressClaims, server: &HostEntry) -> bool {
     let from = |remote: IpAddr| {
         is_in_same_container(old, &new.server)
-            || (remote.is_loopback() && new.remote.to_canonical().is_loopback())
+            || (remote.is_loopback() && new.flow.remote.to_canonical().is_loopback())
             || own.may_be_from(flow, &new.client, remote)
     };
     // The flows of an ended process pass to an ancestor, which need not serve the port.
     let has_ended =
         matches!(old, Endpoint::Process { process, .. } if !server.graph.processes.contains_key(&process.id));
-    let has_accepted = if has_ended { AddressClaims::has_server_accepted } else { AddressClaims::has_accepted };
-    new.seen_from == Direction::Outgoing
+    let has_accepted = if has_ended { HostLookup::has_server_accepted } else { HostLookup::has_accepted };
+    new.flow.direction == Direction::Outgoing
         && old.peer() == new.server.peer()
-        && has_accepted(&server.claims, new.server_socket, new.protocol, &from)
+        && has_accepted(HostLookup::new(server, None), new.server_socket, new.flow.protocol, &from)
 }

@@ -122,7 +122,7 @@ impl RelationBuilder {
                 protocol: bond.protocol,
                 port: bond.port,
                 server_port: report.edge.server_socket.1,
-                remote: report.edge.remote.to_canonical(),
+                remote: report.edge.flow.remote.to_canonical(),
                 dialled: Dialled::of(report.flow),
                 client_flows: Vec::new(),
                 server_flows: Vec::new(),

@@ -29,7 +29,7 @@ impl Ports {
         let exposes = |container: &Container| container.ports.iter().any(|port| port.container_port == number);
         let is_fixed = number < DYNAMIC_PORT_MIN || edge.server.container().is_some_and(|it| exposes(it));
         if self.0.len() <= PORTS_MAX {
-            self.0.insert((edge.protocol, if is_fixed { Port::Fixed(number) } else { Port::Dynamic }));
+            self.0.insert((edge.flow.protocol, if is_fixed { Port::Fixed(number) } else { Port::Dynamic }));
         }
     }
 

@@ -42,9 +42,9 @@ impl<'a> ClientFlows<'a> {
 fn flows_to<'a>(server_host: &HostId, client_host: &'a HostEntry) -> HashMap<(Protocol, u16), Vec<ClientFlow<'a>>> {
     let mut by_port: HashMap<_, Vec<_>> = HashMap::default();
     for (flow, edge) in client_host.flows_with_edges().filter_map(|(flow, edge)| Some((flow, edge?))) {
-        if edge.seen_from == Direction::Outgoing && edge.server.peer() == Some(server_host) {
-            let port = if is_over_loopback(flow) { edge.port } else { edge.server_socket.1 };
-            by_port.entry((edge.protocol, port)).or_default().push((flow, edge));
+        if edge.flow.direction == Direction::Outgoing && edge.server.peer() == Some(server_host) {
+            let port = if is_over_loopback(flow) { edge.flow.port } else { edge.server_socket.1 };
+            by_port.entry((edge.flow.protocol, port)).or_default().push((flow, edge));
         }
     }
     by_port

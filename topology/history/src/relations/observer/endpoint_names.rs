@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
-use topology::model::fact::{ContainerState, ListenerKey, Protocol};
+use topology::model::fact::{ContainerState, Protocol};
 use topology::model::graph::HostGraph;
 use topology::{Cluster, Endpoint, Netns};
 
@@ -79,9 +79,7 @@ pub(super) fn is_starting(endpoint: &Endpoint) -> bool {
 
 /// The program that listens on a port. `None` if there are several, on different addresses.
 fn listening_program(graph: &HostGraph, (netns, protocol, port): ServerPort) -> Option<End> {
-    let first = ListenerKey { netns, protocol, address: std::net::Ipv4Addr::UNSPECIFIED.into(), port: 0 };
-    let listeners =
-        graph.listeners.range(first..).take_while(|(key, _)| (key.netns, key.protocol) == (netns, protocol));
+    let listeners = graph.listeners.with_prefix((netns, protocol), |key| (key.netns, key.protocol));
     let mut ends = listeners.filter(|(key, _)| key.port == port).filter_map(|(_, it)| End::of_listener(graph, it));
     let end = ends.next().filter(|end| end.kind == EndKind::Program)?;
     ends.all(|other| other == end).then_some(end)

@@ -42,7 +42,7 @@ impl UsualClients {
     /// Takes the newest facts of this host.
     pub(super) fn follow(&mut self, own: &HostGraph, now: Duration) {
         self.former.retain(|(left_at, _)| now.saturating_sub(*left_at) <= ADDRESS_KEPT);
-        if Arc::ptr_eq(&self.containers, &own.containers) {
+        if self.containers.is_shared_with(&own.containers) {
             return;
         }
         let before = std::mem::replace(&mut self.containers, own.containers.clone());

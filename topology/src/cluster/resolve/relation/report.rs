@@ -7,7 +7,7 @@ use foldhash::HashMap;
 
 use super::endpoint_numbering::{EndpointNumber, EndpointNumbering, NumberedEndpoint, RelationKey};
 use crate::cluster::claims::{AddressClaims, Endpoint};
-use crate::cluster::resolve::{Edge, EdgeList};
+use crate::cluster::resolve::{Edge, EdgeMap};
 use crate::model::fact::{Direction, Flow, FlowOwner, Protocol};
 use crate::model::graph::HostGraph;
 use crate::model::id::{HostId, Netns};
@@ -19,9 +19,9 @@ pub(crate) struct HostEdges<'a> {
     pub(crate) graph: &'a HostGraph,
     pub(crate) claims: &'a AddressClaims,
     /// Edges of the graph's flows, in the order of the flows.
-    pub(crate) edges: &'a EdgeList,
+    pub(crate) edges: &'a EdgeMap,
     /// Edges of further flows, in the same order. Only those of incoming flows count, if they match a client's report.
-    pub(crate) confirming_edges: &'a [Edge],
+    pub(crate) confirming_edges: &'a EdgeMap,
 }
 
 /// Identifies a flow and its metrics.
@@ -46,16 +46,16 @@ pub(super) struct FlowReport<'a> {
 impl<'a> FlowReport<'a> {
     /// The port that the client connected to, as far as this end knows.
     pub(super) fn named(&self) -> u16 {
-        match (self.edge.seen_from, self.flow.via) {
+        match (self.edge.flow.direction, self.flow.via) {
             (Direction::Incoming, Some(via)) => via.port(),
-            _ => self.edge.port,
+            _ => self.edge.flow.port,
         }
     }
 
     /// Whether the client's connections had this destination port, before or after the address translation of the
     /// client's host.
     fn names(&self, port: u16) -> bool {
-        self.edge.port == port || self.flow.via.is_some_and(|via| via.port() == port)
+        self.edge.flow.port == port || self.flow.via.is_some_and(|via| via.port() == port)
     }
 
     /// The number of the container that a server's report names as the client. `None` for a pod, because its containers report for
@@ -74,9 +74,10 @@ impl<'a> FlowReport<'a> {
         RelationKey {
             client: self.client.ident,
             server: self.server.ident,
-            protocol: self.edge.protocol,
+            protocol: self.edge.flow.protocol,
             port: self.named(),
-            remote: (is_outside || self.edge.protocol == Protocol::Unix).then_some(self.edge.remote.to_canonical()),
+            remote: (is_outside || self.edge.flow.protocol == Protocol::Unix)
+                .then_some(self.edge.flow.remote.to_canonical()),
         }
     }
 
@@ -166,8 +167,8 @@ impl<'a> FlowReports<'a> {
     }
 
     fn read(&mut self, host: usize, source: &HostEdges<'a>, numbers: &mut EndpointNumbering<'a>) {
-        let mut edges = source.edges.iter().peekable();
-        let mut confirming_edges = source.confirming_edges.iter().peekable();
+        let mut edges = source.edges.values().peekable();
+        let mut confirming_edges = source.confirming_edges.values().peekable();
         // Flows and edges are sorted by owner, so the local end is often the same as in the previous edge.
         let mut last: Option<(&Endpoint, NumberedEndpoint)> = None;
         let mut own_end = |endpoint: &'a Endpoint, numbers: &mut EndpointNumbering<'a>| match last {
@@ -175,8 +176,9 @@ impl<'a> FlowReports<'a> {
             _ => last.insert((endpoint, numbers.end(endpoint))).1,
         };
         for flow in source.graph.flows.values() {
-            let confirming =
-                confirming_edges.next_if(|edge| edge.is_of(flow)).filter(|edge| edge.seen_from == Direction::Incoming);
+            let confirming = confirming_edges
+                .next_if(|edge| edge.is_of(flow))
+                .filter(|edge| edge.flow.direction == Direction::Incoming);
             let Some(edge) = confirming.or_else(|| edges.next_if(|edge| edge.is_of(flow))) else {
                 let key = flow.key;
                 if key.direction == Direction::Incoming && key.remote.to_canonical().is_loopback() {
@@ -184,12 +186,12 @@ impl<'a> FlowReports<'a> {
                 }
                 continue;
             };
-            let (client, server) = match edge.seen_from {
+            let (client, server) = match edge.flow.direction {
                 Direction::Outgoing => (own_end(&edge.client, numbers), numbers.end(&edge.server)),
                 Direction::Incoming => (numbers.end(&edge.client), own_end(&edge.server, numbers)),
             };
             let report = FlowReport { host, edge, flow, client, server };
-            match edge.seen_from {
+            match edge.flow.direction {
                 Direction::Outgoing => self.client_reports.push(report),
                 Direction::Incoming => {
                     let server = Some((server, &edge.server));
@@ -207,10 +209,10 @@ impl<'a> FlowReports<'a> {
         for (number, FlowReport { edge, flow, client, server, .. }) in self.client_reports.iter().enumerate() {
             let (Some(server), Some(client_host)) = (server.host, client.host) else { continue };
             let (netns, port) = edge.server_socket;
-            let slot = |from| ReportMatchKey { server, netns, protocol: edge.protocol, port, from };
+            let slot = |from| ReportMatchKey { server, netns, protocol: edge.flow.protocol, port, from };
             let mut enter = |slot| slots.entry(slot).or_default().push(number);
-            if edge.remote.to_canonical().is_loopback() {
-                enter(ReportMatchKey { netns: Some(flow.netns), port: edge.port, ..slot(ClientOrigin::Loopback) });
+            if edge.flow.remote.to_canonical().is_loopback() {
+                enter(ReportMatchKey { netns: Some(flow.netns), port: edge.flow.port, ..slot(ClientOrigin::Loopback) });
                 continue;
             }
             enter(slot(ClientOrigin::Host(client_host)));
@@ -227,13 +229,13 @@ impl<'a> FlowReports<'a> {
         let is_place = match (told.edge.server_socket.0, told.server.ident) {
             (Some(_), _) => heard.flow.via.is_none_or(|via| told.names(via.port())),
             (None, EndpointNumber::Host(_)) => {
-                let is_named = |via: IpAddr| via.to_canonical() == told.edge.remote.to_canonical();
+                let is_named = |via: IpAddr| via.to_canonical() == told.edge.flow.remote.to_canonical();
                 let is_hosts = || self.sources[heard.host].claims.is_host_netns(heard.flow.netns);
-                heard.named() == told.edge.port && heard.flow.via.map_or_else(is_hosts, |via| is_named(via.ip()))
+                heard.named() == told.edge.flow.port && heard.flow.via.map_or_else(is_hosts, |via| is_named(via.ip()))
             }
             (None, _) => told.server.container == heard.server.container,
         };
-        is_place && (heard.client_container().is_some() || self.looks_like(told, heard.edge.remote))
+        is_place && (heard.client_container().is_some() || self.looks_like(told, heard.edge.flow.remote))
     }
 
     /// Whether the server's end can see the client of `told` at the address `remote`. Used if the server's end knows
@@ -245,7 +247,7 @@ impl<'a> FlowReports<'a> {
             return claims.may_be_from(told.flow, client, remote);
         }
         // Within one host, only connections to published ports can be masqueraded (hairpin NAT).
-        let is_turned = || claims.addresses.contains(&told.edge.remote.to_canonical());
+        let is_turned = || claims.addresses.contains(&told.edge.flow.remote.to_canonical());
         claims.is_from(told.flow, client, remote) || (is_turned() && claims.may_be_from(told.flow, client, remote))
     }
 

@@ -105,8 +105,8 @@ impl<'r, 'a> ReportMatcher<'r, 'a> {
             (_, None) => return Rc::default(),
         };
         let (netns, port) = report.edge.server_socket;
-        let slot = ReportMatchKey { server: report.host, netns, protocol: report.edge.protocol, port, from };
-        let remote = report.edge.remote.to_canonical();
+        let slot = ReportMatchKey { server: report.host, netns, protocol: report.edge.flow.protocol, port, from };
+        let remote = report.edge.flow.remote.to_canonical();
         let via = report.flow.via.map(|via| via.ip());
         let like = ReportGroupKey { slot, named: report.named(), via, remote, container: report.server.container };
         self.shared(like, Some(report.server.ident), |reports, told| reports.may_match(told, report))
