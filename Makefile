@@ -23,6 +23,9 @@ P ?=
 NAME ?=
 # For `make bench-merge`: another checkout of this project, to compare with.
 OLD ?=
+# For `make bench-merge`: any value prints JSON instead of tables; a file for a chart.
+JSON ?=
+CHART ?=
 # For `make image`: the name of the image. It is pushed if the name begins with a registry, such as registry.example.org/scope:1.
 IMAGE ?= scope
 # For `make test-kubernetes`: a directory with the programs of Kubernetes, etcd, CoreDNS and Helm. Without it, they are installed.

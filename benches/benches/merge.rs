@@ -91,13 +91,13 @@ struct ChangingHost {
 
 impl ChangingHost {
     fn new(mut origin: HostOrigin) -> ChangingHost {
-        let first = origin.publish(origin.host.churn(0));
+        let first = origin.churn(0);
         ChangingHost { origin, step: 0, first }
     }
 
     fn next(&mut self) -> Interval {
         self.step += 1;
-        self.origin.publish(self.origin.host.churn(self.step))
+        self.origin.churn(self.step)
     }
 }
 
@@ -107,10 +107,10 @@ fn signed(c: &mut Criterion) {
     let mut group = c.benchmark_group("merge/signed");
     let mut replica = Replica::new(origins::reader(), origins::limits());
     let origin = HostOrigin::new(3, HOSTS);
-    replica.try_apply(&origin.snapshot()).expect("the first interval of an origin");
+    replica.try_apply(&origin.facts.snapshot()).expect("the first interval of an origin");
     let mut churn = ChangingHost::new(origin);
     replica.try_apply(&churn.first).expect("in order");
-    let mut churn = || (churn.next(), churn.origin.state_hash());
+    let mut churn = || (churn.next(), churn.origin.facts.state_hash());
     let (interval, state) = churn();
     replica.apply_signed(&interval, &state).expect("in order");
     group.throughput(Throughput::Elements(interval.changes().len() as u64));
@@ -154,8 +154,8 @@ fn reports() -> Vec<Report> {
     let mut reports = Vec::new();
     for round in 0..REPORTS_PER_HOST {
         for origin in &mut origins {
-            origin.publish(origin.host.churn(round));
-            let interval = origin.snapshot();
+            origin.churn(round);
+            let interval = origin.facts.snapshot();
             assert_eq!(interval.changes().len() as u64, FACTS_PER_REPORT);
             let news = origins::apply(&mut replica, &interval).iter().map(origins::decode).collect();
             let payload = encode_payload(interval.changes());
@@ -171,8 +171,8 @@ fn as_sent() -> Vec<Report> {
     let mut reports = Vec::new();
     for round in 0..REPORTS_PER_HOST {
         for origin in &mut origins {
-            let change = origin.publish(origin.host.churn(round));
-            let interval = if round == 0 { origin.snapshot() } else { change };
+            let change = origin.churn(round);
+            let interval = if round == 0 { origin.facts.snapshot() } else { change };
             let payload = encode_payload(interval.changes());
             reports.push(Report { peer: origin.peer.clone(), interval, payload, news: Vec::new() });
         }
@@ -249,9 +249,9 @@ fn cold(c: &mut Criterion) {
 fn snapshot(c: &mut Criterion) {
     let mut origin = HostOrigin::new(3, HOSTS);
     let mut replica = Replica::new(origins::reader(), origins::limits());
-    replica.try_apply(&origin.snapshot()).expect("the first interval of an origin");
-    origin.publish(origin.host.churn(0));
-    let snapshot = origin.snapshot();
+    replica.try_apply(&origin.facts.snapshot()).expect("the first interval of an origin");
+    origin.churn(0);
+    let snapshot = origin.facts.snapshot();
     let mut group = c.benchmark_group("merge");
     group.throughput(Throughput::Elements(snapshot.changes().len() as u64));
     group.bench_function("snapshot", |b| {
@@ -297,9 +297,9 @@ fn whole_state(c: &mut Criterion) {
     group.sample_size(10);
     for hosts in [10, HOSTS] {
         let mut origins: Vec<_> = (0..hosts).map(|number| HostOrigin::new(number, hosts)).collect();
-        let snapshots: Vec<_> = origins.iter().map(HostOrigin::snapshot).collect();
+        let snapshots: Vec<_> = origins.iter().map(|origin| origin.facts.snapshot()).collect();
         let host = origins[3].host;
-        let change = origins[3].publish(host.churn(0));
+        let change = origins[3].facts.publish(host.churn(0));
         group.throughput(Throughput::Elements(change.changes().len() as u64));
 
         let mut ours = whole_state::OrderedMapState::default();

@@ -87,24 +87,37 @@ pub struct HostOrigin {
     pub host: SyntheticHost,
     /// The id of the host in the cluster.
     pub peer: topology::HostId,
-    local: LocalOrigin,
-    replica: Replica,
+    /// Its facts.
+    pub facts: FactOrigin,
 }
 
 impl HostOrigin {
     /// Host `number` of `hosts`. It has published all its facts.
     #[must_use]
     pub fn new(number: u32, hosts: u32) -> HostOrigin {
-        HostOrigin::with_id(SyntheticHost::new(number, hosts), origin_id(number))
+        let host = SyntheticHost::new(number, hosts);
+        HostOrigin { host, peer: host.peer(), facts: FactOrigin::new(origin_id(number), host.changes()) }
     }
 
-    /// Like [`HostOrigin::new`], with another id. Only the id of a real key can have a valid signature.
+    /// Publishes one step of [`SyntheticHost::churn`].
+    pub fn churn(&mut self, step: u32) -> Interval {
+        self.facts.publish(self.host.churn(step))
+    }
+}
+
+/// An origin that publishes facts.
+#[derive(Debug)]
+pub struct FactOrigin {
+    local: LocalOrigin,
+    replica: Replica,
+}
+
+impl FactOrigin {
+    /// An origin that has published these facts. Only the id of a real key can have a valid signature.
     #[must_use]
-    pub fn with_id(host: SyntheticHost, id: OriginId) -> HostOrigin {
-        let local = LocalOrigin::new(id, limits());
-        let replica = Replica::new(id.peer, limits());
-        let mut origin = HostOrigin { host, peer: host.peer(), local, replica };
-        origin.publish(host.changes());
+    pub fn new(id: OriginId, facts: Vec<FactChange>) -> FactOrigin {
+        let mut origin = FactOrigin { local: LocalOrigin::new(id, limits()), replica: Replica::new(id.peer, limits()) };
+        origin.publish(facts);
         origin
     }
 
@@ -116,7 +129,7 @@ impl HostOrigin {
         self.write(changes.into_iter().map(encode))
     }
 
-    /// Like [`HostOrigin::publish`], for encoded changes.
+    /// Like [`FactOrigin::publish`], for encoded changes.
     ///
     /// # Panics
     /// If nothing changes.
@@ -129,7 +142,7 @@ impl HostOrigin {
     /// The hash of the host's current state. The origin signs this hash.
     ///
     /// # Panics
-    /// Never: [`HostOrigin::new`] publishes the facts of the host.
+    /// Never: [`FactOrigin::new`] publishes the facts of the host.
     #[must_use]
     pub fn state_hash(&self) -> StateHash {
         self.replica.origin(self.local.id().peer).expect("its own origin").state_hash()
@@ -138,7 +151,7 @@ impl HostOrigin {
     /// A snapshot of everything that the host has published.
     ///
     /// # Panics
-    /// Never: [`HostOrigin::new`] publishes the facts of the host.
+    /// Never: [`FactOrigin::new`] publishes the facts of the host.
     #[must_use]
     pub fn snapshot(&self) -> Interval {
         match self.replica.respond(&OriginPosition::nothing(self.local.id().peer), usize::MAX) {
@@ -193,7 +206,7 @@ pub fn cluster(hosts: u32) -> (Replica, ClusterWriter, HostOrigin) {
     let mut writer = ClusterWriter::default();
     for number in 0..hosts {
         let origin = HostOrigin::new(number, hosts);
-        replica.try_apply(&origin.snapshot()).expect("the first interval of an origin");
+        replica.try_apply(&origin.facts.snapshot()).expect("the first interval of an origin");
         writer.apply(&origin.peer, origin.host.changes());
     }
     let _ = writer.cluster();

@@ -12,6 +12,7 @@
 mod alternatives;
 mod heap;
 mod receiver;
+mod recorded;
 mod stages;
 mod workload;
 
@@ -60,6 +61,14 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_recorded_hosts_have_edges() {
+        let workload = Workload::of(Scenario::Recorded);
+        let mut receiver = Receiver::before(&workload);
+        receiver.receive(&workload);
+        assert_eq!(receiver.cluster().hosts().filter(|(_, host)| !host.edges.is_empty()).count(), 4);
+    }
+
+    #[test]
     fn the_receiver_gets_all_facts_and_spends_time_in_each_stage() {
         let scenarios =
             [Scenario::Change { hosts: 3 }, Scenario::Burst { hosts: 3 }, Scenario::Join { hosts: 3, reports: 2 }];
@@ -74,7 +83,7 @@ mod tests {
             let processes =
                 facts.iter().filter(|fact| matches!(fact, topology::model::fact::Fact::Process(_))).count() + 6;
             let hosts =
-                receiver.cluster().hosts().map(|(_, host)| (host.graph.processes.len(), host.edges.iter().len() > 300));
+                receiver.cluster().hosts().map(|(_, host)| (host.graph.processes.len(), host.edges.len() > 300));
             assert_eq!(hosts.collect::<Vec<_>>(), [(processes, true); 3], "{scenario:?}");
         }
     }

@@ -22,17 +22,17 @@ const STEPS_PER_COLLECTION: usize = 23;
 #[test]
 fn a_host_at_rest_takes_less_than_30_kb() {
     let mut origin = HostOrigin::new(3, 50);
-    let mut intervals = vec![origin.snapshot()];
+    let mut intervals = vec![origin.facts.snapshot()];
     // The first change of each step writes one container again.
-    intervals.extend((1..200).map(|step| origin.publish(origin.host.churn(step * 25)[..1].to_vec())));
+    intervals.extend((1..200).map(|step| origin.facts.publish(origin.host.churn(step * 25)[..1].to_vec())));
     assert_highest_bytes(&intervals, 30_000);
 }
 
 #[test]
 fn a_busy_host_takes_less_than_40_kb() {
     let mut origin = HostOrigin::new(3, 50);
-    let mut intervals = vec![origin.snapshot()];
-    intervals.extend((1..200).map(|step| origin.publish(origin.host.churn(step))));
+    let mut intervals = vec![origin.facts.snapshot()];
+    intervals.extend((1..200).map(|step| origin.churn(step)));
     assert_highest_bytes(&intervals, 40_000);
 }
 
@@ -42,16 +42,16 @@ fn a_host_with_random_ids_takes_less_than_36_kb() {
     let facts = origin.host.facts();
     let removals = facts.iter().map(|fact| FactChange::Remove(fact.key()));
     let randomized = facts.iter().map(|fact| FactChange::put(FactRandomizer(3).of(fact.clone())));
-    origin.publish(removals.chain(randomized).collect());
-    assert_highest_bytes(&[origin.snapshot()], 36_000);
+    origin.facts.publish(removals.chain(randomized).collect());
+    assert_highest_bytes(&[origin.facts.snapshot()], 36_000);
 }
 
 #[test]
 fn the_memory_of_removed_facts_is_freed() {
     let mut origin = HostOrigin::new(3, 50);
-    let snapshot = origin.snapshot();
+    let snapshot = origin.facts.snapshot();
     let keys = origin.host.facts().into_iter().map(|fact| fact.key()).filter(|key| *key != FactKey::Host);
-    let removals = origin.publish(keys.map(FactChange::Remove).collect());
+    let removals = origin.facts.publish(keys.map(FactChange::Remove).collect());
     let mut replica = Replica::packed(reader(), ReplicaLimits::default());
     replica.try_apply(&snapshot).expect("the first interval");
     replica.try_apply(&removals).expect("the next interval");

@@ -7,9 +7,11 @@ use gossip::wire::signing::{ClusterId, Ed25519, SignedStateHash};
 use gossip::{EntryKey, Epoch, Interval, OriginId, PeerId, wire};
 use libp2p_identity::Keypair;
 use topology::demo::synthetic::SyntheticHost;
+use topology::model::graph::FactChange;
 
+use super::recorded;
 use crate::HOSTS;
-use crate::origins::HostOrigin;
+use crate::origins::FactOrigin;
 
 /// A peer adds no more messages to a frame of this length.
 const FRAME_BYTES: usize = 64 * 1024;
@@ -30,6 +32,8 @@ pub enum Scenario {
         /// Size of the cluster.
         hosts: u32,
     },
+    /// One change of a real host, from a recording.
+    Recorded,
     /// All hosts change 26 keys at once.
     Burst {
         /// Size of the cluster.
@@ -46,10 +50,11 @@ pub enum Scenario {
 
 impl Scenario {
     /// The rows of the table. Weave Scope's benchmark merges five reports from each of 50 hosts.
-    pub const ALL: [Scenario; 7] = [
+    pub const ALL: [Scenario; 8] = [
         Scenario::Change { hosts: HOSTS },
         Scenario::Change { hosts: 1000 },
         Scenario::ChangeOfLargeHost { hosts: HOSTS },
+        Scenario::Recorded,
         Scenario::Burst { hosts: HOSTS },
         Scenario::Join { hosts: HOSTS, reports: 1 },
         Scenario::Join { hosts: HOSTS, reports: 5 },
@@ -62,6 +67,7 @@ impl Scenario {
         match self {
             Scenario::Change { hosts } => format!("one change, {hosts} hosts"),
             Scenario::ChangeOfLargeHost { hosts } => format!("one change, {hosts} large hosts"),
+            Scenario::Recorded => format!("one change, {} real hosts", recorded::HOSTS),
             Scenario::Burst { hosts } => format!("burst, {hosts} hosts"),
             Scenario::Join { hosts, reports: 1 } => format!("join, {hosts} hosts"),
             Scenario::Join { hosts, reports } => format!("join, {hosts} hosts × {reports} reports"),
@@ -106,39 +112,51 @@ impl Workload {
         let (Scenario::Change { hosts }
         | Scenario::ChangeOfLargeHost { hosts }
         | Scenario::Burst { hosts }
-        | Scenario::Join { hosts, .. }) = scenario;
+        | Scenario::Join { hosts, .. }) = scenario
+        else {
+            return Workload::recorded();
+        };
         let host = |number| match scenario {
             Scenario::ChangeOfLargeHost { .. } => SyntheticHost::new(number, hosts).large(),
             _ => SyntheticHost::new(number, hosts),
         };
-        let mut senders: Vec<Sender> = (0..hosts).map(|number| Sender::new(number, host(number))).collect();
-        let neighbour = OriginId { peer: key_of(hosts).1, epoch: Epoch(1) };
-        let hello = Message::Hello { origin: neighbour, keep: true };
-        let mut before = vec![Round { frames: frames([hello]), ..Round::default() }];
-        let names: Vec<Message> = senders.iter().map(Sender::name).collect();
-        let mut reports: Vec<Push> = senders.iter().map(Sender::report).collect();
-        let measured = match scenario {
-            Scenario::Join { reports: count, .. } => {
-                for step in 1..count {
-                    for sender in &mut senders {
-                        sender.change(step);
-                        reports.push(sender.report());
-                    }
-                }
-                vec![Round::of(names, reports)]
-            }
-            Scenario::Change { .. } | Scenario::ChangeOfLargeHost { .. } | Scenario::Burst { .. } => {
-                before.push(Round::of(names, reports));
-                senders.truncate(HOSTS as usize);
-                let mut burst = |step| senders.iter_mut().map(|sender| sender.change(step)).collect::<Vec<_>>();
-                let bursts = (1..=CHANGES_PER_HOST).map(&mut burst);
-                match scenario {
-                    Scenario::Burst { .. } => bursts.map(|pushes| Round::of([], pushes)).collect(),
-                    _ => bursts.flatten().map(|push| Round::of([], vec![push])).collect(),
-                }
-            }
+        let mut senders = Vec::from_iter((0..hosts).map(|number| Sender::new(number, host(number).changes())));
+        let churn = |senders: &mut [Sender], step| {
+            Vec::from_iter(senders.iter_mut().zip(0..).map(|(it, number)| it.change(host(number).churn(step))))
         };
-        Workload { hosts, neighbour: neighbour.peer, before, measured }
+        churn(&mut senders, 0);
+        let (names, mut reports) = introduce(&senders);
+        if let Scenario::Join { reports: count, .. } = scenario {
+            for step in 1..count {
+                churn(&mut senders, step);
+                reports.extend(senders.iter().map(Sender::report));
+            }
+            return Workload::new(hosts, None, vec![Round::of(names, reports)]);
+        }
+        senders.truncate(HOSTS as usize);
+        let bursts = (1..=CHANGES_PER_HOST).map(|step| churn(&mut senders, step));
+        let measured = match scenario {
+            Scenario::Burst { .. } => bursts.map(|pushes| Round::of([], pushes)).collect(),
+            _ => bursts.flatten().map(|push| Round::of([], vec![push])).collect(),
+        };
+        Workload::new(hosts, Some(Round::of(names, reports)), measured)
+    }
+
+    fn recorded() -> Workload {
+        let mut changes = recorded::changes();
+        let mut senders = Vec::from_iter(
+            (0..recorded::HOSTS).zip(&mut changes).map(|(number, (_, facts))| Sender::new(number, facts)),
+        );
+        let (names, reports) = introduce(&senders);
+        let measured = changes.map(|(host, changes)| Round::of([], vec![senders[host].change(changes)])).collect();
+        Workload::new(recorded::HOSTS, Some(Round::of(names, reports)), measured)
+    }
+
+    /// `known` is received before the measurement.
+    fn new(hosts: u32, known: Option<Round>, measured: Vec<Round>) -> Workload {
+        let neighbour = OriginId { peer: key_of(hosts).1, epoch: Epoch(1) };
+        let hello = Round { frames: frames([Message::Hello { origin: neighbour, keep: true }]), ..Round::default() };
+        Workload { hosts, neighbour: neighbour.peer, before: [hello].into_iter().chain(known).collect(), measured }
     }
 
     /// Number of measured rounds.
@@ -181,24 +199,28 @@ fn frames(messages: impl IntoIterator<Item = Message>) -> Vec<Bytes> {
 /// A [`Message::Push`] and its content.
 type Push = (Message, Interval);
 
-/// A synthetic host with its key.
+/// The messages that tell a new peer the names and the facts of hosts.
+fn introduce(senders: &[Sender]) -> (Vec<Message>, Vec<Push>) {
+    senders.iter().map(|sender| (sender.name(), sender.report())).unzip()
+}
+
+/// A host with its key.
 struct Sender {
     handle: OriginHandle,
     id: OriginId,
     key: Ed25519,
-    origin: HostOrigin,
+    origin: FactOrigin,
 }
 
 impl Sender {
-    /// The host has published its facts and its peer record, and it has taken the step 0 of its changes.
-    fn new(number: u32, host: SyntheticHost) -> Sender {
+    /// The host has published its facts and its peer record.
+    fn new(number: u32, facts: Vec<FactChange>) -> Sender {
         let (key, peer) = key_of(number);
         let id = OriginId { peer, epoch: Epoch(1) };
-        let mut origin = HostOrigin::with_id(host, id);
+        let mut origin = FactOrigin::new(id, facts);
         let addresses = vec![(std::net::Ipv4Addr::from(0x0a00_0001 + number), 4030).into()];
         let record = PeerRecord { agent: "scope/bench".into(), addresses, chain: 0, anchor: [0; 8], beat_ms: 30_000 };
         origin.write([(EntryKey::new(PEER_RECORD_KEY).expect("a short key"), Some(record.encode()))]);
-        origin.publish(origin.host.churn(0));
         Sender { handle: OriginHandle(number + 1), id, key, origin }
     }
 
@@ -211,8 +233,8 @@ impl Sender {
         self.push(self.origin.snapshot())
     }
 
-    fn change(&mut self, step: u32) -> Push {
-        let interval = self.origin.publish(self.origin.host.churn(step));
+    fn change(&mut self, changes: Vec<FactChange>) -> Push {
+        let interval = self.origin.publish(changes);
         self.push(interval)
     }
 

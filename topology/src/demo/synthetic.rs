@@ -285,7 +285,7 @@ impl SyntheticHost {
         let neighbour = (self.number + 1 + serial / 40) % self.hosts;
         let (direction, remote, port) = match serial % 4 {
             0 => (Direction::Outgoing, Self::container_address(server), 8000),
-            1 => (Direction::Outgoing, Self::address(neighbour), Self::published(serial / 4 % 4)),
+            1 => (Direction::Outgoing, Self::address(neighbour), Self::published(serial / 4 % (4 * self.scale))),
             2 => (Direction::Incoming, Self::address(neighbour), self.port(process)),
             _ => (Direction::Outgoing, ip(203, 0, 113, serial), 443),
         };

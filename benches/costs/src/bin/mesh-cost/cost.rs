@@ -21,7 +21,7 @@ const COUNTING_RULE: [&str; 8] = ["-A", "INPUT", "-p", "tcp", "-m", "multiport",
 const FIREWALLS: [&str; 2] = ["iptables", "ip6tables"];
 
 /// The counters of one host.
-struct Reading {
+pub(crate) struct Reading {
     at: Instant,
     packets: u64,
     bytes: u64,
@@ -40,9 +40,7 @@ pub(crate) fn print_head() {
 pub(crate) fn measure(load: &MeshLoad, build: &Build, together: &Barrier) {
     let lab = Lab::named(&format!("mesh-cost.{}.{}", load.name, build.name));
     let hosts = load::hosts(&lab, load.hosts);
-    for host in &hosts {
-        FIREWALLS.iter().for_each(|firewall| drop(host.run(firewall, &COUNTING_RULE)));
-    }
+    hosts.iter().for_each(count_packets);
     let running = (load.start)(&hosts);
     let mut mesh = load::launch(hosts, &build.program, "info");
     together.wait();
@@ -50,16 +48,8 @@ pub(crate) fn measure(load: &MeshLoad, build: &Build, together: &Barrier) {
     let before = read_all(&mut mesh);
     thread::sleep(Duration::from_secs(setting("DURATION", 300)));
     let after = read_all(&mut mesh);
-    let column = |decimals: usize, value: fn(&Reading, &Reading, f64) -> f64| {
-        let of_host =
-            |(before, after): (&Reading, &Reading)| value(before, after, (after.at - before.at).as_secs_f64());
-        summary(before.iter().zip(&after).map(of_host).collect(), decimals)
-    };
     let cells = [
-        column(2, |before, after, seconds| (after.bytes - before.bytes) as f64 / seconds / 1e3),
-        column(1, |before, after, seconds| (after.packets - before.packets) as f64 / seconds),
-        column(2, |before, after, seconds| (after.usage.cpu - before.usage.cpu).as_secs_f64() / seconds * 100.0),
-        column(0, |_, after, _| after.usage.resident_bytes as f64 / 1e6),
+        columns(&before, &after),
         load.targets.unwrap_or_default().to_owned(),
         fs::read_to_string("/proc/loadavg").unwrap_or_default().split(' ').next().unwrap_or_default().to_owned(),
     ];
@@ -70,7 +60,28 @@ pub(crate) fn measure(load: &MeshLoad, build: &Build, together: &Barrier) {
     drop(running);
 }
 
-fn read_all(mesh: &mut Mesh) -> Vec<Reading> {
+/// Starts to count the packets of the mesh that a host receives.
+pub(crate) fn count_packets(host: &Host) {
+    FIREWALLS.iter().for_each(|firewall| drop(host.run(firewall, &COUNTING_RULE)));
+}
+
+/// Received KB/s, packets/s, percent of a core and MB of memory between two readings of the same hosts, as cells of a table.
+pub(crate) fn columns(before: &[Reading], after: &[Reading]) -> String {
+    let column = |decimals: usize, value: fn(&Reading, &Reading, f64) -> f64| {
+        let of_host =
+            |(before, after): (&Reading, &Reading)| value(before, after, (after.at - before.at).as_secs_f64());
+        summary(before.iter().zip(after).map(of_host).collect(), decimals)
+    };
+    let cells = [
+        column(2, |before, after, seconds| (after.bytes - before.bytes) as f64 / seconds / 1e3),
+        column(1, |before, after, seconds| (after.packets - before.packets) as f64 / seconds),
+        column(2, |before, after, seconds| (after.usage.cpu - before.usage.cpu).as_secs_f64() / seconds * 100.0),
+        column(0, |_, after, _| after.usage.resident_bytes as f64 / 1e6),
+    ];
+    cells.join(" | ")
+}
+
+pub(crate) fn read_all(mesh: &mut Mesh) -> Vec<Reading> {
     let pids = mesh.peers.iter_mut().map(|peer| peer.process().pid().expect("the peer runs"));
     mesh.hosts.iter().zip(pids).map(|(host, pid)| read(host, pid)).collect()
 }

@@ -50,7 +50,7 @@ const fn load(
     MeshLoad { name, title, hosts, targets, start }
 }
 
-pub(crate) const LOADS: [MeshLoad; 15] = [
+pub(crate) const LOADS: [MeshLoad; 16] = [
     load("rest-1", "1 host at rest", 1, Some(""), rest),
     load("rest-10", "10 hosts at rest", 10, Some("0.8 KB/s, 1 host + 0.05 %"), rest),
     load("rest-20", "20 hosts at rest", 20, Some("1.4 KB/s, 1 host + 0.1 %"), rest),
@@ -68,6 +68,9 @@ pub(crate) const LOADS: [MeshLoad; 15] = [
     load("idle-250", "250 idle containers", 1, Some("0.8 %"), |hosts| idle_containers(&hosts[0], 250)),
     load("deployment", "20 containers start and are removed", 1, None, |hosts| deployments(&hosts[0])),
     load("restarts", "a container fails every two seconds", 1, None, |hosts| restart_loop(&hosts[0])),
+    load("mixed", "4 busy hosts, with deployments, restarts and quiet containers", 4, None, |hosts| {
+        Box::new((busy(hosts, 5), deployments(&hosts[1]), restart_loop(&hosts[2]), host_load::quiet(&hosts[3], 110)))
+    }),
 ];
 
 pub(crate) fn named(name: &str) -> &'static MeshLoad {
@@ -85,18 +88,19 @@ pub(crate) fn hosts(lab: &Lab, count: usize) -> Vec<Host> {
 
 /// Starts `program` on all hosts, and waits until each peer knows all hosts. `log` is the value of `SCOPE_LOG`.
 pub(crate) fn launch(hosts: Vec<Host>, program: &str, log: &str) -> Mesh {
-    let first = hosts[0].address().to_string();
-    let start = |(number, host): (usize, &Host)| {
-        let mut command = host.namespaces().command(program);
-        command.args(["launch", "--state-dir", peer::STATE_DIR, "--no-dns"]).env("SCOPE_LOG", log);
-        command.args((number > 0).then_some(&first));
-        let mut peer = Peer::start(host, command);
-        peer.wait_serving();
-        peer
-    };
-    let mesh = Mesh { peers: hosts.iter().enumerate().map(start).collect(), hosts };
+    let mesh = Mesh { peers: hosts.iter().map(|host| start_peer(host, &hosts[0], program, log, &[])).collect(), hosts };
     wait_complete(&mesh);
     mesh
+}
+
+/// Starts a peer that joins the peer on `first`, and waits until it serves.
+pub(crate) fn start_peer(host: &Host, first: &Host, program: &str, log: &str, flags: &[&str]) -> Peer {
+    let mut command = host.namespaces().command(program);
+    command.args(["launch", "--state-dir", peer::STATE_DIR, "--no-dns"]).args(flags).env("SCOPE_LOG", log);
+    command.args((host.address() != first.address()).then(|| first.address().to_string()));
+    let mut peer = Peer::start(host, command);
+    peer.wait_serving();
+    peer
 }
 
 /// Waits until each peer knows all hosts as live. This does not look at the map, because the peers would then fetch metrics.

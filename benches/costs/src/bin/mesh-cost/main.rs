@@ -5,8 +5,10 @@
 //! them alike. Missed targets are only printed.
 
 mod cost;
+mod large;
 mod load;
 mod record;
+mod record_facts;
 mod waits;
 
 use std::sync::Barrier;
@@ -30,6 +32,8 @@ fn main() {
     let builds: Vec<Build> = old.into_iter().chain([Build { name: "new", program: peer::program() }]).collect();
     match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["record"] => record::all(),
+        ["record-facts"] => record_facts::record(),
+        ["large"] => builds.iter().for_each(|build| at_once([build], large::measure)),
         ["waits"] => builds.iter().for_each(|build| at_once([build], waits::measure)),
         [] => measure(LOADS.iter().filter(|load| load.targets.is_some()).map(|load| vec![load]).collect(), &builds),
         ref groups => {

@@ -22,7 +22,7 @@ use crate::{Build, load, warm_up};
 const BOUND: Duration = Duration::from_secs(60);
 
 /// The host whose map is watched. The changes happen on host 0.
-const VIEWER: usize = 5;
+pub(crate) const VIEWER: usize = 5;
 
 /// Pause between two changes. With a shorter one, the host would soon have used up its share of the mesh.
 const PAUSE: Duration = Duration::from_millis(1700);
@@ -48,13 +48,13 @@ pub(crate) fn measure(build: &Build) {
     report(build, "killed peer", vec![killed_peer(&mut mesh)]);
 }
 
-fn report(build: &Build, what: &str, mut sample: Vec<Duration>) {
+pub(crate) fn report(build: &Build, what: &str, mut sample: Vec<Duration>) {
     sample.sort();
     let (median, slowest) = (sample[sample.len() / 2].as_millis(), sample[sample.len() - 1].as_millis());
     println!("{}: {what}: median {median} ms, slowest of {} {slowest} ms", build.name, sample.len());
 }
 
-fn watch(mesh: &Mesh, topology: &str, query: &str) -> TopologyWebSocket {
+pub(crate) fn watch(mesh: &Mesh, topology: &str, query: &str) -> TopologyWebSocket {
     TopologyWebSocket::open(&mesh.peers[VIEWER].api(), topology, query)
 }
 
@@ -70,7 +70,7 @@ fn first_metrics(mesh: &Mesh) -> Duration {
     seen - opened
 }
 
-fn new_containers(mesh: &Mesh, docker: &Dockerd, samples: u64) -> Vec<Duration> {
+pub(crate) fn new_containers(mesh: &Mesh, docker: &Dockerd, samples: u64) -> Vec<Duration> {
     let mut map = watch(mesh, "containers", "t=1s");
     let sample = |number| {
         let id = docker.engine().create(&format!("new{number}"), IMAGE, &["sleep", "100000"], "bridge");
