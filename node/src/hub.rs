@@ -36,7 +36,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use topology::Timestamp;
 use topology::model::codec;
-use tracing::{debug, info};
+use tracing::info;
 
 use crate::judge::HostFaults;
 use crate::metrics::PeerMetrics;
@@ -255,10 +255,7 @@ impl Hub {
                     let changes = differences.as_deref().unwrap_or_else(|| interval.changes_after(held));
                     self.take_changes(interval.origin().peer, changes);
                 }
-                Output::Life { peer, life } => {
-                    debug!(%peer, ?life, "liveness changed");
-                    self.map.set_life(self.now(), &self.mesh, peer, life);
-                }
+                Output::Life { peer, life } => self.map.set_life(self.now(), &self.mesh, peer, life),
                 Output::Forgotten { peer } => {
                     info!(%peer, "peer forgotten");
                     self.map.forget(peer);

@@ -39,6 +39,13 @@ const UNWANTED_FOR: Duration = Duration::from_secs(1);
 const UNWANTED_IN_CROWD_FOR: Duration = Duration::from_millis(50);
 const CROWD: usize = 24;
 
+/// A peer with more links closes the oldest ones that only the other side wants. The network refuses all connections at 64 links, so
+/// otherwise nobody could join through a peer that many others keep as a reserve.
+const LINKS_HIGH: usize = 60;
+
+/// Such a link stays for this time. So its peer can learn of other peers.
+const SHED_AFTER: Duration = Duration::from_secs(5);
+
 /// Number of links to other peers that stay open while several wanted neighbours cannot be reached. This is also the
 /// maximum number of wanted neighbours, so these links can replace all of them.
 const RESERVED_LINKS: usize = 8;
@@ -232,6 +239,11 @@ impl Neighbours {
         if let Some(next) = next {
             self.check_by(cx, next);
         }
+        let of_others = cx.links.iter().filter(|(_, link)| link.keep_theirs && !link.keep_ours);
+        let oldest_first = BTreeSet::from_iter(of_others.map(|(ix, link)| (link.since + SHED_AFTER, *ix)));
+        for (due, ix) in oldest_first.into_iter().take((cx.links.len() - unwanted.len()).saturating_sub(LINKS_HIGH)) {
+            if due <= cx.now { unwanted.push(ix) } else { self.check_by(cx, due) }
+        }
         unwanted
     }
 
@@ -240,7 +252,7 @@ impl Neighbours {
     /// that it still cannot separate this peer from the mesh. Links to different hosts are preferred. But several links
     /// to one host are possible, because several real peers can share one address.
     fn reserved_links(&self, cx: &Context, wanted: &BTreeSet<PeerIndex>) -> BTreeSet<PeerIndex> {
-        let linked: Vec<IpAddr> = wanted.iter().filter_map(|ix| Some(cx.links.get(ix)?.host)).collect();
+        let linked: Vec<IpAddr> = wanted.iter().filter_map(|ix| Some(cx.machine_of(cx.links.get(ix)?))).collect();
         let hosts = linked.iter().collect::<BTreeSet<_>>().len();
         if hosts >= LINKS_MIN {
             return BTreeSet::new();
@@ -331,7 +343,9 @@ pub(super) fn without_hello(cx: &Context) -> Vec<PeerIndex> {
 
 /// Number of links to the same host that are older than this one.
 fn older_links(cx: &Context, ix: PeerIndex, link: &NeighbourLink) -> usize {
-    let is_older = |other: PeerIndex, of: &NeighbourLink| of.host == link.host && (of.since, other) < (link.since, ix);
+    let machine = cx.machine_of(link);
+    let is_older =
+        |other: PeerIndex, of: &NeighbourLink| cx.machine_of(of) == machine && (of.since, other) < (link.since, ix);
     cx.links.iter().filter(|(other, of)| is_older(**other, of)).count()
 }
 

@@ -78,8 +78,7 @@ impl Liveness {
             self.on_heartbeat_request(cx, via, ix, (beat.chain, beat.count));
             return Ok(Evidence::Nothing);
         }
-        let host = cx.link(via).host;
-        if self.detector.is_report_new(ix, beat) && !cx.budgets.take_report(cx.now, host) {
+        if self.detector.is_report_new(ix, beat) && !cx.budgets.take_report(cx.now, cx.machine_of(&cx.links[&via])) {
             cx.link(via).useless += 1;
             cx.link(via).origin_state_mut(ix).awaits_heartbeat = true;
             return Ok(Evidence::Nothing);

@@ -56,3 +56,39 @@ fn a_link_is_closed_a_second_after_neither_side_wants_it() {
     cx.now += UNWANTED_FOR;
     assert_eq!(neighbours.review_links(&mut cx), unwanted);
 }
+
+/// The peer has joined over IPv4, and reaches its wanted neighbours over IPv6.
+#[test]
+fn the_first_link_is_no_reserve_if_the_neighbours_are_in_the_own_ipv6_network() {
+    for (own, is_kept) in [("[fd00::1]:4030", false), ("[fd01::1]:4030", true)] {
+        let mut cx = Context::for_test(30, 30);
+        let mut neighbours = neighbours(&mut cx);
+        let record = PeerRecord {
+            agent: String::new(),
+            addresses: vec![own.parse().unwrap()],
+            chain: 0,
+            anchor: [0; 8],
+            beat_ms: 0,
+        };
+        cx.peers[LOCAL_PEER].roster = Some(Box::new(record));
+        let first = cx.neighbours().into_iter().find(|ix| !neighbours.wanted().contains(ix)).unwrap();
+        for ix in cx.neighbours().into_iter().filter(|ix| *ix != first) {
+            let link = cx.link(ix);
+            link.address = format!("[fd00::1:{}]:4030", ix.0).parse().unwrap();
+            link.host = limits::network(link.address.ip());
+        }
+        neighbours.review_links(&mut cx);
+        assert_eq!(cx.link(first).keep_ours, is_kept, "{own}");
+    }
+}
+
+#[test]
+fn a_peer_that_all_others_keep_makes_room_for_new_ones() {
+    let mut cx = Context::for_test(64, 64);
+    let mut neighbours = neighbours(&mut cx);
+    cx.links.iter_mut().for_each(|(_, link)| link.keep_theirs = true);
+    assert_eq!(neighbours.review_links(&mut cx), []);
+    cx.now += SHED_AFTER;
+    let closed = neighbours.review_links(&mut cx);
+    assert!(closed.len() == 64 - LINKS_HIGH && closed.iter().all(|ix| !neighbours.wanted().contains(ix)), "{closed:?}");
+}

@@ -7,7 +7,7 @@ use rand::rngs::ChaCha8Rng;
 
 use super::links::Links;
 use super::neighbour_link::NeighbourLink;
-use super::peer_index::PeerIndex;
+use super::peer_index::{LOCAL_PEER, PeerIndex};
 use super::peer_table::PeerTable;
 use super::reached_limits::ReachedLimits;
 use super::sender_budget::SenderBudgets;
@@ -35,6 +35,13 @@ pub(in crate::mesh) struct Context {
 }
 
 impl Context {
+    /// Identifies the machine of a neighbour. That is its [network](NeighbourLink::host), unless this peer is in the same one: all
+    /// machines of a LAN share their IPv6 network.
+    pub(in crate::mesh) fn machine_of(&self, link: &NeighbourLink) -> std::net::IpAddr {
+        let mut own = self.peers[LOCAL_PEER].roster.iter().flat_map(|record| &record.addresses);
+        if own.any(|own| limits::network(own.ip()) == link.host) { link.address.ip().to_canonical() } else { link.host }
+    }
+
     pub(in crate::mesh) fn new(now: Time, role: Role, local: PeerId, peers_max: usize, seed: [u8; 32]) -> Context {
         Context {
             now,
