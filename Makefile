@@ -170,7 +170,8 @@ advisories: setup ## look for dependencies with known vulnerabilities, if the da
 	@if cargo deny fetch db; then cargo deny --locked check advisories; \
 	else echo "NOT CHECKED: cannot fetch the advisories"; [ -n "$(IN_TEST_ALL)" ]; fi
 
-features-of = cargo tree --locked --quiet --prefix none --format '{p} {f}' $(1) | sed 's/ (\*)//' | sort -u
+# Without --target, cargo merges the build of a crate for macros with that for the program if both have the same features.
+features-of = cargo tree --locked --quiet --target $$(rustc --print host-tuple) --prefix none --format '{p} {f}' $(1) | sed 's/ (\*)//' | sort -u
 
 .PHONY: check-features
 check-features:

@@ -17,6 +17,8 @@ pub struct ControlConfig {
     pub certificate: Option<PemCertificate>,
     /// How people log in at a reverse proxy. `None`: they cannot.
     pub proxy_login: Option<ProxyLogin>,
+    /// How people sign in at an identity provider, and the role of each member.
+    pub single_sign_on: Option<(ui::SingleSignOn, Vec<(Role, access::Member)>)>,
     /// The operator key, if this peer belongs to one person. The peer then signs the requests of this person to other
     /// hosts.
     pub operator: Option<OperatorKey>,

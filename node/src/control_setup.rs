@@ -118,6 +118,7 @@ impl ControlSetup {
             };
             TokenKey::new(key.seed(), Issuer::Operator { mesh })
         });
+        let single_sign_on = config.control.single_sign_on.as_ref().map(|(sign_on, _)| sign_on.clone());
         let controls = ui::Controls {
             host: match host {
                 Some(host) => host,
@@ -127,7 +128,9 @@ impl ControlSetup {
             verifier: self.verifier,
             key: self.key,
             limit: config.control.limit,
-            view_without_login: config.control.view_without_login || config.mesh.is_open(),
+            view_without_login: config.control.view_without_login
+                || (config.mesh.is_open() && single_sign_on.is_none()),
+            single_sign_on,
             proxy_login: config.control.proxy_login.clone(),
             operator,
             revoked: self.revoked,
@@ -145,7 +148,11 @@ fn verifier(config: &Config, key: &TokenKey, peer: &HostId) -> Result<TokenVerif
     let names = vec![peer.to_string(), crate::hostname(config)];
     match &config.mesh {
         Membership::Peers(mesh) => {
-            TokenVerifier::new(key, mesh.secret.iter().flat_map(ClusterSecret::operator_keys), names)
+            let verifier = TokenVerifier::new(key, mesh.secret.iter().flat_map(ClusterSecret::operator_keys), names)?;
+            Ok(match &config.control.single_sign_on {
+                Some((sign_on, roles)) => verifier.with_provider(sign_on.provider.verifier().clone(), roles.clone()),
+                None => verifier,
+            })
         }
         Membership::Service(service) => match service.role {
             UplinkRole::Publisher => {

@@ -72,6 +72,7 @@ impl ExportedHistory {
             limit: Role::View,
             view_without_login: false,
             proxy_login: None,
+            single_sign_on: None,
             operator: None,
             silences: ui::SilenceStore::default(),
             revoked: ui::RevokedTokens::default(),

@@ -41,7 +41,10 @@ pub use probe;
 pub use probes::ProbeConfig;
 pub use topology::demo::CONTAINERS_MAX as DEMO_CONTAINERS_MAX;
 pub use topology::model::redaction::Redaction;
-pub use ui::{Access, EmbedOrigin, ProxyLogin, RevokedTokens, has_page};
+pub use ui::{
+    Access, ClientId, EmbedOrigin, IdentityProvider, IssuerUrl, ProxyLogin, RedirectUrl, RevokedTokens, SingleSignOn,
+    has_page,
+};
 
 use std::collections::BTreeSet;
 use std::io;

@@ -6,8 +6,9 @@
 //! ```
 //!
 //! All peers with a target follow the same [`outages`], but only the peer with the [`duty`] sends. Each target is a source in the status
-//! of its host. This is the only thing that other peers learn, and it also shows failures to people. Only this file reads a clock.
+//! of its host. This is the only thing that other peers learn, and it also shows failures to people. Only this file and [`delivery`] read a clock.
 
+mod delivery;
 mod duty;
 mod outages;
 mod target;
@@ -18,7 +19,6 @@ use std::time::{Duration, Instant};
 
 use api::status::NotifyResult;
 use futures_util::future::{BoxFuture, join_all};
-use limits::Backoff;
 use probe::schedule::{ClockReading, read_clocks};
 use probe::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::sync::watch;
@@ -26,12 +26,12 @@ use tokio::time::sleep;
 use topology::model::fact::Fact;
 use topology::problems::{self, Severity};
 use topology::{Cluster, HostId};
-use tracing::{info, warn};
 pub use ui::NotifyTest;
 use ui::SilenceStore;
 
+pub(crate) use delivery::Delivery;
 use duty::{Offer, Role};
-use outages::{Message, Outages};
+pub(crate) use outages::SavedOutage;
 pub use target::NotifyTarget;
 
 /// Time between two rounds.
@@ -39,9 +39,6 @@ const INTERVAL: Duration = Duration::from_secs(2);
 
 /// A new peer waits for the facts of the others. If it was the sender before its restart, another peer takes over in this time.
 const START: Duration = Duration::from_secs(6);
-
-/// Longest delay after a failure.
-const RETRY_MAX: Duration = Duration::from_secs(60);
 
 /// Where a peer sends notifications.
 #[derive(Clone, Debug, Default)]
@@ -117,21 +114,9 @@ async fn run(
         silences.mark(&cluster, &mut problems, now.at);
         notifier.observe(now, &cluster, &problems);
         drop(cluster);
-        while now.clock.elapsed() < INTERVAL
-            && let Some(message) = notifier.next_message(now.clock)
-        {
-            let result = target.send(&message, link.as_deref(), now.at).await;
-            match &result {
-                Ok(()) if message.is_refresh => {}
-                Ok(()) => {
-                    info!(%source, subject = ?message.subject, ended = message.problem.until.is_some(), "notified");
-                }
-                Err(reason) if notifier.failure.as_ref() == Some(reason) => {}
-                Err(reason) => warn!(%source, reason, "cannot send a notification"),
-            }
-            notifier.sent(Instant::now(), &message, result);
-        }
-        let status = notifier.offer().status(target.kind(), notifier.failure.as_deref());
+        let is_sender = notifier.is_sender();
+        notifier.delivery.send_due(&target, link.as_deref(), now, is_sender).await;
+        let status = notifier.offer().status(target.kind(), notifier.delivery.failure.as_deref());
         if published.as_ref() != Some(&status) {
             published = Some(status.clone());
             if updates.send(ProbeUpdate::Status(source, status)).await.is_err() {
@@ -150,10 +135,7 @@ struct Notifier {
     role: Role,
     /// A new sender waits for one round. If two peers have taken the duty at once, one of them gives it up in this time.
     was_sender: bool,
-    outages: Outages,
-    backoff: Backoff,
-    /// Why the last attempt has failed.
-    failure: Option<String>,
+    delivery: Delivery,
 }
 
 impl Notifier {
@@ -164,14 +146,12 @@ impl Notifier {
             started,
             role: Role::Starting,
             was_sender: false,
-            outages: Outages::new(least, target.needs_refresh()),
-            backoff: Backoff::new(INTERVAL, RETRY_MAX),
-            failure: None,
+            delivery: Delivery::new(target, least),
         }
     }
 
     fn observe(&mut self, now: ClockReading, cluster: &Cluster, problems: &[problems::Problem]) {
-        self.outages.observe(now, cluster, problems);
+        self.delivery.outages.observe(now, cluster, problems);
         if now.clock.duration_since(self.started) < START {
             return;
         }
@@ -181,30 +161,22 @@ impl Notifier {
         let (holder, offer) = duty::holder(&name, (&self.own, self.offer()), others);
         self.role = if *holder == self.own { Role::Holder } else { Role::Standby };
         let is_up_to_date =
-            offer.role == Role::Holder && !offer.is_failing && offer.digest == self.outages.wanted_digest();
+            offer.role == Role::Holder && !offer.is_failing && offer.digest == self.delivery.outages.wanted_digest();
         if self.role == Role::Standby && is_up_to_date {
-            self.outages.confirm_all(now.clock);
-            self.failure = None;
+            self.delivery.outages.confirm_all(now.clock);
+            self.delivery.failure = None;
         }
     }
 
-    fn next_message(&self, now: Instant) -> Option<Message> {
-        let is_sender = self.was_sender && self.role == Role::Holder;
-        self.backoff.is_due(now).then(|| self.outages.next_message(now, is_sender)).flatten()
-    }
-
-    fn sent(&mut self, now: Instant, message: &Message, result: Result<(), String>) {
-        self.failure = result.err();
-        if self.failure.is_some() {
-            self.backoff.failed(now);
-            self.outages.fail(message);
-        } else {
-            self.backoff.succeeded(now);
-            self.outages.confirm(now, message);
-        }
+    fn is_sender(&self) -> bool {
+        self.was_sender && self.role == Role::Holder
     }
 
     fn offer(&self) -> Offer {
-        Offer { role: self.role, is_failing: self.failure.is_some(), digest: self.outages.announced_digest() }
+        Offer {
+            role: self.role,
+            is_failing: self.delivery.failure.is_some(),
+            digest: self.delivery.outages.announced_digest(),
+        }
     }
 }

@@ -9,6 +9,8 @@
 
 mod assignments;
 mod hub;
+mod problem_watch;
+mod summary;
 #[cfg(test)]
 mod tests;
 
@@ -22,7 +24,7 @@ use gossip_net::service::{
     Keypair, StreamOpener, TenantAcceptor, TenantId, TenantNetwork, TenantNetworkConfig, start_tenant,
 };
 use rpc::streams::PeerStreams;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::task::AbortOnDropHandle;
 use tracing::{Instrument as _, error_span};
 
@@ -30,6 +32,8 @@ use crate::hub::{MESH_TIME_AT_START, MapChannels};
 use crate::network::Links;
 use crate::requests::ServiceStreams;
 use hub::{MapRequest, TenantHub};
+pub use problem_watch::{ProblemWatch, TenantTarget};
+pub use summary::TenantSummary;
 
 /// Bytes per second that each tenant may send. This is enough for the terminals and logs of its operators.
 const BYTES_PER_SECOND_BASE: usize = 1 << 20;
@@ -67,6 +71,7 @@ pub struct TenantPeer {
     map_requests: mpsc::Sender<MapRequest>,
     /// Whether the mesh has a live peer, or a silent host that a map would show.
     has_peers: Arc<AtomicBool>,
+    summary: watch::Receiver<TenantSummary>,
     hub: AbortOnDropHandle<()>,
 }
 
@@ -112,8 +117,9 @@ impl TenantPeer {
             requests,
             has_peers.clone(),
         );
+        let summary = hub.summary();
         let hub = AbortOnDropHandle::new(tokio::spawn(hub.run().instrument(span.clone())));
-        TenantPeer { peer, version, acceptor, opener, map_requests, has_peers, hub }
+        TenantPeer { peer, version, acceptor, opener, map_requests, has_peers, summary, hub }
     }
 
     /// Takes the connections of hosts and viewers.
@@ -122,11 +128,16 @@ impl TenantPeer {
         self.acceptor.clone()
     }
 
-    /// Whether no link is open and no silent host is remembered. A host that has announced a leave does not count. The peer is also empty
-    /// if its hub has failed. The caller then drops the peer.
+    /// Whether no link is open and no silent host is remembered. A host that has announced a leave does not count.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.hub.is_finished() || (self.acceptor.links() == 0 && !self.has_peers.load(Ordering::Relaxed))
+        self.acceptor.links() == 0 && !self.has_peers.load(Ordering::Relaxed)
+    }
+
+    /// Whether the hub has panicked. The caller must drop the peer then.
+    #[must_use]
+    pub fn has_failed(&self) -> bool {
+        self.hub.is_finished()
     }
 
     /// Decodes the facts, and returns when the cluster is complete. The cluster stays up to date while its [`MapGuard`] exists. Its
@@ -141,6 +152,17 @@ impl TenantPeer {
         let app = ui::App::new(about, cluster, peers, ui::Registry::default(), access);
         let app = app.fetching_metrics(metrics).measuring_clocks(clock_requests);
         Some(TenantMap { app, streams, guard })
+    }
+
+    /// The current state in brief.
+    #[must_use]
+    pub fn summary(&self) -> TenantSummary {
+        self.summary.borrow().clone()
+    }
+
+    /// Like [`Self::open_map`], but returns only the current cluster.
+    pub async fn cluster(&self) -> Option<topology::Cluster> {
+        self.request_map().await.map(|(channels, _guard)| channels.cluster.borrow().clone())
     }
 
     async fn request_map(&self) -> Option<(MapChannels, MapGuard)> {

@@ -8,6 +8,7 @@ mod list;
 mod login;
 mod map;
 mod parse;
+pub(crate) mod provider;
 mod queries;
 mod role;
 mod running_peer;
@@ -21,7 +22,9 @@ use clap::{Args, Parser, Subcommand};
 pub(crate) use container::{ContainerArgs, ContainerCommand, ExecArgs, LogsArgs, PodCommand, ReachArgs, ScaleArgs};
 pub(crate) use hosted::serve::ServeArgs;
 pub(crate) use hosted::service::ServiceArgs;
-pub(crate) use hosted::tenant::{InviteArgs, LimitArgs, TenantArgs, TenantCommand, TokenArgs};
+pub(crate) use hosted::tenant::{
+    InviteArgs, LimitArgs, MemberArgs, MemberCommand, TargetCommand, TenantArgs, TenantCommand, TokenArgs,
+};
 pub(crate) use launch::control::read_certificate;
 pub(crate) use launch::given::GivenFlags;
 pub(crate) use launch::notify::{NotifyCommand, NotifyTestArgs};

@@ -79,6 +79,12 @@ pub struct Problem {
 }
 
 impl Problem {
+    /// Whether its cause is that hosts do not respond.
+    #[must_use]
+    pub fn is_of_lost_hosts(&self) -> bool {
+        self.kind == HOST_LOST
+    }
+
     /// Whether a later description of its subject is still the same trouble. A warning with another cause is not.
     #[must_use]
     pub fn goes_on_as(&self, later: &Self) -> bool {

@@ -18,6 +18,7 @@ pub(crate) mod audit;
 pub(crate) mod credentials;
 pub(crate) mod failed_logins;
 mod handlers;
+pub(crate) mod identity_provider;
 pub(crate) mod known_tokens;
 pub(crate) mod nonces;
 pub(crate) mod one_time_codes;
@@ -25,6 +26,7 @@ pub(crate) mod proxy_login;
 pub(crate) mod refusals;
 pub(crate) mod revoked;
 pub(crate) mod routes;
+pub(crate) mod single_sign_on;
 pub(crate) mod stored_list;
 pub(crate) mod token_end;
 
@@ -32,7 +34,9 @@ use std::convert::Infallible;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use access::{AccessTokenId, Role, TOKEN_DURATION_MAX, TokenError, TokenForm, TokenKey, TokenVerifier, VerifiedToken};
+use access::{
+    AccessTokenId, Authority, Role, TOKEN_DURATION_MAX, TokenError, TokenForm, TokenKey, TokenVerifier, VerifiedToken,
+};
 use api::auth::{PERSON_CHARS_MAX, PERSON_HEADER};
 use api::peers::ReportedLiveness;
 use axum::extract::{FromRequestParts, Request, State};
@@ -85,6 +89,7 @@ pub(crate) struct Auth {
     pub(crate) limit: Role,
     pub(crate) view_without_login: bool,
     pub(crate) proxy_login: Option<ProxyLogin>,
+    pub(crate) single_sign_on: Option<single_sign_on::SingleSignOn>,
     pub(crate) revoked: RevokedTokens,
     pub(crate) known: KnownTokens,
     pub(crate) silences: SilenceStore,
@@ -129,7 +134,7 @@ impl Auth {
             if is_too_late(verified.claims.expires) {
                 return Err(AccessError::TooLong);
             }
-            self.known.note(&verified.claims, verified.by_operator, Some(now));
+            self.known.note(&verified.claims, verified.authority != Authority::Host, Some(now));
         }
         Ok(verified)
     }
@@ -308,10 +313,11 @@ impl Caller {
             Identity::Nobody => "nobody".to_owned(),
             Identity::Root => "root".to_owned(),
             Identity::ProxyUser(user) => format!("proxy user {user}"),
-            Identity::Token(VerifiedToken { claims, by_operator: true, .. }) => {
-                format!("login {} of the operator", claims.id)
-            }
-            Identity::Token(VerifiedToken { claims, by_operator: false, .. }) => format!("login {}", claims.id),
+            Identity::Token(VerifiedToken { claims, authority, .. }) => match authority {
+                Authority::Host => format!("login {}", claims.id),
+                Authority::Operator => format!("login {} of the operator", claims.id),
+                Authority::Provider => format!("login {} of the identity provider", claims.id),
+            },
         }
     }
 

@@ -34,6 +34,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
+pub use crate::auth::single_sign_on::{MEMBER_SESSION_MAX, TenantMembers};
 pub use request_limit::RequestPermit;
 use request_limit::{RequestLimit, limit_requests};
 pub use tenant_site::{TenantSite, TenantSiteConfig};
@@ -61,7 +62,7 @@ const GUESSING_PAUSE: Duration = Duration::from_secs(1);
 
 /// Accepts the connections of all tenants, and responds to everything that needs no tenant.
 pub struct Front {
-    /// A server without hosts, in which nobody can log in.
+    /// A server without hosts, which accepts no token.
     public: Features,
     public_routes: Router,
     tls: Option<TlsAcceptor>,
@@ -87,13 +88,14 @@ impl Front {
     pub fn new(
         tls: Option<&Tls>,
         trusted_proxies: Vec<IpNet>,
+        single_sign_on: Option<crate::SingleSignOn>,
         stop: CancellationToken,
     ) -> Result<Self, CertificateError> {
         let about = PeerAbout { id: String::new(), hostname: String::new(), version: env!("CARGO_PKG_VERSION") };
         let (cluster, peers) = (watch::channel(Default::default()).1, watch::channel(Arc::default()).1);
         let access = Access { trusted_proxies, ..Access::default() };
         let mut app = App::new(about, cluster, peers, Registry::default(), access);
-        app.controls.view_without_login = false;
+        (app.controls.view_without_login, app.controls.single_sign_on) = (false, single_sign_on);
         (app.limits.connections, app.limits.headers_deadline) = (CONNECTIONS_MAX, IDLE_MAX);
         let public = Features::new(app, None, stop);
         let tls = tls.map(serve::acceptor).transpose()?;
@@ -149,6 +151,18 @@ impl Front {
         }
     }
 
+    /// Whether a path below a tenant is one of those for [`Front::sign_in`].
+    #[must_use]
+    pub fn is_sign_in(path: &str) -> bool {
+        path.starts_with("/api/sign-in")
+    }
+
+    /// Responds to a step of single sign-on. Each process of the service can do this.
+    pub async fn sign_in(&self, mut request: Request, tenant: TenantMembers) -> Response {
+        request.extensions_mut().insert(Arc::new(tenant));
+        respond(&self.public_routes, request).await
+    }
+
     /// Returns the request if it has a valid invitation of the tenant whose key is `key`. Responds to all other requests: with a file of
     /// the page, or with an error. The path of the request must be relative to the tenant, such as `/api/topology`.
     pub async fn admit(
@@ -182,6 +196,9 @@ async fn respond(routes: &Router, mut request: Request) -> Response {
     inner.insert(RequestConnection::of(&outer).clone());
     if let Some(upgrade) = outer.remove::<OnUpgrade>() {
         inner.insert(upgrade);
+    }
+    if let Some(tenant) = outer.remove::<Arc<TenantMembers>>() {
+        inner.insert(tenant);
     }
     let Ok(response) = TowerToHyperService::new(routes.clone()).call(request).await;
     response

@@ -64,12 +64,16 @@ pub use api::peers::MeshReport;
 pub use app::config::Controls;
 pub use app::serve::{Listeners, serve};
 pub use auth::audit::AuditLog;
+pub use auth::identity_provider::{Fetch, IdentityProvider};
 pub use auth::known_tokens::KnownTokens;
 pub use auth::proxy_login::ProxyLogin;
 pub use auth::revoked::{RevokedToken, RevokedTokens};
+pub use auth::single_sign_on::SingleSignOn;
 pub use control::no_controls::NoControls;
 pub use http::certificate::{CertificateError, Tls, VALID_DAYS as CERTIFICATE_DAYS};
+pub use map::problem_log::ProblemLog;
 pub use map::silences::SilenceStore;
+pub use openidconnect::{ClientId, IssuerUrl, RedirectUrl};
 pub use page::embedding::{EmbedOrigin, EmbedOriginError};
 pub use page::has_page;
 pub use past::stores::History;
@@ -120,6 +124,7 @@ pub struct App {
     clock_requests: Option<ClockRequests>,
     notify_test: Option<Arc<dyn NotifyTest>>,
     history: History,
+    stored_problems: Option<Arc<ProblemLog>>,
     map_hosts: MapHosts,
     limits: ServerLimits,
 }
@@ -151,6 +156,7 @@ impl App {
             clock_requests: None,
             notify_test: None,
             history: History::default(),
+            stored_problems: None,
             map_hosts: MapHosts::Peers,
             limits: ServerLimits::default(),
         }

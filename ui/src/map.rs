@@ -36,6 +36,8 @@ pub(crate) struct MapApi {
     pub(crate) metrics: Arc<MetricExchange>,
     pub(crate) aggregated_addresses: Arc<AggregatedAddressLists>,
     pub(crate) problems: Arc<ProblemLog>,
+    /// The log of a tenant, which also grows while nobody looks. It replaces the ended problems of `problems`.
+    pub(crate) stored_problems: Option<Arc<ProblemLog>>,
 }
 
 impl Viewers for LiveViews {

@@ -53,7 +53,7 @@ pub use stream::{IncomingStream, ServiceStream, secure_incoming, secure_outgoing
 pub use tenant::{TenantAcceptor, TenantNetwork, TenantNetworkConfig, start_tenant};
 pub use token::{InvalidId, ServiceToken, ServiceTokenError, TenantId, TokenId, TokenSecret};
 pub use uplink::{
-    Proxy, ProxyError, Uplink, UplinkConfig, UplinkStartError, UplinkStatus, Webhook, check_uplink, start_uplink,
+    Proxy, ProxyError, Uplink, UplinkConfig, UplinkStartError, UplinkStatus, Webhook, check_uplink, fetch, start_uplink,
 };
 
 /// The service sets this header if it refuses an HTTP request for a connection. The body is then plain text for people. A

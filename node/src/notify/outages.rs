@@ -6,6 +6,8 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use probe::schedule::ClockReading;
+use serde::{Deserialize, Serialize};
+use topology::Timestamp;
 use topology::problems::{PROBLEMS_MAX, Problem, Severity};
 use topology::{Cluster, HostId};
 
@@ -22,6 +24,9 @@ const UNCONFIRMED_KEPT: Duration = Duration::from_secs(90);
 
 /// The outage of a lost host ends after this time, although the host has not returned.
 const LOST_KEPT: Duration = Duration::from_hours(24);
+
+/// An outage is dropped this long after its end, even if the target has not accepted its messages.
+const ENDED_KEPT: Duration = Duration::from_hours(24);
 
 /// When a cause is repaired, its remaining symptoms can look like several problems. They end within this time.
 const FADING: Duration = Duration::from_secs(12);
@@ -60,6 +65,17 @@ struct Outage {
     lost_at: Option<Instant>,
 }
 
+/// An [`Outage`] as another process takes it over.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct SavedOutage {
+    first: Problem,
+    newest: Problem,
+    ended: Option<Timestamp>,
+    is_end_unsure: bool,
+    is_announced: bool,
+    has_lost_host: bool,
+}
+
 /// The outages that are open, or whose end the target does not know yet. The oldest one is first.
 #[derive(Debug)]
 pub(super) struct Outages {
@@ -76,8 +92,42 @@ impl Outages {
         Self { least, needs_refresh, outages: Vec::new(), doubted: HashMap::new() }
     }
 
+    /// Adds the outages of another process. Their time limits begin again.
+    pub(super) fn restore(&mut self, saved: Vec<SavedOutage>, now: ClockReading) {
+        self.outages.extend(saved.into_iter().map(|it| Outage {
+            began: ClockReading { at: it.first.since, ..now },
+            seen: ClockReading { at: it.ended.unwrap_or(now.at), ..now },
+            first: it.first,
+            newest: it.newest,
+            has_ended: it.ended.is_some(),
+            is_end_unsure: it.is_end_unsure,
+            is_announced: it.is_announced,
+            sent_at: None,
+            failures: 0,
+            lost_at: it.has_lost_host.then_some(now.clock),
+        }));
+    }
+
+    /// The result changes only if an outage does.
+    pub(super) fn saved(&self) -> Vec<SavedOutage> {
+        let save = |it: &Outage| SavedOutage {
+            first: it.first.clone(),
+            newest: it.newest.clone(),
+            ended: it.has_ended.then_some(it.seen.at),
+            is_end_unsure: it.is_end_unsure,
+            is_announced: it.is_announced,
+            has_lost_host: it.lost_at.is_some(),
+        };
+        self.outages.iter().map(save).collect()
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.outages.is_empty()
+    }
+
     /// Takes all current problems.
     pub(super) fn observe(&mut self, now: ClockReading, cluster: &Cluster, problems: &[Problem]) {
+        self.outages.retain(|it| !it.has_ended || it.seen.at.seconds_until(now.at) < ENDED_KEPT.as_secs());
         let least = self.least;
         let severe = || problems.iter().filter(move |problem| problem.severity <= least);
         for outage in &mut self.outages {

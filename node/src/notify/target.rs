@@ -84,7 +84,7 @@ impl NotifyTarget {
     ///
     /// # Errors
     /// The reason as text for people, without the URL.
-    pub(super) async fn send_sample(&self) -> Result<(), String> {
+    pub async fn send_sample(&self) -> Result<(), String> {
         let (now, subject) = (read_clocks().at, "scope/test".to_owned());
         let problem = Problem {
             id: format!("{:016x}", now.0),
@@ -108,7 +108,9 @@ impl NotifyTarget {
         self.format.name()
     }
 
-    pub(super) fn secret_host(&self) -> Option<String> {
+    /// The name of the server. It can be a secret too.
+    #[must_use]
+    pub fn secret_host(&self) -> Option<String> {
         self.webhook.secret_url().host_str().map(str::to_owned)
     }
 

@@ -7,6 +7,7 @@ use topology::model::graph::FactChange;
 use topology::problems::{ActiveSilence, Problem};
 use topology::{HostLiveness, Timestamp};
 
+use super::outages::Message;
 use super::*;
 
 /// The target refuses all messages about this subject.
@@ -75,14 +76,15 @@ impl Peers {
             let cluster = self.writer.cluster();
             for peer in &mut self.running {
                 peer.observe(self.now, &cluster, problems);
-                while let Some(message) = peer.next_message(self.now.clock) {
+                while let Some(message) = peer.delivery.next_message(self.now.clock, peer.is_sender()) {
                     let fails = self.failing.contains(&peer.own) || message.subject == REFUSED;
                     let result = if fails { Err("refused".to_owned()) } else { Ok(()) };
                     let sign = if message.problem.until.is_some() { '-' } else { '+' };
                     received.extend(result.is_ok().then(|| format!("{sign}{}", message.problem.id)));
-                    peer.sent(self.now.clock, &message, result);
+                    peer.delivery.sent(self.now.clock, &message, result);
                 }
-                let sources = [(peer.source.to_string(), peer.offer().status("kind", peer.failure.as_deref()))].into();
+                let sources =
+                    [(peer.source.to_string(), peer.offer().status("kind", peer.delivery.failure.as_deref()))].into();
                 self.writer.apply(&peer.own, [FactChange::put(Fact::Status(ProbeStatus { sources }))]);
             }
         }
@@ -199,7 +201,7 @@ fn a_message_waits_until_any_peer_reaches_the_target() {
     assert_eq!([peers.run(60, &[problem("mail", &[])]), peers.run(600, &[])].concat(), "");
     peers.failing.clear();
     assert_eq!(peers.run(200, &[]), "+mail -mail -db");
-    assert!(peers.running.iter().all(|peer| peer.failure.is_none()));
+    assert!(peers.running.iter().all(|peer| peer.delivery.failure.is_none()));
 }
 
 #[test]

@@ -12,11 +12,12 @@ use gossip::PeerId;
 use gossip::mesh::{Input, Mesh, Output, PeerLiveness, ReachedLimit, Time};
 use gossip_net::service::{StreamOpener, TenantAcceptor};
 use gossip_net::swarm::NetworkEvent;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::yield_now;
 use topology::FactKey;
 use tracing::debug;
 
+use super::TenantSummary;
 use super::assignments::Assignments;
 use crate::hub::{Fetched, LEAVE_KEY, MapChannels, MeshMap, MeshTime};
 use crate::network::{Links, LocalMeshStatus};
@@ -39,6 +40,7 @@ pub(super) struct TenantHub {
     links: Links,
     acceptor: TenantAcceptor,
     assignments: Assignments,
+    summary: watch::Sender<TenantSummary>,
     /// For each peer of the mesh, when this peer has first heard of it. A later map needs this to find replaced hosts.
     known_since: BTreeMap<PeerId, Time>,
     /// The live peers, and the silent hosts that have not announced a leave.
@@ -82,12 +84,17 @@ impl TenantHub {
             links,
             acceptor,
             assignments: Assignments::new(opener),
+            summary: watch::Sender::default(),
             known_since,
             present,
             has_peers,
             requests,
             map: None,
         })
+    }
+
+    pub(super) fn summary(&self) -> watch::Receiver<TenantSummary> {
+        self.summary.subscribe()
     }
 
     /// Runs until the network ends.
@@ -110,6 +117,7 @@ impl TenantHub {
                 WakeReason::CloseMap => self.map = None,
             }
             self.update_map();
+            self.summary.send_if_modified(TenantSummary::publish);
             if self.time.now() >= turn_end {
                 yield_now().await;
             }
@@ -165,6 +173,7 @@ impl TenantHub {
         match *output {
             Output::Changed { ref interval, held, ref differences } => {
                 let changes = differences.as_deref().unwrap_or_else(|| interval.changes_after(held));
+                self.summary.send_modify(|it| it.observe(&self.mesh, interval.origin().peer, changes));
                 self.assignments.observe(&self.mesh, interval.origin().peer, changes);
                 if let Some(map) = map {
                     map.take_changes(now, interval.origin().peer, changes);
@@ -175,6 +184,7 @@ impl TenantHub {
                     map.set_life(now, &self.mesh, peer, life);
                 }
                 self.known_since.entry(peer).or_insert(now);
+                self.summary.send_modify(|it| it.update_host(&self.mesh, peer));
                 self.assignments.assign(&self.mesh);
                 self.set_present(peer, life == PeerLiveness::Live || self.may_return(peer));
             }
@@ -184,6 +194,7 @@ impl TenantHub {
                     map.forget(peer);
                 }
                 self.known_since.remove(&peer);
+                self.summary.send_modify(|it| it.forget(&self.mesh, peer));
                 self.assignments.forget(peer);
                 self.set_present(peer, false);
             }

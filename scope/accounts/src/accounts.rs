@@ -74,6 +74,13 @@ impl Accounts {
         Ok(tenants)
     }
 
+    /// The tenant with this name.
+    pub async fn tenant(&self, name: &str) -> Result<Tenant> {
+        let mut session = self.pool.read().await?;
+        let tenant = tenant::load_named(&mut session, name).await?;
+        session.end_read().await.map(|()| tenant)
+    }
+
     /// Creates a tenant without tokens.
     ///
     /// # Errors

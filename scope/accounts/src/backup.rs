@@ -17,12 +17,15 @@ use crate::schema;
 /// Time limit for a statement that copies the whole database.
 const COPY_TIME_MAX: Duration = Duration::from_secs(300);
 
-/// Replaces all tenants by those of the backup. The URL and the secret of a running service stay as they are.
+/// Replaces all tenants by those of the backup. The URL and the secret of a running service stay as they are. The problems are not
+/// copied, because the targets would get old messages.
 const COPY_FROM_BACKUP: &str = "\
     DELETE FROM main.tenants; \
     INSERT INTO main.tenants SELECT * FROM backup.tenants; \
     INSERT INTO main.tokens SELECT * FROM backup.tokens; \
     INSERT INTO main.invitations SELECT * FROM backup.invitations; \
+    INSERT INTO main.members SELECT * FROM backup.members; \
+    INSERT INTO main.notify_targets SELECT * FROM backup.notify_targets; \
     UPDATE main.service SET url = COALESCE(url, (SELECT url FROM backup.service))";
 
 impl Accounts {

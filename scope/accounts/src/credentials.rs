@@ -1,7 +1,7 @@
 //! Creates and revokes service tokens, which are for hosts, and invitations, which are for people.
 
 use access::{AccessTokenId, Role, TokenClaims, TokenVerifier};
-use gossip_net::service::{ServiceToken, ServiceUrl, TenantId, TokenId, TokenSecret};
+use gossip_net::service::{ServiceToken, ServiceUrl, TenantId, TokenId, TokenSecret, UplinkRole};
 use jiff::Timestamp;
 use sqlx::query;
 
@@ -41,13 +41,13 @@ impl TenantToken {
 }
 
 impl Accounts {
-    /// The newest valid service token of a tenant. Creates one if the tenant has none.
-    pub async fn token(&self, name: &str) -> Result<TenantToken> {
+    /// The newest valid service token of a tenant for this role. Creates one if the tenant has none.
+    pub async fn token(&self, name: &str, role: UplinkRole) -> Result<TenantToken> {
         let (mut session, tenant) = self.begin_change_of(name).await?;
-        let newest = valid_tokens(&tenant).next_back();
+        let newest = valid_tokens(&tenant, role).next_back();
         let token = match newest {
             Some(token) => token,
-            None => insert_token(&mut session, tenant.id).await?,
+            None => insert_token(&mut session, tenant.id, role).await?,
         };
         session.commit().await?;
         Ok(token)
@@ -57,12 +57,12 @@ impl Accounts {
     ///
     /// # Errors
     /// Also [`AccountsError::TooManyTokens`].
-    pub async fn new_token(&self, name: &str) -> Result<TenantToken> {
+    pub async fn new_token(&self, name: &str, role: UplinkRole) -> Result<TenantToken> {
         let (mut session, tenant) = self.begin_change_of(name).await?;
-        if valid_tokens(&tenant).count() >= TOKENS_MAX {
+        if valid_tokens(&tenant, role).count() >= TOKENS_MAX {
             return Err(AccountsError::TooManyTokens);
         }
-        let token = insert_token(&mut session, tenant.id).await?;
+        let token = insert_token(&mut session, tenant.id, role).await?;
         session.commit().await?;
         Ok(token)
     }
@@ -118,8 +118,8 @@ impl Accounts {
 }
 
 /// The oldest token comes first.
-fn valid_tokens(tenant: &Tenant) -> impl DoubleEndedIterator<Item = TenantToken> {
-    let tokens = tenant.tokens.iter();
+fn valid_tokens(tenant: &Tenant, role: UplinkRole) -> impl DoubleEndedIterator<Item = TenantToken> {
+    let tokens = tenant.tokens.iter().filter(move |token| token.role == role);
     tokens.filter_map(|token| Some(TenantToken { tenant: tenant.id, id: token.id, secret: token.secret.clone()? }))
 }
 
@@ -136,14 +136,23 @@ fn login_in(tenant: &Tenant, text: &str) -> Option<TokenClaims> {
     Some(verifier.verify(token, Timestamp::MIN).ok()?.claims)
 }
 
-async fn insert_token(session: &mut Session<'_>, tenant: TenantId) -> Result<TenantToken> {
+async fn insert_token(session: &mut Session<'_>, tenant: TenantId, role: UplinkRole) -> Result<TenantToken> {
     let token = TenantToken { tenant, id: TokenId(random_bytes()), secret: TokenSecret(random_bytes()) };
     let insert = query(
-        "INSERT INTO tokens (tenant, id, number, created, secret) \
-         SELECT $1, $2, COALESCE(MAX(number), 0) + 1, $3, $4 FROM tokens WHERE tenant = $1",
+        "INSERT INTO tokens (tenant, id, number, created, secret, is_viewer) \
+         SELECT $1, $2, COALESCE(MAX(number), 0) + 1, $3, $4, $5 FROM tokens WHERE tenant = $1",
     );
     let secret = from_secret(&token.secret.0);
-    session.execute(insert.bind(tenant.to_string()).bind(token.id.to_string()).bind(now()).bind(secret)).await?;
+    session
+        .execute(
+            insert
+                .bind(tenant.to_string())
+                .bind(token.id.to_string())
+                .bind(now())
+                .bind(secret)
+                .bind(i64::from(role == UplinkRole::Viewer)),
+        )
+        .await?;
     Ok(token)
 }
 
@@ -159,7 +168,12 @@ async fn revoke_token(session: &mut Session<'_>, tenant: TenantId, id: TokenId) 
 }
 
 /// Does nothing if the invitation has a row already.
-async fn insert_invitation(session: &mut Session<'_>, tenant: TenantId, login: &TokenClaims, note: &str) -> Result<()> {
+pub(crate) async fn insert_invitation(
+    session: &mut Session<'_>,
+    tenant: TenantId,
+    login: &TokenClaims,
+    note: &str,
+) -> Result<()> {
     let insert = query(
         "INSERT INTO invitations (tenant, id, note, created, expires) VALUES ($1, $2, $3, $4, $5) ON CONFLICT DO NOTHING",
     )
@@ -172,7 +186,11 @@ async fn insert_invitation(session: &mut Session<'_>, tenant: TenantId, login: &
 }
 
 /// Returns `None` if the tenant has no such invitation.
-async fn revoke_invitation(session: &mut Session<'_>, tenant: TenantId, id: AccessTokenId) -> Result<Option<Revoked>> {
+pub(crate) async fn revoke_invitation(
+    session: &mut Session<'_>,
+    tenant: TenantId,
+    id: AccessTokenId,
+) -> Result<Option<Revoked>> {
     let revoke = query("UPDATE invitations SET revoked = COALESCE(revoked, $1) WHERE tenant = $2 AND id = $3");
     let found = session.execute(revoke.bind(now()).bind(tenant.to_string()).bind(id.to_string())).await?;
     Ok((found > 0).then_some(Revoked::Invitation(id)))

@@ -53,6 +53,7 @@ struct Shared {
 struct Tenants {
     by_id: BTreeMap<TenantId, Arc<Tenant>>,
     by_name: BTreeMap<String, Arc<Tenant>>,
+    is_loaded: bool,
 }
 
 /// A poll that has ended.
@@ -102,6 +103,12 @@ impl Directory {
     #[must_use]
     pub fn by_name(&self, name: &str) -> Option<Arc<Tenant>> {
         self.shared.tenants.borrow().by_name.get(name).cloned()
+    }
+
+    /// Number of tenants.
+    #[must_use]
+    pub fn count(&self) -> usize {
+        self.shared.tenants.borrow().by_id.len()
     }
 
     /// Waits until the copy contains all changes from before this call, but at most a second. Returns at once while the database is
@@ -198,10 +205,16 @@ impl Tenants {
     /// Returns whether anything has changed.
     fn apply(&mut self, loaded: Loaded) -> bool {
         let count = self.by_id.len();
-        self.by_id.retain(|id, _| loaded.existing.contains(id));
+        let is_first = !std::mem::replace(&mut self.is_loaded, true);
+        self.by_id
+            .extract_if(.., |id, _| !loaded.existing.contains(id))
+            .for_each(|(_, old)| crate::changes::log(Some(&old), None));
         let mut has_changed = self.by_id.len() != count;
         for tenant in loaded.tenants {
             if self.by_id.get(&tenant.id).is_none_or(|known| **known != tenant) {
+                if !is_first {
+                    crate::changes::log(self.by_id.get(&tenant.id).map(AsRef::as_ref), Some(&tenant));
+                }
                 self.by_id.insert(tenant.id, Arc::new(tenant));
                 has_changed = true;
             }

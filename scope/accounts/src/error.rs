@@ -86,6 +86,17 @@ pub enum AccountsError {
          one expires, and choose a shorter --expires"
     )]
     TooManyInvitations,
+    /// The tenant has too many members or targets.
+    #[error("a tenant can have at most {0} {1}: remove one")]
+    TooMany(usize, &'static str),
+    /// The tenant has no such member or target.
+    #[error("the tenant {tenant} has no such {what}: `scope tenant show {tenant}` lists them")]
+    Unknown {
+        /// Name of the tenant.
+        tenant: String,
+        /// The kind of the missing thing.
+        what: &'static str,
+    },
     /// The note of an invitation is too long, or is not one line.
     #[error("the note of an invitation is one line of at most {NOTE_CHARS_MAX} characters")]
     InvalidNote,

@@ -1,7 +1,7 @@
-//! The database of the hosted service: tenants, their tokens and invitations, and the processes of the service.
+//! The database of the hosted service: tenants with their tokens, members and notification targets, and the processes of the service.
 //!
-//! The database is a file of SQLite or a PostgreSQL server. Both have the same tables and get the same queries. They contain no
-//! facts of hosts.
+//! The database is a file of SQLite or a PostgreSQL server. Both have the same tables and get the same queries. Of the facts of
+//! hosts, they contain only names and the descriptions of problems.
 //!
 //! ```text
 //!  scope tenant ── Accounts ──▶ database ── polls ──▶ Directory ──▶ each request to `scope serve`
@@ -23,12 +23,16 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 mod accounts;
+mod activity;
 mod backup;
+mod changes;
 mod columns;
 mod credentials;
 mod database;
 mod directory;
 mod error;
+mod members;
+mod notify_targets;
 mod pool;
 mod processes;
 mod quotas;
@@ -37,11 +41,13 @@ mod schema;
 mod tenant;
 
 pub use accounts::Accounts;
+pub use activity::Usage;
 pub use credentials::{Revoked, TenantToken};
 pub use database::Database;
 pub use directory::Directory;
 pub use error::AccountsError;
+pub use notify_targets::TargetRecord;
 pub use processes::ProcessList;
-pub use quotas::{INVITATIONS_MAX, TOKENS_MAX};
+pub use quotas::{INVITATIONS_MAX, MEMBERS_MAX, TARGETS_MAX, TOKENS_MAX};
 pub use report::{InvitationReport, TenantReport, TokenReport};
 pub use tenant::{Tenant, TenantLimits, TokenRecord, check_name};

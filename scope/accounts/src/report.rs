@@ -25,6 +25,10 @@ pub struct TenantReport {
     pub tokens: Vec<TokenReport>,
     /// The invitations, the oldest first. Expired ones remain until the next change of the tenant.
     pub invitations: Vec<InvitationReport>,
+    /// The people and groups that can sign in.
+    pub members: Vec<String>,
+    /// The IDs of the notification targets. Their URLs are secrets.
+    pub targets: Vec<String>,
 }
 
 /// A service token, without its secret.
@@ -32,6 +36,8 @@ pub struct TenantReport {
 pub struct TokenReport {
     /// The ID, in hexadecimal digits.
     pub id: String,
+    /// Whether the token is for `scope open`, and not for hosts.
+    pub is_viewer: bool,
     /// When the token was created.
     pub created: Timestamp,
     /// When the token was revoked.
@@ -62,14 +68,31 @@ impl Accounts {
         let tokens = tokens(&mut session, &id).await?;
         let invitations = invitations(&mut session, &id).await?;
         session.end_read().await?;
-        Ok(TenantReport { id, name: tenant.name, created: tenant.created, limits: tenant.limits, tokens, invitations })
+        let members = tenant.members.iter().map(|(_, member)| member.to_string()).collect();
+        let targets = tenant.targets.into_iter().map(|target| target.id).collect();
+        Ok(TenantReport {
+            id,
+            name: tenant.name,
+            created: tenant.created,
+            limits: tenant.limits,
+            tokens,
+            invitations,
+            members,
+            targets,
+        })
     }
 }
 
 async fn tokens(session: &mut Session<'_>, tenant: &str) -> Result<Vec<TokenReport>> {
-    let select = query("SELECT id, created, revoked FROM tokens WHERE tenant = $1 ORDER BY number").bind(tenant);
-    let convert = |(id, created, revoked): (String, i64, Option<i64>)| {
-        Ok(TokenReport { id, created: to_time(created)?, revoked: revoked.map(to_time).transpose()? })
+    let select =
+        query("SELECT id, created, revoked, is_viewer FROM tokens WHERE tenant = $1 ORDER BY number").bind(tenant);
+    let convert = |(id, created, revoked, is_viewer): (String, i64, Option<i64>, i64)| {
+        Ok(TokenReport {
+            id,
+            is_viewer: is_viewer != 0,
+            created: to_time(created)?,
+            revoked: revoked.map(to_time).transpose()?,
+        })
     };
     session.rows(select).await?.into_iter().map(convert).collect()
 }

@@ -13,7 +13,7 @@ use crate::pool::Pool;
 
 /// All migrations, the oldest first. A released migration never changes. Older processes still run during an upgrade, so their queries
 /// must work after a migration.
-const MIGRATIONS: [&str; 1] = [include_str!("../migrations/1_accounts.sql")];
+const MIGRATIONS: [&str; 2] = [include_str!("../migrations/1_accounts.sql"), include_str!("../migrations/2_teams.sql")];
 
 /// The version of the tables after all migrations.
 pub(crate) const VERSION: i64 = MIGRATIONS.len() as i64;

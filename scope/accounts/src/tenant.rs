@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use access::{AccessTokenId, Issuer, TokenKey};
-use gossip_net::service::{TenantId, TokenId, TokenSecret};
+use access::{AccessTokenId, Issuer, Member, TokenKey};
+use gossip_net::service::{TenantId, TokenId, TokenSecret, UplinkRole};
 use jiff::Timestamp;
 use serde::Serialize;
 use sqlx::{AssertSqlSafe, query};
@@ -29,6 +29,12 @@ pub struct Tenant {
     pub tokens: Vec<TokenRecord>,
     /// The revoked invitations, each with the time at which it expires.
     pub revoked_tokens: Vec<(AccessTokenId, Timestamp)>,
+    /// Each member with the ID of its tokens, ordered by their texts.
+    pub members: Vec<(AccessTokenId, Member)>,
+    /// The receivers of notifications.
+    pub targets: Vec<crate::TargetRecord>,
+    /// The invitations that are not revoked.
+    pub(crate) invitations: Vec<AccessTokenId>,
     pub(crate) revision: i64,
     pub(crate) created: Timestamp,
     token_seed: TokenSeed,
@@ -41,6 +47,8 @@ pub struct TokenRecord {
     pub id: TokenId,
     /// `None` if the token is revoked.
     pub secret: Option<TokenSecret>,
+    /// The only role in which its holder can connect.
+    pub role: UplinkRole,
 }
 
 /// The limits of one tenant.
@@ -102,22 +110,42 @@ pub(crate) async fn load_named(session: &mut Session<'_>, name: &str) -> Result<
 pub(crate) async fn load(session: &mut Session<'_>, only: Option<TenantId>) -> Result<Vec<Tenant>> {
     let mut tenants = load_rows(session, only).await?;
 
-    let tokens = select("SELECT tenant, id, secret FROM tokens WHERE {tenant} ORDER BY number", "tenant", only);
-    for (tenant, id, secret) in session.rows::<(String, String, Option<String>)>(tokens).await? {
+    let tokens =
+        select("SELECT tenant, id, secret, is_viewer FROM tokens WHERE {tenant} ORDER BY number", "tenant", only);
+    for (tenant, id, secret, is_viewer) in session.rows::<(String, String, Option<String>, i64)>(tokens).await? {
         let Some(tenant) = tenants.get_mut(&tenant) else { continue };
         let secret = secret.as_deref().map(to_secret).transpose()?.map(TokenSecret);
-        tenant.tokens.push(TokenRecord { id: to_id(&id)?, secret });
+        tenant.tokens.push(TokenRecord {
+            id: to_id(&id)?,
+            secret,
+            role: if is_viewer == 0 { UplinkRole::Publisher } else { UplinkRole::Viewer },
+        });
     }
 
-    let revoked = "SELECT tenant, id, expires FROM invitations WHERE {tenant} AND revoked IS NOT NULL ORDER BY id";
-    for (tenant, id, expires) in session.rows::<(String, String, i64)>(select(revoked, "tenant", only)).await? {
+    let invitations =
+        select("SELECT tenant, id, expires, revoked FROM invitations WHERE {tenant} ORDER BY id", "tenant", only);
+    for (tenant, id, expires, revoked) in session.rows::<(String, String, i64, Option<i64>)>(invitations).await? {
+        match (tenants.get_mut(&tenant), revoked) {
+            (Some(tenant), Some(_)) => tenant.revoked_tokens.push((to_id(&id)?, to_time(expires)?)),
+            (Some(tenant), None) => tenant.invitations.push(to_id(&id)?),
+            (None, _) => {}
+        }
+    }
+    let members = select("SELECT tenant, id, member FROM members WHERE {tenant} ORDER BY member", "tenant", only);
+    for (tenant, id, member) in session.rows::<(String, String, String)>(members).await? {
         let Some(tenant) = tenants.get_mut(&tenant) else { continue };
-        tenant.revoked_tokens.push((to_id(&id)?, to_time(expires)?));
+        tenant.members.push((to_id(&id)?, member.parse().map_err(|_| AccountsError::InvalidValue("member"))?));
+    }
+    let targets =
+        select("SELECT tenant, id, url, with_warnings FROM notify_targets WHERE {tenant} ORDER BY id", "tenant", only);
+    for (tenant, id, url, with_warnings) in session.rows::<(String, String, String, i64)>(targets).await? {
+        let Some(tenant) = tenants.get_mut(&tenant) else { continue };
+        tenant.targets.push(crate::TargetRecord { id, url, with_warnings: with_warnings != 0 });
     }
     Ok(tenants.into_values().collect())
 }
 
-/// Loads tenants without their tokens and invitations. The key is the column `id`.
+/// Loads tenants without the rows of other tables. The key is the column `id`.
 async fn load_rows(session: &mut Session<'_>, only: Option<TenantId>) -> Result<BTreeMap<String, Tenant>> {
     type Row = (String, String, i64, i64, String, i64, i64, i64, i64);
     let sql = "SELECT id, name, revision, created, login_seed, hosts_max, bytes_max, browsers_max, requests_per_second_max \
@@ -135,6 +163,9 @@ async fn load_rows(session: &mut Session<'_>, only: Option<TenantId>) -> Result<
             limits,
             tokens: Vec::new(),
             revoked_tokens: Vec::new(),
+            members: Vec::new(),
+            targets: Vec::new(),
+            invitations: Vec::new(),
             revision,
             created: to_time(created)?,
             token_seed: TokenSeed(to_secret(&seed)?),

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! Only `routes`, `tenants` and the `Directory` hold several tenants. A `RunningTenant` has no reference to another one, and shares no
-//! data with it. A tenant without hosts and viewers is not running.
+//! data with it. A tenant without hosts, viewers and open outages is not running.
 //!
 //! Several processes can share one PostgreSQL database. Each tenant belongs to one of them (`processes`). Facts are never stored: if a
 //! process ends, its hosts connect again and send their facts to the next owner.
@@ -18,6 +18,8 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 mod forward;
+mod monitoring;
+mod problems;
 mod process_port;
 mod processes;
 mod refusal;
@@ -36,6 +38,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use ui::hosted::Front;
 
+pub use ui::hosted::MEMBER_SESSION_MAX;
 pub use ui::{CertificateError, Tls};
 
 use processes::Processes;
@@ -55,6 +58,10 @@ pub struct Config {
     pub trusted_proxies: Vec<IpNet>,
     /// The port for other processes of the service. `None`: this process is the only one.
     pub process_port: Option<ProcessPort>,
+    /// The provider at which members of tenants sign in.
+    pub provider: Option<ui::IdentityProvider>,
+    /// The port for `/metrics` and `/readyz`.
+    pub monitoring: Option<TcpListener>,
     /// Version of this program.
     pub version: &'static str,
 }
@@ -89,10 +96,15 @@ pub async fn run(
     stop: CancellationToken,
     ready: impl FnOnce(),
 ) -> Result<(), StartError> {
-    let Config { listener, url, tls, trusted_proxies, process_port, version } = config;
+    let Config { listener, url, tls, trusted_proxies, process_port, provider, monitoring, version } = config;
     let stop = stop.child_token();
     let _stops_tasks = stop.clone().drop_guard();
-    let front = Arc::new(Front::new(tls.as_ref(), trusted_proxies.clone(), stop.clone())?);
+    let monitored = Arc::new(monitoring::Monitored { routes: std::sync::OnceLock::new(), stop: stop.clone() });
+    let _monitoring = monitoring
+        .map(|port| tokio_util::task::AbortOnDropHandle::new(tokio::spawn(monitoring::serve(port, monitored.clone()))));
+    let redirect = ui::RedirectUrl::new(format!("{url}{}", routes::SIGNED_IN)).ok();
+    let single_sign_on = provider.map(|provider| ui::SingleSignOn { provider: Arc::new(provider), redirect });
+    let front = Arc::new(Front::new(tls.as_ref(), trusted_proxies.clone(), single_sign_on, stop.clone())?);
     let directory = Directory::follow(accounts.clone(), stop.clone()).await?;
     let (accepted, from_processes) = mpsc::channel(process_port::ACCEPTED_MAX);
     let (processes, own_row) = match process_port {
@@ -104,19 +116,23 @@ pub async fn run(
                 front.clone(),
                 accepted,
             )));
-            let ProcessList { addresses, task } = ProcessList::join(accounts, address, stop.clone()).await?;
+            let ProcessList { addresses, task } = ProcessList::join(accounts.clone(), address, stop.clone()).await?;
             (Processes::follow(address, secret, addresses, &stop).await, Some(task))
         }
         None => (Processes::alone(), None),
     };
     let access = ui::Access { trusted_proxies, ..ui::Access::default() };
-    let tenants = Tenants::new(running_tenant::Settings { access, version }, stop.clone());
+    let pauses = Arc::new(problems::PauseDetector::new());
+    let tenants =
+        Tenants::new(running_tenant::Settings { access, accounts, url: url.clone(), pauses, version }, stop.clone());
     let https_url = tls.is_some().then_some(url);
     let routes = Arc::new(Routes { front, directory, processes, tenants, https_url });
+    monitored.routes.get_or_init(|| routes.clone());
     ready();
     tokio::join!(
         routes.front.serve(listener, from_processes, routes.clone().into_router()),
         stop.run_until_cancelled(routes.tenants.maintain(&routes.directory, &routes.processes)),
+        stop.run_until_cancelled(routes.tenants.follow_database(&routes.directory, &routes.processes)),
     );
     if let Some(task) = own_row {
         _ = task.await; // it deletes the row

@@ -76,6 +76,10 @@ impl Processes {
         1 + self.others.lock().values().filter(|(other, _)| other.is_reachable()).count()
     }
 
+    pub(crate) fn are_all_reachable(&self) -> bool {
+        self.others.lock().values().all(|(other, _)| other.is_reachable())
+    }
+
     /// The reachable processes that come before this one in the order of a tenant, the first one first. Empty if this process owns the
     /// tenant.
     pub(crate) fn before_this(&self, tenant: TenantId) -> Vec<Arc<OtherProcess>> {

@@ -25,10 +25,14 @@ use crate::tenants::Tenants;
 /// The route for load balancers. The processes of the service also use it to check each other.
 pub(crate) const HEALTH: &str = "/healthz";
 
+/// The address to which the identity provider sends browsers back.
+pub(crate) const SIGNED_IN: &str = "/signed-in";
+
 /// Names the process that owns the tenant, in responses to people who have logged in.
 const PROCESS_HEADER: &str = "x-scope-process";
 
-const WELCOME: &str = "This is a hosted service of scope. Open the link of your invitation to see your map.\n";
+const WELCOME: &str =
+    "This is a hosted service of scope. Your map is at /t/NAME/: open the link that you were given.\n";
 
 /// Everything that the routes need.
 pub(crate) struct Routes {
@@ -45,6 +49,7 @@ impl Routes {
         Router::new()
             .route("/", get(WELCOME))
             .route("/mesh/{tenant}/{token}", get(connect_peer))
+            .route(SIGNED_IN, get(return_to_tenant))
             .route("/t/{name}", get(add_slash))
             .route("/t/{name}/", any(show_tenant))
             .route("/t/{name}/{*path}", any(show_tenant))
@@ -88,11 +93,11 @@ impl Routes {
             return Err(Refusal::UnknownToken);
         };
         let with_token = |tenant: Arc<Tenant>| {
-            let secret = tenant.tokens.iter().find(|known| known.id == token)?.secret.clone();
-            Some((tenant, secret))
+            let record = tenant.tokens.iter().find(|known| known.id == token)?.clone();
+            Some((tenant, record))
         };
         let found = self.find(|directory| directory.by_id(tenant).and_then(with_token)).await;
-        let (tenant, secret) = found.ok_or(Refusal::UnknownToken)?;
+        let (tenant, accounts::TokenRecord { secret, role, .. }) = found.ok_or(Refusal::UnknownToken)?;
         let secret = secret.ok_or(Refusal::RevokedToken)?;
         let accept = websocket_accept(request.headers()).ok_or(Refusal::NeedsWebSocket)?;
         let uri = request.uri().clone();
@@ -101,7 +106,7 @@ impl Routes {
         }
         let address = self.front.sender(&request).address;
         let permit = request.extensions_mut().remove::<RequestPermit>().expect("the front adds it to each request");
-        let peer = NewPeer { upgrade: hyper::upgrade::on(request), permit, address, token, secret };
+        let peer = NewPeer { upgrade: hyper::upgrade::on(request), permit, address, token, secret, role };
         tokio::spawn(self.tenants.get(&tenant).serve_peer(peer));
         let upgrade = [(CONNECTION, "upgrade"), (UPGRADE, "websocket")];
         Ok((StatusCode::SWITCHING_PROTOCOLS, upgrade, [(SEC_WEBSOCKET_ACCEPT, accept)]).into_response())
@@ -124,6 +129,14 @@ async fn show_tenant(State(routes): State<Arc<Routes>>, mut request: Request) ->
     let (name, below) = split_tenant(&uri).ok_or(Refusal::NoRoute)?;
     let tenant = routes.find(|directory| directory.by_name(name)).await.ok_or(Refusal::UnknownName)?;
     *request.uri_mut() = below;
+    if Front::is_sign_in(request.uri().path()) {
+        let members = ui::hosted::TenantMembers {
+            name: tenant.name.clone(),
+            key: tenant.token_key(),
+            members: tenant.members.clone(),
+        };
+        return Ok(routes.front.sign_in(request, members).await);
+    }
     let is_revoked = |login| tenant.revoked_tokens.iter().any(|(id, _)| *id == login);
     let mut request = match routes.front.admit(request, || tenant.token_key(), is_revoked).await {
         ControlFlow::Continue(request) => request,
@@ -147,6 +160,14 @@ fn split_tenant(uri: &Uri) -> Option<(&str, Uri)> {
     let mut parts = uri.clone().into_parts();
     parts.path_and_query = Some(PathAndQuery::try_from(below).ok()?);
     Some((name, Uri::from_parts(parts).ok()?))
+}
+
+/// `GET /signed-in`: leads the browser on to the page of its tenant, which finishes the sign-in. The state ends with the tenant's name.
+async fn return_to_tenant(uri: Uri) -> Result<Redirect, Refusal> {
+    let query = uri.query().unwrap_or_default();
+    let name = query.split('&').find_map(|pair| Some(pair.strip_prefix("state=")?.rsplit_once('.')?.1));
+    let name = name.filter(|name| accounts::check_name(name).is_ok()).ok_or(Refusal::NoRoute)?;
+    Ok(Redirect::to(&format!("/t/{name}/?{query}")))
 }
 
 /// `GET /t/{name}`. The page uses relative addresses, so its own address must end with a slash.

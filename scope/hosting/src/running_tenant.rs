@@ -5,19 +5,22 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use accounts::{Tenant, TenantLimits};
+use accounts::{Tenant, TenantLimits, Usage};
 use axum::extract::Request;
 use axum::response::Response;
-use gossip_net::service::{Authenticated, Keypair, TokenId, TokenSecret, authenticate};
+use gossip_net::service::{Authenticated, Keypair, ServiceUrl, TokenId, TokenSecret, UplinkRole, authenticate};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use limits::{Rate, TokenBucket};
-use node::tenant::{MapGuard, TenantConfig, TenantMap, TenantPeer};
+use node::tenant::{MapGuard, TenantConfig, TenantMap, TenantPeer, TenantSummary};
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
-use tracing::debug;
+use topology::Cluster;
+use tracing::{Instrument as _, debug, error_span};
+use ui::ProblemLog;
 use ui::hosted::{RequestPermit, TenantSite, TenantSiteConfig};
 
+use crate::problems::{self, PauseDetector, WatchStatus};
 use crate::refusal::Refusal;
 
 /// Time for which a site stays after its last use. So a reload of the page does not decode all facts again.
@@ -36,6 +39,10 @@ const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub(crate) struct Settings {
     pub(crate) access: ui::Access,
+    pub(crate) accounts: accounts::Accounts,
+    /// The address of the service, for links in notifications.
+    pub(crate) url: ServiceUrl,
+    pub(crate) pauses: Arc<PauseDetector>,
     pub(crate) version: &'static str,
 }
 
@@ -47,6 +54,8 @@ pub(crate) struct RunningTenant {
     keypair: Keypair,
     peer: TenantPeer,
     site: Mutex<Option<OpenSite>>,
+    problems: Arc<ProblemLog>,
+    watch_status: parking_lot::Mutex<WatchStatus>,
     requests: RateLimit,
     connections: RateLimit,
     stop: CancellationToken,
@@ -60,6 +69,15 @@ pub(crate) struct NewPeer {
     pub(crate) address: IpAddr,
     pub(crate) token: TokenId,
     pub(crate) secret: TokenSecret,
+    /// The role that the token allows.
+    pub(crate) role: UplinkRole,
+}
+
+/// The numbers of a running tenant at one moment.
+pub(crate) struct TenantReading {
+    pub(crate) account: Arc<Tenant>,
+    pub(crate) usage: Usage,
+    pub(crate) failing_targets: usize,
 }
 
 struct OpenSite {
@@ -71,7 +89,7 @@ struct OpenSite {
 }
 
 impl RunningTenant {
-    pub(crate) fn start(account: Arc<Tenant>, settings: Settings, stop: &CancellationToken) -> Self {
+    pub(crate) fn start(account: Arc<Tenant>, settings: Settings, stop: &CancellationToken) -> Arc<Self> {
         debug!(tenant = %account.id, name = account.name, "tenant starts");
         let (keypair, now) = (Keypair::generate_ed25519(), Instant::now());
         let TenantLimits { hosts, bytes, browsers, requests_per_second } = account.limits;
@@ -84,7 +102,10 @@ impl RunningTenant {
             version: settings.version,
         });
         let peers = u32::try_from(hosts.saturating_add(browsers)).unwrap_or(u32::MAX);
-        Self {
+        let span = error_span!("tenant", id = %account.id);
+        let tenant = Arc::new(Self {
+            problems: Arc::default(),
+            watch_status: parking_lot::Mutex::default(),
             account: watch::Sender::new(account),
             settings,
             keypair,
@@ -93,7 +114,10 @@ impl RunningTenant {
             requests: RateLimit::new(now, requests_per_second, requests_per_second.saturating_mul(BURST_SECONDS)),
             connections: RateLimit::new(now, CONNECTIONS_PER_SECOND, peers.saturating_add(CONNECTIONS_PER_SECOND)),
             stop: stop.child_token(),
-        }
+        });
+        let problems = problems::follow(Arc::downgrade(&tenant), tenant.settings.clone());
+        tokio::spawn(tenant.stop.clone().run_until_cancelled_owned(problems).instrument(span));
+        tenant
     }
 
     /// Serves a host or an operator until its connection ends, or until its token is no longer valid.
@@ -113,14 +137,27 @@ impl RunningTenant {
     }
 
     /// Only peers that know the secret count for the limit of the tenant, because proxies log the address of the WebSocket.
-    async fn handshake(&self, NewPeer { upgrade, permit, address, secret, .. }: NewPeer) -> Option<Authenticated> {
+    async fn handshake(
+        &self,
+        NewPeer { upgrade, permit, address, secret, role, .. }: NewPeer,
+    ) -> Option<Authenticated> {
         let steps = async {
             let socket = TokioIo::new(upgrade.await.ok()?);
             let connection = authenticate(socket, &self.keypair, &secret).await;
             let tenant = self.account.borrow().id;
             let connection =
                 connection.inspect_err(|error| debug!(%tenant, %address, %error, "handshake failed")).ok()?;
-            self.connections.allows().await.then_some(connection)
+            let refusal = match (role, connection.role()) {
+                (UplinkRole::Publisher, UplinkRole::Viewer) => {
+                    "this token is for hosts; `scope open` needs one from `scope tenant token NAME --viewer`"
+                }
+                (UplinkRole::Viewer, UplinkRole::Publisher) => {
+                    "this token is for `scope open`; a host needs one from `scope tenant token NAME`"
+                }
+                _ => return self.connections.allows().await.then_some(connection),
+            };
+            connection.refuse(refusal).await;
+            None
         };
         permit.hold(steps).await?
     }
@@ -151,14 +188,50 @@ impl RunningTenant {
             let account = self.account.borrow().clone();
             let TenantMap { app, streams, guard } =
                 self.peer.open_map(account.name.clone(), self.settings.access.clone()).await?;
-            let config =
-                TenantSiteConfig { key: account.token_key(), hosts: streams, browsers_max: account.limits.browsers };
+            let config = TenantSiteConfig {
+                key: account.token_key(),
+                hosts: streams,
+                browsers_max: account.limits.browsers,
+                problems: self.problem_log(),
+            };
             let site = Arc::new(TenantSite::start(app, config, &self.stop));
             *open = Some(OpenSite { site, name: account.name.clone(), used_at: Instant::now(), _decoded_facts: guard });
         }
         let open = open.as_mut()?;
         open.used_at = Instant::now();
         Some(open.site.clone())
+    }
+
+    /// The cluster of the site. Without a site, the facts are decoded only for this call.
+    pub(crate) async fn cluster(&self) -> Option<Cluster> {
+        // The lock stays, because the peer has only one map at a time.
+        match &*self.site.lock().await {
+            Some(open) => Some(open.site.cluster()),
+            None => self.peer.cluster().await,
+        }
+    }
+
+    pub(crate) fn summary(&self) -> TenantSummary {
+        self.peer.summary()
+    }
+
+    pub(crate) fn account(&self) -> Arc<Tenant> {
+        self.account.borrow().clone()
+    }
+
+    pub(crate) fn problem_log(&self) -> Arc<ProblemLog> {
+        self.problems.clone()
+    }
+
+    pub(crate) fn set_watch_status(&self, status: WatchStatus) {
+        *self.watch_status.lock() = status;
+    }
+
+    pub(crate) fn reading(&self) -> TenantReading {
+        let (summary, WatchStatus { open_problems, failing_targets, .. }) = (self.summary(), *self.watch_status.lock());
+        let browsers = self.site.try_lock().map_or(0, |open| open.as_ref().map_or(0, |open| open.site.viewers()));
+        let usage = Usage { hosts: summary.live_hosts(), bytes: summary.fact_bytes, browsers, problems: open_problems };
+        TenantReading { account: self.account(), usage, failing_targets }
     }
 
     pub(crate) fn limits(&self) -> TenantLimits {
@@ -172,7 +245,7 @@ impl RunningTenant {
             && let Some(OpenSite { site, name, used_at, .. }) = &mut *open
         {
             site.revoke(&account.revoked_tokens);
-            if site.has_viewers() || Arc::strong_count(site) > 1 {
+            if site.viewers() > 0 || Arc::strong_count(site) > 1 {
                 *used_at = Instant::now();
             }
             if *name != account.name || used_at.elapsed() > SITE_KEPT_FOR {
@@ -185,9 +258,15 @@ impl RunningTenant {
         }
     }
 
-    /// Whether the tenant has neither hosts nor a site.
+    /// Whether the tenant has neither hosts, nor a site, nor work for its problems.
     pub(crate) fn is_unused(&self) -> bool {
-        self.peer.is_empty() && self.site.try_lock().is_ok_and(|open| open.is_none())
+        self.watch_status.lock().is_done
+            && self.peer.is_empty()
+            && self.site.try_lock().is_ok_and(|open| open.is_none())
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
+        self.peer.has_failed()
     }
 
     /// Closes all connections of hosts and browsers.

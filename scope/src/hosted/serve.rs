@@ -45,6 +45,12 @@ async fn run(args: ServeArgs) -> Result<()> {
     };
     let listener = listen(args.http_addr).await?;
     let address = listener.local_addr().context("cannot read the address of the HTTP listener")?;
+    let monitoring = match args.metrics_addr {
+        Some(wanted) => Some(
+            TcpListener::bind(wanted).await.with_context(|| format!("cannot listen on {wanted} (--metrics-addr)"))?,
+        ),
+        None => None,
+    };
     let accounts = Accounts::open(&database).await?;
     let stored = accounts.url().await?;
     // The processes of a service share one address, so only the first one may guess it.
@@ -56,6 +62,12 @@ async fn run(args: ServeArgs) -> Result<()> {
         url.is_tls() || tls.is_none(),
         "the service has a certificate, so its address must begin with https: see --url"
     );
+    let provider = args.provider.provider();
+    let is_local = matches!(url.host(), "localhost" | "127.0.0.1" | "::1");
+    ensure!(
+        provider.is_none() || url.is_tls() || is_local,
+        "single sign-on needs an address that begins with https: see --url"
+    );
     accounts.set_url(&url).await?;
     report_surprises(&url, stored.as_ref(), address, tls.is_some());
     let stop = CancellationToken::new();
@@ -63,7 +75,16 @@ async fn run(args: ServeArgs) -> Result<()> {
     tokio::spawn(memory::return_freed());
     let process = process_port.as_ref().map(|port| tracing::field::display(port.address));
     let (trusted_proxies, version) = (args.trusted_proxy, env!("CARGO_PKG_VERSION"));
-    let config = hosting::Config { listener, url: url.clone(), tls, trusted_proxies, process_port, version };
+    let config = hosting::Config {
+        listener,
+        url: url.clone(),
+        tls,
+        trusted_proxies,
+        process_port,
+        provider,
+        monitoring,
+        version,
+    };
     hosting::run(config, accounts, stop, || {
         info!(%address, process, "serving");
         if let Err(error) = print_line(format_args!("The service is at {url}")) {

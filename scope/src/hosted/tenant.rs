@@ -1,6 +1,7 @@
 //! `scope tenant`: manages the tenants of the hosted service in its database. The service need not run.
 
 mod lines;
+mod team;
 mod waiting;
 
 use std::fmt::Display;
@@ -45,6 +46,8 @@ async fn run(accounts: &Accounts, command: &TenantCommand) -> Result<()> {
         TenantCommand::List { name: Some(name) } | TenantCommand::Show { name } => show(accounts, name).await,
         TenantCommand::Token(args) => token(accounts, args).await,
         TenantCommand::Invite(args) => invite(accounts, args).await,
+        TenantCommand::Member(command) => team::member(accounts, command).await,
+        TenantCommand::Notify(command) => team::notify(accounts, command).await,
         TenantCommand::Revoke { name, credential } => revoke(accounts, name, credential).await,
         TenantCommand::Limit { name, limits } => limit(accounts, name, limits).await,
         TenantCommand::Rename { old, new } => rename(accounts, old, new).await,
@@ -69,7 +72,7 @@ async fn list(accounts: &Accounts) -> Result<()> {
         explain("The service has no tenants. `scope tenant add NAME` adds one.");
         return Ok(());
     }
-    lines::tenants(&tenants).iter().try_for_each(print_line)
+    lines::tenants(&tenants, &when_available(|| accounts.usage()).await?).iter().try_for_each(print_line)
 }
 
 async fn show(accounts: &Accounts, name: &str) -> Result<()> {
@@ -78,15 +81,19 @@ async fn show(accounts: &Accounts, name: &str) -> Result<()> {
     lines::tenant(&report, map, Timestamp::now()).iter().try_for_each(print_line)
 }
 
-async fn token(accounts: &Accounts, TokenArgs { name, new, url }: &TokenArgs) -> Result<()> {
+async fn token(accounts: &Accounts, TokenArgs { name, new, viewer, url }: &TokenArgs) -> Result<()> {
+    let role = if *viewer { node::service::UplinkRole::Viewer } else { node::service::UplinkRole::Publisher };
     let url = service_url(accounts, url.as_ref()).await?;
     let token = match new {
-        true => when_available(|| accounts.new_token(name)).await?,
-        false => when_available(|| accounts.token(name)).await?,
+        true => when_available(|| accounts.new_token(name, role)).await?,
+        false => when_available(|| accounts.token(name, role)).await?,
     };
     let id = token.id;
     explain(format_args!("Service token {id} for {url}. `scope tenant revoke {name} {id}` ends it."));
-    explain("Keep it secret. On each host, run `sudo scope launch --service-token-file FILE`.");
+    explain(match viewer {
+        true => "Keep it secret, and do not give it to hosts. Run `scope open --service-token-file FILE`.",
+        false => "Keep it secret. On each host, run `sudo scope launch --service-token-file FILE`.",
+    });
     print_line(token.for_service(url).reveal())
 }
 
@@ -134,6 +141,10 @@ async fn remove(accounts: &Accounts, name: &str, is_confirmed: bool) -> Result<(
 
 async fn export(accounts: &Accounts, name: &str) -> Result<()> {
     let report = when_available(|| accounts.report(name)).await?;
+    let id = when_available(|| accounts.tenant(name)).await?.id;
+    let mut report = serde_json::to_value(report)?;
+    report["problems"] =
+        serde_json::from_str(when_available(|| accounts.problems(id)).await?.as_deref().unwrap_or("null"))?;
     serde_json::to_string_pretty(&report)?.lines().try_for_each(print_line)
 }
 

@@ -58,6 +58,7 @@ async fn run(args: OpenArgs) -> Result<()> {
             view_without_login: false,
             certificate: None,
             proxy_login: None,
+            single_sign_on: None,
             operator: operator.clone(),
             secret_files: Vec::new(),
         },

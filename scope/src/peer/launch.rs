@@ -134,6 +134,7 @@ fn access(launch: &LaunchArgs, hostname: &str, strangers: &Strangers) -> node::A
     let mut names = host_names::likely(hostname, &launch.peers, &launch.mesh.dns_name().to_string(), &resolv_conf);
     names.extend(host_names::likely(&node::own_hostname(), &[], "localhost", &resolv_conf));
     names.extend_from_slice(&launch.access.allow_host);
+    names.extend(launch.control.sign_on.page().and_then(|page| page.url().host_str()).map(str::to_owned));
     node::Access {
         host_names: names,
         trusted_proxies: launch.access.trusted_proxy.clone(),

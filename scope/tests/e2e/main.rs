@@ -58,6 +58,7 @@ mod service;
 mod service_failover;
 mod service_problems;
 mod shop;
+mod single_sign_on;
 mod slow_dns;
 mod stock_debian;
 mod strangers;

@@ -1,4 +1,4 @@
-//! Three peers notify one webhook.
+//! Peers and the hosted service notify one webhook.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
@@ -12,6 +12,7 @@ use testkit::hosts::lab::OUTSIDE;
 use testkit::lab;
 use testkit::peers::mesh::{MEET_BOUND, Mesh};
 use testkit::peers::peer::{self, Peer, STATE_DIR};
+use testkit::peers::service_machines::{METRICS_PORT, ServiceMachines};
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::wait::{ensure, wait_for};
 
@@ -60,6 +61,72 @@ fn an_outage_causes_one_notification_and_one_recovery_although_the_sender_is_kil
     let listed = String::from_utf8(peer::run(&host, "problems", &["--since", "1d"]).stdout).expect("a text");
     assert!(listed.contains("gamma/db is paused, ended ") && listed.contains("- gamma/db is paused\n"), "{listed}");
     assert!(messages.try_iter().all(|message| message["problem"]["subject"] != "gamma/db"));
+}
+
+#[test]
+fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
+    let lab = lab!();
+    let (mut cluster, messages) = (ServiceMachines::start(&lab), webhook());
+    let (acme, host) = (cluster.customers[0].tenant.clone(), lab.host("gamma"));
+    let docker = Dockerd::start(&host);
+    docker.run("db", &[], &["sleep", "100000"]);
+    let _peer = cluster.service.launch(&host, &acme.token, &["--no-ebpf"]);
+    acme.wait_hosts(&["acme", "gamma"]);
+    let owner = wait_for("the owner", MEET_BOUND, || cluster.owner(&acme.api));
+    for name in ["acme", "globex"] {
+        cluster.service.tenant(&["notify", "add", name, &format!("http://{OUTSIDE}:8080/{SECRET}"), "--warnings"]);
+    }
+    // The machine can have problems of its own, such as a full disk.
+    let next = || loop {
+        let message = messages.recv_timeout(MESSAGE_BOUND).expect("a message");
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let (problem, link) = (&message["problem"], text(&message["link"]));
+        if problem["kind"] == "paused" || problem["kind"] == "host-lost" {
+            let tenant = link.split('/').nth_back(1).unwrap_or_default();
+            break format!(
+                "{tenant}: {} {} {}",
+                text(&message["status"]),
+                text(&problem["severity"]),
+                text(&problem["summary"])
+            );
+        }
+    };
+    docker.docker(&["pause", "db"]);
+    let beginning = next();
+    assert!(beginning.starts_with("acme: firing") && beginning.ends_with("gamma/db is paused"), "{beginning}");
+    let metrics = format!("http://localhost:{METRICS_PORT}/metrics");
+    // The numbers of a round are set after its state is stored.
+    wait_for("the problem in the metrics", MEET_BOUND, || {
+        let text = cluster.machines[owner].run("curl", &["-sf", &metrics.replace("metrics", "readyz"), &metrics]);
+        let has = |line: &str| text.lines().any(|it| it == line);
+        ensure(
+            has(r#"scope_service_tenant_hosts{tenant="acme"} 2"#)
+                && !has(r#"scope_service_tenant_problems{tenant="acme"} 0"#),
+            || text,
+        )
+    });
+    wait_for("the usage", MEET_BOUND, || {
+        let list = cluster.service.tenant(&["list"]);
+        ensure(list.lines().any(|line| line.starts_with("acme") && line.contains("2 of 500")), || list)
+    });
+
+    // The only host of globex dies together with the processes of both tenants.
+    let other_owner = wait_for("the other owner", MEET_BOUND, || cluster.owner(&cluster.customers[1].tenant.api));
+    [owner, other_owner].into_iter().for_each(|it| cluster.processes[it].process().signal(Signal::KILL));
+    cluster.customers[1].peer.process().signal(Signal::KILL);
+    docker.docker(&["unpause", "db"]);
+    let mut later = [next(), next()];
+    later.sort();
+    assert_eq!(
+        later,
+        [beginning.replace("firing", "resolved"), "globex: firing critical globex does not respond".to_owned()]
+    );
+    for (customer, is_listed) in [(0, true), (2, false)] {
+        let problems = wait_for("the ended problems", MEET_BOUND, || {
+            cluster.customers[customer].tenant.api.json("/api/problems?since=1d")
+        });
+        assert_eq!(problems.to_string().contains("gamma/db is paused"), is_listed, "{problems}");
+    }
 }
 
 /// The mode of the target in the status of a peer.

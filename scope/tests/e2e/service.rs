@@ -70,7 +70,7 @@ impl World {
     /// Starts `scope open` on the laptop, and waits until it knows both containers.
     #[track_caller]
     fn open(&self) -> Peer {
-        write_private(&self.laptop, "/run/service.token", &self.tenant.token);
+        write_private(&self.laptop, "/run/service.token", &self.service.tenant(&["token", "acme", "--viewer"]));
         let flags = ["--no-browser", "--service-token-file", "/run/service.token"];
         let mut open = control(self.laptop.namespaces(), &["open"], &flags);
         open.args(self.service.trust(&self.laptop));

@@ -324,6 +324,9 @@ fn commands_reach_a_host_through_scope_open_with_and_without_their_own_key() {
 
     let mut open = without_proxy("open", operator_dir);
     open.args(["--no-browser", "--key", &key_file]).env("SCOPE_SERVICE_TOKEN", &token);
+    drop(Foreground::start(&mut open, "this token is for hosts"));
+    let viewer_token = run(scope("tenant", service_dir).args(["token", "shop", "--viewer"])).stdout;
+    open.env("SCOPE_SERVICE_TOKEN", String::from_utf8(viewer_token).expect("a token"));
     let (_open, greeting) = Foreground::start(&mut open, "#login=");
     assert!(greeting.contains("Connected to the service"), "{greeting}");
     wait_for("the host on the map", || {

@@ -140,8 +140,8 @@ fn the_export_has_no_secrets() {
         keys.sort();
         keys.join(" ")
     };
-    assert_eq!(keys(&export), "created id invitations limits name tokens");
-    assert_eq!(keys(&export["tokens"][0]), "created id revoked");
+    assert_eq!(keys(&export), "created id invitations limits members name problems targets tokens");
+    assert_eq!(keys(&export["tokens"][0]), "created id is_viewer revoked");
     assert_eq!(keys(&export["invitations"][0]), "created expires id note revoked");
 }
 

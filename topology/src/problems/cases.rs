@@ -156,9 +156,11 @@ impl<'a> Cases<'a> {
             format!("and {} do not respond", others.join(", "))
         };
         let is_alone = self.cluster.hosts().filter(|(_, host)| host.life.is_live()).count() == 1;
+        // Only a hosted service can lose all hosts. Then nobody is left to report a symptom.
+        let are_all_gone = self.cluster.hosts().all(|(_, host)| matches!(host.life, HostLiveness::Gone { .. }));
         self.lost.extend(lost.hosts.iter().map(|host| (&host.graph.peer, subject.to_owned())));
         let case = self.add(subject, rules::rule(HOST_LOST, Weight::Lost, false, predicate), lost.since);
-        case.note_harm(lost.have_served(), lost.since);
+        case.note_harm(are_all_gone || lost.have_served(), lost.since);
         case.parties.extend(lost.hosts.iter().map(|host| Party::of_host(&host.graph)));
         case.note(format!("the mesh has lost contact with {}", listed(&names)));
         if is_alone {

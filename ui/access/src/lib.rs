@@ -10,17 +10,21 @@
 //!
 //! A token that a host has seen must be useless to this host elsewhere. So a bearer token above `view` is valid on one host only. Other
 //! hosts get a **proof**: a token for a single request, with a hash of the request and a nonce of the target host ([`SignedRequest`]).
-//! The operator key signs proofs itself, or lets another key sign them ([`Delegation`]).
+//! The operator key signs proofs itself, or lets another key sign them ([`Delegation`]). After single sign-on, an [`IdToken`] names that key.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 mod claims;
 mod delegation;
+mod id_token;
+mod member;
 mod role;
 mod token;
 
 pub use claims::{AccessTokenId, SignedRequest, TOKEN_DURATION_MAX, TokenClaims, is_host_called};
-pub use delegation::Delegation;
+pub use delegation::{DelegatedKey, Delegation};
+pub use id_token::{ID_TOKEN_START, IdToken, IdTokenVerifier, ProviderSettings};
+pub use member::{InvalidMember, Member};
 pub use role::{Role, UnknownRole};
-pub use token::{Issuer, MAX_TOKEN_BYTES, TokenError, TokenForm, TokenKey, TokenVerifier, VerifiedToken};
+pub use token::{Authority, Issuer, MAX_TOKEN_BYTES, TokenError, TokenForm, TokenKey, TokenVerifier, VerifiedToken};

@@ -1,5 +1,7 @@
 //! Signs and verifies tokens.
 
+use std::sync::Arc;
+
 use jiff::Timestamp;
 use pasetors::keys::{AsymmetricPublicKey, AsymmetricSecretKey, SymmetricKey};
 use pasetors::token::{Public, UntrustedToken};
@@ -8,9 +10,10 @@ use sha2::{Digest as _, Sha256};
 
 use crate::delegation::{SEPARATOR, read_proof, read_session};
 use crate::{Delegation, Role, SignedRequest, TokenClaims};
+use crate::{ID_TOKEN_START, IdTokenVerifier, Member};
 
 /// Maximum length of a token in bytes. Longer ones are refused without decoding them.
-pub const MAX_TOKEN_BYTES: usize = 4096;
+pub const MAX_TOKEN_BYTES: usize = 8000;
 
 /// Which key has signed a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,10 +53,21 @@ pub struct TokenKey {
 pub struct VerifiedToken {
     /// The content of the token.
     pub claims: TokenClaims,
-    /// Whether the operator key has signed the token. Otherwise, the key of this host has signed it.
-    pub by_operator: bool,
+    /// Who has signed it.
+    pub authority: Authority,
     /// How the caller has shown the claims.
     pub form: TokenForm,
+}
+
+/// The signer of a valid token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Authority {
+    /// The key of this host. No other host accepts the token.
+    Host,
+    /// The operator key.
+    Operator,
+    /// The identity provider.
+    Provider,
 }
 
 /// The kinds of valid tokens.
@@ -100,6 +114,27 @@ pub enum TokenError {
     /// The token is bound to another request.
     #[error("this token is valid for another request only; sign each request")]
     OtherRequest,
+    /// The ID token has expired.
+    #[error("your sign-in has expired; sign in again")]
+    SignInEnded,
+    /// The ID token has another issuer or audience, or this host has no provider.
+    #[error(
+        "this host does not accept this sign-in; start it with the same --oidc-issuer and --oidc-client-id as the host of the page"
+    )]
+    OtherProvider,
+    /// This host has never reached the provider.
+    #[error(
+        "this host cannot reach the identity provider, so it cannot check a sign-in; see its log, or use `sudo scope login`"
+    )]
+    NoProviderKeys,
+    /// The ID token is valid, but nothing in it gives this person a role.
+    #[error(
+        "the account {0} has no role on this host; --oidc-role must name a group or the verified e-mail address in the ID token"
+    )]
+    NoRole(String),
+    /// The ID token is too long.
+    #[error("the ID token is too long; let the identity provider list only the groups that scope needs")]
+    TooManyGroups,
     /// This host uses a service, and has no operator key.
     #[error(
         "the target host was started without --operator, so nobody can control it through the service; restart it with \
@@ -170,6 +205,8 @@ pub struct TokenVerifier {
     sealing_key: Option<SymmetricKey<V4>>,
     /// The peer ID and the names of this host.
     own_names: Vec<String>,
+    provider: Option<Arc<IdTokenVerifier>>,
+    roles: Vec<(Role, Member)>,
 }
 
 impl TokenVerifier {
@@ -189,6 +226,8 @@ impl TokenVerifier {
             host: Some(named_key(&host.issuer, &host.public)?),
             sealing_key: Some(host.sealing_key()),
             own_names,
+            provider: None,
+            roles: Vec::new(),
         })
     }
 
@@ -200,7 +239,20 @@ impl TokenVerifier {
     /// [`TokenError::Invalid`] if `operator` is not a public key.
     pub fn behind_service(mesh: [u8; 16], operator: Option<[u8; 32]>, peer: String) -> Result<Self, TokenError> {
         let operator = operator.map(|public| named_key(&Issuer::Operator { mesh }, &public)).transpose()?;
-        Ok(Self { operators: Vec::from_iter(operator), host: None, sealing_key: None, own_names: vec![peer] })
+        Ok(Self {
+            operators: Vec::from_iter(operator),
+            host: None,
+            sealing_key: None,
+            own_names: vec![peer],
+            provider: None,
+            roles: Vec::new(),
+        })
+    }
+
+    /// Also accepts the ID tokens of a provider. A person gets the highest role of all members that include them.
+    #[must_use]
+    pub fn with_provider(self, provider: Arc<IdTokenVerifier>, roles: Vec<(Role, Member)>) -> Self {
+        Self { provider: Some(provider), roles, ..self }
     }
 
     /// Whether this host accepts an operator key.
@@ -250,7 +302,11 @@ impl TokenVerifier {
         }
         let (signed, evidence) =
             token.split_once(SEPARATOR).map_or((token, None), |(signed, rest)| (signed, Some(rest)));
-        let mut verified = self.verify_signature(signed)?;
+        let mut verified = if signed.starts_with(ID_TOKEN_START) {
+            self.verify_id_token(signed, now)?
+        } else {
+            self.verify_signature(signed)?
+        };
         let claims = &mut verified.claims;
         match (&claims.delegate, evidence, &self.sealing_key) {
             (None, None, _) => {}
@@ -276,6 +332,19 @@ impl TokenVerifier {
         Ok(verified)
     }
 
+    fn verify_id_token(&self, token: &str, now: Timestamp) -> Result<VerifiedToken, TokenError> {
+        let provider = self.provider.as_ref().ok_or(TokenError::OtherProvider)?;
+        let token = provider.verify(token)?;
+        if token.expires <= now {
+            return Err(TokenError::SignInEnded);
+        }
+        let role = self.roles.iter().filter(|(_, member)| member.includes(&token)).map(|(role, _)| *role).max();
+        let claims =
+            TokenClaims::new(token.id, role.ok_or_else(|| TokenError::NoRole(token.person.clone()))?, token.expires);
+        let claims = TokenClaims { person: Some(token.person), delegate: Some(token.nonce), ..claims };
+        Ok(VerifiedToken { claims, authority: Authority::Provider, form: TokenForm::Direct })
+    }
+
     fn verify_signature(&self, token: &str) -> Result<VerifiedToken, TokenError> {
         let token = UntrustedToken::<Public, V4>::try_from(token).map_err(|_| TokenError::Invalid)?;
         let issuer = str::from_utf8(token.untrusted_footer()).map_err(|_| TokenError::Invalid)?;
@@ -297,7 +366,8 @@ impl TokenVerifier {
         if is_behind_service && (login.request.is_none() || login.hosts.is_empty()) {
             return Err(TokenError::NotSigned);
         }
-        Ok(VerifiedToken { claims: login, by_operator: by_operator.is_some(), form: TokenForm::Direct })
+        let authority = if by_operator.is_some() { Authority::Operator } else { Authority::Host };
+        Ok(VerifiedToken { claims: login, authority, form: TokenForm::Direct })
     }
 }
 
@@ -309,7 +379,8 @@ fn is_only_for(claims: &TokenClaims, names: &[impl AsRef<str>]) -> bool {
 impl VerifiedToken {
     /// For a token that names several hosts: reduces its role to `view` if one of them could use it on the others.
     pub fn reduce_if_bearer(&mut self) {
-        let is_bearer = self.by_operator && self.form == TokenForm::Direct && self.claims.request.is_none();
+        let is_bearer =
+            self.authority == Authority::Operator && self.form == TokenForm::Direct && self.claims.request.is_none();
         if is_bearer && self.claims.role > Role::View {
             (self.claims.role, self.form) = (Role::View, TokenForm::Reduced);
         }
@@ -333,7 +404,7 @@ impl VerifiedToken {
     #[must_use]
     pub fn speaks_for_all_hosts(&self) -> bool {
         let is_proof_of_key = self.form == TokenForm::Direct && self.claims.request.is_some();
-        self.by_operator && (is_proof_of_key || self.claims.hosts.is_empty())
+        self.authority == Authority::Operator && (is_proof_of_key || self.claims.hosts.is_empty())
     }
 }
 
@@ -368,7 +439,7 @@ mod tests {
     fn a_host_accepts_its_own_tokens_and_those_of_the_operator() {
         let here = verifier("db1");
         let of = |key: &TokenKey, login: &TokenClaims| {
-            here.verify(&key.sign(login), at(0)).map(|verified| verified.by_operator)
+            here.verify(&key.sign(login), at(0)).map(|verified| verified.authority == Authority::Operator)
         };
         assert_eq!(of(&host("db1"), &login(Role::Exec)), Ok(false));
         assert_eq!(of(&operator(MESH), &login(Role::Exec)), Ok(true));
@@ -443,7 +514,7 @@ mod tests {
         let request = SignedRequest::new("n1", "POST", "/api/hosts/a/x?y");
         let verified = VerifiedToken {
             claims: TokenClaims { request: Some(request), ..login(Role::Exec) },
-            by_operator: true,
+            authority: Authority::Operator,
             form: TokenForm::Direct,
         };
         assert_eq!(verified.nonce_for("POST", "/api/hosts/a/x?y"), Ok(Some("n1")));

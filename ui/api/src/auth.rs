@@ -33,6 +33,32 @@ pub struct LoginStatus {
     /// Whether this is a hosted service, which has no controls.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hosted: bool,
+    /// The owner of the token, if it names one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub person: Option<String>,
+    /// The origin of the page on which people can use single sign-on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sign_in_origin: Option<String>,
+}
+
+/// The start of a single sign-on.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct SignInStart {
+    /// The page of the identity provider.
+    pub url: String,
+    /// A secret. The browser keeps it until it returns from the provider.
+    pub key: String,
+}
+
+/// The end of a single sign-on.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct SignInCode {
+    /// The authorization code of the provider.
+    pub code: String,
+    /// The parameter `state` of the provider.
+    pub state: String,
+    /// The key from the start.
+    pub key: String,
 }
 
 /// The code of a login link.

@@ -53,6 +53,8 @@ pub enum ErrorCode {
     ForeignOrigin,
     /// The host does not accept the operator key that has signed the request.
     OperatorRefused,
+    /// The host or the tenant does not accept this person, or this identity provider.
+    SignInRefused,
     /// This client or this kind of server cannot use the route.
     NotAvailableHere,
     /// The route does not exist.
@@ -106,6 +108,7 @@ impl ErrorCode {
             | Self::NotEncrypted
             | Self::ForeignOrigin
             | Self::OperatorRefused
+            | Self::SignInRefused
             | Self::NotAvailableHere => StatusCode::FORBIDDEN,
             Self::NoRoute | Self::NotFound => StatusCode::NOT_FOUND,
             Self::MethodNotAllowed => StatusCode::METHOD_NOT_ALLOWED,

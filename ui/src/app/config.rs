@@ -32,6 +32,8 @@ pub struct Controls {
     pub view_without_login: bool,
     /// How people log in at a reverse proxy. `None`: they cannot.
     pub proxy_login: Option<ProxyLogin>,
+    /// How people sign in at an identity provider. `verifier` must accept its tokens.
+    pub single_sign_on: Option<crate::SingleSignOn>,
     /// The operator key, if this peer belongs to one person. The peer then signs each request of this person to another host. The
     /// peer of `scope open` does this. Peers that several people use must not have the key.
     pub operator: Option<TokenKey>,
@@ -60,6 +62,7 @@ impl Controls {
             limit: Role::View,
             view_without_login: true,
             proxy_login: None,
+            single_sign_on: None,
             operator: None,
             revoked: RevokedTokens::default(),
             known: KnownTokens::default(),

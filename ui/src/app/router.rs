@@ -41,6 +41,7 @@ const BODY_BYTES_MAX: usize = 16 * 1024;
 /// The router of a peer.
 pub(crate) fn router(features: &Features) -> Router {
     let routes = with_limits(routes(features).into())
+        .layer(from_fn_with_state(features.auth.clone(), auth::single_sign_on::fetch_keys))
         .layer(from_fn_with_state(features.auth.clone(), record_refusals))
         .layer(from_fn_with_state(features.server.clone(), check_host))
         .layer(map_response(add_security_headers));

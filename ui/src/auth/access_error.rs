@@ -71,11 +71,15 @@ impl From<AccessError> for ApiError {
             AccessError::BadToken(TokenError::NoOperator | TokenError::OtherOperator | TokenError::NotSigned) => {
                 ErrorCode::OperatorRefused
             }
+            AccessError::BadToken(TokenError::OtherProvider | TokenError::NoRole(_) | TokenError::TooManyGroups) => {
+                ErrorCode::SignInRefused
+            }
+            AccessError::BadToken(TokenError::NoProviderKeys) => ErrorCode::Unavailable,
             AccessError::RateLimited { .. } => ErrorCode::RateLimited,
             AccessError::NeedsToken { .. } | AccessError::NeedsRole { .. } | AccessError::Stranger(_) => {
                 ErrorCode::TokenRequired
             }
-            AccessError::BadToken(TokenError::Expired(_)) => ErrorCode::TokenExpired,
+            AccessError::BadToken(TokenError::Expired(_) | TokenError::SignInEnded) => ErrorCode::TokenExpired,
             AccessError::BadToken(_) | AccessError::Replayed | AccessError::UnknownCode | AccessError::TooLong => {
                 ErrorCode::TokenInvalid
             }

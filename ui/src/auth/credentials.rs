@@ -38,7 +38,9 @@ pub(crate) fn token(headers: &HeaderMap) -> Result<Option<String>, ApiError> {
 /// The token in the value of the header `Authorization`. Upper and lower case do not matter in `Bearer` (RFC 9110, section 11.1).
 fn bearer(value: &HeaderValue) -> Option<String> {
     let (scheme, token) = value.to_str().ok()?.split_once(' ')?;
-    let is_ours = scheme.eq_ignore_ascii_case("bearer") && token.trim().starts_with(TOKEN_START);
+    // An ID token alone can be meant for a proxy. Ours are followed by a proof or a session.
+    let has_evidence = token.split_once('~').is_some_and(|(_, evidence)| evidence.starts_with("v4."));
+    let is_ours = scheme.eq_ignore_ascii_case("bearer") && (token.trim().starts_with(TOKEN_START) || has_evidence);
     is_ours.then(|| token.trim().to_owned())
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{Delegation, Role, TOKEN_DURATION_MAX, TokenClaims};
+use access::{Authority, Delegation, Role, TOKEN_DURATION_MAX, TokenClaims};
 use api::ErrorCode;
 use api::auth::{LoginLink, LoginStatus, NewLogin, NewToken, OneTimeCode, PERSON_CHARS_MAX, Revocation};
 use axum::Json;
@@ -13,6 +13,7 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use jiff::Timestamp;
 
+use crate::SingleSignOn;
 use crate::auth::audit::{AuditedAction, REVOKE_ACTION};
 use crate::auth::revoked::{RevokedToken, RevokedTokens, read_statement};
 use crate::auth::{self, AccessError, Auth, Caller, Identity, credentials};
@@ -24,9 +25,9 @@ use crate::server::clock::{CLOCK_SKEW_MAX, token_time};
 const TOKEN_VALID: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// A JSON document in the body of a request.
-type Body<T> = Result<Json<T>, JsonRejection>;
+pub(super) type Body<T> = Result<Json<T>, JsonRejection>;
 
-fn read<T>(body: Body<T>) -> Result<T, RequestError> {
+pub(super) fn read<T>(body: Body<T>) -> Result<T, RequestError> {
     body.map(|Json(document)| document).map_err(|rejection| RequestError::BadBody(rejection.body_text()))
 }
 
@@ -35,11 +36,11 @@ fn read<T>(body: Body<T>) -> Result<T, RequestError> {
 pub(crate) async fn status(State(auth): State<Arc<Auth>>, request: Parts) -> Result<Json<LoginStatus>, ApiError> {
     let caller = Caller::of(&auth, &request)?;
     caller.spend_token(&auth, &request)?;
-    let (claims, by_operator) = match &caller.identity {
-        Identity::Token(verified) => (Some(&verified.claims), verified.by_operator),
+    let (claims, is_of_mesh) = match &caller.identity {
+        Identity::Token(verified) => (Some(&verified.claims), verified.authority != Authority::Host),
         _ => (None, false),
     };
-    let is_valid_elsewhere = by_operator || auth.operator.is_some();
+    let is_valid_elsewhere = is_of_mesh || auth.operator.is_some();
     Ok(Json(LoginStatus {
         role: if is_valid_elsewhere { caller.granted } else { caller.role(&auth) },
         id: claims.map(|claims| claims.id),
@@ -47,6 +48,8 @@ pub(crate) async fn status(State(auth): State<Arc<Auth>>, request: Parts) -> Res
         is_encrypted: caller.source.is_private(&auth.server.proxies, &request.headers),
         https_port: auth.server.https.as_ref().map(|https| https.port),
         hosted: false,
+        person: caller.person.clone(),
+        sign_in_origin: auth.single_sign_on.as_ref().and_then(SingleSignOn::origin),
     }))
 }
 

@@ -13,7 +13,9 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use access::{AccessTokenId, Role, SignedRequest, TokenClaims, TokenError, TokenForm, TokenVerifier, VerifiedToken};
+use access::{
+    AccessTokenId, Authority, Role, SignedRequest, TokenClaims, TokenError, TokenForm, TokenVerifier, VerifiedToken,
+};
 use api::auth::REVOKE_ROUTE;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -216,11 +218,11 @@ fn is_revoked(entries: &Entries, token: &TokenClaims) -> bool {
 /// # Errors
 /// If the text is no statement that is valid here.
 pub(crate) fn read_statement(statement: &str, verifier: &TokenVerifier) -> Result<RevokedToken, TokenError> {
-    let VerifiedToken { claims, by_operator, form } = verifier.verify(statement, token_time())?;
+    let VerifiedToken { claims, authority, form } = verifier.verify(statement, token_time())?;
     let TokenClaims { id, expires, request, .. } = claims;
     let [one, all] =
         [STATEMENT, STATEMENT_FOR_ALL].map(|text| request == Some(SignedRequest::new(text, "POST", REVOKE_ROUTE)));
-    if !by_operator || form != TokenForm::Direct || !(one || all) {
+    if authority != Authority::Operator || form != TokenForm::Direct || !(one || all) {
         return Err(TokenError::Invalid);
     }
     if all && id.created().duration_since(token_time()) > FUTURE_MAX {

@@ -7,11 +7,14 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::{Auth, handlers};
+use crate::auth::single_sign_on;
 
 /// The routes of a peer.
 pub(crate) fn routes(auth: &Arc<Auth>) -> OpenApiRouter {
     OpenApiRouter::new()
         .routes(routes!(handlers::status, handlers::exchange))
+        .routes(routes!(single_sign_on::begin))
+        .routes(routes!(single_sign_on::finish))
         .routes(routes!(handlers::create))
         .routes(routes!(handlers::revoke))
         .with_state(auth.clone())
@@ -20,4 +23,12 @@ pub(crate) fn routes(auth: &Arc<Auth>) -> OpenApiRouter {
 /// The routes of the hosted service, which creates no tokens.
 pub(crate) fn hosted_routes(auth: &Arc<Auth>) -> OpenApiRouter {
     OpenApiRouter::new().route("/api/login", get(handlers::hosted_status)).with_state(auth.clone())
+}
+
+/// The routes with which people sign in at a tenant of the hosted service.
+pub(crate) fn hosted_sign_in_routes(auth: &Arc<Auth>) -> OpenApiRouter {
+    OpenApiRouter::new()
+        .routes(routes!(single_sign_on::begin))
+        .routes(routes!(single_sign_on::finish))
+        .with_state(auth.clone())
 }

@@ -17,7 +17,7 @@
 use std::io;
 use std::sync::Arc;
 
-use access::{AccessTokenId, Delegation, Role, SignedRequest, TokenClaims, TokenError, TokenForm, TokenKey};
+use access::{AccessTokenId, Authority, Delegation, Role, SignedRequest, TokenClaims, TokenError, TokenForm, TokenKey};
 use api::control::{MULTIPLEXED, Nonce};
 use api::past::REDACTED_HEADER;
 use axum::body::{Body, HttpBody as _};
@@ -237,7 +237,7 @@ fn check<'a>(api: &'a HostApi, host: &HostId, request: &Parts) -> Result<(Caller
     if let Some(token) = credentials::token(&request.headers)? {
         match api.auth.verifier.verify_for(&names, &token, token_time()) {
             // The other host checks that the proof fits the request, and was not used before.
-            Ok(proof) if proof.by_operator && proof.claims.request.is_some() => {
+            Ok(proof) if proof.authority == Authority::Operator && proof.claims.request.is_some() => {
                 auth::check_privacy(&api.auth, request)?;
                 return Ok((Caller::new(&api.auth, request, Identity::Nobody), Credential::Proof(token)));
             }
@@ -263,13 +263,15 @@ fn check<'a>(api: &'a HostApi, host: &HostId, request: &Parts) -> Result<(Caller
 fn credential<'a>(auth: &'a Auth, caller: &Caller, names: &[String]) -> Credential<'a> {
     match (&caller.identity, &auth.operator) {
         (Identity::Root, Some(key)) => Credential::Signed(Signer::Operator(key), Role::Host),
-        (Identity::Token(token), Some(key)) if !token.by_operator => {
+        (Identity::Token(token), Some(key)) if token.authority == Authority::Host => {
             Credential::Signed(Signer::Operator(key), token.claims.role)
         }
-        (Identity::Token(token), _) if token.by_operator && token.claims.is_for(names) => match &token.form {
-            TokenForm::Session(key) => Credential::Signed(Signer::Delegate(key.clone()), token.claims.role),
-            _ => Credential::Role(Role::View),
-        },
+        (Identity::Token(token), _) if token.authority != Authority::Host && token.claims.is_for(names) => {
+            match &token.form {
+                TokenForm::Session(key) => Credential::Signed(Signer::Delegate(key.clone()), token.claims.role),
+                _ => Credential::Role(Role::View),
+            }
+        }
         _ => Credential::Nothing,
     }
 }

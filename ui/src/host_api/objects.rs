@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use access::{Role, VerifiedToken};
+use access::{Authority, Role, VerifiedToken};
 use api::control::Action;
 use axum::Json;
 use axum::extract::State;
@@ -76,8 +76,11 @@ pub(super) async fn actions(
     let object = ObjectId::of(path)?;
     let kind = if object.kind == "Pod" { Some(DELETE) } else { object.scalable().map(|_| SCALE) };
     // Another peer forwards this request without a signature, so only the change itself can check it.
-    let is_of_host =
-        matches!(caller.identity, Identity::Token(VerifiedToken { by_operator: false, .. }) | Identity::ProxyUser(_));
+    let is_of_host = matches!(
+        caller.identity,
+        Identity::Token(VerifiedToken { authority: Authority::Host | Authority::Provider, .. })
+            | Identity::ProxyUser(_)
+    );
     let action = kind.map(|kind| match offer(&kind, &api.auth, &caller) {
         action if action.is_allowed && is_of_host => {
             Action { is_allowed: false, reason: NEEDS_OPERATOR.to_owned(), ..action }

@@ -19,9 +19,9 @@ pub(crate) enum InvitationError {
     Invalid,
     #[error("this invitation belongs to another tenant; open the link that you were given for this one")]
     OtherTenant,
-    #[error("this invitation expired at {0}; ask for a new one")]
+    #[error("this invitation or sign-in expired at {0}; ask for a new invitation, or sign in again")]
     Expired(Timestamp),
-    #[error("this invitation was revoked; ask for a new one")]
+    #[error("this invitation was revoked, or this member was removed; ask the people who run this service")]
     Revoked,
     #[error(
         "this service accepts only an invitation with the role view; operators control hosts with `scope open \
@@ -69,6 +69,11 @@ pub(super) fn verify(
         | TokenError::NotThisHost(_)
         | TokenError::OtherRequest
         | TokenError::FromFuture
+        | TokenError::SignInEnded
+        | TokenError::OtherProvider
+        | TokenError::NoProviderKeys
+        | TokenError::NoRole(_)
+        | TokenError::TooManyGroups
         | TokenError::NoOperator
         | TokenError::OtherOperator
         | TokenError::NotSigned => InvitationError::NotAnInvitation,

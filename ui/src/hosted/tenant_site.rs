@@ -29,6 +29,8 @@ pub struct TenantSiteConfig {
     pub hosts: Arc<dyn PeerStreams>,
     /// Maximum number of open live views. A browser tab has one.
     pub browsers_max: usize,
+    /// Has the ended problems. The site only reads it.
+    pub problems: Arc<crate::ProblemLog>,
 }
 
 /// The page and the API of one tenant. Dropping it closes its WebSockets.
@@ -42,7 +44,8 @@ impl TenantSite {
     /// Starts to serve `app`. The site also ends when `stop` is cancelled.
     #[must_use]
     pub fn start(mut app: App, config: TenantSiteConfig, stop: &CancellationToken) -> Self {
-        let TenantSiteConfig { key, hosts, browsers_max } = config;
+        let TenantSiteConfig { key, hosts, browsers_max, problems } = config;
+        app.stored_problems = Some(problems);
         app.controls = Controls {
             verifier: Arc::new(invitation::verifier(&key)),
             key,
@@ -67,10 +70,16 @@ impl TenantSite {
         super::respond(&self.routes, request).await
     }
 
-    /// Whether a live view is open.
+    /// The current cluster.
     #[must_use]
-    pub fn has_viewers(&self) -> bool {
-        self.features.server.sockets.taken() > 0
+    pub fn cluster(&self) -> topology::Cluster {
+        self.features.server.cluster.borrow().clone()
+    }
+
+    /// Number of open live views.
+    #[must_use]
+    pub fn viewers(&self) -> usize {
+        self.features.server.sockets.taken()
     }
 
     /// Closes the live views of revoked invitations. Each has its number and its end.

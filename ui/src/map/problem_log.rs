@@ -28,7 +28,7 @@ const ENDED_MAX: usize = 128;
 
 /// The problems that this peer has seen.
 #[derive(Default)]
-pub(crate) struct ProblemLog {
+pub struct ProblemLog {
     entries: Mutex<Entries>,
     file: StoredList,
 }
@@ -40,6 +40,12 @@ struct Entries {
     /// In the order of their ends.
     ended: Vec<Problem>,
     is_unsaved: bool,
+}
+
+impl std::fmt::Debug for ProblemLog {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ProblemLog").finish_non_exhaustive()
+    }
 }
 
 impl ProblemLog {
@@ -86,7 +92,7 @@ impl ProblemLog {
     }
 
     /// Takes all problems that exist at `now`. The others have ended.
-    pub(crate) fn observe(&self, current: &[Problem], now: Timestamp) {
+    pub fn observe(&self, current: &[Problem], now: Timestamp) {
         let Entries { open, ended, is_unsaved } = &mut *self.entries.lock();
         let mut before = std::mem::take(open);
         for problem in current {
@@ -111,6 +117,23 @@ impl ProblemLog {
             ended.push(Problem { until: Some(now.max(problem.since)), ..problem });
             *is_unsaved = true;
         }
+    }
+
+    pub(crate) fn open_problems(&self) -> Vec<Problem> {
+        self.entries.lock().open.values().cloned().collect()
+    }
+
+    /// All open and ended problems.
+    pub fn all(&self) -> Vec<Problem> {
+        let entries = self.entries.lock();
+        entries.open.values().chain(&entries.ended).cloned().collect()
+    }
+
+    /// Replaces all problems by a result of [`Self::all`].
+    pub fn restore(&self, problems: Vec<Problem>) {
+        let (open, ended): (Vec<_>, _) = problems.into_iter().partition(|problem| problem.until.is_none());
+        let open = open.into_iter().map(|problem| (problem.id.clone(), problem)).collect();
+        *self.entries.lock() = Entries { open, ended, is_unsaved: false };
     }
 
     /// The problems that have ended in a period. The last one comes first.

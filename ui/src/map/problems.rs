@@ -32,7 +32,12 @@ pub(crate) async fn problems(
             api.problems.observe(&problems, now);
         }
         let silences = api.auth.silences.mark(&cluster, &mut problems, now);
-        problems.extend(since.into_iter().flat_map(|since| api.problems.ended_between(since, now)));
+        // After a failover, the cluster lacks the hosts that have not returned.
+        let is_missing =
+            |it: &topology::problems::Problem| it.is_of_lost_hosts() && it.hosts().all(|id| cluster.host(id).is_none());
+        problems.extend(api.stored_problems.iter().flat_map(|log| log.open_problems()).filter(is_missing));
+        let log = api.stored_problems.as_ref().unwrap_or(&api.problems);
+        problems.extend(since.into_iter().flat_map(|since| log.ended_between(since, now)));
         problems.sort_by_key(|problem| problem.severity);
         SharedJson::new(&Problems { problems, silences })
     };

@@ -73,7 +73,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 95] = [
+const ROWS: [Row; 97] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -114,6 +114,8 @@ const ROWS: [Row; 95] = [
     get("/api/gauges/top"),
     get("/api/login"),
     row("POST", "/api/login", Kind::Code),
+    post("/api/sign-in"),
+    post("/api/sign-in/code"),
     post("/api/logins"),
     post("/api/notify/test"),
     row("POST", "/api/logins/revoked", Kind::AccessTokenId),

@@ -140,6 +140,7 @@ impl TestHost {
             limit,
             view_without_login,
             proxy_login: None,
+            single_sign_on: None,
             operator: has_operator_key.then_some(operator),
             revoked: revoked.clone(),
             known: KnownTokens::default(),

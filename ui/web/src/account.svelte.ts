@@ -1,5 +1,6 @@
 /** Who is logged in on this page. Exchanges login links for tokens. */
 import { pathUrl, poll, request, type Outcome } from "./net/api";
+import { beginSignIn, finishSignIn, takeSignInReturn } from "./net/sign-in";
 import {
   authorization,
   currentToken,
@@ -34,6 +35,8 @@ const SHUT_OUT: LoginStatus = {
   isSecure: false,
   httpsPort: 0,
   isHosted: false,
+  person: "",
+  signInOrigin: "",
 };
 
 export class Account {
@@ -49,6 +52,8 @@ export class Account {
   private unused = $state.raw<LoginLink | null>(null);
   /** Whether the last link had a view too. Its purpose is to show this view, so it must not replace a stronger token. */
   private isForView = false;
+  /** The response of the identity provider, until it is used. */
+  private signInReturn = takeSignInReturn();
 
   /** Whether the browser has a token. A login by a reverse proxy has no ID, so a role above `view` counts too. */
   readonly isLoggedIn = $derived(
@@ -68,7 +73,7 @@ export class Account {
   /** Removes a login link from the URL at once. {@link start} logs in with it later. */
   constructor() {
     this.unused = this.takeLink("");
-    this.isBusy = this.unused !== null;
+    this.isBusy = this.unused !== null || this.signInReturn !== null;
   }
 
   /**
@@ -94,6 +99,11 @@ export class Account {
     this.isForView = false;
     if (link) await this.use(link);
     else this.problem = strings.loginUnreadable;
+  }
+
+  /** Leads the browser to the identity provider. */
+  async signIn(): Promise<void> {
+    this.problem = await beginSignIn();
   }
 
   async logOut(): Promise<void> {
@@ -156,6 +166,13 @@ export class Account {
   private async check(): Promise<void> {
     await this.refresh();
     if (this.isBusy && this.unused) await this.use(this.unused);
+    const { signInReturn } = this;
+    this.signInReturn = null;
+    if (signInReturn) {
+      const result = await finishSignIn(signInReturn);
+      if ("token" in result) await this.use(result);
+      else this.problem = result.problem;
+    }
     this.isBusy = false;
   }
 
@@ -196,7 +213,7 @@ export class Account {
 
   /** Returns the token for a code. If there is none, the result is empty and {@link problem} says why. */
   private async exchange(code: string): Promise<string> {
-    const outcome = await request("POST", pathUrl(document.baseURI, "api/login"), { code });
+    const outcome = await request("POST", pathUrl(document.baseURI, "api/login"), { code }, {});
     const token = outcome.ok ? text(fields<"NewToken">(outcome.body)?.token) : "";
     if (token === "") this.problem = (outcome.ok ? "" : outcome.message) || strings.loginFailed;
     return token;

@@ -68,6 +68,11 @@ export const strings = {
   loginButton: "Log in",
   loginUnreadable: "This is not a login link.",
   loginInsecure: "The login link was not used, because this connection is not encrypted.",
+  signIn: "Sign in with single sign-on",
+  signInAt: "Single sign-on is at",
+  signInFailed: "The sign-in did not work. Try again.",
+  signInNoStorage: "Single sign-on needs the session storage of this browser.",
+  signInRefused: (reason: string): string => `The identity provider has not signed you in: ${reason}`,
   loginFailed: "The login link did not work. Use a new one.",
 
   /** What a parent is, by its topology. */

@@ -264,6 +264,20 @@ impl From<io::Error> for HandshakeError {
     }
 }
 
+impl Authenticated {
+    /// The role that the peer asks for.
+    #[must_use]
+    pub fn role(&self) -> UplinkRole {
+        self.hello.role
+    }
+
+    /// Tells the peer why it is not admitted, and closes the connection.
+    pub async fn refuse(mut self, reason: &str) {
+        // Fails only if the peer has left.
+        _ = send_verdict(&mut self.socket, &Err(Refusal::Text(reason.to_owned()))).await;
+    }
+}
+
 impl fmt::Debug for Authenticated {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Authenticated").field("peer", &self.peer).field("hello", &self.hello).finish_non_exhaustive()

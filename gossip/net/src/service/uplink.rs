@@ -25,7 +25,7 @@ use failure::Failure;
 pub use proxy::{Proxy, ProxyError};
 use retry::Retries;
 pub(super) use streams::UplinkStreams;
-pub use webhook::Webhook;
+pub use webhook::{Webhook, fetch};
 
 use super::handshake::{Hello, Run};
 use super::links::{Connection, Links};

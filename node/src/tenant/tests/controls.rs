@@ -36,6 +36,7 @@ impl RunningPeer {
             view_without_login: false,
             certificate: None,
             proxy_login: None,
+            single_sign_on: None,
             operator,
             secret_files: Vec::new(),
         };

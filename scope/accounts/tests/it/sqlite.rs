@@ -4,6 +4,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
 use accounts::{AccountsError, Database, Revoked, TenantLimits};
+use gossip_net::service::UplinkRole::Publisher;
 
 use crate::{follow, in_hours, open, wait_until};
 
@@ -28,7 +29,7 @@ async fn a_running_directory_notices_a_restore_that_as_many_changes_follow_as_it
     let (database, backup) = (Database::Sqlite(dir.path().join("service.db")), dir.path().join("backup"));
     let accounts = open(&database).await;
     accounts.add("acme", TenantLimits::default()).await.unwrap();
-    let token = accounts.token("acme").await.unwrap();
+    let token = accounts.token("acme", Publisher).await.unwrap();
     accounts.back_up(&backup).await.unwrap();
     assert!(
         matches!(accounts.back_up(&backup).await, Err(AccountsError::File { .. })),
@@ -40,7 +41,7 @@ async fn a_running_directory_notices_a_restore_that_as_many_changes_follow_as_it
     let directory = follow(&database).await;
 
     accounts.restore(&backup).await.unwrap();
-    assert_eq!(accounts.token("acme").await.unwrap(), token);
+    assert_eq!(accounts.token("acme", Publisher).await.unwrap(), token);
     assert_eq!(accounts.revoke("acme", &link).await.unwrap(), Revoked::Invitation(login));
     let is_restored = || directory.by_name("acme").is_some_and(|acme| acme.revoked_tokens.len() == 1);
     wait_until("the directory shows the backup", is_restored).await;

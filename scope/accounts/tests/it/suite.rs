@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use access::{Role, TokenVerifier};
 use accounts::{AccountsError, Database, INVITATIONS_MAX, ProcessList, Revoked, TOKENS_MAX, Tenant, TenantLimits};
 use gossip_net::service::ServiceUrl;
+use gossip_net::service::UplinkRole::Publisher;
 use jiff::Timestamp;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -36,6 +37,7 @@ with_both_databases! {
     tenants_are_added_changed_and_removed,
     service_tokens_are_rotated_and_limited,
     invitations_are_revoked_limited_and_dropped,
+    members_targets_and_problems_belong_to_one_tenant,
     processes_start_and_change_tenants_at_the_same_time,
     the_directory_follows_each_kind_of_change,
     processes_find_each_other_and_leave,
@@ -44,6 +46,49 @@ with_both_databases! {
 
 fn url() -> ServiceUrl {
     "https://scope.example.org".parse().unwrap()
+}
+
+async fn members_targets_and_problems_belong_to_one_tenant(database: &Database) {
+    let accounts = open(database).await;
+    let [own, other] = ["acme", "other"];
+    let (acme, before) = (
+        accounts.add(own, TenantLimits::default()).await.unwrap(),
+        accounts.add(other, TenantLimits::default()).await.unwrap(),
+    );
+    let (member, day) = ("group:ops".parse().unwrap(), std::time::Duration::from_hours(24));
+    for _ in 0..2 {
+        accounts.add_member(own, &member).await.unwrap();
+    }
+    accounts.add_target(own, "https://example.org/secret", false).await.unwrap();
+    let target = accounts.add_target(own, "https://example.org/secret", true).await.unwrap();
+    for (state, is_needed) in [("old", false), ("new", true)] {
+        accounts.store_problems(acme.id, state, is_needed).await.unwrap();
+    }
+    let usages = [(acme.id, accounts::Usage { hosts: 1, bytes: 2, browsers: 3, problems: 4 })].into();
+    accounts.store_usage(&usages).await.unwrap();
+    assert_ne!(
+        accounts.token(own, Publisher).await.unwrap(),
+        accounts.token(own, gossip_net::service::UplinkRole::Viewer).await.unwrap()
+    );
+
+    assert!(matches!(accounts.remove_member(other, &member, day).await, Err(AccountsError::Unknown { .. })));
+    assert!(matches!(accounts.remove_target(other, &target).await, Err(AccountsError::Unknown { .. })));
+    assert_eq!((accounts.tenant(other).await.unwrap(), accounts.problems(before.id).await.unwrap()), (before, None));
+    let changed = accounts.tenant(own).await.unwrap();
+    assert_eq!((changed.members.len(), changed.targets.len(), changed.targets[0].with_warnings), (1, 1, true));
+    assert!(!format!("{changed:?} {:?}", accounts.report(own).await).contains("example.org"));
+    assert_eq!(accounts.problems(acme.id).await.unwrap().as_deref(), Some("new"));
+    assert_eq!((accounts.needed_tenants().await.unwrap(), &accounts.usage().await.unwrap()), (vec![acme.id], &usages));
+
+    accounts.remove_member(own, &member, day).await.unwrap();
+    accounts.add_member(own, &member).await.unwrap();
+    let again = accounts.tenant(own).await.unwrap();
+    assert!(again.revoked_tokens[0].0 == changed.members[0].0 && again.members[0].0 != changed.members[0].0);
+
+    accounts.remove(own).await.unwrap();
+    accounts.store_problems(acme.id, "late", true).await.unwrap();
+    accounts.store_usage(&usages).await.unwrap();
+    assert!(accounts.needed_tenants().await.unwrap().is_empty() && accounts.usage().await.unwrap().is_empty());
 }
 
 async fn tenants_are_added_changed_and_removed(database: &Database) {
@@ -64,11 +109,11 @@ async fn tenants_are_added_changed_and_removed(database: &Database) {
     assert!(matches!(accounts.add("acme", limits).await, Err(AccountsError::NameTaken(_))));
     assert!(matches!(accounts.rename("acme", &other.name).await, Err(AccountsError::NameTaken(_))));
 
-    let token = accounts.token("acme").await.unwrap();
+    let token = accounts.token("acme", Publisher).await.unwrap();
     accounts.invite("acme", in_hours(1), "").await.unwrap();
     accounts.rename("acme", "apex").await.unwrap();
-    assert_eq!(accounts.token("apex").await.unwrap(), token);
-    assert!(matches!(accounts.token("acme").await, Err(AccountsError::UnknownTenant(_))));
+    assert_eq!(accounts.token("apex", Publisher).await.unwrap(), token);
+    assert!(matches!(accounts.token("acme", Publisher).await, Err(AccountsError::UnknownTenant(_))));
     accounts.change_limits("apex", |limits| limits.hosts = 7).await.unwrap();
     assert_eq!(accounts.report("apex").await.unwrap().limits, TenantLimits { hosts: 7, ..limits });
 
@@ -86,20 +131,20 @@ async fn service_tokens_are_rotated_and_limited(database: &Database) {
     for name in ["acme", "other"] {
         accounts.add(name, TenantLimits::default()).await.unwrap();
     }
-    let first = accounts.token("acme").await.unwrap();
-    assert_eq!(accounts.token("acme").await.unwrap(), first);
-    let second = accounts.new_token("acme").await.unwrap();
+    let first = accounts.token("acme", Publisher).await.unwrap();
+    assert_eq!(accounts.token("acme", Publisher).await.unwrap(), first);
+    let second = accounts.new_token("acme", Publisher).await.unwrap();
     assert_ne!(second.secret, first.secret);
-    assert_eq!(accounts.token("acme").await.unwrap(), second);
+    assert_eq!(accounts.token("acme", Publisher).await.unwrap(), second);
 
     let text = second.clone().for_service(url()).reveal();
     for text in [&text, &second.id.to_string()] {
         assert!(matches!(accounts.revoke("other", text).await, Err(AccountsError::UnknownCredential(_))));
         assert_eq!(accounts.revoke("acme", text).await.unwrap(), Revoked::Token(second.id));
     }
-    assert_eq!(accounts.token("acme").await.unwrap(), first);
+    assert_eq!(accounts.token("acme", Publisher).await.unwrap(), first);
     accounts.revoke("acme", &first.id.to_string()).await.unwrap();
-    let third = accounts.token("acme").await.unwrap();
+    let third = accounts.token("acme", Publisher).await.unwrap();
     let secrets =
         |tenant: &Tenant| tenant.tokens.iter().map(|token| (token.id, token.secret.clone())).collect::<Vec<_>>();
     let want = [(first.id, None), (second.id, None), (third.id, Some(third.secret))];
@@ -107,10 +152,10 @@ async fn service_tokens_are_rotated_and_limited(database: &Database) {
 
     let mut valid = vec![third.id];
     while valid.len() < TOKENS_MAX {
-        valid.push(accounts.new_token("acme").await.unwrap().id);
+        valid.push(accounts.new_token("acme", Publisher).await.unwrap().id);
     }
-    assert!(matches!(accounts.new_token("acme").await, Err(AccountsError::TooManyTokens)));
-    accounts.new_token("other").await.unwrap();
+    assert!(matches!(accounts.new_token("acme", Publisher).await, Err(AccountsError::TooManyTokens)));
+    accounts.new_token("other", Publisher).await.unwrap();
     for id in &valid {
         accounts.revoke("acme", &id.to_string()).await.unwrap();
     }
@@ -159,7 +204,7 @@ async fn processes_start_and_change_tenants_at_the_same_time(database: &Database
             let (accounts, directory) = (open(&database).await, follow(&database).await);
             let secret = accounts.process_secret().await.unwrap();
             let has_added = accounts.add("shared", TenantLimits { hosts: 0, ..TenantLimits::default() }).await.is_ok();
-            let token = accounts.token("shared").await.unwrap();
+            let token = accounts.token("shared", Publisher).await.unwrap();
             for number in 0..10 {
                 accounts.add(&format!("t{process}-{number}"), TenantLimits::default()).await.unwrap();
                 accounts.change_limits("shared", |limits| limits.hosts += 1).await.unwrap();
@@ -193,7 +238,7 @@ async fn the_directory_follows_each_kind_of_change(database: &Database) {
     };
     shows("the tenant is there", &|_| true).await;
     assert!(changes.has_changed().unwrap());
-    let token = accounts.token("acme").await.unwrap();
+    let token = accounts.token("acme", Publisher).await.unwrap();
     shows("the token is there", &|tenant| tenant.tokens.len() == 1).await;
     accounts.revoke("acme", &token.id.to_string()).await.unwrap();
     shows("the token is revoked", &|tenant| tenant.tokens[0].secret.is_none()).await;

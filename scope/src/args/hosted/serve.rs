@@ -52,7 +52,14 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "ADDR:PORT", env = "SCOPE_PROCESS_ADDR", value_parser = http_addr)]
     pub(crate) process_addr: Option<SocketAddr>,
 
+    /// Address and port for /metrics and /readyz, such as 127.0.0.1:9090 [default: none]
+    ///
+    /// They need no token and name all tenants, so only your monitoring should reach this port.
+    #[arg(long, value_name = "ADDR:PORT", env = "SCOPE_METRICS_ADDR", value_parser = http_addr)]
+    pub(crate) metrics_addr: Option<SocketAddr>,
     /// Format of the log on standard error; $SCOPE_LOG sets the level
     #[arg(long, value_name = "FORMAT", env = "SCOPE_LOG_FORMAT", default_value = "text")]
     pub(crate) log_format: LogFormat,
+    #[command(flatten)]
+    pub(crate) provider: crate::args::provider::ProviderArgs,
 }

@@ -43,7 +43,7 @@ pub(crate) enum TenantCommand {
         #[command(flatten)]
         limits: LimitArgs,
     },
-    /// List all tenants
+    /// List all tenants, with their usage and their limits
     ///
     /// Example: `sudo scope tenant list`.
     List {
@@ -72,6 +72,16 @@ pub(crate) enum TenantCommand {
     /// Examples: `sudo scope tenant invite acme --for alice@example.org`; `sudo scope tenant invite acme --token --expires 7d`
     /// for a script.
     Invite(InviteArgs),
+    /// Decide who sees a tenant after single sign-on
+    ///
+    /// This needs `scope serve --oidc-issuer`. Example: `sudo scope tenant member add acme group:acme-ops`.
+    #[command(subcommand)]
+    Member(MemberCommand),
+    /// Decide who gets messages about the problems of a tenant
+    ///
+    /// Example: `sudo scope tenant notify add acme https://ntfy.sh/TOPIC`.
+    #[command(subcommand)]
+    Notify(TargetCommand),
     /// End a service token or an invitation
     ///
     /// Hosts and browsers that use it lose their connections. Example: `sudo scope tenant revoke acme 4f5e6a7b8c9d0e1f`.
@@ -119,7 +129,7 @@ pub(crate) enum TenantCommand {
     },
     /// Print everything that the database holds about a tenant, as JSON, without secrets
     ///
-    /// The database holds no facts of hosts. Example: `sudo scope tenant export acme > acme.json`.
+    /// Example: `sudo scope tenant export acme > acme.json`.
     Export {
         /// Name of the tenant
         name: String,
@@ -145,6 +155,77 @@ pub(crate) enum TenantCommand {
         /// Do not ask
         #[arg(long, short)]
         yes: bool,
+    },
+}
+
+/// Subcommands of `scope tenant member`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum MemberCommand {
+    /// Let a person or a group sign in
+    ///
+    /// Example: `sudo scope tenant member add acme alice@example.org`.
+    Add(MemberArgs),
+    /// List the members of a tenant
+    ///
+    /// Example: `sudo scope tenant member list acme`.
+    List {
+        /// Name of the tenant
+        name: String,
+    },
+    /// Remove a member, and close its open pages
+    ///
+    /// Example: `sudo scope tenant member remove acme alice@example.org`.
+    Remove(MemberArgs),
+}
+
+/// A member of a tenant.
+#[derive(Debug, Args)]
+pub(crate) struct MemberArgs {
+    /// Name of the tenant
+    pub(crate) name: String,
+    /// An e-mail address that the provider has verified, or `group:NAME`
+    pub(crate) member: access::Member,
+}
+
+/// Subcommands of `scope tenant notify`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum TargetCommand {
+    /// Send a message to a URL when a critical problem begins or ends
+    ///
+    /// The service sends the messages from its own network, and follows no redirect.
+    ///
+    /// Example: `sudo scope tenant notify add acme - < url.txt`.
+    Add {
+        /// Name of the tenant
+        name: String,
+        /// It can begin with its format: `ntfy+`, `slack+`, `alertmanager+` or `webhook+`. `-` reads it from standard input
+        url: String,
+        /// Also send messages about warnings
+        #[arg(long)]
+        warnings: bool,
+    },
+    /// List the targets of a tenant, without the secret parts of their URLs
+    ///
+    /// Example: `sudo scope tenant notify list acme`.
+    List {
+        /// Name of the tenant
+        name: String,
+    },
+    /// Remove a target
+    ///
+    /// Example: `sudo scope tenant notify remove acme 4f5e6a7b`.
+    Remove {
+        /// Name of the tenant
+        name: String,
+        /// The ID that `scope tenant notify list` prints
+        id: String,
+    },
+    /// Send a sample message from this machine to each target
+    ///
+    /// Example: `sudo scope tenant notify test acme`.
+    Test {
+        /// Name of the tenant
+        name: String,
     },
 }
 
@@ -177,6 +258,9 @@ pub(crate) struct TokenArgs {
     /// Create a further token. The others stay valid
     #[arg(long)]
     pub(crate) new: bool,
+    /// Print the token for `scope open`. It reads the whole tenant, which the token of the hosts cannot
+    #[arg(long)]
+    pub(crate) viewer: bool,
 
     /// Address at which the hosts reach the service [default: that of the last `scope serve`]
     #[arg(long, value_name = "URL")]

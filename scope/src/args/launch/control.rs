@@ -55,6 +55,8 @@ pub(crate) struct ControlArgs {
     /// Role of the users who have logged in at the reverse proxy
     #[arg(long = "proxy-level", visible_alias = "proxy-role", value_name = "ROLE", env = "SCOPE_PROXY_LEVEL", default_value_t = Role::View, value_parser = role())]
     pub(crate) proxy_role: Role,
+    #[command(flatten)]
+    pub(crate) sign_on: crate::args::provider::SignOnArgs,
 }
 
 impl ControlArgs {
@@ -70,6 +72,7 @@ impl ControlArgs {
             view_without_login: self.view_without_login,
             certificate,
             proxy_login,
+            single_sign_on: self.sign_on.config(),
             operator: None,
             secret_files,
         })

@@ -14,15 +14,21 @@ pub(super) fn limits(TenantLimits { hosts, bytes, browsers, requests_per_second 
 }
 
 /// A table with one row for each tenant.
-pub(super) fn tenants(tenants: &[Tenant]) -> Vec<String> {
-    let heading = ["NAME", "TOKENS", "MAX HOSTS", "MAX BYTES", "MAX BROWSERS", "MAX REQUESTS"];
-    let row = |Tenant { name, tokens, limits, .. }: &Tenant| {
+pub(super) fn tenants(
+    tenants: &[Tenant],
+    usages: &std::collections::BTreeMap<node::service::TenantId, accounts::Usage>,
+) -> Vec<String> {
+    let heading = ["NAME", "HOSTS", "FACTS", "BROWSERS", "PROBLEMS", "MEMBERS", "TOKENS", "MAX REQUESTS"];
+    let row = |Tenant { id, name, tokens, members, limits, .. }: &Tenant| {
+        let usage = usages.get(id).copied().unwrap_or_default();
         [
             name.clone(),
+            format!("{} of {}", usage.hosts, limits.hosts),
+            format!("{} of {}", size(usage.bytes as f64), size(limits.bytes as f64)),
+            format!("{} of {}", usage.browsers, limits.browsers),
+            usage.problems.to_string(),
+            members.len().to_string(),
             tokens.iter().filter(|token| token.secret.is_some()).count().to_string(),
-            limits.hosts.to_string(),
-            size(limits.bytes as f64),
-            limits.browsers.to_string(),
             format!("{}/s", limits.requests_per_second),
         ]
     };
@@ -37,20 +43,27 @@ pub(super) fn tenant(report: &TenantReport, map: Option<String>, now: Timestamp)
         ("Created", Some(report.created.to_string())),
         ("Map", map),
         ("Limits", Some(limits(report.limits))),
+        ("Members", Some(escaped(&report.members.join(", "))).filter(|all| !all.is_empty())),
+        ("Notifies", Some(report.targets.join(", ")).filter(|all| !all.is_empty())),
     ];
     let fields: Vec<_> = fields.into_iter().filter_map(|(name, value)| Some([name.to_owned(), value?])).collect();
     let invitations = report.invitations.iter().map(|invitation| invitation_row(invitation, now));
     [
         aligned(&fields),
-        section("Service tokens", ["ID", "STATE", "CREATED"], report.tokens.iter().map(token_row)),
+        section("Service tokens", ["ID", "STATE", "CREATED", "FOR"], report.tokens.iter().map(token_row)),
         section("Invitations", ["ID", "STATE", "CREATED", "EXPIRES", "FOR"], invitations),
     ]
     .concat()
 }
 
-fn token_row(token: &TokenReport) -> [String; 3] {
+fn token_row(token: &TokenReport) -> [String; 4] {
     let state = if token.revoked.is_some() { "revoked" } else { "valid" };
-    [token.id.clone(), state.to_owned(), token.created.to_string()]
+    [
+        token.id.clone(),
+        state.to_owned(),
+        token.created.to_string(),
+        if token.is_viewer { "scope open" } else { "hosts" }.to_owned(),
+    ]
 }
 
 fn invitation_row(

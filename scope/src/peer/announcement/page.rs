@@ -30,7 +30,8 @@ pub(super) struct PageAnnouncement {
 impl PageAnnouncement {
     pub(super) fn new(launch: &LaunchArgs) -> Self {
         Self {
-            is_public: launch.control.view_without_login || !launch.mesh.has_secret(),
+            is_public: launch.control.view_without_login
+                || !(launch.mesh.has_secret() || launch.control.sign_on.is_on()),
             audience: audience(launch),
             limit: launch.control.controls,
             login_command: format!("sudo {}", launch.running.command("login")),

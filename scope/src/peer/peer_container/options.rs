@@ -66,7 +66,10 @@ impl ContainerOptions {
         let variable = |name| Some(format!("{name}={}", std::env::var(name).ok()?));
         let mut variables: Vec<String> = VARIABLES.into_iter().filter_map(variable).collect();
         let mut proxy_variables = Vec::new();
-        if launch.service.connection.has_token() || launch.notifications.notify_file.is_some() {
+        if launch.service.connection.has_token()
+            || launch.notifications.notify_file.is_some()
+            || launch.control.sign_on.is_on()
+        {
             proxy_variables = service::proxy_variables(&launch.service.connection);
             if let Some(file) = service::authorities_file() {
                 variables.push(format!("{}={}", service::AUTHORITIES_VARIABLE, text(&file)?));

@@ -32,6 +32,7 @@ pub struct Service {
     /// The flags that say where the accounts are.
     accounts: Vec<String>,
     authority: Option<CertificateAuthority>,
+    variables: Vec<(&'static str, &'static str)>,
 }
 
 /// A tenant, with a service token and an invitation.
@@ -48,7 +49,7 @@ impl Service {
     /// A service with SQLite and without TLS.
     pub fn on(front: &Host) -> Self {
         let accounts = ["--state-dir", STATE_DIR].map(str::to_owned).into();
-        Self { front: front.namespaces().clone(), accounts, authority: None }
+        Self { front: front.namespaces().clone(), accounts, authority: None, variables: Vec::new() }
     }
 
     /// Adds TLS, with a certificate of a private authority.
@@ -59,6 +60,12 @@ impl Service {
     /// Replaces SQLite by PostgreSQL.
     pub fn with_database(mut self, url: &str) -> Self {
         self.accounts.extend(["--database", url].map(str::to_owned));
+        self
+    }
+
+    /// Adds a variable to the environment of `scope serve`.
+    pub fn with_variable(mut self, name: &'static str, value: &'static str) -> Self {
+        self.variables.push((name, value));
         self
     }
 
@@ -74,7 +81,7 @@ impl Service {
     #[track_caller]
     pub fn serve(&self, machine: &Host, arguments: &[&str]) -> Peer {
         let mut command = machine.namespaces().command(binary());
-        command.arg("serve").args(&self.accounts).args(arguments);
+        command.arg("serve").args(&self.accounts).args(arguments).envs(self.variables.iter().copied());
         command.args(["--http-addr", &format!("0.0.0.0:{PORT}"), "--url", &self.url()]);
         if let Some(authority) = &self.authority {
             let ui::Tls { certificate, key } = authority.issue(self.front.address());

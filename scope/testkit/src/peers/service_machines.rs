@@ -26,6 +26,9 @@ const TENANTS: [&str; 4] = ["acme", "globex", "initech", "umbrella"];
 /// The port on which each process accepts the other processes.
 const PROCESS_PORT: u16 = 4041;
 
+/// The port of `/metrics` and `/readyz`.
+pub const METRICS_PORT: u16 = 4042;
+
 /// Timeout of the tenants' requests. It is short, so that a request that hangs does not hide the end of an outage.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -113,7 +116,10 @@ fn process_address(machine: &Host) -> SocketAddr {
 #[track_caller]
 fn serve(service: &Service, machine: &Host, balancer: &Host) -> Peer {
     let [own, proxy] = [process_address(machine).to_string(), balancer.address().to_string()];
-    service.serve(machine, &["--process-addr", &own, "--trusted-proxy", &proxy])
+    service.serve(
+        machine,
+        &["--process-addr", &own, "--trusted-proxy", &proxy, "--metrics-addr", &format!("0.0.0.0:{METRICS_PORT}")],
+    )
 }
 
 fn start_nginx(balancer: &Host, machines: &[Host]) -> (Process, Log) {

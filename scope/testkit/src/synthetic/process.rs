@@ -42,6 +42,7 @@ pub struct Service {
 pub struct TestTenant {
     pub name: String,
     pub token: ServiceToken,
+    pub viewer_token: ServiceToken,
     /// The token of an invitation.
     pub login: String,
     /// The key that signs invitations.
@@ -89,9 +90,12 @@ impl Service {
 
     pub async fn add_tenant(&self, name: &str, limits: TenantLimits) -> TestTenant {
         let key = self.accounts.add(name, limits).await.expect("a new name").token_key();
-        let token = self.accounts.token(name).await.expect("a known name").for_service(self.url_at(self.address));
+        let token_for = async |role| {
+            self.accounts.token(name, role).await.expect("a known name").for_service(self.url_at(self.address))
+        };
+        let (token, viewer_token) = (token_for(UplinkRole::Publisher).await, token_for(UplinkRole::Viewer).await);
         let (login, certificate) = (key.sign(&view_login()), self.certificate.clone());
-        TestTenant { name: name.to_owned(), token, login, key, address: self.address, certificate }
+        TestTenant { name: name.to_owned(), token, viewer_token, login, key, address: self.address, certificate }
     }
 
     /// Runs `scope tenant`, and returns its standard output.
@@ -150,7 +154,8 @@ impl TestTenant {
     }
 
     pub fn uplink(&self, keypair: Keypair, role: UplinkRole) -> UplinkConfig {
-        UplinkConfig { token: self.token.clone(), keypair, role, ca: self.certificate.clone(), proxy: None }
+        let token = if role == UplinkRole::Viewer { &self.viewer_token } else { &self.token };
+        UplinkConfig { token: token.clone(), keypair, role, ca: self.certificate.clone(), proxy: None }
     }
 
     /// Starts a host with a new key.

@@ -53,7 +53,7 @@ async fn only_a_valid_invitation_of_the_tenant_is_accepted() {
     let mut cases = vec![
         ("signed with another key", TokenKey::new(&random(), issuer).sign(&view_login()), "invitation is invalid"),
         ("cut off", shop.login[..shop.login.len() / 2].to_owned(), "invitation is invalid"),
-        ("expired", shop.key.sign(&expired), "invitation expired at"),
+        ("expired", shop.key.sign(&expired), "invitation or sign-in expired at"),
         ("of another tenant", bank.login.clone(), "belongs to another tenant"),
         ("of another tenant, relabelled", with_footer_of_shop(&bank.login), "invitation is invalid"),
         ("of an operator", TokenKey::new(&random(), operator).sign(&view_login()), "only an invitation"),
@@ -105,7 +105,7 @@ async fn a_stream_ends_when_its_invitation_expires() {
         shop.open_live("containers").await
     });
     until_closed(stream.await).await;
-    let is_expired = async || is_refused(&service, &shop.login, "invitation expired at").await;
+    let is_expired = async || is_refused(&service, &shop.login, "invitation or sign-in expired at").await;
     wait_for("the invitation is refused", is_expired).await;
 }
 

@@ -1,5 +1,5 @@
 /** Tokens: what this browser may do, and the links that log it in. No requests and no storage here. */
-import { fields, record, text, timestamp, wholeNumber } from "./parse";
+import { fields, record, shownText, text, timestamp, wholeNumber } from "./parse";
 
 /** What a token allows. Each role includes the roles before it. */
 export const LEVELS = ["view", "logs", "lifecycle", "exec", "host"] as const;
@@ -21,6 +21,10 @@ export interface LoginStatus {
   httpsPort: number;
   /** Whether a service hosts this page. A service only shows the map, and its tokens are invitations. */
   isHosted: boolean;
+  /** The owner of the token. Empty if it names nobody. */
+  person: string;
+  /** The origin of the page on which people use single sign-on. Empty if there is none. */
+  signInOrigin: string;
 }
 
 /** A token in the hash of the URL. */
@@ -48,6 +52,8 @@ export function parseLoginStatus(raw: unknown): LoginStatus | null {
       isSecure: f.isEncrypted === true,
       httpsPort: wholeNumber(f.httpsPort),
       isHosted: f.hosted === true,
+      person: shownText(f.person),
+      signInOrigin: text(f.signInOrigin),
     }
   );
 }

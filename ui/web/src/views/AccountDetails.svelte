@@ -13,6 +13,10 @@
 {#if account.isLoggedIn}
   {#if account.isHosted}<p class="note"><Prose text={viewStrings.invitationNote} /></p>{/if}
   <dl class="terms">
+    {#if status.person !== ""}
+      <dt>{viewStrings.loginPerson}</dt>
+      <dd>{status.person}</dd>
+    {/if}
     <dt>{viewStrings.loginMay}</dt>
     <dd>{level ? viewStrings.loginLevels[level] : viewStrings.loginMayNothing}</dd>
     {#if status.expiresMs !== null}

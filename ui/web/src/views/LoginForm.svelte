@@ -12,6 +12,7 @@
   let { account }: Props = $props();
 
   let pasted = $state("");
+  const signInOrigin = $derived(account.status?.signInOrigin ?? "");
   const how = $derived.by(() => {
     if (account.isHosted) return viewStrings.invitationHow;
     return account.isShutOut ? viewStrings.loginHowView : viewStrings.loginHow;
@@ -30,6 +31,13 @@
     <Icon name="warn" size={14} /><span><Prose text={sentence(account.problem)} /></span>
   </p>
 {/if}
+{#if signInOrigin === location.origin}
+  <p>
+    <button type="button" class="button strong" onclick={() => account.signIn()}>{strings.signIn}</button>
+  </p>
+{:else if signInOrigin !== ""}
+  <p>{strings.signInAt} <a href={signInOrigin + location.pathname + location.hash}>{signInOrigin}</a>.</p>
+{/if}
 {#if account.httpsAddress !== ""}
   <p>{viewStrings.loginHttps}</p>
   <p><a href={account.httpsAddress}>{account.httpsAddress.replace(/#.*/, "")}</a></p>
@@ -46,7 +54,7 @@
       autocomplete="off"
       bind:value={pasted}
     />
-    <button type="submit" class="button strong">{strings.loginButton}</button>
+    <button type="submit" class="button" class:strong={signInOrigin === ""}>{strings.loginButton}</button>
   </form>
 {/if}
 

@@ -7,10 +7,15 @@
     account: Account;
   }
   let { account }: Props = $props();
+
+  const title = $derived.by(() => {
+    if (account.status?.signInOrigin) return viewStrings.memberShutOut;
+    return account.isHosted ? viewStrings.invitationShutOut : viewStrings.loginShutOut;
+  });
 </script>
 
 <main class="card" aria-labelledby="shut-out">
-  <h2 id="shut-out">{account.isHosted ? viewStrings.invitationShutOut : viewStrings.loginShutOut}</h2>
+  <h2 id="shut-out">{title}</h2>
   <LoginForm {account} />
 </main>
 

@@ -49,6 +49,7 @@ export const viewStrings = {
   },
   loginId: "Token ID",
   loginExpires: "Valid until",
+  loginPerson: "Person",
   loginMay: "This browser",
   loginMayNothing: "may not see the map",
   loginByProxy: "The proxy in front of this peer has logged you in.",
@@ -59,6 +60,7 @@ export const viewStrings = {
   loginPaste: "Login link",
   invitationHow: "Ask the people who run this service for an invitation. Open its link, or paste it here.",
   invitationShutOut: "You need an invitation to see this map",
+  memberShutOut: "Sign in to see this map",
   invitationPaste: "Invitation link",
   invitationId: "Invitation ID",
   invitationNote:

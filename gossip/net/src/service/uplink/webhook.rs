@@ -1,12 +1,13 @@
-//! Posts to a web server, with the name look-up, the proxy and the TLS of the uplink.
+//! Sends requests to web servers, with the name look-up, the proxy and the TLS of the uplink.
 
 use std::fmt;
 use std::str::FromStr;
 
 use bytes::Bytes;
 use http_body_util::Full;
-use hyper::Request;
+use hyper::body::Incoming;
 use hyper::header::{AUTHORIZATION, HOST, USER_AGENT};
+use hyper::{Request, Response};
 use tokio::time::timeout;
 use url::{Position, Url};
 
@@ -17,6 +18,8 @@ use super::tcp::{self, TcpError};
 use super::tls::TlsClient;
 use super::{Proxy, http};
 use crate::service::{InvalidServiceUrl, ServiceUrl};
+
+const FETCHED_BYTES_MAX: usize = 1 << 20;
 
 /// A URL that accepts `POST`. It is a secret, so neither `Debug` nor an error shows any part of it.
 #[derive(Clone, PartialEq, Eq)]
@@ -37,21 +40,28 @@ impl Webhook {
     /// # Errors
     /// The reason as text for people, unless the response has a status of success.
     pub async fn post(&self, headers: &[(&'static str, String)], body: String) -> Result<(), String> {
-        let mut request = Request::post(&self.url[Position::BeforePath..Position::AfterQuery])
+        let request = headers.iter().fold(Request::post("/"), |request, (name, value)| request.header(*name, value));
+        let request = request.body(body.into_bytes()).map_err(|error| error.to_string())?;
+        let status = in_time(self.send(request)).await?.status();
+        if status.is_success() { Ok(()) } else { Err(format!("the server responded with {status}")) }
+    }
+
+    /// Sends a request to this URL, whatever its own address is.
+    async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Incoming>, String> {
+        let (parts, body) = request.into_parts();
+        let mut request = Request::builder()
+            .method(parts.method)
+            .uri(&self.url[Position::BeforePath..Position::AfterQuery])
             .header(HOST, self.server.authority())
             .header(USER_AGENT, concat!("scope/", env!("CARGO_PKG_VERSION")));
         if let Some(authorization) = basic_authorization(&self.url) {
             request = request.header(AUTHORIZATION, authorization);
         }
-        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value));
+        let request = parts.headers.iter().fold(request, |request, (name, value)| request.header(name, value));
         let request = request.body(Full::new(Bytes::from(body))).map_err(|error| error.to_string())?;
-        let exchange = async {
-            let socket = self.connect().await?;
-            http1::send(socket, request).await.map_err(|error| format!("the server sent no HTTP response: {error}"))
-        };
-        let late = |_| format!("the server did not respond within {} s", STEP_MAX.as_secs());
-        let status = timeout(STEP_MAX, exchange).await.map_err(late)??.status();
-        if status.is_success() { Ok(()) } else { Err(format!("the server responded with {status}")) }
+        http1::send(self.connect().await?, request)
+            .await
+            .map_err(|error| format!("the server sent no HTTP response: {error}"))
     }
 
     async fn connect(&self) -> Result<Box<dyn Transport>, String> {
@@ -76,6 +86,27 @@ impl Webhook {
         })?;
         Ok(Box::new(socket))
     }
+}
+
+/// Sends a request with an absolute address like [`Webhook::post`], and reads the response, whatever its status. Follows no redirect.
+///
+/// # Errors
+/// The reason as text for people, also if the body has more than 1 MiB.
+pub async fn fetch(request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, String> {
+    let server: Webhook = request.uri().to_string().parse().map_err(|error: InvalidServiceUrl| error.to_string())?;
+    in_time(async {
+        let (parts, body) = server.send(request).await?.into_parts();
+        let body =
+            http1::read(body, FETCHED_BYTES_MAX).await.map_err(|error| format!("cannot read the response: {error}"))?;
+        Ok(Response::from_parts(parts, body.into()))
+    })
+    .await
+}
+
+async fn in_time<T>(exchange: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+    timeout(STEP_MAX, exchange)
+        .await
+        .map_err(|_| format!("the server did not respond within {} s", STEP_MAX.as_secs()))?
 }
 
 async fn open(host: &str, port: u16) -> Result<Box<dyn Transport>, String> {

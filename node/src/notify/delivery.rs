@@ -1,0 +1,90 @@
+//! Sends the messages about outages to one target, and repeats them with a backoff.
+
+use std::time::{Duration, Instant};
+
+use limits::Backoff;
+use probe::SourceId;
+use probe::schedule::ClockReading;
+use topology::Cluster;
+use topology::problems::{Problem, Severity};
+use tracing::{info, warn};
+
+use super::outages::{Message, Outages, SavedOutage};
+use super::{INTERVAL, NotifyTarget};
+
+/// Longest delay after a failure.
+const RETRY_MAX: Duration = Duration::from_secs(60);
+
+/// What one target knows, and what it still needs.
+pub(crate) struct Delivery {
+    source: SourceId,
+    pub(super) outages: Outages,
+    backoff: Backoff,
+    /// Why the last attempt has failed.
+    pub(crate) failure: Option<String>,
+}
+
+impl Delivery {
+    /// Less severe problems than `least` cause no messages.
+    pub(crate) fn new(target: &NotifyTarget, least: Severity) -> Self {
+        let (source, outages) = (SourceId::Notify(target.id(least)), Outages::new(least, target.needs_refresh()));
+        Self { source, outages, backoff: Backoff::new(INTERVAL, RETRY_MAX), failure: None }
+    }
+
+    /// Takes all current problems. Only the liveness of the hosts in `cluster` counts.
+    pub(crate) fn observe(&mut self, now: ClockReading, cluster: &Cluster, problems: &[Problem]) {
+        self.outages.observe(now, cluster, problems);
+    }
+
+    /// Whether no outage is open, and no message is missing.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.outages.is_empty()
+    }
+
+    pub(crate) fn saved(&self) -> Vec<SavedOutage> {
+        self.outages.saved()
+    }
+
+    pub(crate) fn restore(&mut self, saved: Vec<SavedOutage>, now: ClockReading) {
+        self.outages.restore(saved, now);
+    }
+
+    /// Sends messages until the round that began at `now` is over.
+    pub(crate) async fn send_due(
+        &mut self,
+        target: &NotifyTarget,
+        link: Option<&str>,
+        now: ClockReading,
+        is_sender: bool,
+    ) {
+        while now.clock.elapsed() < INTERVAL
+            && let Some(message) = self.next_message(now.clock, is_sender)
+        {
+            let (result, source) = (Box::pin(target.send(&message, link, now.at)).await, self.source);
+            match &result {
+                Ok(()) if message.is_refresh => {}
+                Ok(()) => {
+                    info!(%source, subject = ?message.subject, ended = message.problem.until.is_some(), "notified");
+                }
+                Err(reason) if self.failure.as_ref() == Some(reason) => {}
+                Err(reason) => warn!(%source, reason, "cannot send a notification"),
+            }
+            self.sent(Instant::now(), &message, result);
+        }
+    }
+
+    pub(super) fn next_message(&self, now: Instant, is_sender: bool) -> Option<Message> {
+        self.backoff.is_due(now).then(|| self.outages.next_message(now, is_sender)).flatten()
+    }
+
+    pub(super) fn sent(&mut self, now: Instant, message: &Message, result: Result<(), String>) {
+        self.failure = result.err();
+        if self.failure.is_some() {
+            self.backoff.failed(now);
+            self.outages.fail(message);
+        } else {
+            self.backoff.succeeded(now);
+            self.outages.confirm(now, message);
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! What the service knows of a tenant without decoding its facts: its hosts, and whether it can have a problem.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use gossip::mesh::{Mesh, PeerLiveness};
+use gossip::{EntryChange, EntryKey, PeerId};
+use topology::HostId;
+use topology::model::codec;
+use topology::model::fact::Fact;
+use topology::model::graph::FactChange;
+use tracing::info;
+
+use crate::host_id;
+use crate::hub::LEAVE_KEY;
+
+/// Maximum length of the name of a host here, in bytes.
+const NAME_BYTES_MAX: usize = 253;
+
+/// The state of a tenant in brief.
+#[derive(Clone, Debug, Default)]
+pub struct TenantSummary {
+    /// The hosts that have not left.
+    pub(super) hosts: BTreeMap<HostId, KnownHost>,
+    /// The symptoms, and the objects with a trouble.
+    alarms: Arc<BTreeSet<(PeerId, EntryKey)>>,
+    /// Counts the changes that can change the problems.
+    changes: u64,
+    /// The number of these changes that an open map shows.
+    pub(super) version: u64,
+    /// Size of the facts of all hosts.
+    pub fact_bytes: usize,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct KnownHost {
+    pub(super) name: String,
+    pub(super) life: PeerLiveness,
+}
+
+impl TenantSummary {
+    /// Number of hosts that report.
+    #[must_use]
+    pub fn live_hosts(&self) -> usize {
+        self.hosts.values().filter(|host| host.life == PeerLiveness::Live).count()
+    }
+
+    /// Whether the tenant certainly has no problem.
+    pub(super) fn is_quiet(&self) -> bool {
+        self.alarms.is_empty() && self.live_hosts() == self.hosts.len()
+    }
+
+    /// Notes that the map is up to date. Returns whether this is news.
+    pub(super) fn publish(&mut self) -> bool {
+        std::mem::replace(&mut self.version, self.changes) != self.changes
+    }
+
+    /// Takes the new entries of a peer.
+    pub(super) fn observe(&mut self, mesh: &Mesh, peer: PeerId, changes: &[EntryChange]) {
+        self.fact_bytes = mesh.replica().bytes();
+        for change in changes {
+            match change.key.as_bytes().split(|byte| *byte == b'/').next().unwrap_or_default() {
+                b"host" | LEAVE_KEY => self.update_host(mesh, peer),
+                b"silence" | b"complete" => self.changes += 1,
+                b"symptom" => self.set_alarm(peer, change, change.value.is_some()),
+                b"pod" | b"object" => {
+                    let fact = decode(change.key.as_bytes(), change.value.as_deref());
+                    self.set_alarm(
+                        peer,
+                        change,
+                        matches!(fact, Some(Fact::Pod(it) | Fact::Object(it)) if it.trouble.is_some()),
+                    );
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Reads the name and the liveness of a peer, and logs what has changed.
+    pub(super) fn update_host(&mut self, mesh: &Mesh, peer: PeerId) {
+        let Some(Fact::Host(host)) = decode(b"host", mesh.entry(peer, b"host").as_deref()) else { return };
+        let (life, name) = (mesh.life(peer), &host.name[..host.name.floor_char_boundary(NAME_BYTES_MAX)]);
+        if life != PeerLiveness::Live && mesh.entry(peer, LEAVE_KEY).is_some() {
+            return self.remove(peer, "host left");
+        }
+        let before = self.hosts.insert(host_id(peer), KnownHost { name: name.to_owned(), life }).map(|host| host.life);
+        let event = match (before, life) {
+            _ if before == Some(life) => return,
+            (None, _) => "host joined",
+            (_, PeerLiveness::Live) => "host returned",
+            (_, PeerLiveness::Suspect) => "host is silent",
+            (_, PeerLiveness::Gone) => "host is lost",
+        };
+        info!(%peer, host = name, "{event}");
+        self.changes += 1;
+    }
+
+    pub(super) fn forget(&mut self, mesh: &Mesh, peer: PeerId) {
+        self.fact_bytes = mesh.replica().bytes();
+        Arc::make_mut(&mut self.alarms).retain(|(of, _)| *of != peer);
+        self.remove(peer, "host forgotten");
+    }
+
+    fn remove(&mut self, peer: PeerId, event: &str) {
+        if let Some(host) = self.hosts.remove(&host_id(peer)) {
+            info!(%peer, host = host.name, "{event}");
+        }
+        self.changes += 1;
+    }
+
+    fn set_alarm(&mut self, peer: PeerId, change: &EntryChange, is_on: bool) {
+        let (alarms, alarm) = (Arc::make_mut(&mut self.alarms), (peer, change.key.clone()));
+        let was_on = if is_on { !alarms.insert(alarm) } else { alarms.remove(&alarm) };
+        self.changes += u64::from(is_on || was_on);
+    }
+}
+
+fn decode(key: &[u8], value: Option<&[u8]>) -> Option<Fact> {
+    let FactChange::Put(fact) = codec::decode_change(key, value).ok()? else { return None };
+    Some(*fact)
+}

@@ -1,0 +1,85 @@
+//! `/metrics` and `/readyz` of a process. They name all tenants, so they have their own port.
+
+use std::sync::{Arc, OnceLock};
+
+use axum::Router;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::IntoResponse;
+use axum::routing::get;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
+use prometheus_client::registry::Registry;
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
+
+use crate::routes::Routes;
+use crate::running_tenant::TenantReading;
+
+const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+/// The name, the description and the value of a metric that each running tenant has.
+type TenantMetric = (&'static str, &'static str, fn(&TenantReading) -> usize);
+
+const OF_TENANTS: [TenantMetric; 7] = [
+    ("hosts", "Hosts that report", |it| it.usage.hosts),
+    ("hosts_limit", "Maximum number of hosts", |it| it.account.limits.hosts),
+    ("fact_bytes", "Size of the facts of all hosts", |it| it.usage.bytes),
+    ("fact_bytes_limit", "Maximum size of the facts", |it| it.account.limits.bytes),
+    ("browsers", "Browsers that watch the map", |it| it.usage.browsers),
+    ("problems", "Open problems", |it| it.usage.problems),
+    ("failing_targets", "Notification targets whose last message has failed", |it| it.failing_targets),
+];
+
+/// The state of the routes.
+pub(crate) struct Monitored {
+    /// Set when the process serves.
+    pub(crate) routes: OnceLock<Arc<Routes>>,
+    pub(crate) stop: CancellationToken,
+}
+
+/// Runs until it is dropped.
+pub(crate) async fn serve(listener: TcpListener, monitored: Arc<Monitored>) {
+    let router = Router::new().route("/readyz", get(readiness)).route("/metrics", get(metrics));
+    // axum repeats a failed `accept`, so this never returns.
+    _ = axum::serve(listener, router.with_state(monitored)).await;
+}
+
+/// A process without its database stays ready, because its maps still work.
+async fn readiness(State(monitored): State<Arc<Monitored>>) -> (StatusCode, &'static str) {
+    match monitored.routes.get() {
+        _ if monitored.stop.is_cancelled() => (StatusCode::SERVICE_UNAVAILABLE, "stopping\n"),
+        None => (StatusCode::SERVICE_UNAVAILABLE, "starting\n"),
+        Some(_) => (StatusCode::OK, "ready\n"),
+    }
+}
+
+async fn metrics(State(monitored): State<Arc<Monitored>>) -> Result<impl IntoResponse, StatusCode> {
+    let Routes { directory, processes, tenants, .. } =
+        &**monitored.routes.get().ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
+    let (mut registry, readings) = (Registry::with_prefix("scope_service"), tenants.readings());
+    let number = |value: usize| i64::try_from(value).unwrap_or(i64::MAX);
+    for (name, help, value) in [
+        (
+            "database_up",
+            "Whether the last poll of the database has succeeded",
+            usize::from(directory.problem().is_none()),
+        ),
+        ("processes", "Processes that respond, including this one", processes.reachable()),
+        ("tenants", "Tenants in the database", directory.count()),
+        ("running_tenants", "Tenants that run in this process", readings.len()),
+    ] {
+        registry.register(name, help, ConstGauge::new(number(value)));
+    }
+    for (name, help, value) in OF_TENANTS {
+        let family = Family::<[(&str, String); 1], Gauge>::default();
+        readings
+            .iter()
+            .for_each(|it| _ = family.get_or_create(&[("tenant", it.account.name.clone())]).set(number(value(it))));
+        registry.register(format!("tenant_{name}"), help, family);
+    }
+    let mut text = String::new();
+    prometheus_client::encoding::text::encode(&mut text, &registry).expect("writing to a String cannot fail");
+    Ok(([(CONTENT_TYPE, OPEN_METRICS)], text))
+}

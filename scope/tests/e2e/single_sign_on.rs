@@ -1,0 +1,97 @@
+//! People sign in at a real identity provider, in a browser. `ui/web/e2e/live-sign-on.mjs` has the steps.
+
+use std::process::Command;
+
+use testkit::hosts::host::Host;
+use testkit::hosts::lab::OUTSIDE;
+use testkit::lab;
+use testkit::logs::{self, Log};
+use testkit::peers::browser::{self, SCRIPT_BOUND};
+use testkit::peers::mesh::MEET_BOUND;
+use testkit::peers::peer::{self, Peer, STATE_DIR};
+use testkit::peers::service::{FEW_SOURCES, Service, write_private};
+use testkit::process::Process;
+use testkit::servers::tls::CertificateAuthority;
+use testkit::wait::{ensure, wait_for};
+
+/// The certificate of the provider's authority on each host.
+const AUTHORITY_FILE: &str = "/run/provider-ca.pem";
+
+/// Gives the provider a certificate that `hosts` trust. Returns its URL, and the script that runs it and the browser.
+fn prepare(hosts: &[Host], check: &str, url: &str) -> (String, Command) {
+    let (authority, issuer) = (CertificateAuthority::new(), format!("https://{OUTSIDE}:8443"));
+    hosts.iter().for_each(|host| write_private(host, AUTHORITY_FILE, &authority.pem()));
+    let (tls, mut script) = (authority.issue(OUTSIDE), browser::script("live-sign-on.mjs"));
+    script
+        .args([check, &issuer])
+        .arg(logs::directory())
+        .arg(url)
+        .env("TLS_CERT", tls.certificate)
+        .env("TLS_KEY", tls.key);
+    (issuer, script)
+}
+
+#[test]
+fn a_person_signs_in_and_opens_a_shell_on_another_host() {
+    let lab = lab!();
+    let hosts = ["alpha", "beta", "other-issuer", "other-client", "other-group"].map(|name| lab.host(name));
+    let page = format!("https://{}:4040/", hosts[0].address());
+    let (issuer, mut script) = prepare(&hosts, "mesh", &page);
+    let launch = |host: &Host| {
+        let name = host.namespaces().name();
+        let unless = |odd_host: &str, odd: &str, usual: &str| (if name == odd_host { odd } else { usual }).to_owned();
+        let mut command = peer::command(host, "launch");
+        command.env("SSL_CERT_FILE", AUTHORITY_FILE).args(FEW_SOURCES).args(["--controls", "host"]);
+        command.args(["--oidc-issuer", &unless("other-issuer", &format!("{issuer}/other"), &issuer)]);
+        command.args(["--oidc-client-id", &unless("other-client", "wiki", "scope")]);
+        command.args([
+            "--oidc-role",
+            &unless("other-group", "host=group:finance", "host=group:ops,view=carol@example.org"),
+        ]);
+        command.arg(if name == "alpha" { format!("--oidc-page={page}") } else { hosts[0].address().to_string() });
+        let mut peer = Peer::start(host, command);
+        peer.wait_serving();
+        peer
+    };
+    let mut peers = hosts.each_ref().map(launch);
+    assert_eq!(peers[0].api().get("/api/peers").expect("a response").0, 401, "the map needs a login");
+    // The provider does not run yet.
+    let token = peer::run(&hosts[0], "login", &["--token", "--role", "view"]).stdout;
+    peers[0].log_in(String::from_utf8_lossy(&token).trim());
+    wait_for("all hosts", MEET_BOUND, || {
+        hosts.iter().try_for_each(|host| peers[0].api().member(host.namespaces().name()).map(drop))
+    });
+
+    browser::run(&mut script);
+    let audit = hosts[1].run("cat", &[&format!("{STATE_DIR}/audit.log")]);
+    assert!(
+        audit.lines().any(|line| line.contains(r#""action":"shell""#) && line.contains("alice@example.org")),
+        "{audit}"
+    );
+}
+
+#[test]
+fn only_members_see_a_tenant_until_they_are_removed() {
+    let lab = lab!();
+    let [machine, host] = ["service", "alpha"].map(|name| lab.host(name));
+    let service = Service::on(&machine).with_tls().with_variable("SSL_CERT_FILE", AUTHORITY_FILE);
+    let (issuer, mut page) = prepare(std::slice::from_ref(&machine), "service", &service.url());
+    let process = service.serve(&machine, &["--oidc-issuer", &issuer, "--oidc-client-id", "scope"]);
+    let [acme, _] = ["acme", "other"].map(|name| service.add_tenant(name, &[]));
+    service.tenant(&["member", "add", "acme", "Carol@example.org"]);
+    service.tenant(&["member", "add", "other", "group:ops"]);
+    assert_eq!(service.tenant(&["member", "list", "acme"]), "carol@example.org");
+    let _peer = service.launch(&host, &acme.token, &FEW_SOURCES);
+
+    let log = Log::create("browser");
+    page.stdout(log.writer()).stderr(log.writer());
+    let mut page = Process::spawn(page);
+    wait_for("the member", SCRIPT_BOUND, || {
+        ensure(log.text().contains("the member sees the map") || page.status().is_some(), || log.text())
+    });
+    service.tenant(&["member", "remove", "acme", "carol@example.org"]);
+    assert!(page.wait_exit(SCRIPT_BOUND).success(), "{}", log.text());
+    for line in ["tenant added", "service token added", "member added", "host joined", "signed in", "member ended"] {
+        assert!(process.output().contains(line), "{line}: {}", process.output());
+    }
+}

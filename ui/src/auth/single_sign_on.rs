@@ -1,0 +1,153 @@
+//! The routes of single sign-on. A host turns the ID token into a session. The hosted service turns it into a token of the tenant.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use access::{
+    AccessTokenId, DelegatedKey, Delegation, ID_TOKEN_START, IdToken, Member, Role, TokenClaims, TokenError, TokenKey,
+};
+use api::ErrorCode;
+use api::auth::{NewToken, SignInCode, SignInStart};
+use axum::Json;
+use axum::extract::{Request, State};
+use axum::http::header::ORIGIN;
+use axum::http::request::Parts;
+use axum::middleware::Next;
+use axum::response::Response;
+use openidconnect::RedirectUrl;
+use tracing::info;
+
+use super::audit::AuditedAction;
+use super::handlers::{Body, read};
+use super::identity_provider::{IdentityProvider, SignInError};
+use super::{AccessError, Auth, Caller, Identity, credentials};
+use crate::http::error::ApiError;
+use crate::http::source::Source;
+use crate::server::clock::token_time;
+use crate::server::random::random_bytes;
+
+/// Longest time for which a member of a tenant stays signed in, even if the ID token lasts longer.
+pub const MEMBER_SESSION_MAX: Duration = Duration::from_hours(24);
+
+/// The single sign-on of a host or of the hosted service.
+#[derive(Clone, Debug)]
+pub struct SingleSignOn {
+    /// The provider whose ID tokens are accepted.
+    pub provider: Arc<IdentityProvider>,
+    /// The address to which the provider sends browsers back. `None`: people sign in on other hosts.
+    pub redirect: Option<RedirectUrl>,
+}
+
+/// The tenant at which somebody signs in.
+pub struct TenantMembers {
+    /// Its name.
+    pub name: String,
+    /// Signs the tokens of the members.
+    pub key: TokenKey,
+    /// Each member with the ID of its tokens. Revoking this ID ends all its sessions.
+    pub members: Vec<(AccessTokenId, Member)>,
+}
+
+impl SingleSignOn {
+    /// The origin of the page on which people sign in.
+    pub(crate) fn origin(&self) -> Option<String> {
+        Some(self.redirect.as_ref()?.url().origin().ascii_serialization())
+    }
+}
+
+/// Begins a single sign-on. Only the page at `signInOrigin` may do this.
+#[utoipa::path(post, path = "/api/sign-in", responses((status = 200, body = SignInStart)))]
+pub(crate) async fn begin(State(auth): State<Arc<Auth>>, request: Parts) -> Result<Json<SignInStart>, ApiError> {
+    let ((provider, redirect), key) = (admit(&auth, &request)?, DelegatedKey(random_bytes()));
+    // All tenants have the same redirect address, so the state says where the browser goes from there.
+    let suffix = tenant_of(&request).map(|tenant| format!(".{}", tenant.name)).unwrap_or_default();
+    Ok(Json(SignInStart { url: provider.authorization_url(key, redirect, &suffix).await?, key: key.reveal() }))
+}
+
+/// Exchanges the code of the identity provider for a token. It ends with the ID token.
+#[utoipa::path(post, path = "/api/sign-in/code", request_body = SignInCode, responses((status = 200, body = NewToken)))]
+pub(crate) async fn finish(
+    State(auth): State<Arc<Auth>>,
+    request: Parts,
+    body: Body<SignInCode>,
+) -> Result<Json<NewToken>, ApiError> {
+    let ((provider, redirect), SignInCode { code, state, key }) = (admit(&auth, &request)?, read(body)?);
+    let client = Source::of(&request.extensions).client(&auth.server.proxies, &request.headers);
+    if auth.failed.must_wait(client) {
+        return Err(AccessError::TooManyFailures.into());
+    }
+    let key = DelegatedKey::parse(&key).ok_or(SignInError::OtherBrowser)?;
+    let (text, id_token) = provider.redeem(key, redirect, code, &state).await.inspect_err(|error| {
+        if !matches!(error, SignInError::Unavailable(_)) {
+            auth.failed.count(client);
+        }
+    })?;
+    if let Some(tenant) = tenant_of(&request) {
+        return Ok(Json(NewToken { token: tenant.token_for(id_token)? }));
+    }
+    let token = Delegation::of_id_token(text, key).session(&auth.key);
+    let verified = auth
+        .verify(&token, client)
+        .inspect_err(|reason| info!(person = id_token.person, %reason, "sign-in refused"))?;
+    AuditedAction::new(&auth, &Caller::new(&auth, &request, Identity::Token(verified)), "sign in", "this host")?
+        .end(Ok(()));
+    Ok(Json(NewToken { token }))
+}
+
+/// Fetches the keys that the token of a request needs. So the checks of tokens need not wait.
+pub(crate) async fn fetch_keys(State(auth): State<Arc<Auth>>, request: Request, next: Next) -> Response {
+    if let Some(sign_on) = &auth.single_sign_on
+        && let Some(token) =
+            credentials::token(request.headers()).ok().flatten().filter(|it| it.starts_with(ID_TOKEN_START))
+    {
+        sign_on.provider.prepare_for(token.split('~').next().unwrap_or_default()).await;
+    }
+    next.run(request).await
+}
+
+/// Checks that a request comes from the page on which people sign in.
+fn admit<'a>(auth: &'a Auth, request: &Parts) -> Result<(&'a IdentityProvider, &'a RedirectUrl), ApiError> {
+    let refusal = |text: &str| ApiError::new(ErrorCode::NotAvailableHere, &text);
+    let Some(sign_on @ SingleSignOn { provider, redirect: Some(redirect) }) = &auth.single_sign_on else {
+        return Err(refusal("single sign-on is not set up for this page"));
+    };
+    let origin = sign_on.origin().unwrap_or_default();
+    if request.headers.get(ORIGIN).is_none_or(|own| *own != origin) {
+        return Err(refusal(&format!("single sign-on works only on the page at {origin}")));
+    }
+    super::check_privacy(auth, request)?;
+    Ok((provider, redirect))
+}
+
+fn tenant_of(request: &Parts) -> Option<&Arc<TenantMembers>> {
+    request.extensions.get()
+}
+
+impl TenantMembers {
+    fn token_for(&self, id_token: IdToken) -> Result<String, ApiError> {
+        let (now, tenant, person) = (token_time(), &self.name, &id_token.person);
+        if id_token.expires <= now {
+            return Err(AccessError::BadToken(TokenError::SignInEnded).into());
+        }
+        let Some((id, member)) = self.members.iter().find(|(_, member)| member.includes(&id_token)) else {
+            info!(tenant, person, "sign-in refused");
+            let text = format_args!(
+                "the account {person} is not a member of this tenant; ask the people who run this service"
+            );
+            return Err(ApiError::new(ErrorCode::SignInRefused, &text));
+        };
+        info!(tenant, person, %member, "signed in");
+        let expires = now.checked_add(MEMBER_SESSION_MAX).map_or(now, |latest| latest.min(id_token.expires));
+        Ok(self.key.sign(&TokenClaims { person: Some(id_token.person), ..TokenClaims::new(*id, Role::View, expires) }))
+    }
+}
+
+impl From<SignInError> for ApiError {
+    fn from(error: SignInError) -> Self {
+        match error {
+            SignInError::BadToken(error) => AccessError::BadToken(error).into(),
+            SignInError::Unavailable(_) => Self::new(ErrorCode::Unavailable, &error),
+            SignInError::Refused(_) | SignInError::OtherBrowser => Self::new(ErrorCode::TokenInvalid, &error),
+        }
+    }
+}
