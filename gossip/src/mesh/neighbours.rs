@@ -240,8 +240,12 @@ impl Neighbours {
             self.check_by(cx, next);
         }
         let of_others = cx.links.iter().filter(|(_, link)| link.keep_theirs && !link.keep_ours);
-        let oldest_first = BTreeSet::from_iter(of_others.map(|(ix, link)| (link.since + SHED_AFTER, *ix)));
-        for (due, ix) in oldest_first.into_iter().take((cx.links.len() - unwanted.len()).saturating_sub(LINKS_HIGH)) {
+        let excess = (cx.links.len() - unwanted.len()).saturating_sub(LINKS_HIGH);
+        // The further links of one machine go first, so it cannot displace the links of others.
+        let rank =
+            |(ix, link): (&PeerIndex, &NeighbourLink)| (older_links(cx, *ix, link) == 0, link.since + SHED_AFTER, *ix);
+        for (_, due, ix) in BTreeSet::from_iter(of_others.take_while(|_| excess > 0).map(rank)).into_iter().take(excess)
+        {
             if due <= cx.now { unwanted.push(ix) } else { self.check_by(cx, due) }
         }
         unwanted

@@ -31,6 +31,7 @@ impl HostChange {
             let flows = removed.map(|flow| flow.key).collect();
             return Self { claims: Some(Arc::new(claims)), index, inputs: Vec::new(), flows };
         }
+        changed(Input::Anything);
         for id in new.containers.changed_keys(&old.containers) {
             changed(Input::Container(id));
             index.processes_in(id).for_each(|id| changed(Input::Process(id.pid)));

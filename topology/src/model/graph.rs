@@ -210,7 +210,7 @@ impl HostGraph {
     /// that started last is returned.
     #[must_use]
     pub fn process(&self, pid: u32) -> Option<&Arc<Process>> {
-        self.processes.with_prefix(pid, |id| id.pid).last().map(|(_, process)| process)
+        self.processes.last_up_to(&ProcessId { pid, start: u64::MAX }).filter(|process| process.id.pid == pid)
     }
 
     /// The container that a process runs in. `None` if it runs in no container, or if the container's fact is missing.

@@ -100,6 +100,15 @@ impl<E: MapEntry> SharedMap<E> {
         rest.take_while(move |entry| prefix_of(entry.key()) == prefix)
     }
 
+    /// The value with the greatest key that is not greater than `key`.
+    pub(crate) fn last_up_to(&self, key: &E::Key) -> Option<&E::Value> {
+        match self.partition_point(|other| other <= key) {
+            (chunk, 0) => self.chunks[chunk.checked_sub(1)?].last(),
+            (chunk, at) => self.chunks[chunk].get(at - 1),
+        }
+        .map(E::value)
+    }
+
     /// Whether one map is an unchanged clone of the other.
     #[must_use]
     pub fn is_shared_with(&self, other: &Self) -> bool {
@@ -314,6 +323,7 @@ mod tests {
                 prop_assert!(map.iter().eq(&model) && old.iter().eq(&old_model));
                 prop_assert_eq!((map.values().len(), map.is_shared_with(&old)), (model.len(), model == old_model));
                 prop_assert!((0..400).all(|key| map.get(&key) == model.get(&key)));
+                prop_assert!((0..400).all(|key| map.last_up_to(&key) == model.range(..=key).next_back().map(|(_, it)| it)));
                 let group = map.with_prefix(first / 50, |key| key / 50).map(|(key, _)| key);
                 prop_assert!(group.eq(model.keys().filter(|key| *key / 50 == first / 50)));
                 let keys = BTreeSet::from_iter(model.keys().chain(old_model.keys()));

@@ -77,10 +77,14 @@ impl TransportFailure {
     pub(super) fn of_noise(error: &noise::Error) -> TransportFailure {
         match error {
             noise::Error::Io(error) if is_closed(error.kind()) => TransportFailure::NoiseClosed,
+            noise::Error::Io(error) if let Some(code) = error.raw_os_error() => {
+                TransportFailure::Tcp(io::Error::from_raw_os_error(code))
+            }
             // The protocol negotiation fails with an IO error that contains a `NegotiationError` or nothing. The failure appears
             // here because Noise starts before the negotiation has finished (`V1Lazy`).
             noise::Error::Io(error)
-                if error.get_ref().is_none_or(<dyn Error + Send + Sync>::is::<NegotiationError>) =>
+                if error.kind() != ErrorKind::InvalidData
+                    || error.get_ref().is_none_or(<dyn Error + Send + Sync>::is::<NegotiationError>) =>
             {
                 TransportFailure::Negotiation(error.to_string())
             }

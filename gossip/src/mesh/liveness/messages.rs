@@ -117,7 +117,7 @@ impl Liveness {
 
     /// Takes part in the roll call of a neighbour. Each host has a small budget for roll calls that no loss explains.
     pub(in crate::mesh) fn on_roll_call(&mut self, cx: &mut Context, via: PeerIndex, id: u64) {
-        let host = cx.link(via).host;
+        let host = cx.machine_of(&cx.links[&via]);
         if self.detector.is_roll_call_needless(cx.now, id) && !cx.budgets.take_roll_call(cx.now, host) {
             cx.link(via).useless += USELESS_STEP;
         } else {

@@ -1,6 +1,6 @@
 //! Limits what one host can add to the memory of this peer: the number of new peers that it announces, and the memory that
 //! its data takes after decompression. Also limits its needless roll calls and its reports. A host with many keys or connections still counts
-//! as one host.
+//! as one host. For roll calls and reports, each address in the own IPv6 network counts as a host, as in a LAN with IPv4.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

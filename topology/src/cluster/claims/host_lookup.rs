@@ -1,4 +1,4 @@
-//! The only way in which the resolution of a flow reads a host. Each read is logged, so no list of dependencies can be incomplete.
+//! The only way in which the resolution of a flow reads a host. It logs each read of a part that changes on its own.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -97,7 +97,7 @@ impl<'a> HostLookup<'a> {
 
     fn read(self, input: Input<'_>) -> &'a HostEntry {
         if let Some(log) = self.log {
-            log.add(input.of(self.peer));
+            log.add_of_host(self.peer, input);
         }
         self.entry
     }

@@ -1,11 +1,14 @@
 //! Finds the server behind an address and port of a host.
 
+use std::cell::LazyCell;
 use std::net::{IpAddr, SocketAddr};
+
+use foldhash::HashSet;
 
 use super::host_index::IncomingFlow;
 use super::{AddressTarget, Endpoint, HostLookup, NamespacePort};
 use crate::model::fact::{Flow, FlowOwner, Listener, Protocol};
-use crate::model::id::Netns;
+use crate::model::id::{Netns, ProcessId};
 
 /// Returns whether a server can see the client of a flow at this address.
 pub(crate) type ClientAddressFilter<'a> = dyn Fn(IpAddr) -> bool + 'a;
@@ -101,19 +104,28 @@ impl HostLookup<'_> {
         from: &ClientAddressFilter<'_>,
     ) -> impl Iterator<Item = (IpAddr, Holder)> {
         netns.map(|netns| (netns, protocol, port)).into_iter().flat_map(move |door| {
-            let accepted = self.accepted(door).filter(|it| from(it.remote()));
-            accepted.filter_map(move |it| Some((it.remote(), self.holder(door, &self.owner(it.key.owner)?))))
+            let (accepted, listening) =
+                (self.accepted(door).filter(|it| from(it.remote())), LazyCell::new(move || self.listening(door)));
+            accepted.filter_map(move |it| Some((it.remote(), self.holder(&self.owner(it.key.owner)?, &listening))))
         })
     }
 
-    fn holder(self, door: NamespacePort, endpoint: &Endpoint) -> Holder {
-        let listening = || self.listeners(door).flat_map(|listener| &listener.owners);
-        if !listening().any(|id| self.process(*id).is_some()) {
+    /// The running processes that listen on a port.
+    fn listening(self, door: NamespacePort) -> HashSet<ProcessId> {
+        self.listeners(door)
+            .flat_map(|listener| &listener.owners)
+            .copied()
+            .filter(|id| self.process(*id).is_some())
+            .collect()
+    }
+
+    fn holder(self, endpoint: &Endpoint, listening: &HashSet<ProcessId>) -> Holder {
+        if listening.is_empty() {
             return Holder::Unknown;
         }
         let Endpoint::Process { process, .. } = endpoint else { return Holder::Other };
         let mut lineage = std::iter::successors(Some(process), |it| self.parent_of(it)).take(GENERATIONS_MAX);
-        if lineage.any(|it| listening().any(|id| *id == it.id)) { Holder::Server } else { Holder::Other }
+        if lineage.any(|it| listening.contains(&it.id)) { Holder::Server } else { Holder::Other }
     }
 
     /// The server behind `to:port`, where `to` is an address of this host or of one of its namespaces.

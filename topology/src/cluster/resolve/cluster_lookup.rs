@@ -1,4 +1,4 @@
-//! The only way in which the resolution of a flow finds other hosts. Like [`HostLookup`], it logs each read.
+//! The only way in which the resolution of a flow finds other hosts. It logs each address that is looked up.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

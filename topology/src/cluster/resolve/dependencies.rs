@@ -19,6 +19,9 @@ use crate::cluster::claims::NamespacePort;
 use crate::model::fact::{FlowKey, Protocol};
 use crate::model::id::{ContainerId, HostId};
 
+/// After this number of inputs, a flow reads only whole hosts. Otherwise a host could cause flows × flows dependencies.
+const INPUTS_MAX: usize = 32;
+
 /// A part of one host that can change on its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Input<'a> {
@@ -35,6 +38,8 @@ pub(crate) enum Input<'a> {
     Names(IpAddr),
     /// The Unix socket with this address.
     UnixListener(IpAddr),
+    /// Any fact of the host. It stands for the further inputs of a flow that has read too many.
+    Anything,
 }
 
 impl Input<'_> {
@@ -58,7 +63,7 @@ impl InputId {
     }
 }
 
-/// The inputs of one flow, sorted and without duplicates. Most flows have up to four.
+/// The inputs of one flow, sorted and without duplicates.
 pub(crate) type Inputs = SmallVec<[InputId; 4]>;
 
 /// Collects the inputs of one flow.
@@ -67,15 +72,20 @@ pub(crate) struct InputLog(RefCell<Vec<InputId>>);
 
 impl InputLog {
     pub(crate) fn add(&self, input: InputId) {
-        self.0.borrow_mut().push(input);
+        let mut inputs = self.0.borrow_mut();
+        if let Err(at) = inputs.binary_search(&input) {
+            inputs.insert(at, input);
+        }
+    }
+
+    pub(crate) fn add_of_host(&self, host: &HostId, input: Input<'_>) {
+        let is_full = self.0.borrow().len() >= INPUTS_MAX;
+        self.add(if is_full { Input::Anything } else { input }.of(host));
     }
 
     /// The inputs since the last call.
     pub(super) fn take(&self) -> Inputs {
-        let mut inputs = self.0.borrow_mut();
-        inputs.sort_unstable();
-        inputs.dedup();
-        inputs.drain(..).collect()
+        self.0.borrow_mut().drain(..).collect()
     }
 }
 
@@ -180,4 +190,26 @@ impl Dependencies {
 
 fn readers_of(reads: &BTreeSet<(InputId, u32)>, input: InputId) -> impl Iterator<Item = usize> {
     reads.range((input, 0)..).take_while(move |(other, _)| *other == input).map(|(_, at)| *at as usize)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::fact::{Direction, FlowOwner};
+    use crate::model::id::Netns;
+
+    #[test]
+    fn a_flow_with_too_many_inputs_depends_on_the_whole_host_and_leaves_nothing_behind() {
+        let (host, log, mut dependencies) =
+            (HostId::new("a").expect("an id"), InputLog::default(), Dependencies::default());
+        let (owner, remote) = (FlowOwner::Netns(Netns(1)), [10, 0, 0, 1].into());
+        let flow = FlowKey { owner, direction: Direction::Outgoing, protocol: Protocol::Tcp, remote, port: 80 };
+        (0..10_000).for_each(|pid| log.add_of_host(&host, Input::Process(pid)));
+        dependencies.set_inputs(&host, flow, log.take());
+        assert_eq!(dependencies.reads.len(), INPUTS_MAX + 1);
+        dependencies.changed(Input::Anything.of(&host));
+        assert_eq!(dependencies.pop_outdated().map(|(_, flows)| flows.keys), Some([flow].into()));
+        dependencies.forget(&host, [flow].into_iter());
+        assert_eq!((dependencies.reads.len(), dependencies.readers.len(), dependencies.positions.len()), (0, 0, 0));
+    }
 }

@@ -52,6 +52,7 @@ struct Run<'a> {
 pub(crate) fn measure(build: &Build) {
     let lab = Lab::named(&format!("mesh-cost.large.{}", build.name));
     let hosts = load::hosts(&lab, setting("PEERS", 100) as usize);
+    assert!(hosts.len() > VIEWER, "PEERS must be more than {VIEWER}");
     hosts.iter().for_each(cost::count_packets);
     let docker = Dockerd::start(&hosts[0]);
     let start = Instant::now();
@@ -119,6 +120,7 @@ impl Run<'_> {
         for verdict in self.verdicts_since(cut).into_iter().filter(is_across) {
             noticed.entry((verdict.by, verdict.about)).or_insert(verdict);
         }
+        assert!(!noticed.is_empty(), "the logs show no loss, so all other counts are worthless too");
         let (pairs, time) = (noticed.len(), last_after(cut, &Vec::from_iter(noticed.into_values())));
         self.print(format!(
             "partition: {pairs} of {} losses noticed after {time:.1?}",
