@@ -18,6 +18,8 @@
 //!  keep-alive   reports it                suspect     peers reported    are suspect
 //! ```
 //!
+//! After many peers have returned at once, a lost peer has ten seconds more. So an overloaded mesh has fewer false alarms.
+//!
 //! In addition, a peer sends a heartbeat if it has published nothing for [`BEAT_EVERY`]. So a malicious watcher can delay the
 //! detection, but not prevent it.
 //!

@@ -4,6 +4,8 @@ use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use limits::{Rate, TokenBucket};
+
 use super::roll_calls::RollCalls;
 use super::{BEAT_EVERY, KEEP_ALIVE_EVERY, PeerLiveness};
 use crate::OriginId;
@@ -28,6 +30,13 @@ const ROLL_CALL_EXPECTED_AFTER: Duration = Duration::from_millis(350);
 
 /// Time without a response after which a lost peer counts as gone.
 const GONE_AFTER: Duration = Duration::from_secs(30);
+
+/// If peers return faster than this, a partition has ended, or the mesh is too busy to respond in time. Each false suspicion then causes
+/// dials and roll calls, and their load causes further suspicions. So for [`PATIENT_FOR`], a lost peer has [`PATIENCE`] more time
+/// to respond. Compare Lifeguard (Dadgar, Phillips and Currey, 2018).
+const RETURNS: Rate = Rate::per_second(1, 8);
+const PATIENT_FOR: Duration = Duration::from_secs(30);
+const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Deadlines are rounded up to a multiple of this time, because each check visits all peers.
 const CHECK_STEP: Duration = Duration::from_millis(25);
@@ -78,6 +87,7 @@ enum LossCause {
 
 #[derive(Debug, Clone, Copy)]
 struct Loss {
+    /// The start of the time to respond. It is in the future while the detector is patient.
     since: Time,
     cause: LossCause,
 }
@@ -124,6 +134,9 @@ pub(super) struct FailureDetector {
     rows: Vec<Row>,
     roll_calls: RollCalls,
     forget_after: Duration,
+    returns: TokenBucket,
+    /// See [`RETURNS`].
+    patient_until: Time,
     next_check: Time,
     events: VecDeque<DetectorEvent>,
 }
@@ -131,7 +144,15 @@ pub(super) struct FailureDetector {
 impl FailureDetector {
     pub(super) fn new(forget_after: Duration) -> FailureDetector {
         let (rows, events) = (vec![Row::new(Time::ZERO)], VecDeque::new());
-        FailureDetector { rows, roll_calls: RollCalls::default(), forget_after, next_check: Time::MAX, events }
+        FailureDetector {
+            rows,
+            roll_calls: RollCalls::default(),
+            forget_after,
+            returns: TokenBucket::default(),
+            patient_until: Time::ZERO,
+            next_check: Time::MAX,
+            events,
+        }
     }
 
     /// Gives a row to a new peer, whose last sign of life was at `heard_at`.
@@ -262,7 +283,7 @@ impl FailureDetector {
                 // The peer gets new time to respond. Otherwise a relay could make it suspect by passing on each response as a report.
                 let row = self.row_mut(ix);
                 if let (Some(PeerLiveness::Live), Some(loss)) = (row.life, &mut row.loss) {
-                    loss.since = now;
+                    loss.since = loss.since.max(now);
                 }
                 // The neighbours must learn that this heartbeat does not respond to their reports.
                 self.events.push_back(DetectorEvent::Lost(ix));
@@ -365,11 +386,12 @@ impl FailureDetector {
     }
 
     fn mark_lost(&mut self, now: Time, ix: PeerIndex, cause: LossCause) {
+        let since = if now < self.patient_until { now + PATIENCE } else { now };
         let row = self.row_mut(ix);
         if row.life.is_some() && row.loss.is_none() {
-            row.loss = Some(Loss { since: now, cause });
+            row.loss = Some(Loss { since, cause });
             self.events.push_back(DetectorEvent::Lost(ix));
-            self.check_by(now + ROLL_CALL_AFTER);
+            self.check_by(since + ROLL_CALL_AFTER);
         }
     }
 
@@ -379,6 +401,9 @@ impl FailureDetector {
         if row.life.is_some_and(|before| before != life) {
             row.life = Some(life);
             self.events.push_back(DetectorEvent::Changed(ix, life));
+            if life == PeerLiveness::Live && !self.returns.try_take(now, 1, RETURNS) {
+                self.patient_until = now + PATIENT_FOR;
+            }
         }
     }
 

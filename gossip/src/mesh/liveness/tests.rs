@@ -110,3 +110,26 @@ fn forged_heartbeats_for_four_origins_are_a_violation() {
     assert_eq!(outcomes[..3], [Ok(Evidence::Forged); 3]);
     assert_eq!(outcomes[3], Err(ProtocolViolation::Forged));
 }
+
+#[test]
+fn after_many_returns_a_lost_peer_has_more_time() {
+    // returns, seconds until the next loss, seconds until the peer is suspect
+    for (returns, pause, want) in [(8, 0, 1), (9, 0, 11), (9, 30, 1)] {
+        let (mut detector, second) = (FailureDetector::new(Duration::from_secs(600)), Time::from_secs(1));
+        let peers = || (1..=returns).map(PeerIndex);
+        for ix in peers() {
+            detector.assign(ix, Time::ZERO);
+            detector.track(Time::ZERO, ix);
+            detector.on_trusted_report(Time::ZERO, ix);
+        }
+        detector.check(second);
+        peers().for_each(|ix| detector.on_connected(second, ix));
+        let lost = second * (1 + pause);
+        detector.on_trusted_report(lost, A);
+        let is_suspect = |after: &u32| {
+            detector.check(lost + second * *after);
+            detector.life(A) == PeerLiveness::Suspect
+        };
+        assert_eq!((0..20).find(is_suspect), Some(want), "{returns} returns, {pause} s ago");
+    }
+}
