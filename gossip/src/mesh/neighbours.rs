@@ -43,7 +43,7 @@ const CROWD: usize = 24;
 /// otherwise nobody could join through a peer that many others keep as a reserve.
 const LINKS_HIGH: usize = 60;
 
-/// Such a link stays for this time. So its peer can learn of other peers.
+/// Minimum age of a link that [`LINKS_HIGH`] closes. The other side needs this time to find further peers.
 const SHED_AFTER: Duration = Duration::from_secs(5);
 
 /// Number of links to other peers that stay open while several wanted neighbours cannot be reached. This is also the

@@ -15,7 +15,7 @@ use super::{INTERVAL, NotifyTarget};
 /// Longest delay after a failure.
 const RETRY_MAX: Duration = Duration::from_secs(60);
 
-/// What one target knows, and what it still needs.
+/// The outages of one target, and the state of its retries.
 pub(crate) struct Delivery {
     source: SourceId,
     pub(super) outages: Outages,

@@ -1,4 +1,4 @@
-//! What the service knows of a tenant without decoding its facts: its hosts, and whether it can have a problem.
+//! A summary of a tenant that needs no cluster: its hosts, and whether it can have a problem.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What the owner of a tenant writes while it runs: the state of its problems, and its usage.
+//! Stores the problems and the usage of running tenants. The process that owns a tenant writes both.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::error::Result;
 /// Usage that is older than this number of seconds belongs to a tenant that no longer runs.
 const USAGE_SECONDS_MAX: i64 = 30;
 
-/// How much of the service a tenant uses.
+/// The current usage of a tenant.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Usage {
     /// Hosts that report.

@@ -1,4 +1,4 @@
-//! What follows from the changed facts of one host. The writer is not changed, so several threads can work on different hosts.
+//! Derives the claims, the index and the changed inputs of one host. It only reads, so several threads can work on different hosts.
 
 use std::sync::Arc;
 

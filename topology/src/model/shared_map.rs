@@ -15,7 +15,7 @@ const CHUNK_MAX: usize = 32;
 pub trait MapEntry: Clone {
     /// The key that orders the entries.
     type Key: Ord;
-    /// What a lookup returns.
+    /// The result of a lookup.
     type Value;
 
     /// Its key.

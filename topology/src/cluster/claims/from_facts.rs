@@ -18,7 +18,7 @@ use crate::model::workload::pod_uid;
 const NETWORK_V4: Range<u8> = 8..32;
 const NETWORK_V6: Range<u8> = 32..128;
 
-/// What a flow shows about the address translation of its host. Most flows show nothing.
+/// The entries that one flow adds to the claims. Only flows with address translation or a docker-proxy add any.
 #[derive(Default, PartialEq, Eq)]
 struct FlowTranslation {
     /// An entry of [`AddressClaims::masquerade_addresses`].

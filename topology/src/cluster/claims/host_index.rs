@@ -21,7 +21,7 @@ pub(crate) struct HostIndex {
 
 type IncomingKey = (u16, Protocol, Netns, FlowKey);
 
-/// What the index knows of an incoming flow.
+/// The indexed fields of an incoming flow.
 #[derive(Clone, Copy)]
 pub(super) struct IncomingFlow<'a> {
     pub(super) netns: Netns,

@@ -174,7 +174,7 @@ impl Run<'_> {
         self.print(format!("warnings in all logs: {counts:#?}"));
     }
 
-    /// How often one peer has regarded another one as lost.
+    /// Counts the verdicts that a peer is lost.
     fn lost_since(&self, since: Timestamp, counts: impl Fn(&Verdict) -> bool) -> usize {
         self.verdicts_since(since).iter().filter(|verdict| !verdict.is_live && counts(verdict)).count()
     }
