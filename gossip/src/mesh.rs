@@ -58,6 +58,7 @@
 //!   peers. All rings together form a random regular graph, in which the paths between peers are short. In a mesh of up to
 //!   six peers, all peers are neighbours.
 //! - **Partitions** heal because silent peers are dialled repeatedly until they are forgotten.
+//! - **Overload.** A peer that has opened many links dials only rarely, and keeps the links that it has. `mesh/neighbours/churn.rs` says why.
 //!
 //! # Roles
 //!
@@ -110,10 +111,9 @@
 //!   cannot be reached. Otherwise, invented peers could replace all real neighbours of a peer, and separate it from the
 //!   mesh.
 //!
-//! Each host also has a budget for roll calls that no loss explains. False reports have no budget. They are not signed,
-//! so a peer cannot tell their author from an honest relay. If it dropped a report, the relay would get no response and suspect a
-//! live peer. Each peer responds to up to five reports a second. A peer that falls silent again and again can still cause a roll
-//! call each second.
+//! Each host also has a budget for roll calls that no loss explains, and one for reports that a peer is lost. Reports are not signed, so
+//! a liar also uses up the budgets of honest relays. Lost peers are then noticed by their overdue heartbeats. A peer that falls silent
+//! again and again can still cause a roll call each second.
 //!
 //! [`Mesh::reached_limits`] returns the limits that were reached.
 

@@ -1,6 +1,7 @@
 //! Decides which peers to dial and which links to keep. The **wanted neighbours** of a peer are those that
 //! [`rings`] chooses.
 
+mod churn;
 mod dialler;
 mod hints;
 mod rings;
@@ -9,6 +10,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use rand::RngExt as _;
 use rand::seq::IteratorRandom as _;
 
 use super::state::context::Context;
@@ -19,6 +21,7 @@ use super::{Output, PeerLiveness, Time};
 use crate::PeerId;
 use crate::wire::message::Message;
 
+use churn::Churn;
 use dialler::Dialler;
 use hints::{HintFailure, Hints};
 use rings::{NeighbourRings, RingPositions, ring_positions};
@@ -60,6 +63,9 @@ const SETTLE: Duration = Duration::from_millis(50);
 /// Number of silent peers that are dialled at each check of the neighbours.
 const GONE_DIALS: usize = 2;
 
+/// About this number of live peers dial one silent peer at each check. If all dialled, its return would open a link to each of them.
+const DIALLERS_PER_SILENT: usize = 8;
+
 /// If two peers should be neighbours, the peer with the lower id dials. If there is still no link after this time, the
 /// other peer dials too.
 const THEIR_TURN: Duration = Duration::from_millis(1500);
@@ -71,6 +77,7 @@ pub(super) struct Neighbours {
     places: Rows<RingPositions>,
     rings: NeighbourRings,
     dialler: Dialler,
+    churn: Churn,
     hints: Hints,
     /// Time of the earliest scheduled [`Timer::Neighbours`].
     next_check: Option<Time>,
@@ -85,6 +92,7 @@ impl Neighbours {
             places,
             rings: NeighbourRings::new(local),
             dialler: Dialler::default(),
+            churn: Churn::default(),
             hints: Hints::default(),
             next_check: None,
         }
@@ -142,6 +150,9 @@ impl Neighbours {
     pub(super) fn on_link_up(&mut self, cx: &mut Context, ix: PeerIndex, address: SocketAddr, dialed: bool) {
         self.dialler.on_link_up(cx.now, ix, address, dialed);
         self.hints.on_link_up(cx.now, ix, address);
+        if dialed {
+            self.churn.on_link(cx);
+        }
         self.choose_again(cx);
     }
 
@@ -216,7 +227,7 @@ impl Neighbours {
     pub(super) fn review_links(&mut self, cx: &mut Context) -> Vec<PeerIndex> {
         let wanted = &self.wanted();
         let has_few = cx.links.len() <= LINKS_MIN;
-        let reserved = self.reserved_links(cx, wanted);
+        let reserved = &self.reserved_links(cx, wanted) | &self.substitutes(cx, wanted);
         let patience = if cx.links.len() > CROWD { UNWANTED_IN_CROWD_FOR } else { UNWANTED_FOR };
         let mut next = None;
         let mut unwanted = Vec::new();
@@ -261,17 +272,23 @@ impl Neighbours {
         if hosts >= LINKS_MIN {
             return BTreeSet::new();
         }
-        let (places, turns) = match self.are_unreachable(cx, wanted) {
+        let (places, per_host) = match self.are_unreachable(cx, wanted) {
             true => (RESERVED_LINKS, usize::MAX),
             // Most wanted neighbours are on the same few hosts.
             false if linked.len() >= LINKS_MIN => (LINKS_MIN - hosts, 1),
             // The other wanted neighbours will soon be connected.
             false => return BTreeSet::new(),
         };
-        let others = cx.links.iter().filter(|(ix, link)| !wanted.contains(ix) && link.greeted.is_some());
-        let mut others: Vec<_> = others.map(|(ix, link)| (older_links(cx, *ix, link), link.since, *ix)).collect();
-        others.sort_unstable();
-        others.into_iter().filter(|(turn, ..)| *turn < turns).take(places).map(|(.., ix)| ix).collect()
+        oldest_other_links(cx, wanted, per_host).take(places).collect()
+    }
+
+    /// While [`Churn`] delays the dials, another link stays open for each missing neighbour.
+    fn substitutes(&self, cx: &Context, wanted: &BTreeSet<PeerIndex>) -> BTreeSet<PeerIndex> {
+        if !self.churn.is_high(cx) {
+            return BTreeSet::new();
+        }
+        let missing = wanted.iter().filter(|ix| !cx.links.contains_key(ix)).count();
+        oldest_other_links(cx, wanted, usize::MAX).take(missing).collect()
     }
 
     /// Whether several wanted neighbours cannot be reached. A neighbour that was connected before is not counted,
@@ -288,45 +305,62 @@ impl Neighbours {
 
     /// Dials missing neighbours, silent peers and discovered addresses.
     pub(super) fn dial_missing(&mut self, cx: &mut Context, life: impl Fn(PeerIndex) -> PeerLiveness) {
-        let missing: Vec<PeerIndex> = self.wanted().into_iter().filter(|ix| !cx.links.contains_key(ix)).collect();
-        for ix in missing {
+        let mut due = Vec::new();
+        for ix in Vec::from_iter(self.wanted().into_iter().filter(|ix| !cx.links.contains_key(ix))) {
             let since = self.dialler.mark_missing(cx.now, ix);
             let is_our_turn = self.local < cx.peers[ix].id || since + THEIR_TURN <= cx.now;
             if is_our_turn {
-                self.dial(cx, ix);
+                due.push(ix);
             } else {
                 self.check_by(cx, since + THEIR_TURN);
             }
         }
-        self.dial_the_silent(cx, &life);
+        due.extend(self.choose_silent(cx, &life));
+        if self.is_throttled(cx, &life) {
+            // The choice is random, so that an unreachable neighbour cannot take all dials.
+            let free = due.into_iter().filter(|ix| self.dialler.is_free(cx.now, *ix));
+            due = if self.churn.is_pause_over(cx) { free.sample(&mut cx.rng, 1) } else { Vec::new() };
+        }
+        for ix in due {
+            self.dial(cx, ix);
+        }
         self.dial_hints(cx, life);
     }
 
-    fn dial_the_silent(&mut self, cx: &mut Context, life: impl Fn(PeerIndex) -> PeerLiveness) {
-        let silent = cx.peers.others().filter(|(ix, _)| {
-            life(*ix) != PeerLiveness::Live && self.dialler.is_free(cx.now, *ix) && !cx.links.contains_key(ix)
-        });
-        let silent: Vec<PeerIndex> = silent.map(|(ix, _)| ix).sample(&mut cx.rng, GONE_DIALS);
-        for ix in silent {
-            self.dial(cx, ix);
+    /// Whether [`Churn`] limits the dials. It does not while the links to live peers lead to too few hosts.
+    fn is_throttled(&self, cx: &Context, life: impl Fn(PeerIndex) -> PeerLiveness) -> bool {
+        let working = cx.links.iter().filter(|(ix, _)| life(**ix) == PeerLiveness::Live);
+        self.churn.is_high(cx) && BTreeSet::from_iter(working.map(|(_, link)| cx.machine_of(link))).len() >= LINKS_MIN
+    }
+
+    /// The silent peers to dial at this check.
+    fn choose_silent(&self, cx: &mut Context, life: impl Fn(PeerIndex) -> PeerLiveness) -> Vec<PeerIndex> {
+        let silent = cx.peers.others().map(|(ix, _)| ix).filter(|ix| life(*ix) != PeerLiveness::Live);
+        let silent: Vec<PeerIndex> = silent.filter(|ix| !cx.links.contains_key(ix)).collect();
+        let diallers = DIALLERS_PER_SILENT * silent.len();
+        if (1..self.live_peers()).contains(&diallers) && cx.rng.random_range(0..self.live_peers()) >= diallers {
+            return Vec::new();
         }
+        silent.into_iter().filter(|ix| self.dialler.is_free(cx.now, *ix)).sample(&mut cx.rng, GONE_DIALS)
     }
 
     fn dial(&mut self, cx: &mut Context, ix: PeerIndex) {
         let peer = &cx.peers[ix];
         let published = peer.roster.as_ref().map_or(&[][..], |roster| &roster.addresses);
         if let Some(addresses) = self.dialler.start_dial(cx.now, ix, published) {
+            self.churn.on_dial(cx.now);
             cx.outputs.push_back(Output::Dial { peer: Some(peer.id), addresses });
         }
     }
 
-    /// Dials discovered addresses, except those of this peer and of known live peers.
+    /// Dials discovered addresses, except those of this peer and of live peers. While the dials are throttled, it leaves silent peers
+    /// to [`Neighbours::dial_missing`].
     fn dial_hints(&mut self, cx: &mut Context, life: impl Fn(PeerIndex) -> PeerLiveness) {
-        let peers = &cx.peers;
-        let is_live = |ix: PeerIndex| life(ix) == PeerLiveness::Live;
+        let (peers, is_throttled) = (&cx.peers, self.is_throttled(cx, &life));
+        let is_skipped = |ix: PeerIndex| life(ix) == PeerLiveness::Live || (is_throttled && peers[ix].is_known());
         let is_known = |address: SocketAddr, found_there: Option<PeerIndex>| {
             let has_it = |ix: PeerIndex| peers[ix].roster.as_ref().is_some_and(|it| it.addresses.contains(&address));
-            found_there.is_some_and(is_live) || peers.all().any(|ix| is_live(ix) && has_it(ix))
+            found_there.is_some_and(is_skipped) || peers.all().any(|ix| is_skipped(ix) && has_it(ix))
         };
         let dials =
             self.hints.start_dials(cx.now, &mut cx.rng, self.dialler.room(cx.now), cx.links.is_empty(), is_known);
@@ -343,6 +377,13 @@ impl Neighbours {
 pub(super) fn without_hello(cx: &Context) -> Vec<PeerIndex> {
     let is_late = |link: &NeighbourLink| link.greeted.is_none() && link.since + HELLO_FOR <= cx.now;
     cx.links.iter().filter(|(_, link)| is_late(link)).map(|(ix, _)| *ix).collect()
+}
+
+/// The links that do not lead to wanted neighbours, at most `per_host` for each host. The oldest link of each host comes first.
+fn oldest_other_links(cx: &Context, wanted: &BTreeSet<PeerIndex>, per_host: usize) -> impl Iterator<Item = PeerIndex> {
+    let others = cx.links.iter().filter(|(ix, link)| !wanted.contains(ix) && link.greeted.is_some());
+    let others: BTreeSet<_> = others.map(|(ix, link)| (older_links(cx, *ix, link), link.since, *ix)).collect();
+    others.into_iter().filter(move |(older, ..)| *older < per_host).map(|(.., ix)| ix)
 }
 
 /// Number of links to the same host that are older than this one.

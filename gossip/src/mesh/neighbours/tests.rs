@@ -92,3 +92,80 @@ fn a_peer_that_all_others_keep_makes_room_for_new_ones() {
     let closed = neighbours.review_links(&mut cx);
     assert!(closed.len() == 64 - LINKS_HIGH && closed.iter().all(|ix| !neighbours.wanted().contains(ix)), "{closed:?}");
 }
+
+/// A peer with links to `links` of 40 peers, of which it has opened too many.
+fn after_churn(links: u8) -> (Context, Neighbours) {
+    let mut cx = Context::for_test(39, links);
+    let mut neighbours = neighbours(&mut cx);
+    (0..40).for_each(|_| neighbours.on_link_up(&mut cx, PeerIndex(1), address(1), true));
+    neighbours.churn.on_dial(cx.now);
+    (cx, neighbours)
+}
+
+#[test]
+fn after_many_new_links_a_peer_dials_once_per_pause_until_no_dial_succeeds() {
+    let (mut cx, mut neighbours) = after_churn(3);
+    let life = |ix: PeerIndex| if ix.0 <= 3 { PeerLiveness::Live } else { PeerLiveness::Suspect };
+    // Columns: seconds since the previous row; number of dials. The pause is ten seconds.
+    for (seconds, want) in [(9, 0..=0), (1, 1..=1), (9, 0..=0), (1, 1..=1), (30, 3..=8)] {
+        cx.now += Duration::from_secs(seconds);
+        neighbours.dial_missing(&mut cx, life);
+        assert!(want.contains(&dialled_ports(&mut cx).len()), "at {:?}", cx.now);
+    }
+}
+
+#[test]
+fn unreachable_neighbours_do_not_take_all_throttled_dials() {
+    let (mut cx, mut neighbours) = after_churn(3);
+    let silent = cx.peers.all().skip(4).find(|ix| !neighbours.wanted().contains(ix)).unwrap();
+    let life = |ix| if ix == silent { PeerLiveness::Suspect } else { PeerLiveness::Live };
+    let is_dialled = |_| {
+        cx.now += Duration::from_secs(20);
+        (0..2).for_each(|_| neighbours.churn.on_link(&cx));
+        neighbours.dial_missing(&mut cx, life);
+        dialled_ports(&mut cx) == [silent.0 as u16]
+    };
+    assert!((0..500).any(is_dialled));
+}
+
+#[test]
+fn a_peer_whose_working_links_lead_to_few_hosts_is_not_throttled() {
+    for (live, is_one_host, want) in [(3, false, true), (2, false, false), (3, true, false)] {
+        let (mut cx, neighbours) = after_churn(3);
+        if is_one_host {
+            let (address, host) = (address(1), address(1).ip());
+            cx.links.values_mut().for_each(|link| (link.address, link.host) = (address, host));
+        }
+        let life = |ix: PeerIndex| if ix.0 <= live { PeerLiveness::Live } else { PeerLiveness::Suspect };
+        assert_eq!(neighbours.is_throttled(&cx, life), want, "{live} live, one host: {is_one_host}");
+    }
+}
+
+#[test]
+fn a_throttled_peer_dials_found_addresses_only_of_unknown_peers() {
+    let (mut cx, mut neighbours) = after_churn(3);
+    let life = |ix: PeerIndex| if ix.0 <= 3 { PeerLiveness::Live } else { PeerLiveness::Suspect };
+    neighbours.on_found(&mut cx, vec![address(9), address(99)], life);
+    assert_eq!(dialled_ports(&mut cx), [99]);
+}
+
+#[test]
+fn only_some_peers_of_a_large_mesh_dial_a_silent_one() {
+    let mut cx = Context::for_test(63, 0);
+    let neighbours = neighbours(&mut cx);
+    let life = |ix: PeerIndex| if ix.0 == 1 { PeerLiveness::Gone } else { PeerLiveness::Live };
+    let dials = (0..640).flat_map(|_| neighbours.choose_silent(&mut cx, life)).count();
+    assert!((50..=110).contains(&dials), "{dials} dials in ten checks of 64 peers");
+}
+
+#[test]
+fn while_the_dials_pause_other_links_replace_the_missing_neighbours() {
+    let (mut cx, mut neighbours) = after_churn(39);
+    let wanted = neighbours.wanted();
+    cx.links.remove(wanted.first().unwrap());
+    for (seconds, want) in [(0, wanted.len()), (60, wanted.len() - 1)] {
+        cx.now += Duration::from_secs(seconds);
+        neighbours.review_links(&mut cx);
+        assert_eq!(cx.links.values().filter(|link| link.keep_ours).count(), want, "after {seconds} s");
+    }
+}
