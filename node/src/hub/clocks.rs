@@ -6,6 +6,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::time::Duration;
 
 use gossip::mesh::Time;
+use limits::{Rate, TokenBucket};
 use tokio::sync::mpsc;
 use topology::model::clock_offset::{ClockMeasurement, HostClock, WrongClock, wrong_clocks};
 use topology::{ClockOffset, Cluster, HostId, Timestamp};
@@ -18,6 +19,10 @@ const WAITING_MAX: usize = 256;
 /// About this many hosts measure a wrong clock after each of its summaries. The others wait for later summaries. Otherwise
 /// a large mesh would use up the connections of that host.
 const HOSTS_PER_SUMMARY: usize = 32;
+
+/// Limits the round trips that summaries cause. In an overloaded mesh all summaries are late, and the connections for measuring
+/// all hosts would add to the load. A wrong clock is measured after a later summary, or as a witness.
+const AFTER_SUMMARIES: Rate = Rate { burst: 8, tokens: 1, per: Duration::from_secs(30) };
 
 /// Number of further hosts that are measured when a clock has become wrong or right. They show whether the cause is our clock.
 const WITNESSES: usize = 4;
@@ -36,6 +41,7 @@ pub(super) struct MeshClocks {
     hosts: BTreeMap<HostId, WatchedClock>,
     /// Gives each peer its own order of the hosts.
     order: RandomState,
+    after_summaries: TokenBucket,
     requests: mpsc::Sender<HostId>,
     pub(super) results: mpsc::Receiver<(HostId, Option<ClockMeasurement>)>,
     /// The hosts whose results are missing.
@@ -63,6 +69,7 @@ impl MeshClocks {
         let clocks = Self {
             hosts: BTreeMap::new(),
             order: RandomState::new(),
+            after_summaries: TokenBucket::default(),
             requests,
             results,
             waiting: BTreeSet::new(),
@@ -78,7 +85,9 @@ impl MeshClocks {
     pub(super) fn observe_summary(&mut self, now: Time, host: &HostId, read: Timestamp, arrived: Timestamp) {
         let turns = u32::try_from(self.hosts.len() / HOSTS_PER_SUMMARY + 1).unwrap_or(u32::MAX);
         let wait = self.order.hash_one(host) as u32 % turns;
-        if self.hosts.entry(host.clone()).or_default().clock.observe_summary(read, arrived, wait) {
+        if self.hosts.entry(host.clone()).or_default().clock.observe_summary(read, arrived, wait)
+            && self.after_summaries.try_take(now, 1, AFTER_SUMMARIES)
+        {
             self.request(now, host);
         }
     }
@@ -221,6 +230,15 @@ mod tests {
         mesh.clocks.observe_summary(Time::ZERO, &wrong, Timestamp(NOW.0 + 3000), NOW);
         assert_eq!(mesh.respond(|host| if *host == wrong { 3000 } else { 0 }), 1 + WITNESSES);
         assert_eq!(mesh.problems(), [WrongClock::Of(wrong)]);
+    }
+
+    #[test]
+    fn late_summaries_of_all_hosts_cause_few_round_trips() {
+        let mut mesh = TestMesh::new(30);
+        for host in &mesh.hosts {
+            mesh.clocks.observe_summary(Time::ZERO, host, Timestamp(NOW.0 - 20_000), NOW);
+        }
+        assert_eq!((mesh.respond(|_| 0) as u64, mesh.problems()), (AFTER_SUMMARIES.burst, Vec::new()));
     }
 
     #[test]

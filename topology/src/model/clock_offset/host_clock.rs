@@ -10,8 +10,12 @@ use crate::model::id::Timestamp;
 /// A lead that has grown by more milliseconds than this is unexpected. The rest of [`OFFSET_MAX_MS`] is room for the delay.
 const GROWTH_MAX_MS: i64 = 1000;
 
-/// Longest delay of the summaries of a live host, in milliseconds.
+/// Longest usual delay of the summaries of a live host, in milliseconds.
 const DELAY_MAX_MS: u64 = 60_000;
+
+/// An overloaded mesh can delay summaries by minutes. So without a round trip, a clock must look this many milliseconds behind to
+/// count as wrong. A host whose clock is less behind reports this itself, because all other clocks look ahead there.
+const OVERLOAD_DELAY_MS: u64 = 600_000;
 
 /// If the round trips fail, their pause doubles up to this number of summaries.
 const PAUSE_MAX: u32 = 64;
@@ -46,8 +50,16 @@ impl HostClock {
         let since_wait = self.unexpected.saturating_sub(wait);
         self.estimate = trusted
             .filter(|lead| is_far(*lead) || since_wait > 1)
-            .map(|ahead_ms| ClockMeasurement { ahead_ms, error_ms: if ahead_ms > 0 { 0 } else { DELAY_MAX_MS } });
+            .filter(|lead| !self.is_delayed_behind(*lead))
+            .map(|ahead_ms| ClockMeasurement { ahead_ms, error_ms: if ahead_ms > 0 { 0 } else { OVERLOAD_DELAY_MS } });
         since_wait.is_power_of_two() || (since_wait > 0 && since_wait.is_multiple_of(PAUSE_MAX))
+    }
+
+    /// Whether the last round trip has found the clock behind, and a delay explains the rest of this lead.
+    fn is_delayed_behind(&self, lead_ms: i64) -> bool {
+        self.round_trip.is_some_and(|ClockMeasurement { ahead_ms, .. }| {
+            lead_ms <= ahead_ms && ahead_ms < 0 && lead_ms.abs_diff(ahead_ms) <= OVERLOAD_DELAY_MS
+        })
     }
 
     /// Whether the offset seems to have changed much, or to have crossed [`OFFSET_MAX_MS`].
@@ -131,8 +143,19 @@ mod tests {
         check("a day behind", &[(-DAY, 9), (-DAY, 5)], -DAY - 5, true);
         check("3 s ahead", &[(3000, 5); 2], 2995, true);
         check("a slow link", &[(0, 20_000); 5], 0, false);
+        check("an overloaded mesh", &[(0, 70_000), (0, 130_000), (0, 150_000)], 0, false);
         check("the last summary of a dead host", &[(0, 540_000)], 0, false);
         check("corrected", &[(DAY, 5), (DAY, 5), (0, 5), (0, 5)], 0, false);
+    }
+
+    #[test]
+    fn late_summaries_do_not_hide_a_clock_that_was_found_behind() {
+        let (mut clock, behind) = (HostClock::default(), ClockMeasurement { ahead_ms: -300_000, error_ms: 5 });
+        clock.observe_round_trip(behind);
+        for _ in 0..4 {
+            clock.observe_summary(Timestamp(NOW.0 - 309_000), NOW, 0);
+        }
+        assert_eq!(clock.measurement(), Some(behind));
     }
 
     #[test]
