@@ -45,6 +45,11 @@ impl MisbehavingRelay {
         MisbehavingRelay { misdeed, first: BTreeMap::new() }
     }
 
+    /// See [`RelayMisbehaviour::is_provable`].
+    pub(crate) fn is_provable(&self) -> bool {
+        self.misdeed.is_provable()
+    }
+
     /// Returns the frame to send instead of `frame`. `None` if no message is left.
     pub(crate) fn pass_on(&mut self, frame: Bytes) -> Option<Bytes> {
         let mut changed = Vec::with_capacity(frame.len());

@@ -313,7 +313,10 @@ impl Simulation {
     }
 
     fn life(&mut self, at: u32, of: u32, life: PeerLiveness) {
-        let well = self.hosts[of as usize].is_live() && self.reaches(at, of);
+        // A banned host is cut off, so suspicions from and about it are right.
+        let gets_banned =
+            |host: u32| self.hosts[host as usize].relay.as_ref().is_some_and(MisbehavingRelay::is_provable);
+        let well = self.hosts[of as usize].is_live() && self.reaches(at, of) && !gets_banned(at) && !gets_banned(of);
         self.witness.life(at, of, life, well, self.now);
     }
 
