@@ -6,8 +6,8 @@
 #                                           clients-300, quiet, containers, short-5, short-50, idle-250
 #   scripts/mesh-cost.sh rest-1+rest-10     measures loads at the same time
 #   scripts/mesh-cost.sh waits              measures how soon another host shows containers, edges, metrics and a killed peer
-#   scripts/mesh-cost.sh large              measures 100 peers: at rest, with an open page, in a partition and a rolling restart;
-#                                           takes 17 minutes and 6 GB of memory
+#   scripts/mesh-cost.sh large              measures 100 peers: at rest, with an open page, in a partition and two rolling restarts;
+#                                           takes 20 minutes and 6 GB of memory
 #   scripts/mesh-cost.sh record-facts       records the facts of real hosts for `make bench-merge`, in benches/recordings
 #   scripts/mesh-cost.sh record             records the changes of real hosts for the simulator, in gossip/sim/recordings
 # Environment variables and their defaults:

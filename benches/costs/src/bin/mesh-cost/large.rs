@@ -1,4 +1,4 @@
-//! Measures a large mesh of real peers: at rest, with an open page, during a partition and during a rolling restart.
+//! Measures a large mesh of real peers: at rest, with an open page, during a partition and during rolling restarts.
 //!
 //! The times of failures come from the logs of the peers, because polling all of them would load the machine.
 
@@ -32,12 +32,24 @@ const PARTITION_FOR: Duration = Duration::from_secs(40);
 /// A host may count as lost until this time after its restart. By then it has links again.
 const REJOIN_WITHIN: Duration = Duration::from_secs(2);
 
+/// Time for which the mesh is watched after it has converged. If it still oscillates, the time to converge shows this.
+const CALM_FOR: Duration = Duration::from_secs(30);
+
 /// A line of the log: a peer has changed its opinion about another one. Hosts are positions in the mesh.
 struct Verdict {
     at: Timestamp,
     by: usize,
     about: usize,
     is_live: bool,
+}
+
+/// When a rolling restart goes on to the next peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Pace {
+    /// When the previous peer knows all hosts.
+    Careful,
+    /// When the previous peer serves. This can overload a small machine, and then shows whether the mesh recovers.
+    Hasty,
 }
 
 struct Run<'a> {
@@ -76,7 +88,8 @@ pub(crate) fn measure(build: &Build) {
     let delays = waits::new_containers(&run.mesh, &docker, setting("SAMPLES", 30));
     waits::report(build, "a new container on the page of another host", delays);
     run.partition();
-    run.rolling_restart();
+    run.rolling_restart(Pace::Careful);
+    run.rolling_restart(Pace::Hasty);
     run.print_warnings();
 }
 
@@ -129,6 +142,7 @@ impl Run<'_> {
         partition.heal();
         let healed = Timestamp::now();
         load::wait_complete(&self.mesh);
+        thread::sleep(CALM_FOR);
         self.print(format!(
             "partition: all knew all {:.1?} after its end",
             last_after(healed, &self.verdicts_since(healed))
@@ -139,8 +153,7 @@ impl Run<'_> {
         ));
     }
 
-    /// Restarts each peer as soon as the previous one serves again.
-    fn rolling_restart(&mut self) {
+    fn rolling_restart(&mut self, pace: Pace) {
         let (since, Mesh { peers, hosts }) = (Timestamp::now(), &mut self.mesh);
         let mut away: Vec<Range<Timestamp>> = Vec::new();
         for (number, peer) in peers.iter_mut().enumerate() {
@@ -150,16 +163,20 @@ impl Run<'_> {
             self.ended.push((number, peer.output()));
             *peer = load::start_peer(&hosts[number], &hosts[0], &self.build.program, LOG, FLAGS);
             away.push(stopped..Timestamp::now() + REJOIN_WITHIN);
+            if pace == Pace::Careful {
+                load::wait_knows(peer, hosts.len());
+            }
         }
         let last_serves = Timestamp::now();
         load::wait_complete(&self.mesh);
+        thread::sleep(CALM_FOR);
         let (length, joined) = (
             last_serves.duration_since(since).unsigned_abs(),
             last_after(last_serves, &self.verdicts_since(last_serves)),
         );
-        self.print(format!("rolling restart in {length:.0?}; all knew all {joined:.1?} after the last start"));
+        self.print(format!("{pace:?} restart in {length:.0?}; all knew all {joined:.1?} after the last start"));
         let lost = self.lost_since(since, |verdict| !away[verdict.about].contains(&verdict.at));
-        self.print(format!("rolling restart: running hosts reported as lost: {lost}"));
+        self.print(format!("{pace:?} restart: running hosts reported as lost: {lost}"));
     }
 
     fn print_warnings(&self) {

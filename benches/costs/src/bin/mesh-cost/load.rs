@@ -105,12 +105,16 @@ pub(crate) fn start_peer(host: &Host, first: &Host, program: &str, log: &str, fl
 
 /// Waits until each peer knows all hosts as live. This does not look at the map, because the peers would then fetch metrics.
 pub(crate) fn wait_complete(mesh: &Mesh) {
-    for api in mesh.apis() {
-        wait_for("all hosts, live", 4 * MEET_BOUND, || {
-            let live = api.members()?.iter().filter(|member| member.life == "live" && !member.host.is_empty()).count();
-            ensure(live == mesh.hosts.len(), || format!("{} knows {live} live hosts", api.address()))
-        });
-    }
+    mesh.peers.iter().for_each(|peer| wait_knows(peer, mesh.hosts.len()));
+}
+
+/// Waits until a peer knows this number of live hosts.
+pub(crate) fn wait_knows(peer: &Peer, hosts: usize) {
+    let api = peer.api();
+    wait_for("all hosts, live", 4 * MEET_BOUND, || {
+        let live = api.members()?.iter().filter(|member| member.life == "live" && !member.host.is_empty()).count();
+        ensure(live == hosts, || format!("{} knows {live} live hosts", api.address()))
+    });
 }
 
 fn rest(_: &[Host]) -> Running {
