@@ -8,6 +8,7 @@ use testkit::peers::api::Api;
 use testkit::peers::browser::{self, picture};
 use testkit::peers::closed_mesh::OPERATOR_KEY;
 use testkit::peers::peer::binary;
+use testkit::peers::service::Service;
 use testkit::runtimes::kubernetes::{CLUSTER_BOUND, Kubernetes};
 use testkit::wait::{ensure, wait_for};
 
@@ -51,6 +52,20 @@ fn the_chart_creates_a_closed_mesh_that_shows_all_edges() {
     script.args(["--login", link, "--url", "http://localhost:4040", "--topology", "workloads", "--open", "web"]);
     script.args(["--edges", "client>web,client>db,outsider>db", "--absent", "dns", "--calm", "--screenshot"]);
     browser::run(script.arg(picture("workloads.png")));
+
+    // The image has no authorities, so the pod must use those of its node.
+    let machine = lab.host("https");
+    let server = Service::on(&machine).with_tls();
+    let _process = server.serve(&machine, &[]);
+    let post = || {
+        let line = format!("kubectl --namespace scope exec {pod} -- scope notify test --notify {}/none", server.url());
+        let output = output(&mut plane.command(&line));
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
+    };
+    assert!(post().contains("the certificate is not trusted"), "{}", post());
+    let authority = server.trust(&cluster.nodes[0])[1];
+    cluster.nodes[0].run("mount", &["--bind", authority, "/etc/ssl/certs/ca-certificates.crt"]);
+    assert!(post().contains("the server responded with 404"), "{}", post());
 
     let secret = || plane.kubectl("--namespace scope get secret scope-generated --output jsonpath={.data}");
     let before = secret();

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -19,6 +20,14 @@ use super::dialer::Transport;
 use super::failure::Failure;
 use super::tcp::ip_address;
 
+/// The trusted authorities of Debian, Fedora and SUSE, as a container with the PID namespace of its host sees them. The paths contain no
+/// absolute links, because these would lead back into the container.
+const AUTHORITIES_OF_HOST: [&str; 3] = [
+    "/proc/1/root/etc/ssl/certs/ca-certificates.crt",
+    "/proc/1/root/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+    "/proc/1/root/var/lib/ca-certificates/ca-bundle.pem",
+];
+
 /// Starts TLS with one server.
 pub(super) struct TlsClient {
     connector: TlsConnector,
@@ -34,7 +43,7 @@ impl TlsClient {
             None => host.to_owned().try_into().map_err(|_| UplinkStartError::ServerName(host.to_owned()))?,
         };
         let mut trusted = ca.map(certificates).transpose()?.unwrap_or_default();
-        trusted.extend(rustls_native_certs::load_native_certs().certs);
+        trusted.extend(system_certificates());
         let provider = Arc::new(ring::default_provider());
         let verifier = Verifier::new(trusted, provider.signature_verification_algorithms);
         let config = ClientConfig::builder_with_provider(provider)
@@ -49,6 +58,16 @@ impl TlsClient {
     pub(super) async fn connect<S: Transport>(&self, socket: S) -> Result<impl Transport + use<S>, Failure> {
         self.connector.connect(self.name.clone(), socket).await.map_err(|error| failure(&error))
     }
+}
+
+/// The image of scope has no authorities. A container therefore uses those of its host, unless a variable names others.
+fn system_certificates() -> Vec<CertificateDer<'static>> {
+    let own = rustls_native_certs::load_native_certs().certs;
+    if !own.is_empty() || ["SSL_CERT_FILE", "SSL_CERT_DIR"].into_iter().any(|name| std::env::var_os(name).is_some()) {
+        return own;
+    }
+    let read = |file| rustls_native_certs::load_certs_from_paths(Some(Path::new(file)), None).certs;
+    AUTHORITIES_OF_HOST.into_iter().map(read).find(|all| !all.is_empty()).unwrap_or_default()
 }
 
 fn certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, UplinkStartError> {
