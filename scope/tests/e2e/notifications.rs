@@ -1,9 +1,5 @@
 //! Peers and the hosted service notify one webhook.
 
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpListener;
-use std::sync::mpsc::{self, Receiver};
-use std::thread;
 use std::time::Duration;
 
 use rustix::process::Signal;
@@ -14,6 +10,7 @@ use testkit::peers::mesh::{MEET_BOUND, Mesh};
 use testkit::peers::peer::{self, Peer, STATE_DIR};
 use testkit::peers::service_machines::{METRICS_PORT, ServiceMachines};
 use testkit::runtimes::dockerd::Dockerd;
+use testkit::servers::webhook;
 use testkit::wait::{ensure, wait_for};
 
 /// Longest time until a message arrives. The end of a problem needs half a minute.
@@ -24,7 +21,7 @@ const SECRET: &str = "topic-of-anna";
 #[test]
 fn an_outage_causes_one_notification_and_one_recovery_although_the_sender_is_killed() {
     let lab = lab!();
-    let (url, messages) = (format!("http://{OUTSIDE}:8080/{SECRET}"), webhook());
+    let (url, messages) = webhook::start((OUTSIDE, 0), SECRET);
     let flags = ["--notify", &url, "--notify-warnings"];
     let mut mesh = Mesh::launch(&lab, &["alpha", "beta"], &flags);
     let host = lab.host("gamma");
@@ -66,7 +63,7 @@ fn an_outage_causes_one_notification_and_one_recovery_although_the_sender_is_kil
 #[test]
 fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
     let lab = lab!();
-    let (mut cluster, messages) = (ServiceMachines::start(&lab), webhook());
+    let (mut cluster, (url, messages)) = (ServiceMachines::start(&lab), webhook::start((OUTSIDE, 0), SECRET));
     let (acme, host) = (cluster.customers[0].tenant.clone(), lab.host("gamma"));
     let docker = Dockerd::start(&host);
     docker.run("db", &[], &["sleep", "100000"]);
@@ -74,7 +71,7 @@ fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
     acme.wait_hosts(&["acme", "gamma"]);
     let owner = wait_for("the owner", MEET_BOUND, || cluster.owner(&acme.api));
     for name in ["acme", "globex"] {
-        cluster.service.tenant(&["notify", "add", name, &format!("http://{OUTSIDE}:8080/{SECRET}"), "--warnings"]);
+        cluster.service.tenant(&["notify", "add", name, &url, "--warnings"]);
     }
     // The machine can have problems of its own, such as a full disk.
     let next = || loop {
@@ -146,20 +143,4 @@ fn wait_sender(peers: &[Peer]) -> usize {
         let sender = modes.iter().position(|mode| mode.contains("sends"));
         sender.filter(|_| standbys + 1 == peers.len()).ok_or_else(|| format!("{modes:?}"))
     })
-}
-
-/// Starts a receiver, and returns the documents that it gets.
-fn webhook() -> Receiver<Value> {
-    let (listener, (sender, receiver)) = (TcpListener::bind((OUTSIDE, 8080)).expect("a free port"), mpsc::channel());
-    thread::spawn(move || {
-        for mut client in listener.incoming().flatten().map(BufReader::new) {
-            let head: Vec<_> = (&mut client).lines().map_while(Result::ok).take_while(|it| !it.is_empty()).collect();
-            assert_eq!(head[0], format!("POST /{SECRET} HTTP/1.1"));
-            let length = head.iter().find_map(|line| line.strip_prefix("Content-Length: ")?.parse().ok());
-            let document = serde_json::from_reader((&mut client).take(length.expect("a length"))).expect("JSON");
-            client.get_mut().write_all(b"HTTP/1.1 204 No Content\r\n\r\n").expect("the peer waits");
-            drop(sender.send(document));
-        }
-    });
-    receiver
 }

@@ -13,21 +13,26 @@ function account(_, name) {
   return { accountId: name, claims: () => claims };
 }
 
-/** Starts a provider with the public client `scope`. `tls` has its certificate and key. */
+/** The request handler of a provider with a new signing key, and the public client `scope`. */
+export function createProvider(issuer, redirect, idTokenSeconds = 3600) {
+  const key = generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" });
+  return new Provider(issuer, {
+    clients: [{ client_id: "scope", token_endpoint_auth_method: "none", redirect_uris: [redirect] }],
+    claims: { email: ["email", "email_verified"], groups: ["groups"], profile: ["name"] },
+    conformIdTokenClaims: false,
+    cookies: { keys: [randomUUID()] },
+    findAccount: account,
+    jwks: { keys: [{ ...key, kid: randomUUID() }] },
+    ttl: { IdToken: idTokenSeconds },
+  }).callback();
+}
+
+/** Starts a provider. `tls` has its certificate and key. */
 export async function startProvider(issuer, tls, redirect) {
   let respond;
   /** Replaces the signing key, and ends all sessions at the provider. ID tokens then last for this number of seconds. */
-  function restart(idTokenSeconds = 3600) {
-    const key = generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" });
-    respond = new Provider(issuer, {
-      clients: [{ client_id: "scope", token_endpoint_auth_method: "none", redirect_uris: [redirect] }],
-      claims: { email: ["email", "email_verified"], groups: ["groups"], profile: ["name"] },
-      conformIdTokenClaims: false,
-      cookies: { keys: [randomUUID()] },
-      findAccount: account,
-      jwks: { keys: [{ ...key, kid: randomUUID() }] },
-      ttl: { IdToken: idTokenSeconds },
-    }).callback();
+  function restart(idTokenSeconds) {
+    respond = createProvider(issuer, redirect, idTokenSeconds);
   }
   restart();
   const server = createServer(tls, (request, response) => respond(request, response));

@@ -11,14 +11,17 @@ use std::process::{Child, Command, Stdio};
 use access::{AccessTokenId, Role, TokenClaims, TokenKey};
 use accounts::{Accounts, Database, TenantLimits};
 use gossip_net::service::{Keypair, ServiceToken, ServiceUrl, UplinkConfig, UplinkRole};
+use hyper::Request;
 use hyper::http::request::Builder;
 use jiff::{SignedDuration, Timestamp};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::client::{Client, MessageStream, get, websocket};
+use super::client::{Client, MessageStream, Response, get, websocket};
 use super::host::{HostContent, TestHost};
 use super::{in_time, random};
+use crate::servers::identity_provider::IdentityProvider;
+use crate::servers::postgres::Postgres;
 
 /// The file of SQLite in the state directory.
 const DATABASE: &str = "service.db";
@@ -32,10 +35,26 @@ pub struct Service {
     /// `None` without TLS.
     certificate: Option<String>,
     /// Much faster than `scope tenant`, which counts if there are a thousand tenants.
-    accounts: Accounts,
-    program: String,
+    pub accounts: Accounts,
+    setup: Setup,
     process: Child,
     state_dir: TempDir,
+}
+
+/// The program of a service, and the servers that it uses.
+pub struct Setup {
+    pub program: String,
+    pub has_tls: bool,
+    /// `None` stands for SQLite.
+    pub postgres: Option<Postgres>,
+    pub provider: Option<IdentityProvider>,
+}
+
+impl Default for Setup {
+    /// This build, with SQLite and without TLS.
+    fn default() -> Self {
+        Self { program: crate::peers::peer::binary().to_owned(), has_tls: false, postgres: None, provider: None }
+    }
 }
 
 /// A tenant, with everything that its hosts and people need.
@@ -52,25 +71,33 @@ pub struct TestTenant {
 }
 
 impl Service {
-    /// Starts this build without TLS.
+    /// Starts the default [`Setup`].
     pub async fn start() -> Self {
-        Self::start_program(crate::peers::peer::binary(), false).await
+        Self::start_with(Setup::default()).await
     }
 
     /// Returns when the service is ready.
-    pub async fn start_program(program: &str, has_tls: bool) -> Self {
+    pub async fn start_with(setup: Setup) -> Self {
         let state_dir = tempfile::tempdir().expect("a directory");
-        let database = Database::Sqlite(state_dir.path().join(DATABASE));
+        let database = match &setup.postgres {
+            Some(server) => Database::Postgres(server.url()),
+            None => Database::Sqlite(state_dir.path().join(DATABASE)),
+        };
         let accounts = Accounts::open(&database).await.expect("a new database");
-        let mut command = scope(program, &["serve", "--http-addr", "127.0.0.1:0"], state_dir.path());
-        let certificate = has_tls.then(|| add_certificate(&mut command, state_dir.path()));
+        let mut command = setup.command(&["serve", "--http-addr", "127.0.0.1:0"], state_dir.path());
+        if let Some(provider) = &setup.provider {
+            command.args(["--oidc-issuer", &provider.issuer, "--oidc-client-id", "scope"]);
+        }
+        let certificate = setup.has_tls.then(|| add_certificate(&mut command, state_dir.path()));
         let log = File::create(state_dir.path().join(LOG)).expect("a new file");
         let mut process = command.stdout(Stdio::piped()).stderr(log).spawn().expect("the program exists");
         let output = BufReader::new(process.stdout.take().expect("a pipe"));
         let address = SocketAddr::from(([0; 4], 0));
-        let mut service = Self { address, certificate, accounts, program: program.to_owned(), process, state_dir };
+        let mut service = Self { address, certificate, accounts, setup, process, state_dir };
         let line = output.lines().next().and_then(Result::ok).expect("the service prints its address");
         service.address = line.rsplit('/').next().and_then(|address| address.parse().ok()).expect("an address");
+        let redirect = format!("{}/signed-in", service.url_at(service.address));
+        service.setup.provider.iter_mut().for_each(|provider| provider.register(&redirect));
         service
     }
 
@@ -98,9 +125,25 @@ impl Service {
         TestTenant { name: name.to_owned(), token, viewer_token, login, key, address: self.address, certificate }
     }
 
+    /// Signs in to a tenant as `{person}@example.org`, as the page does. The response has a token, or a refusal.
+    pub async fn sign_in(&self, tenant: &str, person: &str) -> Response {
+        let post = async |path: &str, body: Value| {
+            let request = Request::post(format!("/t/{tenant}/api/{path}"))
+                .header("origin", self.url_at(self.address).to_string())
+                .header("content-type", "application/json");
+            self.client().send_with_body(request, &body.to_string()).await
+        };
+        let start = post("sign-in", json!({})).await.json().expect("a sign-in begins");
+        let provider = self.setup.provider.as_ref().expect("the setup has a provider");
+        let back = provider.authorize(start["url"].as_str().expect("an authorization URL"), person).await;
+        let parameter = |name| back.split(['?', '&']).find_map(|pair| pair.strip_prefix(name)).expect(&back);
+        post("sign-in/code", json!({ "code": parameter("code="), "state": parameter("state="), "key": start["key"] }))
+            .await
+    }
+
     /// Runs `scope tenant`, and returns its standard output.
     pub async fn tenant_command(&self, arguments: &[&str]) -> String {
-        let mut command = scope(&self.program, &[&["tenant"], arguments].concat(), self.state_dir.path());
+        let mut command = self.setup.command(&[&["tenant"], arguments].concat(), self.state_dir.path());
         let output = tokio::task::spawn_blocking(move || command.output().expect("the program exists"));
         let output = output.await.expect("no panic");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -119,13 +162,16 @@ impl Drop for Service {
     }
 }
 
-fn scope(program: &str, arguments: &[&str], state_dir: &Path) -> Command {
-    let mut command = Command::new(program);
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("SCOPE_")) {
-        command.env_remove(name);
+impl Setup {
+    fn command(&self, arguments: &[&str], state_dir: &Path) -> Command {
+        let mut command = Command::new(&self.program);
+        for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("SCOPE_")) {
+            command.env_remove(name);
+        }
+        command.envs(self.postgres.as_ref().map(|server| ("SCOPE_DATABASE", server.url())));
+        command.args(arguments).arg("--state-dir").arg(state_dir).stdin(Stdio::null());
+        command
     }
-    command.args(arguments).arg("--state-dir").arg(state_dir).stdin(Stdio::null());
-    command
 }
 
 /// Creates a certificate, adds its flags to `serve`, and returns it.

@@ -1,17 +1,21 @@
-//! No response to one tenant contains anything of another tenant.
+//! No response and no notification to one tenant contains anything of another tenant.
 
 mod attempt;
 mod routes;
 mod twins;
+
+use std::sync::mpsc::TryRecvError;
 
 use gossip_net::service::{Keypair, UplinkRole};
 use hyper::Method;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 use serde_json::Value;
+use testkit::servers::identity_provider::IdentityProvider;
+use testkit::servers::postgres::Postgres;
 use testkit::synthetic::client::{compressed, get_over, websocket};
 use testkit::synthetic::host::peer_id;
-use testkit::synthetic::process::Service;
+use testkit::synthetic::process::{Service, Setup};
 use testkit::synthetic::{in_time, wait_for};
 use topology::ViewKind;
 use topology::demo::synthetic::SyntheticHost;
@@ -19,20 +23,33 @@ use topology::model::fact::{Container, Fact};
 use topology::model::graph::FactChange;
 
 use attempt::{Attempt, Credentials, OTHER, TRANSPORTS, Transport, attempts};
-use twins::{Twin, twins};
+use twins::{COMMON_MEMBER, Twin, twins};
 
 const NAMES: [&str; 2] = ["tenant-one", "tenant-two"];
 
+async fn start_service(postgres: Option<Postgres>) -> Service {
+    Service::start_with(Setup { postgres, provider: Some(IdentityProvider::start()), ..Setup::default() }).await
+}
+
 async fn start() -> (Service, [Twin; 2]) {
-    let service = Service::start().await;
+    let service = start_service(None).await;
     let twins = twins(&service, NAMES, 2).await;
     (service, twins)
 }
 
 #[test]
-fn no_request_reveals_anything_of_the_other_tenant() {
+fn nothing_reveals_the_other_tenant_with_sqlite() {
+    check_random_attempts(None);
+}
+
+#[test]
+fn nothing_reveals_the_other_tenant_with_postgresql() {
+    check_random_attempts(Some(Postgres::start()));
+}
+
+fn check_random_attempts(postgres: Option<Postgres>) {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let service = runtime.block_on(Service::start());
+    let service = runtime.block_on(start_service(postgres));
     let config = Config { cases: 3, max_shrink_iters: 0, failure_persistence: None, ..Config::default() };
     let result =
         TestRunner::new(config).run(&(1..=3_u32, prop::collection::vec(attempts(), 250)), |(hosts, attempts)| {
@@ -42,6 +59,8 @@ fn no_request_reveals_anything_of_the_other_tenant() {
                 for attempt in attempts {
                     attempt.check(&mut client, &twins).await;
                 }
+                check_problems(&service, &twins).await;
+                check_members(&service, &twins).await;
                 for name in NAMES {
                     service.tenant_command(&["remove", name, "--yes"]).await;
                 }
@@ -50,6 +69,43 @@ fn no_request_reveals_anything_of_the_other_tenant() {
         });
     // The panic has already printed the attempt that failed.
     assert!(result.is_ok(), "an attempt has failed");
+}
+
+/// The webhook and the database get only the problems of the own tenant.
+async fn check_problems(service: &Service, [one, two]: &[Twin; 2]) {
+    for (own, other) in [(one, two), (two, one)] {
+        let first =
+            wait_for("a notification", async || own.notifications.try_recv().map_err(|it| it.to_string())).await;
+        assert_shows_only(&first.to_string(), own, other);
+        let stored = async || {
+            let stored = service.accounts.problems(own.tenant.token.tenant).await.expect("the database works");
+            stored.filter(|stored| stored.contains("-paused")).ok_or_else(String::new)
+        };
+        assert_shows_only(&wait_for("the stored problem", stored).await, own, other);
+    }
+    // Each tenant has one problem, and a message to a wrong path ends the receiver.
+    for twin in [one, two] {
+        assert_eq!(twin.notifications.try_recv(), Err(TryRecvError::Empty));
+    }
+}
+
+/// Being a member counts for one tenant, and so does its end.
+async fn check_members(service: &Service, twins @ [own, other]: &[Twin; 2]) {
+    let statuses = async |person: &str| {
+        [
+            service.sign_in(&own.tenant.name, person).await.status,
+            service.sign_in(&other.tenant.name, person).await.status,
+        ]
+    };
+    assert_eq!(statuses(&own.own_member()).await, [200, 403]);
+    service.tenant_command(&["member", "remove", &own.tenant.name, &format!("{COMMON_MEMBER}@example.org")]).await;
+    let status_of_member = async |asker| {
+        let attempt = Attempt { credentials: Credentials::OfMember, ..Attempt::honest(asker, "/api/problems") };
+        attempt.check(&mut service.client(), twins).await.status
+    };
+    let is_removed = async || Some(status_of_member(0).await).filter(|status| *status == 401).ok_or_else(String::new);
+    wait_for("the end of the sign-in", is_removed).await;
+    assert_eq!((status_of_member(1).await, statuses(COMMON_MEMBER).await), (200, [403, 200]));
 }
 
 #[tokio::test]
@@ -82,7 +138,9 @@ async fn only_the_page_is_available_without_an_invitation_of_the_tenant() {
     let (service, twins) = start().await;
     let mut client = service.client();
     let routes: Vec<_> = routes::all().into_iter().filter(|route| *route != "/").collect();
-    for (route, credentials, asker) in combinations(&routes, &[Credentials::None, Credentials::OfScript]) {
+    for (route, credentials, asker) in
+        combinations(&routes, &[Credentials::None, Credentials::OfScript, Credentials::OfMember])
+    {
         for (method, transport) in
             [(Method::GET, Transport::Plain), (Method::GET, Transport::WebSocket), (Method::POST, Transport::Plain)]
         {

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use accounts::TenantLimits;
 use costs::usage::Usage;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use testkit::synthetic::process::{Service, TestTenant};
+use testkit::synthetic::process::{Service, Setup, TestTenant};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -51,7 +51,7 @@ async fn main() {
 
 async fn start_service() -> Service {
     let program = testkit::peers::peer::program();
-    Service::start_program(&program, setting("TLS", 0) != 0).await
+    Service::start_with(Setup { program, has_tls: setting("TLS", 0) != 0, postgres: None, provider: None }).await
 }
 
 async fn add_tenants(service: &Service) -> Vec<TestTenant> {

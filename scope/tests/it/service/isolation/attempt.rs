@@ -68,12 +68,14 @@ pub(super) enum Transport {
 
 pub(super) const TRANSPORTS: [Transport; 3] = [Transport::Plain, Transport::Compressed, Transport::WebSocket];
 
-/// The header that contains the token of the asking tenant.
+/// The token of the asking tenant, and the header that contains it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Credentials {
     None,
     OfScript,
     OfPage,
+    /// The person is a member of both tenants. The token is from the sign-in to the asking one.
+    OfMember,
 }
 
 #[derive(Clone, Debug)]
@@ -94,7 +96,8 @@ pub(super) fn attempts() -> impl Strategy<Value = Attempt> {
     let method = prop_oneof![4 => Just(Method::GET), 1 => select(vec![Method::HEAD, Method::POST, Method::DELETE])];
     let target = prop_oneof![select(&[OWN, OTHER][..]), select(&AMBIGUOUS[..])];
     let route = prop_oneof![select(routes::all()), select(&routes::WITH_MARKERS[..])];
-    let credentials = select(&[Credentials::None, Credentials::OfScript, Credentials::OfPage][..]);
+    let credentials =
+        select(&[Credentials::None, Credentials::OfScript, Credentials::OfPage, Credentials::OfMember][..]);
     let forged = proptest::sample::subsequence(&FORGED[..], 0..4);
     let parts = (0..2_usize, method, target, route, select(&ViewKind::ALL[..]), select(&TRANSPORTS[..]));
     (parts, credentials, forged).prop_map(|((asker, method, target, route, kind, transport), credentials, forged)| {
@@ -147,6 +150,7 @@ impl Attempt {
             Credentials::None => request,
             Credentials::OfScript => request.header("authorization", format!("Bearer {}", own.tenant.login)),
             Credentials::OfPage => request.header("x-scope-token", &own.tenant.login),
+            Credentials::OfMember => request.header("x-scope-token", &own.member_token),
         };
         match self.transport {
             Transport::Plain => request,

@@ -22,7 +22,7 @@ static ROUTER: LazyLock<String> = LazyLock::new(|| {
 });
 
 /// The routes whose responses to `GET` contain markers. They prove that the tests can see markers.
-pub(super) const WITH_MARKERS: [&str; 13] = [
+pub(super) const WITH_MARKERS: [&str; 14] = [
     "/api/topology/{t}",
     "/api/topology/{t}/ws",
     "/api/topology/{t}/{*id}",
@@ -35,6 +35,7 @@ pub(super) const WITH_MARKERS: [&str; 13] = [
     "/api/sharing",
     "/api/probes",
     "/api/peers",
+    "/api/problems",
     "/api/live",
 ];
 
@@ -68,6 +69,7 @@ pub(super) fn path(route: &str, kind: ViewKind, host: PeerId) -> String {
     let path = route.split('/').map(value).collect::<Vec<_>>().join("/");
     match route {
         "/api/live" => format!("{path}?topology={}", kind.id()),
+        "/api/problems" => format!("{path}?since=1d"),
         "/api/screen" => format!("{path}?hosts={host}"),
         _ => path,
     }

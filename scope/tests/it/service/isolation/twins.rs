@@ -1,20 +1,34 @@
 //! Two tenants that are equal in everything that a customer can choose: the keys, names and addresses of hosts, the ids of containers,
-//! and the invited person. Only a marker in their facts differs.
+//! the invited person, a member and the serials of symptoms. Only a marker differs: in their facts, a further member and their webhook.
+
+use std::net::Ipv4Addr;
+use std::sync::mpsc::Receiver;
 
 use access::TokenClaims;
 use accounts::TenantLimits;
 use gossip::PeerId;
 use gossip_net::service::{Keypair, UplinkRole};
+use serde_json::Value;
+use testkit::servers::webhook;
 use testkit::synthetic::host::{HostContent, TestHost};
 use testkit::synthetic::process::{Service, TestTenant, view_login};
 use testkit::synthetic::{random, wait_for};
 use topology::demo::synthetic::SyntheticHost;
-use topology::model::fact::{Container, Fact, ProbeStatus, SourceState, SourceStatus};
+use topology::model::fact::{Container, Fact, Party, ProbeStatus, SourceState, SourceStatus, Symptom, SymptomKind};
+use topology::model::graph::FactChange;
+use topology::{HostId, Timestamp};
+
+/// The person who is a member of both tenants.
+pub(super) const COMMON_MEMBER: &str = "anna";
 
 /// One of the two tenants.
 pub(super) struct Twin {
     pub(super) tenant: TestTenant,
     pub(super) hosts: Vec<TestHost>,
+    /// The token of [`COMMON_MEMBER`], after a sign-in to this tenant.
+    pub(super) member_token: String,
+    /// The messages to its webhook.
+    pub(super) notifications: Receiver<Value>,
     /// Ten digits, so that it fits into texts and into numbers.
     marker: u32,
 }
@@ -32,7 +46,13 @@ impl Twin {
         let mut tenant = service.add_tenant(name, limits).await;
         tenant.login = tenant.key.sign(person);
         let marker = 2_000_000_000 + u32::from_le_bytes(random()) % 2_000_000_000;
-        let mut twin = Self { tenant, hosts: Vec::new(), marker };
+        let (url, notifications) = webhook::start((Ipv4Addr::LOCALHOST, 0), &format!("hook-{marker}"));
+        service.accounts.add_target(name, &url, true).await.expect("a known tenant");
+        let mut twin = Self { tenant, hosts: Vec::new(), member_token: String::new(), notifications, marker };
+        for person in [COMMON_MEMBER, &twin.own_member()] {
+            let member = format!("{person}@example.org").parse().expect("an address");
+            service.accounts.add_member(name, &member).await.expect("a known tenant");
+        }
         let mut containers = 0;
         for (number, key) in (0..).zip(keys) {
             containers += twin.add_host(key.clone(), SyntheticHost::new(number, keys.len() as u32));
@@ -46,7 +66,33 @@ impl Twin {
             if report.contains(&twin.marker()) { Ok(()) } else { Err(report) }
         };
         wait_for("the names of the hosts in the report", has_names).await;
+        let signed_in = wait_for("the member", async || service.sign_in(name, COMMON_MEMBER).await.json()).await;
+        signed_in["token"].as_str().expect("a token").clone_into(&mut twin.member_token);
+        twin.hosts[0].publish(vec![FactChange::put(twin.symptom())]).await;
+        let has_problem = async || {
+            let problems = service.client().send(twin.tenant.get("/api/problems")).await.body;
+            if problems.contains(&twin.marker()) { Ok(()) } else { Err(problems) }
+        };
+        wait_for("the problem", has_problem).await;
         twin
+    }
+
+    fn symptom(&self) -> Fact {
+        let (name, host) = (format!("m{}-paused", self.marker), HostId::new(&self.first_peer().to_string()).ok());
+        Fact::Symptom(Symptom {
+            serial: 1,
+            subject: Party { name, host, container: containers().next().map(|container| container.id) },
+            kind: SymptomKind::Paused,
+            since: Timestamp(jiff::Timestamp::now().as_millisecond().unsigned_abs()),
+            is_in_use: true,
+            change: String::new(),
+            servers: Vec::new(),
+        })
+    }
+
+    /// The person who is a member of only this tenant.
+    pub(super) fn own_member(&self) -> String {
+        format!("m{}", self.marker)
     }
 
     /// Starts a host with marked facts. Returns the number of its containers.
