@@ -22,8 +22,8 @@ pub(crate) fn start(format: LogFormat, usual: LevelFilter) {
     let wanted = std::env::var("SCOPE_LOG").unwrap_or_else(|_| usual.to_string());
     // At level `debug`, bollard logs complete responses of the Docker daemon, which contain secrets of containers.
     let bollard = if wanted.contains("bollard") { "" } else { ",bollard=info" };
-    // libp2p warns about each connection that the other end closed first, which is about half of all connections.
-    let libp2p = if wanted.contains("libp2p") { "" } else { ",libp2p_core=error,libp2p_swarm=error" };
+    // libp2p and its multiplexer warn about each connection that the other end closed first, which is about half of all connections.
+    let libp2p = if wanted.contains("libp2p") { "" } else { ",libp2p_core=error,libp2p_swarm=error,yamux=error" };
     let filter = EnvFilter::builder().with_default_directive(usual.into()).parse_lossy(wanted + bollard + libp2p);
     // By default, the subscriber reports a failed write with `eprintln!`, which panics if standard error is closed.
     let log = tracing_subscriber::fmt().with_env_filter(filter).log_internal_errors(false);
