@@ -59,6 +59,15 @@ test("a login link is exchanged once, disappears from the URL, and survives a re
   ignoreErrors("status of 401");
 });
 
+test("a login link replaces a token that has ended, and opens no menu", async () => {
+  await openAs("logs");
+  await page.goto("about:blank");
+  mock.controls.tokens.clear();
+  await openAs("exec");
+  assert.equal(await account().isVisible(), false);
+  ignoreErrors("401");
+});
+
 test("a login link also works in a tab that already shows the map", async () => {
   await open();
   await select("web");

@@ -10,6 +10,13 @@ beforeEach(async () => {
   mock = new MockPeer();
   url = await mock.listen();
   afterTest(() => mock.stop());
+  // An earlier test may have had the same port, and left its token in the browser.
+  const browser = await page.context().newCDPSession(page);
+  await browser.send("Storage.clearDataForOrigin", {
+    origin: new URL(url).origin,
+    storageTypes: "local_storage",
+  });
+  await browser.detach();
 });
 
 /** Opens the page and waits for the first map. */

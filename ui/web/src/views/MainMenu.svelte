@@ -24,9 +24,9 @@
   const peer = $derived(account.isShutOut ? null : session.state.peer);
   const isDark = $derived(theme.name === "dark");
 
-  // If a login link did not work, the menu opens and shows the reason.
+  // If a login link did not work, the menu opens and shows the reason. Before that, the problem can be about an older token.
   $effect(() => {
-    if (account.problem !== "" && !account.isShutOut) openPopover("menu");
+    if (account.problem !== "" && !account.isBusy && !account.isShutOut) openPopover("menu");
   });
 </script>
 
