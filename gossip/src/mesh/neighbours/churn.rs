@@ -14,7 +14,8 @@ use crate::mesh::state::context::Context;
 /// Number of links that a peer can open without a pause. It is enough to join, and to replace all neighbours once.
 const BURST: u64 = 16;
 
-/// The pause grows by this time with each known peer. So if all peers pause, a mesh of up to 240 dials four times per second.
+/// The pause between two dials is this time multiplied by the number of known peers. So all throttled peers together dial four times
+/// per second, until the pause reaches [`PAUSE_MAX`].
 const PAUSE_PER_PEER: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 

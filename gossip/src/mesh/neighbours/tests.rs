@@ -93,7 +93,7 @@ fn a_peer_that_all_others_keep_makes_room_for_new_ones() {
     assert!(closed.len() == 64 - LINKS_HIGH && closed.iter().all(|ix| !neighbours.wanted().contains(ix)), "{closed:?}");
 }
 
-/// A peer with links to `links` of 40 peers, of which it has opened too many.
+/// A peer in a mesh of 40 that has `links` links, and has used up its budget for new ones.
 fn after_churn(links: u8) -> (Context, Neighbours) {
     let mut cx = Context::for_test(39, links);
     let mut neighbours = neighbours(&mut cx);

@@ -89,7 +89,7 @@ async fn check_problems(service: &Service, [one, two]: &[Twin; 2]) {
     }
 }
 
-/// Being a member counts for one tenant, and so does its end.
+/// A member of one tenant cannot sign in to the other. Removing a member from one tenant has no effect on the other.
 async fn check_members(service: &Service, twins @ [own, other]: &[Twin; 2]) {
     let statuses = async |person: &str| {
         [

@@ -24,7 +24,8 @@
   const peer = $derived(account.isShutOut ? null : session.state.peer);
   const isDark = $derived(theme.name === "dark");
 
-  // If a login link did not work, the menu opens and shows the reason. Before that, the problem can be about an older token.
+  // If a login link did not work, the menu opens and shows the reason. It waits until the link has been used,
+  // because an ended token from an earlier login also sets a problem.
   $effect(() => {
     if (account.problem !== "" && !account.isBusy && !account.isShutOut) openPopover("menu");
   });
