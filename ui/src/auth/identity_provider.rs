@@ -73,6 +73,14 @@ struct Fetches {
     failure: Option<(Instant, String)>,
 }
 
+impl Fetches {
+    /// A fetch that still runs, or was cancelled, does not count. Otherwise a second request could use keys of any age.
+    fn has_recent_result(&self) -> bool {
+        let times = [self.success.as_ref().map(|it| it.0), self.failure.as_ref().map(|it| it.0)];
+        times.into_iter().flatten().any(|at| at.elapsed() < KEYS_KEPT)
+    }
+}
+
 impl IdentityProvider {
     /// Sends no request yet, so a peer also starts while the provider is down.
     #[must_use]
@@ -93,9 +101,10 @@ impl IdentityProvider {
 
     /// Fetches the keys, if they are old or lack the key of this ID token. After a failure, the old keys stay.
     pub(crate) async fn prepare_for(&self, id_token: &str) {
-        let is_recent = self.fetches.lock().attempted.is_some_and(|at| at.elapsed() < KEYS_KEPT);
-        if !is_recent || !self.verifier.has_key_of(id_token) {
+        if !self.verifier.has_key_of(id_token) {
             _ = self.metadata(Duration::ZERO).await;
+        } else if !self.fetches.lock().has_recent_result() {
+            _ = self.metadata(KEYS_KEPT).await;
         }
     }
 
@@ -232,4 +241,49 @@ fn code_verifier(key: DelegatedKey) -> PkceCodeVerifier {
 fn with_causes(error: &dyn Error) -> String {
     let all = std::iter::successors(Some(error), |&error| error.source());
     all.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use openidconnect::{ClientId, IssuerUrl};
+    use serde_json::json;
+    use tokio::time::{advance, sleep};
+
+    use super::*;
+
+    const ISSUER: &str = "https://id.example.org";
+
+    thread_local! {
+        /// The ID of the provider's only key.
+        static KEY: Cell<&'static str> = const { Cell::new("old") };
+    }
+
+    /// One document serves for discovery and as the key set.
+    async fn respond() -> Result<HttpResponse, String> {
+        sleep(Duration::from_millis(100)).await;
+        let document = json!({
+            "issuer": ISSUER, "authorization_endpoint": ISSUER, "jwks_uri": ISSUER, "response_types_supported": ["code"],
+            "subject_types_supported": ["public"], "id_token_signing_alg_values_supported": ["EdDSA"],
+            "keys": [{ "kty": "OKP", "crv": "Ed25519", "kid": KEY.get(), "x": BASE64URL_NOPAD.encode(&[1; 32]) }],
+        });
+        Ok(HttpResponse::new(document.to_string().into_bytes()))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_cancelled_fetch_does_not_keep_a_withdrawn_key_valid() {
+        let (issuer, client_id) = (IssuerUrl::new(ISSUER.into()).expect("a URL"), ClientId::new("scope".into()));
+        let settings = ProviderSettings { issuer, client_id, groups_claim: "groups".into(), scopes: None };
+        let provider = IdentityProvider::new(settings, |_| Box::pin(respond()));
+        let token = BASE64URL_NOPAD.encode(br#"{"kid":"old"}"#);
+        provider.prepare_for(&token).await;
+        assert!(provider.verifier.has_key_of(&token));
+
+        KEY.set("new");
+        advance(KEYS_KEPT * 2).await;
+        assert!(timeout(Duration::from_millis(50), provider.prepare_for(&token)).await.is_err());
+        provider.prepare_for(&token).await;
+        assert!(!provider.verifier.has_key_of(&token));
+    }
 }
