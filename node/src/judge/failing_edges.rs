@@ -281,18 +281,8 @@ impl Streak {
         {
             return Party::of_container(graph, container);
         }
-        let has_address = |host: &&HostGraph| {
-            let is_own = host.peer == graph.peer;
-            host.host.networks.iter().any(|it| it.address == ip && (is_own || it.local_bridge().is_none()))
-                || (is_own && ip.is_loopback())
-        };
-        let Some(host) = cluster.hosts().map(|(_, host)| &*host.graph).find(has_address) else {
-            return past_use::outside(&past_use::names_of(graph, ip, self.netns), ip);
-        };
-        let publishes =
-            |it: &&Container| it.ports.iter().any(|port| port.published.is_some_and(|at| at.port() == address.port()));
-        let container = host.containers.values().map(AsRef::as_ref).find(publishes);
-        container.map_or_else(|| Party::of_host(host), |container| Party::of_container(host, container))
+        Party::at_address_of_host(cluster.hosts().map(|(_, host)| &*host.graph), graph, address)
+            .unwrap_or_else(|| past_use::outside(&past_use::names_of(graph, ip, self.netns), ip))
     }
 
     /// The container with this name in a network of the client, even if it does not run.

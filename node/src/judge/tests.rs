@@ -77,15 +77,25 @@ struct Shop {
     signals: Vec<(&'static str, Signal)>,
     flows: u32,
     was_critical: bool,
+    /// With a hosted service: the facts of each host, which are all that its judge knows.
+    own_facts: Option<BTreeMap<String, ClusterWriter>>,
 }
 
 impl Shop {
     /// The shop after two good minutes.
     fn new() -> Self {
+        Self::start(None)
+    }
+
+    fn of_hosted_service() -> Self {
+        Self::start(Some(BTreeMap::new()))
+    }
+
+    fn start(own_facts: Option<BTreeMap<String, ClusterWriter>>) -> Self {
         let judges = ["a", "b", "c"].map(|host| (host, Judge::new(peer(host)))).into();
         let now = Moment { uptime: Duration::ZERO, at: Timestamp(1_800_000_000_000) };
         let writer = ClusterWriter::default();
-        let mut shop = Self { writer, judges, now, signals: Vec::new(), flows: 0, was_critical: false };
+        let mut shop = Self { writer, judges, now, signals: Vec::new(), flows: 0, was_critical: false, own_facts };
         for name in ["a", "b", "c"] {
             let networks = [("eth0", [10, 0, 0, number(name)]), ("docker0", [172, 17, number(name), 1])];
             let networks = networks.map(|(name, address)| InterfaceAddress::new(name, address.into(), 24)).into();
@@ -110,7 +120,14 @@ impl Shop {
     }
 
     fn put(&mut self, host: &str, fact: Fact) {
-        self.writer.apply(&peer(host), [FactChange::put(fact)]);
+        self.apply(host, FactChange::put(fact));
+    }
+
+    fn apply(&mut self, host: &str, change: FactChange) {
+        if let Some(own_facts) = &mut self.own_facts {
+            own_facts.entry(host.to_owned()).or_default().apply(&peer(host), [change.clone()]);
+        }
+        self.writer.apply(&peer(host), [change]);
     }
 
     fn open(&mut self, owner: Service, direction: Direction, other: &str) {
@@ -120,7 +137,7 @@ impl Shop {
     }
 
     fn close(&mut self, client: Service, to: &str) {
-        self.writer.apply(&peer(client.0), [FactChange::Remove(FactKey::Flow(client.flow(Direction::Outgoing, to)))]);
+        self.apply(client.0, FactChange::Remove(FactKey::Flow(client.flow(Direction::Outgoing, to))));
     }
 
     fn change(&mut self, service: Service, change: impl FnOnce(&mut Container)) {
@@ -171,7 +188,11 @@ impl Shop {
             for (host, judge) in &mut self.judges {
                 let old = Vec::from_iter(judge.symptoms.keys().map(|it| FactChange::Remove(FactKey::Symptom(*it))));
                 let signals = self.signals.iter().filter(|(at, _)| at == host).map(|(_, signal)| signal.clone());
-                let new = judge.round(self.now, &cluster, signals.collect()).into_iter().map(Fact::Symptom);
+                let own = self.own_facts.as_mut().and_then(|all| all.get_mut(*host)).map(ClusterWriter::cluster);
+                let new = judge
+                    .round(self.now, own.as_ref().unwrap_or(&cluster), signals.collect())
+                    .into_iter()
+                    .map(Fact::Symptom);
                 self.writer.apply(&peer(host), old.into_iter().chain(new.map(FactChange::put)));
             }
             self.was_critical |= self.problems().iter().any(|it| it.severity == Severity::Critical);
@@ -213,6 +234,22 @@ fn a_killed_database_is_one_problem_until_it_works_again() {
     [API, WORKER].into_iter().for_each(|client| shop.open(client, Direction::Outgoing, DB_AT));
     shop.pass(24);
     assert_eq!(shop.lines(), [""; 0]);
+}
+
+#[test]
+fn a_hosted_service_names_a_cause_on_another_host_like_a_mesh() {
+    let incidents: [Incident; 3] =
+        [|it| it.lose_host("b"), |it| it.change(PAYMENT, |payment| payment.state = ContainerState::Paused), |_| {}];
+    for incident in incidents {
+        let [of_mesh, of_service] = [Shop::new(), Shop::of_hosted_service()].map(|mut shop| {
+            incident(&mut shop);
+            shop.fail(API, [PAYMENT_AT; 2], Failure::TimedOut);
+            shop.pass(60);
+            shop.lines()
+        });
+        assert!(matches!(&of_mesh[..], [only] if only.starts_with("Critical") && only.contains("api")), "{of_mesh:?}");
+        assert_eq!(of_service, of_mesh);
+    }
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod objects;
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::HashMap;
@@ -59,7 +60,9 @@ impl<'a> Cases<'a> {
         let live = cluster.hosts().map(|(_, host)| host).filter(|host| host.life.is_live());
         let all =
             live.flat_map(|host| host.graph.symptoms.values().take(Symptom::PER_HOST_MAX).map(move |it| (host, it)));
-        let all: Vec<_> = all.map(|(host, symptom)| (host, objects::qualified_symptom(cluster, symptom))).collect();
+        let all: Vec<_> = all
+            .map(|(host, symptom)| (host, objects::qualified_symptom(cluster, located(cluster, host, symptom))))
+            .collect();
         let symptoms = || all.iter().map(|(host, symptom)| (*host, &**symptom));
         cases.add_troubles();
         let (mut of_servers, mut of_clients) = (Vec::new(), Vec::new());
@@ -478,4 +481,19 @@ fn sentence(host: &HostEntry, party: &Party, container: Option<&Container>, rule
         Some(container) => format!("{}/{} {}", host.graph.name(), container_label(container), rule.predicate),
         None => format!("{} {}", party.name, rule.predicate),
     }
+}
+
+/// A symptom whose server is named if it is on another host. A host of a hosted service knows no other hosts, so it takes their servers
+/// for servers outside the cluster.
+fn located<'a>(cluster: &Cluster, reporter: &HostEntry, symptom: &'a Symptom) -> Cow<'a, Symptom> {
+    let others = cluster.hosts().map(|(_, host)| &*host.graph).filter(|it| it.peer != reporter.graph.peer);
+    if let SymptomKind::Failing(edge) = &symptom.kind
+        && edge.server.host.is_none()
+        && let Ok(address) = edge.destination.parse()
+        && let Some(server) = Party::at_address_of_host(others, &reporter.graph, address)
+    {
+        let kind = SymptomKind::Failing(Box::new(FailingEdge { server, ..(**edge).clone() }));
+        return Cow::Owned(Symptom { kind, ..symptom.clone() });
+    }
+    Cow::Borrowed(symptom)
 }

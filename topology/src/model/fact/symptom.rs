@@ -1,5 +1,7 @@
 //! Symptoms: signals that a host has judged as bad. [`crate::problems`] joins those of all hosts.
 
+use std::net::SocketAddr;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -233,6 +235,24 @@ impl Party {
     #[must_use]
     pub fn of_host(graph: &HostGraph) -> Self {
         Self { name: graph.name().to_owned(), host: Some(graph.peer.clone()), container: None }
+    }
+
+    /// The container that publishes a port of one of the `hosts`, or else that host. `None` if a client on `asker` reaches none of them at
+    /// this address.
+    pub fn at_address_of_host<'a>(
+        mut hosts: impl Iterator<Item = &'a HostGraph>,
+        asker: &HostGraph,
+        address: SocketAddr,
+    ) -> Option<Self> {
+        let host = hosts.find(|host| {
+            let (ip, is_own) = (address.ip(), host.peer == asker.peer);
+            host.host.networks.iter().any(|it| it.address == ip && (is_own || it.local_bridge().is_none()))
+                || (is_own && ip.is_loopback())
+        })?;
+        let publishes =
+            |it: &&Container| it.ports.iter().any(|port| port.published.is_some_and(|at| at.port() == address.port()));
+        let container = host.containers.values().map(AsRef::as_ref).find(publishes);
+        Some(container.map_or_else(|| Self::of_host(host), |container| Self::of_container(host, container)))
     }
 
     /// A server outside the cluster, with its DNS name or address.

@@ -103,11 +103,11 @@ pub(super) fn qualified(cluster: &Cluster, party: Party) -> Party {
 }
 
 /// A symptom whose parties are [`qualified`].
-pub(super) fn qualified_symptom<'a>(cluster: &Cluster, symptom: &'a Symptom) -> Cow<'a, Symptom> {
+pub(super) fn qualified_symptom<'a>(cluster: &Cluster, symptom: Cow<'a, Symptom>) -> Cow<'a, Symptom> {
     if !cluster.objects().has_several_clusters() {
-        return Cow::Borrowed(symptom);
+        return symptom;
     }
-    let mut symptom = symptom.clone();
+    let mut symptom = symptom.into_owned();
     let server = match &mut symptom.kind {
         SymptomKind::Failing(edge) => Some(&mut edge.server),
         SymptomKind::Degraded(degradation) => degradation.server.as_mut(),
