@@ -17,15 +17,17 @@ use crate::schema;
 /// Time limit for a statement that copies the whole database.
 const COPY_TIME_MAX: Duration = Duration::from_secs(300);
 
-/// Replaces all tenants by those of the backup. The URL and the secret of a running service stay as they are. The problems are not
-/// copied, because the targets would get old messages.
+/// Replaces all tenants by those of the backup. The URL and the secret of a running service stay as they are. So do the problems,
+/// because the targets would get old messages.
 const COPY_FROM_BACKUP: &str = "\
+    CREATE TEMP TABLE kept AS SELECT * FROM main.problems; \
     DELETE FROM main.tenants; \
     INSERT INTO main.tenants SELECT * FROM backup.tenants; \
     INSERT INTO main.tokens SELECT * FROM backup.tokens; \
     INSERT INTO main.invitations SELECT * FROM backup.invitations; \
     INSERT INTO main.members SELECT * FROM backup.members; \
     INSERT INTO main.notify_targets SELECT * FROM backup.notify_targets; \
+    INSERT INTO main.problems SELECT * FROM kept WHERE tenant IN (SELECT id FROM main.tenants); \
     UPDATE main.service SET url = COALESCE(url, (SELECT url FROM backup.service))";
 
 impl Accounts {
@@ -37,7 +39,13 @@ impl Accounts {
         let mut session = self.session_for_copy().await?;
         let name = file_name(path)?;
         let file = create_private(path).map_err(AccountsError::file("create", path))?;
-        let copied = session.execute(query("VACUUM INTO $1").bind(name)).await;
+        let copied = session.execute(query("VACUUM INTO $1").bind(name)).await.map_err(|error| match error {
+            // The message of SQLite would blame the database.
+            AccountsError::Refused { cause, .. } if cause.contains("disk is full") => {
+                AccountsError::file("write", path)(std::io::ErrorKind::StorageFull.into())
+            }
+            error => error,
+        });
         let written = copied.and_then(|_| file.sync_all().map_err(AccountsError::file("write", path)));
         if written.is_err() {
             // An incomplete file must not be taken for a backup. The caller gets the first error.

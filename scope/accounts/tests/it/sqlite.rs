@@ -49,6 +49,23 @@ async fn a_running_directory_notices_a_restore_that_as_many_changes_follow_as_it
 }
 
 #[tokio::test]
+async fn a_restore_keeps_the_present_problems_of_the_tenants_that_stay() {
+    let dir = tempfile::tempdir().unwrap();
+    let (accounts, backup) = (open(&Database::Sqlite(dir.path().join("service.db"))).await, dir.path().join("backup"));
+    let acme = accounts.add("acme", TenantLimits::default()).await.unwrap().id;
+    accounts.store_problems(acme, "old", false).await.unwrap();
+    accounts.back_up(&backup).await.unwrap();
+    let later = accounts.add("later", TenantLimits::default()).await.unwrap().id;
+    for tenant in [acme, later] {
+        accounts.store_problems(tenant, "present", true).await.unwrap();
+    }
+
+    accounts.restore(&backup).await.unwrap();
+    assert_eq!(accounts.problems(acme).await.unwrap().as_deref(), Some("present"));
+    assert_eq!(accounts.needed_tenants().await.unwrap(), [acme]);
+}
+
+#[tokio::test]
 async fn a_running_directory_notices_that_the_files_were_replaced() {
     let dir = tempfile::tempdir().unwrap();
     let [state, old, new] = ["state", "old", "new"].map(|name| dir.path().join(name));
