@@ -33,6 +33,7 @@ pub(crate) use delivery::Delivery;
 use duty::{Offer, Role};
 pub(crate) use outages::SavedOutage;
 pub use target::NotifyTarget;
+pub(crate) use target::Sender;
 
 /// Time between two rounds.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -115,7 +116,7 @@ async fn run(
         notifier.observe(now, &cluster, &problems);
         drop(cluster);
         let is_sender = notifier.is_sender();
-        notifier.delivery.send_due(&target, link.as_deref(), now, is_sender).await;
+        notifier.delivery.send_due(&target, Sender { link: link.as_deref(), tenant: None }, now, is_sender).await;
         let status = notifier.offer().status(target.kind(), notifier.delivery.failure.as_deref());
         if published.as_ref() != Some(&status) {
             published = Some(status.clone());

@@ -10,7 +10,7 @@ use topology::problems::{Problem, Severity};
 use tracing::{info, warn};
 
 use super::outages::{Message, Outages, SavedOutage};
-use super::{INTERVAL, NotifyTarget};
+use super::{INTERVAL, NotifyTarget, Sender};
 
 /// Longest delay after a failure.
 const RETRY_MAX: Duration = Duration::from_secs(60);
@@ -53,14 +53,14 @@ impl Delivery {
     pub(crate) async fn send_due(
         &mut self,
         target: &NotifyTarget,
-        link: Option<&str>,
+        sender: Sender<'_>,
         now: ClockReading,
         is_sender: bool,
     ) {
         while now.clock.elapsed() < INTERVAL
             && let Some(message) = self.next_message(now.clock, is_sender)
         {
-            let (result, source) = (Box::pin(target.send(&message, link, now.at)).await, self.source);
+            let (result, source) = (Box::pin(target.send(&message, sender, now.at)).await, self.source);
             match &result {
                 Ok(()) if message.is_refresh => {}
                 Ok(()) => {

@@ -253,8 +253,12 @@ impl Outages {
 impl Outage {
     fn continue_as(&mut self, problem: &Problem, now: ClockReading) {
         (self.seen, self.has_ended) = (now, false);
-        // A warning that becomes critical is news.
-        self.is_announced &= problem.severity >= self.newest.severity || problem.silence.is_some();
+        // A warning that becomes critical is news, but only after its silence.
+        let is_worse = problem.severity < self.newest.severity;
+        if is_worse && problem.silence.is_some() {
+            return;
+        }
+        self.is_announced &= !is_worse;
         if problem.id != self.newest.id || !self.newest.says_more_than(problem) {
             self.newest = problem.clone();
         }

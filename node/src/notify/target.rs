@@ -29,6 +29,15 @@ pub struct NotifyTarget {
     webhook: Webhook,
 }
 
+/// What a message says about its origin.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Sender<'a> {
+    /// The address of the page.
+    pub(crate) link: Option<&'a str>,
+    /// The tenant of a hosted service. Several tenants can have the same problem and the same target.
+    pub(crate) tenant: Option<&'a str>,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Format {
     Webhook,
@@ -101,7 +110,7 @@ impl NotifyTarget {
             edges: Vec::new(),
             silence: None,
         };
-        self.send(&Message { problem, subject, is_refresh: false }, None, now).await
+        self.send(&Message { problem, subject, is_refresh: false }, Sender::default(), now).await
     }
 
     pub(super) fn kind(&self) -> &'static str {
@@ -127,8 +136,8 @@ impl NotifyTarget {
         self.format == Format::Alertmanager
     }
 
-    pub(super) async fn send(&self, message: &Message, link: Option<&str>, now: Timestamp) -> Result<(), String> {
-        let (headers, body) = self.request(message, link, now);
+    pub(super) async fn send(&self, message: &Message, sender: Sender<'_>, now: Timestamp) -> Result<(), String> {
+        let (headers, body) = self.request(message, sender, now);
         self.webhook.post(&headers, body).await
     }
 
@@ -136,7 +145,7 @@ impl NotifyTarget {
     pub(super) fn request(
         &self,
         Message { problem, subject, .. }: &Message,
-        link: Option<&str>,
+        Sender { link, tenant }: Sender<'_>,
         now: Timestamp,
     ) -> (Vec<(&'static str, String)>, String) {
         let (status, word, ntfy_priority) = match (problem.until, problem.severity) {
@@ -156,8 +165,12 @@ impl NotifyTarget {
             Format::Alertmanager => {
                 let expiry = Timestamp(now.0 + MISSED_REFRESHES_MAX * REFRESH.as_secs() * 1000);
                 // The labels identify the alert, so they have nothing that a new diagnosis changes.
+                let mut labels = json!({ "alertname": "ScopeProblem", "id": problem.id, "subject": subject, "severity": problem.severity });
+                if let Some(tenant) = tenant {
+                    labels["tenant"] = tenant.into();
+                }
                 json!([{
-                    "labels": { "alertname": "ScopeProblem", "id": problem.id, "subject": subject, "severity": problem.severity },
+                    "labels": labels,
                     "annotations": { "summary": problem.summary, "description": text(word, problem), "kind": problem.kind },
                     "startsAt": problem.since.min(now).to_string(),
                     "endsAt": problem.until.unwrap_or(expiry).to_string(),

@@ -52,6 +52,11 @@ fn warning() -> Problem {
     Problem { severity: Severity::Warning, ..db() }
 }
 
+fn silenced_db() -> Problem {
+    let (subject, host_name, from, person) = Default::default();
+    Problem { silence: Some(ActiveSilence { subject, host: None, host_name, from, until: None, person }), ..db() }
+}
+
 impl Peers {
     fn start(url: &str, least: Severity) -> Self {
         let (target, now) = (url.parse().unwrap(), ClockReading { clock: Instant::now(), at: Timestamp(0) });
@@ -218,16 +223,20 @@ fn alertmanager_gets_an_open_outage_every_minute() {
 
 #[test]
 fn a_silence_delays_a_beginning_and_causes_no_false_end() {
-    let (subject, host_name, from, person) = Default::default();
-    let silenced = [Problem {
-        silence: Some(ActiveSilence { subject, host: None, host_name, from, until: None, person }),
-        ..db()
-    }];
+    let silenced = [silenced_db()];
     let mut peers = Peers::of_webhook();
     assert_eq!(peers.run(600, &silenced), "");
     assert_eq!(peers.run(10, &[db()]), "+db");
     assert_eq!(peers.run(600, &silenced), "");
     assert_eq!(peers.run(60, &[]), "-db");
+}
+
+#[test]
+fn a_warning_that_becomes_critical_during_a_silence_is_sent_afterwards() {
+    let mut peers = Peers::start("http://example.com/", Severity::Warning);
+    assert_eq!(peers.run(10, &[warning()]), "+db");
+    assert_eq!(peers.run(600, &[silenced_db()]), "");
+    assert_eq!(peers.run(10, &[db()]), "+db");
 }
 
 #[test]
@@ -254,7 +263,7 @@ fn each_format_has_the_beginning_and_the_end() {
     let request = |format: &str, until| {
         let message = Message { problem: Problem { until, ..db() }, subject: "fïrst".to_owned(), is_refresh: false };
         let target: NotifyTarget = format!("{format}+http://example.com").parse().unwrap();
-        target.request(&message, Some("http://page/"), Timestamp(60_000))
+        target.request(&message, Sender { link: Some("http://page/"), tenant: Some("acme") }, Timestamp(60_000))
     };
     let json = |format, until| serde_json::from_str::<Value>(&request(format, until).1).unwrap();
     let (end, headline) = (Some(Timestamp(1000)), "Critical: db was removed. <api> cannot reach it.");
@@ -270,7 +279,7 @@ fn each_format_has_the_beginning_and_the_end() {
     assert_eq!(request("ntfy", None), (headers, format!("{headline}\n- api is refused")));
     assert!(request("ntfy", end).1.starts_with("Ended: db was removed."));
 
-    let labels = json!({ "alertname": "ScopeProblem", "id": "db", "subject": "fïrst", "severity": "critical" });
+    let labels = json!({ "alertname": "ScopeProblem", "id": "db", "subject": "fïrst", "severity": "critical", "tenant": "acme" });
     for (until, ends_at) in [(None, Timestamp(300_000)), (end, Timestamp(1000))] {
         let alerts = json("alertmanager", until);
         assert_eq!((&alerts[0]["labels"], &alerts[0]["endsAt"]), (&labels, &json!(ends_at.to_string())));

@@ -4,7 +4,7 @@
 //! ProblemWatch::saved), so another process can go on with it. That state has the hosts too: the next process waits for them before it
 //! believes that a problem has begun or ended, and reports those that do not return.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -23,7 +23,7 @@ use ui::{ProblemLog, SilenceStore};
 
 use super::TenantSummary;
 use crate::FORGET_AFTER;
-use crate::notify::{Delivery, NotifyTarget, SavedOutage};
+use crate::notify::{Delivery, NotifyTarget, SavedOutage, Sender};
 
 /// Time that hosts have to connect to a new process. They need about 20 s to notice one that hangs, and then try at least every 10 s.
 const RECONNECT_WITHIN: Duration = Duration::from_secs(45);
@@ -72,7 +72,7 @@ pub struct ProblemWatch {
     /// The problems of the hosts that the previous process had lost already.
     inherited: Vec<Problem>,
     /// All hosts of the previous process.
-    earlier_hosts: BTreeSet<HostId>,
+    earlier_hosts: BTreeMap<HostId, String>,
     look: Option<Look>,
     log: Arc<ProblemLog>,
     targets: BTreeMap<String, (NotifyTarget, Delivery)>,
@@ -88,7 +88,7 @@ impl ProblemWatch {
             .inspect_err(|error| warn!(%error, "the stored problems are invalid"));
         let Saved { hosts, problems, mut outages } = read.ok().flatten().unwrap_or_default();
         let inherited = problems.iter().filter(|it| it.until.is_none() && it.is_of_lost_hosts()).cloned().collect();
-        let earlier_hosts = hosts.keys().cloned().collect();
+        let earlier_hosts = hosts.clone();
         log.restore(problems);
         let mut watch = Self {
             started: read_clocks(),
@@ -122,7 +122,7 @@ impl ProblemWatch {
         // A host that has lost its key returns as another peer.
         let has_returned = |id: &HostId, name: &str| {
             summary.hosts.iter().any(|(other, host)| {
-                (other == id || (host.name == name && !self.earlier_hosts.contains(other)))
+                (other == id || (host.name == name && !self.earlier_hosts.contains_key(other)))
                     && (host.life == PeerLiveness::Live || age >= RECONNECT_WITHIN)
             })
         };
@@ -181,9 +181,9 @@ impl ProblemWatch {
     }
 
     /// Sends the messages that are due. `link` is the address of the tenant's page.
-    pub async fn notify(&mut self, link: &str) {
-        let now = read_clocks();
-        join_all(self.targets.values_mut().map(|(target, delivery)| delivery.send_due(target, Some(link), now, true)))
+    pub async fn notify(&mut self, tenant: &str, link: &str) {
+        let (now, sender) = (read_clocks(), Sender { link: Some(link), tenant: Some(tenant) });
+        join_all(self.targets.values_mut().map(|(target, delivery)| delivery.send_due(target, sender, now, true)))
             .await;
     }
 
@@ -202,7 +202,7 @@ impl ProblemWatch {
     /// Number of open problems.
     #[must_use]
     pub fn open_problems(&self) -> usize {
-        self.look.as_ref().map_or(0, |look| look.problems.len())
+        self.log.open_count()
     }
 
     /// Number of targets whose last message has failed.
@@ -214,13 +214,11 @@ impl ProblemWatch {
     /// The state for the next process, as JSON.
     #[must_use]
     pub fn saved(&self) -> String {
-        let known = self
-            .look
-            .iter()
-            .flat_map(|look| look.hosts.hosts())
-            .map(|(id, host)| (id.clone(), host.graph.name().to_owned()));
+        let names =
+            |look: &Look| look.hosts.hosts().map(|(id, host)| (id.clone(), host.graph.name().to_owned())).collect();
+        let hosts = self.look.as_ref().map_or_else(|| self.earlier_hosts.clone(), names);
         let outages = self.targets.iter().map(|(id, (_, delivery))| (id.clone(), delivery.saved())).collect();
-        let saved = Saved { hosts: known.chain(self.missing.clone()).collect(), problems: self.log.all(), outages };
+        let saved = Saved { hosts, problems: self.log.all(), outages };
         serde_json::to_string(&saved).expect("plain data")
     }
 }
@@ -239,4 +237,22 @@ fn hosts_only<'a>(hosts: impl Iterator<Item = (&'a HostId, &'a str, HostLiveness
         writer.set_life(id, life);
     }
     writer.cluster()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::tenant::summary::KnownHost;
+
+    #[tokio::test]
+    async fn a_process_that_still_waits_for_hosts_passes_all_of_them_on() {
+        let hosts = json!({ "peer-a": "a", "peer-b": "b" });
+        let mut watch = ProblemWatch::resume(Some(&json!({ "hosts": hosts }).to_string()), Vec::new(), Arc::default());
+        let mut summary = TenantSummary::default();
+        summary.hosts.insert(HostId::new("peer-a").unwrap(), KnownHost { name: "a".into(), life: PeerLiveness::Live });
+        watch.observe(&summary, async { None }).await;
+        assert_eq!(serde_json::from_str::<Value>(&watch.saved()).unwrap()["hosts"], hosts);
+    }
 }

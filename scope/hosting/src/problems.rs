@@ -81,7 +81,7 @@ async fn follow_until_pause(
             return Some(());
         }
         if watch.has_outages() {
-            watch.notify(&format!("{url}/t/{}/", account.name)).await;
+            watch.notify(&account.name, &format!("{url}/t/{}/", account.name)).await;
         }
         if is_unsaved && pauses.tick() == resumed {
             let state = watch.saved();

@@ -123,6 +123,11 @@ impl ProblemLog {
         self.entries.lock().open.values().cloned().collect()
     }
 
+    /// Number of open problems.
+    pub fn open_count(&self) -> usize {
+        self.entries.lock().open.len()
+    }
+
     /// All open and ended problems.
     pub fn all(&self) -> Vec<Problem> {
         let entries = self.entries.lock();
