@@ -80,6 +80,7 @@ pub use past::stores::History;
 pub use prometheus_client::registry::Registry;
 pub use rpc::clocks::ClockRequests;
 pub use rpc::metrics::FetchedMetrics;
+pub use server::metrics::{MEDIA_TYPE as METRICS_MEDIA_TYPE, encoded as encoded_metrics};
 pub use status::NotifyTest;
 
 /// The peer's description of itself at `/api`.

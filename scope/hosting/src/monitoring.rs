@@ -17,8 +17,6 @@ use tokio_util::sync::CancellationToken;
 use crate::routes::Routes;
 use crate::running_tenant::TenantReading;
 
-const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-
 /// The name, the description and the value of a metric that each running tenant has.
 type TenantMetric = (&'static str, &'static str, fn(&TenantReading) -> usize);
 
@@ -79,7 +77,5 @@ async fn metrics(State(monitored): State<Arc<Monitored>>) -> Result<impl IntoRes
             .for_each(|it| _ = family.get_or_create(&[("tenant", it.account.name.clone())]).set(number(value(it))));
         registry.register(format!("tenant_{name}"), help, family);
     }
-    let mut text = String::new();
-    prometheus_client::encoding::text::encode(&mut text, &registry).expect("writing to a String cannot fail");
-    Ok(([(CONTENT_TYPE, OPEN_METRICS)], text))
+    Ok(([(CONTENT_TYPE, ui::METRICS_MEDIA_TYPE)], ui::encoded_metrics(&registry)))
 }

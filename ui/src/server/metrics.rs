@@ -15,8 +15,8 @@ use topology::ViewKind;
 
 use crate::PeerAbout;
 
-/// Media type of [`HttpMetrics::text`].
-pub(crate) const MEDIA_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+/// Media type of the text format of Prometheus.
+pub const MEDIA_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// Upper bounds of the request histogram in seconds. A response with status 304 is faster than the first bound. A large view
 /// takes tens of milliseconds, and longer if it waits for a render permit.
@@ -168,7 +168,8 @@ impl HttpMetrics {
 }
 
 /// All metrics of a registry in the text format of Prometheus.
-pub(crate) fn encoded(registry: &Registry) -> String {
+#[must_use]
+pub fn encoded(registry: &Registry) -> String {
     let mut text = String::new();
     text::encode(&mut text, registry).expect("writing to a String cannot fail");
     prometheus_text(&text)
