@@ -49,7 +49,8 @@ pub(crate) fn detach(launch: &LaunchArgs) -> Result<()> {
         {
             let peer = local_peer::in_state_dir(state_dir.path());
             block_on(Announcement::new(launch).print(&peer, run.http_addr))?;
-            return print_line(format_args!("The log is {}. Stop the peer with `{stop}`.", log_path.display()));
+            let sudo = if rustix::process::geteuid().is_root() { "sudo " } else { "" };
+            return print_line(format_args!("The log is {}. Stop the peer with `{sudo}{stop}`.", log_path.display()));
         }
         if let Some(status) = child.try_wait().context("cannot wait for the peer")? {
             let lines =

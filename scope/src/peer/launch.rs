@@ -256,7 +256,7 @@ fn check_container(state_dir: &Path) -> Result<()> {
 pub(crate) async fn listen(address: SocketAddr) -> Result<TcpListener> {
     TcpListener::bind(address).await.map_err(|error| match error.kind() {
         io::ErrorKind::AddrInUse => anyhow!(
-            "port {} is in use, perhaps by another peer: use `scope stop`, or choose another port with --http-addr",
+            "port {} is in use, perhaps by another peer: use `sudo scope stop`, or choose another port with --http-addr",
             address.port()
         ),
         io::ErrorKind::PermissionDenied => {

@@ -24,7 +24,7 @@ pub enum InvalidServiceUrl {
     Scheme,
     /// The host or the port is invalid.
     #[error("the URL is invalid: {0}")]
-    Syntax(#[from] url::ParseError),
+    Syntax(url::ParseError),
     /// The URL has a user, a path, a query or a fragment.
     #[error("the URL must have only a host and a port, for example https://scope.example.com:8443")]
     ExtraParts,
@@ -69,7 +69,7 @@ impl FromStr for ServiceUrl {
             Some((scheme, _)) if scheme.eq_ignore_ascii_case("http") => false,
             _ => return Err(InvalidServiceUrl::Scheme),
         };
-        let url = Url::parse(text)?;
+        let url = Url::parse(text).map_err(InvalidServiceUrl::Syntax)?;
         if url.as_str().len() > URL_BYTES_MAX {
             return Err(InvalidServiceUrl::TooLong);
         }
@@ -77,7 +77,10 @@ impl FromStr for ServiceUrl {
         if has_user || url.path() != "/" || url.query().is_some() || url.fragment().is_some() {
             return Err(InvalidServiceUrl::ExtraParts);
         }
-        let (host, port) = url.host_str().zip(url.port_or_known_default()).ok_or(url::ParseError::EmptyHost)?;
+        let (host, port) = url
+            .host_str()
+            .zip(url.port_or_known_default())
+            .ok_or(InvalidServiceUrl::Syntax(url::ParseError::EmptyHost))?;
         Ok(ServiceUrl { is_tls, host: host.to_owned(), port })
     }
 }
@@ -102,7 +105,7 @@ mod tests {
             ("http://[2001:db8::1]:4040", Ok("http://[2001:db8::1]:4040")),
             ("example.com:4040", Err(InvalidServiceUrl::Scheme)),
             ("wss://example.com", Err(InvalidServiceUrl::Scheme)),
-            ("http://example.com:99999", Err(url::ParseError::InvalidPort.into())),
+            ("http://example.com:99999", Err(InvalidServiceUrl::Syntax(url::ParseError::InvalidPort))),
             ("http://example.com/scope", Err(InvalidServiceUrl::ExtraParts)),
             ("http://me@example.com", Err(InvalidServiceUrl::ExtraParts)),
             (&long, Err(InvalidServiceUrl::TooLong)),

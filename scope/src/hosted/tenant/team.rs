@@ -38,7 +38,7 @@ pub(super) async fn notify(accounts: &Accounts, command: &TargetCommand) -> Resu
             } else {
                 url.clone()
             };
-            let target: NotifyTarget = url.trim().parse().context("the URL is invalid")?;
+            let target: NotifyTarget = url.trim().parse()?;
             let id = when_available(|| accounts.add_target(name, url.trim(), *warnings)).await?;
             print_line(format_args!(
                 "Added the target {id} ({target}). `scope tenant notify test {name}` sends a sample message."

@@ -123,7 +123,7 @@ impl FromStr for Webhook {
     fn from_str(text: &str) -> Result<Self, InvalidServiceUrl> {
         let url = Url::parse(text).map_err(|error| match error {
             url::ParseError::RelativeUrlWithoutBase => InvalidServiceUrl::Scheme,
-            error => error.into(),
+            error => InvalidServiceUrl::Syntax(error),
         })?;
         Ok(Self { server: url.origin().ascii_serialization().parse()?, url })
     }
