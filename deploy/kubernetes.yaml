@@ -82,6 +82,8 @@ spec:
       hostPID: true
       # With the default policy, pods in the network of their node cannot resolve the DNS names of Services.
       dnsPolicy: ClusterFirstWithHostNet
+      nodeSelector:
+        kubernetes.io/os: linux
       tolerations:
       - operator: Exists
       containers:

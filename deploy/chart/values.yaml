@@ -3,7 +3,8 @@ image: ""
 imagePullSecrets: []
 
 # The name of a Secret with the key `join.secret`, from `scope secret new DIR`. If it is empty, the chart creates a secret without an
-# operator key. People then log in on one node, and can control only that node.
+# operator key. People then log in on one node, and can control only that node. Set it if you use Argo CD or `helm template`, because each
+# of their runs would create a new secret.
 existingSecret: ""
 
 # Whether the ClusterRole of scope also allows it to scale Deployments and StatefulSets, and to delete pods.
@@ -21,7 +22,8 @@ resources:
 
 tolerations:
   - operator: Exists
-nodeSelector: {}
+nodeSelector:
+  kubernetes.io/os: linux
 
 # Without a class, the pod of scope waits on a full node until other pods end.
 priorityClassName: ""
