@@ -2,7 +2,8 @@
 # Builds the files of a release in target/dist:
 #   scope                      the program, for all Linux distributions on this machine's architecture
 #   scope_VERSION_ARCH.deb     a Debian package with the program, its service, manual pages and shell completions
-#   SHA256SUMS                 the checksums of both
+#   NOTICES                    the licences of the libraries in the program. Pass this file on with it
+#   SHA256SUMS                 the checksums of these files
 # The same commit and the same tools give the same files, in whichever directory they are built.
 # Environment variables, needed only without git:
 #   SCOPE_COMMIT               the commit that `scope version` prints
@@ -60,8 +61,9 @@ build_program() {
 }
 
 build_program
+node scripts/notices.mjs "$triple" >"$dist/NOTICES"
 rm -f "$dist"/*.deb
 scripts/package.sh "$dist/scope" "$dist"
-(cd "$dist" && sha256sum scope ./*.deb | sed 's| \./| |' >SHA256SUMS)
+(cd "$dist" && sha256sum scope NOTICES ./*.deb | sed 's| \./| |' >SHA256SUMS)
 "$dist/scope" version
-(cd "$dist" && ls -l scope ./*.deb SHA256SUMS)
+(cd "$dist" && ls -l scope NOTICES ./*.deb SHA256SUMS)

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Builds a Debian package from a built program, with its systemd units, manual pages and shell completions.
 #   scripts/package.sh PROGRAM DIRECTORY [OPTION OF dpkg-deb]...
+# If the file NOTICES is beside the program, the package has it too.
 # The same files and the same SOURCE_DATE_EPOCH give the same package.
 set -euo pipefail
 umask 022
@@ -26,6 +27,7 @@ file "$manual/scope.bash" share/bash-completion/completions/scope
 file "$manual/scope.fish" share/fish/vendor_completions.d/scope.fish
 file "$manual/_scope" share/zsh/vendor-completions/_scope
 file deploy/debian/copyright share/doc/scope/copyright
+if [ -e "${program%/*}/NOTICES" ]; then file "${program%/*}/NOTICES" share/doc/scope/NOTICES; fi
 gzip --best --no-name --stdout CHANGELOG.md >"$work/changelog.gz"
 file "$work/changelog.gz" share/doc/scope/changelog.gz
 gzip --best --no-name "$manual"/*.1

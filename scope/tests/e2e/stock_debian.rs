@@ -61,6 +61,7 @@ fn the_package_works_and_returns_after_a_reboot() {
     let _lab = lab!();
     let vm = boot("bookworm");
     vm.run("dpkg --install /test/dist/scope_*.deb && systemctl enable --now scope");
+    vm.run("grep --quiet '^tokio .*: MIT' /usr/share/doc/scope/NOTICES");
     check_peer(&vm);
     check_reboot(&vm);
     // The state can be on a disk of its own.
