@@ -1,14 +1,15 @@
-//! Tests that this version reads what the releases have written: the frames that peers exchange, the state directory, keys, and
-//! exports.
+//! Tests that this version reads what the releases have written: the frames that peers exchange, the state directory, keys,
+//! exports, and the database of the hosted service.
 //!
 //! `make fixtures` records the files of a release once. They never change, because peers of that version exist. If one of these tests
 //! fails, change the program.
 
 mod history;
+mod hosted_service;
+mod samples;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
-use std::mem::discriminant;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -21,19 +22,17 @@ use gossip::wire::signing::{ClusterId, Ed25519};
 use gossip::{EntryChange, EntryKey, Epoch, OriginId, PeerId, ReplicaLimits};
 use libp2p_identity::Keypair;
 use node::secret::{ClusterSecret, OperatorKey};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use topology::demo::synthetic::SyntheticHost;
+use topology::FactKey;
 use topology::model::codec;
-use topology::model::fact::{
-    CompleteSet, ContainerHealth, Fact, InterfaceAddress, Member, Mount, Namespace, Object, ObjectKind, Party,
-    ProbeStatus, RemoteName, Silence, SilenceProof, SourceState, SourceStatus, Symptom, SymptomKind, UnixListener,
-    WatchOffer,
-};
-use topology::model::metrics::MetricSummary;
-use topology::model::services::{RulePattern, ServiceRule};
-use topology::{FactKey, Netns, Timestamp};
+use topology::model::fact::{Fact, Silence};
+use topology::problems::Problem;
+use ui::RevokedToken;
 
+use self::samples::sample;
 use crate::command::{launch, run, said, scope};
 
 /// One directory for each version.
@@ -46,9 +45,6 @@ const FRAMES: &str = "frames";
 /// The facts in the frames, by their keys.
 const FACTS: &str = "facts.json";
 
-/// Number of facts of each kind that are recorded.
-const FACTS_OF_A_KIND: usize = 3;
-
 /// If this environment variable is set, the files of this version are recorded first. `make fixtures` sets it.
 const ACCEPT: &str = "SCOPE_ACCEPT";
 
@@ -58,6 +54,13 @@ const STATE: &str = "state";
 /// The recorded files of the state directory. The certificate is not recorded, because it contains the name of the
 /// machine. A peer without a certificate creates a new one.
 const STATE_FILES: [&str; 4] = ["identity.key", "epoch", "revoked.json", "audit.log"];
+
+/// Files of the state directory that a peer without probes does not write.
+const SILENCES: &str = "silences.json";
+const PROBLEMS: &str = "problems.json";
+
+/// This version has neither silences nor problems.
+const FIRST_VERSION: &str = "0.1.0";
 
 /// The files of `scope secret new`, and the file `token` with a token of the operator.
 const KEYS: &str = "keys";
@@ -118,6 +121,24 @@ fn a_peer_keeps_its_id_when_a_newer_version_starts() {
     }
 }
 
+/// A peer starts even if it misreads these files.
+#[test]
+fn the_revocations_silences_and_problems_of_older_versions_lose_no_field() {
+    fn check<T: Serialize + DeserializeOwned>(file: &Path) {
+        let was = read_json(file);
+        let is = json!(serde_json::from_value::<Vec<T>>(was.clone()).expect("a valid list"));
+        assert!(contains(&is, &was), "{} is read as {is}", file.display());
+    }
+    for version in versions() {
+        let state = version.join(STATE);
+        check::<RevokedToken>(&state.join("revoked.json"));
+        if !version.ends_with(FIRST_VERSION) {
+            check::<Silence>(&state.join(SILENCES));
+            check::<Problem>(&state.join(PROBLEMS));
+        }
+    }
+}
+
 #[test]
 fn older_keys_and_tokens_stay_valid() {
     for version in versions() {
@@ -141,25 +162,25 @@ fn record() {
     fs::create_dir_all(version.join(STATE)).expect("the source code is writable");
     let state = tempfile::tempdir().expect("a directory");
     let peer = launch(state.path(), Stdio::null());
-    let login = run(scope("login", state.path()).args(["--token", "--level", "view"]));
-    let printed = said(&login);
-    let id = printed.split([' ', '.']).nth(1).expect("the command prints `Login ID.`");
-    let revoke = ["login", "revoke", id, "--state-dir"];
+    let revoke = ["login", "revoke", "--all", "--state-dir"];
     let revoked = run(Command::new(env!("CARGO_BIN_EXE_scope")).args(revoke).arg(state.path()));
-    assert!(revoked.status.success(), "{printed}{}", said(&revoked));
+    assert!(revoked.status.success(), "{}", said(&revoked));
     drop(peer);
     for name in STATE_FILES {
         fs::copy(state.path().join(name), version.join(STATE).join(name)).expect("the peer has this file");
     }
+    write_json(&version.join(STATE).join(SILENCES), &json!([samples::silence()]));
+    write_json(&version.join(STATE).join(PROBLEMS), &json!([samples::problem()]));
     record_keys(&version.join(KEYS));
     record_frames(&version);
     history::record(&version);
+    hosted_service::record(&version);
 }
 
 fn record_keys(keys: &Path) {
     let created = run(Command::new(env!("CARGO_BIN_EXE_scope")).args(["secret", "new"]).arg(keys));
     assert!(created.status.success(), "{}", said(&created));
-    let arguments = ["--token", "--level", "logs", "--host", "db1", "--key"];
+    let arguments = ["--token", "--role", "logs", "--host", "db1", "--key"];
     let token = run(scope("login", &keys.join("no-peer")).args(arguments).arg(keys.join("operator.key")));
     assert!(token.status.success(), "{}", said(&token));
     fs::write(keys.join("token"), token.stdout).expect("the source code is writable");
@@ -199,96 +220,6 @@ fn record_frames(version: &Path) {
     fs::write(version.join(FRAMES), recorded).expect("the source code is writable");
     let facts: BTreeMap<String, &Fact> = facts.iter().map(|fact| (fact.key().to_string(), fact)).collect();
     write_json(&version.join(FACTS), &json!(facts));
-}
-
-/// Some facts of each kind, with all of their fields.
-fn sample() -> Vec<Fact> {
-    let host = SyntheticHost::new(0, 2);
-    let cluster = || topology::ClusterId::new("one").expect("an ID");
-    let object =
-        |kind| Object { cluster: cluster(), namespace: "shop".to_owned(), name: "web".to_owned(), kind, trouble: None };
-    let others = [
-        Fact::Member(Member {
-            cluster: cluster(),
-            node: "alpha".to_owned(),
-            offer: WatchOffer::Watches,
-            stale_since: None,
-        }),
-        Fact::Pod(object(ObjectKind::Pod(Box::default()))),
-        Fact::Object(object(ObjectKind::Service(Box::default()))),
-        Fact::CompleteSet(CompleteSet { cluster: cluster(), stale_since: None }),
-        Fact::Namespace(Namespace {
-            netns: Netns(4_026_532_000),
-            networks: vec![InterfaceAddress::new("eth0", [172, 17, 0, 2].into(), 16)],
-        }),
-        Fact::RemoteName(RemoteName {
-            address: [203, 0, 113, 9].into(),
-            names: vec!["api.example.org".to_owned()],
-            receivers: Vec::new(),
-            reverse: Some("host9.example.org".to_owned()),
-        }),
-        Fact::UnixListener(UnixListener {
-            address: UnixListener::address_of(7),
-            path: "/run/db.sock".to_owned(),
-            owner: topology::ProcessId { pid: 7, start: 70 },
-        }),
-        Fact::Silence(Silence {
-            subject: "shop/db".to_owned(),
-            from: Timestamp(1),
-            until: Some(Timestamp(2)),
-            person: "anna".to_owned(),
-            proof: Some(SilenceProof { request: "/api".to_owned(), token: "v4.public.a".to_owned() }),
-        }),
-        Fact::Symptom(Symptom {
-            serial: 1,
-            subject: Party::outside("shop/db".to_owned()),
-            kind: SymptomKind::Paused,
-            since: Timestamp(1),
-            is_in_use: true,
-            change: String::new(),
-            servers: Vec::new(),
-        }),
-        Fact::Services(vec![ServiceRule {
-            pattern: RulePattern::Suffix("example.org".to_owned()),
-            name: Some("Example".to_owned()),
-            icon: Some("storage".to_owned()),
-            group: Some("Examples".to_owned()),
-        }]),
-        Fact::Summary(MetricSummary { at: Timestamp(1_800_000_000_000), cpu: 1234, memory_kib: 2_000_000, load1: 56 }),
-        Fact::Status(ProbeStatus {
-            sources: [(
-                "docker".to_owned(),
-                SourceStatus {
-                    state: SourceState::Degraded,
-                    mode: "events".to_owned(),
-                    reason: "it is slow".to_owned(),
-                },
-            )]
-            .into(),
-        }),
-    ];
-    let mut facts: Vec<Fact> = host.facts().into_iter().chain(others).collect();
-    for fact in &mut facts {
-        if let Fact::Container(container) = fact {
-            container.health = Some(ContainerHealth::Healthy);
-            container.mounts = vec![Mount {
-                target: "/data".to_owned(),
-                kind: "volume".to_owned(),
-                source: "shop".to_owned(),
-                read_only: true,
-            }];
-        }
-    }
-    // The synthetic host has several flows with the same key.
-    facts.sort_by_cached_key(|fact| fact.key().to_string());
-    facts.dedup_by_key(|fact| fact.key());
-    let mut counts = HashMap::new();
-    facts.retain(|fact| {
-        let count = counts.entry(discriminant(fact)).or_insert(0);
-        *count += 1;
-        *count <= FACTS_OF_A_KIND
-    });
-    facts
 }
 
 fn versions() -> Vec<PathBuf> {
@@ -359,8 +290,12 @@ fn contains(new: &Value, old: &Value) -> bool {
 }
 
 fn copy_of_state(version: &Path) -> TempDir {
+    copy_of(&version.join(STATE))
+}
+
+fn copy_of(directory: &Path) -> TempDir {
     let copy = tempfile::tempdir().expect("a directory");
-    for file in fs::read_dir(version.join(STATE)).expect("a recorded directory") {
+    for file in fs::read_dir(directory).expect("a recorded directory") {
         let file = file.expect("a file").path();
         let copied = copy.path().join(file.file_name().expect("a file has a name"));
         fs::copy(&file, &copied).expect("the new directory is writable");

@@ -1,0 +1,89 @@
+//! The database of the hosted service, with the tokens and the stored problems of a tenant.
+
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
+
+use accounts::{Accounts, Database};
+use node::tenant::{ProblemWatch, TenantTarget};
+use serde_json::{Value, json};
+use topology::problems::Problem;
+
+use super::{FIRST_VERSION, contains, copy_of, read_json, samples, versions, write_json};
+use crate::command::{run, said, scope};
+
+/// A state directory.
+const SERVICE: &str = "service";
+const DATABASE: &str = "service.db";
+
+/// What the recording version has printed about the tenant.
+const TENANT: &str = "tenant.json";
+
+const TOKEN: &str = "token acme --url https://scope.example.org";
+const TARGET: &str = "https://hooks.example.org/acme";
+
+#[test]
+fn a_tenant_of_an_older_service_keeps_its_account_and_its_token() {
+    for version in versions() {
+        let (was, is) = (read_json(&version.join(TENANT)), printed(copy_of(&version.join(SERVICE)).path()));
+        assert!(contains(&is, &was), "{}: the tenant was {was}, and is read as {is}", version.display());
+    }
+}
+
+#[tokio::test]
+async fn a_service_goes_on_with_the_problems_of_an_older_one() {
+    for version in versions().into_iter().filter(|version| !version.ends_with(FIRST_VERSION)) {
+        let state_dir = copy_of(&version.join(SERVICE));
+        let accounts = open(state_dir.path()).await;
+        let tenant = accounts.tenant("acme").await.expect("the recorded tenant");
+        let stored = accounts.problems(tenant.id).await.expect("a readable file").expect("stored problems");
+        resumed(&stored, &tenant.targets[0].id);
+    }
+}
+
+pub(super) fn record(version: &Path) {
+    let state_dir = tempfile::tempdir().expect("a directory");
+    let target = format!("notify add acme {TARGET} --warnings");
+    let viewer = format!("{TOKEN} --viewer");
+    let invitation = "invite acme --for anna --url https://scope.example.org";
+    for arguments in ["add acme --max-hosts 7", TOKEN, &viewer, invitation, "member add acme group:ops", &target] {
+        tenant(state_dir.path(), arguments);
+    }
+    fs::create_dir(version.join(SERVICE)).expect("the source code is writable");
+    tokio::runtime::Runtime::new().expect("a runtime").block_on(async {
+        let accounts = open(state_dir.path()).await;
+        let tenant = accounts.tenant("acme").await.expect("the new tenant");
+        let (target, problem) = (&tenant.targets[0].id, Problem { until: None, ..samples::problem() });
+        let outage = json!({
+            "first": problem, "newest": problem, "ended": 2, "is_end_unsure": true, "is_announced": true, "has_lost_host": true,
+        });
+        let state = json!({ "hosts": { "recorded": "db1" }, "problems": [problem], "outages": { target: [outage] } });
+        accounts.store_problems(tenant.id, &resumed(&state.to_string(), target), true).await.expect("our own file");
+        accounts.back_up(&version.join(SERVICE).join(DATABASE)).await.expect("the source code is writable");
+    });
+    write_json(&version.join(TENANT), &printed(state_dir.path()));
+}
+
+/// The state as this version stores it again. Panics if anything is lost.
+fn resumed(stored: &str, target: &str) -> String {
+    let target = TenantTarget { id: target.to_owned(), target: TARGET.parse().expect("a URL"), with_warnings: true };
+    let saved = ProblemWatch::resume(Some(stored), vec![target], Arc::default()).saved();
+    let [was, is] = [stored, &saved].map(|text| serde_json::from_str(text).expect("JSON"));
+    assert!(contains(&is, &was), "the problems were {was}, and are read as {is}");
+    saved
+}
+
+fn printed(state_dir: &Path) -> Value {
+    let export: Value = serde_json::from_str(&tenant(state_dir, "export acme")).expect("JSON");
+    json!({ "export": export, "token": tenant(state_dir, TOKEN).trim() })
+}
+
+fn tenant(state_dir: &Path, arguments: &str) -> String {
+    let output = run(scope("tenant", state_dir).args(arguments.split(' ')));
+    assert!(output.status.success(), "{arguments}: {}", said(&output));
+    String::from_utf8(output.stdout).expect("text")
+}
+
+async fn open(state_dir: &Path) -> Accounts {
+    Accounts::open(&Database::Sqlite(state_dir.join(DATABASE))).await.expect("a valid database")
+}

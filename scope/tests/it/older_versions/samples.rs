@@ -1,0 +1,223 @@
+//! The values that a release records. Each variant and each field that can be left out needs one.
+
+use std::collections::HashMap;
+use std::mem::discriminant;
+
+use topology::demo::synthetic::SyntheticHost;
+use topology::model::fact::{
+    CompleteSet, ContainerExit, ContainerHealth, Degradation, ExitCause, Fact, FailingEdge, Failure, IngressRoute,
+    InterfaceAddress, Limit, Member, Mount, Namespace, Object, ObjectKind, Party, PodStatus, ProbeStatus, Protocol,
+    RemoteName, ServicePort, ServiceSpec, Silence, SilenceProof, SourceState, SourceStatus, Symptom, SymptomKind,
+    Trouble, TroubleKind, UnixListener, WatchOffer, Worse,
+};
+use topology::model::metrics::MetricSummary;
+use topology::model::services::{RulePattern, ServiceRule};
+use topology::problems::{ActiveSilence, Problem, ProblemEdge, Severity};
+use topology::{ClusterId, ContainerId, HostId, Netns, Timestamp};
+
+/// Number of facts of each kind that are taken from a synthetic host.
+const FACTS_OF_A_KIND: usize = 3;
+
+/// Some facts of each kind, with all of their fields.
+pub(super) fn sample() -> Vec<Fact> {
+    let host = SyntheticHost::new(0, 2);
+    let others = [
+        Fact::Member(Member {
+            cluster: cluster(),
+            node: "alpha".to_owned(),
+            offer: WatchOffer::Watches,
+            stale_since: None,
+        }),
+        Fact::CompleteSet(CompleteSet { cluster: cluster(), stale_since: None }),
+        Fact::Namespace(Namespace {
+            netns: Netns(4_026_532_000),
+            networks: vec![InterfaceAddress::new("eth0", [172, 17, 0, 2].into(), 16)],
+        }),
+        Fact::RemoteName(RemoteName {
+            address: [203, 0, 113, 9].into(),
+            names: vec!["api.example.org".to_owned()],
+            receivers: Vec::new(),
+            reverse: Some("host9.example.org".to_owned()),
+        }),
+        Fact::UnixListener(UnixListener {
+            address: UnixListener::address_of(7),
+            path: "/run/db.sock".to_owned(),
+            owner: topology::ProcessId { pid: 7, start: 70 },
+        }),
+        Fact::Silence(silence()),
+        Fact::Services(vec![ServiceRule {
+            pattern: RulePattern::Suffix("example.org".to_owned()),
+            name: Some("Example".to_owned()),
+            icon: Some("storage".to_owned()),
+            group: Some("Examples".to_owned()),
+        }]),
+        Fact::Summary(MetricSummary { at: Timestamp(1_800_000_000_000), cpu: 1234, memory_kib: 2_000_000, load1: 56 }),
+        Fact::Status(ProbeStatus {
+            sources: [(
+                "docker".to_owned(),
+                SourceStatus {
+                    state: SourceState::Degraded,
+                    mode: "events".to_owned(),
+                    reason: "it is slow".to_owned(),
+                },
+            )]
+            .into(),
+        }),
+    ];
+    let mut facts: Vec<Fact> = host.facts().into_iter().chain(others).collect();
+    for fact in &mut facts {
+        if let Fact::Container(container) = fact {
+            container.health = Some(ContainerHealth::Healthy);
+            container.mounts = vec![Mount {
+                target: "/data".to_owned(),
+                kind: "volume".to_owned(),
+                source: "shop".to_owned(),
+                read_only: true,
+            }];
+        }
+    }
+    // The synthetic host has several flows with the same key.
+    facts.sort_by_cached_key(|fact| fact.key().to_string());
+    facts.dedup_by_key(|fact| fact.key());
+    let mut counts = HashMap::new();
+    facts.retain(|fact| {
+        let count = counts.entry(discriminant(fact)).or_insert(0);
+        *count += 1;
+        *count <= FACTS_OF_A_KIND
+    });
+    facts.into_iter().chain(objects()).chain(symptoms()).collect()
+}
+
+fn cluster() -> ClusterId {
+    ClusterId::new("one").expect("an ID")
+}
+
+fn party(name: &str) -> Party {
+    Party { name: name.to_owned(), host: HostId::new("recorded").ok(), container: ContainerId::new("abc").ok() }
+}
+
+fn objects() -> impl Iterator<Item = Fact> {
+    use TroubleKind::{Evicted, MissingImage, NodeNotReady, NotReady, NotStarting, StuckRollout, Unschedulable};
+    let [uid, workload, status] = ["1234", "web", "Pending"].map(str::to_owned);
+    let pod = ObjectKind::Pod(Box::new(PodStatus { uid, workload, status, is_ready: true, has_ended: true }));
+    let service = ServiceSpec {
+        kind: "LoadBalancer".to_owned(),
+        addresses: vec![[10, 96, 0, 7].into()],
+        external: vec!["lb.example.org".to_owned()],
+        ports: vec![ServicePort {
+            name: "http".to_owned(),
+            protocol: Protocol::Tcp,
+            port: 80,
+            target: Some(8080),
+            node_port: Some(30080),
+        }],
+        ready: Some(2),
+        backends: vec!["web".to_owned()],
+    };
+    let route =
+        IngressRoute { url: "shop.example.org/api".to_owned(), service: "web".to_owned(), port: "http".to_owned() };
+    let kinds = [
+        (pod.clone(), MissingImage),
+        (pod.clone(), Evicted),
+        (pod, Unschedulable),
+        (ObjectKind::Workload { controller: "Deployment".to_owned(), desired: Some(3), ready: 2 }, StuckRollout),
+        (ObjectKind::Service(Box::new(service)), NotReady),
+        (ObjectKind::Ingress(vec![route]), NotStarting),
+        (ObjectKind::Node, NodeNotReady),
+    ];
+    kinds.into_iter().enumerate().map(|(number, (kind, trouble))| {
+        let trouble = Some(Box::new(Trouble { kind: trouble, detail: "why".to_owned(), since: Timestamp(1) }));
+        let object =
+            Object { cluster: cluster(), namespace: "shop".to_owned(), name: format!("web-{number}"), kind, trouble };
+        if object.pod().is_some() { Fact::Pod(object) } else { Fact::Object(object) }
+    })
+}
+
+fn symptoms() -> impl Iterator<Item = Fact> {
+    use Failure::{LookupError, LookupTimedOut, NoSuchName, Refused, TimedOut, Unreachable};
+    use Limit::{AcceptQueue, Conntrack, Cpu, Inodes, Memory, OpenFiles, Pids, Space};
+    use SymptomKind::{CrashLoop, Crashed, Frozen, LargePacketsLost, OomKills, Paused, Unhealthy, WrongClock};
+    let failing = [Refused, TimedOut, Unreachable, NoSuchName, LookupError, LookupTimedOut].map(|failure| {
+        SymptomKind::Failing(Box::new(FailingEdge {
+            failure,
+            destination: "10.0.0.7:5432".to_owned(),
+            server: party("shop/db"),
+            server_host: "db1".to_owned(),
+            is_host_lost: true,
+            server_change: "restarted".to_owned(),
+            has_worked: true,
+            lost: vec!["shop/cache".to_owned()],
+        }))
+    });
+    let degraded = [Worse::Errors(50, 1), Worse::Latency(900, 10)].map(|worse| {
+        SymptomKind::Degraded(Box::new(Degradation {
+            client: "shop/api".to_owned(),
+            server: Some(party("shop/db")),
+            port: 5432,
+            is_gross: true,
+            makes_wait: true,
+            is_from_start: true,
+            has_good_replica: true,
+            worse,
+        }))
+    });
+    let exhausted = [Cpu, Memory, Pids, OpenFiles, AcceptQueue, Space, Inodes, Conntrack]
+        .map(|limit| SymptomKind::Exhausted { limit, object: "/data".to_owned(), max: 64 });
+    let exit = |cause| ContainerExit { at: Timestamp(1), code: 137, cause };
+    let others = [
+        Crashed(exit(ExitCause::OutOfMemory)),
+        CrashLoop(exit(ExitCause::Requested)),
+        OomKills,
+        Unhealthy,
+        Paused,
+        Frozen,
+        WrongClock,
+        LargePacketsLost,
+    ];
+    (1..).zip(failing.into_iter().chain(degraded).chain(exhausted).chain(others)).map(|(serial, kind)| {
+        let (subject, change, servers) = (party("shop/api"), "replaced".to_owned(), vec![party("shop/db")]);
+        Fact::Symptom(Symptom { serial, subject, kind, since: Timestamp(1), is_in_use: true, change, servers })
+    })
+}
+
+pub(super) fn silence() -> Silence {
+    Silence {
+        subject: "shop/db".to_owned(),
+        from: Timestamp(1),
+        until: Some(Timestamp(2)),
+        person: "anna".to_owned(),
+        proof: Some(SilenceProof { request: "/api".to_owned(), token: "v4.public.a".to_owned() }),
+    }
+}
+
+pub(super) fn problem() -> Problem {
+    let Silence { subject, from, until, person, .. } = silence();
+    let (client, server) = (party("shop/api"), party(&subject));
+    Problem {
+        id: "0123456789abcdef".to_owned(),
+        severity: Severity::Critical,
+        kind: "paused".to_owned(),
+        subject: subject.clone(),
+        summary: "shop/db is paused".to_owned(),
+        impact: "shop/api cannot reach it".to_owned(),
+        evidence: vec!["shop/db is paused".to_owned()],
+        affected: vec![client.name.clone()],
+        since: from,
+        until,
+        parties: vec![server.clone()],
+        silence: Some(ActiveSilence {
+            subject,
+            host: server.host.clone(),
+            host_name: "db1".to_owned(),
+            from,
+            until,
+            person,
+        }),
+        edges: vec![ProblemEdge {
+            client,
+            server,
+            destination: "10.0.0.7:5432".to_owned(),
+            failure: Failure::TimedOut,
+        }],
+    }
+}
