@@ -99,10 +99,10 @@ run: build ## build scope and start it as root; then open http://localhost:4040/
 build: estimate setup-run $(PAGE) ## build the web page and the release binary
 	SCOPE_COMMIT=$(COMMIT) cargo build $(RELEASE) --bin scope
 
-# The first build needs about 20 minutes of CPU time. More than five cores do not help, because our crates depend on each other.
+# The first build needs about 30 minutes of CPU time. More than five cores do not help, because our crates depend on each other.
 .PHONY: estimate
 estimate:
-	@[ -e $(TARGET)/release/scope ] || echo "The first build takes about $$(($$(nproc) < 5 ? 20 / $$(nproc) : 5)) minutes on this machine."
+	@[ -e $(TARGET)/release/scope ] || echo "The first build takes about $$(($$(nproc) < 5 ? 30 / $$(nproc) : 7)) minutes on this machine."
 
 .PHONY: dist
 dist: setup-dist $(PAGE) ## build a static program and a Debian package for other machines, in target/dist
