@@ -275,10 +275,7 @@ fn a_connection_that_was_never_established_is_not_counted() {
 fn failed_attempts_are_counted_and_successes_only_after_a_failure() {
     in_new_netns(|netns| {
         let (mut tracer, _news) = load();
-        let mut take = || {
-            let rows = tracer.take_attempts().into_iter().filter(|row| row.netns == netns);
-            rows.map(|row| (row.destination.port(), row.failure)).collect::<BTreeSet<_>>()
-        };
+        let mut take = || tracer.take_attempts().into_iter().filter(|row| row.netns == netns);
         let address = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         let refuse = |port| assert!(TcpStream::connect(address(port)).is_err());
         refuse(80);
@@ -288,9 +285,13 @@ fn failed_attempts_are_counted_and_successes_only_after_a_failure() {
         rustix::net::listen(&listeners[1], 0).expect("a shorter queue");
         let _waiting = TcpStream::connect(address(81)).expect("room for one client");
         assert!(TcpStream::connect_timeout(&address(81), Duration::from_millis(10)).is_err());
-        assert_eq!(take(), [(80, None), (80, Some(Failure::Refused)), (81, Some(Failure::TimedOut))].into());
+        let outcomes: BTreeSet<_> = take().map(|row| (row.destination.port(), row.failure)).collect();
+        assert_eq!(outcomes, [(80, None), (80, Some(Failure::Refused)), (81, Some(Failure::TimedOut))].into());
         (1000..4000).for_each(refuse);
-        assert_eq!(take().len(), 64, "a port scan has a limit");
+        // The attempts count for an ancestor while this process is young. This can end during the scan.
+        let (own, inherited): (Vec<_>, Vec<_>) =
+            take().partition(|row| row.task.as_ref().is_some_and(|it| it.id == us()));
+        assert_eq!(own.len().max(inherited.len()), 64, "a port scan has a limit");
     });
 }
 
