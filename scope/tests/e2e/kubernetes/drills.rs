@@ -76,6 +76,8 @@ fn each_broken_workload_is_one_problem_with_its_cause() {
     cluster
         .control_plane
         .kubectl("--namespace shop delete deployments,pods --all --cascade=foreground --grace-period=1");
+    // Only a running kubelet removes the crashed containers.
+    wait_for("the end of the problems", CLUSTER_BOUND, || has_no_problem(&api));
     cluster.kill_kubelet();
     wait_for("the problem of the node", CLUSTER_BOUND, || {
         let found = problems(&api)?;
@@ -93,7 +95,7 @@ fn a_rollout_and_a_drain_are_no_problem() {
     let (api, plane) = (peers[0].api(), &cluster.control_plane);
     deploy_shop(&cluster);
     wait_shop(&api);
-    let has_none = || problems(&api).and_then(|found| ensure(found.is_empty(), || format!("{found:#?}")));
+    let has_none = || has_no_problem(&api);
     thread::scope(|scope| {
         let work = scope.spawn(|| {
             for command in
@@ -108,6 +110,10 @@ fn a_rollout_and_a_drain_are_no_problem() {
         }
     });
     holds_for("no problem after the work", QUIET, has_none);
+}
+
+fn has_no_problem(api: &Api) -> Result<(), String> {
+    problems(api).and_then(|found| ensure(found.is_empty(), || format!("{found:#?}")))
 }
 
 /// The summary of each problem, by its subject.
