@@ -29,7 +29,7 @@ pub struct NotifyTarget {
     webhook: Webhook,
 }
 
-/// What a message says about its origin.
+/// The page and the tenant that a notification names.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Sender<'a> {
     /// The address of the page.

@@ -17,8 +17,8 @@ use crate::schema;
 /// Time limit for a statement that copies the whole database.
 const COPY_TIME_MAX: Duration = Duration::from_secs(300);
 
-/// Replaces all tenants by those of the backup. The URL and the secret of a running service stay as they are. So do the problems,
-/// because the targets would get old messages.
+/// Replaces all tenants by those of the backup. The URL, the secret and the problems of a running service stay as they are. With
+/// the problems of the backup, the targets would get old messages.
 const COPY_FROM_BACKUP: &str = "\
     CREATE TEMP TABLE kept AS SELECT * FROM main.problems; \
     DELETE FROM main.tenants; \

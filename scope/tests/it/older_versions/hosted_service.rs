@@ -16,7 +16,7 @@ use crate::command::{run, said, scope};
 const SERVICE: &str = "service";
 const DATABASE: &str = "service.db";
 
-/// What the recording version has printed about the tenant.
+/// File with the output of `scope tenant export` and `scope tenant token` of that release.
 const TENANT: &str = "tenant.json";
 
 const TOKEN: &str = "token acme --url https://scope.example.org";
