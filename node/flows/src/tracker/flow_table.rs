@@ -343,6 +343,7 @@ impl FlowTable {
     /// when the byte counts were read, `None` if they are not new.
     pub(super) fn replace(&mut self, before: &CountedConnection, after: &CountedConnection, read_at: Option<Instant>) {
         if before.flow != after.flow {
+            self.pass_on_mark(&before.flow, &after.flow);
             let reported = self.withdraw_usage(before);
             self.leave_out(before);
             self.count(after, false, read_at);

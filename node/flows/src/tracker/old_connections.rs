@@ -70,6 +70,8 @@ impl Tracker {
             let mark = |old: &OldConnection| marks.get(&old.serial?).copied();
             let returned: Vec<_> = sockets.old.0.extract_if(|_, old| mark(old) == Some(false)).collect();
             for (key, old) in returned {
+                // The connection may have taken the mark to a flow with another serial number.
+                sockets.connections.get(&key).iter().for_each(|it| self.flows.remove_mark(&it.counted.flow));
                 count_again(&mut self.flows, *netns, sockets, key, old, now);
             }
             for old in sockets.old.0.values_mut().filter(|old| old.left_out.is_some() && mark(old).is_some()) {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
-use topology::model::fact::FlowKey;
+use topology::model::fact::{FlowKey, Protocol};
 
 use super::{FlowEntry, FlowTable};
 use crate::ClockReading;
@@ -48,6 +48,24 @@ impl FlowTable {
         } else {
             entry.restart(now);
             self.has_changed = true;
+        }
+    }
+
+    /// Call this before a connection moves to another flow, for example because a child process has taken it over. A flow that
+    /// begins with an old connection gets the mark too. Without the mark, the connection would be left out.
+    pub(super) fn pass_on_mark(&mut self, from: &FlowKey, to: &FlowKey) {
+        let is_old = from.protocol == Protocol::Tcp && self.has_only_old_connections(from);
+        let marked_at = self.flows.get(from).filter(|_| is_old).map(|it| it.marked_at);
+        if let Some((marked_at, entry)) = marked_at.zip(self.flows.get_mut(to).filter(|it| it.total().count == 0)) {
+            (entry.flow.remote_has_left, entry.marked_at) = (true, marked_at);
+            self.has_changed = true;
+        }
+    }
+
+    /// Removes the mark of a flow whose remote endpoint has returned.
+    pub(in crate::tracker) fn remove_mark(&mut self, key: &FlowKey) {
+        if let Some(entry) = self.flows.get_mut(key) {
+            self.has_changed |= std::mem::take(&mut entry.flow.remote_has_left);
         }
     }
 

@@ -107,3 +107,24 @@ fn an_old_connection_counts_again_if_it_carries_data_or_its_endpoint_returns() {
         assert!(world.flows().contains(" 2/2"), "{}", world.flows());
     }
 }
+
+#[test]
+fn old_connections_that_another_process_takes_over_keep_their_mark() {
+    let sockets = |pid: u32| format!("{pid} 172.17.0.2:80 < 10.9.9.9:4000\n{pid} 172.17.0.2:80 < 10.9.9.9:4001");
+    let mut world = marked(EndSource::Ebpf, &sockets(7));
+    world.round(10.0, &[(WEB, &sockets(8))], Vec::new());
+    world.expect("8.80/from/10.9.9.9/80 2/2");
+    assert_eq!(mark(&mut world), Some((true, 10)));
+    world.round(11.0, &[(WEB, &format!("{}\n8 172.17.0.2:80 < 10.9.9.9:5000", sockets(8)))], Vec::new());
+    world.expect("8.80/from/10.9.9.9/80 1/1");
+    assert_eq!(mark(&mut world), Some((false, 11)));
+}
+
+#[test]
+fn a_mark_that_was_passed_on_ends_when_the_endpoint_returns() {
+    let mut world = marked(EndSource::Ebpf, "7 172.17.0.2:80 < 10.9.9.9:4000");
+    let returned = world.tracker.flows.flows().map(|flow| (flow.serial, false)).collect();
+    world.round(10.0, &[(WEB, "8 172.17.0.2:80 < 10.9.9.9:4000")], Vec::new());
+    world.tracker.mark_remote_left(&returned, world.now());
+    assert_eq!(mark(&mut world), Some((false, 10)));
+}
