@@ -203,7 +203,7 @@ pub struct Container {
     /// When it was created.
     #[serde(default)]
     pub created_at: Timestamp,
-    /// When it was last started; `None` if never.
+    /// When it was last started; `None` if never, or if this is unknown.
     #[serde(default)]
     pub started_at: Option<Timestamp>,
     /// Current state.

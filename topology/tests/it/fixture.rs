@@ -168,6 +168,7 @@ impl Scribe {
                 Some(("image", image)) => container.image = image.into(),
                 Some(("hostname", name)) => container.hostname = name.into(),
                 Some(("init", pid)) => container.init_pid = Some(pid.parse().expect("a pid")),
+                Some(("started", "before")) => container.started_at = Some(Timestamp(1)),
                 Some(("started", "later")) => container.started_at = Some(Timestamp(NOW.0 + 1000)),
                 Some(("label", label)) => drop(container.labels.insert(label.into(), "system".into())),
                 Some(("name", name)) => container.name = name.into(),

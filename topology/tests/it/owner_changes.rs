@@ -126,9 +126,21 @@ fn the_edge_of_an_idle_connection_returns_after_the_peer_of_its_server_has_resta
 #[test]
 fn a_container_that_returns_after_a_restart_is_a_new_endpoint() {
     let on_b = |facts: &str| client_of("10.1.0.2:80", &format!("host b 10.0.0.2/24 \n {facts}"));
-    let (first, second) = (on_b("container db 10.1.0.2"), on_b("container db 10.1.0.2 started=later"));
+    let (first, second) = (on_b("container db 10.1.0.2 started=before"), on_b("container db 10.1.0.2 started=later"));
     assert_eq!(after_changes(&[&first, &on_b(""), &first]).0, 0);
     assert_eq!(after_changes(&[&first, &on_b(""), &second]), (1, String::new()));
+}
+
+#[test]
+fn a_container_that_connects_before_its_runtime_reports_its_start_has_not_left() {
+    let with = |start: &str| {
+        format!(
+            "host a 10.0.0.1/24 \n container db 172.17.0.2 init=20 \n process 20 db in db listen 80 \n flow 20:80 <- 172.17.0.3
+            container web 172.17.0.3 init=10 {start} \n process 10 app in web \n flow 10 -> 172.17.0.2:80"
+        )
+    };
+    let (marks, relations) = after_change(&with(""), &with("started=later"));
+    assert!(marks == 0 && relations.ends_with("confirmed"), "{marks}: {relations}");
 }
 
 #[test]

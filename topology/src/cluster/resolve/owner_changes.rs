@@ -77,8 +77,11 @@ fn endpoints_that_left<'a>(before: &'a EdgeMap, host: &HostEntry, cluster: &Clus
             return None;
         }
         let has_left = match new {
-            // An edge also disappears for a moment when the local process ends.
-            None => host.owner_of(flow).is_some(),
+            // An edge also disappears for a moment when the local process ends, and when it begins to need a confirmation.
+            None => {
+                let confirming = host.confirming_edges.get(&flow.key);
+                host.owner_of(flow).is_some() && !confirming.is_some_and(|it| has_returned(old, it.remote_endpoint()))
+            }
             Some(new) => {
                 let server_host = || cluster.host(new.server.peer()?);
                 !includes(old, new.remote_endpoint())
@@ -93,9 +96,11 @@ fn endpoints_that_left<'a>(before: &'a EdgeMap, host: &HostEntry, cluster: &Clus
 /// Whether `new` is the endpoint that has `left`, and has not restarted. A container keeps its id when it restarts.
 fn has_returned(left: &Endpoint, new: &Endpoint) -> bool {
     let started_at = |endpoint: &Endpoint| endpoint.container().and_then(|container| container.started_at);
+    // A container can connect while its start is still unknown.
+    let is_same_run = started_at(left).is_none_or(|at| Some(at) == started_at(new));
     let pods = left.container().zip(new.container());
     pods.is_some_and(|(left, new)| is_ended_pod(new) && pod_uid(left) == pod_uid(new))
-        || includes(left, new) && (!matches!(left, Endpoint::Container { .. }) || started_at(left) == started_at(new))
+        || includes(left, new) && (!matches!(left, Endpoint::Container { .. }) || is_same_run)
 }
 
 /// Whether `new` is the same endpoint as `old`, or a part of it.
