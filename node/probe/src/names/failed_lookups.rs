@@ -113,6 +113,11 @@ impl FailedLookups {
         let mut signals = Vec::new();
         for (netns, name, outcomes) in self.batches[1].rows() {
             let Some(netns) = netns else { continue };
+            let is_forwarded = Some(netns) == host && outcomes.successes == 0 && self.is_forwarded(netns, name);
+            if is_forwarded && outcomes == Outcomes::ASKED {
+                // A forwarded query must not time out, because by then its client may have given up.
+                self.waiting.remove(&(netns, Arc::clone(name)));
+            }
             let signal = |name: &str, failure, count| {
                 let destination = Destination::Name(name.to_owned());
                 Signal::Attempts { client: FlowOwner::Netns(netns), netns, destination, failure, count }
@@ -121,9 +126,9 @@ impl FailedLookups {
                 let failed = stems(name).filter(|stem| self.failed_at.get(&(netns, Arc::from(*stem))).is_some());
                 signals.extend(failed.map(|stem| signal(stem, None, outcomes.successes)));
             } else if !(outcomes.failures == 0
+                || is_forwarded
                 || is_ignored(netns, name)
-                || self.is_miss(netns, name, &search_list(netns))
-                || Some(netns) == host && self.is_forwarded(netns, name))
+                || self.is_miss(netns, name, &search_list(netns)))
             {
                 self.failed_at.set(netns, (netns, Arc::clone(name)), |_| now);
                 signals.push(signal(name, outcomes.failure, outcomes.failures));
@@ -170,6 +175,7 @@ impl FailedLookups {
     fn is_forwarded(&self, host: Netns, name: &str) -> bool {
         let mut clients = self.batches.iter().flat_map(|batch| &batch.0);
         clients.any(|(client, names)| *client != Some(host) && names.contains_key(name))
+            || self.waiting.keys().any(|(client, other)| *client != host && **other == *name)
     }
 }
 
@@ -220,7 +226,7 @@ mod tests {
     #[test]
     fn only_a_look_up_without_any_address_fails_and_only_for_its_first_client() {
         let many: Vec<String> = (0..NAMES_MAX).map(|number| format!("2-n{number}")).collect();
-        let cases: [(&[&str], &str); 18] = [
+        let cases: [(&[&str], &str); 23] = [
             (&["4-api.wrong.com 4+api.good.com"], "4-api.wrong.com"),
             (&["4-db.lan 4+db.corp"], ""),
             (&["2?db", "2?db", "", "", ""], "2-db"),
@@ -237,6 +243,11 @@ mod tests {
             (&["1-db 2-db"], "2-db"),
             (&["1-db.lan 2-db.lan 2+db"], ""),
             (&["1-db ?-db"], ""),
+            (&["1?db", "", "", "", ""], "1-db"),
+            (&["1?db 2?db", "", "2-db", "", "", ""], "2-db"),
+            (&["1?db", "2?db", "2+db", "", "", ""], ""),
+            (&["1?db 2?db", "", "1?db", "", "", "", "", ""], "2-db"),
+            (&["2+db", "1+db", "1?db", "", "", "", ""], "1-db"),
             (&["1-own"], ""),
             (&[&many.join(" ")], ""),
         ];
