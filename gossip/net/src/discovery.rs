@@ -34,7 +34,6 @@ mod peer_address;
 mod interface;
 mod lookup;
 mod lookup_schedule;
-mod resolve;
 
 // Registration of this peer's addresses.
 mod dns_records;
@@ -46,8 +45,8 @@ mod status;
 
 pub use dns_update::DnsUpdateError;
 pub use key_file::{InvalidTsigKey, KeyFileError, TsigKey};
+pub use outbound::dns::{LookupError, NameServer};
 pub use peer_address::{InvalidPeerAddress, MESH_PORT, PeerAddress, PeerHost};
-pub use resolve::{LookupError, NameServer};
 pub use status::{DiscoveryStatus, LookupOutcome, LookupStatus, RegistrationStatus, WeaveError};
 
 /// Timeout for removing this peer's registrations at exit.
@@ -80,16 +79,6 @@ pub struct MeshAddresses {
 /// Looks up each name once, in the same way as [`run`]. Returns the peers of the command line in their order, then the mesh's name.
 pub async fn look_up_once(config: &Config) -> Vec<LookupStatus> {
     lookup::once(&lookup::targets(config)).await
-}
-
-/// Resolves a host name with the system's configuration, and without the C library. Each address gets `port`. `on_partial`
-/// gets the addresses that are known while queries still wait.
-pub(crate) async fn resolve_host(
-    name: &str,
-    port: u16,
-    on_partial: impl Fn(Vec<SocketAddr>),
-) -> Result<Vec<SocketAddr>, LookupError> {
-    Ok(resolve::host(name, port, &[NameServer::System], on_partial).await?.addresses)
 }
 
 /// Looks up and registers names until `stop` is cancelled. Then removes this peer's registrations, within a second.

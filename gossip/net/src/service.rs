@@ -24,7 +24,6 @@
 
 // The configuration of a host.
 mod token;
-mod url;
 
 // One connection, from the bottom up.
 mod socket;
@@ -44,17 +43,15 @@ mod uplink;
 mod tests;
 
 pub use libp2p_identity::Keypair;
+pub use outbound::{Proxy, ServiceUrl};
 
-pub use self::url::{InvalidServiceUrl, ServiceUrl};
 pub use handshake::{Authenticated, HandshakeError, UplinkRole, authenticate};
 pub use opener::{OpenError, StreamOpener};
 pub use socket::websocket_accept;
 pub use stream::{IncomingStream, ServiceStream, secure_incoming, secure_outgoing};
 pub use tenant::{TenantAcceptor, TenantNetwork, TenantNetworkConfig, start_tenant};
 pub use token::{InvalidId, ServiceToken, ServiceTokenError, TenantId, TokenId, TokenSecret};
-pub use uplink::{
-    Proxy, ProxyError, Uplink, UplinkConfig, UplinkStartError, UplinkStatus, Webhook, check_uplink, fetch, start_uplink,
-};
+pub use uplink::{Uplink, UplinkConfig, UplinkStartError, UplinkStatus, check_uplink, start_uplink};
 
 /// The service sets this header if it refuses an HTTP request for a connection. The body is then plain text for people. A
 /// response without this header comes from a proxy.

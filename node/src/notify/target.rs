@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use gossip_net::service::{InvalidServiceUrl, Webhook};
+use outbound::{InvalidServiceUrl, Webhook};
 use probe::schedule::read_clocks;
 use serde_json::{Value, json};
 use topology::Timestamp;

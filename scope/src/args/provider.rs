@@ -51,7 +51,7 @@ impl ProviderArgs {
             groups_claim: self.oidc_groups_claim.as_deref().unwrap_or("groups").to_owned(),
             scopes: self.oidc_scopes.clone(),
         };
-        Some(IdentityProvider::new(settings, |request| Box::pin(node::service::fetch(request))))
+        Some(IdentityProvider::new(settings, |request| Box::pin(outbound::fetch(request))))
     }
 }
 

@@ -15,7 +15,7 @@ use super::dns::Config;
 use super::dns_update::{DnsConnection, DnsUpdateError};
 use super::key_file::TsigKey;
 use super::status::{DiscoveryStatus, RegistrationStatus};
-use super::{MeshAddresses, WITHDRAW_WITHIN, dns_records, lookup_schedule, resolve};
+use super::{MeshAddresses, WITHDRAW_WITHIN, dns_records, lookup_schedule};
 
 /// Interval at which our records are written again. Peers that could not reach us, for example in a partition, may have
 /// removed them.
@@ -259,7 +259,7 @@ impl<'a> Registrar<'a> {
         }
         let server = match self.config.server {
             Some(server) => server,
-            None => resolve::primary(&self.config.name)
+            None => outbound::dns::primary(self.config.name.as_name())
                 .await
                 .map_err(|reason| DnsUpdateError::NoServer { name: self.config.name.to_string(), reason })?,
         };

@@ -13,12 +13,12 @@ use hickory_client::proto::ProtoError;
 use hickory_client::proto::op::{Message, MessageType, OpCode, Query, ResponseCode};
 use hickory_client::proto::rr::rdata::tsig::TsigError;
 use hickory_client::proto::rr::{Name, RData, Record, RecordType};
+use outbound::dns::LookupError;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::dns::MeshName;
 use super::key_file::{FUDGE_SECS, TsigKey};
-use super::resolve::LookupError;
 
 /// Timeout for a connection, and for each answer.
 const TIMEOUT: Duration = Duration::from_secs(5);

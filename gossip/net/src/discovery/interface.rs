@@ -3,7 +3,7 @@
 use rustix::net::netdevice::{index_to_name, name_to_index};
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socket_with};
 
-use super::resolve::LookupError;
+use outbound::dns::LookupError;
 
 /// The number of the interface with this name or number. It changes if the interface is created again.
 pub(super) fn number(interface: &str) -> Result<u32, LookupError> {

@@ -6,13 +6,14 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use limits::Strangers;
+use outbound::dns::{self, LookupError, NameServer, ResolvedAddresses};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::sleep;
 use tracing::{debug, info, warn};
 
 use super::dns::MeshName;
+use super::dns_records::service_name;
 use super::peer_address::PeerHost;
-use super::resolve::{self, LookupError, NameServer, ResolvedAddresses};
 use super::status::{DiscoveryStatus, LookupOutcome, LookupStatus};
 use super::{Config, MeshAddresses, interface, lookup_schedule};
 
@@ -223,8 +224,10 @@ impl PeerNameLookup {
     /// Looks up the name. `on_partial` gets the addresses that are known while slow queries still wait.
     async fn ask(&self, on_partial: impl Fn(Vec<SocketAddr>)) -> Result<ResolvedAddresses, LookupError> {
         match &self.name {
-            Name::Host(name) => resolve::host(name, self.port, &self.servers, on_partial).await,
-            Name::Mesh(name) => resolve::mesh(name, self.port, &self.servers, on_partial).await,
+            Name::Host(name) => dns::host(name, self.port, &self.servers, on_partial).await,
+            Name::Mesh(name) => {
+                dns::service(name.as_name(), &service_name(name), self.port, &self.servers, on_partial).await
+            }
             Name::LinkLocal(address, interface) => Ok(ResolvedAddresses {
                 addresses: vec![SocketAddrV6::new(*address, self.port, 0, interface::number(interface)?).into()],
                 ttl: LITERAL_EVERY,

@@ -4,8 +4,9 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::time::Instant;
 
+use outbound::dns::{LookupError, NameServer};
+
 use super::dns_update::DnsUpdateError;
-use super::resolve::{LookupError, NameServer};
 
 /// Status of all lookups and registrations.
 #[derive(Clone, Debug, Default)]

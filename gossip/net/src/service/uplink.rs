@@ -3,18 +3,15 @@
 mod dialer;
 mod failure;
 mod http;
-mod proxy;
 mod retry;
 mod streams;
-mod tcp;
-mod tls;
-mod webhook;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use gossip::identity::key_conflict::KeyConflict;
 use libp2p_identity::Keypair;
+use outbound::{Proxy, TlsConfigError};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
@@ -22,10 +19,8 @@ use tracing::{debug, warn};
 
 use dialer::{Admitted, Dialer};
 use failure::Failure;
-pub use proxy::{Proxy, ProxyError};
 use retry::Retries;
 pub(super) use streams::UplinkStreams;
-pub use webhook::{Webhook, fetch};
 
 use super::handshake::{Hello, Run};
 use super::links::{Connection, Links};
@@ -92,6 +87,15 @@ pub enum UplinkStartError {
     /// The host of the token's URL cannot be the name in a certificate.
     #[error("{0:?} is not a valid name for TLS: start the service with another --url, and use a new token")]
     ServerName(String),
+}
+
+impl From<TlsConfigError> for UplinkStartError {
+    fn from(error: TlsConfigError) -> UplinkStartError {
+        match error {
+            TlsConfigError::Ca(reason) => UplinkStartError::Ca(reason),
+            TlsConfigError::ServerName(host) => UplinkStartError::ServerName(host),
+        }
+    }
 }
 
 /// Starts to connect to the service, as one task on the current runtime. Reads the system's certificates if the service uses TLS.

@@ -4,21 +4,15 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use gossip::PeerId;
-use tokio::io::{AsyncRead, AsyncWrite};
+use outbound::{TlsClient, Transport, tcp};
 
 use super::failure::Failure;
-use super::tls::TlsClient;
-use super::{UplinkConfig, UplinkStartError, http, tcp};
+use super::{UplinkConfig, UplinkStartError, http};
 use crate::service::handshake::{Hello, Refusal, introduce};
 use crate::swarm::requests::Socket;
 
 /// Time limit of each step between TCP and the handshake.
 pub(super) const STEP_MAX: Duration = Duration::from_secs(10);
-
-/// The bytes of a connection before the HTTP upgrade.
-pub(super) trait Transport: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
-
-impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Transport for S {}
 
 /// Connects to the service.
 pub(super) struct Dialer {
@@ -72,11 +66,16 @@ impl Dialer {
             let (socket, address) = tcp::connect(url.host(), url.port()).await.map_err(Failure::Unreachable)?;
             return Ok((Box::new(socket), address));
         };
-        let (socket, address) = tcp::connect(&proxy.host, proxy.port).await.map_err(Failure::ProxyUnreachable)?;
-        Ok((Box::new(in_time("the request to the proxy", http::tunnel(socket, proxy, url)).await?), address))
+        let (socket, address) = proxy.connect().await.map_err(Failure::ProxyUnreachable)?;
+        let tunnel = in_time("the request to the proxy", proxy.tunnel(socket, url)).await?;
+        Ok((tunnel, address))
     }
 }
 
-async fn in_time<T>(name: &'static str, step: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    tokio::time::timeout(STEP_MAX, step).await.unwrap_or(Err(Failure::Timeout(name)))
+async fn in_time<T, E: Into<Failure>>(
+    name: &'static str,
+    step: impl Future<Output = Result<T, E>>,
+) -> Result<T, Failure> {
+    let result = tokio::time::timeout(STEP_MAX, step).await.map_err(|_| Failure::Timeout(name))?;
+    result.map_err(Into::into)
 }

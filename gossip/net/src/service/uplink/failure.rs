@@ -4,9 +4,10 @@ use std::net::SocketAddr;
 
 use gossip::identity::key_conflict::RunAge;
 use hyper::StatusCode;
+use outbound::tcp::TcpError;
+use outbound::{TlsError, TunnelError};
 
 use super::dialer::STEP_MAX;
-use super::tcp::TcpError;
 use crate::service::HandshakeError;
 
 /// The failures in the order of the steps. All texts from the other side are already printable.
@@ -20,38 +21,12 @@ pub(super) enum Failure {
         "the proxy cannot be reached: {0}. Check --service-proxy, HTTPS_PROXY, HTTP_PROXY and ALL_PROXY, or add the service to NO_PROXY"
     )]
     ProxyUnreachable(TcpError),
-    #[error("the proxy needs a valid user and password. Give them in its URL: http://USER:PASSWORD@HOST:PORT")]
-    ProxyLogin,
-    #[error(
-        "the proxy does not allow the connection ({0}). Ask its administrator to allow CONNECT to this host and port, or \
-         add the service to NO_PROXY"
-    )]
-    ProxyForbids(StatusCode),
-    #[error(
-        "the proxy has not connected to the service ({0}). Check that the service runs and that the proxy can reach it"
-    )]
-    ProxyFailed(String),
+    #[error(transparent)]
+    Tunnel(#[from] TunnelError),
     #[error("{0} got no response within {seconds} s. Check the network and the load of the service", seconds = STEP_MAX.as_secs())]
     Timeout(&'static str),
-
-    #[error("the server does not use TLS, but the token says https. Correct the service's --url, and use a new token")]
-    NoTls,
-    #[error(
-        "its certificate is not trusted. Restart scope with --service-ca FILE, the certificate of the authority or of the \
-         service. If the authority is public, the service may lack the chain of its certificate (fullchain.pem)"
-    )]
-    Untrusted,
-    #[error(
-        "its certificate is for another name. The service needs a certificate that has the host of this URL as a subject \
-         alternative name"
-    )]
-    WrongName,
-    #[error("its certificate has expired. Renew it, or correct this host's clock, which says {}", local_time())]
-    Expired,
-    #[error("its certificate is not valid yet. Check this host's clock, which says {}", local_time())]
-    NotValidYet,
-    #[error("the TLS handshake failed: {0}. Check that the service runs at this address, with TLS")]
-    Tls(String),
+    #[error("{}", tls_advice(.0))]
+    Tls(TlsError),
 
     #[error(
         "the server has sent no HTTP response ({0}). Check that the service runs. If it uses TLS, its --url and the token must \
@@ -100,6 +75,30 @@ impl From<HandshakeError> for Failure {
     }
 }
 
-fn local_time() -> impl std::fmt::Display {
-    jiff::Timestamp::now().strftime("%Y-%m-%d %H:%M UTC")
+impl From<TlsError> for Failure {
+    fn from(error: TlsError) -> Failure {
+        Failure::Tls(error)
+    }
+}
+
+fn tls_advice(error: &TlsError) -> String {
+    let now = jiff::Timestamp::now().strftime("%Y-%m-%d %H:%M UTC");
+    match error {
+        TlsError::NoTls => {
+            "the server does not use TLS, but the token says https. Correct the service's --url, and use a new token".to_owned()
+        }
+        TlsError::Untrusted => {
+            "its certificate is not trusted. Restart scope with --service-ca FILE, the certificate of the authority or of the \
+             service. If the authority is public, the service may lack the chain of its certificate (fullchain.pem)".to_owned()
+        }
+        TlsError::WrongName => {
+            "its certificate is for another name. The service needs a certificate that has the host of this URL as a subject \
+             alternative name".to_owned()
+        }
+        TlsError::Expired => format!("its certificate has expired. Renew it, or correct this host's clock, which says {now}"),
+        TlsError::NotValidYet => format!("its certificate is not valid yet. Check this host's clock, which says {now}"),
+        TlsError::Other(reason) => {
+            format!("the TLS handshake failed: {reason}. Check that the service runs at this address, with TLS")
+        }
+    }
 }

@@ -1,52 +1,29 @@
-//! The two HTTP requests of an uplink: `CONNECT` to a proxy, and the WebSocket upgrade to the service.
+//! The HTTP request of an uplink, which upgrades the connection to a WebSocket.
 
 use bytes::Bytes;
 use http_body_util::Empty;
 use hyper::body::Incoming;
 use hyper::header::{
-    CONNECTION, DATE, HOST, HeaderMap, LOCATION, PROXY_AUTHORIZATION, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY,
-    SEC_WEBSOCKET_VERSION, UPGRADE, USER_AGENT,
+    CONNECTION, DATE, HOST, HeaderMap, LOCATION, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_VERSION,
+    UPGRADE, USER_AGENT,
 };
-use hyper::http::request::Builder;
 use hyper::upgrade::Upgraded;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use jiff::Timestamp;
+use outbound::{AGENT, Transport};
 use tokio_tungstenite::tungstenite::handshake::client::generate_key;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
-use super::Proxy;
-use super::dialer::Transport;
 use super::failure::Failure;
 use crate::service::handshake::printable;
-use crate::service::{REFUSAL_HEADER, ServiceToken, ServiceUrl};
+use crate::service::{REFUSAL_HEADER, ServiceToken};
 
 /// Maximum size of the text of a refusal.
 const RESPONSE_BYTES_MAX: usize = 32 * 1024;
 
 /// Smaller differences between the clocks are not reported. The `Date` header has whole seconds, and can be seconds old.
 const CLOCK_OFFSET_SECONDS_MIN: i64 = 60;
-
-/// Asks a proxy for a connection to the service. The proxy resolves the name.
-pub(super) async fn tunnel(
-    socket: impl Transport,
-    proxy: &Proxy,
-    url: &ServiceUrl,
-) -> Result<TokioIo<Upgraded>, Failure> {
-    let target = format!("{}:{}", url.host(), url.port());
-    let mut request = Request::connect(&target).header(HOST, &target);
-    if let Some(authorization) = &proxy.authorization {
-        request = request.header(PROXY_AUTHORIZATION, authorization);
-    }
-    let response = send(socket, request).await.map_err(Failure::ProxyFailed)?;
-    match response.status() {
-        status if status.is_success() => take_socket(response).await.map_err(Failure::ProxyFailed),
-        // tinyproxy responds to a wrong password with 401.
-        StatusCode::PROXY_AUTHENTICATION_REQUIRED | StatusCode::UNAUTHORIZED => Err(Failure::ProxyLogin),
-        status if status.is_client_error() => Err(Failure::ProxyForbids(status)),
-        status => Err(Failure::ProxyFailed(status.to_string())),
-    }
-}
 
 /// Asks the service for a WebSocket. Also returns the seconds that the local clock is ahead, if it is far off.
 pub(super) async fn upgrade(
@@ -59,26 +36,23 @@ pub(super) async fn upgrade(
         .header(CONNECTION, "Upgrade")
         .header(UPGRADE, "websocket")
         .header(SEC_WEBSOCKET_VERSION, "13")
-        .header(SEC_WEBSOCKET_KEY, &key);
-    let response = send(socket, request).await.map_err(Failure::NoHttp)?;
+        .header(SEC_WEBSOCKET_KEY, &key)
+        .header(USER_AGENT, AGENT)
+        .body(Empty::<Bytes>::new())
+        .map_err(no_http)?;
+    let response = http1::send(socket, request).await.map_err(no_http)?;
     let is_accepted =
         response.headers().get(SEC_WEBSOCKET_ACCEPT).is_some_and(|it| *it == derive_accept_key(key.as_bytes()));
     if response.status() != StatusCode::SWITCHING_PROTOCOLS || !is_accepted {
         return Err(refusal(response).await);
     }
     let clock_ahead = clock_ahead(response.headers(), Timestamp::now());
-    Ok((take_socket(response).await.map_err(Failure::NoHttp)?, clock_ahead))
+    let socket = hyper::upgrade::on(response).await.map_err(no_http)?;
+    Ok((TokioIo::new(socket), clock_ahead))
 }
 
-/// Sends a request without a body.
-async fn send(socket: impl Transport, request: Builder) -> Result<Response<Incoming>, String> {
-    let request = request.header(USER_AGENT, concat!("scope/", env!("CARGO_PKG_VERSION")));
-    let request = request.body(Empty::<Bytes>::new()).map_err(|error| error.to_string())?;
-    http1::send(socket, request).await.map_err(|error| error.to_string())
-}
-
-async fn take_socket(response: Response<Incoming>) -> Result<TokioIo<Upgraded>, String> {
-    hyper::upgrade::on(response).await.map(TokioIo::new).map_err(|error| error.to_string())
+fn no_http(error: impl std::error::Error) -> Failure {
+    Failure::NoHttp(error.to_string())
 }
 
 /// Explains a response that opens no WebSocket.

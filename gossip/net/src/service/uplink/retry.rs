@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use hyper::StatusCode;
 use limits::backoff;
+use outbound::TunnelError;
 use tokio::time::Instant;
 
 use super::failure::Failure;
@@ -56,7 +57,7 @@ impl Retries {
         with_jitter(match failure {
             Failure::Refused { status: StatusCode::TOO_MANY_REQUESTS, .. } | Failure::NotAdmitted(_) => BACKOFF_MAX,
             Failure::Refused { status, .. } if status.is_client_error() => REFUSED_BACKOFF,
-            Failure::ProxyLogin | Failure::WrongSecret | Failure::SameKey { .. } => REFUSED_BACKOFF,
+            Failure::Tunnel(TunnelError::Login) | Failure::WrongSecret | Failure::SameKey { .. } => REFUSED_BACKOFF,
             _ => self.next_backoff(now),
         })
     }
@@ -88,6 +89,8 @@ fn with_jitter(backoff: Duration) -> Duration {
 
 #[cfg(test)]
 mod tests {
+    use outbound::TlsError;
+
     use super::*;
 
     fn refused(status: StatusCode) -> Failure {
@@ -125,9 +128,14 @@ mod tests {
     fn each_failure_is_logged_once_in_an_outage() {
         let start = Instant::now();
         let mut retries = Retries::new(start);
-        let failures = [Failure::Expired, Failure::NoTls, Failure::Expired, Failure::NoTls];
+        let failures = [
+            Failure::Tls(TlsError::Expired),
+            Failure::Tls(TlsError::NoTls),
+            Failure::Tls(TlsError::Expired),
+            Failure::Tls(TlsError::NoTls),
+        ];
         assert_eq!(failures.map(|failure| retries.is_new(&failure)), [true, true, false, false]);
         retries.after_connection(start, start + STABLE_AFTER);
-        assert!(retries.is_new(&Failure::Expired));
+        assert!(retries.is_new(&Failure::Tls(TlsError::Expired)));
     }
 }

@@ -1,4 +1,4 @@
-//! The address of a service.
+//! The address of a web server.
 
 use std::fmt;
 use std::str::FromStr;

@@ -15,7 +15,7 @@ use rand::{SeedableRng as _, rngs::SmallRng};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::discovery::{LookupError, resolve_host};
+use crate::dns::{self, LookupError, NameServer};
 
 /// Time after which the next address is tried too.
 const HEAD_START: Duration = Duration::from_millis(250);
@@ -28,25 +28,32 @@ const ADDRESSES_MAX: usize = 16;
 
 /// Why there is no TCP connection.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum TcpError {
+pub enum TcpError {
+    /// The look-up of the name failed.
     #[error("the name was not found: {0}")]
     Name(LookupError),
+    /// Nothing listens on the port.
     #[error("the connection was refused")]
     Refused,
+    /// The host did not respond.
     #[error("the connection got no response within {} s", CONNECT_MAX.as_secs())]
     Timeout,
+    /// Another error of the system, as text.
     #[error("{0}")]
     Other(String),
 }
 
 /// The address in the host of a URL. `None` if the host is a name.
-pub(super) fn ip_address(host: &str) -> Option<IpAddr> {
+pub(crate) fn ip_address(host: &str) -> Option<IpAddr> {
     host.trim_start_matches('[').trim_end_matches(']').parse().ok()
 }
 
 /// Connects to the first address of `host` that responds. The order is random, so a server that accepts connections but does
 /// not work gets only some attempts.
-pub(super) async fn connect(host: &str, port: u16) -> Result<(TcpStream, SocketAddr), TcpError> {
+///
+/// # Errors
+/// The error of the look-up, or that of the last address.
+pub async fn connect(host: &str, port: u16) -> Result<(TcpStream, SocketAddr), TcpError> {
     if let Some(ip) = ip_address(host) {
         return connect_to(SocketAddr::new(ip, port)).await;
     }
@@ -56,7 +63,8 @@ pub(super) async fn connect(host: &str, port: u16) -> Result<(TcpStream, SocketA
             addresses.shuffle(&mut SmallRng::seed_from_u64(rand::random()));
             let _ = found.unbounded_send(addresses);
         };
-        resolve_host(host, port, &report).await.map(report)
+        let resolved = dns::host(host, port, &[NameServer::System], &report).await;
+        resolved.map(|resolved| report(resolved.addresses))
     };
     let mut tried = HashSet::new();
     let addresses = batches.flat_map(stream::iter).filter(move |it| ready(tried.insert(*it))).take(ADDRESSES_MAX);

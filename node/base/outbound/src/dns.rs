@@ -19,7 +19,6 @@ use hickory_client::proto::rr::Name;
 use hickory_resolver::config::{ConnectionConfig, NameServerConfig};
 use tokio::time::timeout;
 
-use super::dns::MeshName;
 use answers::Answers;
 use dns_client::DnsClient;
 use system_files::{ResolvConf, in_hosts_file};
@@ -49,13 +48,13 @@ pub enum NameServer {
 
 /// The result of a successful lookup.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct ResolvedAddresses {
+pub struct ResolvedAddresses {
     /// Sorted, without duplicates, and never empty.
-    pub(super) addresses: Vec<SocketAddr>,
+    pub addresses: Vec<SocketAddr>,
     /// Time for which the addresses are valid.
-    pub(super) ttl: Duration,
+    pub ttl: Duration,
     /// The server that answered.
-    pub(super) server: NameServer,
+    pub server: NameServer,
 }
 
 /// Why a lookup failed.
@@ -111,7 +110,7 @@ impl fmt::Display for NameServer {
 ///
 /// # Errors
 /// If no server knows the name, the error of the first server.
-pub(super) async fn host(
+pub async fn host(
     name: &str,
     port: u16,
     servers: &[NameServer],
@@ -131,31 +130,34 @@ pub(super) async fn host(
     gather(lookups.collect(), answers, on_partial).await
 }
 
-/// Like [`host`], but resolves the addresses of all peers of a mesh. Addresses from SRV records have the port of their record.
-/// Other addresses of the mesh's name get `port`.
+/// Like [`host`], but also resolves the targets of the SRV records at `service_name` (RFC 2782). Their addresses have the port of
+/// their record, and the other addresses of `name` get `port`. Both names are absolute.
 ///
-/// The SRV records are at `_scope._tcp` below the name, as RFC 2782 requires, and not at the name itself.
-pub(super) async fn mesh(
-    mesh: &MeshName,
+/// # Errors
+/// As for [`host`].
+pub async fn service(
+    name: &Name,
+    service_name: &Name,
     port: u16,
     servers: &[NameServer],
     on_partial: impl Fn(Vec<SocketAddr>),
 ) -> Result<ResolvedAddresses, LookupError> {
     let answers = &Answers::new(port);
-    let lookups = contacts(servers)
-        .into_iter()
-        .map(|contact| async move { DnsClient::new(contact.server, contact.addresses)?.mesh(mesh, answers).await });
+    let lookups = contacts(servers).into_iter().map(|contact| async move {
+        let client = DnsClient::new(contact.server, contact.addresses)?;
+        client.service(name, service_name, answers).await
+    });
     gather(lookups.collect(), answers, on_partial).await
 }
 
-/// Uses the system's resolver to find the server that accepts updates of a mesh's records. This is the primary server in the
-/// SOA record of the zone that contains the mesh's name.
+/// Uses the system's resolver to find the server that accepts updates of a name's records. This is the primary server in the
+/// SOA record of the zone that contains the name.
 ///
 /// # Errors
 /// [`LookupError`]. It is [`LookupError::UnknownName`] if no zone except the root contains the name.
-pub(super) async fn primary(mesh: &MeshName) -> Result<SocketAddr, LookupError> {
+pub async fn primary(name: &Name) -> Result<SocketAddr, LookupError> {
     let client = DnsClient::new(NameServer::System, ResolvConf::read().servers)?;
-    client.primary(mesh).await
+    client.primary(name).await
 }
 
 /// Runs the lookups, which add their results to `answers`. Each lookup has a head start on the next one. No further lookup starts

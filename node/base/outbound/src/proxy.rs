@@ -1,23 +1,31 @@
-//! The HTTP proxy through which a host reaches the service, and the environment variables that name it.
+//! The HTTP proxy through which a host reaches a server, and the environment variables that name it.
 
 use std::fmt;
+use std::net::SocketAddr;
 use std::str::FromStr;
 
-use data_encoding::{BASE64, HEXLOWER_PERMISSIVE};
+use bytes::Bytes;
+use data_encoding::BASE64;
+use http_body_util::Empty;
+use hyper::header::{HOST, PROXY_AUTHORIZATION, USER_AGENT};
+use hyper::{Request, StatusCode};
+use hyper_util::rt::TokioIo;
 use ipnet::IpNet;
+use percent_encoding::percent_decode_str;
+use tokio::net::TcpStream;
 use url::Url;
 
-use super::tcp::ip_address;
-use crate::service::ServiceUrl;
+use crate::tcp::{self, TcpError, ip_address};
+use crate::{AGENT, ServiceUrl, Transport};
 
 /// An HTTP proxy that supports `CONNECT`. The text form is `[http://][USER:PASSWORD@]HOST[:PORT]`. `Display` and `Debug` show
 /// only the host and the port.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Proxy {
-    pub(super) host: String,
-    pub(super) port: u16,
+    host: String,
+    port: u16,
     /// The value of the header `Proxy-Authorization`.
-    pub(super) authorization: Option<String>,
+    authorization: Option<String>,
 }
 
 /// Why a text is not a [`Proxy`]. The message does not contain the text, which can contain a password.
@@ -39,7 +47,52 @@ pub enum ProxyError {
     },
 }
 
+/// Why a proxy has not opened a tunnel.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TunnelError {
+    /// The user or the password is missing or wrong.
+    #[error("the proxy needs a valid user and password. Give them in its URL: http://USER:PASSWORD@HOST:PORT")]
+    Login,
+    /// The proxy has refused the request with this status.
+    #[error(
+        "the proxy does not allow the connection ({0}). Ask its administrator to allow CONNECT to this host and port, or \
+         add the service to NO_PROXY"
+    )]
+    Forbidden(StatusCode),
+    /// Another status or error, as text.
+    #[error(
+        "the proxy has not connected to the service ({0}). Check that the service runs and that the proxy can reach it"
+    )]
+    Failed(String),
+}
+
 impl Proxy {
+    /// Connects to the proxy itself, like [`tcp::connect`].
+    pub async fn connect(&self) -> Result<(TcpStream, SocketAddr), TcpError> {
+        tcp::connect(&self.host, self.port).await
+    }
+
+    /// Asks the proxy on `socket` for a connection to `server`, without a time limit. The proxy resolves the name.
+    pub async fn tunnel(&self, socket: TcpStream, server: &ServiceUrl) -> Result<Box<dyn Transport>, TunnelError> {
+        let target = format!("{}:{}", server.host(), server.port());
+        let mut request = Request::connect(&target).header(HOST, &target).header(USER_AGENT, AGENT);
+        if let Some(authorization) = &self.authorization {
+            request = request.header(PROXY_AUTHORIZATION, authorization);
+        }
+        let request = request.body(Empty::<Bytes>::new()).map_err(failed)?;
+        let response = http1::send(socket, request).await.map_err(failed)?;
+        match response.status() {
+            status if status.is_success() => {
+                let socket = hyper::upgrade::on(response).await.map_err(failed)?;
+                Ok(Box::new(TokioIo::new(socket)))
+            }
+            // tinyproxy responds to a wrong password with 401.
+            StatusCode::PROXY_AUTHENTICATION_REQUIRED | StatusCode::UNAUTHORIZED => Err(TunnelError::Login),
+            status if status.is_client_error() => Err(TunnelError::Forbidden(status)),
+            status => Err(failed(status)),
+        }
+    }
+
     /// The proxy for `url`: from `HTTPS_PROXY` or `HTTP_PROXY`, depending on the scheme, or else from `ALL_PROXY`. `None` if
     /// `NO_PROXY` contains `*`, the host, one of its domains, or its network. Variables in lower case come first.
     ///
@@ -61,6 +114,10 @@ impl Proxy {
         let Some((variable, value)) = found else { return Ok(None) };
         value.parse().map(Some).map_err(|cause| ProxyError::Variable { variable, cause: Box::new(cause) })
     }
+}
+
+fn failed(reason: impl fmt::Display) -> TunnelError {
+    TunnelError::Failed(reason.to_string())
 }
 
 /// Whether an entry of `NO_PROXY` applies to `url`.
@@ -97,22 +154,10 @@ impl FromStr for Proxy {
 }
 
 /// The value of a header for the user and the password in a URL.
-pub(super) fn basic_authorization(url: &Url) -> Option<String> {
+pub(crate) fn basic_authorization(url: &Url) -> Option<String> {
     let login = format!("{}:{}", url.username(), url.password().unwrap_or_default());
-    (login != ":").then(|| format!("Basic {}", BASE64.encode(&percent_decode(&login))))
-}
-
-/// Replaces each `%XX` with its byte.
-fn percent_decode(text: &str) -> Vec<u8> {
-    let mut parts = text.as_bytes().split(|byte| *byte == b'%');
-    let mut bytes = parts.next().unwrap_or_default().to_vec();
-    for part in parts {
-        match part.get(..2).and_then(|digits| HEXLOWER_PERMISSIVE.decode(digits).ok()) {
-            Some(byte) => bytes.extend([&byte, &part[2..]].concat()),
-            None => bytes.extend([b"%", part].concat()),
-        }
-    }
-    bytes
+    let decoded: Vec<u8> = percent_decode_str(&login).collect();
+    (login != ":").then(|| format!("Basic {}", BASE64.encode(&decoded)))
 }
 
 impl fmt::Display for Proxy {

@@ -1,7 +1,8 @@
-//! Sends requests to web servers, with the name look-up, the proxy and the TLS of the uplink.
+//! Sends requests to web servers.
 
 use std::fmt;
 use std::str::FromStr;
+use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::Full;
@@ -11,13 +12,12 @@ use hyper::{Request, Response};
 use tokio::time::timeout;
 use url::{Position, Url};
 
-use super::dialer::{STEP_MAX, Transport};
-use super::failure::Failure;
-use super::proxy::basic_authorization;
-use super::tcp::{self, TcpError};
-use super::tls::TlsClient;
-use super::{Proxy, http};
-use crate::service::{InvalidServiceUrl, ServiceUrl};
+use crate::proxy::basic_authorization;
+use crate::tcp::{self, TcpError};
+use crate::{AGENT, InvalidServiceUrl, Proxy, ServiceUrl, TlsClient, TlsError, Transport};
+
+/// Time limit of a request, from the look-up of the name to the response.
+const REQUEST_MAX: Duration = Duration::from_secs(10);
 
 const FETCHED_BYTES_MAX: usize = 1 << 20;
 
@@ -53,7 +53,7 @@ impl Webhook {
             .method(parts.method)
             .uri(&self.url[Position::BeforePath..Position::AfterQuery])
             .header(HOST, self.server.authority())
-            .header(USER_AGENT, concat!("scope/", env!("CARGO_PKG_VERSION")));
+            .header(USER_AGENT, AGENT);
         if let Some(authorization) = basic_authorization(&self.url) {
             request = request.header(AUTHORIZATION, authorization);
         }
@@ -67,22 +67,22 @@ impl Webhook {
     async fn connect(&self) -> Result<Box<dyn Transport>, String> {
         let server = &self.server;
         if !server.is_tls() {
-            return open(server.host(), server.port()).await;
+            return open(server).await;
         }
         let tls = TlsClient::new(server.host(), None).map_err(|_| "TLS does not allow the name of the server")?;
         let socket: Box<dyn Transport> = match Proxy::from_environment(server).map_err(|error| error.to_string())? {
             Some(proxy) => {
-                let socket = open(&proxy.host, proxy.port).await.map_err(|reason| format!("the proxy: {reason}"))?;
-                Box::new(http::tunnel(socket, &proxy, server).await.map_err(|failure| failure.to_string())?)
+                let (socket, _) =
+                    proxy.connect().await.map_err(|error| format!("the proxy: {}", without_name(&error)))?;
+                proxy.tunnel(socket, server).await.map_err(|error| error.to_string())?
             }
-            None => open(server.host(), server.port()).await?,
+            None => open(server).await?,
         };
-        // The texts of these failures give advice about the hosted service.
-        let socket = tls.connect(socket).await.map_err(|failure| match failure {
-            Failure::Untrusted => "the certificate is not trusted: name its authority in $SSL_CERT_FILE",
-            Failure::WrongName => "the certificate is for another name",
-            Failure::Expired | Failure::NotValidYet => "the certificate is not valid at this time",
-            _ => "the TLS handshake failed",
+        let socket = tls.connect(socket).await.map_err(|error| match error {
+            TlsError::Untrusted => "the certificate is not trusted: name its authority in $SSL_CERT_FILE",
+            TlsError::WrongName => "the certificate is for another name",
+            TlsError::Expired | TlsError::NotValidYet => "the certificate is not valid at this time",
+            TlsError::NoTls | TlsError::Other(_) => "the TLS handshake failed",
         })?;
         Ok(Box::new(socket))
     }
@@ -104,16 +104,21 @@ pub async fn fetch(request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, Strin
 }
 
 async fn in_time<T>(exchange: impl Future<Output = Result<T, String>>) -> Result<T, String> {
-    timeout(STEP_MAX, exchange)
+    timeout(REQUEST_MAX, exchange)
         .await
-        .map_err(|_| format!("the server did not respond within {} s", STEP_MAX.as_secs()))?
+        .map_err(|_| format!("the server did not respond within {} s", REQUEST_MAX.as_secs()))?
 }
 
-async fn open(host: &str, port: u16) -> Result<Box<dyn Transport>, String> {
-    match tcp::connect(host, port).await {
-        Ok((socket, _)) => Ok(Box::new(socket)),
-        Err(TcpError::Name(_)) => Err("the name was not found".to_owned()),
-        Err(error) => Err(error.to_string()),
+async fn open(server: &ServiceUrl) -> Result<Box<dyn Transport>, String> {
+    let (socket, _) = tcp::connect(server.host(), server.port()).await.map_err(|error| without_name(&error))?;
+    Ok(Box::new(socket))
+}
+
+/// The text of an error. That of a failed look-up could contain the name, which is part of the secret.
+fn without_name(error: &TcpError) -> String {
+    match error {
+        TcpError::Name(_) => "the name was not found".to_owned(),
+        error => error.to_string(),
     }
 }
 

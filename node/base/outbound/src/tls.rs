@@ -1,4 +1,4 @@
-//! TLS to the service.
+//! TLS to a server.
 
 use std::collections::HashSet;
 use std::io;
@@ -15,10 +15,8 @@ use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootC
 use sha2::{Digest as _, Sha256};
 use tokio_rustls::TlsConnector;
 
-use super::UplinkStartError;
-use super::dialer::Transport;
-use super::failure::Failure;
-use super::tcp::ip_address;
+use crate::Transport;
+use crate::tcp::ip_address;
 
 /// The trusted authorities of Debian, Fedora and SUSE, as a container with the PID namespace of its host sees them. The paths contain no
 /// absolute links, because these would lead back into the container.
@@ -29,18 +27,44 @@ const AUTHORITIES_OF_HOST: [&str; 3] = [
 ];
 
 /// Starts TLS with one server.
-pub(super) struct TlsClient {
+pub struct TlsClient {
     connector: TlsConnector,
     name: ServerName<'static>,
+}
+
+/// Why there is no [`TlsClient`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TlsConfigError {
+    /// The trusted certificates are invalid, for this reason.
+    Ca(String),
+    /// This host cannot be the name in a certificate.
+    ServerName(String),
+}
+
+/// Why a TLS handshake failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TlsError {
+    /// The server speaks another protocol.
+    NoTls,
+    /// No trusted authority has signed the certificate.
+    Untrusted,
+    /// The certificate is for another name.
+    WrongName,
+    /// The certificate has expired, by this host's clock.
+    Expired,
+    /// The certificate is not valid yet, by this host's clock.
+    NotValidYet,
+    /// Another error, as text.
+    Other(String),
 }
 
 impl TlsClient {
     /// Trusts the certificates of the system, and those in the PEM text `ca`. `SSL_CERT_FILE` and `SSL_CERT_DIR` replace the
     /// certificates of the system.
-    pub(super) fn new(host: &str, ca: Option<&str>) -> Result<TlsClient, UplinkStartError> {
+    pub fn new(host: &str, ca: Option<&str>) -> Result<TlsClient, TlsConfigError> {
         let name = match ip_address(host) {
             Some(ip) => ip.into(),
-            None => host.to_owned().try_into().map_err(|_| UplinkStartError::ServerName(host.to_owned()))?,
+            None => host.to_owned().try_into().map_err(|_| TlsConfigError::ServerName(host.to_owned()))?,
         };
         let mut trusted = ca.map(certificates).transpose()?.unwrap_or_default();
         trusted.extend(system_certificates());
@@ -55,8 +79,9 @@ impl TlsClient {
         Ok(TlsClient { connector: Arc::new(config).into(), name })
     }
 
-    pub(super) async fn connect<S: Transport>(&self, socket: S) -> Result<impl Transport + use<S>, Failure> {
-        self.connector.connect(self.name.clone(), socket).await.map_err(|error| failure(&error))
+    /// Does the handshake, without a time limit.
+    pub async fn connect<S: Transport>(&self, socket: S) -> Result<impl Transport + use<S>, TlsError> {
+        self.connector.connect(self.name.clone(), socket).await.map_err(|error| classify(&error))
     }
 }
 
@@ -70,26 +95,26 @@ fn system_certificates() -> Vec<CertificateDer<'static>> {
     AUTHORITIES_OF_HOST.into_iter().map(read).find(|all| !all.is_empty()).unwrap_or_default()
 }
 
-fn certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, UplinkStartError> {
+fn certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, TlsConfigError> {
     match CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<Vec<_>, _>>() {
-        Ok(all) if all.is_empty() => Err(UplinkStartError::Ca("it contains no certificate in PEM form".to_owned())),
+        Ok(all) if all.is_empty() => Err(TlsConfigError::Ca("it contains no certificate in PEM form".to_owned())),
         Ok(all) => Ok(all),
-        Err(error) => Err(UplinkStartError::Ca(error.to_string())),
+        Err(error) => Err(TlsConfigError::Ca(error.to_string())),
     }
 }
 
-fn failure(error: &io::Error) -> Failure {
+fn classify(error: &io::Error) -> TlsError {
     use CertificateError as Certificate;
     match error.get_ref().and_then(|cause| cause.downcast_ref()) {
-        Some(Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType)) => Failure::NoTls,
+        Some(Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType)) => TlsError::NoTls,
         Some(Error::InvalidCertificate(cause)) => match cause {
-            Certificate::Expired | Certificate::ExpiredContext { .. } => Failure::Expired,
-            Certificate::NotValidYet | Certificate::NotValidYetContext { .. } => Failure::NotValidYet,
-            Certificate::NotValidForName | Certificate::NotValidForNameContext { .. } => Failure::WrongName,
-            Certificate::UnknownIssuer | Certificate::BadSignature | Certificate::Other(_) => Failure::Untrusted,
-            _ => Failure::Tls(error.to_string()),
+            Certificate::Expired | Certificate::ExpiredContext { .. } => TlsError::Expired,
+            Certificate::NotValidYet | Certificate::NotValidYetContext { .. } => TlsError::NotValidYet,
+            Certificate::NotValidForName | Certificate::NotValidForNameContext { .. } => TlsError::WrongName,
+            Certificate::UnknownIssuer | Certificate::BadSignature | Certificate::Other(_) => TlsError::Untrusted,
+            _ => TlsError::Other(error.to_string()),
         },
-        _ => Failure::Tls(error.to_string()),
+        _ => TlsError::Other(error.to_string()),
     }
 }
 

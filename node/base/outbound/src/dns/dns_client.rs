@@ -17,8 +17,6 @@ use tokio::time::timeout;
 use super::answers::Answers;
 use super::system_files::SERVERS_MAX;
 use super::{LookupError, NameServer};
-use crate::discovery::dns::MeshName;
-use crate::discovery::dns_records;
 
 /// `TARGETS_MAX` is the maximum number of SRV targets that are looked up separately. `TARGETS_AT_ONCE` of these lookups run
 /// in parallel. Few separate lookups are needed, because servers usually send the addresses of the targets with their
@@ -66,14 +64,14 @@ impl DnsClient {
         result
     }
 
-    /// Adds the addresses of the mesh's name, and those of its SRV records.
-    pub(super) async fn mesh(&self, mesh: &MeshName, answers: &Answers) -> Result<(), LookupError> {
-        tokio::join!(self.addresses(mesh.as_name(), None, answers), self.services(mesh, answers)).0
+    /// Adds the addresses of `name`, and those of the SRV records at `service_name`.
+    pub(super) async fn service(&self, name: &Name, service_name: &Name, answers: &Answers) -> Result<(), LookupError> {
+        tokio::join!(self.addresses(name, None, answers), self.services(service_name, answers)).0
     }
 
     /// See [`primary`](super::primary).
-    pub(super) async fn primary(&self, mesh: &MeshName) -> Result<SocketAddr, LookupError> {
-        let soa = match self.query(mesh.as_name(), RecordType::SOA).await {
+    pub(super) async fn primary(&self, name: &Name) -> Result<SocketAddr, LookupError> {
+        let soa = match self.query(name, RecordType::SOA).await {
             Ok(lookup) => lookup.answers().iter().find_map(primary_in),
             // The answer "no such name" contains the SOA record of the zone that would contain the name.
             Err(error) if error.is_no_records_found() => {
@@ -113,9 +111,9 @@ impl DnsClient {
         }
     }
 
-    /// Adds the addresses of a mesh's SRV records. Errors do not matter, because most meshes have no such records.
-    async fn services(&self, mesh: &MeshName, answers: &Answers) {
-        let Ok(lookup) = self.query(&dns_records::service_name(mesh), RecordType::SRV).await else { return };
+    /// Adds the addresses of SRV records. Errors do not matter, because most meshes have no such records.
+    async fn services(&self, service_name: &Name, answers: &Answers) {
+        let Ok(lookup) = self.query(service_name, RecordType::SRV).await else { return };
         let targets: BTreeSet<(Name, u16)> = lookup.answers().iter().filter_map(target).collect();
         let glue = glue(&lookup);
         let mut missing = Vec::new();
