@@ -5,4 +5,5 @@
 
 pub mod discovery;
 pub mod service;
+mod streams;
 pub mod swarm;

@@ -55,12 +55,12 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
+pub use crate::streams::RequestStream;
 pub use dial::DialError;
 pub use link::LinkDownReason;
 pub use path::{PacketLoss, Paths, check_path};
 pub use requests::{
-    DialBackCall, DialBackCalls, IncomingRequestStream, PeerCheck, RemoteTime, RequestOpener, RequestStream,
-    RequestStreamError,
+    DialBackCall, DialBackCalls, IncomingRequestStream, PeerCheck, RemoteTime, RequestOpener, RequestStreamError,
 };
 
 use requests::{RequestParts, RequestService};

@@ -22,9 +22,9 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 
 use super::TokenSecret;
-use super::socket::{MESSAGE_BYTES_MAX, Side, WebSocketBytes, encrypt};
+use super::socket::{MESSAGE_BYTES_MAX, WebSocketBytes, encrypt};
 use super::token::derive;
-use crate::swarm::requests::Socket;
+use crate::streams::{Side, Socket};
 use crate::swarm::setup::is_closed;
 use crate::swarm::substreams;
 

@@ -21,10 +21,9 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::handshake::Hello;
-use super::session::{SessionOpener, StreamCalls};
-use super::stream::StreamLimits;
+use super::stream::{STREAMS_PER_CONNECTION_MAX, StreamLimits};
+use crate::streams::{SessionOpener, Socket, StreamCalls};
 use crate::swarm::link::{self, FrameReceiver, FrameSender};
-use crate::swarm::requests::Socket;
 use crate::swarm::{EVENTS_MAX, LinkDownReason, NetworkCommand, NetworkEvent};
 
 /// Maximum number of banned peers. A further ban replaces the one that ends first.
@@ -184,8 +183,10 @@ impl ConnectedPeer {
 impl Connection {
     /// Also returns the calls that the session of the connection must respond.
     pub(super) fn new(peer: PeerId, address: SocketAddr, hello: Hello) -> (Arc<Connection>, StreamCalls) {
-        let (streams, calls) = SessionOpener::new();
-        let (limits, end, end_reason) = (StreamLimits::of_connections(1), CancellationToken::new(), OnceLock::new());
+        let (streams, calls) = SessionOpener::new(STREAMS_PER_CONNECTION_MAX);
+        let limits = StreamLimits::of_connections(1);
+        let end = CancellationToken::new();
+        let end_reason = OnceLock::new();
         (Arc::new(Connection { peer, address, hello, streams, limits, end, end_reason }), calls)
     }
 

@@ -1,12 +1,10 @@
 //! Layers of a connection. Each takes a stream of bytes and is a stream of bytes.
 
 mod noise;
-mod silence;
 mod throttle;
 mod websocket;
 
-pub(super) use noise::{Side, encrypt};
-pub(super) use silence::{Silence, SilenceLimit};
+pub(super) use noise::encrypt;
 pub(super) use throttle::{Throttle, Throttled};
 pub(super) use websocket::WebSocketBytes;
 pub use websocket::websocket_accept;

@@ -5,7 +5,7 @@
 //! | a viewer to the service | the peer id of a host |
 //! | the service to a host | one byte for the [`StreamKind`] |
 //!
-//! The other side responds with one byte, see [`response`].
+//! The other side responds with a [`Response`].
 
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -13,7 +13,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::{fmt, io};
 
-use futures::{AsyncReadExt as _, AsyncWriteExt as _};
 use gossip::PeerId;
 use libp2p_identity::Keypair;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -22,11 +21,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::compat::TokioAsyncReadCompatExt as _;
 
 use super::handshake::in_time;
-use super::session::SessionStream;
-use super::socket::{Side, encrypt};
+use super::socket::encrypt;
 use super::token::derive;
 use super::{HandshakeError, OpenError, TenantId, TokenSecret};
-use crate::swarm::requests::Socket;
+use crate::streams::{self, Response, SessionStream, Side, Socket};
 
 /// Maximum number of the service's own streams to one host. This is the limit between two normal peers.
 const REQUESTS_PER_CONNECTION_MAX: usize = 64;
@@ -39,12 +37,6 @@ pub(super) const STREAMS_PER_CONNECTION_MAX: usize = REQUESTS_PER_CONNECTION_MAX
 
 /// Maximum content of a Noise message in a [`ServiceStream`].
 const MESSAGE_BYTES_MAX: usize = 16 * 1024;
-
-// The response to a new stream.
-const ACCEPTED: u8 = 1;
-const BUSY: u8 = 2;
-const NOT_CONNECTED: u8 = 3;
-const NO_RESPONSE: u8 = 4;
 
 /// A stream of bytes in both directions. Shutdown and drop work as for a [`RequestStream`](crate::swarm::RequestStream).
 ///
@@ -99,26 +91,23 @@ impl StreamLimits {
 
 /// Sends the first bytes of a new stream, and waits until the other side has accepted it.
 pub(super) async fn ask(stream: &mut SessionStream, first_bytes: &[u8]) -> Result<(), OpenError> {
-    let mut response = [0];
-    stream.write_all(first_bytes).await.map_err(|_| OpenError::NotConnected)?;
-    stream.read_exact(&mut response).await.map_err(|_| OpenError::NotConnected)?;
-    match response {
-        [ACCEPTED] => Ok(()),
-        [BUSY] => Err(OpenError::Busy),
-        [NO_RESPONSE] => Err(OpenError::NoResponse),
-        _ => Err(OpenError::NotConnected),
+    match streams::ask(stream, first_bytes).await {
+        Ok(Some(Response::Accepted)) => Ok(()),
+        Ok(Some(Response::Busy)) => Err(OpenError::Busy),
+        Ok(Some(Response::TimedOut)) => Err(OpenError::NoResponse),
+        Ok(Some(Response::NotConnected) | None) | Err(_) => Err(OpenError::NotConnected),
     }
 }
 
-/// Tells the other side whether its new stream is accepted. If this fails, the next read or write fails too.
-pub(super) async fn respond(stream: &mut SessionStream, refusal: Option<&OpenError>) {
+/// Tells the other side whether its new stream is accepted.
+pub(super) fn respond(stream: &mut SessionStream, refusal: Option<&OpenError>) {
     let response = match refusal {
-        None => ACCEPTED,
-        Some(OpenError::Busy) => BUSY,
-        Some(OpenError::NoResponse) => NO_RESPONSE,
-        Some(_) => NOT_CONNECTED,
+        None => Response::Accepted,
+        Some(OpenError::Busy) => Response::Busy,
+        Some(OpenError::NoResponse) => Response::TimedOut,
+        Some(_) => Response::NotConnected,
     };
-    let _ = stream.write_all(&[response]).await;
+    streams::respond(stream, response);
 }
 
 /// Does the Noise handshake inside a circuit, without a time limit. Returns the verified id of the other end.

@@ -16,11 +16,11 @@ use tracing::{Instrument as _, Span, debug};
 use super::handshake::{Refusal, send_verdict};
 use super::links::{Connection, Links, Registration};
 use super::opener::Route;
-use super::session::{Session, SessionStream, StreamCalls};
-use super::socket::{Side, Throttle, Throttled};
+use super::session;
+use super::socket::{Throttle, Throttled};
 use super::stream::StreamLimits;
 use super::{Authenticated, StreamOpener, UplinkRole};
-use crate::swarm::requests::{FRAME_BLOCKS_MAX, NetworkLimit, Socket};
+use crate::streams::{FRAME_BLOCKS_MAX, NetworkLimit, Session, SessionStream, Side, Socket, StreamCalls};
 use crate::swarm::{COMMANDS_MAX, LinkDownReason, NetworkCommand, NetworkEvent};
 
 /// A tenant can have as many streams as this number of connections at their limit: 256 requests and 512 circuits.
@@ -143,7 +143,7 @@ impl Tenant {
             UplinkRole::Viewer => NetworkEvent::Up { peer, address, dialed: false },
         };
         let stream = Box::new(Throttled::new(stream, &self.stream_throttle));
-        let session = Box::pin(session.run(|stream| self.serve_stream(&connection, stream)));
+        let session = Box::pin(session::serve(session, |stream| self.serve_stream(&connection, stream)));
         let reason = registration.run(up, stream, session).await;
         debug!(%peer, %address, %reason, "connection ended");
     }
@@ -160,8 +160,9 @@ impl Tenant {
         send_verdict(&mut socket, &verdict).await.ok()?;
         let registration = admission.ok()??;
         let socket = Throttled::new(socket, &self.socket_throttle);
-        let mut session = Session::new(socket, Side::Server, connection.address.ip(), self.frame_blocks.clone(), calls);
-        let stream = session.open_first().await.ok()?;
+        let config = session::config(Side::Server, connection.address.ip(), self.frame_blocks.clone());
+        let mut session = Session::new(socket, config, calls);
+        let stream = session::open_link(&mut session).await?;
         Some((registration, session, stream))
     }
 

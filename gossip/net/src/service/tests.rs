@@ -10,11 +10,10 @@ use tokio::task::JoinHandle;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
 use super::handshake::{Hello, Run, introduce, send_verdict};
-use super::session::{Session, SessionOpener, SessionStream};
-use super::socket::{Side, WebSocketBytes};
-use super::stream::{StreamKind, ask, respond};
+use super::socket::WebSocketBytes;
+use super::stream::{STREAMS_PER_CONNECTION_MAX, StreamKind, ask, respond};
 use super::*;
-use crate::swarm::requests::{NetworkLimit, Socket};
+use crate::streams::{NetworkLimit, Session, SessionOpener, SessionStream, Side, Socket};
 use crate::swarm::{LinkDownReason, NetworkEvent};
 
 const SECRET: TokenSecret = TokenSecret([1; 32]);
@@ -29,11 +28,12 @@ struct RawSession {
 
 impl RawSession {
     async fn start(socket: Box<dyn Socket>, side: Side) -> RawSession {
-        let (streams, calls) = SessionOpener::new();
-        let mut session = Session::new(socket, side, ADDRESS.ip(), NetworkLimit::new(0), calls);
-        let link = if side == Side::Server { session.open_first().await } else { session.accept().await };
+        let (streams, calls) = SessionOpener::new(STREAMS_PER_CONNECTION_MAX);
+        let mut session = Session::new(socket, session::config(side, ADDRESS.ip(), NetworkLimit::new(0)), calls);
+        let link =
+            if side == Side::Server { session::open_link(&mut session).await } else { session.accept().await.ok() };
         let (found, accepted) = tokio::sync::mpsc::unbounded_channel();
-        tokio::spawn(session.run(move |stream| {
+        tokio::spawn(session::serve(session, move |stream| {
             let _ = found.send(stream);
             std::future::ready(())
         }));
@@ -76,8 +76,9 @@ fn relay(
         near.read_exact(&mut [0; 32]).await.unwrap();
         let mut far = host.streams.open().await.unwrap();
         ask(&mut far, &[StreamKind::Circuit as u8]).await.unwrap();
-        respond(&mut near, None).await;
-        let ((mut from_viewer, mut to_viewer), (from_host, mut to_host)) = (near.split(), far.split());
+        respond(&mut near, None);
+        let (mut from_viewer, mut to_viewer) = near.split();
+        let (from_host, mut to_host) = far.split();
         let forward = async {
             let mut buffer = [0; 4096];
             while let Ok(read @ 1..) = from_viewer.read(&mut buffer).await {

@@ -25,11 +25,10 @@ pub(super) use streams::UplinkStreams;
 use super::handshake::{Hello, Run};
 use super::links::{Connection, Links};
 use super::opener::Route;
-use super::session::Session;
-use super::socket::Side;
+use super::session;
 use super::stream::STREAMS_PER_CONNECTION_MAX;
 use super::{IncomingStream, ServiceToken, StreamOpener, UplinkRole};
-use crate::swarm::requests::{FRAME_BLOCKS_MAX, NetworkLimit};
+use crate::streams::{FRAME_BLOCKS_MAX, NetworkLimit, Session, Side};
 use crate::swarm::{COMMANDS_MAX, NetworkCommand, NetworkEvent};
 
 /// Settings of an uplink.
@@ -161,12 +160,13 @@ impl Driver {
     /// Runs until the connection ends.
     async fn run_connection(&self, Admitted { service, address, socket, clock_ahead }: Admitted) {
         let (connection, calls) = Connection::new(service, address, self.hello);
-        let mut session = Session::new(socket, Side::Client, address.ip(), NetworkLimit::new(FRAME_BLOCKS_MAX), calls);
+        let config = session::config(Side::Client, address.ip(), NetworkLimit::new(FRAME_BLOCKS_MAX));
+        let mut session = Session::new(socket, config, calls);
         let Some(Ok(stream)) = self.links.closing.run_until_cancelled(session.accept()).await else { return };
         let Ok::<_, ()>(Some(registration)) = self.links.register(&connection, |_| Ok(())) else { return };
         self.status.send_replace(UplinkStatus::Connected { clock_ahead });
         let up = NetworkEvent::Up { peer: service, address, dialed: true };
-        let session = Box::pin(session.run(|stream| self.streams.serve_stream(&connection, stream)));
+        let session = Box::pin(session::serve(session, |stream| self.streams.serve_stream(&connection, stream)));
         let reason = registration.run(up, Box::new(stream), session).await;
         debug!(%reason, "connection to the service ended");
     }

@@ -20,8 +20,6 @@ mod handover;
 mod handshake;
 mod limits;
 mod opener;
-mod received;
-mod stream;
 #[cfg(test)]
 mod tests;
 
@@ -34,20 +32,17 @@ use tokio_util::task::TaskTracker;
 use tracing::debug;
 
 pub use check::{PeerCheck, RemoteTime};
-use connection::{ConnectionRole, ConnectionTask};
+use connection::ConnectionTask;
 pub use dial_back::{DialBackCall, DialBackCalls};
 use dialer::RequestDialer;
 pub(super) use handover::ConnectionAcceptor;
-pub(crate) use handshake::Socket;
 use handshake::{AuthenticatedConnection, Purpose};
 use limits::{ConnectionLimits, STREAMS_MAX, SharedLimits};
-pub(crate) use limits::{FRAME_BLOCKS_MAX, NetworkLimit};
 pub use opener::{RequestOpener, RequestStreamError};
-pub(crate) use received::{MonitoredSocket, ReceivedData};
-pub use stream::RequestStream;
 
 use super::path::{MeshSocket, Paths};
 use super::{Config, SwarmStartError};
+use crate::streams::{NetworkLimit, RequestStream};
 use crate::swarm::transport::mesh_noise::MeshNoise;
 use gossip::PeerId;
 
@@ -159,8 +154,8 @@ impl RequestService {
         let Some(permit) = connections.take(connection.address.ip()) else {
             return debug!(address = %connection.address, "connection for requests refused: too many are open");
         };
-        let role = ConnectionRole::Acceptor(self.incoming.clone());
-        let task = ConnectionTask::new(connection, role, ConnectionLimits::new(limits.clone()), self.idle_max);
+        let limits = ConnectionLimits::new(limits.clone());
+        let task = ConnectionTask::accepting(connection, self.incoming.clone(), limits, self.idle_max);
         let stop = self.stop.clone();
         self.tasks.spawn(async move {
             task.run(stop).await;

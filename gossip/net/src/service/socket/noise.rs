@@ -11,17 +11,8 @@ use libp2p::noise;
 use libp2p_identity::Keypair;
 
 use crate::service::HandshakeError;
-use crate::swarm::requests::Socket;
+use crate::streams::{Side, Socket};
 use crate::swarm::transport::secret_check::SecretCheck;
-
-/// The two sides of a connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::service) enum Side {
-    /// It has opened the connection.
-    Client,
-    /// It has accepted the connection.
-    Server,
-}
 
 /// Does the Noise handshake, without a time limit. Returns the verified id of the other side, and the encrypted socket.
 pub(in crate::service) async fn encrypt(

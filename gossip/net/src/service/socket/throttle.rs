@@ -14,7 +14,7 @@ use limits::{Rate, TokenBucket};
 use parking_lot::Mutex;
 use tokio::time::{Instant, Sleep, sleep};
 
-use crate::swarm::requests::Socket;
+use crate::streams::Socket;
 
 /// A stream pays after this number of bytes.
 const QUANTUM_BYTES: usize = 4096;

@@ -14,7 +14,8 @@ use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
-use super::{MESSAGE_BYTES_MAX, Side};
+use super::MESSAGE_BYTES_MAX;
+use crate::streams::Side;
 
 /// Maximum size of a message that this side writes: one Noise message, with its length and its tag.
 const WRITE_BYTES_MAX: usize = MESSAGE_BYTES_MAX + 18;

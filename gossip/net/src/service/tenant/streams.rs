@@ -10,10 +10,10 @@ use gossip::PeerId;
 use super::Tenant;
 use crate::service::links::Connection;
 use crate::service::opener::in_time;
-use crate::service::session::SessionStream;
 use crate::service::socket::Throttled;
 use crate::service::stream::{StreamKind, StreamPermit, ask, respond};
 use crate::service::{OpenError, ServiceStream, UplinkRole};
+use crate::streams::SessionStream;
 use crate::swarm::LinkDownReason;
 
 /// Size of the buffer for each direction of a circuit.
@@ -37,7 +37,7 @@ impl Tenant {
             Ok((self.open(PeerId::from_bytes(host), StreamKind::Circuit).await?, permit))
         })
         .await;
-        respond(&mut stream, opened.as_ref().err()).await;
+        respond(&mut stream, opened.as_ref().err());
         let Ok(((to_host, _permits), _permit)) = opened else { return };
         let (from_viewer, to_viewer) = Throttled::new(stream, &self.stream_throttle).split();
         let (from_host, to_host) = Throttled::new(to_host, &self.stream_throttle).split();

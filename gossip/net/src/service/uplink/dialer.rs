@@ -9,7 +9,7 @@ use outbound::{TlsClient, Transport, tcp};
 use super::failure::Failure;
 use super::{UplinkConfig, UplinkStartError, http};
 use crate::service::handshake::{Hello, Refusal, introduce};
-use crate::swarm::requests::Socket;
+use crate::streams::Socket;
 
 /// Time limit of each step between TCP and the handshake.
 pub(super) const STEP_MAX: Duration = Duration::from_secs(10);

@@ -11,10 +11,9 @@ use tracing::debug;
 use super::UplinkConfig;
 use crate::service::links::{Connection, Links};
 use crate::service::opener::in_time;
-use crate::service::session::SessionStream;
-use crate::service::socket::Side;
 use crate::service::stream::{StreamKind, ask, encrypt_circuit, respond};
 use crate::service::{IncomingStream, OpenError, ServiceStream, TenantId, UplinkRole};
+use crate::streams::{SessionStream, Side};
 
 /// Opens and accepts the streams of an uplink.
 #[derive(Debug)]
@@ -59,7 +58,7 @@ impl UplinkStreams {
         let kind = if byte == [StreamKind::Circuit as u8] { StreamKind::Circuit } else { StreamKind::Request };
         let room = self.incoming.try_reserve().map_err(|_| OpenError::Busy);
         let permits = room.and_then(|room| Ok((room, service.limits.take(kind)?)));
-        respond(&mut stream, permits.as_ref().err()).await;
+        respond(&mut stream, permits.as_ref().err());
         let (room, permit) = permits?;
         let (peer, stream) = match kind {
             StreamKind::Request => (service.peer, ServiceStream::new(Box::new(stream), vec![permit])),

@@ -7,11 +7,11 @@
 use std::io;
 use std::net::SocketAddr;
 
-use futures::io::{AsyncRead, AsyncWrite};
 use futures::{AsyncReadExt as _, AsyncWriteExt as _};
 use libp2p::core::upgrade::{InboundConnectionUpgrade as _, OutboundConnectionUpgrade as _};
 use libp2p::noise;
 
+use crate::streams::Socket;
 use crate::swarm::dial::{DenialReason, DialError};
 use crate::swarm::path::{MeshSocket, read_first_bytes};
 use crate::swarm::setup::{HANDSHAKE_MAX, REQUEST_PREFACE, TransportFailure};
@@ -31,11 +31,6 @@ pub(super) enum Purpose {
     /// It is `scope doctor`, see [`check`](super::check).
     Check = 3,
 }
-
-/// The bytes of an authenticated and encrypted connection.
-pub(crate) trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Socket for S {}
 
 /// A connection with a verified peer.
 pub(super) struct AuthenticatedConnection {

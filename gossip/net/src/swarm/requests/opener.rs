@@ -13,12 +13,12 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::connection::{ConnectionRole, ConnectionTask, StreamCall, StreamOpener, StreamRefusal, refuse_calls};
+use super::connection::{PendingConnection, StreamOpener, StreamRefusal};
 use super::dial_back::{DialBackCalls, DialBacks};
 use super::dialer::RequestDialer;
 use super::handshake::{AuthenticatedConnection, Purpose};
 use super::limits::{ConnectionLimits, SharedLimits};
-use super::stream::RequestStream;
+use crate::streams::RequestStream;
 use crate::swarm::dial::DialError;
 use gossip::PeerId;
 
@@ -221,16 +221,10 @@ impl OpenerState {
             connections.remove(&unused);
         }
         let limits = ConnectionLimits::new(self.limits.clone());
-        let (opener, calls) = StreamOpener::new(limits.clone());
+        let (opener, pending) = StreamOpener::new(limits);
         let mut connection = OutgoingConnection { opener, used_at: now, may_call: CancellationToken::new() };
         let opener = join(&mut connection);
-        self.tasks.spawn(self.clone().run_connection(
-            peer,
-            addresses.to_vec(),
-            connection.may_call.clone(),
-            calls,
-            limits,
-        ));
+        self.tasks.spawn(self.clone().run_connection(peer, addresses.to_vec(), connection.may_call.clone(), pending));
         connections.insert(peer, connection);
         Ok((opener, true))
     }
@@ -241,16 +235,11 @@ impl OpenerState {
         peer: PeerId,
         addresses: Vec<SocketAddr>,
         may_call: CancellationToken,
-        calls: mpsc::Receiver<StreamCall>,
-        limits: ConnectionLimits,
+        pending: PendingConnection,
     ) {
-        let (idle_max, stop) = (self.idle_max, self.stop.clone());
-        let connected = stop.run_until_cancelled(self.connect(peer, &addresses, &may_call)).await;
-        match connected {
-            Some(Ok(connection)) => {
-                ConnectionTask::new(connection, ConnectionRole::Opener(calls), limits, idle_max).run(stop).await;
-            }
-            Some(Err(reason)) => refuse_calls(calls, &reason).await,
+        match self.stop.run_until_cancelled(self.connect(peer, &addresses, &may_call)).await {
+            Some(Ok(connection)) => pending.connected(connection, self.idle_max).run(self.stop.clone()).await,
+            Some(Err(reason)) => pending.failed(reason),
             None => {}
         }
     }

@@ -4,8 +4,8 @@ use futures::{AsyncReadExt as _, AsyncWriteExt as _};
 use libp2p_identity::Keypair;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::handshake::Socket;
 use super::*;
+use crate::streams::{Response, Socket};
 use crate::swarm::dial::DialError;
 use crate::swarm::{SwarmHandle, start};
 
@@ -104,7 +104,7 @@ async fn streams_beyond_the_limit_are_refused() {
             responses.extend(response);
         }
     }
-    let accepted = responses.iter().filter(|response| **response == stream::ACCEPTED).count();
+    let accepted = responses.iter().filter(|response| **response == Response::Accepted as u8).count();
     assert_eq!(accepted, limits::STREAMS_PER_CONNECTION_MAX);
     assert_eq!(honest.incoming_requests.len(), accepted);
 }

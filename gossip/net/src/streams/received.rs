@@ -1,25 +1,26 @@
-//! Watches what arrives on a connection, below Yamux. This shows whether the other side is still alive. It also limits the
-//! memory for unread data. Yamux limits only the number of unread bytes, and stores each frame separately. So frames of one
-//! byte take more than 40 times as much memory as their content.
+//! Watches what arrives below Yamux, to limit the memory for unread data. Yamux limits only the number of unread bytes, and stores
+//! each frame separately. So frames of one byte take more than 40 times as much memory as their content.
 
 use std::collections::HashMap;
 use std::io::{self, ErrorKind};
 use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
 
 use futures::io::{AsyncRead, AsyncWrite};
 use parking_lot::{Mutex, MutexGuard};
 
-use super::handshake::Socket;
-use super::limits::{NetworkLimit, NetworkPermit};
+use super::Socket;
+use super::network_limit::{NetworkLimit, NetworkPermit};
 
 /// Unread frames are counted in blocks of this number. A block takes about 256 KiB of memory. For each block except the
 /// first one, a connection needs a permit in a [`NetworkLimit`]. Honest peers can need several blocks too, for example
 /// if a program prints single characters and the reader is slow.
 const FRAMES_PER_BLOCK: usize = 4096;
+
+/// Maximum number of blocks of unread frames in a [`NetworkLimit`]. Together they take about 64 MiB.
+pub(crate) const FRAME_BLOCKS_MAX: usize = 256;
 
 /// Length of the header of a Yamux frame: version, type, flags (2 bytes), id of the stream (4), length (4).
 const HEADER_BYTES: usize = 12;
@@ -32,8 +33,7 @@ const TYPE_GO_AWAY: u8 = 3;
 
 /// The data that a connection has received. The socket below Yamux and the streams above Yamux keep it up to date.
 #[derive(Debug)]
-pub(crate) struct ReceivedData {
-    bytes: AtomicU64,
+pub(super) struct ReceivedData {
     host: IpAddr,
     blocks_limit: NetworkLimit,
     unread: Mutex<UnreadFrames>,
@@ -58,13 +58,8 @@ struct UnreadData {
 
 impl ReceivedData {
     /// Creates the counters for a connection with `host`.
-    pub(crate) fn new(host: IpAddr, blocks_limit: NetworkLimit) -> Arc<ReceivedData> {
-        Arc::new(ReceivedData { bytes: AtomicU64::new(0), host, blocks_limit, unread: Mutex::default() })
-    }
-
-    /// Total number of bytes.
-    pub(super) fn bytes(&self) -> u64 {
-        self.bytes.load(Relaxed)
+    pub(super) fn new(host: IpAddr, blocks_limit: NetworkLimit) -> Arc<ReceivedData> {
+        Arc::new(ReceivedData { host, blocks_limit, unread: Mutex::default() })
     }
 
     /// To be called when a stream is opened, before further frames arrive.
@@ -162,7 +157,7 @@ impl HeaderScanner {
 
 /// A socket that updates [`ReceivedData`]. After Yamux has refused to continue, reading from the socket fails. Yamux itself
 /// would wait until the other side closes the connection.
-pub(crate) struct MonitoredSocket {
+pub(super) struct MonitoredSocket {
     socket: Box<dyn Socket>,
     received: Arc<ReceivedData>,
     incoming: HeaderScanner,
@@ -171,30 +166,13 @@ pub(crate) struct MonitoredSocket {
 }
 
 impl MonitoredSocket {
-    /// Starts Yamux on this socket, for at most `streams_max` streams with at most 256 KiB of unread data each. Streams take turns after
-    /// each frame.
-    pub(crate) fn multiplexed(
-        self,
-        mode: yamux::Mode,
-        streams_max: usize,
-        frame_bytes_max: usize,
-    ) -> yamux::Connection<Self> {
-        // Yamux closes the whole connection above its limit, and the two sides notice the end of a stream at different times.
-        let streams_max = 2 * streams_max;
-        let mut config = yamux::Config::default();
-        config.set_max_num_streams(streams_max).set_split_send_size(frame_bytes_max);
-        // With this value, the receive windows do not grow.
-        config.set_max_connection_receive_window(Some(streams_max * yamux::DEFAULT_CREDIT as usize));
-        yamux::Connection::new(self, config, mode)
-    }
-
-    pub(crate) fn new(socket: Box<dyn Socket>, received: Arc<ReceivedData>) -> MonitoredSocket {
-        let (incoming, outgoing) = (HeaderScanner::default(), HeaderScanner::default());
+    pub(super) fn new(socket: Box<dyn Socket>, received: Arc<ReceivedData>) -> MonitoredSocket {
+        let incoming = HeaderScanner::default();
+        let outgoing = HeaderScanner::default();
         MonitoredSocket { socket, received, incoming, outgoing, has_refused: false }
     }
 
     fn on_read(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.received.bytes.fetch_add(bytes.len() as u64, Relaxed);
         self.incoming.scan(bytes, |kind, stream, length| match kind {
             TYPE_DATA => self.received.arrived(stream, length as usize),
             _ => Ok(()),
@@ -284,7 +262,6 @@ mod tests {
             let received = received(0);
             let mut socket = monitored(&received);
             bytes.chunks(piece).for_each(|piece| socket.on_read(piece).unwrap());
-            assert_eq!(received.bytes(), bytes.len() as u64);
             assert_eq!(received.unread().streams, HashMap::from([(1, UnreadData { frames: 2, bytes: 33 })]), "{piece}");
             received.read(1, 33);
             assert_eq!(received.totals(), (0, 0));

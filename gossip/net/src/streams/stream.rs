@@ -1,25 +1,16 @@
 //! A stream between two peers.
 
-use std::future::poll_fn;
 use std::io::{self, ErrorKind};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use futures::io::{AsyncRead as _, AsyncWrite as _};
-use futures::{AsyncWriteExt as _, FutureExt as _};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::sync::OwnedSemaphorePermit;
 
-use super::connection::StreamRefusal;
-use super::limits::StreamPermit;
+use super::network_limit::NetworkPermit;
 use super::received::ReceivedData;
-use crate::swarm::dial::DialError;
-
-/// The first byte that the accepting side sends on a stream, if it accepts the stream.
-pub(super) const ACCEPTED: u8 = 1;
-
-/// The first byte that the accepting side sends on a stream, if a limit is reached. The stream then ends.
-const BUSY: u8 = 2;
 
 /// A stream of bytes in both directions between this peer and another one.
 ///
@@ -38,41 +29,33 @@ pub struct RequestStream {
     stream: yamux::Stream,
     received: Arc<ReceivedData>,
     is_shut_down: bool,
-    _permit: Option<StreamPermit>,
+    _permits: Option<StreamPermits>,
+}
+
+/// The permits of an open stream in the limits of its connection and its network. Dropping them frees them.
+#[derive(Debug)]
+pub(crate) struct StreamPermits {
+    _of_connection: OwnedSemaphorePermit,
+    _of_network: NetworkPermit,
+}
+
+impl StreamPermits {
+    pub(crate) fn new(of_connection: OwnedSemaphorePermit, of_network: NetworkPermit) -> StreamPermits {
+        StreamPermits { _of_connection: of_connection, _of_network: of_network }
+    }
 }
 
 impl RequestStream {
-    pub(crate) fn new(stream: yamux::Stream, received: Arc<ReceivedData>) -> RequestStream {
+    pub(super) fn new(stream: yamux::Stream, received: Arc<ReceivedData>) -> RequestStream {
         received.opened(stream.id().val());
-        RequestStream { stream, received, is_shut_down: false, _permit: None }
+        RequestStream { stream, received, is_shut_down: false, _permits: None }
     }
 
-    /// Keeps `permit` until the stream is dropped.
-    pub(super) fn with_permit(mut self, permit: StreamPermit) -> RequestStream {
-        self._permit = Some(permit);
+    /// Keeps `permits` until the stream is dropped.
+    pub(crate) fn with_permits(mut self, permits: StreamPermits) -> RequestStream {
+        self._permits = Some(permits);
         self
     }
-
-    /// Waits until the other side has accepted the stream.
-    pub(super) async fn until_accepted(mut self) -> Result<RequestStream, StreamRefusal> {
-        let broken = |_| StreamRefusal::Broken(DialError::Dropped);
-        // Yamux announces a stream to the other side with the first frame, even if that is empty.
-        self.stream.write(&[]).await.map_err(broken)?;
-        let mut response = [0];
-        let mut buffer = ReadBuf::new(&mut response);
-        poll_fn(|cx| Pin::new(&mut self).poll_read(cx, &mut buffer)).await.map_err(broken)?;
-        match buffer.filled() {
-            [ACCEPTED] => Ok(self),
-            [BUSY] => Err(StreamRefusal::Busy),
-            _ => Err(StreamRefusal::Broken(DialError::NotScope)),
-        }
-    }
-}
-
-/// Responds to a stream that the other side has opened. The first write on a stream never waits.
-pub(super) fn respond(stream: &mut yamux::Stream, is_accepted: bool) {
-    let response = if is_accepted { ACCEPTED } else { BUSY };
-    let _ = stream.write(&[response]).now_or_never();
 }
 
 impl Drop for RequestStream {
