@@ -4,20 +4,17 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::thread;
 
-use futures_util::FutureExt as _;
 use probe::orchestrators::kubernetes::{self, Kubernetes};
 use probe::orchestrators::swarm::Swarm;
 use probe::schedule::EarlyRoundTrigger;
 use probe::{ProbeUpdate, SourceId, connections, cri, docker, host, names, process, requests, saturation};
 use tokio::sync::watch;
-use tokio::task::JoinSet;
-use tokio_util::sync::CancellationToken;
 use topology::HostId;
 use topology::model::fact::{SourceState, SourceStatus};
 
 use crate::orchestrators::OrchestratorTask;
+use crate::tasks::Tasks;
 use crate::{Redaction, redaction};
 
 /// Which sources of facts a peer reads, and where it finds them.
@@ -81,14 +78,14 @@ pub(crate) fn start(
     mesh_addresses: Vec<SocketAddr>,
     own_names: Vec<String>,
     ProbeChannels { updates, runtime_containers, flows_to_mark, aggregates, usage, viewers, signals }: ProbeChannels,
-    stop: &CancellationToken,
-    tasks: &mut JoinSet<io::Result<()>>,
-) -> io::Result<Vec<thread::JoinHandle<()>>> {
-    let updates = redacted(config, updates, stop, tasks);
+    tasks: &mut Tasks,
+) -> io::Result<()> {
+    let updates = redacted(config, updates, tasks);
     let (unmeasured, unreadable) = watch::channel(Arc::default());
     let (table, processes) = watch::channel(Arc::default());
     let (remotes, wanted) = watch::channel(Arc::default());
-    let [process_trigger, connection_trigger] = [EarlyRoundTrigger::default(), EarlyRoundTrigger::default()];
+    let process_trigger = EarlyRoundTrigger::default();
+    let connection_trigger = EarlyRoundTrigger::default();
     let root = &config.proc_root;
 
     let host =
@@ -112,7 +109,7 @@ pub(crate) fn start(
         signals: signals.clone(),
     };
     let joins = [
-        host::spawn(host, updates.clone(), stop.clone()),
+        host::spawn(host, updates.clone(), tasks.stop()),
         process::spawn(
             root.clone(),
             process::PROCESS_SCAN_INTERVAL,
@@ -124,35 +121,35 @@ pub(crate) fn start(
                 viewers,
             },
             process_trigger.clone(),
-            stop.clone(),
+            tasks.stop(),
         ),
-        connections::spawn(root, config.sources, mesh_addresses, channels, stop.clone()),
+        connections::spawn(root, config.sources, mesh_addresses, channels, tasks.stop()),
     ];
     for join in joins {
-        tasks.spawn(join.map(|_| Ok(())));
+        tasks.spawn(join);
     }
-    tasks.spawn(nudge_on_new_processes(processes, connection_trigger, stop.clone()).map(Ok));
+    tasks.spawn_until_stopped(nudge_on_new_processes(processes, connection_trigger));
     if config.names {
-        tasks.spawn(names::spawn(names, updates.clone(), wanted, stop.clone()).map(|_| Ok(())));
+        tasks.spawn(names::spawn(names, updates.clone(), wanted, tasks.stop()));
     } else {
         let reason = "switched off by --no-names or --local: addresses outside the cluster have no names, and services are \
                       recognised only by their networks";
-        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Names, reason.to_owned()).map(Ok));
+        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Names, reason.to_owned()));
     }
     for runtime in &config.cri {
-        let probe = cri::spawn(runtime.clone(), updates.clone(), runtime_containers.clone(), stop.clone());
-        tasks.spawn(probe.map(|_| Ok(())));
+        let probe = cri::spawn(runtime.clone(), updates.clone(), runtime_containers.clone(), tasks.stop());
+        tasks.spawn(probe);
     }
     if config.cri.is_empty() {
         let reason = "switched off by --no-cri: containers of containerd are found only through their cgroups, without \
                       names and pods";
-        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Containerd, reason.to_owned()).map(Ok));
+        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Containerd, reason.to_owned()));
     }
     let Some(docker) = config.docker.clone() else {
         let reason = "switched off by --no-docker: containers are found only through their cgroups, without names, \
                      images and published ports";
-        tasks.spawn(report_disabled_source(updates, SourceId::Docker, reason.to_owned()).map(Ok));
-        return Ok(Vec::new());
+        tasks.spawn(report_disabled_source(updates, SourceId::Docker, reason.to_owned()));
+        return Ok(());
     };
     let channels = docker::DockerProbeChannels {
         updates,
@@ -160,9 +157,11 @@ pub(crate) fn start(
         nudge: Arc::new(move || process_trigger.trigger_early_round()),
         unreadable,
     };
-    tasks.spawn(docker::follow_users(docker.clone(), channels.clone(), stop.clone()).map(Ok));
-    let start = |daemon| docker::spawn(docker.clone(), daemon, channels.clone(), stop.clone());
-    docker::DAEMONS.into_iter().map(start).collect()
+    tasks.spawn(docker::follow_users(docker.clone(), channels.clone(), tasks.stop()));
+    for daemon in docker::DAEMONS {
+        tasks.adopt_thread(docker::spawn(docker.clone(), daemon, channels.clone(), tasks.stop())?);
+    }
+    Ok(())
 }
 
 /// Starts the sources `limits` and `requests`. They read the facts of the host `own`, so they need a running peer.
@@ -170,59 +169,49 @@ pub(crate) fn start_on_facts(
     config: &ProbeConfig,
     own: HostId,
     ProbeChannels { updates, aggregates, signals, .. }: &ProbeChannels,
-    stop: &CancellationToken,
-    tasks: &mut JoinSet<io::Result<()>>,
+    tasks: &mut Tasks,
 ) {
     if config.requests {
-        let (root, cluster) = (config.proc_root.clone(), aggregates.cluster.clone());
-        let probe = requests::spawn(root, own.clone(), cluster, signals.clone(), updates.clone(), stop.clone());
-        tasks.spawn(probe.map(|_| Ok(())));
+        let root = config.proc_root.clone();
+        let cluster = aggregates.cluster.clone();
+        let probe = requests::spawn(root, own.clone(), cluster, signals.clone(), updates.clone(), tasks.stop());
+        tasks.spawn(probe);
     } else {
         let reason = "switched off by --no-requests or --no-ebpf: edges have no requests, errors and latency";
-        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Requests, reason.to_owned()).map(Ok));
+        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Requests, reason.to_owned()));
     }
     if config.limits {
-        let (root, cluster) = (config.proc_root.clone(), aggregates.cluster.clone());
-        let probe = saturation::spawn(root, own, cluster, signals.clone(), updates.clone(), stop.clone());
-        tasks.spawn(probe.map(|_| Ok(())));
+        let root = config.proc_root.clone();
+        let cluster = aggregates.cluster.clone();
+        let probe = saturation::spawn(root, own, cluster, signals.clone(), updates.clone(), tasks.stop());
+        tasks.spawn(probe);
     } else {
         let reason = "switched off by --no-limits: exhausted limits and stopped servers cause no problems";
-        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Limits, reason.to_owned()).map(Ok));
+        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Limits, reason.to_owned()));
     }
 }
 
 /// Starts the sources `kubernetes` and `swarm`. `node` is the name of this host.
-pub(crate) fn start_orchestrators(
-    config: &ProbeConfig,
-    node: &str,
-    task: OrchestratorTask,
-    stop: &CancellationToken,
-    tasks: &mut JoinSet<io::Result<()>>,
-) {
-    let task = OrchestratorTask { updates: redacted(config, task.updates, stop, tasks), ..task };
+pub(crate) fn start_orchestrators(config: &ProbeConfig, node: &str, task: OrchestratorTask, tasks: &mut Tasks) {
+    let task = OrchestratorTask { updates: redacted(config, task.updates, tasks), ..task };
     if let Some(connection) = config.kubernetes.clone() {
         let source = Kubernetes::new(connection, node, task.stored_cluster());
-        tasks.spawn(stop.clone().run_until_cancelled_owned(task.clone().run(source)).map(|_| Ok(())));
+        tasks.spawn_until_stopped(task.clone().run(source));
     }
     if let Some(docker) =
-        config.docker.as_ref().filter(|_| config.swarm).and_then(|it| it.endpoint(SourceId::Docker).ok())
+        config.docker.as_ref().filter(|_| config.swarm).and_then(|docker| docker.endpoint(SourceId::Docker).ok())
     {
-        tasks.spawn(stop.clone().run_until_cancelled_owned(task.clone().run(Swarm::new(docker))).map(|_| Ok(())));
+        tasks.spawn_until_stopped(task.clone().run(Swarm::new(docker)));
     }
 }
 
 /// A sender that removes the texts which this host must not publish.
-fn redacted(
-    config: &ProbeConfig,
-    updates: probe::UpdateSender,
-    stop: &CancellationToken,
-    tasks: &mut JoinSet<io::Result<()>>,
-) -> probe::UpdateSender {
+fn redacted(config: &ProbeConfig, updates: probe::UpdateSender, tasks: &mut Tasks) -> probe::UpdateSender {
     if config.redaction == Redaction::default() {
         return updates;
     }
     let (updates, redacting) = redaction::in_front_of(updates, config.redaction);
-    tasks.spawn(stop.clone().run_until_cancelled_owned(redacting).map(|_| Ok(())));
+    tasks.spawn_until_stopped(redacting);
     updates
 }
 
@@ -237,9 +226,8 @@ async fn report_disabled_source(updates: probe::UpdateSender, name: SourceId, re
 async fn nudge_on_new_processes(
     mut processes: watch::Receiver<Arc<probe::ProcessTable>>,
     connections: EarlyRoundTrigger,
-    stop: CancellationToken,
 ) {
-    while let Some(Ok(())) = stop.run_until_cancelled(processes.changed()).await {
+    while processes.changed().await.is_ok() {
         connections.trigger_early_round();
     }
 }

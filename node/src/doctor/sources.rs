@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use probe::{ProbeUpdate, SourceId, Viewers, connections, names};
 use tokio::sync::{mpsc, watch};
-use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use topology::model::fact::{SourceState, SourceStatus};
@@ -15,6 +14,7 @@ use topology::{Cluster, HostId};
 
 use super::{Check, Verdict};
 use crate::probes::{self, ProbeChannels, ProbeConfig};
+use crate::tasks::Tasks;
 
 /// Maximum time until each source has reported its status. A container runtime that hangs needs most of it.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -39,9 +39,9 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
         usage: connections::UsageQueue::default(),
         viewers: Viewers::new(watch::channel(None).1),
     };
-    let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());
-    probes::start_on_facts(config, HostId::new("doctor").expect("a short name"), &channels, &stop, &mut tasks);
-    let threads = probes::start(config, Vec::new(), Vec::new(), channels, &stop, &mut tasks)?;
+    let mut tasks = Tasks::new(CancellationToken::new());
+    probes::start_on_facts(config, HostId::new("doctor").expect("a short name"), &channels, &mut tasks);
+    probes::start(config, Vec::new(), Vec::new(), channels, &mut tasks)?;
     let mut statuses: BTreeMap<SourceId, Option<SourceStatus>> = config.sources().map(|id| (id, None)).collect();
     let all_reported = async {
         while statuses.values().any(Option::is_none)
@@ -53,9 +53,8 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
         }
     };
     let _ = timeout(PATIENCE, all_reported).await; // a source without a status fails below
-    stop.cancel();
     drop(reports);
-    crate::end(tasks, threads, crate::STOP_TIMEOUT).await;
+    tasks.end(crate::STOP_TIMEOUT).await;
     let reason = format!("no response within {} s", PATIENCE.as_secs());
     let silent = SourceStatus { state: SourceState::Off, mode: String::new(), reason };
     let named = statuses.into_iter().map(|(id, status)| (id.to_string(), status.unwrap_or_else(|| silent.clone())));

@@ -1,0 +1,267 @@
+//! Starts the parts of a peer, and connects them with channels.
+//!
+//! ```text
+//!  network ══ hub ◀── updates ── observers: probes, orchestrators, judge
+//!              └───── cluster ─▶ observers, notifications, history, web server
+//! ```
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use api::peers::MeshReport;
+use gossip::mesh::Role;
+use probe::connections::{AggregateChannels, FlowsToMark, UsageQueue};
+use probe::signals::SignalQueue;
+use probe::{RuntimeContainers, UpdateSender, Viewers};
+use prometheus_client::registry::Registry;
+use rpc::streams::{IncomingStream, PeerStreams};
+use tokio::net::TcpListener;
+use tokio::runtime::Handle;
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
+use topology::{Cluster, ClusterId, HostId};
+
+use crate::control::Controls;
+use crate::control_setup::ControlSetup;
+use crate::demo::{DemoChannels, DemoTask};
+use crate::history_thread::{self, HistoryThread};
+use crate::hub::{FirstFacts, Hub, HubChannels, MapChannels, RevokedTokenSync};
+use crate::judge::{HostFaults, JudgeTask};
+use crate::membership::{Joined, Joiner};
+use crate::metrics::PeerMetrics;
+use crate::network::NetworkThread;
+use crate::orchestrators::OrchestratorTask;
+use crate::probes::{self, ProbeChannels};
+use crate::shared_identity::SharedIdentity;
+use crate::tasks::Tasks;
+use crate::{Config, ProbeConfig, RunError, agent, host_id, hostname, notify};
+
+/// A peer whose parts are being started.
+pub(crate) struct Peer<'a> {
+    config: &'a Config,
+    pub(crate) id: HostId,
+    pub(crate) tasks: Tasks,
+}
+
+/// The channels of the hub and the network, for the other parts.
+struct MeshChannels {
+    updates: UpdateSender,
+    map: MapChannels,
+    flows_to_mark: FlowsToMark,
+    faults: watch::Receiver<HostFaults>,
+    /// The addresses on which the mesh listens.
+    listen: Vec<SocketAddr>,
+    /// Opens streams to other peers.
+    streams: Arc<dyn PeerStreams>,
+    /// Streams that other peers have opened. `None` if this peer accepts none.
+    incoming: Option<mpsc::Receiver<IncomingStream>>,
+}
+
+impl<'a> Peer<'a> {
+    pub(crate) fn new(config: &'a Config, identity: &SharedIdentity, stop: CancellationToken) -> Self {
+        Self { config, id: host_id(identity.lock().peer()), tasks: Tasks::new(stop) }
+    }
+
+    /// Starts all parts. Returns the web server, which responds once it is polled.
+    pub(crate) async fn start(
+        &mut self,
+        identity: &SharedIdentity,
+        network: &NetworkThread,
+        listener: Option<TcpListener>,
+        stopped_by_user: CancellationToken,
+    ) -> Result<impl Future<Output = std::io::Result<()>> + use<>, RunError> {
+        let config = self.config;
+        let mut registry = Registry::default();
+        let setup = ControlSetup::open(config, &identity.lock(), &self.id)?;
+        let joined = self.join_mesh(identity, &setup, network).await?;
+        let mesh = self.start_hub(identity, joined, PeerMetrics::new(&mut registry), stopped_by_user);
+        for task in config.notify.tasks(&self.id, &mesh.map.cluster, &setup.silences, &mesh.updates) {
+            self.tasks.spawn_until_stopped(task);
+        }
+
+        let stores = history_thread::stores(config, &self.id);
+        let usage = UsageQueue::default();
+        let (viewed_at, viewers) = watch::channel(None);
+        let (addresses, aggregated_addresses) = watch::channel(Arc::default());
+        let (assignments, assigned) = watch::channel(BTreeSet::new());
+        let mut host_controls = None;
+        if let Some(probes) = &config.probes {
+            let (runtime_containers, known_containers) = watch::channel(RuntimeContainers::default());
+            let cluster = mesh.map.cluster.clone();
+            let channels = ProbeChannels {
+                updates: mesh.updates.clone(),
+                runtime_containers,
+                flows_to_mark: mesh.flows_to_mark.clone(),
+                aggregates: AggregateChannels { cluster, names: Default::default(), addresses },
+                usage: usage.clone(),
+                viewers: Viewers::new(viewers),
+                signals: SignalQueue::default(),
+            };
+            self.start_orchestrators(probes, &mesh, assigned);
+            self.start_judge(&mesh, channels.signals.clone(), &stores);
+            self.tasks.spawn_until_stopped(notify::publish_silences(setup.silences.clone(), mesh.updates.clone()));
+            self.start_probes(probes, &mesh, channels)?;
+            host_controls = Some(self.start_controls(probes, known_containers));
+        }
+
+        let MapChannels { metrics, clock_requests, cluster, peers } = mesh.map;
+        let (cluster, peers) = match config.demo {
+            Some(containers) => self.start_demo(containers, peers),
+            None => (cluster, peers),
+        };
+        self.start_history(HistoryThread { stores: stores.clone(), cluster: cluster.clone(), usage })?;
+
+        let (listeners, controls) = setup.finish(config, host_controls, mesh.streams, listener, mesh.incoming);
+        let about = ui::PeerAbout { id: self.id.to_string(), hostname: hostname(config), version: config.version };
+        let app = ui::App::new(about, cluster, peers, registry, config.access.clone())
+            .with_controls(controls)
+            .reporting_viewers(viewed_at)
+            .measuring_clocks(clock_requests)
+            .with_history(stores)
+            .with_notify_test(Arc::new(config.notify.clone()))
+            .taking_assignments(assignments)
+            .with_aggregated_addresses(aggregated_addresses);
+        // The hosts of a demo have no peers that could send metrics or respond to queries.
+        let app = if config.demo.is_some() { app.showing_demo() } else { app.fetching_metrics(metrics) };
+        Ok(ui::serve(listeners, app, self.tasks.stop()))
+    }
+
+    /// Starts the network on its thread.
+    async fn join_mesh(
+        &self,
+        identity: &SharedIdentity,
+        setup: &ControlSetup,
+        network: &NetworkThread,
+    ) -> Result<Joined, RunError> {
+        let keypair = identity.lock().keypair().clone();
+        let joiner = Joiner {
+            keypair,
+            has_new_key: identity.has_new_key(),
+            agent: format!("{} (host {})", agent(self.config.version), hostname(self.config)),
+            state_dir: self.config.state_dir.clone(),
+            revoked_tokens: RevokedTokenSync::new(setup.revoked.clone(), setup.verifier.clone()),
+            stop: self.tasks.stop(),
+        };
+        network.run(joiner.join(self.config.mesh.clone())).await.map_err(RunError::Failed)?
+    }
+
+    /// The hub has its own thread, so that a burst of facts does not delay HTTP requests. It also has its own timers, because
+    /// otherwise each timer would wake two threads.
+    fn start_hub(
+        &mut self,
+        identity: &SharedIdentity,
+        joined: Joined,
+        metrics: PeerMetrics,
+        stopped_by_user: CancellationToken,
+    ) -> MeshChannels {
+        let listen = joined.hub.status.listen.clone();
+        let mesh = crate::mesh(&self.config.mesh, self.config.version, &identity.lock(), joined.addresses);
+        let (mut hub, HubChannels { updates, map }) = Hub::new(mesh, joined.hub, metrics, identity.copied_key());
+        if let Some(probes) = &self.config.probes {
+            hub.first_facts = FirstFacts::of(probes.sources());
+        }
+        let flows_to_mark = hub.flows_to_mark.clone();
+        let faults = hub.faults.subscribe();
+        let stop = self.tasks.stop();
+        self.tasks.spawn_blocking(move || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
+            runtime.block_on(hub.run(stop, stopped_by_user));
+            Ok(())
+        });
+        for task in joined.tasks {
+            self.tasks.adopt(task);
+        }
+        let (streams, background) = joined.opener.streams(map.peers.clone());
+        self.tasks.spawn_until_stopped(background);
+        MeshChannels { updates, map, flows_to_mark, faults, listen, streams, incoming: joined.incoming }
+    }
+
+    /// `assigned` are the clusters that a hosted service has told this host to watch.
+    fn start_orchestrators(
+        &mut self,
+        probes: &ProbeConfig,
+        mesh: &MeshChannels,
+        assigned: watch::Receiver<BTreeSet<ClusterId>>,
+    ) {
+        let task = OrchestratorTask {
+            own: self.id.clone(),
+            cluster: mesh.map.cluster.clone(),
+            assigned: matches!(self.config.mesh.role(), Role::Publisher).then_some(assigned),
+            state_dir: self.config.state_dir.clone(),
+            updates: mesh.updates.clone(),
+        };
+        probes::start_orchestrators(probes, &hostname(self.config), task, &mut self.tasks);
+    }
+
+    fn start_judge(&mut self, mesh: &MeshChannels, signals: SignalQueue, stores: &ui::History) {
+        let judge = JudgeTask {
+            own: self.id.clone(),
+            cluster: mesh.map.cluster.clone(),
+            signals,
+            faults: mesh.faults.clone(),
+            relations: stores.relations.clone(),
+            state_dir: self.config.state_dir.clone(),
+            updates: mesh.updates.clone(),
+        };
+        self.tasks.spawn_until_stopped(judge.run());
+    }
+
+    fn start_probes(
+        &mut self,
+        probes: &ProbeConfig,
+        mesh: &MeshChannels,
+        channels: ProbeChannels,
+    ) -> Result<(), RunError> {
+        let own_names = [self.config.mesh.dns_names(), self.config.notify.dns_names()].concat();
+        probes::start_on_facts(probes, self.id.clone(), &channels, &mut self.tasks);
+        probes::start(probes, mesh.listen.clone(), own_names, channels, &mut self.tasks).map_err(RunError::Thread)
+    }
+
+    /// Creates the controls of this host. They end their terminal sessions when the peer stops.
+    fn start_controls(
+        &mut self,
+        probes: &ProbeConfig,
+        containers: watch::Receiver<RuntimeContainers>,
+    ) -> Arc<Controls> {
+        let controls = Controls::new(
+            probes.proc_root.clone(),
+            probes.docker.clone(),
+            probes.cri.clone(),
+            containers,
+            self.config.state_dir.clone(),
+            &self.config.control.secret_files,
+        );
+        let controls = Arc::new(controls.with_kubernetes(probes.kubernetes.clone()));
+        let ending = controls.clone();
+        let stop = self.tasks.stop();
+        self.tasks.spawn(async move {
+            stop.cancelled().await;
+            ending.end_sessions().await;
+        });
+        controls
+    }
+
+    /// Starts a demo of `containers` containers. Returns what the page shows: its cluster, and the state of its peers.
+    fn start_demo(
+        &mut self,
+        containers: u32,
+        mesh: watch::Receiver<Arc<MeshReport>>,
+    ) -> (watch::Receiver<Cluster>, watch::Receiver<Arc<MeshReport>>) {
+        let (demo, DemoChannels { cluster, peers }) = DemoTask::new(containers, mesh);
+        let runtime = Handle::current();
+        let stop = self.tasks.stop();
+        self.tasks.spawn_blocking(move || {
+            runtime.block_on(stop.run_until_cancelled(demo.run()));
+            Ok(())
+        });
+        (cluster, peers)
+    }
+
+    fn start_history(&mut self, history: HistoryThread) -> Result<(), RunError> {
+        if let Some(thread) = history.spawn(self.tasks.stop()).map_err(RunError::Thread)? {
+            self.tasks.adopt_thread(thread);
+        }
+        Ok(())
+    }
+}
