@@ -1,5 +1,28 @@
 //! Replicated single-writer maps of bytes. Every peer holds a copy of every other peer's map.
 //!
+//! ```
+//! use bytes::Bytes;
+//! use gossip::{EntryKey, Epoch, LocalOrigin, OriginId, PeerId, Replica, ReplicaLimits};
+//!
+//! let alpha = PeerId::from_bytes([1; 32]);
+//! let beta = PeerId::from_bytes([2; 32]);
+//! let limits = ReplicaLimits::default();
+//!
+//! // Alpha writes a key twice. Each write returns a message for the other peers.
+//! let mut map_of_alpha = LocalOrigin::new(OriginId { peer: alpha, epoch: Epoch(1) }, limits);
+//! let key = EntryKey::new(b"container/db")?;
+//! let started = map_of_alpha.publish([(key.clone(), Some(Bytes::from("running")))])?.expect("a change");
+//! let stopped = map_of_alpha.publish([(key, Some(Bytes::from("exited")))])?.expect("a change");
+//!
+//! // Beta applies the messages. One that arrives again later changes nothing.
+//! let mut copy_of_beta = Replica::new(beta, limits);
+//! for interval in [&started, &stopped, &started] {
+//!     copy_of_beta.try_apply(interval)?;
+//! }
+//! assert_eq!(copy_of_beta.entry(alpha, b"container/db"), Some(Bytes::from("exited")));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
 //! Each run of a peer is an **origin**: a map from keys to values that only this peer writes. Each write gets the next
 //! **version**. A removal is a write too, and leaves a **tombstone**. A **replica** holds one origin per peer. Only one
 //! peer writes an origin, so replicas cannot conflict: a state with a higher version always replaces an older state of

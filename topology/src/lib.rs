@@ -1,6 +1,35 @@
 //! The model behind the map: it turns facts of hosts into views. Pure: no IO, no clock, no tasks. Time is an argument.
 //! The calling thread does all work, unless the writer of a cluster was given more [`Threads`].
 //!
+//! ```
+//! use topology::cluster::ClusterWriter;
+//! use topology::describe::summary::Summary;
+//! use topology::model::fact::{Container, ContainerState, Fact};
+//! use topology::model::graph::FactChange;
+//! use topology::{ContainerId, HostId, Timestamp, View, ViewKind, ViewOptions};
+//!
+//! // A host reports a container.
+//! let host = HostId::new("alpha")?;
+//! let mut container = Container::new(ContainerId::new("4f2a")?);
+//! container.name = "db".to_owned();
+//! container.state = ContainerState::Running;
+//! let fact = Fact::Container(container);
+//! let key = fact.key();
+//! let mut writer = ClusterWriter::default();
+//! writer.apply(&host, [FactChange::Put(Box::new(fact))]);
+//!
+//! // A view gets a node for it.
+//! let mut view = View::new(ViewKind::Containers, ViewOptions::default());
+//! let cluster = writer.cluster();
+//! let diff = view.update(&cluster);
+//! assert_eq!(Summary::of(&diff.added[0], &cluster, Timestamp(0)).label, "db");
+//!
+//! // The next update has only what has changed.
+//! writer.apply(&host, [FactChange::Remove(key)]);
+//! assert_eq!(view.update(&writer.cluster()).removed, [diff.added[0].id.clone()]);
+//! # Ok::<(), topology::InvalidId>(())
+//! ```
+//!
 //! ```text
 //!  FactChange ─▶ ClusterWriter ─▶ HostGraph ─▶ AddressClaims ──┐
 //!                (per host)       (facts)      (who is behind an address and port)
