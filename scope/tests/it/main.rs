@@ -1,5 +1,6 @@
 //! Tests the `scope` program without a probe, so they need neither root nor Docker.
 
+mod architecture;
 mod closed_pipe;
 mod command;
 mod controls;
