@@ -156,12 +156,12 @@ pub(crate) enum CliCommand {
     ///
     /// Examples: `scope edges`; `scope edges web`.
     Edges(EdgesArgs),
-    /// Print the map as a diagram in SVG, Mermaid or D2, or compare it with a file
+    /// Print the map as a diagram for Mermaid, or compare it with a file
     ///
     /// The text changes only if a node, a connection or a port appears or disappears. It stays the same if containers are replaced
     /// or scaled, and it is the same on each host. So you can keep it in a repository.
     ///
-    /// Examples: `scope map --output map.svg`; `scope map --format d2 --group host`; `scope map project:shop --check docs/shop.mmd`.
+    /// Examples: `scope map --output map.mmd`; `scope map --group host`; `scope map project:shop --check docs/shop.mmd`.
     Map(MapArgs),
     /// List what has changed on all hosts: containers, images, ports and connections
     ///

@@ -41,7 +41,7 @@
 //!                  ▼
 //!               View: part per host ─ join ─▶ Node ─▶ ViewDiff
 //!                                              ├─▶ summary, detail (text for people, created on request)
-//!                                              ├─▶ diagram (SVG, Mermaid or D2, with stable names)
+//!                                              ├─▶ diagram (Mermaid, with stable names)
 //!                                              └─▶ search (the nodes that match a text)
 //! ```
 //!

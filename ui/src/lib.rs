@@ -9,6 +9,7 @@
 //! | [`hosted`] | one server for each tenant of the hosted service |
 //! | `app` | connects the features, merges their routes, accepts connections |
 //! | `map`, `past`, `queries`, `host_api`, `peer_api`, `status`, `page` | the features |
+//! | `removed` | the responses to routes of earlier releases |
 //! | `views` | cached views and live views |
 //! | `auth` | tokens, roles and the audit log |
 //! | `server` | what all features share: cluster, clock, limits, shutdown |
@@ -47,6 +48,7 @@ mod page;
 mod past;
 mod peer_api;
 mod queries;
+mod removed;
 mod server;
 mod status;
 mod views;

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use anyhow::{Result, bail};
+use clap::Args;
 use clap::builder::PossibleValuesParser;
-use clap::{Args, ValueEnum};
 use topology::ViewKind;
 
 use super::running_peer::RunningPeerArgs;
@@ -17,9 +17,9 @@ pub(crate) struct MapArgs {
     #[arg(value_name = "WORDS")]
     pub(crate) words: Vec<String>,
 
-    /// The language of the diagram [default: by the ending of FILE (.svg, .d2), or else mermaid]
-    #[arg(long, value_enum)]
-    format: Option<MapFormat>,
+    /// Earlier releases had several formats, so scripts may still pass `--format mermaid`
+    #[arg(long, hide = true)]
+    format: Option<String>,
 
     /// The kind of nodes to draw
     #[arg(long, default_value = "containers", value_parser = PossibleValuesParser::new(ViewKind::ALL.map(ViewKind::id)))]
@@ -49,28 +49,25 @@ pub(crate) struct MapArgs {
     pub(crate) running: RunningPeerArgs,
 }
 
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum MapFormat {
-    Svg,
-    Mermaid,
-    D2,
-}
+/// Endings of files in which people expect something else than Mermaid.
+const OTHER_ENDINGS: [&str; 6] = ["png", "jpg", "jpeg", "pdf", "dot", "json"];
 
 impl MapArgs {
-    /// The usual ending of a file in the wanted format. The route of the API has it too.
-    ///
     /// # Errors
-    /// If the name of the file stands for a format that scope cannot write, and `--format` is missing.
-    pub(crate) fn extension(&self) -> Result<&'static str> {
+    /// If `--format`, or else the name of the file, asks for another format than Mermaid.
+    pub(crate) fn check_format(&self) -> Result<()> {
         let file = self.output.as_ref().or(self.check.as_ref());
         let ending = file.and_then(|file| file.extension()?.to_str()).unwrap_or_default().to_ascii_lowercase();
-        if self.format.is_none() && ["png", "jpg", "jpeg", "pdf", "dot", "json"].contains(&ending.as_str()) {
-            bail!("cannot write the format {ending}: use .svg, .mmd or .d2, or the menu Share of the page");
+        match self.format.as_deref().unwrap_or(&ending) {
+            "mermaid" => Ok(()),
+            "svg" => bail!(
+                "SVG diagrams were removed: use Mermaid, as in `scope map --output map.mmd`, or save an SVG from the menu Share of the page"
+            ),
+            "d2" => bail!("D2 diagrams were removed: use Mermaid, as in `scope map --output map.mmd`"),
+            format if self.format.is_some() || OTHER_ENDINGS.contains(&format) => {
+                bail!("cannot write the format {format}: use .mmd for Mermaid, or the menu Share of the page")
+            }
+            _ => Ok(()),
         }
-        Ok(match self.format.or_else(|| MapFormat::from_str(&ending, true).ok()).unwrap_or(MapFormat::Mermaid) {
-            MapFormat::Svg => "svg",
-            MapFormat::Mermaid => "mmd",
-            MapFormat::D2 => "d2",
-        })
     }
 }

@@ -20,7 +20,8 @@ use crate::output::stdout::{print_bytes, print_line};
 const DIFFERS: u8 = 4;
 
 pub(crate) fn map(args: &MapArgs) -> Result<ExitCode> {
-    let request = ApiRequest::new(Method::GET, path(args)?);
+    args.check_format()?;
+    let request = ApiRequest::new(Method::GET, path(args));
     let response = block_on(async { Ok(local_peer::find(&args.running)?.read(request).await?) })?;
     // The peer has replaced all characters that are not printable.
     let diagram = response.body();
@@ -38,11 +39,11 @@ pub(crate) fn map(args: &MapArgs) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn path(args: &MapArgs) -> Result<String> {
+fn path(args: &MapArgs) -> String {
     let options = if args.all { "&system=all&stopped=both&pseudo=show" } else { "" };
     let search = parameter("q", (!args.words.is_empty()).then(|| args.words.join(" ")));
     let time = parameter("timestamp", args.at);
-    Ok(format!("/api/map.{}?topology={}&group={}{options}{search}{time}", args.extension()?, args.topology, args.group))
+    format!("/api/map.mmd?topology={}&group={}{options}{search}{time}", args.topology, args.group)
 }
 
 /// Compares lines, because Git may have changed the line breaks.

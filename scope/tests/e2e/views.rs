@@ -89,13 +89,11 @@ fn check_diagrams(hosts: &[Host]) {
         r#"n_proxy_alpha -->|"80"| n_web_alpha"#,
         r#"n_web_alpha -->|"5432"| n_db_alpha"#,
     ];
-    for (format, parts) in [("mermaid", &edges[..]), ("d2", &["n_db_alpha"]), ("svg", &[">db</text>"])] {
-        wait_for("equal diagrams with the connections of the gallery", MEET_BOUND, || {
-            let printed = |host| peer::run(host, "map", &["--format", format, "--group", "none"]).stdout;
-            let [one, other] = [&hosts[0], &hosts[1]].map(|host| String::from_utf8_lossy(&printed(host)).into_owned());
-            ensure(one == other && parts.iter().all(|part| one.contains(part)), || format!("{one}\n{other}"))
-        });
-    }
+    wait_for("equal diagrams with the connections of the gallery", MEET_BOUND, || {
+        let printed = |host| peer::run(host, "map", &["--group", "none"]).stdout;
+        let [one, other] = [&hosts[0], &hosts[1]].map(|host| String::from_utf8_lossy(&printed(host)).into_owned());
+        ensure(one == other && edges.iter().all(|edge| one.contains(edge)), || format!("{one}\n{other}"))
+    });
 }
 
 fn login_link(host: &Host, role: &str) -> String {

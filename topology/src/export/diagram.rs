@@ -1,21 +1,12 @@
-//! Diagrams: a view as SVG, Mermaid or D2. People keep the text in a repository and compare it.
-//!
-//! ```text
-//! View ──names, ports──▶ Diagram ─┬─▶ mermaid
-//!                                 ├─▶ d2
-//!                                 └─▶ layout ─▶ svg
-//! ```
+//! Diagrams: a view as a flowchart of Mermaid. People keep the text in a repository and compare it.
 //!
 //! The text changes only if the structure changes. So a diagram contains no ids, pids, metrics, times, states or numbers of replicas.
 //! Nodes with the same stable name become one node, and everything is sorted by name. An edge that fades out counts like any other.
 //! An edge from a node to itself is left out, because most of these are health checks that come and go.
 
-mod d2;
-mod layout;
 mod mermaid;
 mod names;
 mod ports;
-mod svg;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,17 +37,6 @@ pub enum Grouping {
     None,
 }
 
-/// The language of a diagram's text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum DiagramFormat {
-    /// A picture, with light and dark colours.
-    Svg,
-    /// A flowchart of Mermaid.
-    Mermaid,
-    /// A diagram of D2.
-    D2,
-}
-
 /// Why a view is too large for a diagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DiagramTooLarge {
@@ -66,11 +46,6 @@ pub enum DiagramTooLarge {
     /// It has more than [`EDGES_MAX`] edges.
     #[error("the diagram has {0} edges, but the limit is {EDGES_MAX}; select a part of the map with a search")]
     Edges(usize),
-    /// The edges of the picture pass too many columns.
-    #[error(
-        "the diagram has too many long edges for SVG; select a part of the map with a search, or use Mermaid or D2"
-    )]
-    LongEdges,
 }
 
 /// The structure of a view. Its texts contain only printable characters.
@@ -141,17 +116,10 @@ impl Diagram {
         self.nodes.len()
     }
 
-    /// The text of the diagram. It ends with a line break.
-    ///
-    /// # Errors
-    /// [`DiagramTooLarge::LongEdges`], only for SVG.
-    pub fn text(&self, format: DiagramFormat) -> Result<String, DiagramTooLarge> {
-        let lines = match format {
-            DiagramFormat::Svg => svg::lines(self, &layout::Layout::of(self)?),
-            DiagramFormat::Mermaid => mermaid::lines(self),
-            DiagramFormat::D2 => d2::lines(self),
-        };
-        Ok(lines.join("\n") + "\n")
+    /// The diagram in the language of Mermaid. It ends with a line break.
+    #[must_use]
+    pub fn text(&self) -> String {
+        mermaid::lines(self).join("\n") + "\n"
     }
 
     fn title(&self) -> String {

@@ -1,18 +1,14 @@
 //! Diagrams: their text, and what must not change it.
 
-mod picture;
-
 use insta::assert_snapshot;
 use topology::cluster::ClusterWriter;
 use topology::demo::Demo;
-use topology::export::diagram::{Diagram, DiagramFormat, DiagramTooLarge, EDGES_MAX, Grouping, NODES_MAX};
+use topology::export::diagram::{Diagram, DiagramTooLarge, EDGES_MAX, Grouping, NODES_MAX};
 use topology::model::fact::{Container, Fact};
 use topology::model::graph::FactChange;
 use topology::{Cluster, Timestamp, View, ViewKind, ViewOptions};
 
 use crate::fixture::{NOW, cluster, container_id, peer};
-
-const FORMATS: [DiagramFormat; 3] = [DiagramFormat::Svg, DiagramFormat::Mermaid, DiagramFormat::D2];
 
 const SHOP: &str = "
     host a 10.0.0.1/24
@@ -61,18 +57,16 @@ fn diagram(cluster: &Cluster, kind: ViewKind, grouping: Grouping) -> Result<Diag
     Diagram::of(&View::of(cluster, kind, ViewOptions::defaults(kind)), cluster, None, grouping)
 }
 
-fn text(cluster: &Cluster, grouping: Grouping, format: DiagramFormat) -> String {
-    diagram(cluster, ViewKind::Containers, grouping).and_then(|it| it.text(format)).expect("a small diagram")
+fn text(cluster: &Cluster, grouping: Grouping) -> String {
+    diagram(cluster, ViewKind::Containers, grouping).expect("a small diagram").text()
 }
 
-/// A cluster with the containers `c0`, `c1`, …, which connect to each other. Container n is in the project `projects[n]`, or in
-/// none if this is 0.
-fn graph(projects: &[usize], edges: impl IntoIterator<Item = (usize, usize)>) -> Cluster {
+/// A cluster with the containers `c0`, `c1`, …, which connect to each other.
+fn graph(containers: usize, edges: impl IntoIterator<Item = (usize, usize)>) -> Cluster {
     let address = |number: usize| format!("172.17.{}.{}", number / 200, number % 200 + 2);
     let mut text = "host a 10.0.0.1/24\n".to_owned();
-    for (number, project) in projects.iter().enumerate() {
-        let labels = if *project == 0 { String::new() } else { format!("compose=p{project}/c{number}") };
-        text += &format!("container c{number} {} {labels}\n", address(number));
+    for number in 0..containers {
+        text += &format!("container c{number} {}\n", address(number));
         text += &format!("process {} app in c{number} listen 80\n", number + 10);
     }
     text.extend(edges.into_iter().map(|(client, server)| format!("flow {} -> {}:80\n", client + 10, address(server))));
@@ -81,7 +75,7 @@ fn graph(projects: &[usize], edges: impl IntoIterator<Item = (usize, usize)>) ->
 
 #[test]
 fn mermaid_has_a_line_for_each_node_and_edge() {
-    assert_snapshot!(text(&cluster(SHOP), Grouping::Project, DiagramFormat::Mermaid), @r##"
+    assert_snapshot!(text(&cluster(SHOP), Grouping::Project), @r##"
     flowchart LR
       accTitle: Map of containers
       n_the_internet_inbound(["The Internet<br>inbound"])
@@ -101,25 +95,25 @@ fn mermaid_has_a_line_for_each_node_and_edge() {
 }
 
 #[test]
-fn d2_has_a_line_for_each_node_and_edge() {
-    assert_snapshot!(text(&cluster(SHOP), Grouping::Host, DiagramFormat::D2), @r##"
-    # Map of containers
-    direction: right
-    n_the_internet_inbound: "The Internet\ninbound" {shape: cloud}
-    n_unknown_hosts_10_0_0_0_24: "Unknown hosts\n10.0.0.0/24" {shape: cloud}
-    g_a: "a" {
-      n_a_backup: "backup"
-      n_a_cache: "cache"
-      n_a_web_shop: "web\nshop"
-    }
-    g_b: "b" {
-      n_b_cache: "cache"
-      n_b_db_shop: "db\nshop"
-    }
-    n_the_internet_inbound -> g_a.n_a_web_shop: "80"
-    g_a.n_a_backup -> n_unknown_hosts_10_0_0_0_24: "2049, dynamic, 111/udp"
-    g_a.n_a_web_shop -> g_a.n_a_cache: "6379"
-    g_a.n_a_web_shop -> g_b.n_b_db_shop: "5432"
+fn a_diagram_can_have_a_box_for_each_host() {
+    assert_snapshot!(text(&cluster(SHOP), Grouping::Host), @r##"
+    flowchart LR
+      accTitle: Map of containers
+      n_the_internet_inbound(["The Internet<br>inbound"])
+      n_unknown_hosts_10_0_0_0_24(["Unknown hosts<br>10.0.0.0/24"])
+      subgraph g_a["a"]
+        n_a_backup["backup"]
+        n_a_cache["cache"]
+        n_a_web_shop["web<br>shop"]
+      end
+      subgraph g_b["b"]
+        n_b_cache["cache"]
+        n_b_db_shop["db<br>shop"]
+      end
+      n_the_internet_inbound -->|"80"| n_a_web_shop
+      n_a_backup -->|"2049, dynamic, 111/udp"| n_unknown_hosts_10_0_0_0_24
+      n_a_web_shop -->|"6379"| n_a_cache
+      n_a_web_shop -->|"5432"| n_b_db_shop
     "##);
 }
 
@@ -128,10 +122,9 @@ fn a_new_deployment_of_the_same_services_has_the_same_diagram() {
     let clusters = [SHOP, SHOP_AGAIN].map(cluster);
     for kind in [ViewKind::Containers, ViewKind::ContainersByImage, ViewKind::Processes, ViewKind::Hosts] {
         for grouping in [Grouping::Project, Grouping::Host, Grouping::None] {
-            for format in FORMATS {
-                let [before, after] = clusters.each_ref().map(|it| diagram(it, kind, grouping)?.text(format));
-                assert_eq!(before.expect("a small diagram"), after.expect("a small diagram"));
-            }
+            let [before, after] =
+                clusters.each_ref().map(|cluster| diagram(cluster, kind, grouping).expect("a small diagram"));
+            assert_eq!(before.text(), after.text());
         }
     }
 }
@@ -140,20 +133,19 @@ fn a_new_deployment_of_the_same_services_has_the_same_diagram() {
 #[test]
 fn other_ids_times_and_metrics_do_not_change_the_diagram_of_a_demo() {
     let clusters = [(1, NOW), (2, Timestamp(NOW.0 + 86_400_000))].map(|(seed, now)| Demo::new(16, seed, now).cluster());
-    for (kind, format) in ViewKind::ALL.into_iter().flat_map(|kind| FORMATS.map(|format| (kind, format))) {
-        let [one, other] = clusters.each_ref().map(|it| diagram(it, kind, Grouping::Project)?.text(format));
-        assert_eq!(one.expect("a small diagram"), other.expect("a small diagram"));
+    for kind in ViewKind::ALL {
+        let [one, other] =
+            clusters.each_ref().map(|cluster| diagram(cluster, kind, Grouping::Project).expect("a small diagram"));
+        assert_eq!(one.text(), other.text());
     }
 }
 
 #[test]
 fn a_new_node_changes_no_other_line() {
-    for format in [DiagramFormat::Mermaid, DiagramFormat::D2] {
-        let before = text(&cluster(SHOP), Grouping::Project, format);
-        let after = text(&cluster(&format!("{SHOP}\ncontainer admin")), Grouping::Project, format);
-        let (new, old): (Vec<&str>, Vec<&str>) = after.lines().partition(|line| line.contains("admin"));
-        assert_eq!((new.len(), old), (1, before.lines().collect()));
-    }
+    let before = text(&cluster(SHOP), Grouping::Project);
+    let after = text(&cluster(&format!("{SHOP}\ncontainer admin")), Grouping::Project);
+    let (new, old): (Vec<&str>, Vec<&str>) = after.lines().partition(|line| line.contains("admin"));
+    assert_eq!((new.len(), old), (1, before.lines().collect()));
 }
 
 #[test]
@@ -161,7 +153,7 @@ fn an_edge_shows_a_high_port_only_if_it_is_exposed_and_lists_at_most_six_ports()
     let ports = |ports: &[u16]| {
         let flows: String = ports.iter().map(|port| format!("\nflow 10 -> 172.17.0.3:{port}")).collect();
         let facts = "host a\ncontainer c 172.17.0.2\ncontainer s 172.17.0.3 publish=1:50051\nprocess 10 app in c";
-        let text = text(&cluster(&format!("{facts}{flows}")), Grouping::None, DiagramFormat::Mermaid);
+        let text = text(&cluster(&format!("{facts}{flows}")), Grouping::None);
         text.split('|').nth(1).expect("an edge").replace('"', "")
     };
     assert_eq!(ports(&[50052, 50051, 443, 50053, 80]), "80, 443, 50051, dynamic");
@@ -199,8 +191,7 @@ fn hostile_names_stay_text() {
         "東京",
     ];
     let cluster = named("\"<style>", &names);
-    let [svg, mermaid, d2] = FORMATS.map(|format| text(&cluster, Grouping::Project, format));
-    assert_snapshot!(mermaid + &d2, @r##"
+    assert_snapshot!(text(&cluster, Grouping::Project), @r##"
     flowchart LR
       accTitle: Map of containers
       subgraph g_style["#34;#60;style#62;"]
@@ -218,35 +209,13 @@ fn hostile_names_stay_text() {
         n_style_x_direction_tb["x direction#32;TB"]
         n_style["東京"]
       end
-    # Map of containers
-    direction: right
-    g_style: "\"<style>" {
-      n_style_x: "\"] --> x"
-      n_style_a: "\${a} \\"
-      n_style_init_35: "%%{init: {}}%% #35;"
-      n_style_text_script: "</text><script>&"
-      n_style_end: "End"
-      n_style_a_b: "`**a**` _b_"
-      n_style_a_b__2: "a.b"
-      n_style_a_b__3: "a_b"
-      n_style_a_b__4: "a�b����"
-      n_style_end__2: "end"
-      n_style_shape: "shape"
-      n_style_x_direction_tb: "x direction TB"
-      n_style: "東京"
-    }
     "##);
-    assert!(svg.contains(">&lt;/text&gt;&lt;script&gt;&amp;</text>") && svg.contains(">a�b����</text>"), "{svg}");
-    assert_eq!((svg.matches("<script").count(), svg.matches("<style").count()), (0, 1));
 }
 
 #[test]
 fn a_diagram_that_is_too_large_is_an_error() {
     let of = |cluster| diagram(&cluster, ViewKind::Containers, Grouping::Project);
-    assert_eq!(of(graph(&[0; NODES_MAX + 1], [])), Err(DiagramTooLarge::Nodes(NODES_MAX + 1)));
+    assert_eq!(of(graph(NODES_MAX + 1, [])), Err(DiagramTooLarge::Nodes(NODES_MAX + 1)));
     let pairs = (0..80).flat_map(|client| (80..160).map(move |server| (client, server)));
-    assert_eq!(of(graph(&[0; 160], pairs.take(EDGES_MAX + 1))), Err(DiagramTooLarge::Edges(EDGES_MAX + 1)));
-    let chain = (1..300).flat_map(|node| [(node - 1, node), (0, node)]);
-    let long = of(graph(&[0; 300], chain)).expect("few nodes and edges");
-    assert_eq!(FORMATS.map(|format| long.text(format).err()), [Some(DiagramTooLarge::LongEdges), None, None]);
+    assert_eq!(of(graph(160, pairs.take(EDGES_MAX + 1))), Err(DiagramTooLarge::Edges(EDGES_MAX + 1)));
 }

@@ -59,6 +59,8 @@ pub enum ErrorCode {
     NotAvailableHere,
     /// The route does not exist.
     NoRoute,
+    /// The route was removed. The message names its replacement.
+    Removed,
     /// The view, node, edge, host, container or process does not exist.
     NotFound,
     /// The route has another method.
@@ -111,6 +113,7 @@ impl ErrorCode {
             | Self::SignInRefused
             | Self::NotAvailableHere => StatusCode::FORBIDDEN,
             Self::NoRoute | Self::NotFound => StatusCode::NOT_FOUND,
+            Self::Removed => StatusCode::GONE,
             Self::MethodNotAllowed => StatusCode::METHOD_NOT_ALLOWED,
             Self::NotPossible | Self::NoHistory | Self::UpgradeRequired => StatusCode::CONFLICT,
             Self::Misdirected => StatusCode::MISDIRECTED_REQUEST,

@@ -1,4 +1,4 @@
-//! `GET /api/map.svg`, `/api/map.mmd` and `/api/map.d2`: a topology as a diagram. See [`topology::export::diagram`].
+//! `GET /api/map.mmd`: a topology as a diagram. See [`topology::export::diagram`].
 
 use api::map::DIAGRAM_NODES_HEADER;
 use axum::Extension;
@@ -6,8 +6,9 @@ use axum::http::HeaderMap;
 use axum::http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use topology::ViewOptions;
-use topology::export::diagram::{DiagramFormat, Grouping};
+use topology::export::diagram::Grouping;
 
+use crate::http::PLAIN_TEXT;
 use crate::http::encoding::shared_json::StoredBytes;
 use crate::http::error::{ApiError, bad_parameter};
 use crate::http::params::Params;
@@ -15,43 +16,19 @@ use crate::http::shared_params::{At, Filters, Grouped, Matching, OfView};
 use crate::map::shown::Shown;
 use crate::views::params::{kind_in_query, take_search};
 
-/// The names in a diagram come from containers. So a browser that opens it may only apply its style sheet.
-const CSP: &str = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'; sandbox";
+/// The names in a diagram come from containers. So a browser that opens it must not load or run anything.
+const CSP: &str = "default-src 'none'; frame-ancestors 'none'; sandbox";
 
 #[derive(Hash)]
 struct DiagramText {
-    format: DiagramFormat,
     text: String,
     node_count: usize,
-}
-
-/// A view as a picture.
-#[utoipa::path(get, path = "/api/map.svg", responses((status = 200, body = String, content_type = "image/svg+xml")),
-    params(OfView, Filters, Matching, Grouped, At))]
-pub(crate) async fn svg(shown: Shown, query: Params, headers: HeaderMap) -> Result<Response, ApiError> {
-    serve(DiagramFormat::Svg, &shown, query, &headers).await
 }
 
 /// A view as a diagram for Mermaid.
 #[utoipa::path(get, path = "/api/map.mmd", responses((status = 200, body = String, content_type = "text/plain")),
     params(OfView, Filters, Matching, Grouped, At))]
-pub(crate) async fn mermaid(shown: Shown, query: Params, headers: HeaderMap) -> Result<Response, ApiError> {
-    serve(DiagramFormat::Mermaid, &shown, query, &headers).await
-}
-
-/// A view as a diagram for D2.
-#[utoipa::path(get, path = "/api/map.d2", responses((status = 200, body = String, content_type = "text/plain")),
-    params(OfView, Filters, Matching, Grouped, At))]
-pub(crate) async fn d2(shown: Shown, query: Params, headers: HeaderMap) -> Result<Response, ApiError> {
-    serve(DiagramFormat::D2, &shown, query, &headers).await
-}
-
-async fn serve(
-    format: DiagramFormat,
-    shown: &Shown,
-    Params(mut query): Params,
-    headers: &HeaderMap,
-) -> Result<Response, ApiError> {
+pub(crate) async fn mermaid(shown: Shown, Params(mut query): Params, headers: HeaderMap) -> Result<Response, ApiError> {
     let kind = kind_in_query(&mut query)?;
     let search = take_search(&mut query)?;
     let options = ViewOptions::from_query(kind, &query);
@@ -67,19 +44,15 @@ async fn serve(
     }
     let render = || {
         let diagram = shown.views().diagram(kind, options, search.as_ref(), grouping, shown.now())?;
-        diagram.text(format).map(|text| DiagramText { format, text, node_count: diagram.node_count() })
+        Ok::<_, ApiError>(DiagramText { text: diagram.text(), node_count: diagram.node_count() })
     };
-    let response = shown.server().if_changed(headers, shown.server().renders.run(render).await?);
+    let response = shown.server().if_changed(&headers, shown.server().renders.run(render).await?);
     Ok(([(CONTENT_SECURITY_POLICY, CSP)], response).into_response())
 }
 
 impl IntoResponse for DiagramText {
     fn into_response(self) -> Response {
-        let media_type = match self.format {
-            DiagramFormat::Svg => "image/svg+xml; charset=utf-8",
-            DiagramFormat::Mermaid | DiagramFormat::D2 => "text/plain; charset=utf-8",
-        };
         let node_count = [(DIAGRAM_NODES_HEADER, self.node_count)];
-        ([(CONTENT_TYPE, media_type)], node_count, Extension(StoredBytes(self.text.len())), self.text).into_response()
+        ([(CONTENT_TYPE, PLAIN_TEXT)], node_count, Extension(StoredBytes(self.text.len())), self.text).into_response()
     }
 }

@@ -73,7 +73,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 97] = [
+const ROWS: [Row; 96] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -90,9 +90,7 @@ const ROWS: [Row; 97] = [
     get("/api/search/{t}/fields"),
     get("/api/containers"),
     get("/api/problems"),
-    get("/api/map.svg"),
     get("/api/map.mmd"),
-    get("/api/map.d2"),
     get("/api/screen"),
     get("/api/report"),
     get("/api/sharing"),
@@ -169,6 +167,7 @@ const ROWS: [Row; 97] = [
     post("/healthz"),
     post("/api/report"),
     get("/api/unknown"),
+    get("/api/map.svg"),
     post("/api/hosts/{host}/containers/{id}/unknown"),
     post("/api/control/{host}/{container}/unknown"),
 ];

@@ -74,6 +74,18 @@ async fn every_route_responds() {
 }
 
 #[tokio::test]
+async fn a_removed_route_names_its_replacement() {
+    let served = Served::start().await;
+    let cases = [("GET", "/api/map.svg?group=host", "the menu Share"), ("GET", "/api/map.d2", "/api/map.mmd")];
+    for (method, path, replacement) in cases {
+        let response = served.ask(method, path, &[]).await;
+        let error = response.json();
+        assert_eq!((response.status, &error["code"]), (StatusCode::GONE, &json!("removed")), "{path}");
+        assert!(error["error"].as_str().is_some_and(|text| text.contains(replacement)), "{path}: {error}");
+    }
+}
+
+#[tokio::test]
 async fn each_error_has_a_code() {
     let served = Served::start().await;
     let cases = [

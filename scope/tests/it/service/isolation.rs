@@ -132,6 +132,14 @@ async fn each_route_shows_only_the_own_tenant() {
     }
 }
 
+#[tokio::test]
+async fn a_removed_route_names_its_replacement_for_a_tenant_too() {
+    let (service, [own, _]) = start().await;
+    let response = service.client().send(own.tenant.get("/api/map.d2")).await;
+    assert_eq!(response.status, 410, "{}", response.body);
+    assert!(response.body.contains("/api/map.mmd"), "{}", response.body);
+}
+
 /// Numbers, such as those of `/metrics`, contain no markers. So strangers must get no data at all.
 #[tokio::test]
 async fn only_the_page_is_available_without_an_invitation_of_the_tenant() {

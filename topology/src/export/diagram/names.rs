@@ -132,8 +132,8 @@ pub(super) struct IdSource {
 }
 
 impl IdSource {
-    /// Joins the letters and digits of `parts`. The first part is a prefix, so that no id is a keyword of Mermaid or D2. Ids are
-    /// in lower case, because D2 ignores the case. Further names with the same letters get the endings `__2`, `__3`, and so on.
+    /// Joins the letters and digits of `parts`, in lower case. The first part is a prefix, so that no id is a keyword of Mermaid.
+    /// Further names with the same letters get the endings `__2`, `__3`, and so on.
     pub(super) fn next(&mut self, parts: &[&str]) -> String {
         let words = parts.iter().flat_map(|part| part.split(|character: char| !character.is_ascii_alphanumeric()));
         let id = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("_").to_ascii_lowercase();

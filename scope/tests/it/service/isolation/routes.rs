@@ -22,15 +22,13 @@ static ROUTER: LazyLock<String> = LazyLock::new(|| {
 });
 
 /// The routes whose responses to `GET` contain markers. They prove that the tests can see markers.
-pub(super) const WITH_MARKERS: [&str; 14] = [
+pub(super) const WITH_MARKERS: [&str; 12] = [
     "/api/topology/{t}",
     "/api/topology/{t}/ws",
     "/api/topology/{t}/{*id}",
     "/api/edge/{source}/{target}",
     "/api/search/{t}/fields",
-    "/api/map.svg",
     "/api/map.mmd",
-    "/api/map.d2",
     "/api/report",
     "/api/sharing",
     "/api/probes",
