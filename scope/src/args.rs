@@ -79,13 +79,6 @@ pub(crate) enum CliCommand {
     /// With a service token, this host only sends its observations to a hosted service, and opens no port: `sudo scope
     /// launch --service-token-file FILE`.
     Launch(Box<LaunchArgs>),
-    /// Print the commands with which `scope launch --container` could be replaced
-    ///
-    /// The first command creates the image, the second one starts the container. Use them to change the options of the
-    /// container. This takes the flags of `scope launch`, and starts nothing.
-    ///
-    /// Example: `scope command --secret-file join.secret db1`.
-    Command(Box<LaunchArgs>),
     /// Stop the peer that runs on this host
     ///
     /// Returns when the peer has ended. Example: `sudo scope stop`.

@@ -46,7 +46,6 @@ fn run(command: CliCommand) -> Result<ExitCode> {
             launch if launch.detach => peer::detach::detach(&launch)?,
             launch => peer::launch::launch(launch)?,
         },
-        CliCommand::Command(launch) => peer::peer_container::print_commands(&launch)?,
         CliCommand::Stop(running) => peer::stop::stop(&running)?,
         CliCommand::Status(wanted) => peer::status::status(&wanted)?,
         CliCommand::Doctor(launch) => return peer::doctor::doctor(&launch.with_implied_flags()),

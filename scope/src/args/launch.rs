@@ -174,7 +174,7 @@ pub(crate) struct LaunchArgs {
     ///
     /// This needs only the socket of the runtime. scope creates the image from its own program, so no registry is
     /// needed. The container is called `weavescope`, and `scope stop` stops it. A newer scope replaces the container and
-    /// keeps its identity and its tokens. `scope command` prints the options of the container.
+    /// keeps its identity and its tokens.
     #[arg(long, conflicts_with = "proc_root")]
     pub(crate) container: bool,
 }

@@ -47,6 +47,9 @@ const EXCLUDED_BY_TOKEN: [(&[&str], &str); 4] = [
     (&["demo", "no_probe"], "a host of a service only reports what it observes; `scope open` shows the map"),
 ];
 
+/// The message for `scope command`. clap does not know this command, because completions would offer even a hidden one.
+const COMMAND_REMOVED: &str = "`scope command` was removed: start the container with `scope launch --container`, or adapt deploy/compose.yaml if you need other options";
+
 impl Cli {
     /// Parses a command line that begins with the name of the program.
     ///
@@ -61,6 +64,9 @@ impl Cli {
 pub(super) fn matches(command_line: impl IntoIterator<Item = impl Into<OsString>>) -> Result<ArgMatches, Error> {
     let command_line: Vec<OsString> = command_line.into_iter().map(Into::into).collect();
     let mut command = ignoring_empty_variables(|_| true);
+    if command_line.get(1).is_some_and(|name| name == "command") {
+        return Err(command.error(ErrorKind::InvalidSubcommand, COMMAND_REMOVED));
+    }
     if let Ok(matches) = command.try_get_matches_from_mut(&command_line)
         && let Some((name, given)) = matches.subcommand()
         && given.ids().any(|id| id == service::TOKEN)

@@ -1,7 +1,7 @@
 //! `scope launch --container`: runs the peer in a container of Docker or podman.
 //!
 //! - `image.rs`: the image, which contains only this program.
-//! - `options.rs`: the options of the container. `scope command` prints them.
+//! - `options.rs`: the options of the container.
 //! - `daemon.rs`: the daemon of the container runtime. `scope stop` uses it too.
 //! - `readiness.rs`: the test whether the new peer works.
 //! - `service.rs`: the proxy and the certificates for a hosted service.
@@ -29,7 +29,6 @@ use tokio::time::{Instant, sleep};
 
 use crate::args::{GivenFlags, LaunchArgs};
 use crate::client::local_peer::block_on;
-use crate::output::shell::quoted;
 use crate::output::stdout::print_line;
 use crate::peer::announcement::Announcement;
 use crate::peer::launch::listen;
@@ -108,24 +107,6 @@ pub(crate) fn launch(launch: &LaunchArgs) -> Result<()> {
         socket.program(),
         launch.running.command("stop")
     ))
-}
-
-/// Prints the commands that create the image and start the container.
-pub(crate) fn print_commands(launch: &LaunchArgs) -> Result<()> {
-    if let Some((file_flag, _)) = secret_text(launch) {
-        bail!("this command prints no secrets: use {file_flag}");
-    }
-    let socket = RuntimeSocket::find(launch.docker_host.as_deref())?;
-    let image = PeerImage::of_this_program()?;
-    let options = ContainerOptions::new(launch, flags(launch)?, &socket, image.name())?;
-    ensure!(
-        !options.has_proxy_password(),
-        "this command prints no secrets: give the proxy without its password, and add the password to the printed command"
-    );
-    let program = socket.program();
-    let quoted = |words: Vec<String>| words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ");
-    print_line(format_args!("{} | {program} import - {}", quoted(image.tar_command()?), image.name()))?;
-    print_line(format_args!("{program} {}", quoted(options.run_arguments())))
 }
 
 /// The secret or the service token, if it is given as a text, and the flag that reads it from a file instead.

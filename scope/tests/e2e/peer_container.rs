@@ -1,6 +1,6 @@
 //! Tests `scope launch --container` on hosts with a Docker daemon.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions, Permissions};
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
@@ -270,7 +270,7 @@ fn containers_and_images(docker: &Dockerd) -> Vec<String> {
 }
 
 #[test]
-fn scope_command_prints_commands_that_create_the_same_container() {
+fn the_container_is_privileged_only_if_a_shell_of_the_host_is_allowed() {
     let lab = lab!();
     let host = boot(&lab, "alpha");
     let docker = start_limited_docker(&host);
@@ -278,45 +278,11 @@ fn scope_command_prints_commands_that_create_the_same_container() {
     for controls in ["exec", "host"] {
         let flags = ["--services", "/run/services.toml", "--controls", controls];
         launch(&host, PROGRAM, &flags);
-        let launched = options(&docker);
-        assert_eq!(launched["Privileged"], controls == "host", "only a shell of the host needs all permissions");
-        docker.docker(&["rm", "--force", CONTAINER]);
-        docker.docker(&["rmi", launched["Image"].as_str().expect("the name of the image")]);
-
-        let printed = run(&host, "command", &flags);
-        assert!(printed.status.success(), "{}", text(&printed));
-        host.run("sh", &["-ec", &String::from_utf8_lossy(&printed.stdout)]);
-        assert_eq!(options(&docker), launched, "{}", text(&printed));
+        let settings = &docker.engine().inspect(CONTAINER)["HostConfig"];
+        assert_eq!(settings["Privileged"], controls == "host");
         Api::at(host.address()).wait_view("hosts", |view| view.has(&["alpha"]));
         docker.docker(&["rm", "--force", CONTAINER]);
     }
-}
-
-/// The options of the container that scope sets.
-fn options(docker: &Dockerd) -> BTreeMap<&'static str, Value> {
-    let container = docker.engine().inspect(CONTAINER);
-    let of_host = [
-        "CapDrop",
-        "CgroupnsMode",
-        "Mounts",
-        "NetworkMode",
-        "PidMode",
-        "Privileged",
-        "ReadonlyRootfs",
-        "RestartPolicy",
-        "SecurityOpt",
-        "UTSMode",
-        "UsernsMode",
-    ];
-    let of_host = of_host.map(|field| (field, container["HostConfig"][field].clone()));
-    let of_program = ["Image", "Cmd", "Env"].map(|field| (field, container["Config"][field].clone()));
-    // The `docker` command changes the order of these values, and adds a prefix to the names of capabilities.
-    let sorted = ["Binds", "CapAdd"].map(|field| {
-        let values = container["HostConfig"][field].as_array().into_iter().flatten().filter_map(Value::as_str);
-        let values: BTreeSet<&str> = values.map(|value| value.trim_start_matches("CAP_")).collect();
-        (field, values.into_iter().collect())
-    });
-    of_host.into_iter().chain(of_program).chain(sorted).collect()
 }
 
 #[test]

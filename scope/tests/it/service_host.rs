@@ -215,7 +215,7 @@ fn wrong_flags_are_refused_with_the_reason_and_without_the_secret() {
     let empty_token = ("SCOPE_SERVICE_TOKEN", "");
     let no_token = ("SCOPE_SERVICE_CA", "");
     // Columns: the command line, a variable, a part of the error.
-    let cases: [(&[&str], (&str, &str), &str); 18] = [
+    let cases: [(&[&str], (&str, &str), &str); 17] = [
         (&["launch", "db1"], with_token, "PEER cannot be used with a service token"),
         (&["launch", "--http-addr", ":4040"], with_token, "--http-addr cannot be used with a service token"),
         (&["launch", "--demo", "5"], with_token, "--demo cannot be used with a service token"),
@@ -232,7 +232,6 @@ fn wrong_flags_are_refused_with_the_reason_and_without_the_secret() {
         (&["open", "db1"], with_token, "HOST cannot be used with a service token"),
         (&["open"], no_token, "<HOST>"),
         (&["launch"], empty_token, "--service-token or $SCOPE_SERVICE_TOKEN"),
-        (&["command"], with_token, "use --service-token-file"),
         (&["doctor"], ("SCOPE_SECRET", ""), "the secret is empty"),
     ];
     for (arguments, (variable, value), reason) in cases {

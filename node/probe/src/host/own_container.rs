@@ -79,7 +79,7 @@ pub(super) fn problem(proc_root: &Path) -> Option<String> {
     let missing = if is_in_container() { missing_options(proc_root) } else { Vec::new() };
     let missing: Vec<String> = missing.iter().map(ToString::to_string).collect();
     let texts = missing.join("; ");
-    (!texts.is_empty()).then(|| format!("start this container with the options that `scope command` prints: {texts}"))
+    (!texts.is_empty()).then(|| format!("start this container with more options: {texts}"))
 }
 
 /// An option that the container of this peer lacks. `Display` names the option and what is missing without it.

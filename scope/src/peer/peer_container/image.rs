@@ -74,19 +74,6 @@ impl PeerImage {
         tar.finish()
     }
 
-    /// A `tar` command that writes the same archive.
-    pub(super) fn tar_command(&self) -> Result<Vec<String>> {
-        let program = std::env::current_exe().context("cannot find this program")?;
-        let program = in_archive(&program).to_str().context("the path of this program is not UTF-8")?;
-        let rename = format!("--transform=s,^{program}$,{},", in_archive(PROGRAM.as_ref()).display());
-        let mut command = ["tar", "--create", "--dereference", "--no-recursion", "--directory=/", &rename, program]
-            .map(ToOwned::to_owned)
-            .to_vec();
-        let libraries = self.libraries.iter().map(|library| in_archive(library));
-        command.extend(self.directories().into_iter().chain(libraries).map(|path| path.display().to_string()));
-        Ok(command)
-    }
-
     /// The directories of all files. Each directory comes after its parent.
     fn directories(&self) -> BTreeSet<&Path> {
         let files = self.libraries.iter().map(PathBuf::as_path).chain([Path::new(PROGRAM)]);

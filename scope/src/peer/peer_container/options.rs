@@ -1,4 +1,4 @@
-//! The options of the container, as a request to the daemon and as a `docker run` command.
+//! The options of the container, as a request to the daemon.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use bollard::models::{
 
 use super::daemon::RuntimeSocket;
 use super::image::PROGRAM;
-use super::{NAME, service};
+use super::service;
 use crate::args::{GivenFlags, LaunchArgs};
 use crate::process::capabilities;
 
@@ -34,8 +34,6 @@ pub(super) struct ContainerOptions {
     command: Vec<String>,
     /// `NAME=value`
     variables: Vec<String>,
-    /// Further variables, which choose the proxy for a hosted service.
-    proxy_variables: Vec<String>,
     /// Directories of the host, as `PATH:PATH`, with `:ro` if they are read-only.
     directories: Vec<String>,
     /// Files of the host, at the same path in the container. They are read-only, but the peer can still connect to a socket.
@@ -65,12 +63,11 @@ impl ContainerOptions {
         files.extend(Path::new(HOSTS_FILE).exists().then(|| HOSTS_FILE.to_owned()));
         let variable = |name| Some(format!("{name}={}", std::env::var(name).ok()?));
         let mut variables: Vec<String> = VARIABLES.into_iter().filter_map(variable).collect();
-        let mut proxy_variables = Vec::new();
         if launch.service.connection.has_token()
             || launch.notifications.notify_file.is_some()
             || launch.control.sign_on.is_on()
         {
-            proxy_variables = service::proxy_variables(&launch.service.connection);
+            variables.extend(service::proxy_variables(&launch.service.connection));
             if let Some(file) = service::authorities_file() {
                 variables.push(format!("{}={}", service::AUTHORITIES_VARIABLE, text(&file)?));
                 files.push(text(&file)?);
@@ -84,7 +81,6 @@ impl ContainerOptions {
             image: image.to_owned(),
             command,
             variables,
-            proxy_variables,
             directories: vec![format!("{state_dir}:{state_dir}"), CGROUPS.to_owned()],
             files,
             restart_policy: if socket.is_podman() {
@@ -95,11 +91,6 @@ impl ContainerOptions {
             is_privileged: capabilities.is_all(),
             capabilities: capabilities.iter_names().map(|(name, _)| name).collect(),
         })
-    }
-
-    /// Whether the options contain the token of a proxy.
-    pub(super) fn has_proxy_password(&self) -> bool {
-        self.proxy_variables.iter().any(|variable| variable.contains('@'))
     }
 
     /// The request that creates the container.
@@ -133,33 +124,10 @@ impl ContainerOptions {
         ContainerCreateBody {
             image: Some(self.image),
             cmd: Some(self.command),
-            env: Some([self.variables, self.proxy_variables].concat()),
+            env: Some(self.variables),
             host_config: Some(host_config),
             ..ContainerCreateBody::default()
         }
-    }
-
-    /// The arguments with which `docker` or `podman` starts the same container.
-    pub(super) fn run_arguments(self) -> Vec<String> {
-        let mut arguments = vec!["run".to_owned(), "--detach".to_owned(), format!("--name={NAME}")];
-        arguments
-            .extend(["network", "pid", "uts", "userns", "cgroupns"].map(|namespace| format!("--{namespace}=host")));
-        arguments.extend([format!("--restart={}", self.restart_policy), "--read-only".to_owned()]);
-        arguments.extend(SECURITY_OPTIONS.map(|option| format!("--security-opt={option}")));
-        if self.is_privileged {
-            arguments.push("--privileged".to_owned());
-        } else {
-            arguments.push("--cap-drop=ALL".to_owned());
-            arguments.extend(self.capabilities.iter().map(|name| format!("--cap-add={name}")));
-        }
-        arguments.extend(self.directories.iter().map(|directory| format!("--volume={directory}")));
-        arguments
-            .extend(self.files.iter().map(|file| format!("--mount=type=bind,source={file},target={file},readonly")));
-        arguments
-            .extend(self.variables.iter().chain(&self.proxy_variables).map(|variable| format!("--env={variable}")));
-        arguments.push(self.image);
-        arguments.extend(self.command);
-        arguments
     }
 }
 
