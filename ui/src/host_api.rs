@@ -14,7 +14,6 @@ mod signals;
 mod silences;
 mod terminal;
 mod tokens;
-mod weave_scope;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,7 +39,6 @@ use signals::parse_signal;
 use crate::auth::audit::AuditedAction;
 use crate::auth::{Auth, Caller};
 use crate::control::{ContainerChange, ControlError, HostControls, Signal};
-use crate::host_api::weave_scope::Pipes;
 use crate::http::error::{ApiError, RequestError, bad_parameter, quoted};
 use crate::http::fair_limit::FairLimit;
 use crate::http::params::{Params, flag, path_parameters};
@@ -80,7 +78,6 @@ pub(crate) struct HostApi {
     /// Changes of containers that have not ended.
     changes: Arc<RunningChanges>,
     terminals: TerminalPermits,
-    pipes: Arc<Pipes>,
 }
 
 impl HostApi {
@@ -94,7 +91,6 @@ impl HostApi {
             container_states: ContainerStates::default(),
             changes: Arc::default(),
             terminals: TerminalPermits::default(),
-            pipes: Arc::default(),
         }
     }
 }
@@ -193,7 +189,7 @@ pub(crate) async fn change(
 
 /// Changes a container. Responds with 204, or 202 if the runtime needs longer than [`RESPONSE_AFTER`]. The change also continues if the client
 /// leaves. Responds with 409 while the container has another change. With `waits`, the body of a 202 has the result.
-pub(crate) async fn change_container(
+async fn change_container(
     api: &Arc<HostApi>,
     caller: &Caller,
     id: String,

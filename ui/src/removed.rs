@@ -13,6 +13,14 @@ const REMOVED: &[(&str, &str)] = &[
         "SVG diagrams were removed; use /api/map.mmd for Mermaid, or save an SVG from the menu Share of the page",
     ),
     ("/api/map.d2", "D2 diagrams were removed; use /api/map.mmd for Mermaid"),
+    (
+        "/api/control/{*path}",
+        "the controls of Weave Scope were removed; use the routes below /api/hosts/{host}, such as POST /api/hosts/{host}/containers/{id}/stop",
+    ),
+    (
+        "/api/pipe/{*path}",
+        "the pipes of Weave Scope were removed; open a terminal with the WebSocket /api/hosts/{host}/containers/{id}/exec, or with `scope exec`",
+    ),
 ];
 
 pub(crate) fn routes() -> OpenApiRouter {

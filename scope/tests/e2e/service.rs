@@ -149,7 +149,6 @@ fn check_that_the_service_refuses_controls(world: &World) {
     let web = world.docker[0].engine().inspect("web");
     let (id, pid) = (web["Id"].as_str().expect("a container has an id"), &web["State"]["Pid"]);
     let container = format!("/api/hosts/{host}/containers/{id}");
-    let node = encoded(&format!("{id};<container>"));
     let reads = ["", "/logs", "/exec", "/attach"].map(|route| format!("{container}{route}"));
     let changes = ["start", "stop", "restart", "pause", "unpause", "kill", "remove"];
     let requests: Vec<_> = (reads.into_iter().map(|path| ("GET", path)))
@@ -157,8 +156,6 @@ fn check_that_the_service_refuses_controls(world: &World) {
         .chain([
             ("GET", format!("/api/hosts/{host}/shell")),
             ("POST", format!("/api/hosts/{host}/processes/{pid}/signal")),
-            ("POST", format!("/api/control/{host}/{node}/docker_stop_container")),
-            ("POST", format!("/api/control/{host}/{node}/docker_exec_container")),
         ])
         .collect();
 

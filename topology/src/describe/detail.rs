@@ -4,7 +4,6 @@
 mod children;
 pub(crate) mod connection_metrics;
 mod connections;
-pub(crate) mod controls;
 mod edge;
 mod edges;
 mod ports;
@@ -25,7 +24,6 @@ use crate::view::node::{Node, NodeId, NodeSubject};
 use crate::view::{View, ViewKind, ViewOptions};
 
 pub use connection_metrics::{ConnectionMetrics, ConnectionTraffic};
-pub use controls::{Control, NodeControl};
 pub use edge::{EdgeDetail, EdgeNode, RelationDetail, RelationEnd};
 pub use edges::{EdgeMetrics, ViewEdges};
 pub use ports::OpenPort;
@@ -37,8 +35,6 @@ pub struct Detail {
     /// The node as in its view, with samples.
     #[serde(flatten)]
     pub summary: Summary,
-    /// The actions that are possible in the current state of the node. The list does not depend on the caller's token.
-    pub controls: Vec<NodeControl>,
     /// The nodes that this node contains, by view.
     pub children: Vec<ChildTable>,
     /// Its connections, inbound and outbound.
@@ -174,14 +170,7 @@ impl Detail {
         let (ports, omitted) = ports::of(cluster, kind, id);
         summary.metadata.extend(metadata::omitted_ports(ports.len(), omitted));
         let (connections, aggregating_hosts) = connections::of(cluster, kind, id, drawn, fetched);
-        Some(Self {
-            summary,
-            controls: controls::of(&node),
-            children: children::of(cluster, kind, &node, now),
-            connections,
-            ports,
-            aggregating_hosts,
-        })
+        Some(Self { summary, children: children::of(cluster, kind, &node, now), connections, ports, aggregating_hosts })
     }
 }
 

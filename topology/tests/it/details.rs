@@ -7,9 +7,9 @@ use topology::cluster::ClusterWriter;
 use topology::describe::detail::{Detail, OpenPort};
 use topology::model::fact::{Container, ContainerHealth, Fact, Mount};
 use topology::model::graph::FactChange;
-use topology::{Cluster, HostLiveness, NodeId, ViewKind};
+use topology::{Cluster, NodeId, ViewKind};
 
-use crate::fixture::{NOW, cluster, container_id, peer, write};
+use crate::fixture::{NOW, cluster, container_id, peer};
 
 const HOST: &str = "
     host a 10.0.0.1/24
@@ -106,64 +106,6 @@ fn groups_and_pseudo_nodes_have_members_and_connections() {
     The Internet: Inbound connections
     Outbound web port=80 count=30 open=30 remote=198.51.100.7 confirmed=one end first_seen=2027-01-15T08:00:00Z
     Outbound web port=80 count=40 open=40 remote=198.51.100.8 confirmed=one end first_seen=2027-01-15T08:00:00Z
-    "#);
-}
-
-#[test]
-fn the_controls_of_a_node_depend_on_its_state() {
-    const HOST: &str = "
-        host a 10.0.0.1/24
-        container web runtime=docker
-        container frozen runtime=podman state=paused
-        container old runtime=docker state=exited
-        container pod runtime=containerd
-        process 40 backup
-    ";
-    let controls = |cluster: &Cluster, kind, id: &NodeId| {
-        let detail = Detail::of(cluster, kind, id, NOW).expect("a node of the cluster");
-        assert!(detail.controls.iter().all(|it| (&it.probe_id, &it.node_id) == (&peer("a"), id)));
-        detail.controls.iter().map(|it| it.control.human).collect::<Vec<_>>().join(", ")
-    };
-    let mut writer = ClusterWriter::default();
-    write(&mut writer, HOST);
-    let cluster = writer.cluster();
-    let of_container = |name| controls(&cluster, ViewKind::Containers, &NodeId::Container(container_id("a", name)));
-    assert_eq!(of_container("web"), "Attach, Exec shell, Restart, Pause, Stop");
-    assert_eq!(of_container("frozen"), "Unpause");
-    assert_eq!(of_container("old"), "Start, Remove");
-    assert_eq!(of_container("pod"), "", "the peer cannot control this runtime");
-    let host = NodeId::Host(peer("a"));
-    assert_eq!(controls(&cluster, ViewKind::Hosts, &host), "Exec shell");
-    assert_eq!(controls(&cluster, ViewKind::Processes, &NodeId::Process(peer("a"), 40)), "");
-    writer.set_life(&peer("a"), HostLiveness::Gone { since: NOW });
-    assert_eq!(controls(&writer.cluster(), ViewKind::Hosts, &host), "", "nobody can carry them out");
-}
-
-#[test]
-fn controls_have_the_json_format_of_weave_scope() {
-    let cluster = cluster("host a 10.0.0.1/24\ncontainer old runtime=docker state=exited");
-    let id = NodeId::Container(container_id("a", "old"));
-    let detail = Detail::of(&cluster, ViewKind::Containers, &id, NOW).expect("a container");
-    insta::assert_json_snapshot!(detail.controls, @r#"
-    [
-      {
-        "probeId": "peer-a",
-        "nodeId": "612f6f6c64000000000000000000000000000000000000000000000000000000;<container>",
-        "id": "docker_start_container",
-        "human": "Start",
-        "icon": "fa fa-play",
-        "rank": 3
-      },
-      {
-        "probeId": "peer-a",
-        "nodeId": "612f6f6c64000000000000000000000000000000000000000000000000000000;<container>",
-        "id": "docker_remove_container",
-        "human": "Remove",
-        "icon": "fa fa-trash",
-        "confirmation": "Remove this container and its files?",
-        "rank": 8
-      }
-    ]
     "#);
 }
 

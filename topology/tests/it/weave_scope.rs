@@ -148,7 +148,6 @@ fn a_report_has_the_keys_sets_and_templates_of_weave_scope() {
         (format!("{web}/latest/docker_image_id/value"), json!("2dcb")),
         (format!("{web}/latest/docker_env_MODE/value"), json!("test")),
         (format!("{web}/latest/docker_env_TOKEN/value"), json!("***")),
-        (format!("{web}/latest/control_probe_id/value"), json!("peer-a")),
         (format!("{web}/sets/docker_container_ips"), json!(["172.17.0.3"])),
     ];
     let others = [

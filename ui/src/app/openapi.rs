@@ -72,13 +72,11 @@ fn path_parameter(name: &str) -> Value {
     let (description, schema) = match name {
         "t" => ("The ID of a view.", one_of(&ViewKind::ALL.map(ViewKind::id))),
         "id" => ("The ID of a node. Below `/api/hosts`: the full ID of a container.", text),
-        "source" | "target" | "node" => ("The ID of a node.", text),
+        "source" | "target" => ("The ID of a node.", text),
         "host" => ("A peer ID. The peer forwards the request to this host.", text),
         "pid" => ("The ID of a process.", json!({ "type": "integer", "minimum": 0 })),
         "object" => ("An object of Kubernetes, as in the row `object_id` of its node.", text),
         "change" => ("What to do.", one_of(&["start", "stop", "restart", "pause", "unpause", "kill", "remove"])),
-        "control" => ("The ID of a control.", text),
-        "pipe" => ("From the response of a control.", text),
         _ => panic!("describe the parameter {name} here"),
     };
     json!({ "name": name, "in": "path", "required": true, "description": description, "schema": schema })

@@ -17,8 +17,6 @@ pub(crate) enum HostApiError {
         "no host has shown its history: a peer stores it unless it runs with --history 0, and version 0.1.0 needs an upgrade"
     )]
     NoRecording,
-    #[error("unknown pipe {0:?}; it has been closed, or nobody has opened it for a minute")]
-    NoPipe(String),
     #[error("a peer forwards only requests of its own clients, and this one is for the host {0}")]
     ForwardedTwice(String),
     #[error(
@@ -34,7 +32,7 @@ pub(crate) enum HostApiError {
 impl From<HostApiError> for ApiError {
     fn from(error: HostApiError) -> Self {
         let code = match error {
-            HostApiError::NoHost(_) | HostApiError::NoPipe(_) => ErrorCode::NotFound,
+            HostApiError::NoHost(_) => ErrorCode::NotFound,
             HostApiError::NeedsUpgrade(_) => ErrorCode::UpgradeRequired,
             HostApiError::NoRecording => ErrorCode::NoHistory,
             HostApiError::ForwardedTwice(_) => ErrorCode::Misdirected,

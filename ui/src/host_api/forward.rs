@@ -47,9 +47,9 @@ use crate::auth::{
     self, AccessError, Auth, CLIENT_HEADER, Caller, Identity, OPERATOR_HEADER, ROLE_HEADER, client_header, credentials,
 };
 use crate::control::ControlError;
+use crate::host_api::HostApi;
 use crate::host_api::error::HostApiError;
 use crate::host_api::terminal::IDLE_MAX;
-use crate::host_api::{HostApi, weave_scope};
 use crate::http::PLAIN_TEXT;
 use crate::http::error::{ApiError, RequestError, quoted};
 use crate::http::fair_limit::Permit;
@@ -77,7 +77,7 @@ const DATA: [&str; 5] = ["application/json", "application/vnd.sqlite3", "text/ev
 /// shows such a response as a page, `sandbox` gives it an origin of its own, so that it cannot act as the page of this peer.
 const DATA_CSP: &str = "default-src 'none'; frame-ancestors 'none'; sandbox";
 
-/// Responds to requests for this host, and passes on all others. The path of the request names the host, or a pipe on it (`weave_scope`).
+/// Responds to requests for this host, and passes on all others. The path of the request names the host.
 pub(crate) async fn forward_to_host(
     State(api): State<Arc<HostApi>>,
     parameters: Result<RawPathParams, RawPathParamsRejection>,
@@ -85,16 +85,9 @@ pub(crate) async fn forward_to_host(
     next: Next,
 ) -> Result<Response, ApiError> {
     let parameters = parameters.map_err(|rejection| RequestError::BadPath(rejection.body_text()))?;
-    let host = parameters.iter().find_map(|(name, value)| match name {
-        "host" => Some(value),
-        "pipe" => weave_scope::host_of_pipe(value),
-        _ => None,
-    });
-    let container = parameters.iter().find_map(|(name, value)| match name {
-        "id" => Some(value),
-        "node" => value.strip_suffix(";<container>"),
-        _ => None,
-    });
+    let parameter = |wanted: &str| parameters.iter().find_map(|(name, value)| (name == wanted).then_some(value));
+    let host = parameter("host");
+    let container = parameter("id");
     match host {
         Some(host) if host != api.server.about.id => {
             let host = HostId::new(host).map_err(|_| HostApiError::NoHost(quoted(host)))?;
@@ -228,8 +221,7 @@ fn check<'a>(api: &'a HostApi, host: &HostId, request: &Parts) -> Result<(Caller
         return Err(HostApiError::ForwardedTwice(quoted(host.as_str())).into());
     }
     auth::check_origin(&api.auth, request)?;
-    // Terminals are as secret as tokens, and the other host cannot see whether the client's connection is encrypted. The checks of tokens
-    // below are not enough, because the pipe of a terminal needs only the role `view`.
+    // Terminals are as secret as tokens, and the other host cannot see whether the client's connection is encrypted.
     if request.headers.contains_key(UPGRADE) {
         auth::check_privacy(&api.auth, request)?;
     }

@@ -7,7 +7,7 @@ use axum::middleware::{from_fn_with_state, map_response};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::{HostApi, forward, logs, objects, remote_past, silences, terminal, tokens, weave_scope};
+use super::{HostApi, forward, logs, objects, remote_past, silences, terminal, tokens};
 use crate::auth::guarded;
 use crate::server::response_limit::limited;
 
@@ -29,10 +29,6 @@ pub(crate) fn routes(api: &Arc<HostApi>, reading: OpenApiRouter) -> OpenApiRoute
         .routes(routes!(terminal::exec))
         .routes(routes!(terminal::attach))
         .routes(routes!(super::signal));
-    let weave_scope = OpenApiRouter::new()
-        .routes(routes!(weave_scope::control))
-        .routes(routes!(weave_scope::open_pipe, weave_scope::close_pipe))
-        .routes(routes!(weave_scope::check_pipe));
     guarded(limited(actions.merge(reading), &api.server), &api.auth, Role::View)
         .merge(needs(Role::Logs, OpenApiRouter::new().routes(routes!(logs::logs)).routes(routes!(super::environment))))
         .merge(needs(
@@ -45,8 +41,6 @@ pub(crate) fn routes(api: &Arc<HostApi>, reading: OpenApiRouter) -> OpenApiRoute
         ))
         .merge(needs(Role::Exec, exec))
         .merge(needs(Role::Host, OpenApiRouter::new().routes(routes!(terminal::shell))))
-        // The role depends on the control, so the handler checks it.
-        .merge(needs(Role::View, weave_scope))
         .route_layer(from_fn_with_state(api.clone(), forward::forward_to_host))
         .merge(OpenApiRouter::new().routes(routes!(tokens::pass_revocation)).with_state(api.clone()))
         .route_layer(map_response(async |response| forward::isolated(response)))

@@ -10,7 +10,6 @@
 //! the program. A browser takes all bytes at once, but the page needs time to draw them. So the page acknowledges the bytes that it
 //! has drawn. Its parameter `?window=` limits the number of bytes that are sent but not acknowledged.
 
-mod messages;
 mod permits;
 mod session;
 
@@ -24,12 +23,9 @@ use axum::extract::{Path, Query, Request, State};
 use axum::http::header::SEC_WEBSOCKET_PROTOCOL;
 use axum::http::{HeaderValue, Uri};
 use axum::response::Response;
-use tokio::sync::watch;
 use tokio_tungstenite::tungstenite::handshake::server::create_response;
-use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
-pub(crate) use messages::Framing;
 pub(crate) use permits::TerminalPermits;
 
 use crate::auth::audit::AuditedAction;
@@ -48,7 +44,7 @@ use session::TerminalSession;
 pub(crate) const IDLE_MAX: Duration = Duration::from_secs(30 * 60);
 
 /// Size of a terminal if the client names none. Programs for old terminals expect it.
-pub(crate) const DEFAULT_SIZE: TerminalSize = TerminalSize { columns: 80, rows: 24 };
+const DEFAULT_SIZE: TerminalSize = TerminalSize { columns: 80, rows: 24 };
 
 /// A terminal with a new command in a container. Needs the role `host` if the container can control the host.
 #[utoipa::path(get, path = "/api/hosts/{host}/containers/{id}/exec", responses((status = 101, body = TerminalResult)),
@@ -137,41 +133,16 @@ fn positive<T: TryFrom<u64>>(Params(query): &Params, name: &'static str) -> Resu
     number.ok_or_else(bad).map(Some)
 }
 
-/// Opens a WebSocket in the sub-protocol [`PROTOCOL`].
+/// Opens a WebSocket in the sub-protocol [`PROTOCOL`] for a new session. If the program does not start, the client learns it through
+/// the WebSocket.
+///
+/// Browsers do not tell a page why a WebSocket was refused. So the page sends the same request again without a WebSocket. This request
+/// gets the same response, because the server checks last whether a request opens a WebSocket.
 fn open(
     api: &Arc<HostApi>,
     caller: &Caller,
     wanted: TerminalRequest,
     window: Option<u64>,
-    request: Request,
-) -> Result<Response, ApiError> {
-    let (resized, size) = watch::channel(wanted.size);
-    let options = TerminalOptions { framing: Framing::Channels, window, resized, size, end: CancellationToken::new() };
-    let mut response = start(api, caller, wanted, options, request)?;
-    response.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(PROTOCOL));
-    Ok(response)
-}
-
-/// How a client uses a session.
-pub(crate) struct TerminalOptions {
-    pub(crate) framing: Framing,
-    pub(crate) window: Option<u64>,
-    /// The size of the terminal. Anyone who has this sender can change it.
-    pub(crate) resized: watch::Sender<TerminalSize>,
-    pub(crate) size: watch::Receiver<TerminalSize>,
-    /// Ends the session when it is cancelled.
-    pub(crate) end: CancellationToken,
-}
-
-/// Opens a WebSocket for a new session. If the program does not start, the client learns it through the WebSocket.
-///
-/// Browsers do not tell a page why a WebSocket was refused. So the page sends the same request again without a WebSocket. This request
-/// gets the same response, because the server checks last whether a request opens a WebSocket.
-pub(crate) fn start(
-    api: &Arc<HostApi>,
-    caller: &Caller,
-    wanted: TerminalRequest,
-    options: TerminalOptions,
     mut request: Request,
 ) -> Result<Response, ApiError> {
     let (name, target) = describe(&wanted.target);
@@ -179,7 +150,7 @@ pub(crate) fn start(
     let permit = api.terminals.take(&caller.name(), &api.server.hostname())?;
     let upgrade = hyper::upgrade::on(&mut request);
     let request = request.map(|_| ());
-    let is_expected = options.framing == Framing::Raw || credentials::offers_protocol(request.headers(), PROTOCOL);
+    let is_expected = credentials::offers_protocol(request.headers(), PROTOCOL);
     let accepted =
         create_response(&request).ok().filter(|_| is_expected).ok_or(HostApiError::NeedsWebSocket(PROTOCOL))?;
     RequestConnection::of(request.extensions()).write_limit.set(IDLE_MAX);
@@ -187,14 +158,16 @@ pub(crate) fn start(
     let host_access = caller.host_access(&api.auth);
     let token_end = TokenEnd::of(caller, &api.auth);
     let client = caller.client;
-    let session = TerminalSession { api: api.clone(), client, wanted, host_access, options, permit, action, token_end };
+    let session = TerminalSession { api: api.clone(), client, wanted, host_access, window, permit, action, token_end };
     api.server.tasks.spawn(async move {
         match upgrade.await {
             Ok(upgraded) => session.run(upgraded).await,
             Err(error) => debug!(%error, "the client left before the WebSocket opened"),
         }
     });
-    Ok(accepted.map(|()| Body::empty()))
+    let mut response = accepted.map(|()| Body::empty());
+    response.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(PROTOCOL));
+    Ok(response)
 }
 
 /// The action and its target for the audit file. Arguments of a command can be secret, so the file has only its first word.

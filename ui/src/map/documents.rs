@@ -194,8 +194,7 @@ pub(super) async fn detail(shown: &Shown, kind: ViewKind, id: &str) -> Result<Re
     shown.fetch_metrics(NodeId::parse(kind, id).as_slice()).await;
     let render = |fetched: &FetchedAddresses| {
         let node = shown.views().detail(kind, id, shown.now(), fetched);
-        let mut node = node.ok_or_else(|| ViewError::NoNode { kind, id: quoted(id) })?;
-        node.controls.retain(|_| shown.is_live());
+        let node = node.ok_or_else(|| ViewError::NoNode { kind, id: quoted(id) })?;
         Ok::<_, ApiError>((node.aggregating_hosts.clone(), SharedJson::new(&NodeDetails { node })))
     };
     let (aggregating_hosts, mut detail) = shown.server().renders.run(|| render(&FetchedAddresses::new())).await?;

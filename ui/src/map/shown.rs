@@ -63,7 +63,7 @@ impl Shown {
         self.past.as_ref().map_or_else(|| self.api.server.clock.now(), |replay| replay.at())
     }
 
-    /// Whether the hosts are in the state that is shown. Only then can people control them, and only then are they asked for more.
+    /// Whether the hosts are in the state that is shown. Only then are they asked for more.
     pub(crate) fn is_live(&self) -> bool {
         self.past.is_none() && self.api.server.hosts != MapHosts::File
     }

@@ -18,7 +18,7 @@ pub struct History {
     /// Ended problems are stored there too.
     pub export_dir: Option<PathBuf>,
     /// Whether the recording is an exported file. Then there is no present: the cluster of the app must be that at the end of the file,
-    /// the clock of all responses stands there, and nodes have no controls.
+    /// and the clock of all responses stands there.
     pub is_file: bool,
 }
 

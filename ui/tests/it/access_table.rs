@@ -47,12 +47,6 @@ enum Kind {
     Events,
     /// A WebSocket with a terminal.
     Terminal,
-    /// A new pipe in the path.
-    Pipe,
-    /// A WebSocket for a new pipe.
-    PipeSocket,
-    /// The ID of a pipe and the size of its terminal in the body.
-    Resize,
     /// The start time of a process in the query.
     Signal,
     /// A subject and two times in the query.
@@ -73,7 +67,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 96] = [
+const ROWS: [Row; 80] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -148,28 +142,12 @@ const ROWS: [Row; 96] = [
     row("POST", "/api/hosts/{host}/processes/{pid}/signal", Kind::Signal),
     row("POST", "/api/hosts/{host}/processes/{pid outside of containers}/signal", Kind::Signal),
     row("GET", "/api/hosts/{host}/shell", Kind::Terminal),
-    post("/api/control/{host}/{container}/docker_start_container"),
-    post("/api/control/{host}/{container}/docker_stop_container"),
-    post("/api/control/{host}/{container}/docker_restart_container"),
-    post("/api/control/{host}/{container}/docker_pause_container"),
-    post("/api/control/{host}/{container}/docker_unpause_container"),
-    post("/api/control/{host}/{container}/docker_remove_container"),
-    post("/api/control/{host}/{container}/docker_exec_container"),
-    post("/api/control/{host}/{container}/docker_attach_container"),
-    row("POST", "/api/control/{host}/{container}/docker_resize_exec_tty", Kind::Resize),
-    post("/api/control/{host}/{host node}/host_exec"),
-    row("POST", "/api/control/{host}/{host node}/host_resize_exec_tty", Kind::Resize),
-    row("GET", "/api/pipe/{pipe}/check", Kind::Pipe),
-    row("GET", "/api/pipe/{pipe}", Kind::PipeSocket),
-    row("DELETE", "/api/pipe/{pipe}", Kind::Pipe),
-    row("POST", "/api/pipe/{pipe}", Kind::Pipe),
     post("/"),
     post("/healthz"),
     post("/api/report"),
     get("/api/unknown"),
     get("/api/map.svg"),
     post("/api/hosts/{host}/containers/{id}/unknown"),
-    post("/api/control/{host}/{container}/unknown"),
 ];
 
 /// The token of a request, or what is wrong with it.
@@ -264,15 +242,9 @@ impl Sender {
     async fn respond(&mut self, row: &Row, column: Column) -> Reply {
         let mut path = self.path(row.path);
         let mut body = String::new();
-        let mut pipe = String::new();
-        if matches!(row.kind, Kind::Pipe | Kind::PipeSocket | Kind::Resize) {
-            pipe = self.pipe().await;
-            path = path.replace("{pipe}", &pipe);
-        }
         match row.kind {
             Kind::Code => body = json!({ "code": self.host.code(Role::Host).await }).to_string(),
             Kind::AccessTokenId => body = json!({ "id": "00000000000000ff" }).to_string(),
-            Kind::Resize => body = json!({ "pipeID": pipe, "width": "100", "height": "30" }).to_string(),
             Kind::Scale => path.push_str("?replicas=2"),
             Kind::Signal => path.push_str(&format!("?started={STARTED}")),
             Kind::Silence => path.push_str(&format!("?subject=db&from={0}&until={0}", Timestamp::now())),
@@ -285,7 +257,7 @@ impl Sender {
         self.send(row, column, &path, &body, token.as_deref()).await
     }
 
-    /// Replaces all placeholders except `{pipe}`.
+    /// Replaces all placeholders.
     fn path(&self, pattern: &str) -> String {
         let [client, web] = ['a', 'b'].map(|digit| format!("{}%3B%3Ccontainer%3E", id(digit)));
         let node = if pattern.contains("{t}") { client.as_str() } else { WEB };
@@ -296,20 +268,10 @@ impl Sender {
             ("{host}", "peer-a"),
             ("{id}", node),
             ("{object}", if pattern.ends_with("scale") { "one:Deployment:shop:web" } else { "one:Pod:shop:web-0" }),
-            ("{container}", &format!("{WEB}%3B%3Ccontainer%3E")),
-            ("{host node}", "peer-a%3B%3Chost%3E"),
             ("{pid}", &CONTAINED_PID.to_string()),
             ("{pid outside of containers}", "30"),
         ];
         values.iter().fold(pattern.to_owned(), |path, (name, value)| path.replace(name, value))
-    }
-
-    /// The ID of a new pipe.
-    async fn pipe(&self) -> String {
-        let path = self.path("/api/control/{host}/{container}/docker_exec_container");
-        let token = bearer(&session(Role::Exec));
-        let response = self.host.served.ask("POST", &path, &[("authorization", &token)]).await;
-        response.json()["pipe"].as_str().expect("an ID").to_owned()
     }
 
     async fn send(&mut self, row: &Row, column: Column, path: &str, body: &str, token: Option<&str>) -> Reply {
@@ -340,7 +302,7 @@ impl Sender {
             let body = to_bytes(body, usize::MAX).await.expect("a body");
             return (response.status.as_u16(), String::from_utf8_lossy(&body).into_owned());
         }
-        if !matches!(row.kind, Kind::Socket | Kind::Terminal | Kind::PipeSocket) {
+        if !matches!(row.kind, Kind::Socket | Kind::Terminal) {
             let response = self.host.served.send(row.method, path, &headers, body).await;
             return (response.status.as_u16(), String::from_utf8_lossy(&response.body).into_owned());
         }
@@ -371,7 +333,7 @@ async fn table() -> String {
     let titles = COLUMNS.map(Column::title).join(" | ");
     let mut text = format!("| request | {titles} |\n| --- |{}\n", " --- |".repeat(COLUMNS.len()));
     for row in &ROWS {
-        let is_socket = matches!(row.kind, Kind::Socket | Kind::Terminal | Kind::PipeSocket);
+        let is_socket = matches!(row.kind, Kind::Socket | Kind::Terminal);
         let _ = write!(text, "| `{} {}` |", if is_socket { "WebSocket" } else { row.method }, row.path);
         for column in COLUMNS {
             let (status, body) = sender.respond(row, column).await;

@@ -20,7 +20,7 @@ const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 async fn every_route_responds() {
     let served = Served::start().await;
     let web = format!("/api/topology/containers/{}%3B%3Ccontainer%3E", id('b'));
-    let cases: [(&str, &str, u16, &str); 38] = [
+    let cases: [(&str, &str, u16, &str); 36] = [
         ("GET", "/api", 200, JSON),
         ("GET", "/api/topology", 200, JSON),
         ("HEAD", "/api/topology", 200, JSON),
@@ -55,8 +55,6 @@ async fn every_route_responds() {
         ("GET", "/api/nothing/here", 404, JSON),
         ("GET", "/nothing.js", 404, JSON),
         ("POST", "/api/report", 404, JSON),
-        ("POST", "/api/control/peer-a/x/docker_stop", 404, JSON),
-        ("DELETE", "/api/pipe/1", 404, JSON),
         ("POST", "/api/topology", 405, JSON),
         ("DELETE", "/", 405, JSON),
     ];
@@ -76,7 +74,13 @@ async fn every_route_responds() {
 #[tokio::test]
 async fn a_removed_route_names_its_replacement() {
     let served = Served::start().await;
-    let cases = [("GET", "/api/map.svg?group=host", "the menu Share"), ("GET", "/api/map.d2", "/api/map.mmd")];
+    let cases = [
+        ("GET", "/api/map.svg?group=host", "the menu Share"),
+        ("GET", "/api/map.d2", "/api/map.mmd"),
+        ("POST", "/api/control/peer-b/x%3B%3Ccontainer%3E/docker_stop_container", "/api/hosts/{host}"),
+        ("GET", "/api/pipe/1/check", "/exec"),
+        ("DELETE", "/api/pipe/1", "/exec"),
+    ];
     for (method, path, replacement) in cases {
         let response = served.ask(method, path, &[]).await;
         let error = response.json();
@@ -283,7 +287,7 @@ async fn a_node_has_details_even_if_options_hide_it() {
     let old = format!("{};<container>", id('c'));
     let response = served.get(&format!("/api/topology/containers/{}%3B%3Ccontainer%3E?stopped=running", id('c'))).await;
     let node = &response.json()["node"];
-    assert_eq!((&node["id"], &node["label"], &node["controls"]), (&json!(old), &json!("old"), &json!([])));
+    assert_eq!((&node["id"], &node["label"]), (&json!(old), &json!("old")));
 }
 
 #[tokio::test]

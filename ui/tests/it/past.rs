@@ -143,18 +143,15 @@ async fn all_routes_of_the_map_show_the_past() {
 }
 
 #[tokio::test]
-async fn ages_are_those_of_the_moment_and_the_past_has_no_controls() {
+async fn ages_are_those_of_the_moment() {
     let (served, _stores) = recorded().await;
     for (second, want) in [(12, "2"), (14, "4")] {
         let path = format!("{}?timestamp={}", container_path("/api/topology", 'e'), at(second));
         let node = &served.get(&path).await.json()["node"];
-        assert_eq!((uptime(node), &node["controls"]), (&json!(want), &json!([])));
+        assert_eq!(uptime(node), want);
         let nodes = served.get(&format!("/api/topology/containers?timestamp={}", at(second))).await.json();
         assert_eq!(uptime(&nodes["nodes"][format!("{};<container>", id('e'))]), want);
     }
-    let host = async |query: &str| served.get(&format!("/api/topology/hosts/peer-a%3B%3Chost%3E?{query}")).await.json();
-    assert_ne!(host("").await["node"]["controls"], json!([]));
-    assert_eq!(host(&format!("timestamp={}", at(45))).await["node"]["controls"], json!([]));
 }
 
 #[tokio::test]

@@ -248,36 +248,13 @@ async fn an_idle_session_ends_after_a_warning() {
 }
 
 #[tokio::test]
-async fn clients_of_weave_scope_can_open_terminals_on_other_hosts() {
-    let (entry, _acting) = start().await;
-    let token = bearer(&session(Role::Exec));
-    let headers = [("authorization", &*token)];
-    let control = |name: &str| format!("/api/control/peer-b/{WEB}%3B%3Ccontainer%3E/{name}");
-    let opened = entry.served.ask("POST", &control("docker_exec_container"), &headers).await.json();
-    assert_eq!((&opened["raw_tty"], &opened["resize_tty_control"]), (&json!(true), &json!("docker_resize_exec_tty")));
-    let pipe = opened["pipe"].as_str().expect("an ID");
-    let path = format!("/api/pipe/{pipe}");
+async fn a_terminal_is_not_forwarded_over_an_unencrypted_connection() {
+    let (entry, acting) = start().await;
     let viewer = bearer(&operator_key(MESH).sign(&login(Role::View)));
-    let readable = [("authorization", &*viewer), ("x-forwarded-for", "192.0.2.1")];
-    let refused = entry.served.open(&path, &readable).await.err();
-    assert!(
-        matches!(refused, Some(Error::Http(response)) if response.status().as_u16() == 403),
-        "others could read it"
-    );
-    let mut socket = entry.served.open(&path, &headers).await.expect("a terminal");
-    send(&mut socket, b"hello").await;
-    assert_eq!(next(&mut socket).await.expect("the echo"), "hello");
-    assert!(entry.served.open(&path, &headers).await.is_err(), "a pipe can be opened once");
-
-    let size = json!({ "pipeID": pipe, "width": "100", "height": "30" }).to_string();
-    let resized = entry.served.send("POST", &control("docker_resize_exec_tty"), &headers, &size).await;
-    assert_eq!(resized.status.as_u16(), 200);
-    let check = format!("{path}/check");
-    assert_eq!(entry.served.ask("GET", &check, &headers).await.status.as_u16(), 204);
-    assert_eq!(entry.served.ask("DELETE", &path, &headers).await.status.as_u16(), 204);
-    assert_eq!(next(&mut socket).await, None);
-    assert_eq!(entry.served.ask("GET", &check, &headers).await.status.as_u16(), 404);
-
-    let stopped = entry.served.ask("POST", &control("docker_stop_container"), &headers).await;
-    assert_eq!((stopped.status.as_u16(), stopped.json()), (200, json!({})));
+    let headers = [("authorization", &*viewer), ("x-forwarded-for", "192.0.2.1")];
+    let Err(Error::Http(response)) = entry.served.open(&exec(&acting, ""), &headers).await else {
+        panic!("the request was not refused")
+    };
+    let error: Value = serde_json::from_slice(response.body().as_deref().expect("a body")).expect("JSON");
+    assert_eq!((response.status().as_u16(), &error["code"]), (403, &json!("not_encrypted")));
 }

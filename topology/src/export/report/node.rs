@@ -6,7 +6,6 @@ use serde_json::{Map, Value, json};
 
 use super::host_id;
 use crate::cluster::{Cluster, HostEntry};
-use crate::describe::detail::{NodeControl, controls};
 use crate::describe::metadata::{self, MetadataRow};
 use crate::describe::metric::{self, MetricRow, SampleSelection};
 use crate::model::id::Timestamp;
@@ -31,7 +30,6 @@ pub(super) struct ReportNode {
     /// Other values, by name.
     pub(super) latest: Vec<(String, String)>,
     pub(super) metrics: Vec<MetricRow>,
-    pub(super) controls: Vec<NodeControl>,
     /// The id of its parent in each topology.
     pub(super) parents: BTreeMap<&'static str, [String; 1]>,
     pub(super) adjacency: BTreeSet<String>,
@@ -41,8 +39,8 @@ pub(super) struct ReportNode {
 
 impl ReportNode {
     pub(super) fn new(id: String, topology: &'static str, life: HostLiveness) -> Self {
-        let (rows, latest, metrics, controls, parents, adjacency) = Default::default();
-        Self { id, topology, rows, latest, metrics, controls, parents, adjacency, life }
+        let (rows, latest, metrics, parents, adjacency) = Default::default();
+        Self { id, topology, rows, latest, metrics, parents, adjacency, life }
     }
 
     /// A node whose parent is a host.
@@ -53,7 +51,7 @@ impl ReportNode {
         node
     }
 
-    /// A host, container or process with its rows, metrics and controls.
+    /// A host, container or process with its rows and metrics.
     pub(super) fn of(
         id: NodeId,
         subject: NodeSubject,
@@ -67,12 +65,6 @@ impl ReportNode {
         node.rows = metadata::rows(&shown, cluster, now);
         metadata::weave_scope::extend_rows(&mut node.rows, &shown);
         node.metrics = metric::rows(&shown.subject, cluster, SampleSelection::All);
-        node.controls = controls::of(&shown);
-        if !node.controls.is_empty() {
-            let ids: Vec<&str> = node.controls.iter().map(|it| it.control.id).collect();
-            node.set("active_controls", ids.join(";"));
-            node.set("control_probe_id", &entry.graph.peer);
-        }
         node
     }
 

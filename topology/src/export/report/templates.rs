@@ -7,11 +7,10 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::node::{ReportNode, SETS};
-use crate::describe::detail::Control;
 use crate::describe::metadata::weave_scope::{CONTAINER_COUNT, IMAGE_LABELS, IMAGE_ROWS, IMAGE_TABLE};
 use crate::describe::metadata::{ENVIRONMENT, LABELS, MetadataRow};
 
-/// The templates and controls of one topology, by id.
+/// The templates of one topology, by id.
 #[derive(Default, Serialize)]
 pub(super) struct Templates {
     #[serde(rename = "metadata_templates", skip_serializing_if = "BTreeMap::is_empty")]
@@ -20,8 +19,6 @@ pub(super) struct Templates {
     metrics: BTreeMap<&'static str, Value>,
     #[serde(rename = "table_templates", skip_serializing_if = "BTreeMap::is_empty")]
     tables: BTreeMap<&'static str, Value>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    controls: BTreeMap<&'static str, Control>,
 }
 
 impl Templates {
@@ -58,7 +55,6 @@ impl Templates {
                 .entry(row.id)
                 .or_insert_with(|| only(json!(row), &["id", "label", "format", "group", "priority"]));
         }
-        self.controls.extend(node.controls.iter().map(|it| (it.control.id, it.control)));
     }
 }
 

@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::terminal::ClientMessage;
+use api::terminal::{ClientMessage, ServerMessage};
 use axum::body::Bytes;
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt};
@@ -17,9 +17,8 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tracing::debug;
 
-use super::messages::{Framing, SessionEnd};
+use super::IDLE_MAX;
 use super::permits::TerminalPermit;
-use super::{IDLE_MAX, TerminalOptions};
 use crate::auth::audit::AuditedAction;
 use crate::auth::token_end::TokenEnd;
 use crate::control::{
@@ -70,10 +69,34 @@ pub(super) struct TerminalSession {
     pub(super) client: Client,
     pub(super) wanted: TerminalRequest,
     pub(super) host_access: HostAccess,
-    pub(super) options: TerminalOptions,
+    /// Number of bytes that the client can store. `None` if it does not acknowledge output.
+    pub(super) window: Option<u64>,
     pub(super) permit: TerminalPermit,
     pub(super) action: AuditedAction,
     pub(super) token_end: TokenEnd,
+}
+
+/// How a session has ended.
+#[derive(Debug)]
+enum SessionEnd {
+    /// The program has ended. `None` if its exit code is unknown.
+    Exited(Option<i32>),
+    /// The session failed, for this reason.
+    Failed(String),
+    /// The client has left, for this reason.
+    Left(&'static str),
+}
+
+impl SessionEnd {
+    /// The last message, with the result of the session. `None` if the client has left.
+    fn message(&self) -> Option<Bytes> {
+        let result = match self {
+            Self::Exited(code) => code.ok_or("the command has ended, but its exit code is unknown".to_owned()),
+            Self::Failed(reason) => Err(reason.clone()),
+            Self::Left(_) => return None,
+        };
+        Some(ServerMessage::Ended(result).encode())
+    }
 }
 
 /// The progress of the client.
@@ -93,13 +116,12 @@ struct ClientProgress {
 impl TerminalSession {
     /// Runs the program until it ends or the client leaves.
     pub(super) async fn run(self, upgraded: Upgraded) {
-        let Self { api, client, wanted, host_access, options, permit, mut action, token_end } = self;
+        let Self { api, client, wanted, host_access, window, permit, mut action, token_end } = self;
         let (mut to_client, mut from_client) = websocket::open(upgraded, MESSAGE_BYTES_MAX).await.split();
         // In all cases, the program is killed before the client learns about the end.
         let end = tokio::select! {
-            end = converse(&api, wanted, host_access, &options, &mut action, &mut to_client, &mut from_client) => end,
+            end = converse(&api, wanted, host_access, window, &mut action, &mut to_client, &mut from_client) => end,
             reason = token_end.reached() => SessionEnd::Failed(reason.to_string()),
-            () = options.end.cancelled() => SessionEnd::Left("the client has closed the pipe"),
             () = api.server.stop.cancelled() => SessionEnd::Failed("the peer is shutting down".to_owned()),
         };
         drop(permit);
@@ -111,7 +133,7 @@ impl TerminalSession {
         });
         let mut socket = to_client.reunite(from_client).expect("both are halves of this socket");
         let farewell = async {
-            if let Some(result) = options.framing.result(&end)
+            if let Some(result) = end.message()
                 && socket.send(Message::Binary(result)).await.is_err()
             {
                 return;
@@ -139,12 +161,13 @@ async fn converse(
     api: &HostApi,
     wanted: TerminalRequest,
     host_access: HostAccess,
-    options: &TerminalOptions,
+    window: Option<u64>,
     action: &mut AuditedAction,
     to_client: &mut SplitSink<Socket, Message>,
     from_client: &mut SplitStream<Socket>,
 ) -> SessionEnd {
     let is_for_person = wanted.tty;
+    let (size_sender, resized) = watch::channel(wanted.size);
     action.may_have_effect = true;
     let terminal = match timeout(START_DEADLINE, api.host.terminal(wanted, host_access)).await {
         Ok(Ok(terminal)) => terminal,
@@ -162,16 +185,15 @@ async fn converse(
     let progress = watch::Sender::new(progress);
     let (typed, keyboard) = simplex(INPUT_BYTES_MAX);
     let sender = OutputSender {
-        framing: options.framing,
-        window: options.window.map(|window| window.min(WINDOW_MAX)),
+        window: window.map(|window| window.min(WINDOW_MAX)),
         client: progress.subscribe(),
         is_for_person,
-        resized: options.size.clone(),
+        resized,
         to_client,
     };
     tokio::select! {
         end = sender.run(output, session) => end,
-        reason = receive(from_client, keyboard, &progress, options) => SessionEnd::Left(reason),
+        reason = receive(from_client, keyboard, &progress, &size_sender) => SessionEnd::Left(reason),
         () = pass_on(typed, input) => pending().await,
     }
 }
@@ -192,7 +214,7 @@ async fn receive(
     from_client: &mut SplitStream<Socket>,
     mut keyboard: impl AsyncWrite + Unpin,
     progress: &watch::Sender<ClientProgress>,
-    options: &TerminalOptions,
+    size_sender: &watch::Sender<TerminalSize>,
 ) -> &'static str {
     while let Some(Ok(message)) = from_client.next().await {
         progress.send_modify(|client| client.heard = Instant::now());
@@ -201,7 +223,7 @@ async fn receive(
             Message::Text(text) => text.into(),
             _ => continue,
         };
-        let Some(message) = options.framing.decode(content) else { continue };
+        let Some(message) = ClientMessage::decode(&content) else { continue };
         match message {
             ClientMessage::Input(bytes) => {
                 progress.send_modify(|client| (client.typed, client.is_input_waiting) = (Instant::now(), true));
@@ -214,7 +236,7 @@ async fn receive(
             }
             ClientMessage::EndOfInput => drop(keyboard.shutdown().await),
             ClientMessage::Resize(size) => {
-                options.resized.send_replace(size);
+                size_sender.send_replace(size);
             }
             ClientMessage::Processed(bytes) => {
                 progress.send_modify(|client| client.processed = client.processed.saturating_add(bytes));
@@ -226,7 +248,6 @@ async fn receive(
 
 /// Sends the output of a program to the client.
 struct OutputSender<'a> {
-    framing: Framing,
     /// Number of bytes that the client can store. `None` if it does not acknowledge output.
     window: Option<u64>,
     client: watch::Receiver<ClientProgress>,
@@ -259,7 +280,7 @@ impl OutputSender<'_> {
                     Some(Ok(piece)) => {
                         sent += piece.bytes.len() as u64;
                         last_output = Instant::now();
-                        Message::Binary(self.framing.output(piece))
+                        Message::Binary(ServerMessage::Output(piece).encode())
                     }
                     Some(Err(error)) => return SessionEnd::Failed(error.to_string()),
                     None => {
@@ -287,7 +308,7 @@ impl OutputSender<'_> {
                 }
                 () = sleep_until(active + IDLE_MAX - WARN_BEFORE), if can_be_idle && warned != Some(active) => {
                     warned = Some(active);
-                    Message::Binary(self.framing.output(idle_warning()))
+                    Message::Binary(ServerMessage::Output(idle_warning()).encode())
                 }
                 () = sleep_until(last_ping + ping) => {
                     last_ping = Instant::now();
