@@ -1,16 +1,14 @@
 #!/usr/bin/env bash
-# Measures how much CPU and memory a peer uses under several loads, how soon a browser shows a new container, and how fast
-# terminals and logs of other hosts are. Runs the release build on test hosts, which are Linux namespaces on this machine.
-# Needs root.
+# Measures how much CPU and memory a peer uses under several loads, and how fast terminals and logs of other hosts are. Runs the
+# release build on test hosts, which are Linux namespaces on this machine. Needs root.
 #   scripts/probe-cost.sh                       measures all loads; takes 20 minutes
 #   scripts/probe-cost.sh containers short      measures only the given loads. Possible loads: quiet, containers,
-#                                               connections, short, failing, processes, starts, controls, requests
+#                                               connections, short, processes, controls, requests
 #   scripts/probe-cost.sh soak                  checks for 45 minutes whether a peer returns the memory that it needed
 #   scripts/probe-cost.sh spike clients         runs only the given parts of `soak`. Possible parts: growth, spike, clients
 # Environment variables and their defaults:
 #   DURATION=60   seconds for which each peer is measured
 #   WARM_UP=30    seconds between the start of a peer and its measurement
-#   STARTS=100    number of containers that the load `starts` creates
 #   KEYS=500      number of key presses in the load `controls`
 #   LOG_MB=200    size of the logs that the load `controls` reads
 #   MINUTES=30    length of the part `growth`

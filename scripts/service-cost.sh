@@ -5,9 +5,7 @@
 #   TENANTS=1000  number of tenants
 #   HOSTS=3       number of hosts of each tenant; each host has 511 facts
 #   VIEWERS=100   number of tenants that get a viewer
-#   BUSY=0        percentage of the tenants whose hosts change 5 % of their facts every 5 seconds
 #   LARGE=300     number of hosts of the large tenant, in which the traffic of one host is measured
-#   TLS=0         1 if hosts and viewers connect with TLS
 #   MEASURED_PROGRAM   absolute path of another build of scope, which is measured instead
 set -euo pipefail
 

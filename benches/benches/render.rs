@@ -38,7 +38,7 @@ fn cold(c: &mut Criterion) {
 fn full(c: &mut Criterion) {
     let cluster = writer(HOSTS).cluster();
     let mut group = c.benchmark_group("render/full");
-    for kind in VIEW_KINDS {
+    for kind in [ViewKind::Containers, ViewKind::Processes] {
         let view = View::of(&cluster, kind, ViewOptions::defaults(kind));
         assert!(view.stats().nodes > 1, "{} has nothing to draw", kind.id());
         group.bench_function(kind.id(), |b| {
@@ -57,50 +57,47 @@ fn full(c: &mut Criterion) {
 /// One host changes 5 % of its facts. Measures the time to apply the changes and to compute the diffs of all views.
 fn change(c: &mut Criterion) {
     let mut group = c.benchmark_group("change/all-views");
-    for hosts in [10, HOSTS, 200] {
-        group.bench_function(BenchmarkId::new("hosts", hosts), |b| {
-            let mut writer = writer(hosts);
-            let mut views = views();
-            for view in &mut views {
-                view.update(&writer.cluster());
-            }
-            let host = SyntheticHost::new(3, hosts);
-            let peer = host.peer();
-            let mut step = 0;
-            b.iter_batched(
-                || {
-                    step += 1;
-                    host.churn(step)
-                },
-                |changes| {
-                    writer.apply(&peer, changes);
-                    let cluster = writer.cluster();
-                    let diffs: Vec<_> = views.iter_mut().map(|view| view.update(&cluster)).collect();
-                    assert!(diffs.iter().any(|diff| !diff.is_empty()), "a change is visible");
-                    diffs
-                },
-                BatchSize::SmallInput,
-            );
-        });
-    }
+    group.bench_function(BenchmarkId::new("hosts", HOSTS), |b| {
+        let mut writer = writer(HOSTS);
+        let mut views = views();
+        for view in &mut views {
+            view.update(&writer.cluster());
+        }
+        let host = SyntheticHost::new(3, HOSTS);
+        let peer = host.peer();
+        let mut step = 0;
+        b.iter_batched(
+            || {
+                step += 1;
+                host.churn(step)
+            },
+            |changes| {
+                writer.apply(&peer, changes);
+                let cluster = writer.cluster();
+                let diffs: Vec<_> = views.iter_mut().map(|view| view.update(&cluster)).collect();
+                assert!(diffs.iter().any(|diff| !diff.is_empty()), "a change is visible");
+                diffs
+            },
+            BatchSize::SmallInput,
+        );
+    });
     group.finish();
 }
 
-/// Summaries of all nodes in a view, as API clients get them.
+/// Summaries of all containers, as API clients get them.
 fn summaries(c: &mut Criterion) {
     let cluster = writer(HOSTS).cluster();
     let mut group = c.benchmark_group("summaries");
-    for kind in [ViewKind::Containers, ViewKind::Processes] {
-        let view = View::of(&cluster, kind, ViewOptions::defaults(kind));
-        group.throughput(Throughput::Elements(view.stats().nodes as u64));
-        group.bench_function(kind.id(), |b| {
-            b.iter(|| {
-                for node in view.nodes() {
-                    black_box(Summary::of(node, &cluster, Timestamp(1_800_000_000_000)));
-                }
-            });
+    let kind = ViewKind::Containers;
+    let view = View::of(&cluster, kind, ViewOptions::defaults(kind));
+    group.throughput(Throughput::Elements(view.stats().nodes as u64));
+    group.bench_function(kind.id(), |b| {
+        b.iter(|| {
+            for node in view.nodes() {
+                black_box(Summary::of(node, &cluster, Timestamp(1_800_000_000_000)));
+            }
         });
-    }
+    });
     group.finish();
 }
 

@@ -5,13 +5,9 @@ use gossip::{
     ApplyOutcome, EntryChange, EntryKey, Epoch, Interval, LocalOrigin, OriginId, OriginPosition, PeerId, Replica,
     ReplicaLimits, ReplicaResponse, StateHash, Version, VersionRange,
 };
-use topology::cluster::ClusterWriter;
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::codec;
 use topology::model::graph::FactChange;
-
-/// Number of keys of a [`PlainKeyOrigin`], as on a host with a few hundred containers.
-pub const KEYS: u32 = 3000;
 
 /// Size of a plain key's value, in bytes: about the mean size of a fact.
 const VALUE_BYTES: usize = 180;
@@ -40,11 +36,11 @@ pub fn limits() -> ReplicaLimits {
 
 /// # Panics
 /// Never: the key is short.
-fn plain_key(number: u32) -> EntryKey {
+fn plain_key(number: u64) -> EntryKey {
     EntryKey::new(format!("flow/{}.88301/outgoing/tcp/10.0.0.2/{number}", number / 7).as_bytes()).expect("a short key")
 }
 
-/// An origin that writes the same [`KEYS`] keys again and again, in mixed order.
+/// An origin that writes keys without facts.
 #[derive(Debug)]
 pub struct PlainKeyOrigin {
     id: OriginId,
@@ -66,11 +62,9 @@ impl PlainKeyOrigin {
         let since = Version(self.version);
         let changes = (0..keys).map(|_| {
             self.version += 1;
-            // 1259 and KEYS have no common divisor, so `KEYS` writes in a row reach each key once.
-            let number = u32::try_from(self.version * 1259 % u64::from(KEYS)).expect("less than KEYS");
             EntryChange {
                 version: Version(self.version),
-                key: plain_key(number),
+                key: plain_key(self.version),
                 value: Some(vec![7; VALUE_BYTES].into()),
             }
         });
@@ -194,21 +188,4 @@ pub fn apply(replica: &mut Replica, interval: &Interval) -> Vec<EntryChange> {
         Ok(ApplyOutcome::Replaced) => differences.unwrap_or_else(|| interval.changes().to_vec()),
         other => panic!("the interval is in order, but the result is {other:?}"),
     }
-}
-
-/// A replica and a cluster that contain all facts of this number of hosts. Also returns one of these hosts.
-///
-/// # Panics
-/// Never: an empty replica accepts every snapshot.
-#[must_use]
-pub fn cluster(hosts: u32) -> (Replica, ClusterWriter, HostOrigin) {
-    let mut replica = Replica::new(reader(), limits());
-    let mut writer = ClusterWriter::default();
-    for number in 0..hosts {
-        let origin = HostOrigin::new(number, hosts);
-        replica.try_apply(&origin.facts.snapshot()).expect("the first interval of an origin");
-        writer.apply(&origin.peer, origin.host.changes());
-    }
-    let _ = writer.cluster();
-    (replica, writer, HostOrigin::new(3, hosts))
 }

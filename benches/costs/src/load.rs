@@ -35,9 +35,6 @@ const BOUND: Duration = Duration::from_secs(180);
 /// A time longer than any measurement, in seconds.
 const FOREVER: &str = "1000000";
 
-/// The flags of two peers: the first uses all sources, the second does not use eBPF.
-const BOTH: &[&[&str]] = &[&[], &["--no-ebpf"]];
-
 /// A load, and the targets for the cost of a peer on a host with this load.
 pub struct Load {
     /// Name on the command line.
@@ -48,19 +45,16 @@ pub struct Load {
     pub cpu_bar: Option<f64>,
     /// Cost of Weave Scope's probe with this load: CPU time in percent of one core, and memory in MB.
     pub ancestor: Option<(f64, f64)>,
-    /// The peers to measure, one after another. Each entry has the flags of one peer.
-    pub modes: &'static [&'static [&'static str]],
     put: fn(&Host) -> World,
 }
 
 /// All loads, in the order of measurement.
-pub const LOADS: [Load; 6] = [
+pub const LOADS: [Load; 5] = [
     Load {
         name: "quiet",
         title: "4 containers, 110 processes",
         cpu_bar: Some(0.7),
         ancestor: Some((2.7, 91.0)),
-        modes: BOTH,
         put: |host| quiet(host, 110),
     },
     Load {
@@ -68,7 +62,6 @@ pub const LOADS: [Load; 6] = [
         title: "65 containers, 2,000 open connections",
         cpu_bar: Some(2.0),
         ancestor: Some((11.4, 124.0)),
-        modes: BOTH,
         put: |host| talking(host, 2_000),
     },
     Load {
@@ -76,7 +69,6 @@ pub const LOADS: [Load; 6] = [
         title: "65 containers, 10,000 open connections",
         cpu_bar: Some(5.0),
         ancestor: None,
-        modes: BOTH,
         put: |host| talking(host, 10_000),
     },
     Load {
@@ -84,23 +76,13 @@ pub const LOADS: [Load; 6] = [
         title: "20 containers, 10,000 short connections/s",
         cpu_bar: None,
         ancestor: None,
-        modes: BOTH,
-        put: |host| short(host, 10_000, PORT),
-    },
-    Load {
-        name: "failing",
-        title: "20 containers, 10,000 refused connections/s",
-        cpu_bar: None,
-        ancestor: None,
-        modes: &[&[]],
-        put: |host| short(host, 10_000, PORT + 1),
+        put: |host| short(host, 10_000),
     },
     Load {
         name: "processes",
         title: "4 containers, 5,000 processes",
         cpu_bar: None,
         ancestor: None,
-        modes: BOTH,
         put: |host| quiet(host, 5_000),
     },
 ];
@@ -199,19 +181,18 @@ pub fn talking(host: &Host, connections: usize) -> World {
 }
 
 /// Starts pairs of containers on Docker's default bridge. In each pair, the client closes each connection as soon as it is
-/// open. All connections pass the host's connection tracking. The servers refuse any `port` but [`PORT`].
-fn short(host: &Host, per_second: usize, port: u16) -> World {
+/// open. All connections pass the host's connection tracking.
+fn short(host: &Host, per_second: usize) -> World {
     // Without this setting, closed connections would fill the connection tracking table. Without `tcp_tw_reuse` below, they
     // would use up the local ports.
     host.run("sysctl", &["-qw", "net.netfilter.nf_conntrack_tcp_timeout_time_wait=10"]);
     let docker = Dockerd::start(host);
     let servers = start_servers(&docker, "serve", PAIRS);
     let rate = (per_second / PAIRS).to_string();
-    let mut world = World::new(docker, 2 * PAIRS, if port == PORT { PAIRS } else { 0 });
+    let mut world = World::new(docker, 2 * PAIRS, PAIRS);
     for (number, server) in servers.iter().enumerate() {
         let name = format!("client{number}");
-        let server = server.replace(&format!(":{PORT}"), &format!(":{port}"));
-        let command = [TRAFFIC, "connect", &server, &rate, "0", FOREVER];
+        let command = [TRAFFIC, "connect", server, &rate, "0", FOREVER];
         world.docker.run(&name, &["--sysctl", "net.ipv4.tcp_tw_reuse=1"], &command);
         let pid = &world.docker.engine().inspect(&name)["State"]["Pid"];
         world.clients.push(host.namespaces().path(&format!("/proc/{pid}/net/snmp")));

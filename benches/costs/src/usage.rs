@@ -17,12 +17,6 @@ pub struct Usage {
 }
 
 impl Usage {
-    /// Sets the peak of the memory use to the current value (`/proc/PID/clear_refs` in proc(5)).
-    #[track_caller]
-    pub fn reset_peak(pid: u32) {
-        fs::write(format!("/proc/{pid}/clear_refs"), "5").expect("root may write to it");
-    }
-
     /// Reads the current values of a process.
     ///
     /// # Panics

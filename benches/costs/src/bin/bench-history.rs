@@ -71,7 +71,8 @@ fn record(path: PathBuf, count: u32, load: Load, minutes: u32) -> Result<Recordi
     recording.observe(START, &writer.cluster());
     recording.commit(START)?;
 
-    let (mut observations, mut idle, mut commits) = (Times::default(), Times::default(), Times::default());
+    let mut observations = Times::default();
+    let mut commits = Times::default();
     let mut random = Random(1);
     for round in 1..=minutes * ROUNDS_PER_MINUTE {
         let mut now = Timestamp(START.0 + u64::from(round) * ROUND_MS);
@@ -82,8 +83,7 @@ fn record(path: PathBuf, count: u32, load: Load, minutes: u32) -> Result<Recordi
             observations.measure(|| recording.observe(now, &cluster));
             now.0 += ROUND_MS / u64::from(OBSERVATIONS_PER_ROUND) - 1;
         }
-        let cluster = writer.cluster();
-        idle.measure(|| recording.observe(now, &cluster));
+        recording.observe(now, &writer.cluster());
         if round % 2 == 0 {
             commits.measure(|| recording.commit(now))?;
         }
@@ -91,7 +91,6 @@ fn record(path: PathBuf, count: u32, load: Load, minutes: u32) -> Result<Recordi
     if minutes > 0 {
         let share = |times: &Times| 100.0 * times.0.iter().sum::<Duration>().as_secs_f64() / 60.0 / f64::from(minutes);
         println!("  observe: {}, {:.3} % of the time", observations.summary(), share(&observations));
-        println!("  observe without a change: {}", idle.summary());
         println!("  commit, with the wait for the disk: {}, {:.3} % of the time", commits.summary(), share(&commits));
     }
     Ok(recording)

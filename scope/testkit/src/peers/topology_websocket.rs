@@ -97,7 +97,7 @@ impl TopologyWebSocket {
 
     /// Waits for the next diff, applies it and returns it. `None` if no diff comes within `bound`.
     #[track_caller]
-    pub fn next_diff(&mut self, bound: Duration) -> Option<Value> {
+    fn next_diff(&mut self, bound: Duration) -> Option<Value> {
         let end = Instant::now() + bound;
         while Instant::now() < end {
             match self.socket.read() {

@@ -35,7 +35,7 @@ impl IdentityProvider {
 
     /// Follows an authorization URL as `{name}@example.org`. Returns the address to which the provider then leads the browser.
     pub async fn authorize(&self, url: &str, name: &str) -> String {
-        let mut client = Client::new(self.issuer.trim_start_matches("http://").parse().expect("an address"), None);
+        let mut client = Client::new(self.issuer.trim_start_matches("http://").parse().expect("an address"));
         let mut forms = [format!("prompt=login&login={name}&password=any"), "prompt=consent".to_owned()].into_iter();
         let (mut location, mut cookies) = (url.to_owned(), BTreeMap::<String, String>::new());
         while let Some(path) = location.strip_prefix(&self.issuer).or(location.starts_with('/').then_some(&location)) {

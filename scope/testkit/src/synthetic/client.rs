@@ -2,7 +2,6 @@
 
 use std::io::{Read, Write as _};
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use futures_util::StreamExt as _;
 use http_body_util::BodyExt as _;
@@ -14,11 +13,8 @@ use hyper::upgrade::Upgraded;
 use hyper::{HeaderMap, Request};
 use hyper_util::rt::TokioIo;
 use rpc::streams::ByteStream;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
 use serde_json::Value;
 use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::Role;
@@ -28,7 +24,6 @@ use super::in_time;
 /// Sends requests over one connection. It opens a new one only if the server has closed it, or if a stream uses it.
 pub struct Client {
     address: SocketAddr,
-    tls: Option<TlsConnector>,
     sender: Option<SendRequest<String>>,
     /// Number of connections that this client has opened.
     pub connections: usize,
@@ -71,9 +66,8 @@ pub fn compressed(request: Builder) -> Builder {
 }
 
 impl Client {
-    /// Uses TLS if `certificate` is given, in PEM format.
-    pub fn new(address: SocketAddr, certificate: Option<&str>) -> Self {
-        Self { address, tls: certificate.map(trusting), sender: None, connections: 0 }
+    pub fn new(address: SocketAddr) -> Self {
+        Self { address, sender: None, connections: 0 }
     }
 
     /// Sends a request without a body.
@@ -99,10 +93,7 @@ impl Client {
         self.connections += 1;
         let socket = TcpStream::connect(self.address).await.expect("the service listens");
         socket.set_nodelay(true).expect("a TCP socket");
-        match &self.tls {
-            Some(tls) => start_http(tls.connect(self.address.ip().into(), socket).await.expect("TLS works")).await,
-            None => start_http(socket).await,
-        }
+        start_http(socket).await
     }
 }
 
@@ -110,14 +101,6 @@ impl Client {
 pub async fn get_over(stream: impl ByteStream + 'static, path: &str) -> Response {
     let request = Request::get(path).header(HOST, "localhost").body(String::new()).expect("a valid request");
     exchange(&mut start_http(stream).await, request).await
-}
-
-fn trusting(certificate: &str) -> TlsConnector {
-    let mut roots = rustls::RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_slice(certificate.as_bytes()).expect("PEM")).expect("a certificate");
-    let config = rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
-    let config = config.with_safe_default_protocol_versions().expect("ring has them");
-    Arc::new(config.with_root_certificates(roots).with_no_client_auth()).into()
 }
 
 async fn start_http(stream: impl ByteStream + 'static) -> SendRequest<String> {

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, BufReader};
 use std::net::SocketAddr;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
@@ -32,8 +31,6 @@ const LOG: &str = "test.log";
 /// A running `scope serve`. Dropping it kills the process.
 pub struct Service {
     pub address: SocketAddr,
-    /// `None` without TLS.
-    certificate: Option<String>,
     /// Much faster than `scope tenant`, which counts if there are a thousand tenants.
     pub accounts: Accounts,
     setup: Setup,
@@ -44,16 +41,15 @@ pub struct Service {
 /// The program of a service, and the servers that it uses.
 pub struct Setup {
     pub program: String,
-    pub has_tls: bool,
     /// `None` stands for SQLite.
     pub postgres: Option<Postgres>,
     pub provider: Option<IdentityProvider>,
 }
 
 impl Default for Setup {
-    /// This build, with SQLite and without TLS.
+    /// This build, with SQLite.
     fn default() -> Self {
-        Self { program: crate::peers::peer::binary().to_owned(), has_tls: false, postgres: None, provider: None }
+        Self { program: crate::peers::peer::binary().to_owned(), postgres: None, provider: None }
     }
 }
 
@@ -67,7 +63,6 @@ pub struct TestTenant {
     /// The key that signs invitations.
     pub key: TokenKey,
     address: SocketAddr,
-    certificate: Option<String>,
 }
 
 impl Service {
@@ -88,12 +83,11 @@ impl Service {
         if let Some(provider) = &setup.provider {
             command.args(["--oidc-issuer", &provider.issuer, "--oidc-client-id", "scope"]);
         }
-        let certificate = setup.has_tls.then(|| add_certificate(&mut command, state_dir.path()));
         let log = File::create(state_dir.path().join(LOG)).expect("a new file");
         let mut process = command.stdout(Stdio::piped()).stderr(log).spawn().expect("the program exists");
         let output = BufReader::new(process.stdout.take().expect("a pipe"));
         let address = SocketAddr::from(([0; 4], 0));
-        let mut service = Self { address, certificate, accounts, setup, process, state_dir };
+        let mut service = Self { address, accounts, setup, process, state_dir };
         let line = output.lines().next().and_then(Result::ok).expect("the service prints its address");
         service.address = line.rsplit('/').next().and_then(|address| address.parse().ok()).expect("an address");
         let redirect = format!("{}/signed-in", service.url_at(service.address));
@@ -106,13 +100,12 @@ impl Service {
     }
 
     pub fn client(&self) -> Client {
-        Client::new(self.address, self.certificate.as_deref())
+        Client::new(self.address)
     }
 
     /// The URL of this service, if `address` leads to it.
     pub fn url_at(&self, address: SocketAddr) -> ServiceUrl {
-        let scheme = if self.certificate.is_some() { "https" } else { "http" };
-        format!("{scheme}://{address}").parse().expect("a valid URL")
+        format!("http://{address}").parse().expect("a valid URL")
     }
 
     pub async fn add_tenant(&self, name: &str, limits: TenantLimits) -> TestTenant {
@@ -121,8 +114,8 @@ impl Service {
             self.accounts.token(name, role).await.expect("a known name").for_service(self.url_at(self.address))
         };
         let (token, viewer_token) = (token_for(UplinkRole::Publisher).await, token_for(UplinkRole::Viewer).await);
-        let (login, certificate) = (key.sign(&view_login()), self.certificate.clone());
-        TestTenant { name: name.to_owned(), token, viewer_token, login, key, address: self.address, certificate }
+        let login = key.sign(&view_login());
+        TestTenant { name: name.to_owned(), token, viewer_token, login, key, address: self.address }
     }
 
     /// Signs in to a tenant as `{person}@example.org`, as the page does. The response has a token, or a refusal.
@@ -174,18 +167,6 @@ impl Setup {
     }
 }
 
-/// Creates a certificate, adds its flags to `serve`, and returns it.
-fn add_certificate(serve: &mut Command, directory: &Path) -> String {
-    let tls = ui::Tls::create(&["127.0.0.1".to_owned()], Timestamp::now()).expect("a certificate");
-    for (flag, name, text) in [("--tls-cert", "test.crt", &tls.certificate), ("--tls-key", "test.key", &tls.key)] {
-        let path = directory.join(name);
-        let file = File::options().write(true).create_new(true).mode(0o600).open(&path);
-        file.and_then(|mut file| file.write_all(text.as_bytes())).expect("a new file");
-        serve.arg(flag).arg(path);
-    }
-    tls.certificate
-}
-
 /// The content of a new invitation.
 pub fn view_login() -> TokenClaims {
     let (id, expires) =
@@ -201,7 +182,7 @@ impl TestTenant {
 
     pub fn uplink(&self, keypair: Keypair, role: UplinkRole) -> UplinkConfig {
         let token = if role == UplinkRole::Viewer { &self.viewer_token } else { &self.token };
-        UplinkConfig { token: token.clone(), keypair, role, ca: self.certificate.clone(), proxy: None }
+        UplinkConfig { token: token.clone(), keypair, role, ca: None, proxy: None }
     }
 
     /// Starts a host with a new key.
@@ -212,7 +193,7 @@ impl TestTenant {
     /// Opens the live stream of the page on a new connection. The error has the status and the text of a refusal.
     pub async fn open_live(&self, topology: &str) -> Result<MessageStream, String> {
         let request = websocket(self.get(&format!("/api/live?topology={topology}")));
-        Client::new(self.address, self.certificate.as_deref()).send(request).await.into_stream()
+        Client::new(self.address).send(request).await.into_stream()
     }
 
     /// Opens the live stream of the containers, and reads it until it has shown `count` of them.

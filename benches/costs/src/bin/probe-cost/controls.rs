@@ -10,13 +10,12 @@ use std::io::{self, Read as _, Write as _};
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use costs::usage::Usage;
 use testkit::hosts::lab::Lab;
 use testkit::peers::closed_mesh::{self, control};
 use testkit::peers::mesh::MEET_BOUND;
 use testkit::runtimes::dockerd::Dockerd;
 
-use crate::table::{megabytes, milliseconds};
+use crate::table::milliseconds;
 
 /// Length of a line of the logs in bytes, with its line break.
 const LINE_BYTES: usize = 100;
@@ -32,7 +31,7 @@ pub(crate) fn measure(keys: u64, log_megabytes: u64) {
     docker.run("terminal", &[], &["sleep", "1000000"]);
     write_logs(&docker, log_megabytes * 1_000_000);
     let [alpha, gamma] = [&hosts[0], &hosts[1]].map(|host| host.namespaces().clone());
-    let mut mesh = closed_mesh::launch(&alpha, hosts.into());
+    let mesh = closed_mesh::launch(&alpha, hosts.into());
     mesh.wait_met(MEET_BOUND);
     for api in mesh.apis() {
         api.wait_view("containers", |view| view.has(&["terminal", "log"]));
@@ -55,17 +54,9 @@ pub(crate) fn measure(keys: u64, log_megabytes: u64) {
         command.args(["logs", "log"]);
         command
     });
-    let pids = [0, 1].map(|peer: usize| mesh.peers[peer].process().pid().expect("the peer runs"));
-    let before = pids.map(|pid| {
-        Usage::reset_peak(pid);
-        Usage::of(pid).resident_bytes
-    });
     let remote = rate(&|| control(&alpha, &["logs"], &["gamma/log"]));
-    let growth = [0, 1].map(|peer: usize| megabytes(Usage::of(pids[peer]).peak_bytes.saturating_sub(before[peer])));
     println!(
-        "logs of {log_megabytes} MB: `docker logs` on the same host {local}, `scope logs` from another host {remote}; \
-         the memory of the peers grew by {} (this host) and {} (host of the container)",
-        growth[0], growth[1]
+        "logs of {log_megabytes} MB: `docker logs` on the same host {local}, `scope logs` from another host {remote}"
     );
 }
 

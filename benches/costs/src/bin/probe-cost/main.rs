@@ -1,5 +1,5 @@
 //! Measures how much CPU and memory a peer uses. `scripts/probe-cost.sh` runs this program. Its arguments are names of
-//! [`LOADS`], `starts`, `controls`, `requests`, names of a [`SoakPart`], or `soak` for all parts of the soak test.
+//! [`LOADS`], `controls`, `requests`, names of a [`SoakPart`], or `soak` for all parts of the soak test.
 //!
 //! Each load runs on its own test host, with its own Docker daemon and real containers. The peer is the release build. CPU
 //! is the user and system time of the peer's process, in percent of one core. The peer's eBPF program runs inside other
@@ -10,7 +10,6 @@ mod controls;
 mod cost;
 mod requests;
 mod soak;
-mod starts;
 mod table;
 
 use std::time::Duration;
@@ -26,6 +25,9 @@ use soak::SoakPart;
 /// and the sources have used up the extra CPU time that they may spend at the start.
 const WARM_UP_SECS: u64 = 30;
 
+/// The flags of the measured peers: the first uses all sources, the second does not use eBPF.
+const MODES: [&[&str]; 2] = [&[], &["--no-ebpf"]];
+
 fn main() {
     let named: Vec<String> = std::env::args().skip(1).collect();
     let is_named = |name: &str| named.iter().any(|argument| argument == name);
@@ -35,7 +37,7 @@ fn main() {
             .iter()
             .map(|load| load.name)
             .chain(SoakPart::ALL.map(SoakPart::name))
-            .chain(["starts", "controls", "requests", "soak"])
+            .chain(["controls", "requests", "soak"])
     };
     if let Some(unknown) = named.iter().find(|name| !known().any(|known| known == **name)) {
         panic!("unknown load {unknown}: choose from {}", known().collect::<Vec<_>>().join(", "));
@@ -46,9 +48,6 @@ fn main() {
     for load in LOADS.iter().filter(|load| wanted(load.name)) {
         // Each load needs a new thread, because a thread remains in the network namespace that it created.
         on_a_thread(|| measure(load));
-    }
-    if wanted("starts") {
-        on_a_thread(|| starts::measure(setting("STARTS", 100)));
     }
     if wanted("controls") {
         on_a_thread(|| controls::measure(setting("KEYS", 500), setting("LOG_MB", 200)));
@@ -79,7 +78,7 @@ fn measure(load: &Load) {
     let world = load.put_on(&host);
     let old = std::env::var("OLD").ok().map(|old| ("old build".to_owned(), old, &[][..]));
     let name = |flags: &[&str]| if flags.is_empty() { "default".to_owned() } else { flags.join(" ") };
-    for (name, program, flags) in old.into_iter().chain(load.modes.iter().map(|it| (name(it), program(), *it))) {
+    for (name, program, flags) in old.into_iter().chain(MODES.map(|flags| (name(flags), program(), flags))) {
         let mut peer = Peer::launch_program(&host, &program, flags);
         world.wait_seen(&peer.api());
         std::thread::sleep(warm_up);

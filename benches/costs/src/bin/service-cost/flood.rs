@@ -1,7 +1,6 @@
 //! Measures how much a tenant that exceeds its limits slows down another tenant.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use accounts::TenantLimits;
@@ -27,24 +26,20 @@ pub(crate) async fn measure(service: &Service, quiet: &ConnectedTenant) {
     row("request of a quiet tenant", &latency(service, quiet).await, "");
 
     loud.keep_changing(CHANGE_INTERVAL);
-    let (loud, started) = (Arc::new(loud), Instant::now());
-    let counters = Arc::<[AtomicUsize; 2]>::default();
+    let loud = Arc::new(loud);
     let mut requests = JoinSet::new();
     for _ in 0..CONNECTIONS {
-        let (mut client, loud, counters) = (service.client(), loud.clone(), counters.clone());
+        let mut client = service.client();
+        let loud = loud.clone();
         requests.spawn(async move {
             loop {
-                let response = client.send(loud.tenant.get("/api/topology/processes")).await;
-                counters[usize::from(response.status != 200)].fetch_add(1, Ordering::Relaxed);
+                client.send(loud.tenant.get("/api/topology/processes")).await;
             }
         });
     }
     let during_flood = latency(service, quiet).await;
-    let [responded, refused] =
-        counters.each_ref().map(|it| it.load(Ordering::Relaxed) as f64 / started.elapsed().as_secs_f64());
     requests.shutdown().await;
     row("the same, while another tenant floods with requests and facts", &during_flood, "");
-    row("requests of that tenant", &format!("{responded:.0}/s responded, {refused:.0}/s refused"), "");
 }
 
 async fn latency(service: &Service, quiet: &ConnectedTenant) -> String {

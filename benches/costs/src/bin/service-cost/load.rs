@@ -9,9 +9,6 @@ use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 use topology::demo::synthetic::SyntheticHost;
 
-/// Interval of the changes of a busy host. It then publishes about as much as the budget of a real host allows.
-const BUSY_INTERVAL: Duration = Duration::from_secs(5);
-
 pub(crate) struct ConnectedTenant {
     pub(crate) tenant: TestTenant,
     /// Number of containers on all hosts.
@@ -48,10 +45,4 @@ impl ConnectedTenant {
             });
         }
     }
-}
-
-/// Makes the hosts of a share of the tenants busy.
-pub(crate) fn keep_busy(tenants: &mut [ConnectedTenant], percent: usize) {
-    let busy = tenants.iter_mut().enumerate().filter(|(number, _)| number * percent % 100 < percent);
-    busy.for_each(|(_, tenant)| tenant.keep_changing(BUSY_INTERVAL));
 }

@@ -24,9 +24,6 @@ use table::{kilobytes, megabytes, quantiles, row};
 /// The service returns freed memory to the kernel every 20 seconds.
 const MEMORY_SETTLES: Duration = Duration::from_secs(22);
 
-/// Time after the last viewer until the service has closed a map.
-const MAP_CLOSES: Duration = Duration::from_secs(35);
-
 /// Time for which CPU time and traffic are measured. Each host sends one summary in this time.
 const PERIOD: Duration = Duration::from_secs(30);
 
@@ -39,19 +36,14 @@ async fn main() {
     let tenants = add_tenants(&service).await;
     let tenants = connect_hosts(&service, tenants).await;
     let (viewed, others) = tenants.split_at((setting("VIEWERS", 100) as usize).min(tenants.len()));
-    let without_viewers = data_bytes(&service);
     watch_maps(&service, viewed).await;
-    // The traffic has a service of its own, so it can be measured while this one frees its memory.
-    let ((), traffic) = tokio::join!(sleep(MAP_CLOSES + MEMORY_SETTLES), traffic::measure());
-    let left = (data_bytes(&service) - without_viewers) / viewed.len() as f64;
-    row("memory that stays after the viewer has left, per tenant", &kilobytes(left), "");
-    traffic.iter().for_each(traffic::HostTraffic::print);
+    traffic::measure().await.iter().for_each(traffic::HostTraffic::print);
     flood::measure(&service, others.first().unwrap_or(&viewed[0])).await;
 }
 
 async fn start_service() -> Service {
     let program = testkit::peers::peer::program();
-    Service::start_with(Setup { program, has_tls: setting("TLS", 0) != 0, postgres: None, provider: None }).await
+    Service::start_with(Setup { program, ..Setup::default() }).await
 }
 
 async fn add_tenants(service: &Service) -> Vec<TestTenant> {
@@ -68,16 +60,12 @@ async fn add_tenants(service: &Service) -> Vec<TestTenant> {
 }
 
 async fn connect_hosts(service: &Service, tenants: Vec<TestTenant>) -> Vec<ConnectedTenant> {
-    let (without_hosts, hosts, busy_percent) =
-        (data_bytes(service), setting("HOSTS", 3) as usize, setting("BUSY", 0) as usize);
-    let started = Instant::now();
+    let without_hosts = data_bytes(service);
+    let hosts = setting("HOSTS", 3) as usize;
     let mut connected = Vec::new();
     for tenant in tenants {
         connected.push(ConnectedTenant::start(tenant, hosts).await);
     }
-    let title = format!("time to connect {} tenants with {hosts} hosts, one after another", connected.len());
-    row(&title, &format!("{:.1} s", started.elapsed().as_secs_f64()), "");
-    load::keep_busy(&mut connected, busy_percent);
 
     sleep(Duration::from_secs(2)).await;
     let before = Usage::of(service.pid());
@@ -85,9 +73,8 @@ async fn connect_hosts(service: &Service, tenants: Vec<TestTenant>) -> Vec<Conne
     let after = Usage::of(service.pid());
     let per_tenant = (data_bytes(service) - without_hosts) / connected.len() as f64;
     row("memory per connected tenant without viewers", &kilobytes(per_tenant), "300 KB");
-    row("memory of the service without viewers", &megabytes(after.resident_bytes as f64), "");
     let cpu = (after.cpu - before.cpu).as_secs_f64() / PERIOD.as_secs_f64() * 100.0;
-    row(&format!("CPU without viewers, {busy_percent} % of the hosts busy"), &format!("{cpu:.1} % of a core"), "");
+    row("CPU without viewers", &format!("{cpu:.1} % of a core"), "");
     connected
 }
 
