@@ -25,7 +25,6 @@ const PICTURES = [
   { name: "details", containers: 20, texts: ["search"], act: openApi },
   { name: "table", containers: 50, hash: "?view=table&sort=-cpu" },
   { name: "resources", containers: 50, hash: "?view=resources" },
-  { name: "honeycomb", containers: 1200, hash: "?view=honeycomb&group=host&metric=docker_memory_usage" },
   {
     name: "charts",
     containers: 20,

@@ -24,13 +24,10 @@ async function usedMsAfter(steps) {
   return 1000 * metrics.find(({ name }) => name === "TaskDuration").value;
 }
 
-const VIEWS = { honeycomb: '[role="listbox"]', map: '[aria-label="Nodes"]' };
-for (const [view, sign] of Object.entries(VIEWS)) {
-  await page.goto(`${url}#/containers?view=${view}&group=host&metric=docker_cpu_total_usage`);
-  await page.locator(sign).first().waitFor({ state: "attached" });
-  const before = await usedMsAfter(IGNORED_STEPS);
-  const cost = ((await usedMsAfter(STEPS)) - before) / STEPS;
-  console.log(`${view}, ${containers} containers: ${Math.round(cost)} ms`);
-}
+await page.goto(`${url}#/containers?group=host&metric=docker_cpu_total_usage`);
+await page.locator('[aria-label="Nodes"]').first().waitFor({ state: "attached" });
+const before = await usedMsAfter(IGNORED_STEPS);
+const cost = ((await usedMsAfter(STEPS)) - before) / STEPS;
+console.log(`${containers} containers: ${Math.round(cost)} ms`);
 await close();
 await stop();

@@ -15,7 +15,6 @@
   import Footer from "./views/Footer.svelte";
   import RefusedMap from "./views/RefusedMap.svelte";
   import ShutOut from "./views/ShutOut.svelte";
-  import UsagePane from "./views/UsagePane.svelte";
 
   const PRELOAD_DELAY_MS = 800;
 
@@ -123,8 +122,12 @@
         {:catch}
           <Outdated />
         {/await}
-      {:else if mode !== "map"}
-        <UsagePane {session} {theme} {isHosted} {covered} nowMs={shownMs} />
+      {:else if mode === "resources"}
+        {#await import("./resources/ResourcesPane.svelte") then { default: ResourcesPane }}
+          <ResourcesPane {session} {theme} {covered} nowMs={shownMs} />
+        {:catch}
+          <Outdated />
+        {/await}
       {/if}
       <MapPane {session} {theme} {isHosted} {covered} nowMs={shownMs} bind:map />
       {#if session.isPast && session.past}

@@ -37,7 +37,6 @@ export const strings = {
   ungrouped: "others",
   /** Title of the group of all things outside the cluster. */
   outside: "Outside",
-  boxTip: (title: string, isAlone: boolean): string => (isAlone ? "Show all nodes" : `Show only ${title}`),
   openGroup: (title: string): string => `Open ${title}`,
   joinedGroups: (pattern: string, groups: number): string => `${pattern} (${groups})`,
   groupSize: (nodes: number, shape: string, silent: number): string =>

@@ -22,7 +22,7 @@ test("the best match comes first, and a risky command last", () => {
     command("Restart: web", { isRisky: true }),
     command("Logs: web"),
     command("Show the resources"),
-    command("Show the honeycomb"),
+    command("Show the table"),
     command("Boxes: by host", { words: "group" }),
     command("Save the map as SVG", { words: "export download" }),
     ...["exporter", "cobweb", "webhook", "web-2", "web", "postgres"].map((name) => command(name)),
@@ -35,7 +35,7 @@ test("the best match comes first, and a risky command last", () => {
     ["group host", ["Boxes: by host"]],
     ["export", ["Save the map as SVG", "exporter"]],
     ["exporter", ["exporter"]],
-    ["hnycmb", ["Show the honeycomb"]],
+    ["tbl", ["Show the table"]],
     ["(.*", []],
   ];
   for (const [typed, want] of cases)

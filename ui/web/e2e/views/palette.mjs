@@ -89,7 +89,6 @@ async function pressKeysOfWeaveScope(page) {
   const steps = [
     ["t", "view", "table"],
     ["r", "view", "resources"],
-    ["o", "view", "honeycomb"],
     ["g", "view", null],
     [">", "metric", "docker_cpu_total_usage"],
     ["Shift+>", "metric", "docker_memory_usage"],

@@ -38,7 +38,7 @@ export function groupingCommands({ session }: CommandContext): Command[] {
     group: texts.groups.map,
     words: "group",
     isChosen: session.grouping === grouping,
-    isDisabled: session.mode !== "map" && session.mode !== "honeycomb",
+    isDisabled: session.mode !== "map",
     run: () => session.go.setGrouping(grouping),
   }));
 }

@@ -18,7 +18,6 @@ export const commandStrings = {
     map: "Show the map",
     table: "Show the table",
     resources: "Show the resources",
-    honeycomb: "Show the honeycomb",
   },
   toggleMode: "Switch between map and table",
   /** A label of one word, such as "Both", needs the name of its group. */

@@ -1,7 +1,7 @@
 /** Round values for the ends of scales and for the axes of charts. */
 
 /** Whether the values of a format are bytes. Their units are powers of two, so 512 KB is round and 500 KB is not. */
-export function isBinary(format: string): boolean {
+function isBinary(format: string): boolean {
   return format === "filesize" || format === "rate";
 }
 
@@ -9,13 +9,8 @@ export function isBinary(format: string): boolean {
 export function roundUp(format: string, value: number): number {
   if (!(value > 0)) return 1;
   if (isBinary(format)) return 2 ** Math.max(0, Math.ceil(Math.log2(value)));
-  return roundUpDecimal(value, [1, 2, 5]);
-}
-
-/** The smallest product of a factor and a power of ten that is at least the positive `value`. `factors` ascend from 1. */
-export function roundUpDecimal(value: number, factors: readonly number[]): number {
   const power = 10 ** Math.floor(Math.log10(value));
-  return (factors.find((factor) => factor * power >= value) ?? 10) * power;
+  return ([1, 2, 5].find((factor) => factor * power >= value) ?? 10) * power;
 }
 
 /** The page shows at most two decimals. Smaller steps would have equal labels. */

@@ -60,14 +60,6 @@ export function* groupingChoices(nodes: ReadonlyMap<string, NodeSummary>): Steps
   return [...usable, ...labels.slice(0, LABELS_MAX)];
 }
 
-/** The search that finds the nodes in the box with this title. Each grouping has the name of a field of the search. */
-export function searchForGroup(grouping: Grouping, title: string): string {
-  const label = labelOfGrouping(grouping);
-  const [field, value] = label === "" ? [grouping, title] : ["label", `${label}=${title}`];
-  // A search cannot contain quotes, so it asks for the parts between them.
-  return (value.match(/[^"]+/g) ?? []).map((part) => `${field}:"${part}"`).join(" ");
-}
-
 /** The name of the label by which nodes are grouped. Empty if they are grouped by something else. */
 export function labelOfGrouping(grouping: Grouping): string {
   return grouping.startsWith(LABEL) ? grouping.slice(LABEL.length) : "";

@@ -28,7 +28,7 @@ export const LINE_MODES: readonly LineMode[] = ["plain", "connections", "traffic
 export const HOP_CHOICES = [1, 2, 3];
 
 /** How the page shows the nodes. */
-export const MODES = ["map", "table", "resources", "honeycomb"] as const;
+export const MODES = ["map", "table", "resources"] as const;
 
 export type Mode = (typeof MODES)[number];
 

@@ -1,7 +1,6 @@
 /** Describes rows and boxes in words. */
 import { formatBytes, formatNumber, formatPercent } from "../model/format";
 import { groupOf } from "../model/grouping";
-import { shortName } from "../model/short-name";
 import type { Box } from "./boxes";
 import { resourceStrings as words } from "./strings";
 import { excessOf, sumOf, type Resource, type Usage } from "./usage";
@@ -21,6 +20,12 @@ export function nameOf({ kind, node }: Usage): string {
 export function nameWithin(usage: Usage, chars: number): string {
   const name = nameOf(usage);
   return name.length > chars ? shortName(name, groupOf(usage.node, "project")) : name;
+}
+
+/** Compose begins each name with that of the project. This removes it: `shop-api-1` becomes `api-1`. */
+function shortName(name: string, project: string): string {
+  const rest = name.startsWith(project) ? /^[-_](\D.*)/.exec(name.slice(project.length))?.[1] : undefined;
+  return rest ?? name;
 }
 
 /** `3 GB of 8 GB · 37.5 %`, or only the value if there is no capacity. */

@@ -17,9 +17,9 @@ export const FORMATS = {
 
 export type Format = keyof typeof FORMATS;
 
-/** The map gets no updates while the page shows the resources or the honeycomb. */
+/** The map gets no updates while the page shows the resources. */
 export function isPossible(format: Format, mode: Mode): boolean {
-  return FORMATS[format].subject !== "the map" || mode === "map" || mode === "table";
+  return FORMATS[format].subject !== "the map" || mode !== "resources";
 }
 
 export function titleOf(format: Format): string {

@@ -132,8 +132,8 @@
     if (size.width > 0) map?.resize(size.width, size.height, pixelRatio);
   });
 
-  /** Below these views the map gets no updates. It catches up when the user returns. The table can save a picture of the map. */
-  const isPaused = $derived(session.mode === "resources" || session.mode === "honeycomb");
+  /** Below the resources view the map gets no updates. It catches up when the user returns. The table can save a picture of the map. */
+  const isPaused = $derived(session.mode === "resources");
   const updated = $derived(isPaused ? undefined : map);
   $effect.pre(() => map?.setReducedMotion(theme.isStill));
 

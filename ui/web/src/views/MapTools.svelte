@@ -53,7 +53,7 @@
         ><Icon name="tidy" size={13} />{viewStrings.tidyHint}</button
       >
     {/if}
-    {#if session.mode === "map" || session.mode === "table"}<MetricsNotes {session} {nodesOnScreen} />{/if}
+    {#if session.mode !== "resources"}<MetricsNotes {session} {nodesOnScreen} />{/if}
   </div>
   <div class="zoom not-in-kiosk card low">
     <IconButton icon="minus" label={viewStrings.zoomOut} keys="−" onclick={() => map?.viewpoint.zoomBy(-1)} />

@@ -35,7 +35,7 @@
   /** The resources view always shows all hosts, so these choices have no effect on it. */
   const nodeRows = $derived(mode === "resources" ? [] : [...subTopologyRows(), ...optionRows(), filterRow()]);
   const mapRows = $derived(mode === "map" ? [fillRow(), linesRow(), layerRow()].filter(hasChoice) : []);
-  const hasBoxes = $derived(session.groupings.length > 1 && (mode === "map" || mode === "honeycomb"));
+  const hasBoxes = $derived(session.groupings.length > 1 && mode === "map");
   const changed = $derived(
     [...nodeRows, ...mapRows].filter(({ isChanged }) => isChanged).length +
       Number(hasBoxes && session.grouping !== DEFAULT_GROUPING),
@@ -166,7 +166,7 @@
       />
     </div>
     {#if nodeRows.length > 0}<div class="rows">{@render rows(nodeRows)}</div>{/if}
-    {#if hasBoxes || mode === "map"}
+    {#if mode === "map"}
       <div class="rows drawing">
         {#if hasBoxes}
           <label class="name minor" for="boxes">{viewStrings.groupingLabel}</label>
@@ -181,11 +181,9 @@
           </select>
         {/if}
         {@render rows(mapRows)}
-        {#if mode === "map"}
-          <button type="button" class="button tidy" title="{viewStrings.tidy} (a)" onclick={() => map?.tidy()}
-            ><Icon name="tidy" size={14} />{viewStrings.tidy}</button
-          >
-        {/if}
+        <button type="button" class="button tidy" title="{viewStrings.tidy} (a)" onclick={() => map?.tidy()}
+          ><Icon name="tidy" size={14} />{viewStrings.tidy}</button
+        >
       </div>
     {/if}
   {/snippet}

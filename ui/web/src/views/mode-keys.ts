@@ -5,5 +5,4 @@ export const MODE_KEYS: Readonly<Record<Mode, string>> = {
   map: "g",
   table: "t",
   resources: "r",
-  honeycomb: "o",
 };

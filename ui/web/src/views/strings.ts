@@ -10,7 +10,7 @@ export const viewStrings = {
   /** Follows the number of choices that differ from their default. */
   changed: "changed",
   showAs: "Show the nodes as",
-  modes: { map: "Map", table: "Table", resources: "Resources", honeycomb: "Honeycomb" },
+  modes: { map: "Map", table: "Table", resources: "Resources" },
   filtersLabel: "Only",
   /** Each value is a search. */
   filters: [
