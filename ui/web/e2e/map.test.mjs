@@ -166,7 +166,7 @@ test("the link contains the zoom", async () => {
   await page.waitForURL(({ hash }) => !hash.includes("at="));
 });
 
-test("a layer in the past is that of the moment, and is off in a comparison", async () => {
+test("the peers of a past moment have no note about unwatched machines", async () => {
   const url = await demo(50);
   await page.goto(url);
   await page.keyboard.press("p");
@@ -174,16 +174,22 @@ test("a layer in the past is that of the moment, and is off in a comparison", as
   // The demo has recorded this moment, because it already serves the map.
   const timeMs = Math.ceil(Date.now() / 1000) * 1000;
   await page.waitForFunction((timeMs) => Date.now() > timeMs, timeMs);
-  const request = page.waitForRequest(/api\/sharing/);
   await page.goto("about:blank");
-  await page.goto(`${url}#/containers?panel=peers&layer=networks&time=${new Date(timeMs).toISOString()}`);
-  const list = page.getByRole("region", { name: "Networks" });
-  await list.getByText(/of 28 possible pairs talk/).waitFor();
-  assert.equal(Date.parse(new URL((await request).url()).searchParams.get("timestamp")), timeMs);
+  await page.goto(`${url}#/containers?panel=peers&time=${new Date(timeMs).toISOString()}`);
   await page.getByRole("rowheader", { name: /^vm-4/ }).waitFor();
   assert.equal(await page.getByText("not watched").count(), 0);
-  await button("Compare").click();
-  await list.getByText("Layers are off").waitFor();
+});
+
+test("the details name the networks and volumes of a container, and the search finds it by them", async () => {
+  await open();
+  await select(POSTGRES);
+  const row = (name) => panel(POSTGRES).locator("dl > div", { hasText: name });
+  await row("Networks").getByText("shop_default").waitFor();
+  await panel(POSTGRES).getByRole("button", { name: "Mounts" }).click();
+  await row("/data").getByText("volume shop_postgres").waitFor();
+
+  await page.goto(`${page.url().split("#")[0]}#/containers?q=network:shop_default+mount:shop_postgres&only=found`);
+  await waitForNodes([POSTGRES]);
 });
 
 test("two fingers on a touchpad move the map", async () => {

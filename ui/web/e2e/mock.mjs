@@ -140,7 +140,6 @@ export class MockPeer {
     if (route === "containers") return this.meanings(params.get("name"));
     if (route === "problems") return this.problems && { problems: this.problemsSince(params.get("since")) };
     if (route === "unwatched") return { total: 0, machines: [], command: "" };
-    if (route === "sharing") return { networks: [], volumes: [], namespaces: [], omitted: 0 };
     if (route === "search")
       return second === "fields" ? [] : this.search(this.view(first, params), params.get("q"));
     if (route === "edge") return this.edge(this.nodes.get(first), this.nodes.get(second), time);

@@ -32,7 +32,6 @@ const PICTURES = [
     texts: ["search"],
     act: openCharts,
   },
-  { name: "networks", containers: 20, hash: "?layer=networks", texts: ["search"] },
   { name: "phone", containers: 10, texts: ["postgres"], viewport: PHONE },
   { name: "phone-resources", containers: 20, hash: "?view=resources", viewport: PHONE },
   {

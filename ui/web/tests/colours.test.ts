@@ -34,13 +34,13 @@ describe.each(THEMES)("$title", ({ name, palettes, rules, textMin, shapeMin }) =
   const page = (...names: string[]): string[] => names.map((token) => tokens.get(token) ?? `no --${token}`);
 
   test("texts and shapes of the map have enough contrast", () => {
-    const { text, muted, accent, danger, warn, tags, neutral, found, added, weights } = palette;
+    const { text, muted, accent, danger, warn, neutral, found, added, weights } = palette;
     expectContrast(
       [text, muted, accent, danger, warn],
       [palette.background, palette.area, palette.surface],
       textMin,
     );
-    expectContrast([...tags, neutral, found, added], [palette.background, palette.area], shapeMin);
+    expectContrast([neutral, found, added], [palette.background, palette.area], shapeMin);
     expectContrast(weights, [palette.background], shapeMin);
   });
 
@@ -56,11 +56,10 @@ describe.each(THEMES)("$title", ({ name, palettes, rules, textMin, shapeMin }) =
     expect(page("ok", "warn", "danger")).toEqual([palette.added, palette.warn, palette.danger]);
   });
 
-  test.each(Object.entries(VISIONS))("nodes, tags and states differ with %s vision", (_, vision) => {
+  test.each(Object.entries(VISIONS))("nodes and states differ with %s vision", (_, vision) => {
     const nodes = [palette.neutral, palette.warn, palette.danger];
-    const tags = [...palette.tags, palette.danger];
     const states = [palette.added, palette.warn, palette.danger];
-    for (const colours of [nodes, tags, states])
+    for (const colours of [nodes, states])
       for (const [i, a] of colours.entries())
         for (const b of colours.slice(0, i))
           expect(distance(a, b, vision), `${a} and ${b}`).toBeGreaterThanOrEqual(DISTANCE_MIN);

@@ -22,7 +22,7 @@ const tokenOf = (level: string): string =>
   `v4.public.${btoa(JSON.stringify({ level }) + "s".repeat(64)).replaceAll("=", "")}`;
 
 /** Places the nodes in rows of 30. */
-function svgOf(list: NodeSummary[], legend: string[][] = []): string {
+function svgOf(list: NodeSummary[], legend: string[] = []): string {
   const nodes = byId(list);
   const scene = new Scene();
   scene.reducedMotion = true;
@@ -38,7 +38,7 @@ const textsOf = (svg: string) => [...svg.matchAll(/<text [^>]*>([^<]*)</g)].map(
 
 test("the legend of a picture wraps between its entries, above the caption", () => {
   const long = "x".repeat(62);
-  const texts = textsOf(svgOf([node("web")], [["a", "b", long], ["c"]]));
+  const texts = textsOf(svgOf([node("web")], ["a", "b", long, "c"]));
   expect(texts.slice(-4)).toEqual(["a · b", long, "c", "caption"]);
 });
 

@@ -18,7 +18,6 @@ await onRealPage(async (page) => {
   await checkTables(page);
   await checkFailure(page);
   await checkDiagrams(page);
-  await checkLayer(page);
   await checkFilter(page);
 });
 
@@ -120,12 +119,6 @@ async function checkFailure(page) {
   await openShare(page);
   await page.getByRole("button", { name: "Save everything as JSON" }).click();
   await page.getByText("The file was not saved. The peer does not respond.").waitFor();
-}
-
-async function checkLayer(page) {
-  await page.goto(`${PAGE_URL}#/containers?layer=volumes`);
-  await waitForTexts(page, ["photos"]);
-  assert.ok((await saveSvg(page)).texts.includes("photos"));
 }
 
 async function checkFilter(page) {

@@ -119,7 +119,7 @@
     font-size: 11px;
   }
 
-  /* The tools and the list of a layer fill the bottom of a narrow map. */
+  /* The tools fill the bottom of a narrow map. */
   @media (width < 760px) {
     .legend {
       inset-block: 52px auto;

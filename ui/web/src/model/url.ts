@@ -37,8 +37,6 @@ const SETTINGS = [
   "boxes", // `all` if the resources view also magnifies the usage outside of containers
   "charts", // the open charts
   "inside", // the host or container that fills the resources view
-  "layer", // what the map shows besides connections
-  "pin", // the network or volume that stands out in the layer
   "range", // the period of charts and sparklines
   "screen", // one of `SCREENS`
   "theme", // the theme of a screen

@@ -6,7 +6,6 @@
   import { jobs } from "../control/jobs.svelte";
   import type { Panes } from "../control/panes.svelte";
   import { formatMoment } from "../history/times";
-  import SharedWith from "../layers/SharedWith.svelte";
   import { strings } from "../strings";
   import { stateOf } from "../model/collections";
   import { targetOf } from "../model/control";
@@ -257,7 +256,6 @@
                   <Outdated />
                 {/await}
               {/if}
-              {#if card.topologyId === "containers" && !node.pseudo}<SharedWith {session} id={node.id} />{/if}
             {/snippet}
           </NodeDetails>
         {/key}

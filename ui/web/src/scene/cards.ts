@@ -1,4 +1,4 @@
-/** Keeps the whole map clear of the cards that lie on it: the list of a layer, the legend of a metric, and the breadcrumbs. */
+/** Keeps the whole map clear of the cards that lie on it: the legend of a metric and the breadcrumbs. */
 import type { Attachment } from "svelte/attachments";
 import type { Bounds } from "../layout/geometry";
 import { fit, margins, panBy, toScreen, zoomAt, type Camera, type Viewport } from "./camera";

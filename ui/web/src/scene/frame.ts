@@ -3,7 +3,6 @@ import type { Bounds, Point } from "../layout/geometry";
 import type { Logo } from "../logos/logos.svelte";
 import type { ChangeMarks } from "../model/change-marks";
 import type { DrawList } from "./draw-list";
-import type { Emphasis, Focus } from "./focus";
 import type { Palette } from "./palette";
 import type { Scene } from "./scene";
 import type { PathSink } from "./shapes";
@@ -59,15 +58,4 @@ export interface ChangeLayer extends ChangeMarks {
   drawEdges(frame: Frame): void;
   /** `texts` are the parts of the screen that the symbols of edges must not cover. */
   drawSymbols(frame: Frame, texts: readonly Bounds[]): void;
-}
-
-/** A layer with networks or volumes. It is loaded later: see `layers/overlay.ts`. */
-export interface Overlay {
-  /** Adds to the nodes and edges that stand out. */
-  emphasise(emphasis: Emphasis, focus: Focus): Emphasis;
-  drawEdges(frame: Frame): void;
-  /** Returns the parts of the screen that labels must not cover. */
-  drawNodes(frame: Frame): Bounds[];
-  /** Explains the tags and lines in a saved picture. Each paragraph is a list of entries. */
-  legend(): string[][];
 }

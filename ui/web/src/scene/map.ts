@@ -18,7 +18,7 @@ import { TITLE_HEIGHT } from "./areas";
 import { Arrivals } from "./arrivals";
 import type { SceneEdge, SceneNode } from "./elements";
 import type { Focus } from "./focus";
-import type { ChangeLayer, Overlay } from "./frame";
+import type { ChangeLayer } from "./frame";
 import { Sprites } from "./nodes";
 import { paint } from "./paint";
 import { PALETTES, type Palette } from "./palette";
@@ -194,12 +194,6 @@ export class MapView {
   setChanges(changes: ChangeLayer | null): void {
     this.scene.setChanges(changes);
     this.draw();
-  }
-
-  /** Changes the layer over the map. Nothing moves. */
-  setOverlay(overlay: Overlay | null): void {
-    this.scene.overlay = overlay;
-    this.setFocus(this.scene.focus);
   }
 
   setFocus(focus: Focus): void {

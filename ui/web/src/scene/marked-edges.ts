@@ -64,7 +64,7 @@ function curveOf(scene: Scene, from: SceneNode, to: SceneNode, avoidsNodes: bool
 }
 
 /** Bends a curve with one segment, so that it meets as few nodes as possible. `ends` are the ids of the nodes that it may touch. */
-export function avoidNodes(scene: Scene, direct: Float64Array, ends: readonly string[]): Float64Array {
+function avoidNodes(scene: Scene, direct: Float64Array, ends: readonly string[]): Float64Array {
   const isForeign = (item: SceneNode | null): boolean => item !== null && !ends.includes(item.id);
   // The label of a node is below its shape.
   const isBlocked = ({ x, y }: Point): boolean =>

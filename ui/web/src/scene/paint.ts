@@ -19,14 +19,13 @@ export function paint(frame: Frame, sprites: Sprites): void {
   ctx.fillRect(0, 0, ctx.canvas.width / ratio, ctx.canvas.height / ratio);
   drawAreas(frame);
   drawLines(frame);
-  frame.scene.overlay?.drawEdges(frame);
   drawHighlightedLines(frame);
   frame.scene.changes?.drawEdges(frame);
   if (frame.detail === "dots") drawDots(frame);
   else drawNodes(frame, sprites);
   const cards = drawCards(frame);
   drawRings(frame);
-  const taken = drawTitles(frame).concat(cards, frame.scene.overlay?.drawNodes(frame) ?? []);
+  const taken = drawTitles(frame).concat(cards);
   const labels = layoutLabels(frame, taken);
   drawLabels(frame, labels);
   drawMarks(frame);

@@ -32,8 +32,6 @@ export interface Palette {
   added: string;
   /** Nodes without trouble or warning. */
   neutral: string;
-  /** Colours of the networks or volumes of a layer. None is red, amber or the accent, because these show a state. */
-  tags: readonly string[];
   /** Opacity of red or amber inside a node. */
   tint: number;
 }
@@ -54,7 +52,6 @@ export const PALETTES: Readonly<Record<ThemeName, Palette>> = {
     warn: "#a45410",
     added: "#087b52",
     neutral: "#737b8f",
-    tags: ["#217e8b", "#882ca9", "#5f7802", "#0e86e2", "#535473"],
     tint: 0.1,
   },
   dark: {
@@ -72,7 +69,6 @@ export const PALETTES: Readonly<Record<ThemeName, Palette>> = {
     warn: "#fbb753",
     added: "#3dc196",
     neutral: "#8a94a9",
-    tags: ["#2dc7b7", "#b388ff", "#8ae592", "#509ac7", "#c9cdec"],
     tint: 0.18,
   },
 };
@@ -93,7 +89,6 @@ export const HIGH_CONTRAST_PALETTES: Readonly<Record<ThemeName, Palette>> = {
     warn: "#551f00",
     added: "#015a3b",
     neutral: "#535a70",
-    tags: ["#126877", "#731393", "#5d7b13", "#1470c9", "#323d5b"],
     tint: 0.1,
   },
   dark: {
@@ -111,7 +106,6 @@ export const HIGH_CONTRAST_PALETTES: Readonly<Record<ThemeName, Palette>> = {
     warn: "#fccd65",
     added: "#6ce6ad",
     neutral: "#a9b2c7",
-    tags: ["#06e1cf", "#bc86c5", "#9fdc82", "#73b8fd", "#e2ebfd"],
     tint: 0.18,
   },
 };

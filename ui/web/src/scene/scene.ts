@@ -28,7 +28,7 @@ import type { LineMode } from "../model/url";
 import { PLAIN_STYLE, styleOf } from "./edge-style";
 import type { SceneArea, SceneEdge, SceneNode } from "./elements";
 import { emphasisOf, NO_EMPHASIS, NO_FOCUS, type Emphasis, type Focus } from "./focus";
-import type { ChangeLayer, Overlay } from "./frame";
+import type { ChangeLayer } from "./frame";
 import { boundsOfCard } from "./group-cards";
 import { outlineOf } from "./shapes";
 
@@ -63,7 +63,6 @@ export class Scene {
   changes: ChangeLayer | null = null;
   /** The fill levels of the nodes, by their ids. `null` if the map shows no metric. */
   metric: ReadonlyMap<string, FillLevel> | null = null;
-  overlay: Overlay | null = null;
   /** Nodes that get a mark when they are placed, because they are new. */
   newIds: ReadonlySet<string> = new Set();
   /** The node that the user has dragged, until a layout knows its new place. Other layouts do not move it. */
@@ -244,8 +243,7 @@ export class Scene {
     const onMap = (id: string | null): string | null =>
       this.items.get(id ?? "")?.gone === false ? id : null;
     const known = { ...focus, hover: onMap(focus.hover), selected: onMap(focus.selected) };
-    const emphasis = this.graph ? emphasisOf(known, ends, this.graph) : NO_EMPHASIS;
-    this.emphasis = this.overlay?.emphasise(emphasis, known) ?? emphasis;
+    this.emphasis = this.graph ? emphasisOf(known, ends, this.graph) : NO_EMPHASIS;
     this.ranking = null;
     this.isFading = true;
     for (const item of this.items.values()) {

@@ -41,18 +41,18 @@ export interface Picture extends Size {
   centre: Point;
 }
 
-/** `null` if the map has no nodes. `paragraphs` has the entries of the legend. */
+/** `null` if the map has no nodes. `entries` are those of the legend. */
 export function pictureOf(
   scene: Scene,
   palette: Palette,
   caption: string,
-  paragraphs: readonly string[][] = [],
+  entries: readonly string[] = [],
 ): Picture | null {
   const bounds = scene.bounds();
   if (!bounds) return null;
   const { left, top, right, bottom } = bounds;
   const width = Math.max(WIDTH_MIN, Math.ceil(right - left) + 2 * MARGIN);
-  const legend = paragraphs.flatMap((entries) => wrap(entries, (width - MARGIN) / LETTER_WIDTH));
+  const legend = wrap(entries, (width - MARGIN) / LETTER_WIDTH);
   const below = CAPTION_HEIGHT + legend.length * LINE_HEIGHT;
   return {
     scene,

@@ -237,13 +237,6 @@
       <Outdated />
     {/await}
   {/if}
-  {#if map && session.mode === "map" && topologyId === "containers" && session.setting("layer")}
-    {#await import("../layers/MapLayer.svelte") then { default: MapLayer }}
-      <MapLayer {session} {map} {theme} />
-    {:catch}
-      <Outdated />
-    {/await}
-  {/if}
   {#if updated && session.shownMetricId}
     <MapMetric {session} map={updated} {covered} />
   {/if}

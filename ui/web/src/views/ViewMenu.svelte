@@ -5,8 +5,6 @@
   import Icon from "../kit/Icon.svelte";
   import Popover from "../kit/Popover.svelte";
   import SegmentedControl from "../kit/SegmentedControl.svelte";
-  import { hasLayers, layerOf, LAYERS, setLayer } from "../layers/choice";
-  import { layerStrings } from "../layers/strings";
   import { metricStrings } from "../metrics/strings";
   import { DEFAULT_GROUPING } from "../model/grouping";
   import { afterChoosing, chosenValues, optionChoices } from "../model/options";
@@ -34,7 +32,7 @@
 
   /** The resources view always shows all hosts, so these choices have no effect on it. */
   const nodeRows = $derived(mode === "resources" ? [] : [...subTopologyRows(), ...optionRows(), filterRow()]);
-  const mapRows = $derived(mode === "map" ? [fillRow(), linesRow(), layerRow()].filter(hasChoice) : []);
+  const mapRows = $derived(mode === "map" ? [fillRow(), linesRow()].filter(hasChoice) : []);
   const hasBoxes = $derived(session.groupings.length > 1 && mode === "map");
   const changed = $derived(
     [...nodeRows, ...mapRows].filter(({ isChanged }) => isChanged).length +
@@ -113,20 +111,6 @@
       chosen: [session.lines],
       isChanged: session.lines !== "plain",
       onchoose: (value) => session.go.setLineMode(LINE_MODES.find((one) => one === value) ?? "plain"),
-    };
-  }
-
-  function layerRow(): Row {
-    return {
-      label: layerStrings.label,
-      choices: (hasLayers(session) ? LAYERS : []).map((value) => ({
-        value,
-        label: layerStrings.layers[value].name,
-        title: `${layerStrings.layers[value].hint} (n)`,
-      })),
-      chosen: [layerOf(session)],
-      isChanged: layerOf(session) !== "",
-      onchoose: (layer) => setLayer(session, layer),
     };
   }
 </script>
