@@ -6,6 +6,5 @@ pub(crate) mod metric;
 pub mod names;
 pub mod ports;
 pub(crate) mod proxy_urls;
-pub mod sharing;
 pub mod summary;
 pub mod unwatched;

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use topology::demo::{Demo, STEP};
-use topology::describe::sharing::Sharing;
 use topology::describe::summary::Summary;
 use topology::describe::unwatched::Unwatched;
 use topology::model::fact::{Container, ContainerState};
@@ -109,12 +108,8 @@ fn a_demo_has_one_critical_problem_at_all_times() {
 }
 
 #[test]
-fn a_demo_has_shared_things_and_unwatched_machines() {
+fn a_demo_has_unwatched_machines() {
     let cluster = Demo::new(50, 1, NOW).cluster();
-    let Sharing { networks, volumes, namespaces, .. } = Sharing::of(&cluster);
-    assert!(networks.iter().any(|it| it.name == "shop_default" && it.host.is_empty()), "{networks:?}");
-    assert!(volumes.iter().any(|it| it.members.iter().any(|member| member.read_only)), "{volumes:?}");
-    assert_eq!(namespaces.iter().map(|it| it.name).collect::<Vec<_>>(), ["tools-vpn-1"]);
     let machines = Unwatched::of(&cluster, &BTreeSet::new()).machines;
     assert_eq!(machines.iter().map(|it| it.name).collect::<Vec<_>>(), ["nas.example.org", "ldap.example.org"]);
 }

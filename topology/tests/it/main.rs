@@ -21,7 +21,6 @@ mod report;
 mod resolution;
 mod reuse;
 mod search;
-mod sharing;
 mod unwatched;
 mod views;
 mod virtual_addresses;

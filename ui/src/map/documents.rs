@@ -12,7 +12,6 @@ use axum::response::{IntoResponse as _, Response};
 use topology::cluster::aggregates::FetchedAddresses;
 use topology::describe::detail::EdgeDetail;
 use topology::describe::names::{self, NameMatch};
-use topology::describe::sharing::Sharing;
 use topology::search::{FieldCompletion, Search, SearchResult};
 use topology::{NodeId, ViewKind, ViewOptions};
 
@@ -155,14 +154,6 @@ fn kind_of(source: &str, target: &str) -> Result<ViewKind, ApiError> {
 pub(crate) async fn report(shown: Shown, headers: HeaderMap) -> Result<Response, ApiError> {
     shown.fetch_metrics(&[]).await;
     conditional(&shown, &headers, || Ok(shown.views().report(shown.now()))).await
-}
-
-/// The networks, volumes and network namespaces that containers share.
-#[utoipa::path(get, path = "/api/sharing", params(At), responses((status = 200, body = Sharing<'_>)))]
-pub(crate) async fn sharing(shown: Shown, headers: HeaderMap) -> Response {
-    let cluster = shown.cluster();
-    let groups = shown.server().renders.run(|| SharedJson::new(&Sharing::of(&cluster))).await;
-    shown.server().if_changed(&headers, groups)
 }
 
 /// Responds with 304 if the client has the current version. Otherwise calls `render`, which returns the cluster version and the

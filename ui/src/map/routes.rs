@@ -27,7 +27,6 @@ pub(crate) fn routes(api: &Arc<MapApi>) -> OpenApiRouter {
         .routes(routes!(screen::screen))
         .routes(routes!(documents::report))
         .route("/api/report", post(missing))
-        .routes(routes!(documents::sharing))
         .routes(routes!(unwatched::serve))
         .routes(routes!(probes::probes))
         .route("/api/{*path}", any(missing));

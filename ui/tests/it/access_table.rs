@@ -87,7 +87,6 @@ const ROWS: [Row; 80] = [
     get("/api/map.mmd"),
     get("/api/screen"),
     get("/api/report"),
-    get("/api/sharing"),
     get("/api/unwatched"),
     get("/api/probes"),
     get("/api/peers"),

@@ -35,7 +35,6 @@ async fn every_route_responds() {
         ("GET", "/api/problems", 200, JSON),
         ("GET", "/api/screen?hosts=x,,%20", 200, JSON),
         ("GET", "/api/report", 200, JSON),
-        ("GET", "/api/sharing", 200, JSON),
         ("GET", "/api/unwatched", 200, JSON),
         ("GET", "/api/probes", 200, JSON),
         ("GET", "/api/peers", 200, JSON),

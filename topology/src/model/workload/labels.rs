@@ -14,8 +14,6 @@ pub const COMPOSE_FILES: &str = "com.docker.compose.project.config_files";
 pub const SWARM_STACK: &str = "com.docker.stack.namespace";
 /// The Swarm service. In a stack, it begins with the name of the stack.
 pub const SWARM_SERVICE: &str = "com.docker.swarm.service.name";
-/// The ID of the Swarm service.
-pub const SWARM_SERVICE_ID: &str = "com.docker.swarm.service.id";
 /// The task definition of Amazon ECS.
 pub const ECS_FAMILY: &str = "com.amazonaws.ecs.task-definition-family";
 /// The name of the container in this task definition.

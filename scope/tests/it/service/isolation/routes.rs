@@ -30,7 +30,6 @@ pub(super) const WITH_MARKERS: [&str; 12] = [
     "/api/search/{t}/fields",
     "/api/map.mmd",
     "/api/report",
-    "/api/sharing",
     "/api/probes",
     "/api/peers",
     "/api/problems",
