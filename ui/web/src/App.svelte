@@ -8,6 +8,7 @@
   import { Session } from "./session";
   import { Theme } from "./theme.svelte";
   import MapPane from "./views/MapPane.svelte";
+  import NoticeLine from "./kit/NoticeLine.svelte";
   import Outdated from "./kit/Outdated.svelte";
   import TopBar from "./views/TopBar.svelte";
   import { closePanel } from "./panels/close";
@@ -202,6 +203,7 @@
       <Outdated />
     {/await}
   {/if}
+  <NoticeLine />
 </div>
 {#if screen !== "embed"}
   {#await import("./commands/Shortcuts.svelte") then { default: Shortcuts }}

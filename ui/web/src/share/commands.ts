@@ -7,7 +7,7 @@ import { FORMATS, isPossible, saveAs, titleOf, type Format } from "./formats";
 const GROUP = "Share";
 
 export function commands(context: CommandContext): Command[] {
-  // A screen has no top bar, so it has no place for the menu and its notices.
+  // A screen has no top bar, so it has no place for the menu.
   if (context.session.screen !== "") return [];
   return [
     {

@@ -1,7 +1,7 @@
 import { copyText } from "../clipboard";
 import { isLocal } from "../model/login";
 import { viewStrings } from "../views/strings";
-import { notice } from "./notice.svelte";
+import { notice } from "../kit/notice.svelte";
 
 /** Copies the address of the page, which contains the whole view. */
 export async function copyLink(): Promise<void> {

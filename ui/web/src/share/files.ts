@@ -16,7 +16,7 @@ import { viewStrings } from "../views/strings";
 import { fileName } from "./file-name";
 import type { Format } from "./formats";
 import { exceedsMermaid } from "./mermaid";
-import { notice } from "./notice.svelte";
+import { notice } from "../kit/notice.svelte";
 import { pictureOf, pngRatio, toPng, toSvg, type Picture } from "./picture";
 import { shareStrings } from "./strings";
 import { byName, connectionRows, nodesAndEdges } from "./view-data";

@@ -2,7 +2,7 @@
 import type { Mode } from "../model/url";
 import { strings } from "../strings";
 import type { Source } from "./files";
-import { notice } from "./notice.svelte";
+import { notice } from "../kit/notice.svelte";
 
 export const FORMATS = {
   svg: { subject: "the map", type: "SVG" },

@@ -1,4 +1,4 @@
-/** The result of the last export or copy. The menu "Share" and the commands both report here. */
+/** A short message that disappears by itself, such as the result of an export. `NoticeLine.svelte` shows it. */
 
 type Kind = "busy" | "done" | "problem";
 
