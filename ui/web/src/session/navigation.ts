@@ -1,9 +1,11 @@
 /** Changes what the user looks at. The URL contains the whole view, so each change goes through the URL. */
+import { notice } from "../kit/notice.svelte";
 import type { Options } from "../net/api";
 import { isFramed, screenToken } from "../net/token";
 import type { Grouping } from "../model/grouping";
 import { withToken } from "../model/login";
 import { entered, focusOf } from "../model/overview";
+import { removedViewNotice } from "../model/removed-views";
 import { defaultTopology } from "../model/state";
 import { DEFAULT_TABLE, type TableView } from "../model/table-view";
 import {
@@ -132,7 +134,14 @@ export class Navigation {
 
   /** Shows the view in the URL, after the user has changed it. */
   followUrl(): void {
+    this.explainOldLink();
     this.store.dispatch({ type: "view", view: this.withTopology(parseHash(location.hash)) });
+  }
+
+  /** Names the replacement if the URL selects a view that was removed. */
+  explainOldLink(): void {
+    const text = removedViewNotice(location.hash);
+    if (text !== "") notice.show(text, "problem");
   }
 
   /** Replaces an unknown topology in the URL by the default one. */
