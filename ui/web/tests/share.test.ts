@@ -91,7 +91,7 @@ test("the table of edges leaves out those to hidden nodes", () => {
 test("a file name has the local time", () => {
   const atMs = new Date(2026, 11, 24, 14, 3, 20).getTime();
   expect(fileName("hosts", "svg", atMs)).toBe("scope-hosts-2026-12-24-140320.svg");
-  expect(fileName("hosts", "d2")).toBe("scope-hosts.d2");
+  expect(fileName("hosts", "mmd")).toBe("scope-hosts.mmd");
 });
 
 test("only a lasting view token is added to a link", () => {

@@ -111,7 +111,6 @@ async function checkDiagrams(page) {
   const first = await mermaid();
   assert.match(first, /^flowchart [^]*cruncher/m);
   assert.equal(await mermaid(), first);
-  assert.match(String(await save(page, "the diagram as D2", /^scope-containers\.d2$/)), /cruncher/);
 }
 
 async function checkFailure(page) {

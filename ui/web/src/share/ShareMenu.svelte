@@ -15,7 +15,7 @@
   const { rows, buttons } = shareStrings;
   const ROWS: readonly { title: string; hint: string; formats: Format[] }[] = [
     { ...rows.picture, formats: ["svg", "png"] },
-    { ...rows.diagram, formats: ["mmd", "d2"] },
+    { ...rows.diagram, formats: ["mmd"] },
     { ...rows.tables, formats: ["nodes", "edges"] },
     { ...rows.data, formats: ["view", "report"] },
   ];
@@ -44,6 +44,7 @@
       <button
         type="button"
         class="button"
+        class:wide={formats.length === 1}
         aria-label={titleOf(format)}
         aria-disabled={disabled}
         onclick={() => disabled || save(format)}>{buttons[format]}</button

@@ -24,7 +24,7 @@ import { byName, connectionRows, nodesAndEdges } from "./view-data";
 /** Names in a PNG with a smaller ratio are less than 9 pixels high. */
 const READABLE_RATIO = 0.7;
 
-/** The groupings that `api/map.*` knows. */
+/** The groupings that `api/map.mmd` knows. */
 const DIAGRAM_GROUPINGS: readonly string[] = ["project", "host"];
 
 export type Source = Pick<CommandContext, "session" | "map" | "theme">;
@@ -56,7 +56,6 @@ const EXPORTS: Readonly<Record<Format, (source: Source) => Export | Promise<Expo
     content: await fetchFile("api/report", optionsAt({}, session.moment)),
   }),
   mmd: mermaid,
-  d2: ({ session }) => diagram(session, "d2"),
 };
 
 /** Never throws. The notice tells the result. */
@@ -116,13 +115,6 @@ function viewJson(session: Session): string {
 }
 
 async function mermaid({ session }: Source): Promise<Export> {
-  const file = await diagram(session, "mmd");
-  return exceedsMermaid(await file.content.text())
-    ? { ...file, warning: shareStrings.mermaidTooLarge }
-    : file;
-}
-
-async function diagram(session: Session, extension: string): Promise<Export> {
   const { topologyId: topology, grouping, onlyFound, query } = session.shown.view;
   const parameters = {
     ...optionsOf(session),
@@ -130,8 +122,9 @@ async function diagram(session: Session, extension: string): Promise<Export> {
     group: DIAGRAM_GROUPINGS.includes(grouping) ? grouping : "none",
     ...(onlyFound ? { q: query } : {}),
   };
-  const content = await fetchFile(`api/map.${extension}`, optionsAt(parameters, session.moment));
-  return { name: fileName(topology, extension), content };
+  const content = await fetchFile("api/map.mmd", optionsAt(parameters, session.moment));
+  const file = { name: fileName(topology, "mmd"), content };
+  return exceedsMermaid(await content.text()) ? { ...file, warning: shareStrings.mermaidTooLarge } : file;
 }
 
 /** The values of all options, also of those that the user has not changed. */

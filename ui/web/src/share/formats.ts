@@ -8,7 +8,6 @@ export const FORMATS = {
   svg: { subject: "the map", type: "SVG" },
   png: { subject: "the map", type: "PNG" },
   mmd: { subject: "the diagram", type: "Mermaid" },
-  d2: { subject: "the diagram", type: "D2" },
   nodes: { subject: "the nodes", type: "CSV" },
   edges: { subject: "the edges", type: "CSV" },
   view: { subject: "this view", type: "JSON" },

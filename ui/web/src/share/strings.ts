@@ -16,7 +16,6 @@ export const shareStrings = {
     svg: "SVG",
     png: "PNG",
     mmd: "Mermaid",
-    d2: "D2",
     nodes: "Nodes",
     edges: "Edges",
     view: "This view",
@@ -32,7 +31,7 @@ export const shareStrings = {
   pngReduced:
     "The map is too large for readable names in a PNG. Save it as SVG, or hide nodes with the search.",
   mermaidTooLarge:
-    "The diagram is too large for the default limits of Mermaid. Save it as D2 or SVG, or hide nodes with the search.",
+    "The diagram is too large for the default limits of Mermaid. Save it as SVG, or hide nodes with the search.",
   caption: (title: string, filter: string, metric: string, atMs: number): string =>
     [
       title,
