@@ -181,14 +181,14 @@ test("the peers of a past moment have no note about unwatched machines", async (
 });
 
 test("the details name the networks and volumes of a container, and the search finds it by them", async () => {
-  await open();
+  const url = await open();
   await select(POSTGRES);
   const row = (name) => panel(POSTGRES).locator("dl > div", { hasText: name });
   await row("Networks").getByText("shop_default").waitFor();
   await panel(POSTGRES).getByRole("button", { name: "Mounts" }).click();
   await row("/data").getByText("volume shop_postgres").waitFor();
 
-  await page.goto(`${page.url().split("#")[0]}#/containers?q=network:shop_default+mount:shop_postgres&only=found`);
+  await page.goto(`${url}#/containers?q=network:shop_default+mount:shop_postgres&only=found`);
   await waitForNodes([POSTGRES]);
 });
 
