@@ -21,7 +21,7 @@ const row = (text) => changes().getByRole("row").filter({ hasText: text });
 const tab = (name) => changes().getByRole("tab", { name });
 const marked = (label, mark) => node(label).and(page.locator(`[data-mark="${mark}"]`));
 
-/** The colours of `scene/palette.ts`. */
+/** The colours of `appearance/palette.ts`. */
 const [RED, GREEN] = ["9c1010", "087b52"];
 
 /** Waits until the canvas has pixels of a colour, or until it has none. */

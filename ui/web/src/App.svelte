@@ -7,15 +7,15 @@
   import type { MapView } from "./scene/map";
   import { Session } from "./session";
   import { Theme } from "./theme.svelte";
-  import MapPane from "./views/MapPane.svelte";
+  import MapPane from "./map-pane/MapPane.svelte";
   import NoticeLine from "./kit/NoticeLine.svelte";
   import Outdated from "./kit/Outdated.svelte";
   import TopBar from "./views/TopBar.svelte";
   import { closePanel } from "./panels/close";
   import { panelWidth } from "./panels/width";
   import Footer from "./views/Footer.svelte";
-  import RefusedMap from "./views/RefusedMap.svelte";
-  import ShutOut from "./views/ShutOut.svelte";
+  import RefusedMap from "./map-pane/RefusedMap.svelte";
+  import ShutOut from "./account/ShutOut.svelte";
 
   const PRELOAD_DELAY_MS = 800;
 

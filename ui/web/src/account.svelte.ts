@@ -21,8 +21,8 @@ import {
   withToken,
   type LoginLink,
   type LoginStatus,
-} from "./model/login";
-import { fields, text } from "./model/parse";
+} from "./account/login";
+import { fields, text } from "./protocol/parse";
 import { strings } from "./strings";
 
 /** Interval of the check whether the token is still valid. */

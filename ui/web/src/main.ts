@@ -2,7 +2,7 @@ import { mount } from "svelte";
 import App from "./App.svelte";
 import "./app.css";
 import "./kit/kit.css";
-import { parsePaneHash } from "./model/pane";
+import { parsePaneHash } from "./control/pane";
 import { isFramed } from "./net/token";
 
 const target = document.getElementById("app");

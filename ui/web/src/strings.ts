@@ -1,7 +1,7 @@
 /** The texts that the first map needs. A translation would be another object with the same keys. */
 import { plural, formatNumber, formatRate } from "./model/format";
-import { traffic, type EdgeStats } from "./model/edges";
-import type { Problem } from "./model/problems";
+import { traffic, type EdgeStats } from "./protocol/edges";
+import type { Problem } from "./problems/problems";
 
 /** The members of a group, by their shape. */
 const MEMBERS: Readonly<Record<string, [string, string]>> = {

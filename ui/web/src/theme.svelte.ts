@@ -1,6 +1,6 @@
 /** How the page looks: light or dark, the contrast, and whether things move. */
 import { Preference } from "./preference.svelte";
-import { HIGH_CONTRAST_PALETTES, PALETTES, type ThemeName } from "./scene/palette";
+import { HIGH_CONTRAST_PALETTES, PALETTES, type ThemeName } from "./appearance/palette";
 
 export class Theme {
   readonly darkness = new Preference("scope.theme", ["light", "dark"], "(prefers-color-scheme: dark)");

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { fold, MapNodes, NOTHING_SHOWN } from "../src/model/folding";
+import { fold, MapNodes, NOTHING_SHOWN } from "../src/overview/folding";
 import { Arrivals, EDGE_WAIT_MS } from "../src/scene/arrivals";
 import { byId, finish, node, graphOf } from "./fixtures";
 

@@ -1,7 +1,14 @@
 import { expect, test } from "vitest";
 import { actionStrings } from "../src/control/action-strings";
-import { isComplete, parseActions, targetOf, type Change, type Run, type Target } from "../src/model/control";
-import { httpsAddress } from "../src/model/login";
+import {
+  isComplete,
+  parseActions,
+  targetOf,
+  type Change,
+  type Run,
+  type Target,
+} from "../src/control/control";
+import { httpsAddress } from "../src/account/login";
 import { changeUrl } from "../src/net/control";
 import { node } from "./fixtures";
 

@@ -1,6 +1,6 @@
 import { fireEvent, render, screen, within } from "@testing-library/svelte";
 import { expect, test, vi } from "vitest";
-import { parseDetail, type NodeDetail } from "../src/model/node-details";
+import { parseDetail, type NodeDetail } from "../src/protocol/node-details";
 import NodeDetails from "../src/panels/NodeDetails.svelte";
 import StateLine from "../src/panels/StateLine.svelte";
 

@@ -1,6 +1,6 @@
 import { fireEvent, render, screen, within } from "@testing-library/svelte";
 import { expect, test, vi } from "vitest";
-import { parseEdge } from "../src/model/edge-details";
+import { parseEdge } from "../src/protocol/edge-details";
 import EdgeDetails from "../src/panels/EdgeDetails.svelte";
 
 const NOW = Date.parse("2026-11-22T10:00:00Z");

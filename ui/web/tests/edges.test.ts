@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { edgeKey } from "../src/layout/geometry";
-import { parseEdge, RELATIONS_MAX } from "../src/model/edge-details";
-import { parseEdgeColumns, traffic, type EdgeStats } from "../src/model/edges";
+import { parseEdge, RELATIONS_MAX } from "../src/protocol/edge-details";
+import { parseEdgeColumns, traffic, type EdgeStats } from "../src/protocol/edges";
 import { INITIAL, reduce, type State } from "../src/model/state";
 import { EMPTY_VIEW } from "../src/model/url";
 import {
@@ -13,7 +13,7 @@ import {
   weightOf,
   WEIGHTS,
   widthOf,
-} from "../src/scene/edge-style";
+} from "../src/appearance/edge-style";
 import { finish } from "./fixtures";
 import { byId, chain } from "./fixtures";
 

@@ -2,7 +2,7 @@
 import { edgeKey } from "../src/layout/geometry";
 import type { ChangeMark, ChangeMarks } from "../src/model/change-marks";
 import { Graph } from "../src/model/graph";
-import { parseNode, type NodeSummary } from "../src/model/protocol";
+import { parseNode, type NodeSummary } from "../src/protocol/protocol";
 import type { Steps } from "../src/model/steps";
 
 export function node(id: string, fields: Record<string, unknown> = {}): NodeSummary {

@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import { titleOf } from "../src/layout/boxes";
 import { edgeKey } from "../src/layout/geometry";
 import { foldMarks } from "../src/model/change-marks";
-import { fold, foldStats, MapNodes, type Folding, newOnMap, NOTHING_SHOWN } from "../src/model/folding";
-import { groupingChoices, groupOf } from "../src/model/grouping";
-import type { NodeSummary } from "../src/model/protocol";
+import { fold, foldStats, MapNodes, type Folding, newOnMap, NOTHING_SHOWN } from "../src/overview/folding";
+import { groupingChoices, groupOf } from "../src/overview/grouping";
+import type { NodeSummary } from "../src/protocol/protocol";
 import { byId, marksOf, node, finish, graphOf } from "./fixtures";
 
 /**

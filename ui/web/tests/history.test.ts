@@ -16,7 +16,7 @@ import {
 } from "../src/history/times";
 import { LayoutService, type LayoutRequest } from "../src/layout/messages";
 import { statusOf } from "../src/model/status";
-import { parseNode } from "../src/model/protocol";
+import { parseNode } from "../src/protocol/protocol";
 import type { Steps } from "../src/model/steps";
 import { formatHash, momentOf, parseHash } from "../src/model/url";
 import { sparkline } from "../src/panels/sparkline";

@@ -14,10 +14,10 @@ import {
   type Point,
 } from "../src/layout/geometry";
 import { LayoutService } from "../src/layout/messages";
-import { commonEdges } from "../src/model/common-edges";
-import { fold, MapNodes } from "../src/model/folding";
-import { DEFAULT_GROUPING } from "../src/model/grouping";
-import type { NodeSummary } from "../src/model/protocol";
+import { commonEdges } from "../src/overview/common-edges";
+import { fold, MapNodes } from "../src/overview/folding";
+import { DEFAULT_GROUPING } from "../src/overview/grouping";
+import type { NodeSummary } from "../src/protocol/protocol";
 import { aspectOf, fit, type Viewport } from "../src/scene/camera";
 import { layoutNodes } from "../src/scene/request";
 import { finish, graphOf } from "./fixtures";

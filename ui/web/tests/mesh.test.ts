@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { clockOffset } from "../src/model/clock";
-import { parseMesh, shortId, versionOf } from "../src/model/mesh";
-import { NO_PEERS, parsePeerCounts } from "../src/model/peer-counts";
+import { clockOffset } from "../src/protocol/clock";
+import { parseMesh, shortId, versionOf } from "../src/protocol/mesh";
+import { NO_PEERS, parsePeerCounts } from "../src/protocol/peer-counts";
 import { INITIAL, reduce } from "../src/model/state";
-import { parsePeer } from "../src/model/protocol";
+import { parsePeer } from "../src/protocol/protocol";
 
 const NOW = Date.parse("2026-11-22T09:30:00Z");
 

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { valueTicks } from "../src/metrics/round";
 import { fillOf, valueAt } from "../src/metrics/scale";
 import { formatMetric } from "../src/model/format";
-import { metricChoices } from "../src/model/metrics";
+import { metricChoices } from "../src/metrics/metrics";
 import { columnsOf } from "../src/table/columns";
 import { node } from "./fixtures";
 

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { EMPTY_MODEL, nextModel, type MapModel } from "../src/model/map-model";
-import { entered } from "../src/model/overview";
-import { parseProblems } from "../src/model/problems";
-import type { NodeSummary } from "../src/model/protocol";
-import { IN_TROUBLE, matching } from "../src/model/search";
+import { entered } from "../src/overview/overview";
+import { parseProblems } from "../src/problems/problems";
+import type { NodeSummary } from "../src/protocol/protocol";
+import { IN_TROUBLE, matching } from "../src/search/search";
 import { INITIAL } from "../src/model/state";
 import { EMPTY_VIEW, type View } from "../src/model/url";
 import { edgeKey } from "../src/layout/geometry";
-import type { EdgeStats } from "../src/model/edges";
+import type { EdgeStats } from "../src/protocol/edges";
 import { byId, chain, finish, node } from "./fixtures";
 
 /** `shop/api>shop/db` is a container of the project `shop` with an edge. A name without a project is outside the cluster. */

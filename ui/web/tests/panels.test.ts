@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { parseNode, type Metric } from "../src/model/protocol";
-import { groupProblems, disabledSources, sourceProblems } from "../src/model/sources";
+import { parseNode, type Metric } from "../src/protocol/protocol";
+import { groupProblems, disabledSources, sourceProblems } from "../src/protocol/sources";
 import { recentSamples, sparkline } from "../src/panels/sparkline";
-import { clickSort, NAME, sortRows } from "../src/model/sort";
+import { clickSort, NAME, sortRows } from "../src/table/sort";
 import { defaultSort } from "../src/panels/table";
 
 function metric(samples: [number, number][]): Metric {

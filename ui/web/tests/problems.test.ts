@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { problemSpansOf } from "../src/history/axis";
 import { endsOf } from "../src/model/change-marks";
-import { groupOf } from "../src/model/grouping";
-import { NO_PROBLEMS, parseProblems } from "../src/model/problems";
-import type { NodeSummary } from "../src/model/protocol";
+import { groupOf } from "../src/overview/grouping";
+import { NO_PROBLEMS, parseProblems } from "../src/problems/problems";
+import type { NodeSummary } from "../src/protocol/protocol";
 import { alertOf, alertText } from "../src/model/status";
 import { problemsOf } from "../src/problems/of-node";
 import { overlayOf, withOverlay } from "../src/problems/on-map";

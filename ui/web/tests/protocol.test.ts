@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { parseDetail } from "../src/model/node-details";
-import { parseNode, parsePeer, parseProbes, parseTopologies } from "../src/model/protocol";
+import { parseDetail } from "../src/protocol/node-details";
+import { parseNode, parsePeer, parseProbes, parseTopologies } from "../src/protocol/protocol";
 
 test("invalid fields of a node are ignored", () => {
   const cases: [string, unknown, object | null][] = [

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { cluster } from "../e2e/synthetic.mjs";
 import { LayoutService } from "../src/layout/messages";
-import { DEFAULT_GROUPING } from "../src/model/grouping";
-import { parseNode } from "../src/model/protocol";
+import { DEFAULT_GROUPING } from "../src/overview/grouping";
+import { parseNode } from "../src/protocol/protocol";
 import { dagreCrossings } from "./dagre";
 import { byId } from "./fixtures";
 import { mapOf, qualityOf, type Quality } from "./map-quality";

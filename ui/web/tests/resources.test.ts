@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseDetail } from "../src/model/node-details";
+import { parseDetail } from "../src/protocol/node-details";
 import { BOX_PX_MIN, boxesOf, withoutOutside } from "../src/resources/boxes";
 import { Matches } from "../src/resources/matches";
 import { FirstOrder } from "../src/resources/order";

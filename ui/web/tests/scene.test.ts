@@ -3,16 +3,16 @@ import { fit, reveal, toMap, toScreen, zoomAt, type Camera, type Viewport } from
 import { directCurve, distanceTo, endDirection, loopCurve, sample } from "../src/layout/curve";
 import { edgeKey, FOOT, NODE_RADIUS } from "../src/layout/geometry";
 import type { LayoutReply } from "../src/layout/messages";
-import { glyphOf } from "../src/scene/glyphs";
-import { weightOfStyle } from "../src/scene/edge-style";
-import { buildDrawList } from "../src/scene/draw-list";
-import { changeLayer } from "../src/scene/change-layer";
-import { MarkedEdges, pointAlong } from "../src/scene/marked-edges";
+import { glyphOf } from "../src/appearance/glyphs";
+import { weightOfStyle } from "../src/appearance/edge-style";
+import { buildDrawList } from "../src/paint/draw-list";
+import { changeLayer } from "../src/paint/change-layer";
+import { MarkedEdges, pointAlong } from "../src/paint/marked-edges";
 import { NO_FOCUS } from "../src/scene/focus";
 import { Scene } from "../src/scene/scene";
-import { outlineOf } from "../src/scene/shapes";
+import { outlineOf } from "../src/appearance/shapes";
 import { cameraAt, spotOf } from "../src/scene/spot";
-import { shapePath } from "../src/scene/svg";
+import { shapePath } from "../src/appearance/svg";
 import { listedNodes } from "../src/model/graph";
 import { byId, chain, marksOf, node, finish, graphOf } from "./fixtures";
 

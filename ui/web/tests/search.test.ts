@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseProblem, parseResult, parseSearchFields, suggest } from "../src/model/search";
+import { parseProblem, parseResult, parseSearchFields, suggest } from "../src/search/search";
 
 const FIELDS = parseSearchFields([
   { name: "image", example: "image:nginx", description: "image", values: ["nginx:1.27", "redis:7"] },

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { fold } from "../src/model/folding";
-import { SeriesTracker, withSeries } from "../src/model/series";
+import { fold } from "../src/overview/folding";
+import { SeriesTracker, withSeries } from "../src/overview/series";
 import { byId, node, finish, graphOf } from "./fixtures";
 
 /**

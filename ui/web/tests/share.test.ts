@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { edgeKey } from "../src/layout/geometry";
-import { parseStats } from "../src/model/edges";
-import { parseLoginLink, withoutLogin } from "../src/model/login";
-import type { NodeSummary } from "../src/model/protocol";
+import { parseStats } from "../src/protocol/edges";
+import { parseLoginLink, withoutLogin } from "../src/account/login";
+import type { NodeSummary } from "../src/protocol/protocol";
 import { formatHash, parseHash } from "../src/model/url";
 import { screenTokenIn } from "../src/net/token";
-import { PALETTES } from "../src/scene/palette";
+import { PALETTES } from "../src/appearance/palette";
 import { Scene } from "../src/scene/scene";
 import { fileName } from "../src/share/file-name";
 import { frameHtml, parsePasted, screenLink } from "../src/share/links";

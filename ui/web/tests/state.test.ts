@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { NO_EDGE_STATS } from "../src/model/edges";
-import type { Diff } from "../src/model/protocol";
-import { parseTopologies } from "../src/model/protocol";
+import { NO_EDGE_STATS } from "../src/protocol/edges";
+import type { Diff } from "../src/protocol/protocol";
+import { parseTopologies } from "../src/protocol/protocol";
 import { defaultTopology, INITIAL, NODES_MAX, reduce, type State } from "../src/model/state";
 import { EMPTY_VIEW } from "../src/model/url";
 import { byId, chain, node } from "./fixtures";

@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { EMPTY_MODEL, nextModel, type MapModel } from "../src/model/map-model";
-import type { NodeSummary } from "../src/model/protocol";
+import type { NodeSummary } from "../src/protocol/protocol";
 import { reduce } from "../src/model/state";
 import { JobQueue, type Steps } from "../src/model/steps";
 import { chain, finish } from "./fixtures";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { edgeKey } from "../src/layout/geometry";
 import { nodeTraffic } from "../src/model/node-traffic";
-import type { NodeSummary } from "../src/model/protocol";
+import type { NodeSummary } from "../src/protocol/protocol";
 import { formatHash, parseHash } from "../src/model/url";
 import { columnsOf, textOf, type Context } from "../src/table/columns";
 import { toCsv } from "../src/table/csv";

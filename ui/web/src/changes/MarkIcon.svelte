@@ -7,7 +7,7 @@
   let { mark }: Props = $props();
 
   const SQUARE = "M3.500 1.500h9a2 2 0 0 1 2 2v9a2 2 0 0 1-2 2h-9a2 2 0 0 1-2-2v-9a2 2 0 0 1 2-2";
-  /** The same shapes and symbols as on the map: see `scene/change-layer.ts`. */
+  /** The same shapes and symbols as on the map: see `paint/change-layer.ts`. */
   const PATHS: Readonly<Record<ChangeMark, [shape: string, symbol: string]>> = {
     new: ["M8 1a7 7 0 1 0 0 14a7 7 0 0 0 0-14", "M4.500 8h7M8 4.500v7"],
     gone: [SQUARE, "M4.500 8h7"],

@@ -1,7 +1,7 @@
 /** Finds the nodes and edges of the map that rows are about. */
 import { edgeKey } from "../layout/geometry";
 import type { ChangeMark, ChangeMarks } from "../model/change-marks";
-import type { NodeSummary } from "../model/protocol";
+import type { NodeSummary } from "../protocol/protocol";
 import type { Card } from "../model/url";
 import type { Change, MissingRelation, RowNodes } from "./responses";
 

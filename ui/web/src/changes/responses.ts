@@ -10,7 +10,7 @@ import {
   timestamp,
   wholeNumber,
   type Fields,
-} from "../model/parse";
+} from "../protocol/parse";
 
 /** What all hosts have responded to one query. All times are by the peer's clock. */
 export interface Report<Row> {

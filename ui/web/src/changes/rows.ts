@@ -1,6 +1,6 @@
 /** Groups, sorts and judges the rows of the responses. */
 import type { ChangeMark } from "../model/change-marks";
-import { sortRows, type Sort } from "../model/sort";
+import { sortRows, type Sort } from "../table/sort";
 import {
   REACHES,
   type Change,

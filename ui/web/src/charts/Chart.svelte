@@ -4,9 +4,9 @@
   import { shareOf, type Span } from "../history/axis";
   import { valueTicks } from "../metrics/round";
   import { formatMetric } from "../model/format";
-  import type { Metric } from "../model/protocol";
+  import type { Metric } from "../protocol/protocol";
   import { sampleAt } from "../panels/sparkline";
-  import type { Palette } from "../scene/palette";
+  import type { Palette } from "../appearance/palette";
   import IconButton from "../kit/IconButton.svelte";
   import type { Feed } from "./feed.svelte";
   import { INSETS, Plot, TIME_AXIS_PX } from "./plot";

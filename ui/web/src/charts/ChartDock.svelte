@@ -3,7 +3,7 @@
   import { untrack } from "svelte";
   import { formatMoment } from "../history/times";
   import { formatMetric } from "../model/format";
-  import type { Metric } from "../model/protocol";
+  import type { Metric } from "../protocol/protocol";
   import { cardKey } from "../model/url";
   import { sampleAt } from "../panels/sparkline";
   import type { Session } from "../session";

@@ -2,8 +2,8 @@
 import { loadCharts, STORED_GAP_MS, STORED_INTERVAL_MS, type Charts } from "../history/charts";
 import { rfc3339 } from "../history/times";
 import { sentence } from "../model/format";
-import { parseDetail } from "../model/node-details";
-import type { NodeSummary } from "../model/protocol";
+import { parseDetail } from "../protocol/node-details";
+import type { NodeSummary } from "../protocol/protocol";
 import type { NodeCard } from "../model/url";
 import { detailUrl, get, optionsAt, poll, type Options } from "../net/api";
 import { RECENT_GAP_MS, RECENT_MS, recentSamples } from "../panels/sparkline";

@@ -4,8 +4,8 @@ import "uplot/dist/uPlot.min.css";
 import type { Span } from "../history/axis";
 import { formatClock, formatDay, MINUTE_MS } from "../history/times";
 import { formatMetric } from "../model/format";
-import type { Palette } from "../scene/palette";
-import { minorFont } from "../scene/text";
+import type { Palette } from "../appearance/palette";
+import { minorFont } from "../appearance/text";
 import { columnsOf, loneIndexes, type Series } from "./series";
 
 /** Distances in pixels between the line's area and the edges of a chart. They are the same for all charts, so that their times align. */

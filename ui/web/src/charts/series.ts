@@ -1,6 +1,6 @@
 /** What a chart draws: its period, and its samples with gaps. */
 import type { Span } from "../history/axis";
-import type { Sample } from "../model/protocol";
+import type { Sample } from "../protocol/protocol";
 import { RECENT_MS, runs } from "../panels/sparkline";
 
 /** The samples of one metric, the oldest first. A distance above `gapMs` between two of them is a gap. */

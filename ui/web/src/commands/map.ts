@@ -1,9 +1,9 @@
 /** Commands for the map, its metrics and the selected node. */
-import type { MetricChoice } from "../model/metrics";
+import type { MetricChoice } from "../metrics/metrics";
 import { HOP_CHOICES, LINE_MODES } from "../model/url";
 import { metricIdOf, resourceOf } from "../resources/usage";
 import type { Session } from "../session";
-import { groupingName } from "../views/grouping-name";
+import { groupingName } from "../overview/grouping-name";
 import { viewStrings } from "../views/strings";
 import { inGroup, type Command, type CommandContext } from "./command";
 import { commandStrings as texts } from "./strings";

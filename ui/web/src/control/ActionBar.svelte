@@ -11,8 +11,8 @@
     type Action,
     type Change,
     type Target,
-  } from "../model/control";
-  import { targetKey, type Pane } from "../model/pane";
+  } from "./control";
+  import { targetKey, type Pane } from "./pane";
   import { sentence } from "../model/format";
   import { get, messageOf, poll } from "../net/api";
   import { actionsUrl } from "../net/control";

@@ -1,6 +1,6 @@
 <script lang="ts">
-  import type { Pane } from "../model/pane";
-  import type { ThemeName } from "../scene/palette";
+  import type { Pane } from "./pane";
+  import type { ThemeName } from "../appearance/palette";
   import { strings } from "../strings";
   import { paneStrings } from "./strings";
   import InspectPane from "./inspect/InspectPane.svelte";

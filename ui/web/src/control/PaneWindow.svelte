@@ -1,9 +1,9 @@
 <script lang="ts">
   import { onMount } from "svelte";
-  import { targetOf } from "../model/control";
-  import type { Pane, PaneLink } from "../model/pane";
+  import { targetOf } from "./control";
+  import type { Pane, PaneLink } from "./pane";
   import { sentence } from "../model/format";
-  import { parseDetail } from "../model/node-details";
+  import { parseDetail } from "../protocol/node-details";
   import { detailUrl, request } from "../net/api";
   import { currentToken, onTokenChange } from "../net/token";
   import { strings } from "../strings";

@@ -1,8 +1,8 @@
 /** Changes that were started on this page, such as stopping a container, and their results. */
-import { isComplete, type Action, type Change, type Run, type Target } from "../model/control";
-import { targetKey } from "../model/pane";
+import { isComplete, type Action, type Change, type Run, type Target } from "./control";
+import { targetKey } from "./pane";
 import { sentence } from "../model/format";
-import { fields, text } from "../model/parse";
+import { fields, text } from "../protocol/parse";
 import { request } from "../net/api";
 import { changeUrl, type ChangeOptions } from "../net/control";
 import { actionStrings } from "./action-strings";

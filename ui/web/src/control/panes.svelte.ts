@@ -1,6 +1,6 @@
 /** The open panes at the bottom of the page, and how they move to their own windows. */
 import { tick } from "svelte";
-import { formatPaneHash, targetKey, type Pane } from "../model/pane";
+import { formatPaneHash, targetKey, type Pane } from "./pane";
 import type { TerminalSession } from "./terminal/session";
 
 export interface OpenPane extends Pane {

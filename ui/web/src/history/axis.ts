@@ -1,5 +1,5 @@
 /** The period that the strip shows, and its bars and labels. Positions are shares of the width, from 0 to 1. */
-import type { Problem } from "../model/problems";
+import type { Problem } from "../problems/problems";
 import { DAY_MS, formatClock, formatDay, HOUR_MS, MINUTE_MS } from "./times";
 
 export interface Span {

@@ -1,6 +1,6 @@
 /** Loads and parses `GET api/history/metrics`: the stored metrics of a node. */
-import { fields, list, shownText, withId, type Fields } from "../model/parse";
-import { parseSample, type Sample } from "../model/protocol";
+import { fields, list, shownText, withId, type Fields } from "../protocol/parse";
+import { parseSample, type Sample } from "../protocol/protocol";
 import type { NodeCard } from "../model/url";
 import { get, pathUrl } from "../net/api";
 import type { Period } from "../panels/sparkline";

@@ -1,9 +1,9 @@
 /** Compares two moments. The result is one map with the nodes and edges of both, and a mark on each difference. */
 import { edgeKey } from "../layout/geometry";
 import { endsOf, type ChangeMarks } from "../model/change-marks";
-import type { StatsByEdge } from "../model/edges";
-import { groupOf } from "../model/grouping";
-import type { NodeSummary } from "../model/protocol";
+import type { StatsByEdge } from "../protocol/edges";
+import { groupOf } from "../overview/grouping";
+import type { NodeSummary } from "../protocol/protocol";
 import { each, type Steps } from "../model/steps";
 import { differencesOf, identityOf } from "./differences";
 import type { Moment } from "./moment";

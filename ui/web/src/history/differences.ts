@@ -1,7 +1,7 @@
 /** Decides what counts as a change of one node. Ages and metrics are none. */
 import { HIDDEN_ROWS, stateOf } from "../model/collections";
 import { IMAGE_NAME, IMAGE_TAG } from "../model/image";
-import type { MetadataRow, NodeSummary } from "../model/protocol";
+import type { MetadataRow, NodeSummary } from "../protocol/protocol";
 import { historyStrings } from "./strings";
 
 /** Rows that change all the time, hidden rows, and rows that {@link propertiesOf} shows in another form. */

@@ -1,8 +1,8 @@
 /** Turns the responses of `GET api/history/map` into whole maps. docs/reference/api.md describes the responses. */
-import type { StatsByEdge } from "../model/edges";
-import { LiveNodes } from "../model/live";
-import { fields, list, shownText, text, withId, type Fields } from "../model/parse";
-import type { NodeSummary } from "../model/protocol";
+import type { StatsByEdge } from "../protocol/edges";
+import { LiveNodes } from "../protocol/live";
+import { fields, list, shownText, text, withId, type Fields } from "../protocol/parse";
+import type { NodeSummary } from "../protocol/protocol";
 import { each, type Steps } from "../model/steps";
 
 export interface UnknownHost {

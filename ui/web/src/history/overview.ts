@@ -1,5 +1,5 @@
 /** Parses `GET api/history`: how far the history reaches, and how much has changed when. */
-import { fields, list, number, shownText, timestamp, wholeNumber } from "../model/parse";
+import { fields, list, number, shownText, timestamp, wholeNumber } from "../protocol/parse";
 import type { Span } from "./axis";
 import { MINUTE_MS } from "./times";
 

@@ -5,7 +5,7 @@
 import { untrack } from "svelte";
 import { edgeKey } from "../layout/geometry";
 import { sentence } from "../model/format";
-import { fields } from "../model/parse";
+import { fields } from "../protocol/parse";
 import { INITIAL } from "../model/state";
 import type { Card, View } from "../model/url";
 import { get, messageOf, pathUrl, type ApiResponse, type Options } from "../net/api";

@@ -1,6 +1,6 @@
 /** The period that the strip shows, and what the peer knows about it. */
 import { untrack } from "svelte";
-import { NO_PROBLEMS, parseProblems } from "../model/problems";
+import { NO_PROBLEMS, parseProblems } from "../problems/problems";
 import { get, pathUrl, poll } from "../net/api";
 import type { Session } from "../session";
 import { barsOf, FIRST_FRAME, problemSpansOf, spanOf, stepOf, type Span } from "./axis";

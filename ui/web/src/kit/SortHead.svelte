@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { clickSort, type Sort } from "../model/sort";
+  import { clickSort, type Sort } from "../table/sort";
 
   interface Props {
     heads: readonly { id: string; label: string; numeric: boolean }[];

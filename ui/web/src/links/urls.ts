@@ -1,5 +1,5 @@
 /** The addresses at which a proxy serves a container. They come from labels of containers, so the page checks them again. */
-import type { MetadataRow } from "../model/protocol";
+import type { MetadataRow } from "../protocol/protocol";
 
 /** The `dataType` of a row whose value is a list of addresses. */
 export const URLS = "urls";

@@ -5,7 +5,7 @@
 import * as icons from "simple-icons";
 import type { SimpleIcon } from "simple-icons";
 import { rowOf } from "../model/collections";
-import type { NodeSummary } from "../model/protocol";
+import type { NodeSummary } from "../protocol/protocol";
 
 /**
  * Each logo with the names of its images and programs. `NAME` matches with any owner, `OWNER/NAME` only with this owner, and

@@ -1,5 +1,5 @@
 /** Gives nodes their logos, as soon as `logo-table.ts` is loaded. */
-import type { NodeSummary } from "../model/protocol";
+import type { NodeSummary } from "../protocol/protocol";
 
 /** A path to fill, in a square from 0 to {@link LOGO_SIDE}. `data` has the same path for SVG. */
 export type Logo = Path2D & { name: string; data: string };

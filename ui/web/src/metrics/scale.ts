@@ -1,6 +1,6 @@
 /** Converts the value of a metric to the fill level of a node. */
-import { metricOf, type FillLevel } from "../model/metrics";
-import type { Metric, NodeSummary } from "../model/protocol";
+import { metricOf, type FillLevel } from "./metrics";
+import type { Metric, NodeSummary } from "../protocol/protocol";
 import { roundUp } from "./round";
 
 export type Scale =

@@ -1,6 +1,6 @@
 /** Marks that say how nodes and edges differ from an earlier time. */
 import { edgeKey } from "../layout/geometry";
-import type { Folding } from "./folding";
+import type { Folding } from "../overview/folding";
 import type { Graph } from "./graph";
 import { each, type Steps } from "./steps";
 

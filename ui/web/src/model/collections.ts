@@ -1,5 +1,5 @@
 /** Pods, workloads and Kubernetes Services. The peer calls these nodes collections, because they contain replicas. */
-import type { NodeSummary, Parent } from "./protocol";
+import type { NodeSummary, Parent } from "../protocol/protocol";
 
 /** The views of collections, in the order of their tabs. */
 export const COLLECTION_VIEWS = ["pods", "workloads", "services"];

@@ -1,7 +1,7 @@
 /** How a node is doing: its state, its health and its restarts, and which of them are trouble. */
 import { rowOf, stateOf } from "./collections";
 import { formatDuration, plural } from "./format";
-import type { NodeSummary } from "./protocol";
+import type { NodeSummary } from "../protocol/protocol";
 
 export interface Condition {
   text: string;

@@ -1,5 +1,5 @@
 /** The connections between the nodes of a map. */
-import type { NodeSummary } from "./protocol";
+import type { NodeSummary } from "../protocol/protocol";
 import { each, type Steps } from "./steps";
 
 export interface Neighbours {

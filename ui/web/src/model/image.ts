@@ -1,6 +1,6 @@
 /** The image of a container. The peer sends its name and its tag as two rows. */
 import { rowOf } from "./collections";
-import type { NodeSummary, Parent } from "./protocol";
+import type { NodeSummary, Parent } from "../protocol/protocol";
 
 export const IMAGE_NAME = "docker_image_name";
 export const IMAGE_TAG = "docker_image_tag";

@@ -1,16 +1,16 @@
 /** Everything that the page computes from all nodes of a topology. Each part is computed again only if its input has changed. */
 import { overlayOf, withOverlay, type ProblemOverlay } from "../problems/on-map";
-import { commonEdges, NO_COMMON_EDGES, type CommonEdges } from "./common-edges";
-import { NO_EDGE_STATS, type StatsByEdge } from "./edges";
-import { fold, foldStats, MapNodes, NOTHING_SHOWN } from "./folding";
+import { commonEdges, NO_COMMON_EDGES, type CommonEdges } from "../overview/common-edges";
+import { NO_EDGE_STATS, type StatsByEdge } from "../protocol/edges";
+import { fold, foldStats, MapNodes, NOTHING_SHOWN } from "../overview/folding";
 import { Graph } from "./graph";
-import { groupingChoices, type Grouping } from "./grouping";
-import { metricChoices, type MetricChoice } from "./metrics";
-import { cardsOf, planOf, select, UNFOLDED, type Plan } from "./overview";
-import { NO_PROBLEMS, type Problem } from "./problems";
-import type { NodeSummary } from "./protocol";
-import { matching } from "./search";
-import { withSeries, type Series } from "./series";
+import { groupingChoices, type Grouping } from "../overview/grouping";
+import { metricChoices, type MetricChoice } from "../metrics/metrics";
+import { cardsOf, planOf, select, UNFOLDED, type Plan } from "../overview/overview";
+import { NO_PROBLEMS, type Problem } from "../problems/problems";
+import type { NodeSummary } from "../protocol/protocol";
+import { matching } from "../search/search";
+import { withSeries, type Series } from "../overview/series";
 import { filterOf, INITIAL, type State } from "./state";
 import type { Steps } from "./steps";
 import { layoutOf } from "./url";

@@ -1,6 +1,6 @@
 /** The traffic of each node: the sum over all its edges. */
 import { edgeKey } from "../layout/geometry";
-import type { EdgeStats, StatsByEdge } from "./edges";
+import type { EdgeStats, StatsByEdge } from "../protocol/edges";
 import type { Graph } from "./graph";
 
 /** Numbers of one or several connections, as one node sees them. `null` if unknown. */

@@ -1,5 +1,5 @@
 /** The options of a topology, such as "Stopped containers". */
-import type { OptionGroup } from "./protocol";
+import type { OptionGroup } from "../protocol/protocol";
 import type { View } from "./url";
 
 /** What the user can choose in a group. The empty value is the choice of none, if the group has one. */

@@ -1,13 +1,13 @@
 /** The state of the page, and how each event changes it. No sockets, clocks or DOM here. */
 import { stateOf } from "./collections";
-import { clockOffset } from "./clock";
-import type { Mesh } from "./mesh";
-import type { NodeDetail } from "./node-details";
-import { NO_PROBLEMS, type Problem, type Silence } from "./problems";
-import type { Diff, NodeSummary, Peer, Probe, Topology } from "./protocol";
-import type { EdgeDetail } from "./edge-details";
-import { NO_EDGE_STATS, type StatsByEdge } from "./edges";
-import type { SearchResult } from "./search";
+import { clockOffset } from "../protocol/clock";
+import type { Mesh } from "../protocol/mesh";
+import type { NodeDetail } from "../protocol/node-details";
+import { NO_PROBLEMS, type Problem, type Silence } from "../problems/problems";
+import type { Diff, NodeSummary, Peer, Probe, Topology } from "../protocol/protocol";
+import type { EdgeDetail } from "../protocol/edge-details";
+import { NO_EDGE_STATS, type StatsByEdge } from "../protocol/edges";
+import type { SearchResult } from "../search/search";
 import { EMPTY_VIEW, sameCard, topCard, type Card, type EdgeCard, type NodeCard, type View } from "./url";
 
 export type LinkState =

@@ -1,8 +1,8 @@
 /** The status of a node as the map and the details show it: running or not, up to date or stale, single or group. */
 import { rowOf, stateOf } from "./collections";
 import { formatAge } from "./format";
-import { timestamp } from "./parse";
-import type { NodeSummary, Stale } from "./protocol";
+import { timestamp } from "../protocol/parse";
+import type { NodeSummary, Stale } from "../protocol/protocol";
 
 export type RunState = "running" | "paused" | "stopped";
 

@@ -2,8 +2,8 @@
  * Stores the state of the view in the hash of the URL, so that links can be shared and the browser's back button works.
  * Example: `#/containers?system=all&node=hosts~a%3B%3Chost%3E&q=redis`.
  */
-import { DEFAULT_GROUPING, type Grouping } from "./grouping";
-import { addTable, DEFAULT_TABLE, parseTable, TABLE_PARAMS, type TableView } from "./table-view";
+import { DEFAULT_GROUPING, type Grouping } from "../overview/grouping";
+import { addTable, DEFAULT_TABLE, parseTable, TABLE_PARAMS, type TableView } from "../table/table-view";
 
 /** A node whose details are open. */
 export interface NodeCard {

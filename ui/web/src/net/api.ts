@@ -2,7 +2,7 @@
  * Addresses of the peer's API, and functions to request them. All addresses are relative to the page, so the page works below
  * any path.
  */
-import { fields, shownText } from "../model/parse";
+import { fields, shownText } from "../protocol/parse";
 import type { EdgeCard, NodeCard } from "../model/url";
 import { authorization } from "./token";
 

@@ -2,7 +2,7 @@
  * Addresses of the controls of a host. The peer that serves the page forwards these requests to the peer on that host, which
  * checks the token and acts.
  */
-import type { Change, Target } from "../model/control";
+import type { Change, Target } from "../control/control";
 
 /** Maximum number of bytes of terminal output that wait in the browser. The host sends more when these are processed. */
 export const OUTPUT_WINDOW_BYTES = 131_072;

@@ -1,5 +1,5 @@
 /** The stream of the map. It reconnects with growing delays until it is closed, and then continues where it was. */
-import { fields, text } from "../model/parse";
+import { fields, text } from "../protocol/parse";
 import { openEvents, openSocket, type Connect, type Connection } from "./connection";
 import { mapRetryDelayMs } from "./retry";
 

@@ -1,6 +1,6 @@
 /** A second live stream, for the nodes of another topology than that of the map. */
-import { LiveNodes } from "../model/live";
-import type { NodeSummary } from "../model/protocol";
+import { LiveNodes } from "../protocol/live";
+import type { NodeSummary } from "../protocol/protocol";
 import { INITIAL, reduce } from "../model/state";
 import type { JobQueue, Steps } from "../model/steps";
 import { LiveStream } from "./live";

@@ -1,5 +1,5 @@
 /** The two steps of single sign-on. Between them the browser is at the identity provider, and the tab keeps a secret key. */
-import { fields, record, text } from "../model/parse";
+import { fields, record, text } from "../protocol/parse";
 import { strings } from "../strings";
 import { pathUrl, request } from "./api";
 

@@ -4,7 +4,7 @@
  *
  * A wall screen or frame can have its own token, which stays in its address. So it needs no storage, and has no effect on other tabs.
  */
-import { levelOfToken, parseLoginLink } from "../model/login";
+import { levelOfToken, parseLoginLink } from "../account/login";
 import { parseHash, screenOf } from "../model/url";
 
 /** The tenants of a service share one origin, and so one storage. Each path has its own token. */

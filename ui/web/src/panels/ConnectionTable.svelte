@@ -1,10 +1,10 @@
 <script lang="ts">
   import { formatNumber, formatRate } from "../model/format";
-  import { sortRows, type Sort } from "../model/sort";
+  import { sortRows, type Sort } from "../table/sort";
   import type { Card } from "../model/url";
   import IconButton from "../kit/IconButton.svelte";
   import SortHead from "../kit/SortHead.svelte";
-  import { SteadyRows } from "../views/steady-rows.svelte";
+  import { SteadyRows } from "../table/steady-rows.svelte";
   import type { ConnectionRow, PortRow } from "./connections";
   import ShowMore from "../kit/ShowMore.svelte";
   import { panelStrings } from "./strings";

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import type { EdgeDetail } from "../model/edge-details";
+  import type { EdgeDetail } from "../protocol/edge-details";
   import { formatAge, formatMicros, formatNumber, formatPercent, formatRate } from "../model/format";
   import type { Card } from "../model/url";
   import MetricCard from "./MetricCard.svelte";

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import type { EdgeEnd } from "../model/edge-details";
+  import type { EdgeEnd } from "../protocol/edge-details";
   import { panelStrings } from "./strings";
 
   interface Props {

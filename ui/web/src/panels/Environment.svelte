@@ -1,8 +1,8 @@
 <script lang="ts">
   import Prose from "../kit/Prose.svelte";
   import { sentence } from "../model/format";
-  import type { MetadataTable } from "../model/node-details";
-  import { fields, record, shownText } from "../model/parse";
+  import type { MetadataTable } from "../protocol/node-details";
+  import { fields, record, shownText } from "../protocol/parse";
   import { request, type Outcome } from "../net/api";
   import PropertyTable from "./PropertyTable.svelte";
   import { panelStrings } from "./strings";

@@ -4,7 +4,7 @@
   import { STORED_GAP_MS, type Chart } from "../history/charts";
   import { formatMoment } from "../history/times";
   import { formatMetric } from "../model/format";
-  import type { Metric } from "../model/protocol";
+  import type { Metric } from "../protocol/protocol";
   import { recentPeriod, recentSamples, sampleAt, sparkline } from "./sparkline";
   import { panelStrings } from "./strings";
 

@@ -7,8 +7,8 @@
   import { CONDITION_ROWS } from "../model/condition";
   import { IMAGE_NAME, IMAGE_TAG } from "../model/image";
   import { total } from "../model/node-traffic";
-  import type { MetadataTable, NodeDetail } from "../model/node-details";
-  import { MORE_PRIORITY } from "../model/protocol";
+  import type { MetadataTable, NodeDetail } from "../protocol/node-details";
+  import { MORE_PRIORITY } from "../protocol/protocol";
   import type { Card, NodeCard } from "../model/url";
   import { portsOf, serversOf } from "./connections";
   import ConnectionTable from "./ConnectionTable.svelte";

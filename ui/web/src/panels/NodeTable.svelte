@@ -1,10 +1,10 @@
 <script lang="ts">
   import { strings } from "../strings";
-  import type { Column } from "../model/node-details";
-  import type { NodeSummary } from "../model/protocol";
-  import { NAME, sortRows, type Sort } from "../model/sort";
+  import type { Column } from "../protocol/node-details";
+  import type { NodeSummary } from "../protocol/protocol";
+  import { NAME, sortRows, type Sort } from "../table/sort";
   import SortHead from "../kit/SortHead.svelte";
-  import { SteadyRows } from "../views/steady-rows.svelte";
+  import { SteadyRows } from "../table/steady-rows.svelte";
   import ShowMore from "../kit/ShowMore.svelte";
   import { defaultSort, nodeCell } from "./table";
 

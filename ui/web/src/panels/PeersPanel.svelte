@@ -2,8 +2,8 @@
   import { onMount } from "svelte";
   import { strings } from "../strings";
   import { formatAge, formatBytes, formatNumber } from "../model/format";
-  import { shortId, versionOf, type MeshPeer } from "../model/mesh";
-  import { groupProblems, sourceProblems } from "../model/sources";
+  import { shortId, versionOf, type MeshPeer } from "../protocol/mesh";
+  import { groupProblems, sourceProblems } from "../protocol/sources";
   import type { Session } from "../session";
   import { unwatchedStrings } from "../unwatched/strings";
   import { unwatched } from "../unwatched/watch.svelte";

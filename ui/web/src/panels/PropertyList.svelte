@@ -2,7 +2,7 @@
   import Links from "../links/Links.svelte";
   import { parseLinks, URLS } from "../links/urls";
   import { formatValue, truncate } from "../model/format";
-  import type { MetadataRow } from "../model/protocol";
+  import type { MetadataRow } from "../protocol/protocol";
   import CopyButton from "../kit/CopyButton.svelte";
 
   interface Props {

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import type { MetadataTable } from "../model/node-details";
+  import type { MetadataTable } from "../protocol/node-details";
   import PropertyList from "./PropertyList.svelte";
   import { panelStrings } from "./strings";
 

@@ -1,11 +1,11 @@
 <script lang="ts">
-  import type { RelationEnd, Relation } from "../model/edge-details";
-  import { traffic } from "../model/edges";
+  import type { RelationEnd, Relation } from "../protocol/edge-details";
+  import { traffic } from "../protocol/edges";
   import { formatAge, formatNumber, formatRate } from "../model/format";
-  import { sortRows, type Sort } from "../model/sort";
+  import { sortRows, type Sort } from "../table/sort";
   import type { Card } from "../model/url";
   import SortHead from "../kit/SortHead.svelte";
-  import { SteadyRows } from "../views/steady-rows.svelte";
+  import { SteadyRows } from "../table/steady-rows.svelte";
   import ShowMore from "../kit/ShowMore.svelte";
   import { panelStrings } from "./strings";
 

@@ -3,7 +3,7 @@
   import Icon from "../kit/Icon.svelte";
   import { conditionsOf } from "../model/condition";
   import { parentName } from "../model/image";
-  import type { NodeSummary } from "../model/protocol";
+  import type { NodeSummary } from "../protocol/protocol";
   import type { Card } from "../model/url";
   import { strings } from "../strings";
 

@@ -1,9 +1,9 @@
 /** Prepares the connections of a node for its details: which other nodes it uses, and who uses which of its ports. */
 import { total, type Traffic } from "../model/node-traffic";
-import { quantity, wholeNumber } from "../model/parse";
-import type { ListeningPort } from "../model/ports";
-import type { Connection, ConnectionGroup, NodeDetail } from "../model/node-details";
-import type { Requests } from "../model/requests";
+import { quantity, wholeNumber } from "../protocol/parse";
+import type { ListeningPort } from "../protocol/ports";
+import type { Connection, ConnectionGroup, NodeDetail } from "../protocol/node-details";
+import type { Requests } from "../protocol/requests";
 import type { EdgeCard, NodeCard } from "../model/url";
 
 /** All connections with one other node at one port. */

@@ -1,5 +1,5 @@
 /** Draws the recent history of a metric as SVG path data. */
-import type { Metric, Sample } from "../model/protocol";
+import type { Metric, Sample } from "../protocol/protocol";
 
 export interface Sparkline {
   line: string;

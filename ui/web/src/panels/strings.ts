@@ -1,9 +1,9 @@
 /** Texts of the panels. The page loads them together with the first panel. */
 import { formatMicros, formatNumber, formatPercent, formatRate, plural } from "../model/format";
-import type { Relation } from "../model/edge-details";
+import type { Relation } from "../protocol/edge-details";
 import type { Traffic } from "../model/node-traffic";
-import type { ListeningPort } from "../model/ports";
-import type { Requests } from "../model/requests";
+import type { ListeningPort } from "../protocol/ports";
+import type { Requests } from "../protocol/requests";
 
 const REQUEST_PROTOCOLS: Readonly<Record<string, string>> = {
   http: "HTTP/1",

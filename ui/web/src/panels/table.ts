@@ -1,8 +1,8 @@
 /** Cells of the tables in the details panel. */
 import { formatMetric, formatValue } from "../model/format";
-import type { Column } from "../model/node-details";
-import type { NodeSummary } from "../model/protocol";
-import { NAME, type Sort } from "../model/sort";
+import type { Column } from "../protocol/node-details";
+import type { NodeSummary } from "../protocol/protocol";
+import { NAME, type Sort } from "../table/sort";
 
 export interface Cell {
   text: string;

@@ -4,7 +4,7 @@
   import Icon from "../kit/Icon.svelte";
   import Popover from "../kit/Popover.svelte";
   import { formatAge } from "../model/format";
-  import { parseProblems, type Problem } from "../model/problems";
+  import { parseProblems, type Problem } from "./problems";
   import { get, pathUrl, poll } from "../net/api";
   import { problemStrings } from "./strings";
 

@@ -3,7 +3,7 @@
   import Icon from "../kit/Icon.svelte";
   import ShowMore from "../kit/ShowMore.svelte";
   import { formatAge } from "../model/format";
-  import type { Problem } from "../model/problems";
+  import type { Problem } from "./problems";
   import { problemStrings } from "./strings";
 
   interface Props {

@@ -1,8 +1,8 @@
 <!-- The silence of a host, or of the workload of a container. -->
 <script lang="ts">
   import type { Account } from "../account.svelte";
-  import type { Target } from "../model/control";
-  import { parseSubject } from "../model/problems";
+  import type { Target } from "../control/control";
+  import { parseSubject } from "./problems";
   import { get, pathUrl } from "../net/api";
   import type { Session } from "../session";
   import SilenceControl from "./SilenceControl.svelte";

@@ -6,8 +6,8 @@
   import { parseOverview } from "../history/overview";
   import { MINUTE_MS, rfc3339 } from "../history/times";
   import Prose from "../kit/Prose.svelte";
-  import { parseActions, type Action, type Target } from "../model/control";
-  import type { Problem } from "../model/problems";
+  import { parseActions, type Action, type Target } from "../control/control";
+  import type { Problem } from "./problems";
   import { get, pathUrl, poll, request } from "../net/api";
   import { actionsUrl } from "../net/control";
   import type { Session } from "../session";

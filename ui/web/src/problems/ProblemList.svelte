@@ -8,7 +8,7 @@
   import { openPopover } from "../kit/open-popover";
   import Popover from "../kit/Popover.svelte";
   import { formatAge } from "../model/format";
-  import type { Problem } from "../model/problems";
+  import type { Problem } from "./problems";
   import type { Session } from "../session";
   import ProblemActions from "./ProblemActions.svelte";
   import SilenceControl from "./SilenceControl.svelte";

@@ -5,9 +5,9 @@
   import { formatMoment, rfc3339 } from "../history/times";
   import Prose from "../kit/Prose.svelte";
   import { sentence } from "../model/format";
-  import { includes } from "../model/login";
-  import { fields } from "../model/parse";
-  import type { Silence } from "../model/problems";
+  import { includes } from "../account/login";
+  import { fields } from "../protocol/parse";
+  import type { Silence } from "./problems";
   import { pathUrl, request } from "../net/api";
   import type { Session } from "../session";
   import { problemStrings, SILENCE_DURATIONS } from "./strings";

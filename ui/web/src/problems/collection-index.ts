@@ -1,9 +1,9 @@
 /** Finds the pods, workloads and Kubernetes Services that stand for the parties of a problem. */
 import { rowOf, stateOf, workloadOf } from "../model/collections";
-import { groupOf } from "../model/grouping";
-import { HOST } from "../model/pane";
-import type { Party } from "../model/problems";
-import type { NodeSummary } from "../model/protocol";
+import { groupOf } from "../overview/grouping";
+import { HOST } from "../control/pane";
+import type { Party } from "./problems";
+import type { NodeSummary } from "../protocol/protocol";
 
 const SERVICE = ";<service>";
 

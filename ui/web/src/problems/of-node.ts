@@ -1,8 +1,8 @@
 /** Selects the problems for the details of a node. */
 import { COLLECTION_VIEWS } from "../model/collections";
-import { CONTAINER, HOST } from "../model/pane";
-import type { Party, Problem } from "../model/problems";
-import type { NodeSummary } from "../model/protocol";
+import { CONTAINER, HOST } from "../control/pane";
+import type { Party, Problem } from "./problems";
+import type { NodeSummary } from "../protocol/protocol";
 import { CollectionIndex } from "./collection-index";
 import { partyOf } from "./on-map";
 

@@ -5,10 +5,10 @@
 import { edgeKey } from "../layout/geometry";
 import type { ChangeMarks } from "../model/change-marks";
 import { COLLECTION_VIEWS, workloadOf } from "../model/collections";
-import { groupOf } from "../model/grouping";
-import { CONTAINER, HOST } from "../model/pane";
-import type { FailingEdge, Party, Problem } from "../model/problems";
-import { parseNode, type NodeSummary, type Probe } from "../model/protocol";
+import { groupOf } from "../overview/grouping";
+import { CONTAINER, HOST } from "../control/pane";
+import type { FailingEdge, Party, Problem } from "./problems";
+import { parseNode, type NodeSummary, type Probe } from "../protocol/protocol";
 import { CollectionIndex, mayHaveFailed, WITHOUT_STACK } from "./collection-index";
 
 type Nodes = ReadonlyMap<string, NodeSummary>;

@@ -2,10 +2,10 @@
 <script lang="ts">
   import { tick, untrack } from "svelte";
   import { offerCommands } from "../commands/offers.svelte";
-  import type { NodeSummary } from "../model/protocol";
+  import type { NodeSummary } from "../protocol/protocol";
   import type { Session } from "../session";
   import type { Theme } from "../theme.svelte";
-  import MetricsNotes from "../views/MetricsNotes.svelte";
+  import MetricsNotes from "../metrics/MetricsNotes.svelte";
   import SegmentedControl from "../kit/SegmentedControl.svelte";
   import { magnifiedOf } from "./boxes";
   import { Matches } from "./matches";

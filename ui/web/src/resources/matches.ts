@@ -1,5 +1,5 @@
 /** Which rows and boxes a search highlights. The peer searches the current topology, whose nodes can be hosts, containers or others. */
-import type { NodeSummary } from "../model/protocol";
+import type { NodeSummary } from "../protocol/protocol";
 import type { Usage } from "./usage";
 
 export class Matches {

@@ -5,8 +5,8 @@
 import { untrack } from "svelte";
 import { SvelteMap } from "svelte/reactivity";
 import { MomentReader } from "../history/moment";
-import { parseDetail, type NodeDetail } from "../model/node-details";
-import type { NodeSummary } from "../model/protocol";
+import { parseDetail, type NodeDetail } from "../protocol/node-details";
+import type { NodeSummary } from "../protocol/protocol";
 import { detailUrl, get, liveUrl, optionsAt, PAST_INTERVAL_MS, pathUrl, poll } from "../net/api";
 import { watchMembers } from "../net/members";
 import type { Session } from "../session";

@@ -1,6 +1,6 @@
 /** Describes rows and boxes in words. */
 import { formatBytes, formatNumber, formatPercent } from "../model/format";
-import { groupOf } from "../model/grouping";
+import { groupOf } from "../overview/grouping";
 import type { Box } from "./boxes";
 import { resourceStrings as words } from "./strings";
 import { excessOf, sumOf, type Resource, type Usage } from "./usage";

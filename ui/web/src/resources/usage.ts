@@ -1,6 +1,6 @@
 /** How much CPU or memory a host and its parts use. All CPU values are in cores, so hosts of different sizes can be compared. */
-import type { NodeDetail } from "../model/node-details";
-import type { NodeSummary } from "../model/protocol";
+import type { NodeDetail } from "../protocol/node-details";
+import type { NodeSummary } from "../protocol/protocol";
 
 export type Resource = "cpu" | "memory";
 

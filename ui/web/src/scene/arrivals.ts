@@ -2,7 +2,7 @@
  * Keeps new nodes without edges off the map for a moment. The place of a node depends on its edges, and it never moves afterwards. But a
  * new container usually appears up to a second before its first connection.
  */
-import type { Folding, MapNode } from "../model/folding";
+import type { Folding, MapNode } from "../overview/folding";
 import type { Graph } from "../model/graph";
 
 /** Maximum time that a new node waits for its first edge. */

@@ -1,10 +1,10 @@
 /** The things on the map: nodes, boxes and edges. */
 import type { Bounds, Point } from "../layout/geometry";
-import type { FillLevel } from "../model/metrics";
-import type { NodeSummary } from "../model/protocol";
+import type { FillLevel } from "../metrics/metrics";
+import type { NodeSummary } from "../protocol/protocol";
 import type { NodeStatus } from "../model/status";
-import type { EdgeStyle } from "./edge-style";
-import type { Outline } from "./shapes";
+import type { EdgeStyle } from "../appearance/edge-style";
+import type { Outline } from "../appearance/shapes";
 
 /** A node on the map: its data, position and animation. */
 export interface SceneNode {

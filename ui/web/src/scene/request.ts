@@ -2,8 +2,8 @@
 import { LEFT, RIGHT } from "../layout/boxes";
 import { NODE_RADIUS, type LayoutNode } from "../layout/geometry";
 import { stateOf } from "../model/collections";
-import type { Folding } from "../model/folding";
-import type { NodeSummary } from "../model/protocol";
+import type { Folding } from "../overview/folding";
+import type { NodeSummary } from "../protocol/protocol";
 import { each, type Steps } from "../model/steps";
 
 /** Width of a node with its label, in map units. Longer labels are cut. */

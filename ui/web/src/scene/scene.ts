@@ -16,21 +16,21 @@ import {
   type Point,
 } from "../layout/geometry";
 import type { LayoutReply } from "../layout/messages";
-import { NO_COMMON_EDGES } from "../model/common-edges";
-import { NOTHING_SHOWN, type Folding } from "../model/folding";
+import { NO_COMMON_EDGES } from "../overview/common-edges";
+import { NOTHING_SHOWN, type Folding } from "../overview/folding";
 import type { Graph } from "../model/graph";
-import { cpuOf, type FillLevel } from "../model/metrics";
+import { cpuOf, type FillLevel } from "../metrics/metrics";
 import { alertOf, alertText, statusOf } from "../model/status";
-import type { NodeSummary } from "../model/protocol";
-import { NO_EDGE_STATS, type StatsByEdge } from "../model/edges";
+import type { NodeSummary } from "../protocol/protocol";
+import { NO_EDGE_STATS, type StatsByEdge } from "../protocol/edges";
 import { each, NEW_SLICE, type Steps } from "../model/steps";
 import type { LineMode } from "../model/url";
-import { PLAIN_STYLE, styleOf } from "./edge-style";
+import { PLAIN_STYLE, styleOf } from "../appearance/edge-style";
 import type { SceneArea, SceneEdge, SceneNode } from "./elements";
 import { emphasisOf, NO_EMPHASIS, NO_FOCUS, type Emphasis, type Focus } from "./focus";
-import type { ChangeLayer } from "./frame";
-import { boundsOfCard } from "./group-cards";
-import { outlineOf } from "./shapes";
+import type { ChangeLayer } from "../paint/frame";
+import { boundsOfCard } from "../paint/group-cards";
+import { outlineOf } from "../appearance/shapes";
 
 const APPEAR_MS = 260;
 const FADE_MS = 500;

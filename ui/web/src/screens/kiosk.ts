@@ -1,5 +1,5 @@
 /** Switches between the full page and a screen. */
-import { withToken } from "../model/login";
+import { withToken } from "../account/login";
 import { formatHash, parseHash } from "../model/url";
 import { screenToken } from "../net/token";
 import type { Session } from "../session";

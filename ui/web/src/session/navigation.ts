@@ -2,12 +2,12 @@
 import { notice } from "../kit/notice.svelte";
 import type { Options } from "../net/api";
 import { isFramed, screenToken } from "../net/token";
-import type { Grouping } from "../model/grouping";
-import { withToken } from "../model/login";
-import { entered, focusOf } from "../model/overview";
+import type { Grouping } from "../overview/grouping";
+import { withToken } from "../account/login";
+import { entered, focusOf } from "../overview/overview";
 import { removedViewNotice } from "../model/removed-views";
 import { defaultTopology } from "../model/state";
-import { DEFAULT_TABLE, type TableView } from "../model/table-view";
+import { DEFAULT_TABLE, type TableView } from "../table/table-view";
 import {
   formatHash,
   layoutOf,
@@ -74,7 +74,7 @@ export class Navigation {
     store.isChoosingPath = false;
   }
 
-  /** Shows only a part of the map, and its neighbours: see `model/overview.ts`. */
+  /** Shows only a part of the map, and its neighbours: see `overview/overview.ts`. */
   enter(part: string): void {
     const { view } = this.store.state;
     this.navigate({ ...view, inside: entered(view.inside, part), cards: [] });

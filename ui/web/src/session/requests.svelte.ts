@@ -14,14 +14,14 @@ import {
   topologiesUrl,
 } from "../net/api";
 import { LiveStream } from "../net/live";
-import { parseEdge } from "../model/edge-details";
-import { parseMesh } from "../model/mesh";
-import { parseDetail } from "../model/node-details";
-import { LiveNodes } from "../model/live";
-import { parseProblems, parseSilences } from "../model/problems";
-import { parsePeer, parseProbes, parseTopologies, type Diff } from "../model/protocol";
-import { parseProblem, parseResult, parseSearchFields, type SearchField } from "../model/search";
-import { SeriesTracker } from "../model/series";
+import { parseEdge } from "../protocol/edge-details";
+import { parseMesh } from "../protocol/mesh";
+import { parseDetail } from "../protocol/node-details";
+import { LiveNodes } from "../protocol/live";
+import { parseProblems, parseSilences } from "../problems/problems";
+import { parsePeer, parseProbes, parseTopologies, type Diff } from "../protocol/protocol";
+import { parseProblem, parseResult, parseSearchFields, type SearchField } from "../search/search";
+import { SeriesTracker } from "../overview/series";
 import type { Action } from "../model/state";
 import type { Steps } from "../model/steps";
 import { parseHash, type Card } from "../model/url";

@@ -1,7 +1,7 @@
 <!-- The link for a wall screen, and the HTML of a frame. -->
 <script lang="ts">
   import { copyText } from "../clipboard";
-  import { isLocal } from "../model/login";
+  import { isLocal } from "../account/login";
   import { SCREENS, type Screen } from "../model/url";
   import { enterKiosk } from "../screens/kiosk";
   import type { Session } from "../session";

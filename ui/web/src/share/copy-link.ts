@@ -1,5 +1,5 @@
 import { copyText } from "../clipboard";
-import { isLocal } from "../model/login";
+import { isLocal } from "../account/login";
 import { viewStrings } from "../views/strings";
 import { notice } from "../kit/notice.svelte";
 

@@ -11,7 +11,7 @@ import { authorization } from "../net/token";
 import type { Session } from "../session";
 import { columnsOf, elapsedSince, nodeRows } from "../table/columns";
 import { csvFile } from "../table/csv";
-import { nameOf as nameOfPart } from "../model/overview";
+import { nameOf as nameOfPart } from "../overview/overview";
 import { viewStrings } from "../views/strings";
 import { fileName } from "./file-name";
 import type { Format } from "./formats";

@@ -1,5 +1,5 @@
 /** Addresses that show a view on a wall screen or in a frame. They contain no token, except one that the user has pasted. */
-import { levelOfToken, parseLoginLink, withToken } from "../model/login";
+import { levelOfToken, parseLoginLink, withToken } from "../account/login";
 import { formatHash, type Screen, type View } from "../model/url";
 import { escapeXml } from "./xml";
 

@@ -1,13 +1,13 @@
 /** Paints the whole map as an image. The window and the camera have no effect on it. */
 import type { Point } from "../layout/geometry";
 import { toScreen } from "../scene/camera";
-import { buildDrawList, type DrawList } from "../scene/draw-list";
-import type { Canvas2D } from "../scene/frame";
-import { Sprites } from "../scene/nodes";
-import { paint } from "../scene/paint";
-import type { Palette } from "../scene/palette";
+import { buildDrawList, type DrawList } from "../paint/draw-list";
+import type { Canvas2D } from "../paint/frame";
+import { Sprites } from "../paint/nodes";
+import { paint } from "../paint/paint";
+import type { Palette } from "../appearance/palette";
 import type { Scene } from "../scene/scene";
-import { fitText, minorFont } from "../scene/text";
+import { fitText, minorFont } from "../appearance/text";
 import { SvgCanvas, type Measure } from "./svg-canvas";
 
 /** Space around the map, and below it for the caption, in pixels. */

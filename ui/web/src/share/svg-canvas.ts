@@ -1,7 +1,7 @@
 /** A canvas that records what is drawn on it as SVG. So the code that paints the map also writes its vector image. */
 import type { Logo } from "../logos/logos.svelte";
-import type { Canvas2D } from "../scene/frame";
-import { SvgPath } from "../scene/svg";
+import type { Canvas2D } from "../paint/frame";
+import { SvgPath } from "../appearance/svg";
 import { escapeXml } from "./xml";
 
 /** Distance from the middle of a text to its baseline, relative to the font size. Many SVG editors ignore `dominant-baseline`. */

@@ -1,7 +1,7 @@
 /** The nodes and edges of a view as rows for a spreadsheet, and as JSON. */
 import { edgeKey } from "../layout/geometry";
-import type { EdgeStats, StatsByEdge } from "../model/edges";
-import type { NodeSummary } from "../model/protocol";
+import type { EdgeStats, StatsByEdge } from "../protocol/edges";
+import type { NodeSummary } from "../protocol/protocol";
 import { shareStrings } from "./strings";
 
 type Nodes = ReadonlyMap<string, NodeSummary>;

@@ -5,8 +5,8 @@ import { formatMetric, formatNumber, formatRate, formatValue } from "../model/fo
 import type { Graph } from "../model/graph";
 import { IMAGE_NAME, parentName } from "../model/image";
 import type { Traffic } from "../model/node-traffic";
-import type { MetadataRow, Metric, NodeSummary } from "../model/protocol";
-import { NAME } from "../model/sort";
+import type { MetadataRow, Metric, NodeSummary } from "../protocol/protocol";
+import { NAME } from "./sort";
 import type { State } from "../model/state";
 import { strings } from "../strings";
 import { tableStrings } from "./strings";

@@ -1,6 +1,6 @@
 /** The order of the rows in a table of nodes. */
-import type { NodeSummary } from "../model/protocol";
-import { NAME, sortRows, type Sort } from "../model/sort";
+import type { NodeSummary } from "../protocol/protocol";
+import { NAME, sortRows, type Sort } from "./sort";
 import type { Column, Context } from "./columns";
 
 /**

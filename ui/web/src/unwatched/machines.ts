@@ -1,5 +1,5 @@
 /** The machines that talk to the cluster but run no peer: the response of `api/unwatched`. */
-import { fields, list, quantity, shownText, wholeNumber, withId, type Fields } from "../model/parse";
+import { fields, list, quantity, shownText, wholeNumber, withId, type Fields } from "../protocol/parse";
 
 export interface Machine {
   address: string;

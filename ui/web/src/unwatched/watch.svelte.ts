@@ -1,5 +1,5 @@
 /** The unwatched machines, without those that the user has dismissed. The footer asks the peer, and the panel of peers reads the result too. */
-import { list, nonEmptyText } from "../model/parse";
+import { list, nonEmptyText } from "../protocol/parse";
 import { get, pathUrl, poll } from "../net/api";
 import { parseUnwatched, type Unwatched } from "./machines";
 

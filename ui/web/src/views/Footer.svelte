@@ -4,8 +4,8 @@
   import Icon from "../kit/Icon.svelte";
   import Outdated from "../kit/Outdated.svelte";
   import Popover from "../kit/Popover.svelte";
-  import { NO_PEERS } from "../model/peer-counts";
-  import { sourceProblems } from "../model/sources";
+  import { NO_PEERS } from "../protocol/peer-counts";
+  import { sourceProblems } from "../protocol/sources";
   import type { Session } from "../session";
   import { strings } from "../strings";
   import { unwatchedStrings } from "../unwatched/strings";

@@ -3,10 +3,10 @@
   import { keyLabel, PALETTE_KEYS } from "../commands/keys";
   import { strings } from "../strings";
   import { helpStrings } from "./help-strings";
-  import { widthOf } from "../scene/edge-style";
-  import { outlineOf } from "../scene/shapes";
+  import { widthOf } from "../appearance/edge-style";
+  import { outlineOf } from "../appearance/shapes";
   import IconButton from "../kit/IconButton.svelte";
-  import NodeIcon from "./NodeIcon.svelte";
+  import NodeIcon from "../appearance/NodeIcon.svelte";
 
   interface Props {
     /** Whether a service hosts the page. Then it has no terminals. */

@@ -9,7 +9,7 @@
   import Popover from "../kit/Popover.svelte";
   import { copyLink } from "../share/copy-link";
   import { strings } from "../strings";
-  import AccountDetails from "./AccountDetails.svelte";
+  import AccountDetails from "../account/AccountDetails.svelte";
   import { viewStrings } from "./strings";
 
   interface Props {

@@ -1,7 +1,7 @@
 <script lang="ts">
   import { formatPercent } from "../model/format";
-  import type { Probe } from "../model/protocol";
-  import { isDisabled } from "../model/sources";
+  import type { Probe } from "../protocol/protocol";
+  import { isDisabled } from "../protocol/sources";
   import { viewStrings } from "./strings";
 
   let { probes }: { probes: readonly Probe[] } = $props();

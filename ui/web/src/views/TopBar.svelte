@@ -5,7 +5,7 @@
   import SharePopover from "../share/SharePopover.svelte";
   import { strings } from "../strings";
   import MainMenu from "./MainMenu.svelte";
-  import SearchBox from "./SearchBox.svelte";
+  import SearchBox from "../search/SearchBox.svelte";
   import { viewStrings } from "./strings";
   import ViewMenu from "./ViewMenu.svelte";
 

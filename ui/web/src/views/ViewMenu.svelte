@@ -6,11 +6,11 @@
   import Popover from "../kit/Popover.svelte";
   import SegmentedControl from "../kit/SegmentedControl.svelte";
   import { metricStrings } from "../metrics/strings";
-  import { DEFAULT_GROUPING } from "../model/grouping";
+  import { DEFAULT_GROUPING } from "../overview/grouping";
   import { afterChoosing, chosenValues, optionChoices } from "../model/options";
   import { LINE_MODES, MODES } from "../model/url";
   import { strings } from "../strings";
-  import { groupingName } from "./grouping-name";
+  import { groupingName } from "../overview/grouping-name";
   import { MODE_KEYS } from "./mode-keys";
   import { viewStrings } from "./strings";
 

@@ -1,6 +1,6 @@
 /** The texts of the help. The page loads them when it opens the help. */
 import { formatBytes, formatNumber } from "../model/format";
-import { WEIGHT_STEPS } from "../scene/edge-style";
+import { WEIGHT_STEPS } from "../appearance/edge-style";
 
 const BYTE_STEPS = WEIGHT_STEPS.traffic.map((bytes) => formatBytes(bytes));
 

@@ -1,7 +1,7 @@
 /** The texts of the components in this folder. */
 import { formatAge, plural } from "../model/format";
-import type { GROUPINGS } from "../model/grouping";
-import { IN_TROUBLE } from "../model/search";
+import type { GROUPINGS } from "../overview/grouping";
+import { IN_TROUBLE } from "../search/search";
 
 export const viewStrings = {
   subNav: "Grouping",

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import type { Target } from "../../model/control";
+  import type { Target } from "../control";
   import { sentence, visible } from "../../model/format";
   import { request } from "../../net/api";
   import { inspectUrl } from "../../net/control";

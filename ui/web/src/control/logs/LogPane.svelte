@@ -1,6 +1,6 @@
 <script lang="ts">
   import { onDestroy } from "svelte";
-  import type { Target } from "../../model/control";
+  import type { Target } from "../control";
   import { formatLogTime, sentence } from "../../model/format";
   import type { LogRange } from "../../net/control";
   import { actionStrings } from "../action-strings";

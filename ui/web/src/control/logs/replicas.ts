@@ -2,8 +2,8 @@
  * Reads the logs of a container or of all its replicas, and those of their successors. The peer finds these containers, as it does
  * for `scope logs`.
  */
-import type { Target } from "../../model/control";
-import { list, shownText, text, withId, type Fields } from "../../model/parse";
+import type { Target } from "../control";
+import { list, shownText, text, withId, type Fields } from "../../protocol/parse";
 import { errorOf, get, pathUrl, poll } from "../../net/api";
 import { logsUrl, type LogRange } from "../../net/control";
 import { authorization } from "../../net/token";

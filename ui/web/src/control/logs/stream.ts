@@ -4,7 +4,7 @@
  * The logs come over a WebSocket and not over HTTP. A browser opens at most six HTTP connections to a peer, for all its tabs together.
  * So a few followed logs would block all other requests.
  */
-import type { Target } from "../../model/control";
+import type { Target } from "../control";
 import { errorOf } from "../../net/api";
 import { logsUrl, type LogRange } from "../../net/control";
 import { retryDelayMs } from "../../net/retry";

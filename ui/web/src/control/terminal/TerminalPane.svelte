@@ -1,11 +1,11 @@
 <script lang="ts">
   import { onMount } from "svelte";
-  import type { Target } from "../../model/control";
+  import type { Target } from "../control";
   import { sentence } from "../../model/format";
-  import { record } from "../../model/parse";
+  import { record } from "../../protocol/parse";
   import { request } from "../../net/api";
   import { inspectUrl, terminalUrl } from "../../net/control";
-  import type { ThemeName } from "../../scene/palette";
+  import type { ThemeName } from "../../appearance/palette";
   import { paneStrings } from "../strings";
   import IconButton from "../../kit/IconButton.svelte";
   import Prose from "../../kit/Prose.svelte";

@@ -6,7 +6,7 @@
  * number of bytes of output before the page acknowledges them. So a slow browser slows down the program, and no output waits in
  * the memory of a peer.
  */
-import { fields, list, text, type Fields } from "../../model/parse";
+import { fields, list, text, type Fields } from "../../protocol/parse";
 
 /** Name of the protocol. */
 export const PROTOCOL = "v5.channel.k8s.io";

@@ -4,7 +4,7 @@ import { SerializeAddon } from "@xterm/addon-serialize";
 import { Terminal, type ITheme } from "@xterm/xterm";
 import "@xterm/xterm/css/xterm.css";
 import { copyText } from "../../clipboard";
-import type { ThemeName } from "../../scene/palette";
+import type { ThemeName } from "../../appearance/palette";
 import "./style-element";
 
 /** Number of lines that can be scrolled back. */

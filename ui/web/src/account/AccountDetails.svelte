@@ -1,0 +1,53 @@
+<script lang="ts">
+  import type { Account } from "../account.svelte";
+  import { formatDate } from "../model/format";
+  import type { LoginStatus } from "./login";
+  import { viewStrings } from "../views/strings";
+  import LoginForm from "./LoginForm.svelte";
+  import Prose from "../kit/Prose.svelte";
+
+  let { account, status }: { account: Account; status: LoginStatus } = $props();
+  const { level } = $derived(status);
+</script>
+
+{#if account.isLoggedIn}
+  {#if account.isHosted}<p class="note"><Prose text={viewStrings.invitationNote} /></p>{/if}
+  <dl class="terms">
+    {#if status.person !== ""}
+      <dt>{viewStrings.loginPerson}</dt>
+      <dd>{status.person}</dd>
+    {/if}
+    <dt>{viewStrings.loginMay}</dt>
+    <dd>{level ? viewStrings.loginLevels[level] : viewStrings.loginMayNothing}</dd>
+    {#if status.expiresMs !== null}
+      <dt>{viewStrings.loginExpires}</dt>
+      <dd>{formatDate(status.expiresMs)}</dd>
+    {/if}
+    {#if status.id !== ""}
+      <dt>{account.isHosted ? viewStrings.invitationId : viewStrings.loginId}</dt>
+      <dd><code>{status.id}</code></dd>
+    {/if}
+  </dl>
+  {#if status.id !== ""}
+    <button type="button" class="button" onclick={() => account.logOut()}>{viewStrings.logout}</button>
+  {:else}
+    <p>{viewStrings.loginByProxy}</p>
+  {/if}
+{:else}
+  <LoginForm {account} />
+{/if}
+
+<style>
+  dl,
+  .note {
+    margin-block-end: 12px;
+  }
+
+  dt {
+    color: var(--muted);
+  }
+
+  code {
+    font-family: var(--mono);
+  }
+</style>

@@ -1,0 +1,79 @@
+<script lang="ts">
+  import type { Account } from "../account.svelte";
+  import { sentence } from "../model/format";
+  import { strings } from "../strings";
+  import { viewStrings } from "../views/strings";
+  import Icon from "../kit/Icon.svelte";
+  import Prose from "../kit/Prose.svelte";
+
+  interface Props {
+    account: Account;
+  }
+  let { account }: Props = $props();
+
+  let pasted = $state("");
+  const signInOrigin = $derived(account.status?.signInOrigin ?? "");
+  const how = $derived.by(() => {
+    if (account.isHosted) return viewStrings.invitationHow;
+    return account.isShutOut ? viewStrings.loginHowView : viewStrings.loginHow;
+  });
+  const label = $derived(account.isHosted ? viewStrings.invitationPaste : viewStrings.loginPaste);
+
+  async function submit(event: SubmitEvent): Promise<void> {
+    event.preventDefault();
+    await account.logIn(pasted);
+    pasted = "";
+  }
+</script>
+
+{#if account.problem !== ""}
+  <p class="notice caution" role="alert">
+    <Icon name="warn" size={14} /><span><Prose text={sentence(account.problem)} /></span>
+  </p>
+{/if}
+{#if signInOrigin === location.origin}
+  <p>
+    <button type="button" class="button strong" onclick={() => account.signIn()}>{strings.signIn}</button>
+  </p>
+{:else if signInOrigin !== ""}
+  <p>{strings.signInAt} <a href={signInOrigin + location.pathname + location.hash}>{signInOrigin}</a>.</p>
+{/if}
+{#if account.httpsAddress !== ""}
+  <p>{viewStrings.loginHttps}</p>
+  <p><a href={account.httpsAddress}>{account.httpsAddress.replace(/#.*/, "")}</a></p>
+  <p class="note minor"><Prose text={viewStrings.loginHttpsNote} /></p>
+{:else}
+  <p><Prose text={how} /></p>
+  <form onsubmit={submit}>
+    <!-- A password field, so that the token is not visible on a shared screen and the browser does not suggest it again. -->
+    <input
+      class="field"
+      type="password"
+      aria-label={label}
+      placeholder={label}
+      autocomplete="off"
+      bind:value={pasted}
+    />
+    <button type="submit" class="button" class:strong={signInOrigin === ""}>{strings.loginButton}</button>
+  </form>
+{/if}
+
+<style>
+  p {
+    margin: 0 0 10px;
+    overflow-wrap: anywhere;
+  }
+
+  a {
+    color: var(--accent);
+  }
+
+  form {
+    display: flex;
+    gap: 6px;
+  }
+
+  input {
+    flex: 1;
+  }
+</style>

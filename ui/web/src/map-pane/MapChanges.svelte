@@ -1,0 +1,26 @@
+<script lang="ts">
+  import { foldMarks, type ChangeMarks } from "../model/change-marks";
+  import { changeLayer } from "../paint/change-layer";
+  import type { MapView } from "../scene/map";
+  import type { Session } from "../session";
+
+  interface Props {
+    session: Session;
+    map: MapView;
+    marks: ChangeMarks;
+  }
+  let { session, map, marks }: Props = $props();
+
+  // This component has no elements. The map shows the marks as long as it exists.
+  $effect(() => {
+    let isCurrent = true;
+    void session.jobs.run(foldMarks(marks, session.folding, session.graph)).then((folded) => {
+      if (isCurrent) map.setChanges(changeLayer(folded));
+    });
+    return () => (isCurrent = false);
+  });
+  $effect(() => {
+    const shown = map;
+    return () => shown.setChanges(null);
+  });
+</script>

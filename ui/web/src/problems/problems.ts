@@ -1,0 +1,108 @@
+/** The problems of the cluster, as `GET api/problems` sends them. All their texts contain names from other hosts. */
+import { fields, list, shownText, text, timestamp, withId, type Fields } from "../protocol/parse";
+
+/** A workload, a program, a host, or a server outside the cluster. */
+export interface Party {
+  /** `PROJECT/WORKLOAD`, `HOST/NAME`, `HOST`, or a name outside the cluster. */
+  name: string;
+  /** The peer ID of its host. Empty outside the cluster, and for a Kubernetes object that is on no host. */
+  host: string;
+  /** One of its containers, which can have been removed. Empty if it has none. */
+  container: string;
+}
+
+export interface FailingEdge {
+  client: Party;
+  server: Party;
+  /** The address and port that the client connects to. */
+  destination: string;
+  /** For example `timed-out`. */
+  failure: string;
+}
+
+/** The problems of its subject cause no notifications. */
+export interface Silence {
+  subject: string;
+  /** The peer ID and the name of the only host that it covers. Both are empty if it covers all hosts. */
+  host: string;
+  hostName: string;
+  /** `null` if it comes from a label. */
+  untilMs: number | null;
+  person: string;
+}
+
+export interface Problem {
+  id: string;
+  isCritical: boolean;
+  /** For example `out-of-memory`. */
+  kind: string;
+  subject: string;
+  /** The cause, and the effect if it is known. Both are sentences without a final dot. */
+  summary: string;
+  impact: string;
+  evidence: string[];
+  affected: string[];
+  /** By the peer's clock. */
+  sinceMs: number;
+  /** `null` while the problem lasts. */
+  untilMs: number | null;
+  parties: Party[];
+  edges: FailingEdge[];
+  silence: Silence | null;
+}
+
+export const NO_PROBLEMS: readonly Problem[] = [];
+
+const parseParty = withId("name", (f: Fields<"Party">): Party => ({
+  name: shownText(f.name),
+  host: text(f.host),
+  container: text(f.container),
+}));
+
+function parseEdge(raw: unknown): FailingEdge | null {
+  const f = fields<"ProblemEdge">(raw);
+  const [client, server] = [parseParty(f?.client), parseParty(f?.server)];
+  return (
+    client && server && { client, server, destination: text(f?.destination), failure: shownText(f?.failure) }
+  );
+}
+
+const parseSilence = withId("subject", (f: Fields<"ActiveSilence">): Silence => ({
+  subject: shownText(f.subject),
+  host: text(f.host),
+  hostName: shownText(f.hostName),
+  untilMs: timestamp(f.until),
+  person: shownText(f.person),
+}));
+
+const parseOne = withId("id", (f: Fields<"Problem">, id): Problem => ({
+  id,
+  isCritical: f.severity === "critical",
+  kind: shownText(f.kind),
+  subject: shownText(f.subject),
+  summary: shownText(f.summary),
+  impact: shownText(f.impact),
+  evidence: list(f.evidence, shownText),
+  affected: list(f.affected, shownText),
+  sinceMs: timestamp(f.since) ?? 0,
+  untilMs: timestamp(f.until),
+  parties: list(f.parties, parseParty),
+  edges: list(f.edges, parseEdge),
+  silence: parseSilence(f.silence),
+}));
+
+/** The worst problem is first. */
+export function parseProblems(raw: unknown): readonly Problem[] {
+  const problems = list(fields<"Problems">(raw)?.problems, parseOne);
+  return problems.length > 0 ? problems : NO_PROBLEMS;
+}
+
+export function parseSilences(raw: unknown): readonly Silence[] {
+  return list(fields<"Problems">(raw)?.silences, parseSilence);
+}
+
+/** The subject of the problems of the first container in a response of `api/containers`, or an empty text. */
+export function parseSubject(raw: unknown): string {
+  const [match] = list(raw, fields<"NameMatch">);
+  return text(list(match?.containers, fields<"NamedContainer">)[0]?.subject);
+}
