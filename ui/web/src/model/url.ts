@@ -76,7 +76,7 @@ export interface View {
   grouping: Grouping;
   /** Ids of the stacks whose nodes are shown one by one. */
   unfolded: readonly string[];
-  /** The groups that the user has opened, the outermost first: see `overview.ts`. Empty for all nodes. */
+  /** The groups that the user has opened, the outermost first: see `overview/overview.ts`. Empty for all nodes. */
   inside: readonly string[];
   /** The node or workload whose clients and dependencies are the only nodes on the map: see `focusOf`. Empty for none. */
   focus: string;

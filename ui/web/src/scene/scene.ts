@@ -1,6 +1,6 @@
 /**
- * The nodes and edges on the map with their current positions, animations and highlighting. It does not draw: `draw-list.ts`
- * selects what is visible, and `paint.ts` draws it.
+ * The nodes and edges on the map with their current positions, animations and highlighting. It does not draw: the folder `paint`
+ * selects what is visible, and draws it.
  */
 import { titleOf } from "../layout/boxes";
 import { boundsOf, directCurve, distanceTo, loopCurve } from "../layout/curve";

@@ -1,4 +1,4 @@
-/** The texts of the components in this folder. */
+/** The texts of the bars, the menus, the search box, the login and the map pane. */
 import { formatAge, plural } from "../model/format";
 import type { GROUPINGS } from "../overview/grouping";
 import { IN_TROUBLE } from "../search/search";
