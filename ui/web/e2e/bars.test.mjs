@@ -3,7 +3,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { chooseInMenu, chooseInView, menuButton, openMenu, openView } from "./bars.mjs";
 import { assertCalm, assertFewControls } from "./calm.mjs";
-import { demo, editJson, freezeLive, open as openDemo } from "./demo-fixture.mjs";
+import {
+  API,
+  demo,
+  editJson,
+  freezeLive,
+  nodesOf,
+  open as openDemo,
+  partyOf,
+  REDIS,
+} from "./demo-fixture.mjs";
 import { assertAccessible, page } from "./fixture.mjs";
 import { mapTexts, waitForTexts } from "./map-texts.mjs";
 import { mock, open } from "./mock-fixture.mjs";
@@ -17,19 +26,19 @@ const problems = () => page.getByRole("region", { name: "Problems" });
 const nextFrame = () =>
   page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done))));
 
-const crash = (name) => ({
-  id: name,
+const crash = (node) => ({
+  id: node.label,
   severity: "critical",
   kind: "crashed",
-  subject: `tokyo/${name}`,
-  summary: `tokyo/${name} has crashed with the exit code 137`,
+  subject: `tokyo/${node.label}`,
+  summary: `tokyo/${node.label} has crashed with the exit code 137`,
   impact: "tokyo/client and two other workloads cannot reach it",
   evidence: [],
   affected: [],
   edges: [],
   until: null,
-  since: new Date(mock.now()).toISOString(),
-  parties: [{ name: `tokyo/${name}`, host: "tokyo", container: mock.byName(name).id.split(";")[0] }],
+  since: new Date().toISOString(),
+  parties: [partyOf(`tokyo/${node.label}`, node)],
 });
 
 /** The middle of each text of the map in the window. */
@@ -42,9 +51,8 @@ async function textsInWindow() {
 test("with all tabs of Kubernetes, a login and several problems, the page has few controls, and they fit any width", async () => {
   new MockHistory(mock).record(mock.now() - 60_000, [...mock.nodes.values()]);
   mock.changes.fill();
-  mock.peers[0].id = "tokyo";
   mock.setState(mock.byName("redis"), "Exited (137)");
-  mock.problems = ["redis", "api", "web"].map(crash);
+  mock.problems = ["redis", "api", "web"].map((name) => crash(mock.byName(name)));
   const known = mock.topologies();
   mock.topologies = () => [
     ...known,
@@ -55,7 +63,7 @@ test("with all tabs of Kubernetes, a login and several problems, the page has fe
     })),
   ];
   await page.setViewportSize(DESKTOP);
-  await open(`#/containers?login=${mock.controls.createCode("exec")}`);
+  await open("#/containers?token=exec");
   for (const name of ["Services", "1 missing", "Logged in", "Logs", "Start", "+ 2 more", "1 host", "History"])
     await button(name).waitFor();
   await assertFewControls(page);
@@ -72,15 +80,17 @@ test("with all tabs of Kubernetes, a login and several problems, the page has fe
 });
 
 test("a problem that begins or ends moves no node on the screen", async () => {
-  await open();
-  await waitForTexts(page, ["client"]);
-  const placeOfClient = async () => (await textsInWindow()).find(({ text }) => text === "client");
-  const before = await placeOfClient();
-  for (const list of [["redis", "api"].map(crash), []]) {
-    mock.problems = list;
+  let current = [];
+  await editJson("**/api/problems*", (body) => (body.problems = current));
+  const nodes = await nodesOf(await openDemo());
+  await waitForTexts(page, ["proxy"]);
+  const placeOfProxy = async () => (await textsInWindow()).find(({ text }) => text === "proxy");
+  const before = await placeOfProxy();
+  for (const list of [[nodes[REDIS], nodes[API]].map(crash), []]) {
+    current = list;
     await page.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
     await problems().waitFor({ state: list.length > 0 ? "visible" : "detached" });
-    assert.deepEqual(await placeOfClient(), before);
+    assert.deepEqual(await placeOfProxy(), before);
   }
 });
 

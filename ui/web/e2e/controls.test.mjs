@@ -1,4 +1,4 @@
-/** Tests of tokens, actions, logs and terminals in Chromium, against a mock peer. */
+/** Tests of actions, logs and terminals in Chromium, against a mock peer. */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
@@ -7,9 +7,9 @@ import { assertAccessible, browser, ignoreErrors, page, panel, select, watch } f
 import { mock, open, url } from "./mock-fixture.mjs";
 import { container, hostNode } from "./synthetic.mjs";
 
-/** Opens the page with a login link, and the details of a container. */
+/** Opens the page with a token, and the details of a container. */
 async function openAs(level, label = "web") {
-  await open(`#login=${mock.controls.createCode(level)}`);
+  await open(`#token=${level}`);
   await select(label);
 }
 
@@ -42,87 +42,6 @@ async function terminal(where = pane("Terminal: web")) {
   return [...mock.controls.terminals][0];
 }
 
-test("a login link is exchanged once, disappears from the URL, and survives a reload until the logout", async () => {
-  const code = mock.controls.createCode("exec");
-  await open(`#login=${code}`);
-  assert.doesNotMatch(page.url(), /login/);
-  await menuButton(page, "Logged in").click();
-  await account().getByText("may open terminals in containers").waitFor();
-  await account().getByText("4f5e6a7b8c9d0e1f").waitFor();
-  await page.reload();
-  await menuButton(page, "Logged in").click();
-  await account().getByRole("button", { name: "Log out" }).click();
-  await account().getByRole("heading", { name: "Not logged in" }).waitFor();
-  await account().getByLabel("Login link").fill(`${url}#login=${code}`);
-  await account().getByRole("button", { name: "Log in" }).click();
-  await account().getByText("This login link was used before").waitFor();
-  ignoreErrors("status of 401");
-});
-
-test("a login link replaces a token that has ended, and opens no menu", async () => {
-  await openAs("logs");
-  await page.goto("about:blank");
-  mock.controls.tokens.clear();
-  await openAs("exec");
-  assert.equal(await account().isVisible(), false);
-  ignoreErrors("401");
-});
-
-test("a login link also works in a tab that already shows the map", async () => {
-  await open();
-  await select("web");
-  const before = page.url();
-  await page.goto(`${url}#login=${mock.controls.createCode("exec")}`);
-  await menuButton(page, "Logged in").waitFor();
-  await panel("web").waitFor();
-  assert.equal(page.url(), before);
-});
-
-test("a closed mesh shows its map after a login, and hides it when the token is revoked", async () => {
-  mock.controls.isClosed = true;
-  await page.goto(url);
-  await page.getByRole("heading", { name: "This mesh shows its map only after you log in" }).waitFor();
-  await assertAccessible();
-  const token = mock.controls.createToken("view");
-  await page.getByLabel("Login link").fill(`${url}#token=${token}`);
-  await page.getByRole("button", { name: "Log in" }).click();
-  await page.locator('[aria-label="Nodes"] li').first().waitFor({ state: "attached" });
-  await page.getByText("Live", { exact: true }).waitFor();
-  mock.controls.tokens.delete(token);
-  await page.reload();
-  await page.getByText("This token was revoked").waitFor();
-  assert.equal(await page.locator("canvas").count(), 0);
-  ignoreErrors("status of 401");
-  ignoreErrors("HTTP Authentication failed");
-});
-
-test("over plain HTTP from another machine, a token is not sent, and the page offers HTTPS", async () => {
-  mock.controls.isEncrypted = false;
-  // The peer reports the port 4040, but the browser reaches the peer through another port. The link must keep the browser's
-  // port.
-  mock.controls.httpsPort = 4040;
-  const code = mock.controls.createCode("exec");
-  const other = url.replace("127.0.0.1", "other-machine.test");
-  await open(`#login=${code}`, other);
-  await account().getByText("The login link was not used").waitFor();
-  const link = account().getByRole("link");
-  assert.equal(await link.textContent(), `https://other-machine.test:${mock.port}/`);
-  assert.equal(await link.getAttribute("href"), `https://other-machine.test:${mock.port}/#login=${code}`);
-  assert.ok(mock.controls.codes.has(code), "the code was not used");
-});
-
-test("a kiosk shows no map after its token has ended, and says why", async () => {
-  mock.controls.isClosed = true;
-  await open(`#/containers?screen=kiosk&token=${mock.controls.createToken("view")}`);
-  mock.controls.tokens.clear();
-  // The page repeats its requests at once when it becomes visible.
-  await page.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
-  await page.getByRole("alert").getByText("This token was revoked").waitFor();
-  assert.equal(await page.locator("canvas").count(), 0);
-  await assertAccessible();
-  ignoreErrors("401");
-});
-
 test("forbidden actions are disabled and say why", async () => {
   await open();
   await select("web");
@@ -132,9 +51,9 @@ test("forbidden actions are disabled and say why", async () => {
   assert.equal(await action("Stop").getAttribute("aria-disabled"), "true");
   await action("Stop").click({ force: true });
   // The page is open already, so the browser only changes the hash.
-  await page.goto(`${url}#login=${mock.controls.createCode("logs")}`);
+  await page.goto(`${url}#token=logs`);
   await menuButton(page, "Logged in").waitFor();
-  assert.doesNotMatch(page.url(), /login/);
+  assert.doesNotMatch(page.url(), /token/);
   await select("web");
   await panel("web")
     .getByText(/^Stop, Restart, Pause, Kill: this needs a token with the role lifecycle/)
@@ -244,24 +163,6 @@ test("the palette asks the same questions as the buttons, and leaves ctrl+k to a
   await page.keyboard.press("Control+k");
   await until(() => session.typed === "\v", "the program gets ctrl+k");
   assert.equal(await page.getByRole("dialog", { name: "Commands" }).count(), 0);
-});
-
-test("a signal reaches the process that the page shows, and no newer one with its number", async () => {
-  await openAs("exec");
-  await page.goto(`${url}#/containers?${new URLSearchParams({ node: "processes~tokyo;7" })}`);
-  await action("Send a signal", "worker-7").click();
-  await panel("worker-7").getByLabel("Signal").selectOption("HUP");
-  await action("Send", "worker-7").click();
-  await panel("worker-7").getByText("The signal was sent.").waitFor();
-  assert.deepEqual(mock.controls.changes, ["signal 7 HUP"]);
-  await action("Send a signal", "worker-7").click();
-  mock.controls.restarted.add("7");
-  await action("Send", "worker-7").click();
-  await panel("worker-7")
-    .getByText("Send a signal failed: process 7 has ended, and another process has its number")
-    .waitFor();
-  assert.deepEqual(mock.controls.changes, ["signal 7 HUP"]);
-  ignoreErrors("status of 404");
 });
 
 test("the details say why a container on another host cannot be controlled", async () => {
@@ -632,7 +533,7 @@ test("logs move to their own window", async () => {
 
 test("a window that a link has opened connects its terminal only after a click", async () => {
   mock.controls.limit = "host";
-  await open(`#login=${mock.controls.createCode("host")}`);
+  await open("#token=host");
   const cases = [
     ["exec", `containers~${mock.byName("web").id}`, "Open a terminal"],
     ["shell", `hosts~${hostNode("tokyo").id}`, "Open a shell"],
@@ -679,7 +580,7 @@ test("several panes share the width, and their borders can be moved", async () =
 
 test("a host has a shell, if its peer allows that", async () => {
   mock.controls.limit = "host";
-  await open(`#login=${mock.controls.createCode("host")}`);
+  await open("#token=host");
   await page.goto(`${url}#/hosts?${new URLSearchParams({ node: `hosts~${hostNode("tokyo").id}` })}`);
   await action("Terminal", "tokyo").click();
   await terminal(pane("Host shell: tokyo"));

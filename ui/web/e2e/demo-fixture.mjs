@@ -2,7 +2,7 @@
 import { after } from "node:test";
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { startDemo } from "./demo.mjs";
-import { page, places, waitForNodes } from "./fixture.mjs";
+import { clearStorage, page, places, waitForNodes } from "./fixture.mjs";
 
 /** The containers of the default demo. The proxy uses web and api, web uses api and redis, and api uses redis and postgres. */
 export const [PROXY, WEB, API, POSTGRES, REDIS] = ["proxy", "web", "api", "postgres", "redis"].map(
@@ -23,12 +23,7 @@ export async function demo(containers = 5) {
     await shared?.stop();
     shared = { ...(await startDemo(containers)), containers, startedMs: Date.now() };
   }
-  const devtools = await page.context().newCDPSession(page);
-  await devtools.send("Storage.clearDataForOrigin", {
-    origin: new URL(shared.url).origin,
-    storageTypes: "local_storage",
-  });
-  await devtools.detach();
+  await clearStorage(shared.url);
   return shared.url;
 }
 
@@ -52,8 +47,9 @@ export async function nodesOf(address) {
 /** Lets `edit` change the body of each response whose URL matches `pattern`. */
 export function editJson(pattern, edit) {
   return page.route(pattern, async (route) => {
-    // Without the header If-None-Match, the response always has a body.
-    const response = await route.fetch({ headers: {} });
+    // Without this header, the response always has a body.
+    const headers = { ...route.request().headers(), "if-none-match": "" };
+    const response = await route.fetch({ headers });
     const json = await response.json();
     edit(json);
     await route.fulfill({ response, json });
@@ -79,4 +75,26 @@ export async function freezeLive(edit = () => undefined) {
     });
   });
   return (message) => send(message);
+}
+
+/** Like {@link freezeLive}, but returns functions that find, change and remove the nodes of the stream. */
+export async function changeLive(edit = () => undefined) {
+  let first;
+  const send = await freezeLive((message, named) => {
+    first = structuredClone(message);
+    edit(message, named);
+  });
+  const sendDiff = (diff) => send({ position: first.position, time: first.time, rows: first.rows, ...diff });
+  return {
+    /** A node as the demo has sent it. */
+    named: (label) => first.nodes.find((node) => node.label === label),
+    put: (...nodes) => sendDiff({ nodes }),
+    remove: (...nodes) => sendDiff({ removed: nodes.map(({ key }) => key) }),
+  };
+}
+
+/** How a problem names the container of a node. */
+export function partyOf(name, { id, parents }) {
+  const host = parents.find(({ topologyId }) => topologyId === "hosts");
+  return { name, host: host.id.split(";")[0], container: id.split(";")[0] };
 }

@@ -1,6 +1,6 @@
 /**
  * What all page tests need: a browser, and for each test a new page. A test fails if the page reports an error, for example
- * content that the content security policy has blocked. The server comes from `demo-fixture.mjs` or `mock-fixture.mjs`.
+ * content that the content security policy has blocked. The server comes from `demo.mjs`, `demo-fixture.mjs` or `mock-fixture.mjs`.
  */
 import assert from "node:assert/strict";
 import { after, afterEach, before, beforeEach } from "node:test";
@@ -52,6 +52,16 @@ export function ignoreErrors(text) {
 /** Runs `cleanup` after the pages of this test are closed. A failed check of the errors would skip another `afterEach`. */
 export function afterTest(cleanup) {
   cleanups.push(cleanup);
+}
+
+/** Removes what the page has stored for an address. An earlier test may have had the same port. */
+export async function clearStorage(address) {
+  const devtools = await page.context().newCDPSession(page);
+  await devtools.send("Storage.clearDataForOrigin", {
+    origin: new URL(address).origin,
+    storageTypes: "local_storage",
+  });
+  await devtools.detach();
 }
 
 export const node = (label) => page.locator(`[aria-label="Nodes"] [data-label="${label}"]`);

@@ -1,9 +1,11 @@
-/** Tests the time strip and the past against the mock peer. `recordIncident` describes what has happened. */
+/** Tests the time strip and the past. A demo has no past yet, so most tests use the mock peer and its `recordIncident`. */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { beforeEach, test } from "node:test";
+import { fileURLToPath } from "node:url";
 import { chooseInView, menuButton, openMenu, openView } from "./bars.mjs";
-import { assertAccessible, ignoreErrors, page, places, select, waitForNodes } from "./fixture.mjs";
+import { startProgram } from "./demo.mjs";
+import { afterTest, assertAccessible, ignoreErrors, page, places, select, waitForNodes } from "./fixture.mjs";
 import { mock, url } from "./mock-fixture.mjs";
 import { historyOf } from "./history-strip.mjs";
 import { mapTexts, waitForTexts } from "./map-texts.mjs";
@@ -12,6 +14,12 @@ import { MINUTE_MS, recordIncident } from "./mock-history.mjs";
 const LIVE = ["client", "web", "api", "redis", "mailer", "backup"];
 const JOINED = ["client", "web", "api", "redis", "cron", "backup"];
 const START = ["client", "web", "api", "redis", "cron"];
+
+/** A file of `scope export`. Its containers exist only in the last 40 seconds. */
+const EXPORT = fileURLToPath(
+  new URL("../../../scope/tests/fixtures/versions/0.2.0/export.sqlite", import.meta.url),
+);
+const EXPORT_END_MS = 1_800_000_060_000;
 
 let history;
 let times;
@@ -108,7 +116,7 @@ test("arrow keys go from change to change, and no node moves, even after a momen
 });
 
 test("details, search, table and counts are those of the moment, and the past has no controls", async () => {
-  await page.goto(`${url}#token=${mock.controls.createToken("logs")}`);
+  await page.goto(`${url}#token=logs`);
   await menuButton(page, "Logged in").waitFor();
   await openLive("#/containers?columns=docker_container_uptime");
   await select("web");
@@ -219,18 +227,20 @@ test("the strip reports problems, exports its period, and charts reach back with
 });
 
 test("a file starts at its end and has no present, and a peer without a history has no strip", async () => {
-  history.fileEndMs = times.joined + MINUTE_MS;
-  await page.goto(url);
-  await waitForNodes(JOINED);
+  const file = await startProgram("show", "--no-browser", EXPORT);
+  afterTest(file.stop);
+  await page.goto(file.url);
+  await ui.node("service-0").waitFor({ state: "attached" });
   await ui.strip.getByText("This file covers").waitFor();
   await page.keyboard.press("Shift+L");
-  await ui.waitForTime(history.fileEndMs);
+  await ui.waitForTime(EXPORT_END_MS);
   assert.equal(await page.getByText(/live/i).count(), 0);
   await ui.strip.getByText(/^\w{3} \d+, \d{4}, \d\d:\d\d:\d\d$/).waitFor();
   assert.equal(await ui.strip.getByText(/ago|just now/).count(), 0);
 
-  mock.history = undefined;
-  await page.goto(url);
+  const peer = await startProgram("launch", "--demo=5", "--history=0", "--http-addr=127.0.0.1:0");
+  afterTest(peer.stop);
+  await page.goto(peer.url);
   await (await openMenu(page)).getByText("served by").waitFor();
   await page.getByRole("contentinfo").getByText("Live", { exact: true }).waitFor();
   assert.equal(await ui.strip.count(), 0);

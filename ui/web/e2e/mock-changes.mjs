@@ -39,7 +39,7 @@ export class MockChanges {
     const isWanted = ({ at, relation }) =>
       at >= since && (params.get("only") !== "new-outside" || relation?.server.kind === "outside");
     const rows = this.rows[key].filter((row) => key !== "changes" || isWanted(row));
-    const nodes = this.peer.view(params.get("topology"), params);
+    const nodes = this.peer.view(params.get("topology"));
     return {
       time: this.ago(0),
       knownSince: this.ago(this.knownForMs),

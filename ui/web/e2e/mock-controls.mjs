@@ -1,6 +1,6 @@
 /**
- * Tokens and controls of the mock peer. Routes, parameters, status codes and texts are those of a real peer. The comments name the
- * files in `ui/src` that define them. The state of containers is in the nodes of the mock peer.
+ * The controls of the mock peer. Routes, parameters, status codes and texts are those of a real peer. The comments name the files in
+ * `ui/src` that define them. The state of containers is in the nodes of the mock peer. A token is just the name of its role.
  */
 import { sendJson } from "./mock-json.mjs";
 
@@ -14,7 +14,14 @@ const TERMINAL_PROTOCOL = "v5.channel.k8s.io";
 
 /** Channels of a terminal session: `terminal/messages.rs`. */
 const [STDIN, STDOUT, RESULT, RESIZE, PROCESSED] = [0, 1, 3, 4, 5];
-const TERMINALS_MAX = 12;
+
+/** The result of a program that has ended with exit code 3: `terminal/messages.rs`. */
+const EXIT_3 = {
+  status: "Failure",
+  reason: "NonZeroExitCode",
+  message: "the command ended with exit code 3",
+  details: { causes: [{ reason: "ExitCode", message: "3" }] },
+};
 
 /** Name of the mock peer's host. In URLs, the name of a host can replace the ID of its peer. */
 const HOST = "tokyo";
@@ -22,8 +29,6 @@ const HOST = "tokyo";
 /** Method, path below `api/hosts/{host}/`, role and handler: `router.rs`. */
 const ROUTES = [
   ["GET", /^actions$/, "view", "hostActions"],
-  ["GET", /^processes\/(\d+)\/actions$/, "view", "processActions"],
-  ["POST", /^processes\/(\d+)\/signal$/, "exec", "signal"],
   ["GET", /^containers\/([^/]+)\/actions$/, "view", "containerActions"],
   ["GET", /^containers\/([^/]+)\/logs$/, "logs", "logs"],
   ["GET", /^containers\/([^/]+)$/, "exec", "inspect"],
@@ -42,32 +47,18 @@ const ACTIONS = {
   stop: ["Stop", "lifecycle", false],
   restart: ["Restart", "lifecycle", false],
   pause: ["Pause", "lifecycle", false],
-  unpause: ["Unpause", "lifecycle", false],
   kill: ["Kill", "lifecycle", true],
   remove: ["Remove", "lifecycle", true],
-  signal: ["Send a signal", "exec", true],
   shell: ["Terminal", "host", false],
 };
 
 /** The possible actions in each state of a container. */
 const POSSIBLE = {
-  Created: ["start", "remove", "inspect"],
   Running: ["logs", "exec", "attach", "stop", "restart", "pause", "kill", "inspect"],
-  Paused: ["logs", "unpause", "inspect"],
   Exited: ["logs", "start", "remove", "inspect"],
 };
 
-const NEXT_STATE = {
-  start: "Running",
-  stop: "Exited (0)",
-  restart: "Running",
-  pause: "Paused",
-  unpause: "Running",
-};
-
-/** Signals that end a program if it does not handle them, and the exit code of the program. */
-const EXIT_CODES = { HUP: 129, INT: 130, QUIT: 131, KILL: 137, USR1: 138, USR2: 140, TERM: 143 };
-const SIGNALS = [...Object.keys(EXIT_CODES), "STOP", "CONT"];
+const NEXT_STATE = { start: "Running", stop: "Exited (0)", restart: "Running", kill: "Exited (129)" };
 
 /** A response with a status and `{"error": message}`: `http/error.rs`, `auth/access_error.rs`. */
 class Refusal extends Error {
@@ -80,18 +71,8 @@ class Refusal extends Error {
 export class MockControls {
   constructor(mock) {
     this.mock = mock;
-    /** Whether the map needs a token, as in a closed mesh. */
-    this.isClosed = false;
-    /** Whether the mock is a tenant of a service. */
-    this.isHosted = false;
     /** The highest role that this host allows. */
     this.limit = "exec";
-    /** Whether the connection counts as encrypted. */
-    this.isEncrypted = true;
-    this.httpsPort = null;
-    /** Roles of unused one-time codes, and of tokens. */
-    this.codes = new Map();
-    this.tokens = new Map();
     /** All changes that the page has requested, for example `stop web`. */
     this.changes = [];
     /** The error of the next change. `null` if it works. */
@@ -105,16 +86,10 @@ export class MockControls {
     this.isSlow = false;
     /** A promise that new WebSockets wait for. */
     this.beforeSocket = null;
-    /** The unfinished change of each container, by container ID. `kill` is never in this map. */
-    this.running = new Map();
-    /** Names of the containers whose main process reads no input. */
-    this.withoutInput = new Set(["api", "redis"]);
     /** Names of the containers whose main process has no terminal. */
     this.withoutTerminal = new Set();
     /** Names of containers that can control the host, and why. */
     this.controlsHost = new Map();
-    /** Pids that now belong to newer processes. */
-    this.restarted = new Set();
     /** Log lines as `[channel, time, text]`, with channel 1 for standard output and 2 for standard error. */
     this.lines = [
       [1, "2026-12-21T09:58:00.000000001Z", "\u001b[32mINFO\u001b[0m listening on 0.0.0.0:80"],
@@ -123,39 +98,18 @@ export class MockControls {
     ];
     this.readers = new Set();
     this.logRequests = [];
-    /** Open terminals. Each has `send`, `end`, `ws`, `typed`, `size` and `url`. */
+    /** Open terminals. Each has `send`, `ws`, `typed`, `size` and `url`. */
     this.terminals = new Set();
     /** Number of terminals that the page has opened. */
     this.openedTerminals = 0;
   }
 
-  /** A code that can be exchanged once for a token with this role. */
-  createCode(level) {
-    const code = `code-${level}-${this.codes.size}`;
-    this.codes.set(code, level);
-    return code;
-  }
-
-  /** A token with this role. Its text is no valid PASETO token, but it has the same form. */
-  createToken(level) {
-    const payload = Buffer.concat([Buffer.from(JSON.stringify({ level })), Buffer.alloc(64)]);
-    const token = `v4.public.${payload.toString("base64url")}.${this.tokens.size}`;
-    this.tokens.set(token, level);
-    return token;
-  }
-
-  /**
-   * Responds to requests for tokens and controls. Also refuses all other API requests if the caller may not see the map.
-   * Returns whether it has responded.
-   */
+  /** Responds to requests for the login and for controls. Returns whether it has responded. */
   async respond(request, response, url, path) {
     try {
-      if (path === "api/login") await this.login(request, response);
-      else {
-        const found = this.authorize(request, path);
-        if (!found) return false;
-        await this[found.handler](response, { request, url, ...found });
-      }
+      const found = path === "api/login" ? { handler: "login" } : this.authorize(request, path);
+      if (!found) return false;
+      await this[found.handler](response, { request, url, ...found });
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       sendJson(request, response, error.status, { error: error.message });
@@ -168,7 +122,6 @@ export class MockControls {
     try {
       const found = this.authorize(request, path);
       if (found?.handler === "logs") this.container(found.ids[0]);
-      else if (found) this.checkPlace();
       return null;
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
@@ -178,17 +131,16 @@ export class MockControls {
 
   /** Finds the route of a control, and checks the token. `null` for all other routes. */
   authorize(request, path) {
-    const caller = this.caller(request);
-    this.check(caller, "view");
     const [, host, rest] = /^api\/hosts\/([^/]+)\/(.*)$/.exec(path) ?? [];
     if (!host) return null;
-    const isThis = ({ id, host: name }) => name === host || id === host;
-    if (!this.mock.peers.some((peer) => isThis(peer) && peer.life === "live"))
+    if (this.mock.peers[host] !== "live")
       throw new Refusal(502, `cannot reach ${host}: it does not respond (addresses: 192.0.2.11:4030)`);
     const route = ROUTES.find(([method, pattern]) => method === request.method && pattern.test(rest));
     if (!route) throw new Refusal(404, `/${path} does not exist; see /api/openapi.json for all routes`);
     const [, pattern, level, handler] = route;
-    this.check(caller, level);
+    const caller = this.caller(request);
+    const refusal = this.refusal(caller, level);
+    if (refusal) throw refusal;
     return { caller, handler, ids: pattern.exec(rest).slice(1) };
   }
 
@@ -197,15 +149,7 @@ export class MockControls {
     const protocols = (headers["sec-websocket-protocol"] ?? "").split(/, */);
     const encoded = protocols.find((name) => name.startsWith(TOKEN_PROTOCOL))?.slice(TOKEN_PROTOCOL.length);
     const token = encoded ? Buffer.from(encoded, "base64url").toString() : headers["x-scope-token"];
-    if (!token) return { level: this.isClosed ? null : "view", isLoggedIn: false };
-    const level = this.tokens.get(token);
-    if (!level) throw new Refusal(401, "this token was revoked; run `scope login` for a new one");
-    if (level !== "view" && !this.isEncrypted)
-      throw new Refusal(
-        403,
-        "others could read this token on the way, because the connection is not encrypted; use it through a proxy with HTTPS",
-      );
-    return { level, isLoggedIn: true };
+    return { level: token ?? "view", isLoggedIn: token !== undefined };
   }
 
   /** Why a caller may not do something: `Caller::check_level` in `logins.rs`. `null` if the caller may do it. */
@@ -215,7 +159,7 @@ export class MockControls {
         403,
         `${HOST} allows nobody more than the role ${this.limit}; to change this, start its peer with \`--controls ${needed}\``,
       );
-    if (level && includes(level, needed)) return null;
+    if (includes(level, needed)) return null;
     return isLoggedIn
       ? new Refusal(
           403,
@@ -224,33 +168,12 @@ export class MockControls {
       : new Refusal(401, `this needs a token: run \`sudo scope login\` on ${HOST} and open the link`);
   }
 
-  check(caller, needed) {
-    const refusal = this.refusal(caller, needed);
-    if (refusal) throw refusal;
-  }
-
-  /** Like `auth/api.rs`. */
-  async login(request, response) {
-    if (request.method === "POST") {
-      const { code } = JSON.parse(await body(request));
-      const level = this.codes.get(code);
-      this.codes.delete(code);
-      if (!level)
-        throw new Refusal(
-          401,
-          "this login link was used before, or is older than a day; run `sudo scope login` for a new one",
-        );
-      sendJson(request, response, 200, { token: this.createToken(level) });
-      return;
-    }
+  login(response, { request }) {
     const { level, isLoggedIn } = this.caller(request);
     sendJson(request, response, 200, {
-      level: level && (includes(this.limit, level) ? level : this.limit),
+      level,
       id: isLoggedIn ? "4f5e6a7b8c9d0e1f" : null,
-      expires: isLoggedIn ? "2027-01-20T10:00:00Z" : null,
-      isEncrypted: this.isEncrypted,
-      httpsPort: this.httpsPort,
-      ...(this.isHosted && { hosted: true }),
+      isEncrypted: true,
     });
   }
 
@@ -261,13 +184,13 @@ export class MockControls {
   }
 
   /** Actions as in `host_api/actions.rs`. `controlsHost` says why a terminal in the container can control the host. */
-  actions(caller, ids, { controlsHost, ...more } = {}) {
+  actions(caller, ids, controlsHost) {
     return ids.map((id) => {
       const [label, level, needsConfirmation] = ACTIONS[id];
       const why = id === "exec" || id === "attach" ? controlsHost : undefined;
       const refusal = this.refusal(caller, why ? "host" : level)?.message ?? "";
       const reason = refusal && why ? `${why}: ${refusal}` : refusal;
-      return { id, label, isAllowed: reason === "", reason, needsConfirmation, ...more };
+      return { id, label, isAllowed: reason === "", reason, needsConfirmation };
     });
   }
 
@@ -275,77 +198,32 @@ export class MockControls {
     sendJson(request, response, 200, this.actions(caller, ["shell"]));
   }
 
-  processActions(response, { request, caller, ids: [pid] }) {
-    sendJson(request, response, 200, this.actions(caller, ["signal"], { started: this.startOf(pid) }));
-  }
-
   containerActions(response, { request, caller, ids: [id] }) {
     const node = this.container(id);
-    const hasInput = !this.withoutInput.has(node.label);
-    const possible = POSSIBLE[stateOf(node).split(" ")[0]].filter((id) => id !== "attach" || hasInput);
-    sendJson(
-      request,
-      response,
-      200,
-      this.actions(caller, possible, { controlsHost: this.controlsHost.get(node.label) }),
-    );
-  }
-
-  /** Start time of a process in clock ticks since boot. */
-  startOf(pid) {
-    return (this.restarted.has(pid) ? 500_000 : 100_000) + Number(pid);
-  }
-
-  /** `host_api.rs`. */
-  signal(response, { url, ids: [pid] }) {
-    const [signal, started] = [signalOf(url, "TERM"), url.searchParams.get("started") ?? ""];
-    if (!/^\d+$/.test(started))
-      throw new Refusal(
-        400,
-        `started="${started}" is not valid; it is the number \`started\` from the list of the process's actions`,
-      );
-    if (Number(started) !== this.startOf(pid))
-      throw new Refusal(404, `process ${pid} has ended, and another process has its number`);
-    this.changes.push(`signal ${pid} ${signal}`);
-    response.writeHead(204).end();
+    const possible = POSSIBLE[stateOf(node).split(" ")[0]];
+    sendJson(request, response, 200, this.actions(caller, possible, this.controlsHost.get(node.label)));
   }
 
   /** Like `host_api.rs` and `host_api/changes.rs`. */
   async change(response, { request, url, ids: [id, action] }) {
     const node = this.container(id);
-    if (!ACTIONS[action]) throw new Refusal(404, `the action ${action} does not exist`);
-    const signal = action === "kill" ? signalOf(url, "KILL") : "";
-    if (!POSSIBLE[stateOf(node).split(" ")[0]].includes(action))
-      throw new Refusal(409, "the container already has this state");
-    if (this.running.has(id) && action !== "kill")
-      throw new Refusal(
-        409,
-        `the container runtime still works on this: ${this.running.get(id)}; wait, or kill the container`,
-      );
-    this.changes.push([action, node.label, signal].filter(Boolean).join(" "));
-    if (action !== "kill") this.running.set(id, action);
-    const changed = this.apply(node, action, signal);
+    this.changes.push([action, node.label, url.searchParams.get("signal")].filter(Boolean).join(" "));
+    const changed = this.apply(node, action);
     if (this.isSlow)
       sendJson(request, response, 202, { message: `the container runtime still works on this: ${action}` });
     await changed;
     if (!this.isSlow) response.writeHead(204).end();
   }
 
-  async apply(node, action, signal) {
+  async apply(node, action) {
     if (this.held) await new Promise((done) => this.held.push(done));
-    if (action !== "kill") this.running.delete(node.id.split(";")[0]);
     if (this.nextError) {
       const message = this.nextError;
       this.nextError = null;
       throw new Refusal(500, message);
     }
-    const exitCode = EXIT_CODES[signal];
-    const state = action === "kill" ? exitCode && `Exited (${exitCode})` : NEXT_STATE[action];
     if (action === "remove") this.mock.remove(node.id);
-    else if (state) this.mock.setState(node, state);
-    if (action === "pause" || action === "unpause" || (action === "kill" && !exitCode)) return;
-    for (const terminal of this.terminals)
-      if (terminal.url.pathname.includes(node.id.split(";")[0])) terminal.exit(137);
+    else this.mock.setState(node, NEXT_STATE[action]);
   }
 
   inspect(response, { request, ids: [id] }) {
@@ -416,17 +294,8 @@ export class MockControls {
     for (const { ws } of this.readers) ws.terminate();
   }
 
-  checkPlace() {
-    if (this.terminals.size >= TERMINALS_MAX)
-      throw new Refusal(
-        503,
-        `${HOST} has ${TERMINALS_MAX} open terminals, which is the limit for one token; close one`,
-      );
-  }
-
   /** Refuses a request for a terminal that does not open a WebSocket: `terminal.rs`. */
   terminal() {
-    this.checkPlace();
     throw new Refusal(
       426,
       `this route is a WebSocket with the sub-protocol ${TERMINAL_PROTOCOL}; a proxy in between must pass on the headers Upgrade and Connection`,
@@ -459,11 +328,6 @@ export class MockControls {
         terminal.waiting = Buffer.concat([terminal.waiting, Buffer.from(text)]);
         flush();
       },
-      end: (result) => {
-        ws.send(Buffer.concat([Buffer.from([RESULT]), Buffer.from(JSON.stringify(result))]));
-        ws.close(1000, "the session has ended");
-      },
-      exit: (code) => terminal.end(resultOf(code)),
     };
     const flush = () => {
       const part = terminal.waiting.subarray(0, Math.min(window - terminal.open, 16_384));
@@ -490,19 +354,16 @@ export class MockControls {
     ws.on("close", () => this.terminals.delete(terminal));
     this.terminals.add(terminal);
     this.openedTerminals += 1;
-    const [, id] = /\/containers\/([^/]+)\//.exec(url.pathname) ?? [];
-    if (id && stateOf(this.container(id)) !== "Running")
-      terminal.end({ status: "Failure", message: "this container does not run" });
-    else terminal.send("$ ");
+    terminal.send("$ ");
   }
 
   type(terminal, content) {
     terminal.typed += content;
     terminal.send(content.replaceAll("\r", "\r\n").replaceAll("\x7f", "\b \b"));
-    if (!content.includes("\r")) return;
-    const [, code] = /exit ?(\d*)\r$/.exec(terminal.typed) ?? [];
-    if (code === undefined) terminal.send("$ ");
-    else terminal.exit(Number(code));
+    if (terminal.typed.endsWith("exit 3\r")) {
+      terminal.ws.send(Buffer.concat([Buffer.from([RESULT]), Buffer.from(JSON.stringify(EXIT_3))]));
+      terminal.ws.close(1000, "the session has ended");
+    } else if (content.includes("\r")) terminal.send("$ ");
   }
 }
 
@@ -514,34 +375,6 @@ export function selectProtocol(offered) {
   return [...offered].find((name) => !name.startsWith(TOKEN_PROTOCOL)) ?? false;
 }
 
-/** The result of a program: `terminal/messages.rs`. */
-function resultOf(code) {
-  if (code === 0) return { status: "Success" };
-  return {
-    status: "Failure",
-    reason: "NonZeroExitCode",
-    message: `the command ended with exit code ${code}`,
-    details: { causes: [{ reason: "ExitCode", message: String(code) }] },
-  };
-}
-
-/** The signal in a query: `host_api/signals.rs`. */
-function signalOf(url, fallback) {
-  const signal = url.searchParams.get("signal") ?? fallback;
-  if (!SIGNALS.includes(signal))
-    throw new Refusal(
-      400,
-      `signal="${signal}" is not valid; it is a name such as TERM, or a number from 1 to 64`,
-    );
-  return signal;
-}
-
 function stateOf(node) {
   return node.metadata.find(({ id }) => id === "docker_container_state_human").value;
-}
-
-async function body(request) {
-  const chunks = [];
-  for await (const chunk of request) chunks.push(chunk);
-  return Buffer.concat(chunks).toString();
 }

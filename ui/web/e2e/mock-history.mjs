@@ -20,8 +20,6 @@ export class MockHistory {
     /** The periods in which the peer did not record, as `[fromMs, toMs]`. */
     this.gaps = [];
     this.problem = null;
-    /** If set, the peer shows a file that ends at this time. */
-    this.fileEndMs = null;
     /** The addresses of all requests that the history has responded. */
     this.requests = [];
     /** Each request for a map waits for the result of this function. It can return the message of an error. */
@@ -46,12 +44,6 @@ export class MockHistory {
         stale: staleOf(name),
       })),
     });
-  }
-
-  /** The fields that a history adds to `GET api`. */
-  about() {
-    const file = this.fileEndMs && { from: iso(this.states[0].atMs), to: iso(this.fileEndMs) };
-    return file ? { file } : {};
   }
 
   /** `undefined` if this time is not recorded. */
@@ -95,7 +87,7 @@ export class MockHistory {
         changes[Math.floor((state.atMs - fromMs) / stepMs)] += state.changes;
     return {
       from: iso(this.states[0].atMs),
-      to: iso(this.fileEndMs ?? this.mock.now()),
+      to: iso(this.mock.now()),
       now: iso(this.mock.now()),
       bytes: 12 * 2 ** 20,
       bytesMax: 256 * 2 ** 20,
@@ -117,7 +109,7 @@ export class MockHistory {
     const peer = this.peerAt(atMs);
     const unknown = peer.hosts.filter(({ stale }) => stale?.state === "unknown");
     return {
-      ...this.difference(params.get("since"), peer.view(params.get("topology"), params), atMs),
+      ...this.difference(params.get("since"), peer.view(params.get("topology")), atMs),
       timestamp: iso(atMs),
       ...(move && !change && { atEnd: true }),
       recorded: this.stateAt(atMs) !== undefined,

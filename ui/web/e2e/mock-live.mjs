@@ -2,9 +2,6 @@
 import { deflateRawSync } from "node:zlib";
 import { liveText } from "./mock-json.mjs";
 
-/** The statistics of each edge. */
-export const EDGE = { open: 3, sent: 1200, received: 53_000, confirmed: true, fading: false };
-
 /** Like a real peer, the mock omits empty lists. */
 export const unlessEmpty = (list) => (list.length > 0 ? list : undefined);
 
@@ -50,39 +47,6 @@ export class LiveClient {
       ...(reset && { reset }),
       ...(nodes.length > 0 && { nodes: compact, rows }),
       removed: unlessEmpty(removed),
-      metrics: unlessEmpty(this.metricsOf(nodes)),
-      edges: this.edgesOf(nodes),
     };
-  }
-
-  /** The metrics of `nodes`, in columns. */
-  metricsOf(nodes) {
-    const columns = {};
-    for (const node of nodes) {
-      for (const { value, max, ...metric } of node.metrics ?? []) {
-        const column = (columns[metric.id] ??= { ...metric, group: "", keys: [], values: [], max: [] });
-        column.keys.push(this.keyOf(node.id));
-        column.values.push(node.stale ? null : value);
-        column.max.push(max);
-      }
-    }
-    return Object.values(columns);
-  }
-
-  /** The statistics of all edges that begin at `nodes`, in columns. */
-  edgesOf(nodes) {
-    const edges = nodes.flatMap(({ id, adjacency }) =>
-      adjacency.map((to) => ({
-        sources: this.keyOf(id),
-        targets: this.keyOf(to),
-        ports: [8080],
-        stale: null,
-        ...EDGE,
-      })),
-    );
-    return (
-      edges[0] &&
-      Object.fromEntries(Object.keys(edges[0]).map((name) => [name, edges.map((edge) => edge[name])]))
-    );
   }
 }

@@ -1,6 +1,6 @@
 /**
- * A mock peer for what `scope launch --demo` cannot do: controls, tokens, a long history, and changes on command. It serves `dist`
- * with the content security policy of a real peer. Its responses have the fields of a real peer, but few contents.
+ * A mock peer for what the real program cannot do without Docker or a long past: controls of containers, and the history. It serves
+ * `dist` with the content security policy of a real peer. Its responses have the fields of a real peer, but few contents.
  */
 import { createReadStream, existsSync, readFileSync } from "node:fs";
 import { createServer, ServerResponse } from "node:http";
@@ -10,8 +10,8 @@ import { WebSocketServer } from "ws";
 import { MockChanges } from "./mock-changes.mjs";
 import { MockControls, selectProtocol } from "./mock-controls.mjs";
 import { sendJson } from "./mock-json.mjs";
-import { EDGE, LiveClient, unlessEmpty } from "./mock-live.mjs";
-import { chain, hostNode, processNode } from "./synthetic.mjs";
+import { LiveClient, unlessEmpty } from "./mock-live.mjs";
+import { chain, hostNode } from "./synthetic.mjs";
 
 const DIST = fileURLToPath(new URL("../dist/", import.meta.url));
 /** The content security policy of a real peer. */
@@ -19,18 +19,18 @@ const POLICY = readFileSync(new URL("../../src/page.csp", import.meta.url), "utf
 const TYPES = { ".html": "text/html", ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml" };
 
 export class MockPeer {
-  constructor({ prefix = "/" } = {}) {
-    this.prefix = prefix;
+  constructor() {
     this.nodes = new Map(chain().map((node) => [node.id, node]));
     this.hosts = [hostNode("tokyo")];
-    this.peers = [peer("tokyo")];
+    /** The liveness of each peer, by the name of its host. This name is also the ID of the peer. */
+    this.peers = { tokyo: "live" };
     /** See `mock-history.mjs`. Without it, the peer keeps no history. */
     this.history = undefined;
     /** How far the peer's clock is ahead of the browser's clock, in milliseconds. */
     this.clockOffsetMs = 0;
     /** Whether the search finds a node. The mock has no search language. */
     this.isMatch = (node, query) => node.label.includes(query);
-    /** The open and the ended problems. With `null`, the peer has no such route. */
+    /** The open and the ended problems. */
     this.problems = [];
     this.clients = new Set();
     this.changes = new MockChanges(this);
@@ -48,7 +48,7 @@ export class MockPeer {
     this.server.on("upgrade", async (request, socket, head) => {
       await this.controls.beforeSocket;
       const url = new URL(request.url, "http://mock");
-      const path = url.pathname.slice(this.prefix.length);
+      const path = url.pathname.slice(1);
       const refusal = this.controls.refusalOfSocket(request, path);
       if (refusal) return refuseSocket(request, socket, refusal);
       sockets.handleUpgrade(request, socket, head, (ws) =>
@@ -56,8 +56,7 @@ export class MockPeer {
       );
     });
     await new Promise((resolve) => this.server.listen(0, "127.0.0.1", resolve));
-    this.port = this.server.address().port;
-    return `http://127.0.0.1:${this.port}${this.prefix}`;
+    return `http://127.0.0.1:${this.server.address().port}/`;
   }
 
   async stop() {
@@ -91,10 +90,7 @@ export class MockPeer {
 
   /** Changes the liveness of a host's peer and of all nodes on this host. */
   setLiveness(host, life, agoMs = 0) {
-    Object.assign(
-      this.peers.find((one) => one.host === host),
-      { life, lastHeardMs: agoMs },
-    );
+    this.peers[host] = life;
     const stale =
       life === "live" ? undefined : { state: life, since: new Date(this.now() - agoMs).toISOString() };
     const nodes = [...this.nodes.values()].filter((node) => node.labelMinor === host);
@@ -114,7 +110,7 @@ export class MockPeer {
     const client = new LiveClient(params.get("topology"), socket);
     this.clients.add(client);
     socket.on("close", () => this.clients.delete(client));
-    client.send({ nodes: this.view(client.topology, params), reset: true }, this.now());
+    client.send({ nodes: this.view(client.topology), reset: true }, this.now());
   }
 
   view(topology) {
@@ -123,7 +119,7 @@ export class MockPeer {
 
   async respond(request, response) {
     const url = new URL(request.url, "http://mock");
-    const path = url.pathname.slice(this.prefix.length);
+    const path = url.pathname.slice(1);
     if (!/^api(\/|$)/.test(path)) return sendFile(response, path === "" ? "index.html" : path);
     for (const part of [this.controls, this.history, this.changes])
       if (await part?.respond(request, response, url, path)) return;
@@ -135,10 +131,12 @@ export class MockPeer {
   bodyOf([route = "", first, second], params) {
     const time = new Date(this.now()).toISOString();
     if (route === "") return this.about(time);
-    if (route === "peers") return { time, mesh: MESH, discovery: [], peers: this.peers };
-    if (route === "probes") return this.peers.filter(({ host }) => host).map(({ host }) => probe(host, time));
+    if (route === "probes")
+      return Object.keys(this.peers)
+        .filter(Boolean)
+        .map((host) => probe(host, time));
     if (route === "containers") return this.meanings(params.get("name"));
-    if (route === "problems") return this.problems && { problems: this.problemsSince(params.get("since")) };
+    if (route === "problems") return { problems: this.problemsSince(params.get("since")) };
     if (route === "unwatched") return { total: 0, machines: [], command: "" };
     if (route === "search")
       return second === "fields" ? [] : this.search(this.view(first, params), params.get("q"));
@@ -167,9 +165,9 @@ export class MockPeer {
   }
 
   about(time) {
-    const count = (life) => this.peers.filter((one) => one.life === life).length;
+    const count = (life) => Object.values(this.peers).filter((other) => other === life).length;
     return {
-      id: peer("tokyo").id,
+      id: "tokyo",
       version: "0.1.0",
       hostname: "tokyo",
       plugins: [],
@@ -179,7 +177,6 @@ export class MockPeer {
       peers: { live: count("live"), suspect: count("suspect"), gone: count("gone") },
       openMesh: false,
       meshProblems: 0,
-      ...this.history?.about(),
     };
   }
 
@@ -192,12 +189,13 @@ export class MockPeer {
   edge(source, target, time) {
     if (!target || !source?.adjacency.includes(target.id)) return undefined;
     const end = ({ id, label, labelMinor }) => ({ id, label, labelMinor });
+    const traffic = { open: 3, sent: 1200, received: 53_000, confirmed: true, fading: false };
     const seen = { firstSeen: time, lastSeen: time, seenBy: ["sock_diag"] };
     return {
       topology: "containers",
       source: end(source),
       target: end(target),
-      ...EDGE,
+      ...traffic,
       ...seen,
       counters: [],
       relations: [],
@@ -205,14 +203,14 @@ export class MockPeer {
   }
 
   topologies() {
-    const topology = (id, name, rank, count, options = []) => {
+    const topology = (id, name, rank, count) => {
       const stats = { node_count: count, nonpseudo_node_count: count, edge_count: 0, filtered_nodes: 0 };
-      return { name, rank, hide_if_empty: false, url: `/api/topology/${id}`, options, stats };
+      return { name, rank, hide_if_empty: false, url: `/api/topology/${id}`, options: [], stats };
     };
     const images = new Set([...this.nodes.values()].map(({ rank }) => rank));
     return [
       {
-        ...topology("containers", "Containers", 2, this.nodes.size, [STOPPED]),
+        ...topology("containers", "Containers", 2, this.nodes.size),
         sub_topologies: [topology("containers-by-image", "by image", 0, images.size)],
       },
       topology("hosts", "Hosts", 4, this.hosts.length),
@@ -220,12 +218,10 @@ export class MockPeer {
   }
 
   details(topology, id, time) {
-    const node =
-      topology === "processes" ? processNode(id) : this.view(topology).find((one) => one.id === id);
+    const node = this.view(topology).find((one) => one.id === id);
     if (!node) return undefined;
     const metrics = node.metrics?.map((metric) => ({
       ...metric,
-      ...(node.stale && { value: 0, valueEmpty: true }),
       samples: [{ date: time, value: metric.value }],
       first: time,
       last: time,
@@ -246,32 +242,6 @@ export class MockPeer {
       },
     };
   }
-}
-
-const MESH = { open: false, listen: [], epoch: 1, version: 1, waitingChanges: 0, waitingMs: 0, problems: [] };
-
-const CHOICES = [
-  { value: "running", label: "Running containers" },
-  { value: "both", label: "Both" },
-];
-const STOPPED = { id: "stopped", defaultValue: "running", selectType: "", noneLabel: "", options: CHOICES };
-
-/** A peer as in the response of `api/peers`. */
-export function peer(host) {
-  return {
-    id: `12D3KooW${host.padStart(8, "x")}`,
-    host,
-    addresses: ["192.0.2.7:4030"],
-    agent: "scope/0.1.0",
-    life: "live",
-    lastHeardMs: 0,
-    lag: 0,
-    clockAheadMs: null,
-    link: null,
-    epoch: 1,
-    version: 1,
-    isSelf: host === "tokyo",
-  };
 }
 
 function probe(hostname, lastSeen) {

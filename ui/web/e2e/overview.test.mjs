@@ -99,7 +99,7 @@ test("at 300 containers, the cause needs no click, and the clients of a database
 test("at 300 containers, logs need three actions, and the changes of the last hour one", async () => {
   mock.put(...cluster(300).filter(({ pseudo }) => !pseudo));
   mock.changes.fill();
-  await page.goto(`${url}#/containers?login=${mock.controls.createCode("logs")}`);
+  await page.goto(`${url}#/containers?token=logs`);
   await waitForTexts(page, [/^\d+ containers$/], ["web"]);
   await search("client");
   await page.getByRole("option", { name: "client" }).click();

@@ -1,7 +1,18 @@
 /** Tests of the list of problems and of their marks on the map, in Chromium. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { demo } from "./demo-fixture.mjs";
+import {
+  API,
+  changeLive,
+  demo,
+  editJson,
+  nodesOf,
+  open as openDemo,
+  partyOf,
+  REDIS,
+  SHOP,
+  WEB,
+} from "./demo-fixture.mjs";
 import {
   assertAccessible,
   ignoreErrors,
@@ -20,87 +31,100 @@ import { MINUTE_MS, MockHistory } from "./mock-history.mjs";
 const list = () => page.getByRole("region", { name: "Problems" });
 const button = (name) => list().getByRole("button", { name });
 const all = () => page.getByRole("dialog", { name: "All problems" });
-const ago = (minutes) => new Date(mock.now() - minutes * MINUTE_MS).toISOString();
-const party = (name) => ({
-  name: `tokyo/${name}`,
-  host: "tokyo",
-  container: mock.byName(name).id.split(";")[0],
-});
+const ago = (minutes) => new Date(Date.now() - minutes * MINUTE_MS).toISOString();
 
-/** The container `redis` was removed, and `api` cannot reach it. */
-function outage(more = {}) {
+/** The node `redis` was removed, and `api` cannot reach it. */
+function outage(api, redis, more = {}) {
+  const server = partyOf("shop/redis", redis);
   return {
     id: "redis",
     severity: "critical",
     kind: "removed",
-    subject: "tokyo/redis",
-    summary: "tokyo/redis was removed",
-    impact: "tokyo/api cannot reach it",
-    evidence: ["tokyo/api cannot connect to <img src=x>: refused"],
-    affected: ["tokyo/api", "tokyo/web"],
+    subject: "shop/redis",
+    summary: "shop/redis was removed",
+    impact: "shop/api cannot reach it",
+    evidence: ["shop/api cannot connect to <img src=x>: refused"],
+    affected: ["shop/api", "shop/web"],
     since: ago(5),
     until: null,
-    parties: [party("redis")],
-    edges: [
-      { client: party("api"), server: party("redis"), destination: "10.0.0.4:6379", failure: "refused" },
-    ],
+    parties: [server],
+    edges: [{ client: partyOf("shop/api", api), server, destination: "10.0.0.4:6379", failure: "refused" }],
     ...more,
   };
 }
 
-const warning = (id) =>
-  outage({ id, severity: "warning", summary: `${id} is paused`, impact: "", parties: [], edges: [] });
+const outageOfMock = (more) => outage(mock.byName("api"), mock.byName("redis"), more);
+
+/** A warning about something else than `problem`. */
+const warning = (problem, id) => ({
+  ...problem,
+  id,
+  severity: "warning",
+  subject: id,
+  summary: `${id} is paused`,
+  impact: "",
+  affected: [],
+  parties: [],
+  edges: [],
+});
 
 /** Lets the page ask for the problems at once. */
 const refresh = () => page.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
 
 test("a problem comes first, and its dead server keeps its place on the map while it lasts", async () => {
-  await open();
+  let problems = [];
+  await editJson("**/api/problems*", (body) => (body.problems = problems));
+  const live = await changeLive();
+  await openDemo();
   const before = await places();
   assert.equal(await list().count(), 0);
-  mock.problems = [outage(), warning("one"), warning("two")];
-  mock.remove(mock.byName("redis").id);
+  const removal = outage(live.named(API), live.named(REDIS));
+  problems = [removal, warning(removal, "one"), warning(removal, "two")];
+  live.remove(live.named(REDIS));
   await refresh();
-  await list().getByText("tokyo/redis was removed, 5 min ago. tokyo/api cannot reach it.").waitFor();
+  await list().getByText("shop/redis was removed, 5 min ago. shop/api cannot reach it.").waitFor();
   assert.match(await page.title(), /^1 problem, 2 warnings · Containers/);
   await waitForTexts(page, ["redis", "removed", "refused"]);
-  await node("api").getByText("redis (refused)").waitFor({ state: "attached" });
-  assert.deepEqual(await places(), before);
+  await node(API).getByText("redis (refused)").waitFor({ state: "attached" });
+  const { redis: placeholder, ...others } = await places();
+  assert.deepEqual({ ...others, [REDIS]: placeholder }, before);
 
   await clickText(page, "refused");
-  await all().getByText("tokyo/api cannot connect to <img src=x>: refused").waitFor();
-  await all().getByText("tokyo/api, tokyo/web").waitFor();
+  await all().getByText("shop/api cannot connect to <img src=x>: refused").waitFor();
+  await all().getByText("shop/api, shop/web").waitFor();
   await page.keyboard.press("Escape");
   assert.equal(await list().getByText("is paused").count(), 0);
   await button("+ 2 more").click();
   await all().getByRole("button", { name: "two is paused" }).waitFor();
   await assertAccessible();
 
-  mock.problems = [];
+  problems = [];
   await refresh();
   await list().waitFor({ state: "detached" });
-  await waitForNodes(["client", "web", "api"]);
+  await waitForNodes(SHOP.filter((label) => label !== REDIS));
   assert.match(await page.title(), /^Containers/);
 });
 
 test("the details of an affected container have its problem, and not those of others", async () => {
-  mock.problems = [outage(), { ...warning("other"), subject: "other", affected: [] }];
-  await open();
-  await select("web");
-  const problems = panel("web").getByRole("list", { name: "Problems" }).getByRole("listitem");
-  assert.match(await problems.innerText(), /tokyo\/redis was removed, 5 min ago. tokyo\/api cannot reach it/);
+  const address = await demo();
+  const nodes = await nodesOf(address);
+  const removal = outage(nodes[API], nodes[REDIS]);
+  await editJson("**/api/problems*", (body) => (body.problems = [removal, warning(removal, "other")]));
+  await openDemo("", address);
+  await select(WEB);
+  const problems = panel(WEB).getByRole("list", { name: "Problems" }).getByRole("listitem");
+  assert.match(await problems.innerText(), /shop\/redis was removed, 5 min ago. shop\/api cannot reach it/);
   await assertAccessible();
 });
 
 test("a problem offers the logs, and a start only to a role that may start containers", async () => {
-  mock.peers[0].id = "tokyo";
   mock.setState(mock.byName("redis"), "Exited (137)");
-  mock.problems = [outage({ kind: "crashed" })];
-  await open(`#login=${mock.controls.createCode("logs")}`);
+  mock.problems = [outageOfMock({ kind: "crashed" })];
+  await open("#token=logs");
   await button("Logs").click();
-  await page.getByRole("region", { name: "Logs: tokyo/redis" }).first().getByText("listening on").waitFor();
+  await page.getByRole("region", { name: "Logs: shop/redis" }).first().getByText("listening on").waitFor();
   assert.equal(await button("Start").count(), 0);
-  await page.goto(`${url}#login=${mock.controls.createCode("lifecycle")}`);
+  await page.goto(`${url}#token=lifecycle`);
   await button("Start").click();
   await list().getByText("Started.").waitFor();
   assert.deepEqual(mock.controls.changes, ["start redis"]);
@@ -109,8 +133,8 @@ test("a problem offers the logs, and a start only to a role that may start conta
 
 test("the timeline marks problems, the past has its own, and one click compares with the time before", async () => {
   const [history, ui] = [new MockHistory(mock), historyOf(page)];
-  const ended = outage({ summary: "tokyo/redis was stopped", since: ago(30), until: ago(20) });
-  mock.problems = [outage(), ended];
+  const ended = outageOfMock({ summary: "shop/redis was stopped", since: ago(30), until: ago(20) });
+  mock.problems = [outageOfMock(), ended];
   const sinceMs = Date.parse(mock.problems[0].since);
   history.record(mock.now() - 50 * MINUTE_MS, [...mock.nodes.values()]);
   mock.remove(mock.byName("redis").id);
@@ -129,9 +153,11 @@ test("the timeline marks problems, the past has its own, and one click compares 
 });
 
 test("the page works with a peer that knows no problems", async () => {
-  mock.problems = null;
+  await page.route("**/api/problems*", (route) =>
+    route.fulfill({ status: 404, json: { error: "no such route" } }),
+  );
   const response = page.waitForResponse(/api\/problems/);
-  await open();
+  await openDemo();
   assert.equal((await response).status(), 404);
   assert.equal(await list().count(), 0);
   await page.goto("about:blank");

@@ -183,21 +183,6 @@ export function hostNode(name) {
   };
 }
 
-/** A process of the host `tokyo` in the format of the API's node summaries. */
-export function processNode(id) {
-  const [, pid] = id.split(";");
-  return {
-    id,
-    label: `worker-${pid}`,
-    labelMinor: `tokyo (${pid})`,
-    rank: "worker",
-    shape: "square",
-    metadata: [{ id: "pid", label: "PID", value: pid, priority: 1, dataType: "number" }],
-    parents: [{ id: "tokyo;<host>", label: "tokyo", topologyId: "hosts" }],
-    adjacency: [],
-  };
-}
-
 const host = (i) => ["tokyo", "osaka", "kyoto", "nagoya"][i % 4];
 
 /** A hash of `name` with eight hexadecimal digits. */

@@ -1,26 +1,56 @@
-/** How the page reacts to changes of the map. A demo cannot change on command, so these tests use the mock peer. */
+/** How the page reacts to changes of the map. A demo cannot change on command, so the tests add messages to its stream. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { chooseInView } from "./bars.mjs";
-import { ignoreErrors, node, page, panel, places, select, waitForNodes } from "./fixture.mjs";
+import { API, changeLive, editJson, open, PROXY, REDIS, SHOP, WEB } from "./demo-fixture.mjs";
+import { node, page, panel, places, select, waitForNodes } from "./fixture.mjs";
 import { mapTexts, waitForTexts } from "./map-texts.mjs";
-import { mock, open } from "./mock-fixture.mjs";
-import { peer } from "./mock.mjs";
-import { container } from "./synthetic.mjs";
+import { mock, open as openMock } from "./mock-fixture.mjs";
 
 const button = (name) => page.getByRole("button", { name });
 const searchBox = () => page.getByRole("combobox", { name: "Search nodes" });
 const placeOf = async (name) => (await mapTexts(page)).find(({ text }) => text === name);
 
+/** A map without boxes. Nothing on it is folded into cards. */
+const UNGROUPED = "#/containers?group=none";
+
+let live;
+let lastKey = 1000;
+
+/** Opens the demo, whose map then changes only through `live`. `edit` can change the first message of each stream. */
+async function openChangeable(edit, hash) {
+  live = await changeLive(edit);
+  await open(hash);
+}
+
+/** A new node for the stream, on the host of the proxy. */
+function container(label, more = {}) {
+  const { labelMinor, shape, parents } = live.named(PROXY);
+  const host = parents.filter(({ topologyId }) => topologyId === "hosts");
+  lastKey += 1;
+  return {
+    key: lastKey,
+    id: `${label};<container>`,
+    label,
+    labelMinor,
+    rank: label,
+    shape,
+    parents: host,
+    ...more,
+  };
+}
+
+const loners = () => Array.from({ length: 60 }, (_, i) => container(`lone-${i}`));
+
 test("diffs add and remove nodes without moving the others", async () => {
-  await open();
+  await openChangeable();
   const before = await places();
-  const { id } = mock.byName("redis");
-  mock.put(container("worker", { adjacency: [id] }), container("cron"));
-  await waitForNodes(["client", "web", "api", "redis", "worker", "cron"]);
+  const worker = container("worker", { adjacency: [live.named(REDIS).id] });
+  live.put(worker, container("cron"));
+  await waitForNodes([...SHOP, "worker", "cron"]);
   const grown = await places();
-  mock.remove(mock.byName("worker").id);
-  await waitForNodes(["client", "web", "api", "redis", "cron"]);
+  live.remove(worker);
+  await waitForNodes([...SHOP, "cron"]);
   const shrunk = await places();
   for (const label of Object.keys(before)) {
     assert.deepEqual(grown[label], before[label], label);
@@ -29,33 +59,36 @@ test("diffs add and remove nodes without moving the others", async () => {
 });
 
 test("existing nodes stay in place on the screen while others are added", async () => {
-  await open();
-  const clip = { x: 560, y: 130, width: 160, height: 120 };
+  await openChangeable();
+  await waitForTexts(page, ["The Internet"]);
+  const box = await page.locator("canvas").boundingBox();
+  const name = await placeOf("The Internet");
+  const clip = { x: box.x + name.x - 60, y: box.y + name.y - 60, width: 120, height: 70 };
   const before = await page.screenshot({ clip });
-  mock.put(container("cron"));
-  await waitForNodes(["client", "web", "api", "redis", "cron"]);
+  live.put(container("cron"));
+  await waitForNodes([...SHOP, "cron"]);
   await places();
   assert.ok(before.equals(await page.screenshot({ clip })), "the pixels around the first node are the same");
 });
 
 test("a tidy-up is suggested when it helps, and the suggestion disappears afterwards", async () => {
-  const [client, web] = mock.nodes.values();
-  const chain = [...mock.nodes.values()];
-  mock.nodes = new Map(chain.map((entry) => [entry.id, { ...entry, adjacency: [] }]));
-  await open();
-  mock.put(...chain);
+  await openChangeable((message) => {
+    message.edges = undefined;
+    for (const entry of message.nodes) entry.adjacency = [];
+  }, UNGROUPED);
+  live.put(...SHOP.map(live.named));
   const offer = page.getByRole("button", { name: /^Tidy up for a clearer map/ });
   await offer.click();
   await offer.waitFor({ state: "detached" });
   const at = await places();
-  assert.ok(Number(at[web.label][1]) > Number(at[client.label][1]), "a server is below its client");
+  assert.ok(Number(at[WEB][1]) > Number(at[PROXY][1]), "a server is below its client");
 });
 
 test("a node can be dragged, and an update does not move it back", async () => {
-  await open();
+  await openChangeable();
   const before = await places();
-  await waitForTexts(page, ["client"]);
-  const [box, name] = [await page.locator("canvas").boundingBox(), await placeOf("client")];
+  await waitForTexts(page, ["proxy"]);
+  const [box, name] = [await page.locator("canvas").boundingBox(), await placeOf("proxy")];
   // The shape of a node is above its name.
   const [x, y] = [box.x + name.x, box.y + name.y - 30];
   await page.mouse.move(x, y);
@@ -63,60 +96,70 @@ test("a node can be dragged, and an update does not move it back", async () => {
   await page.mouse.move(x + 200, y + 20, { steps: 4 });
   await page.mouse.up();
   await page.waitForFunction(
-    (old) => document.querySelector('[data-label="client"]').dataset.x !== old,
-    before.client[0],
+    ([label, old]) => document.querySelector(`[data-label="${label}"]`).dataset.x !== old,
+    [PROXY, before[PROXY][0]],
   );
   const dragged = await places();
-  mock.put(container("worker"));
-  await waitForNodes(["client", "web", "api", "redis", "worker"]);
+  live.put(container("worker"));
+  await waitForNodes([...SHOP, "worker"]);
   const { worker, ...others } = await places();
   assert.ok(worker);
   assert.deepEqual(others, dragged);
-  assert.deepEqual({ ...dragged, client: before.client }, before, "only one node has moved");
+  assert.deepEqual({ ...dragged, [PROXY]: before[PROXY] }, before, "only one node has moved");
 });
 
 test("the search can hide all other nodes, and new nodes appear if they match", async () => {
-  await open();
-  await searchBox().fill("api");
+  const added = [];
+  await editJson(/api\/search\/.*redis/, ({ matches }) => {
+    if (added.length > 0) matches[added[0].id] = ["name: redis-2"];
+  });
+  await openChangeable(({ nodes }) => nodes.push(...added));
+  await searchBox().fill("name:redis");
   await page.getByRole("button", { name: "Hide all other nodes" }).click();
-  await waitForNodes(["api"]);
-  await page.getByText("3 hidden by the search").waitFor();
-  mock.put(container("api-2", { image: "node" }), container("worker"));
-  await waitForNodes(["api", "api-2"]);
+  await waitForNodes([REDIS]);
+  await page.getByText("6 hidden by the search").waitFor();
+  added.push(container("redis-2"), container("worker"));
+  live.put(...added);
+  await waitForNodes([REDIS, "redis-2"]);
   await page.reload();
-  await waitForNodes(["api", "api-2"]);
+  await waitForNodes([REDIS, "redis-2"]);
   await searchBox().fill("nothing");
   await page.getByRole("button", { name: "Show all nodes" }).click();
-  await waitForNodes(["client", "web", "api", "redis", "api-2", "worker"]);
+  await waitForNodes([...SHOP, "redis-2", "worker"]);
 });
 
 test("the list and the details show the state of a paused container", async () => {
-  await open();
-  mock.put(container("worker", { state: "Paused" }));
-  await waitForNodes(["client", "web", "api", "redis", "worker"]);
-  assert.equal(
-    await node("worker").getByRole("button").textContent(),
-    "worker, tokyo, paused, container, 0 clients, 0 servers",
-  );
-  await select("worker");
-  await panel("worker").getByText("Paused for").waitFor();
+  const STATE = "docker_container_state_human";
+  await editJson("**/api/topology/containers/*", (details) => {
+    details.node.metadata.find(({ id }) => id === STATE).value = "Paused";
+  });
+  await openChangeable();
+  const web = live.named(WEB);
+  live.put({ ...web, values: { ...web.values, [STATE]: "Paused" } });
+  await node(WEB)
+    .getByRole("button", {
+      name: `${WEB}, vm-1.example.org, paused, container, 1 client, 2 servers`,
+      exact: true,
+    })
+    .waitFor();
+  await select(WEB);
+  await panel(WEB).getByText("Paused for").waitFor();
 });
 
 test("new options show the whole map, unless the user has zoomed", async () => {
-  const lone = Array.from({ length: 60 }, (_, i) => container(`lone-${i}`));
-  const before = mock.view.bind(mock);
-  mock.view = (topology, params) =>
-    params.get("stopped") === "both" ? [...before(topology, params), ...lone] : before(topology, params);
   const both = () => chooseInView(page, "Both");
   const hint = page.getByRole("button", { name: /out of view$/ });
   const arrived = () => node("lone-59").waitFor({ state: "attached" });
-  await open();
+  await openChangeable(
+    ({ nodes }) => page.url().includes("stopped=both") && nodes.push(...loners()),
+    UNGROUPED,
+  );
   await both();
   await arrived();
   await places();
   assert.equal(await hint.count(), 0);
   await page.goBack();
-  await waitForNodes(["client", "web", "api", "redis"]);
+  await waitForNodes(SHOP);
   await page.getByRole("button", { name: "Zoom in" }).click();
   await both();
   await arrived();
@@ -124,23 +167,22 @@ test("new options show the whole map, unless the user has zoomed", async () => {
 });
 
 test("the reason for an empty map is beside the details", async () => {
-  await open();
-  await select("web");
-  mock.remove(...mock.nodes.keys());
+  await openChangeable();
+  await select(WEB);
+  live.remove(...SHOP.map(live.named));
   const reason = page.getByRole("status").filter({ hasText: "Nothing to show in Containers" });
-  const [left, right] = [await reason.boundingBox(), await panel("web").boundingBox()];
+  const [left, right] = [await reason.boundingBox(), await panel(WEB).boundingBox()];
   assert.ok(left.x > 0 && left.x + left.width < right.x, JSON.stringify({ left, right }));
-  // The page may ask for the details of the removed node.
-  ignoreErrors("status of 404");
 });
 
+// All routes of the peer must agree on the silent host and on the time, so this test uses the mock peer.
 test("nodes of a silent host stay on the map and show their age by the peer's clock", async () => {
   mock.clockOffsetMs = 3_600_000;
   // The last peer only shows the map, like `scope open`.
-  mock.peers.push(peer("osaka"), peer(""));
+  mock.peers = { tokyo: "live", osaka: "live", "": "live" };
   mock.byName("redis").labelMinor = "osaka";
   mock.isMatch = ({ stale }) => stale !== undefined;
-  await open();
+  await openMock();
   const before = await places();
   await page.getByRole("button", { name: /^2 hosts/ }).waitFor();
   mock.setLiveness("osaka", "suspect", 190_000);
@@ -161,12 +203,13 @@ test("nodes of a silent host stay on the map and show their age by the peer's cl
 });
 
 test("live, suspect and gone nodes look different", async () => {
-  await open();
+  await openChangeable();
   const shot = () => page.locator("canvas").screenshot();
   const looks = [await shot()];
-  for (const life of ["suspect", "gone"]) {
-    mock.setLiveness("tokyo", life, 60_000);
-    await node("web")
+  const since = new Date(Date.now() - 60_000).toISOString();
+  for (const state of ["suspect", "gone"]) {
+    live.put({ ...live.named(WEB), stale: { state, since } });
+    await node(WEB)
       .getByRole("button", { name: /no data for/ })
       .waitFor();
     // The list of nodes changes first. The canvas follows after at most two frames.
@@ -180,8 +223,8 @@ test("live, suspect and gone nodes look different", async () => {
 
 test("on a phone, a hint at new nodes outside the screen is visible", async () => {
   await page.setViewportSize({ width: 390, height: 800 });
-  await open();
-  mock.put(...Array.from({ length: 60 }, (_, i) => container(`lone-${i}`)));
+  await openChangeable();
+  live.put(...loners());
   const { x, width } = await button("out of view").boundingBox();
   assert.ok(x > 0 && x + width < 390);
 });
@@ -189,14 +232,14 @@ test("on a phone, a hint at new nodes outside the screen is visible", async () =
 test("containers that live for seconds are one node that stays in place", async () => {
   // The page must not notice if a busy machine makes a run long.
   await page.addInitScript(() => (performance.now = () => 0));
-  await open();
+  await openChangeable();
   await button("Zoom out").click();
   const seen = new Set();
   for (const run of [1, 2, 3, 4]) {
-    const check = container(`check${run}`, { image: "curl", adjacency: [mock.byName("api").id] });
-    mock.put(check);
+    const check = container(`check${run}`, { rank: "curl", adjacency: [live.named(API).id] });
+    live.put(check);
     await waitForTexts(page, [run === 1 ? "check1" : `curl ×${run}`]);
-    mock.remove(check.id);
+    live.remove(check);
     await node(check.label).waitFor({ state: "detached" });
     await places();
     await page.evaluate(() => new Promise(requestAnimationFrame));
@@ -211,26 +254,27 @@ test("a new client is above its server, also if its first edge comes later", asy
     const { setTimeout } = window;
     window.setTimeout = (run, ms) => (ms > 1000 ? 0 : setTimeout(run, ms));
   });
-  await open();
+  await openChangeable();
   const late = container("late");
-  mock.put(late);
+  live.put(late);
   await node("late").waitFor({ state: "attached" });
-  mock.put({ ...late, adjacency: [mock.byName("api").id] });
+  live.put({ ...late, adjacency: [live.named(API).id] });
   const all = await places();
-  assert.ok(Number(all.late[1]) < Number(all.api[1]));
+  assert.ok(Number(all.late[1]) < Number(all[API][1]));
 });
 
 test("a renamed node has its new name on the map", async () => {
-  await open();
-  mock.put({ ...mock.byName("redis"), label: "cache" });
+  await openChangeable();
+  live.put({ ...live.named(REDIS), label: "cache" });
   await waitForTexts(page, ["cache"], ["redis"]);
 });
 
 test("a kiosk shows the whole map after it has grown", async () => {
-  await open("#/containers?screen=kiosk");
+  await openChangeable(undefined, "#/containers?screen=kiosk");
   await page.getByText(/^Live · /).waitFor();
   const names = Array.from({ length: 16 }, (_, i) => `new${"abcdefghijklmnop"[i]}`);
-  mock.put(...names.map((name) => container(name, { project: name, adjacency: [mock.byName("redis").id] })));
+  const adjacency = [live.named(REDIS).id];
+  live.put(...names.map((name) => container(name, { values: { compose_project: name }, adjacency })));
   await page.waitForFunction((names) => {
     // Without input, the kiosk would fit the map after a minute anyway.
     dispatchEvent(new Event("pointermove"));
