@@ -50,7 +50,8 @@ fn reports() -> Vec<Report> {
 /// Decodes the payload of a report into an interval.
 fn unpack(report: &Report) -> Interval {
     let changes = decode_payload(&report.payload).expect("a payload");
-    let (origin, span) = (report.interval.origin(), report.interval.span());
+    let origin = report.interval.origin();
+    let span = report.interval.span();
     Interval::new(origin, span, changes).expect("versions rise")
 }
 

@@ -89,7 +89,8 @@ fn assert_highest_bytes(intervals: &[Interval], bytes_max: isize) {
     let peer = intervals[0].origin().peer;
     let before = ALLOCATED.get();
     let mut replica = Replica::packed(reader(), ReplicaLimits::default());
-    let (mut highest, mut collect_next) = (0, Version::ZERO);
+    let mut highest = 0;
+    let mut collect_next = Version::ZERO;
     for (step, interval) in intervals.iter().enumerate() {
         replica.try_apply(interval).expect("the intervals are in order");
         if step % STEPS_PER_COLLECTION == 0 {

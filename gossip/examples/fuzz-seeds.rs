@@ -35,7 +35,8 @@ fn main() -> io::Result<()> {
 /// a message of an unknown kind.
 fn frames() -> Vec<Vec<u8>> {
     let origin = OriginId { peer: PeerId::from_bytes([1; 32]), epoch: Epoch(2) };
-    let (handle, version) = (OriginHandle(5), Version(300));
+    let handle = OriginHandle(5);
+    let version = Version(300);
     let from = ResumePosition { epoch: Epoch(2), version, removals_after: Version(301) };
     let span = VersionRange { since: Version(298), until: version, complete_at: Version(301) };
     let head = SignedStateHash { version: span.complete_at, state: StateHash::from_bytes([3; 32]), signature: [4; 64] };

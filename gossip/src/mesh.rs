@@ -391,7 +391,8 @@ impl Mesh {
             Input::DialFailed { peer: Some(peer), addresses, .. } => {
                 self.neighbours.on_peer_not_at(self.cx.now, &addresses);
                 if let Some(ix) = self.cx.peers.find(peer) {
-                    let (life, silence) = (self.liveness.life(ix), self.liveness.silence(now, ix));
+                    let life = self.liveness.life(ix);
+                    let silence = self.liveness.silence(now, ix);
                     self.neighbours.on_dial_failed(&mut self.cx, ix, life, silence);
                 }
             }

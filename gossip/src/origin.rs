@@ -153,7 +153,8 @@ impl OriginState {
     #[must_use]
     pub fn differences(&self, snapshot: &Interval) -> Vec<EntryChange> {
         // The last change of each key. Those of the held keys are listed by their position in the log.
-        let (mut of_held, mut of_new) = (vec![None; self.log.positions()], HashMap::default());
+        let mut of_held = vec![None; self.log.positions()];
+        let mut of_new = HashMap::default();
         for (change, held) in self.log.get_each(snapshot.changes()) {
             match held {
                 Some(held) => of_held[held.position] = Some(change),
@@ -308,7 +309,8 @@ mod tests {
         let writes = [change(1, "a", Some("1")), change(2, "b", Some("2")), change(3, "c", Some("3"))];
         held.write(&HashedChanges::new(&writes), Version(3));
         held.write(&HashedChanges::new(&[change(4, "b", None)]), Version(4));
-        let (a, c) = (change(1, "a", Some("1")), change(3, "c", Some("3")));
+        let a = change(1, "a", Some("1"));
+        let c = change(3, "c", Some("3"));
         let cases = [
             // the changes of the snapshot, whether the held state can be reused
             (vec![], true),
@@ -325,7 +327,8 @@ mod tests {
             let writes = held.writes_towards(&snapshot);
             assert_eq!(writes.is_some(), is_reused, "{snapshot:?}");
             let Some(writes) = writes.as_deref().map(HashedChanges::new) else { continue };
-            let (mut reused, fresh) = (held.clone(), OriginState::from_snapshot(&snapshot));
+            let mut reused = held.clone();
+            let fresh = OriginState::from_snapshot(&snapshot);
             assert_eq!(reused.state_hash_after(&writes, Version(9)), fresh.state_hash(), "{snapshot:?}");
             reused.write(&writes, Version(9));
             assert!(reused.iter().eq(fresh.iter()), "{snapshot:?}");

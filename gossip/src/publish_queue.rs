@@ -203,7 +203,9 @@ impl PublishQueue {
 
     /// Takes the changes of one publication. They count with their size before compression, so the budget is rarely overdrawn.
     fn next_batch(&mut self, mesh: &Mesh) -> Vec<WaitingChange> {
-        let (mut batch, mut bytes, mut footprint) = (Vec::new(), 0, footprint(mesh));
+        let mut batch = Vec::new();
+        let mut bytes = 0;
+        let mut footprint = footprint(mesh);
         while let Some((number, change)) = self.next_change(bytes) {
             if !self.reserve_room(mesh, &change, &mut footprint) {
                 self.places.insert(change.key.clone(), (change.priority, number));

@@ -284,9 +284,11 @@ impl Replica {
 
     /// Compares an interval with the held state of its peer.
     fn step_to<'a>(&self, interval: &'a Interval, is_signed: bool) -> Result<JoinStep<'a>, ApplyError> {
-        let (origin, span) = (interval.origin(), interval.span());
+        let origin = interval.origin();
+        let span = interval.span();
         if !span.is_whole() {
-            let (until, complete_at) = (span.until, span.complete_at);
+            let until = span.until;
+            let complete_at = span.complete_at;
             return Err(ApplyError::Incomplete { origin, until, complete_at });
         }
         match self.origins.get(&origin.peer) {
@@ -326,7 +328,8 @@ impl Replica {
         signed: Option<&StateHash>,
         limits: ReplicaLimits,
     ) -> Result<(), ApplyError> {
-        let (peer, span) = (interval.origin().peer, interval.span());
+        let peer = interval.origin().peer;
+        let span = interval.span();
         let held = self.origins.get_mut(&peer).expect("the caller has checked that the origin is held");
         let writes = HashedChanges::new(changes);
         leads_to(signed, interval, || held.state_hash_after(&writes, span.until))?;

@@ -319,7 +319,8 @@ fn read(fields: &mut CborFields<'_, '_>, frame: &Bytes) -> Result<Option<Message
         kind::GRAFT => Message::Graft { handle: read_handle(fields)?, from: read_position(fields)? },
         kind::PRUNE => Message::Prune { handle: read_handle(fields)? },
         kind::PUSH => {
-            let (handle, span) = (read_handle(fields)?, read_span(fields)?);
+            let handle = read_handle(fields)?;
+            let span = read_span(fields)?;
             let state = StateHash::from_bytes(fields.fixed()?);
             let head = SignedStateHash { version: span.complete_at, state, signature: fields.fixed()? };
             Message::Push { handle, head, span, payload: frame.slice_ref(fields.bytes()?) }
@@ -359,9 +360,11 @@ fn read_position(fields: &mut CborFields<'_, '_>) -> Result<Place, MalformedCbor
 
 fn read_span(fields: &mut CborFields<'_, '_>) -> Result<VersionRange, MalformedCbor> {
     let until = fields.u64()?;
-    let (at, before) = (fields.at(), fields.u64()?);
+    let at = fields.at();
+    let before = fields.u64()?;
     let since = until.checked_sub(before).filter(|&since| since < until).ok_or(MalformedCbor { at })?;
-    let (at, after) = (fields.at(), fields.u64()?);
+    let at = fields.at();
+    let after = fields.u64()?;
     let complete_at = until.checked_add(after).ok_or(MalformedCbor { at })?;
     Ok(VersionRange { since: Version(since), until: Version(until), complete_at: Version(complete_at) })
 }

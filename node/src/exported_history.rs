@@ -80,7 +80,8 @@ impl ExportedHistory {
             audit: None,
         };
         // The server takes a closed channel as the end of the peer.
-        let (cluster, peers) = (watch::Sender::new(self.cluster), watch::Sender::default());
+        let cluster = watch::Sender::new(self.cluster);
+        let peers = watch::Sender::default();
         let history = ui::History { recording: Some(self.recording), is_file: true, ..ui::History::default() };
         let app =
             ui::App::new(about, cluster.subscribe(), peers.subscribe(), Registry::default(), ui::Access::default());

@@ -91,7 +91,8 @@ impl HistoryThread {
     }
 
     async fn run(mut self, stop: CancellationToken) {
-        let (mut commit_at, mut dropped) = (Instant::now(), 0);
+        let mut commit_at = Instant::now();
+        let mut dropped = 0;
         loop {
             self.observe();
             let now = Instant::now();
@@ -116,7 +117,8 @@ impl HistoryThread {
     }
 
     fn observe(&mut self) {
-        let (now, cluster) = (read_clocks().at, self.cluster.borrow_and_update().clone());
+        let now = read_clocks().at;
+        let cluster = self.cluster.borrow_and_update().clone();
         if let Some(relations) = &self.stores.relations {
             let (usage, held) = self.usage.take();
             relations.observe_with_held(now, &cluster, usage, held);

@@ -189,7 +189,8 @@ mod tests {
     #[test]
     fn a_service_can_make_a_peer_take_a_new_key_only_once() {
         for has_new_key in [false, true] {
-            let (url, status) = ("http://192.0.2.1".parse().unwrap(), watch::channel(UplinkStatus::Connecting).1);
+            let url = "http://192.0.2.1".parse().unwrap();
+            let status = watch::channel(UplinkStatus::Connecting).1;
             let links = Links::new(mpsc::channel(1).1, mpsc::channel(1).0);
             let mut network = NetworkChannels::new(links, Route::Service(UplinkWatch { url, status, has_new_key }));
             let conflict =

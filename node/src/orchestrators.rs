@@ -57,9 +57,13 @@ impl OrchestratorTask {
 
     /// Runs until the hub has ended.
     pub(crate) async fn run<O: Orchestrator>(self, mut source: O) {
-        let ([own_source, of_objects], started) = (O::SOURCES, read_clocks().clock);
-        let (mut watcher, mut published, mut status) = (Watcher::default(), BTreeMap::new(), None::<SourceStatus>);
-        let (empty, mut stored) = (HostGraph::new(self.own.clone()), self.stored_cluster());
+        let [own_source, of_objects] = O::SOURCES;
+        let started = read_clocks().clock;
+        let mut watcher = Watcher::default();
+        let mut published = BTreeMap::new();
+        let mut status = None::<SourceStatus>;
+        let empty = HostGraph::new(self.own.clone());
+        let mut stored = self.stored_cluster();
         loop {
             let graph = self.cluster.borrow().host(&self.own).map(|host| host.graph.clone());
             let now = read_clocks().at;

@@ -57,7 +57,8 @@ impl MeshStreams {
         let mut mesh = self.mesh.clone();
         let has_address = |mesh: &Arc<MeshReport>| find(mesh).is_some_and(|target| !target.addresses.is_empty());
         let _ = timeout(ADDRESS_PATIENCE, mesh.wait_for(has_address)).await;
-        let (mesh, mut zones) = (self.mesh.borrow(), Zones::default());
+        let mesh = self.mesh.borrow();
+        let mut zones = Zones::default();
         for link in mesh.peers.iter().filter_map(|peer| peer.link.as_ref()) {
             zones.learn(link.address);
         }
@@ -185,7 +186,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_stream_connects_the_web_servers_of_two_hosts() {
-        let (a, b) = (peer().await, peer().await);
+        let a = peer().await;
+        let b = peer().await;
         let (web_server, mut accepted) = mpsc::channel(1);
         tokio::spawn(forward_incoming(b.incoming_requests, of_direct_peer, web_server));
         let [known, lost] = [b.peer.to_string(), PeerId::from_bytes([7; 32]).to_string()];

@@ -38,7 +38,8 @@ impl SharedIdentity {
 
     /// Creates the part of the hub that finds other runs with the current key.
     pub(crate) fn copied_key(&self) -> CopiedKey {
-        let (identity, shared) = (self.lock(), self.clone());
+        let identity = self.lock();
+        let shared = self.clone();
         let signatures = Ed25519::try_from(identity.keypair()).expect("an identity is an ed25519 key");
         let random_id = RandomState::new().hash_one(Instant::now());
         let statements = RunStatements::new(identity.peer(), Arc::new(signatures), random_id);
@@ -48,7 +49,8 @@ impl SharedIdentity {
     /// Takes a new key, because another machine uses the same one.
     pub(crate) fn replace_key(&self, state_dir: &StateDir) {
         let mut identity = self.lock();
-        let (old, stored) = (identity.peer(), identity.replace_key());
+        let old = identity.peer();
+        let stored = identity.replace_key();
         warn!(
             %old,
             new = %identity.peer(),

@@ -166,7 +166,8 @@ impl TenantPeer {
     }
 
     async fn request_map(&self) -> Option<(MapChannels, MapGuard)> {
-        let ((response, responded), (open, guard)) = (oneshot::channel(), oneshot::channel());
+        let (response, responded) = oneshot::channel();
+        let (open, guard) = oneshot::channel();
         self.map_requests.send(MapRequest { response, open }).await.ok()?;
         Some((responded.await.ok()?, MapGuard { _open: guard }))
     }

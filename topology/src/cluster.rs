@@ -449,7 +449,9 @@ impl ClusterWriter {
     /// Resolves the outdated flows of up to [`RESOLVED_AT_ONCE`] hosts. Returns whether there were any.
     fn resolve_some(&mut self) -> bool {
         let outdated = Vec::from_iter(std::iter::from_fn(|| self.dependencies.pop_outdated()).take(RESOLVED_AT_ONCE));
-        let (cluster, index, has_work) = (&self.cluster, &self.index, !outdated.is_empty());
+        let cluster = &self.cluster;
+        let index = &self.index;
+        let has_work = !outdated.is_empty();
         let resolve = |(peer, flows)| Some((HostResolution::of(cluster.host(&peer)?, &flows, cluster, index), peer));
         for (resolution, peer) in cluster.threads.map(outdated, resolve).flatten().collect::<Vec<_>>() {
             self.store_resolution(&peer, resolution);
@@ -467,7 +469,8 @@ impl ClusterWriter {
             return;
         }
         self.last_version += 1;
-        let (version, entry) = (self.last_version, self.entry(peer));
+        let version = self.last_version;
+        let entry = self.entry(peer);
         (entry.version, entry.edges, entry.confirming_edges) = (version, edges, confirming_edges);
         self.cluster.relations = Arc::default();
     }

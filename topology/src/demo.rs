@@ -136,11 +136,13 @@ impl Demo {
     pub fn advance(&mut self, now: Timestamp) {
         self.step += 1;
         self.update_silence(now);
-        let (setup, step) = (self.setup, self.step);
+        let setup = self.setup;
+        let step = self.step;
         for host in self.hosts.iter_mut().filter(|host| !host.is_silent) {
             for container in &mut host.containers {
                 let Some(next) = after_step(setup, step, container, now) else { continue };
-                let (old, new) = (container.facts(), next.facts());
+                let old = container.facts();
+                let new = next.facts();
                 let is_gone = |fact: &Fact| new.iter().all(|other| other.key() != fact.key());
                 let gone: Vec<_> = old.iter().filter(|fact| is_gone(fact)).map(Fact::key).collect();
                 let changes = gone.into_iter().map(FactChange::Remove).chain(new.into_iter().map(FactChange::put));

@@ -164,7 +164,8 @@ impl View {
             self.replace_host_part(&peer, 0, ClockOffset::default(), HostPart::default());
             self.rendered_hosts.remove(&peer);
         }
-        let (ids, options) = (Projection::new(self.kind, cluster), self.options);
+        let ids = Projection::new(self.kind, cluster);
+        let options = self.options;
         let has_new_services =
             self.kind == ViewKind::Services && !self.rendered_objects.has_same_services(cluster.objects());
         self.update_objects(ids, cluster.objects());
@@ -219,7 +220,8 @@ impl View {
 
     /// Replaces what a host contributes to the view.
     fn replace_host_part(&mut self, peer: &HostId, version: u64, clock: ClockOffset, part: HostPart) {
-        let (filtered, shares) = (part.filtered, part.into_shares(&mut self.join));
+        let filtered = part.filtered;
+        let shares = part.into_shares(&mut self.join);
         let places: Vec<VertexIndex> = shares.iter().map(|(place, _)| *place).collect();
         for (place, share) in shares {
             self.join.put(peer, place, share);

@@ -345,7 +345,8 @@ fn check_limit(auth: &Auth, needed: Role) -> Result<(), AccessError> {
 
 /// The error for a caller without the role `needed`. `role` is that of the caller's token.
 fn lack_of_role(auth: &Auth, role: Option<Role>, needed: Role) -> AccessError {
-    let (host, has_operator) = (auth.server.hostname(), auth.verifier.has_operator());
+    let host = auth.server.hostname();
+    let has_operator = auth.verifier.has_operator();
     match (role, auth.verifier.refusal_of_operator(None)) {
         (Some(role), _) => AccessError::RoleTooLow { host, needed, role, has_operator },
         (None, Some(refusal)) => AccessError::BadToken(refusal),

@@ -92,14 +92,16 @@ impl Front {
         stop: CancellationToken,
     ) -> Result<Self, CertificateError> {
         let about = PeerAbout { id: String::new(), hostname: String::new(), version: env!("CARGO_PKG_VERSION") };
-        let (cluster, peers) = (watch::channel(Default::default()).1, watch::channel(Arc::default()).1);
+        let cluster = watch::channel(Default::default()).1;
+        let peers = watch::channel(Arc::default()).1;
         let access = Access { trusted_proxies, ..Access::default() };
         let mut app = App::new(about, cluster, peers, Registry::default(), access);
         (app.controls.view_without_login, app.controls.single_sign_on) = (false, single_sign_on);
         (app.limits.connections, app.limits.headers_deadline) = (CONNECTIONS_MAX, IDLE_MAX);
         let public = Features::new(app, None, stop);
         let tls = tls.map(serve::acceptor).transpose()?;
-        let (public_routes, requests) = (routes::public(&public), RequestLimit::new(public.server.clone()));
+        let public_routes = routes::public(&public);
+        let requests = RequestLimit::new(public.server.clone());
         Ok(Self { public, public_routes, tls, requests })
     }
 
@@ -116,7 +118,8 @@ impl Front {
             Connections::new(self.public.server.clone(), routes.layer(map_response(router::add_security_headers)));
         let accept_processes = async {
             // The other processes limit their own clients. So no client can use up the connections between processes.
-            let (address, unlimited) = (IpAddr::from(Ipv4Addr::LOCALHOST), FairLimit::new(usize::MAX));
+            let address = IpAddr::from(Ipv4Addr::LOCALHOST);
+            let unlimited = FairLimit::new(usize::MAX);
             while let Some(stream) = from_processes.recv().await
                 && let Some(permit) = unlimited.take(Client::at(address))
             {
@@ -142,8 +145,9 @@ impl Front {
     /// The sender of a request that [`Front::serve`] has accepted.
     #[must_use]
     pub fn sender(&self, request: &Request) -> Sender {
-        let (source, proxies, headers) =
-            (Source::of(request.extensions()), &self.public.server.proxies, request.headers());
+        let source = Source::of(request.extensions());
+        let proxies = &self.public.server.proxies;
+        let headers = request.headers();
         Sender {
             address: source.client(proxies, headers).address(),
             is_https: source.is_https(proxies, headers),
@@ -179,7 +183,8 @@ impl Front {
             },
             Err(error) => error,
         };
-        let (client, failed) = (Client::at(self.sender(&request).address), &self.public.auth.failed);
+        let client = Client::at(self.sender(&request).address);
+        let failed = &self.public.auth.failed;
         failed.count(client);
         if failed.must_wait(client) {
             tokio::time::sleep(GUESSING_PAUSE).await;

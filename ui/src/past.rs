@@ -136,7 +136,8 @@ struct Period {
 
 impl Period {
     fn parse(query: &BTreeMap<String, String>, now: Timestamp) -> Result<Self, ApiError> {
-        let (from, to) = (optional_time(query, "from", now)?, optional_time(query, "to", now)?);
+        let from = optional_time(query, "from", now)?;
+        let to = optional_time(query, "to", now)?;
         if from.zip(to).is_some_and(|(from, to)| from > to) {
             let value = query.get("from").map_or("", String::as_str);
             return Err(bad_parameter("from", value, "the period must not begin after its end"));

@@ -41,7 +41,8 @@ pub(crate) struct PeerApi {
 /// Only for peers: the stream of the metrics of this host.
 #[utoipa::path(get, path = "/api/gauges", responses((status = 200)))]
 async fn metric_stream(State(api): State<Arc<PeerApi>>, client: Client, request: Request) -> Result<Body, ApiError> {
-    let (own, connection) = (own_host(&api.server, &request)?, RequestConnection::of(request.extensions()));
+    let own = own_host(&api.server, &request)?;
+    let connection = RequestConnection::of(request.extensions());
     let Some(permit) = api.metric_readers.take_until(client, connection.end.clone()) else {
         let message = format!("{} peers get the metrics of this host, which is the limit", api.metric_readers.max());
         return Err(ApiError::new(ErrorCode::LimitReached, &message));

@@ -188,7 +188,8 @@ fn document<R: Row + ListedRow>(api: &QueryApi, merged: &MergedResponse<R>, kind
     let finder = kind.map(|kind| NodeFinder::new(&cluster, kind));
     let rows =
         merged.rows.iter().map(|row| Located { row: row.clone(), nodes: finder.as_ref().map(|it| row.nodes(it)) });
-    let (memory_bytes, coverage) = (R::memory_bytes(&merged.rows), merged.coverage.clone());
+    let memory_bytes = R::memory_bytes(&merged.rows);
+    let coverage = merged.coverage.clone();
     let mut response = QueryResponse { time: now(), memory_bytes, coverage, ..QueryResponse::default() };
     *R::list(&mut response) = Some(rows.collect());
     SharedJson::new(&response)
@@ -196,7 +197,8 @@ fn document<R: Row + ListedRow>(api: &QueryApi, merged: &MergedResponse<R>, kind
 
 /// The beginning of a period.
 fn time(query: &Query, name: &'static str, default: &str) -> Result<Timestamp, ApiError> {
-    let (text, now) = (query.get(name).map_or(default, String::as_str), now());
+    let text = query.get(name).map_or(default, String::as_str);
+    let now = now();
     let start = parse_time(name, text, now)?;
     if start > now { Err(bad_parameter(name, text, "the period must not begin in the future")) } else { Ok(start) }
 }

@@ -53,7 +53,8 @@ pub(crate) struct StatusApi {
 /// The peer that responds, and the size of its mesh.
 #[utoipa::path(get, path = "/api", responses((status = 200, body = About)))]
 async fn about(State(api): State<Arc<StatusApi>>) -> Json<About> {
-    let (server, peers) = (&api.server, api.server.peers.borrow().clone());
+    let server = &api.server;
+    let peers = api.server.peers.borrow().clone();
     Json(About {
         id: server.about.id.clone(),
         version: server.about.version.to_owned(),

@@ -118,7 +118,8 @@ fn compare_with(old_program: &Path) -> Result<(), String> {
 fn median_turn(mut old: Build, mut new: Build) -> Result<(Measurement, Measurement), String> {
     let mut turn = || Ok::<_, String>((old.measure()?, new.measure()?));
     turn()?; // The builds still create their input during the first turn.
-    let (start, mut turns) = (Instant::now(), Vec::new());
+    let start = Instant::now();
+    let mut turns = Vec::new();
     while turns.len() < TURNS_MIN || start.elapsed() < COMPARE_FOR {
         turns.push(turn()?);
     }

@@ -38,7 +38,8 @@ fn write_group(svg: &mut String, result: &ScenarioResult, top: usize) -> std::fm
 
     writeln!(svg, "<text x='12' y='{top}' dy='11' font-weight='bold'>{}</text>", result.name)?;
     for (row, ((name, duration), colour)) in bars.iter().zip(COLOURS).enumerate() {
-        let (y, width) = (top + row * BAR_HEIGHT, (LONGEST_BAR * duration.div_duration_f64(longest)).max(1.0));
+        let y = top + row * BAR_HEIGHT;
+        let width = (LONGEST_BAR * duration.div_duration_f64(longest)).max(1.0);
         writeln!(svg, "<rect x='{NAME_WIDTH}' y='{y}' width='{width:.0}' height='13' fill='{colour}'/>")?;
         writeln!(
             svg,

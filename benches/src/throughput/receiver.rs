@@ -57,8 +57,13 @@ impl Receiver {
         let mut mesh = Mesh::new(config, OriginId { peer, epoch: Epoch(1) }, Arc::new(key), [0; 32], NOW);
         let neighbour = workload.neighbour;
         mesh.handle(NOW, Input::Up { peer: neighbour, address: ([10, 1, 0, 1], 4030).into(), dialed: true });
-        let (host_ids, writer, cluster) = Default::default();
-        let mut receiver = Receiver { mesh, neighbour, host_ids, writer, cluster };
+        let mut receiver = Receiver {
+            mesh,
+            neighbour,
+            host_ids: BTreeMap::new(),
+            writer: ClusterWriter::default(),
+            cluster: Cluster::default(),
+        };
         workload.before.iter().for_each(|round| receiver.receive_round(round));
         receiver
     }

@@ -103,7 +103,8 @@ pub fn tables(results: &[ScenarioResult]) -> String {
         "1. The CRDT merge alone, beside two maps that get the same keys and values: time, then memory per host",
         &[&["keys"], &stores[..], &stores[..]].concat(),
         &|it| {
-            let (times, sizes) = (it.stores.map(|it| time(it.time)), it.stores.each_ref().map(memory));
+            let times = it.stores.map(|it| time(it.time));
+            let sizes = it.stores.each_ref().map(memory);
             [&[it.size.keys.to_string()], &times[..], &sizes[..]].concat()
         },
     );

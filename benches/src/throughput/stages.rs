@@ -70,7 +70,8 @@ impl Stopwatch {
 
     /// Adds the time since the last call to the current stage.
     fn lap(&mut self) -> StageTimes {
-        let (now, stage) = (Instant::now(), self.open.last().copied().unwrap_or(Stage::Apply));
+        let now = Instant::now();
+        let stage = self.open.last().copied().unwrap_or(Stage::Apply);
         self.times[stage as usize] += now - std::mem::replace(&mut self.since, now);
         self.times
     }

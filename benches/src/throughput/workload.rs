@@ -239,7 +239,8 @@ impl Sender {
     }
 
     fn push(&self, interval: Interval) -> Push {
-        let (span, payload) = (interval.span(), wire::encode_payload(interval.changes()));
+        let span = interval.span();
+        let payload = wire::encode_payload(interval.changes());
         let head = SignedStateHash::sign(&self.key, ClusterId::OPEN, self.id, span.until, self.origin.state_hash());
         (Message::Push { handle: self.handle, head, span, payload }, interval)
     }

@@ -35,7 +35,8 @@ fn main() -> ExitCode {
         for &scenario in &arguments.scenarios {
             let began = Instant::now();
             let outcome = sim::run(scenario, peers, arguments.seed);
-            let (name, seconds) = (scenario.name(), began.elapsed().as_secs_f32());
+            let name = scenario.name();
+            let seconds = began.elapsed().as_secs_f32();
             eprintln!("{peers} peers, {name}: {} events in {seconds:.1} s", outcome.events);
             for violation in &outcome.violations {
                 eprintln!("  {violation}");
@@ -69,7 +70,8 @@ fn compare(arguments: &Arguments, figures: &[ScenarioMeasurement]) -> io::Result
 }
 
 fn arguments(mut given: impl Iterator<Item = String>) -> Result<Arguments, String> {
-    let (peers, scenarios) = (vec![10, 100], Scenario::ALL.to_vec());
+    let peers = vec![10, 100];
+    let scenarios = Scenario::ALL.to_vec();
     let mut arguments = Arguments { peers, scenarios, seed: 1, check: None, accept: None };
     while let Some(flag) = given.next() {
         let value = given.next().ok_or_else(|| format!("{flag} needs a value"))?;

@@ -85,7 +85,8 @@ pub fn worse_than(baseline: &str, figures: &[ScenarioMeasurement]) -> Vec<String
     let before: BTreeMap<&str, f64> = lines.filter_map(|(key, value)| Some((key, value.parse().ok()?))).collect();
     let mut worse = Vec::new();
     for figure in figures {
-        let (key, value) = (figure.key(), figure.value);
+        let key = figure.key();
+        let value = figure.value;
         match before.get(key.as_str()) {
             None => worse.push(format!("{key}: {value:.4}, not in the baseline")),
             Some(&was) if value > was + (was * TOLERANCE).max(figure.slack) => {

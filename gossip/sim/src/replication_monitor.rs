@@ -151,7 +151,8 @@ impl ReplicationMonitor {
     /// Records that host `at` applied `interval` of host `of`. Before that, host `at` held version `held`.
     pub(crate) fn changed(&mut self, at: u32, of: u32, interval: &Interval, held: Version, now: Time) {
         let slot = at as usize * self.hosts + of as usize;
-        let (before, after) = (self.held[slot], CompactVersion::new(interval.origin().epoch, interval.span().until));
+        let before = self.held[slot];
+        let after = CompactVersion::new(interval.origin().epoch, interval.span().until);
         if after <= before {
             self.broken(|| format!("host {at} went back from {before:?} of host {of} to {after:?} at {now:?}"));
             return;

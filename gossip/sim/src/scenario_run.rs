@@ -362,7 +362,8 @@ impl ScenarioRun {
     }
 
     fn figure(&mut self, name: &'static str, unit: &'static str, value: f64, target: Option<f64>, slack: f64) {
-        let (scenario, hosts) = (self.scenario.name(), self.world.settings.hosts);
+        let scenario = self.scenario.name();
+        let hosts = self.world.settings.hosts;
         self.figures.push(ScenarioMeasurement { scenario, hosts, name, unit, value, target, slack });
     }
 

@@ -39,7 +39,8 @@ impl Simulation {
         if !link.delivers(at.end, departed, self.now) {
             return;
         }
-        let (receiver, sender) = (link.host(at.end), link.host(1 - at.end));
+        let receiver = link.host(at.end);
+        let sender = link.host(1 - at.end);
         let bytes = frame.len() + FRAME_OVERHEAD_BYTES;
         let model = &self.settings.model;
         let work = model.processing + transmission(bytes, model.bits_per_second);
@@ -98,7 +99,8 @@ impl Simulation {
         }
         let bytes = std::mem::take(&mut end.unreported_bytes);
         if end.open && link.silent_since.is_none_or(|since| self.now < since) {
-            let (host, other) = (link.host(from.end), link.host(1 - from.end));
+            let host = link.host(from.end);
+            let other = link.host(1 - from.end);
             let to = self.hosts[other as usize].peer;
             self.handle_input(host, Input::Sent { to, bytes });
         }
@@ -134,9 +136,11 @@ impl Simulation {
 
     /// Timing of a frame that is sent now. Earlier frames on the lines of both hosts delay it.
     fn trip(&mut self, from: LinkEndId, bytes: usize) -> FrameTiming {
-        let (now, model_bits) = (self.now, self.settings.model.bits_per_second);
+        let now = self.now;
+        let model_bits = self.settings.model.bits_per_second;
         let link = &self.links[from.link as usize];
-        let (sender, receiver) = (link.host(from.end), link.host(1 - from.end));
+        let sender = link.host(from.end);
+        let receiver = link.host(1 - from.end);
         let host = self.host(sender);
         let mut bits = host.bits_per_second.unwrap_or(model_bits);
         host.uplink_busy_until = host.uplink_busy_until.max(now) + transmission(bytes, bits);
@@ -185,7 +189,8 @@ impl Simulation {
 
     /// Whether packets from one machine reach another.
     pub(crate) fn reaches(&self, from: u32, to: u32) -> bool {
-        let (a, b) = (&self.hosts[from as usize], &self.hosts[to as usize]);
+        let a = &self.hosts[from as usize];
+        let b = &self.hosts[to as usize];
         a.side == b.side && b.powered && b.frozen_since.is_none()
     }
 
@@ -221,7 +226,8 @@ impl Simulation {
     }
 
     fn can_link(&self, from: u32, to: u32, expected: Option<PeerId>) -> bool {
-        let (a, b) = (&self.hosts[from as usize], &self.hosts[to as usize]);
+        let a = &self.hosts[from as usize];
+        let b = &self.hosts[to as usize];
         b.mesh.is_some()
             && self.reaches(from, to)
             && expected.is_none_or(|peer| peer == b.peer)
@@ -250,7 +256,8 @@ impl Simulation {
     pub(crate) fn pong(&mut self, at: LinkEndId) {
         let link = &self.links[at.link as usize];
         if link.ends[usize::from(at.end)].open && link.silent_since.is_none() {
-            let (host, other) = (link.host(at.end), link.host(1 - at.end));
+            let host = link.host(at.end);
+            let other = link.host(1 - at.end);
             let rtt = link.latency * 2 + self.queues_between(host, other);
             let peer = self.hosts[other as usize].peer;
             self.count_pings(host, other);
@@ -261,7 +268,8 @@ impl Simulation {
 
     /// Total time that a ping and its response wait behind other frames.
     fn queues_between(&self, a: u32, b: u32) -> Duration {
-        let (a, b) = (&self.hosts[a as usize], &self.hosts[b as usize]);
+        let a = &self.hosts[a as usize];
+        let b = &self.hosts[b as usize];
         let ends = [a.uplink_busy_until, a.downlink_busy_until, b.uplink_busy_until, b.downlink_busy_until];
         ends.into_iter().map(|busy_until| busy_until.saturating_sub(self.now)).sum()
     }
@@ -275,7 +283,8 @@ impl Simulation {
         }
         link.end(at.end).open = false;
         link.end(at.end).closed_at = Some(self.now);
-        let (host, other) = (link.host(at.end), link.host(1 - at.end));
+        let host = link.host(at.end);
+        let other = link.host(1 - at.end);
         let notice = self.now + link.latency;
         let silent = link.silent_since.is_some();
         self.host(host).links.remove(&other);
@@ -298,7 +307,8 @@ impl Simulation {
 
     pub(crate) fn end_down(&mut self, at: LinkEndId) {
         let link = &self.links[at.link as usize];
-        let (host, other) = (link.host(at.end), link.host(1 - at.end));
+        let host = link.host(at.end);
+        let other = link.host(1 - at.end);
         if !link.ends[usize::from(at.end)].open || self.hosts[host as usize].frozen_since.is_some() {
             return;
         }

@@ -18,7 +18,8 @@ const ACCEPT: &str = "SCOPE_SIM_ACCEPT";
 fn the_same_seed_gives_the_same_run() {
     for scenario in [Scenario::Churn, Scenario::Flap, Scenario::Liars(RelayMisbehaviour::Invent)] {
         let run = || sim::run(scenario, 10, 7);
-        let (first, second) = (run(), run());
+        let first = run();
+        let second = run();
         assert!(first.events > 1000, "{scenario:?}");
         assert_eq!(first, second, "{scenario:?}");
         assert_ne!(first.events, sim::run(scenario, 10, 8).events, "{scenario:?}: another seed must give another run");

@@ -203,7 +203,9 @@ mod tests {
         let key = Keypair::generate_ed25519();
         // Columns: the ages of both runs in seconds; whether the first keeps the key; whether the conflict lasts.
         for (ages, keeps, lasts) in [([9000, 2], true, false), ([2, 2], false, false), ([61, 9000], false, true)] {
-            let (mut a, mut b, [age_a, age_b]) = (run(&key, 1), run(&key, 2), ages.map(Duration::from_secs));
+            let mut a = run(&key, 1);
+            let mut b = run(&key, 2);
+            let [age_a, age_b] = ages.map(Duration::from_secs);
             assert_eq!(b.read(age_b, &a.statement(age_a)), None);
             let at_a = a.read(age_a, &b.statement(age_b)).unwrap();
             let at_b = b.read(age_b, &a.statement(age_a)).unwrap();
@@ -216,7 +218,8 @@ mod tests {
     fn statements_that_are_late_do_not_change_the_order_of_the_runs() {
         let key = Keypair::generate_ed25519();
         // The first run has started two seconds before the second one. Each statement is on its way for five seconds.
-        let (mut first, mut second) = (run(&key, 1), run(&key, 2));
+        let mut first = run(&key, 1);
+        let mut second = run(&key, 2);
         first.read(7 * AGE, &second.statement(Duration::ZERO));
         let conflict = second.read(10 * AGE, &first.statement(7 * AGE)).unwrap();
         assert_eq!((conflict.own.age_ms, conflict.other.age_ms), (10_000, 12_000));
@@ -225,7 +228,9 @@ mod tests {
     #[test]
     fn old_forged_and_returned_statements_prove_nothing() {
         let key = Keypair::generate_ed25519();
-        let (mut own, mut earlier, mut stranger) = (run(&key, 1), run(&key, 2), run(&Keypair::generate_ed25519(), 3));
+        let mut own = run(&key, 1);
+        let mut earlier = run(&key, 2);
+        let mut stranger = run(&Keypair::generate_ed25519(), 3);
         earlier.read(AGE, &run(&key, 4).statement(AGE));
         stranger.note(1, 0);
         for statement in [earlier.statement(AGE), earlier.statement(AGE), stranger.statement(AGE), Bytes::new()] {
@@ -241,7 +246,8 @@ mod tests {
     #[test]
     fn copies_of_a_running_machine_find_each_other() {
         let key = Keypair::generate_ed25519();
-        let (mut a, mut b) = (run(&key, 1), run(&key, 1));
+        let mut a = run(&key, 1);
+        let mut b = run(&key, 1);
         assert_eq!(b.read(AGE, &a.statement(AGE)), None);
         assert_eq!(a.read(AGE, &b.statement(AGE)), None);
         assert!(b.read(AGE, &a.statement(AGE)).is_some());

@@ -346,7 +346,8 @@ mod tests {
         let old = ClusterSecret::generate().unwrap();
         let key = OperatorKey::replacing(&old).unwrap();
         assert_eq!(key.reveal().parse().as_ref(), Ok(&key));
-        let (new, other) = (key.join_secret(), ClusterSecret::generate().unwrap());
+        let new = key.join_secret();
+        let other = ClusterSecret::generate().unwrap();
         let parse = |secrets: &[&ClusterSecret]| {
             secrets.iter().map(|it| it.reveal() + "\n").collect::<String>().parse::<ClusterSecret>()
         };

@@ -349,7 +349,8 @@ fn walk(path: &Path, if_missing: IfMissing) -> Result<OwnedFd, StateDirError> {
         }
         match FileType::from_raw_mode(stat.st_mode) {
             FileType::Directory => {
-                let (mode, is_state_dir) = (stat.st_mode & 0o7777, rest.is_empty());
+                let mode = stat.st_mode & 0o7777;
+                let is_state_dir = rest.is_empty();
                 let is_sticky = mode & STICKY != 0;
                 let is_open_to_others = others_can_write(&entry, &stat);
                 if is_open_to_others && is_state_dir {

@@ -96,7 +96,8 @@ impl Eviction<'_> {
 
     /// Whether there is room for `bytes` more bytes from `host`. Never chooses `needed`.
     pub(super) fn for_memory(&mut self, host: IpAddr, bytes: usize, needed: Droppable) -> Room {
-        let (now, bytes_max) = (self.cx.now, self.limits.bytes_max);
+        let now = self.cx.now;
+        let bytes_max = self.limits.bytes_max;
         let host_bytes_max = host_bytes_max(self.cx.role, bytes_max);
         let total = self.replication.total_bytes() + bytes;
         if total <= host_bytes_max {
@@ -138,7 +139,8 @@ impl Eviction<'_> {
     fn least_entitled(&self, shares: &Shares, used: usize, needed: Option<Droppable>) -> Option<Droppable> {
         let candidates = shares.items.iter().filter_map(|&SharedItem { what, host, size }| {
             let peer = &self.cx.peers[what.origin()];
-            let (share, is_gone) = (shares.of(host), self.liveness.life(what.origin()) == PeerLiveness::Gone);
+            let share = shares.of(host);
+            let is_gone = self.liveness.life(what.origin()) == PeerLiveness::Gone;
             let is_free = Some(what) != needed && self.may_drop(what);
             (is_free && (is_gone || share - size >= used)).then_some((is_gone, share, peer.known_since, what))
         });

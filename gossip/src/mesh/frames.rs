@@ -159,7 +159,8 @@ impl FrameWriter<'_> {
     fn announce(&mut self, ix: PeerIndex, frame: &mut Vec<u8>) {
         let of = self.link.origin_state_mut(ix);
         let must_tell = std::mem::take(&mut of.must_tell);
-        let (of, peer) = (*of, &self.peers[ix]);
+        let of = *of;
+        let peer = &self.peers[ix];
         let version = peer.held_version.version;
         let is_news = (of.held_version < peer.held_version || must_tell)
             && version > Version::ZERO

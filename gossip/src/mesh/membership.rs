@@ -194,7 +194,8 @@ impl Mesh {
 
     /// Resets the state of a row on all links, so that another peer can use the row.
     pub(super) fn clear_row_on_links(&mut self, ix: PeerIndex) {
-        let (previous, heard_at) = (self.cx.peers[ix].id, self.liveness.heard_at(ix));
+        let previous = self.cx.peers[ix].id;
+        let heard_at = self.liveness.heard_at(ix);
         self.cx.links.carrying_mut(ix).for_each(|(_, link)| link.forget(ix, previous, heard_at));
     }
 

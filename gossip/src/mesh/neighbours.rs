@@ -128,7 +128,8 @@ impl Neighbours {
     }
 
     pub(super) fn on_liveness_changed(&mut self, cx: &mut Context, ix: PeerIndex, life: PeerLiveness) {
-        let (peer, places) = (cx.peers[ix].id, &self.places[ix]);
+        let peer = cx.peers[ix].id;
+        let places = &self.places[ix];
         let differs = match life {
             PeerLiveness::Live => self.rings.insert(peer, places, ix),
             PeerLiveness::Suspect | PeerLiveness::Gone => self.rings.remove(peer, places),
@@ -356,7 +357,8 @@ impl Neighbours {
     /// Dials discovered addresses, except those of this peer and of live peers. While the dials are throttled, it leaves silent peers
     /// to [`Neighbours::dial_missing`].
     fn dial_hints(&mut self, cx: &mut Context, life: impl Fn(PeerIndex) -> PeerLiveness) {
-        let (peers, is_throttled) = (&cx.peers, self.is_throttled(cx, &life));
+        let peers = &cx.peers;
+        let is_throttled = self.is_throttled(cx, &life);
         let is_skipped = |ix: PeerIndex| life(ix) == PeerLiveness::Live || (is_throttled && peers[ix].is_known());
         let is_known = |address: SocketAddr, found_there: Option<PeerIndex>| {
             let has_it = |ix: PeerIndex| peers[ix].roster.as_ref().is_some_and(|it| it.addresses.contains(&address));

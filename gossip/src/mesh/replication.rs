@@ -126,7 +126,8 @@ impl Replication {
             tracing::error!(%refused, "the local replica refused a published interval");
             return Ok(None);
         }
-        let (origin, version) = (self.local.id(), self.local.version());
+        let origin = self.local.id();
+        let version = self.local.version();
         let held = self.replica.origin(origin.peer).expect("the interval was just recorded");
         let head = SignedStateHash::sign(&*self.signatures, self.cluster, origin, version, held.state_hash());
         let bytes: usize = interval.changes().iter().map(|change| change.value.as_ref().map_or(0, Bytes::len)).sum();
@@ -160,7 +161,8 @@ impl Replication {
         ix: PeerIndex,
         from: ResumePosition,
     ) -> Option<(SignedStateHash, VersionRange, Bytes)> {
-        let (peer, transfer) = (&peers[ix], &mut self.origins[ix]);
+        let peer = &peers[ix];
+        let transfer = &mut self.origins[ix];
         let head = transfer.head?;
         if let Some(made) = transfer.encoded_intervals.iter().find(|made| made.responds(from, peer.held_version)) {
             return Some((head, made.span, made.payload.clone()));
@@ -168,7 +170,8 @@ impl Replication {
         let ReplicaResponse::Interval(interval) = self.replica.respond(&from.position(peer.id), INTERVAL_BYTES) else {
             return None;
         };
-        let (span, payload) = (interval.span(), wire::encode_payload(interval.changes()));
+        let span = interval.span();
+        let payload = wire::encode_payload(interval.changes());
         if span.is_whole() && payload.len() <= FORWARD_BYTES_MAX {
             transfer.encoded_intervals.truncate(MADE_MAX - 1);
             transfer.encoded_intervals.push(EncodedInterval { span, payload: payload.clone(), at: now });
@@ -238,7 +241,8 @@ impl Replication {
         let is_held = |ix: &PeerIndex| cx.peers[*ix].held_version.version > Version::ZERO;
         // A publisher holds only its own origin.
         let (ours, held): (_, Vec<PeerIndex>) = if cx.role == Role::Service {
-            let (peer, OriginVersion { epoch, version }) = (cx.peers[via].id, cx.peers[via].held_version);
+            let peer = cx.peers[via].id;
+            let OriginVersion { epoch, version } = cx.peers[via].held_version;
             (Digest::new([(OriginId { peer, epoch }, version)], 1).ok(), vec![via])
         } else {
             (Some(self.replica.digest()), cx.peers.all().filter(is_held).collect())

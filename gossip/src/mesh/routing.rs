@@ -108,7 +108,8 @@ impl Mesh {
             Message::Graft { from, .. } => self.with_trees(|trees, cx| trees.on_graft(cx, via, ix, from)),
             Message::Prune { .. } => trees::on_prune(cx, via, ix),
             Message::Push { head, span, payload, .. } => {
-                let (is_allowed, is_response) = (self.trees.may_request(cx, via, ix), self.trees.is_asked(via, ix));
+                let is_allowed = self.trees.may_request(cx, via, ix);
+                let is_response = self.trees.is_asked(via, ix);
                 let delivery = self.on_push(&Push { via, ix, epoch, head, span, payload, is_allowed, is_response })?;
                 self.with_trees(|trees, cx| trees.on_delivery(cx, via, ix, delivery));
             }
@@ -157,7 +158,8 @@ impl Mesh {
         ix: PeerIndex,
         mut whole: CompleteInterval,
     ) -> Result<Delivery, ProtocolViolation> {
-        let (held, differences) = (self.cx.peers[ix].held_version.version, self.replica().differences(&whole.interval));
+        let held = self.cx.peers[ix].held_version.version;
+        let differences = self.replica().differences(&whole.interval);
         let mut attempt = self.replication.apply(&mut self.cx, &mut whole, self.trees.is_source(via, ix))?;
         if let Attempt::NoRoom(bytes) = attempt
             && self.evict_for_memory(self.cx.peers[ix].learned_from, bytes, Droppable::Peer(ix))

@@ -26,7 +26,8 @@ impl Mesh {
 
     /// Handles a name from a neighbour in a star. Only the service can introduce a peer, and only to a viewer.
     pub(super) fn on_name_in_star(&mut self, via: PeerIndex, handle: OriginHandle, peer: AnnouncedPeer) {
-        let (handles_max, row) = (self.handles_max(via), self.cx.peers.find(peer.id));
+        let handles_max = self.handles_max(via);
+        let row = self.cx.peers.find(peer.id);
         let link = self.cx.link(via);
         if !link.assign_handle(handle, HandleTarget::Refused, handles_max) || row.is_some_and(|ix| !link.carries(ix)) {
             link.useless += 1;

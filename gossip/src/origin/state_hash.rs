@@ -47,7 +47,8 @@ impl EntryHash {
     /// `input` is a buffer for reuse.
     fn of(change: &EntryChange, input: &mut Vec<u8>) -> Option<EntryHash> {
         let EntryChange { version, key, value } = change;
-        let (key, value) = (key.as_bytes(), value.as_ref()?);
+        let key = key.as_bytes();
+        let value = value.as_ref()?;
         input.clear();
         input.extend_from_slice(ENTRY_DOMAIN);
         input.extend_from_slice(&version.0.to_le_bytes());

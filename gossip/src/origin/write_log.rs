@@ -148,7 +148,8 @@ impl WriteLog {
 
     fn push(&mut self, change: &EntryChange, hash: Option<EntryHash>) {
         let WriteLog { writes, bytes, index, hasher, .. } = self;
-        let (key, value) = (change.key.as_bytes(), change.value.as_deref().unwrap_or_default());
+        let key = change.key.as_bytes();
+        let value = change.value.as_deref().unwrap_or_default();
         let key_at = |position: &usize| &bytes[writes[*position].key()];
         let previous = match index.entry(hasher.hash_one(key), |it| key_at(it) == key, |it| hasher.hash_one(key_at(it)))
         {
@@ -183,7 +184,8 @@ impl WriteLog {
 
     /// Drops the oldest tombstones: at most `count`, and none after the version `up_to`. Returns the version of the last one.
     pub(super) fn drop_tombstones(&mut self, count: usize, up_to: Version) -> Option<Version> {
-        let (mut left, mut last) = (count.min(self.tombstones()), None);
+        let mut left = count.min(self.tombstones());
+        let mut last = None;
         let mut position = 0;
         while left > 0 && self.writes[position].version <= up_to {
             let write = self.writes[position];
@@ -219,7 +221,8 @@ impl WriteLog {
 
     fn remove_stale(&mut self) {
         let mut new_positions = Vec::with_capacity(self.writes.len());
-        let (mut kept, mut end) = (0, 0);
+        let mut kept = 0;
+        let mut end = 0;
         self.writes.retain_mut(|write| {
             new_positions.push(kept);
             if write.state == WriteState::Stale {
@@ -293,7 +296,9 @@ mod tests {
         fn a_log_has_the_same_content_as_a_map(steps in prop::collection::vec(
             (prop::collection::vec((0..40_u16, prop::option::of(0..50_usize)), 0..30), 0..4_usize), 1..40,
         )) {
-            let (mut log, mut version, mut map) = (WriteLog::default(), Version::ZERO, BTreeMap::new());
+            let mut log = WriteLog::default();
+            let mut version = Version::ZERO;
+            let mut map = BTreeMap::new();
             for (writes, dropped) in steps {
                 let changes = append(&mut log, &mut version, writes);
                 map.extend(changes.iter().map(|change| (change.key.clone(), change.clone())));
@@ -318,7 +323,8 @@ mod tests {
 
     #[test]
     fn the_number_of_entries_limits_the_size_of_the_log() {
-        let (mut log, mut version) = (WriteLog::default(), Version::ZERO);
+        let mut log = WriteLog::default();
+        let mut version = Version::ZERO;
         for number in 0..10_000 {
             append(&mut log, &mut version, [(number % 100, (number % 3 > 0).then_some(50))]);
             assert!(log.writes.capacity() <= 120 && log.bytes.capacity() <= 6000, "at {version}");
@@ -327,7 +333,8 @@ mod tests {
 
     #[test]
     fn the_memory_of_overwritten_values_is_freed_at_once() {
-        let (mut log, mut version) = (WriteLog::default(), Version::ZERO);
+        let mut log = WriteLog::default();
+        let mut version = Version::ZERO;
         append(&mut log, &mut version, (0..100).map(|key| (key, Some(1))).chain([(0, Some(100_000)); 20]));
         assert!(log.bytes.capacity() < 200_000);
         append(&mut log, &mut version, [(0, None)]);
@@ -336,7 +343,8 @@ mod tests {
 
     #[test]
     fn the_memory_of_dropped_tombstones_is_freed() {
-        let (mut log, mut version) = (WriteLog::default(), Version::ZERO);
+        let mut log = WriteLog::default();
+        let mut version = Version::ZERO;
         append(&mut log, &mut version, (0..5000).map(|key| (key, Some(50))));
         append(&mut log, &mut version, (100..5000).map(|key| (key, None)));
         assert_eq!(log.drop_tombstones(usize::MAX, version), Some(version));

@@ -136,7 +136,8 @@ mod tests {
 
     /// Publishes payloads of 1,000 bytes as early as possible for `length`. Returns the times of the publications.
     fn publications(budget: &mut Budget, peers: usize, priority: Priority, length: Duration) -> Vec<Time> {
-        let (mut times, end) = (Vec::new(), budget.now + length);
+        let mut times = Vec::new();
+        let end = budget.now + length;
         budget.refill(budget.now, peers);
         while budget.due(priority) < end {
             budget.refill(budget.due(priority), peers);
@@ -184,7 +185,8 @@ mod tests {
     fn the_first_snapshot_and_the_changes_of_a_lone_peer_are_free() {
         // Columns: seconds since the start; live peers; whether a megabyte is free.
         for (seconds, peers, is_free) in [(29, 2, true), (30, 2, false), (30, 1, true)] {
-            let (mut budget, now) = (Budget::new(START), START + Duration::from_secs(seconds));
+            let mut budget = Budget::new(START);
+            let now = START + Duration::from_secs(seconds);
             budget.refill(now, peers);
             budget.pay(|| 1_000_000, true);
             budget.refill(now + Duration::from_secs(1), 2);

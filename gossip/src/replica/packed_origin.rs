@@ -40,7 +40,8 @@ pub(crate) struct PackedOrigin {
 impl PackedOrigin {
     /// Creates the state that a complete snapshot describes.
     pub(crate) fn from_snapshot(snapshot: &Interval) -> PackedOrigin {
-        let (id, until) = (snapshot.origin(), snapshot.span().until);
+        let id = snapshot.origin();
+        let until = snapshot.span().until;
         let mut origin =
             PackedOrigin { id, blocks: Vec::new(), hasher: RandomState::new(), version: until, gc_version: until };
         let changes = HashedChanges::new(snapshot.changes());

@@ -85,7 +85,8 @@ impl PartialInterval {
     /// # Errors
     /// [`PartialIntervalError`]; the caller should then start again with a new collection.
     pub fn push(&mut self, part: Interval) -> Result<(), PartialIntervalError> {
-        let (origin, span) = (part.origin(), part.span());
+        let origin = part.origin();
+        let span = part.span();
         if origin != self.origin {
             return Err(PartialIntervalError::WrongOrigin { got: origin, want: self.origin });
         }

@@ -185,7 +185,8 @@ fn read(plain: &Bytes, bytes_max: usize) -> Result<Vec<EntryChange>, WireError> 
 
 /// `fields` reads from `plain`.
 fn read_change(plain: &Bytes, fields: &mut CborFields<'_, '_>, last: Version) -> Result<EntryChange, WireError> {
-    let (at, after) = (fields.at(), fields.u64()?);
+    let at = fields.at();
+    let after = fields.u64()?;
     let version = last.0.checked_add(after).filter(|&version| version > last.0).ok_or(MalformedCbor { at })?;
     let key = EntryKey::try_from(plain.slice_ref(fields.bytes()?))?;
     let value = match fields.bytes_or_null()? {

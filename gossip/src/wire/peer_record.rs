@@ -109,7 +109,9 @@ impl PeerRecord {
             agent => agent.to_owned(),
         };
         let addresses = read_addresses(fields.array()?)?;
-        let (chain, anchor, beat_ms) = (fields.u32()?, fields.fixed()?, fields.u32()?);
+        let chain = fields.u32()?;
+        let anchor = fields.fixed()?;
+        let beat_ms = fields.u32()?;
         fields.skip()?;
         match decoder.position() {
             at if at < bytes.len() => Err(PeerRecordError::Malformed { at }),

@@ -144,7 +144,8 @@ mod tests {
 
     #[test]
     fn a_signature_is_valid_for_one_state_of_one_origin_in_one_cluster() {
-        let (signatures, other) = (key(), key());
+        let signatures = key();
+        let other = key();
         let origin = origin_of(&signatures);
         let head = SignedStateHash::sign(&signatures, CLUSTER, origin, Version(5), STATE);
         assert!(head.verify(&signatures, CLUSTER, origin));

@@ -47,7 +47,8 @@ impl Listener {
         let create = if self.is_packed { Replica::packed } else { Replica::new };
         // The traits must ignore these limits.
         let limits = ReplicaLimits { origins_max: 1, entries_per_origin_max: 1, ..ReplicaLimits::default() };
-        let (mut replica, mut model) = (create(peer_id(self.local), limits), Model::default());
+        let mut replica = create(peer_id(self.local), limits);
+        let mut model = Model::default();
         for (writer, count) in self.in_order.iter().enumerate() {
             let own: Vec<_> = sent.iter().filter(|interval| interval.origin().peer == peer_id(writer)).collect();
             for interval in &own[..count.index(own.len() + 1)] {
@@ -57,7 +58,8 @@ impl Listener {
             }
         }
         for interval in self.others.iter().filter(|_| !sent.is_empty()).map(|other| other.get(sent)) {
-            let (before, validation) = (state(&replica), replica.validate_op(interval));
+            let before = state(&replica);
+            let validation = replica.validate_op(interval);
             replica.apply(interval.clone());
             if model.has_gap_before(interval) {
                 assert!(matches!(validation, Err(ApplyError::Gap { .. })), "{validation:?}");
@@ -65,7 +67,8 @@ impl Listener {
             } else {
                 assert_eq!(validation, Ok(()));
                 // A snapshot has no tombstones, so the model gets the writes from which it was made.
-                let (origin, until) = (interval.origin(), interval.span().until);
+                let origin = interval.origin();
+                let until = interval.span().until;
                 sent.iter()
                     .filter(|it| it.origin() == origin && it.span().until <= until)
                     .for_each(|it| model.write(it));

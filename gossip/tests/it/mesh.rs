@@ -63,7 +63,8 @@ impl World {
     }
 
     pub(crate) fn with_limits(count: usize, limits: ReplicaLimits) -> World {
-        let (wanted, lost) = (BTreeMap::new(), Vec::new());
+        let wanted = BTreeMap::new();
+        let lost = Vec::new();
         let mut world = World { now: Time::ZERO, peers: Vec::new(), limits, wanted, lost };
         for _ in 0..count {
             world.add_peer();
@@ -87,14 +88,16 @@ impl World {
     }
 
     pub(crate) fn connect(&mut self, a: usize, b: usize) {
-        let (id_a, id_b) = (self.id(a), self.id(b));
+        let id_a = self.id(a);
+        let id_b = self.id(b);
         let now = self.now;
         self.peers[a].mesh.handle(now, Input::Up { peer: id_b, address: address(b), dialed: true });
         self.peers[b].mesh.handle(now, Input::Up { peer: id_a, address: address(a), dialed: false });
     }
 
     pub(crate) fn disconnect(&mut self, a: usize, b: usize) {
-        let (id_a, id_b) = (self.id(a), self.id(b));
+        let id_a = self.id(a);
+        let id_b = self.id(b);
         let now = self.now;
         self.peers[a].mesh.handle(now, Input::Down { peer: id_b });
         self.peers[b].mesh.handle(now, Input::Down { peer: id_a });

@@ -65,7 +65,8 @@ proptest! {
 
     #[test]
     fn a_packed_and_a_plain_replica_give_the_same_results(steps in steps(), limits in limits()) {
-        let (mut plain, mut packed) = (Replica::new(READER, limits), Replica::packed(READER, limits));
+        let mut plain = Replica::new(READER, limits);
+        let mut packed = Replica::packed(READER, limits);
         // This replica computes the hashes that the writer signs.
         let mut unlimited = Replica::new(READER, ReplicaLimits::default());
         for step in steps {
@@ -98,7 +99,8 @@ proptest! {
 #[test]
 fn a_packed_origin_can_be_larger_than_a_payload() {
     let limits = ReplicaLimits::default();
-    let (mut plain, mut packed) = (Replica::new(READER, limits), Replica::packed(READER, limits));
+    let mut plain = Replica::new(READER, limits);
+    let mut packed = Replica::packed(READER, limits);
     let value = Bytes::from(vec![b'v'; wire::PAYLOAD_BYTES_MAX / 100]);
     // One large interval, then many that are each small enough for a merge.
     for keys in std::iter::once(0..150).chain((15..40).map(|step| step * 10..step * 10 + 10)) {

@@ -24,7 +24,8 @@ struct Host {
 
 impl Host {
     fn new(limits: ReplicaLimits) -> Host {
-        let (world, queue) = (World::with_limits(2, limits), PublishQueue::new(limits, Time::ZERO));
+        let world = World::with_limits(2, limits);
+        let queue = PublishQueue::new(limits, Time::ZERO);
         let mut host = Host { world, queue, rng: ChaCha8Rng::seed_from_u64(1) };
         host.wait(Duration::from_secs(60));
         host

@@ -27,7 +27,8 @@ fn small_star() -> (Star, usize, [usize; 3], usize) {
 fn a_publisher_sends_and_gets_the_same_frames_with_3_and_with_300_publishers() {
     let frames = |publishers: usize| {
         let mut star = Star::default();
-        let (service, watched) = (star.add(Role::Service), star.add(Role::Publisher));
+        let service = star.add(Role::Service);
+        let watched = star.add(Role::Publisher);
         let others: Vec<usize> = (1..publishers).map(|_| star.join_publisher(service)).collect();
         star.connect(watched, service); // it gets the last row of the service
         for (number, &other) in others.iter().enumerate() {
@@ -80,7 +81,8 @@ fn a_thousand_publishers_behind_one_address_join_at_once_and_stay() {
 fn publishers_behind_one_address_can_fill_the_whole_memory() {
     let mut star = Star::default();
     let limits = ReplicaLimits { bytes_max: 100_000, ..ReplicaLimits::default() };
-    let (service, viewer) = (star.add_with(Role::Service, limits), star.add_with(Role::Viewer, limits));
+    let service = star.add_with(Role::Service, limits);
+    let viewer = star.add_with(Role::Viewer, limits);
     star.connect(viewer, service);
     let value = "x".repeat(10_000);
     let publishers = [(); 9].map(|()| star.join_publisher(service));
@@ -95,7 +97,8 @@ fn publishers_behind_one_address_can_fill_the_whole_memory() {
 fn the_tables_of_a_service_and_its_neighbours_can_differ_in_size() {
     let small = ReplicaLimits { origins_max: 3, ..ReplicaLimits::default() };
     let (mut star, large_service, _, viewer) = small_star();
-    let (publisher, small_viewer) = (star.add_with(Role::Publisher, small), star.add_with(Role::Viewer, small));
+    let publisher = star.add_with(Role::Publisher, small);
+    let small_viewer = star.add_with(Role::Viewer, small);
     star.connect(publisher, large_service);
     star.connect(small_viewer, large_service);
     star.publish(publisher, "a", b"1");

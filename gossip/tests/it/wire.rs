@@ -137,7 +137,8 @@ pub(crate) fn frame_of(messages: &[Message]) -> Bytes {
 /// The messages before the first error, the error, and the number of skipped messages.
 pub(crate) fn decode_all(frame: Bytes) -> (Vec<Message>, Option<WireError>, usize) {
     let mut decoded = decode(frame);
-    let (mut messages, mut error) = (Vec::new(), None);
+    let mut messages = Vec::new();
+    let mut error = None;
     for message in decoded.by_ref() {
         assert!(error.is_none(), "decoding continues after an error");
         match message {

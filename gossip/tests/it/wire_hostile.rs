@@ -130,7 +130,8 @@ fn harmed(bytes: &[u8], harms: &[FrameMutation]) -> Vec<u8> {
             }
             FrameMutation::Cut(at) => bytes.truncate(at.index(len)),
             FrameMutation::Repeat(from, to) => {
-                let (from, to) = (from.index(len), to.index(len));
+                let from = from.index(len);
+                let to = to.index(len);
                 bytes.extend_from_within(from.min(to)..from.max(to));
             }
         }

@@ -175,7 +175,8 @@ mod tests {
 
     #[test]
     fn a_process_is_in_the_innermost_container_its_cgroups_name() {
-        let (a, b) = (id('a'), id('b'));
+        let a = id('a');
+        let b = id('b');
         let cases = [
             ("docker, v2, systemd", format!("0::/system.slice/docker-{a}.scope\n"), Some(("docker", &a))),
             ("docker, v2, cgroupfs", format!("0::/docker/{a}\n"), Some(("docker", &a))),
@@ -231,7 +232,9 @@ mod tests {
 
     #[test]
     fn a_nested_container_is_found_in_any_order_of_the_hierarchies() {
-        let (a, b, c) = (id('a'), id('b'), id('c'));
+        let a = id('a');
+        let b = id('b');
+        let c = id('c');
         let cases = [
             // columns: a line that shows only outer containers, a line that shows the innermost one, expected containers
             (format!("13:rdma:/docker/{a}"), format!("4:memory:/docker/{a}/docker/{b}"), vec![&b, &a]),
@@ -254,7 +257,8 @@ mod tests {
 
     #[test]
     fn the_whole_path_shows_who_created_the_cgroup() {
-        let (a, b) = (id('a'), id('b'));
+        let a = id('a');
+        let b = id('b');
         let inside = |id: &str| CgroupCreator::Container(ContainerId::new(id).expect("an id"));
         let user = "/user.slice/user-1000.slice/user@1000.service";
         let cases = [

@@ -168,8 +168,11 @@ pub fn spawn(
         base: SOCKET_SCAN_INTERVAL,
         budget: BUDGET,
     };
-    let (updates, nudge, probe_stop) = (channels.updates.clone(), channels.nudge.clone(), stop.clone());
-    let (proc_root, mesh) = (proc_root.to_owned(), MeshConnections::new(proc_root, mesh_addresses));
+    let updates = channels.updates.clone();
+    let nudge = channels.nudge.clone();
+    let probe_stop = stop.clone();
+    let mesh = MeshConnections::new(proc_root, mesh_addresses);
+    let proc_root = proc_root.to_owned();
     schedule::spawn(schedule, updates, nudge, stop, move || {
         let mut probe = ConnectionProbe::new(&proc_root, sources, mesh.clone(), channels.clone(), &probe_stop);
         move |now| probe.round(now)
@@ -332,7 +335,8 @@ impl ConnectionProbe {
 
     /// Reports the failed attempts to connect, and the successes at the same destinations.
     fn send_attempts(&mut self, now: Instant, scans: &NetnsScans, ended: &[EndedConnections]) {
-        let (has_ebpf, signals) = (self.ebpf.is_active(), &self.channels.signals);
+        let has_ebpf = self.ebpf.is_active();
+        let signals = &self.channels.signals;
         signals.send(self.ebpf.take_attempts().into_iter().map(|it| attempts::of_tracer(it, &self.table)));
         let owner = |inode| self.owners.of(inode).first().copied();
         signals.send(self.connecting.timed_out(now, &scans.namespaces, has_ebpf, owner));

@@ -114,7 +114,9 @@ pub fn spawn(
     let trigger = EarlyRoundTrigger::default();
     schedule::spawn(schedule, updates, trigger.clone(), stop.clone(), move || {
         let mut runtime = CriRuntime::new(config.clone());
-        let (executor, stop, trigger) = (Handle::current(), stop.clone(), trigger.clone());
+        let executor = Handle::current();
+        let stop = stop.clone();
+        let trigger = trigger.clone();
         let runtime_containers = runtime_containers.clone();
         move |now| {
             // A runtime that does not respond must not delay the end of the program.

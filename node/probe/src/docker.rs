@@ -333,7 +333,8 @@ impl DockerProbe {
     async fn follow(&mut self, endpoint: &DockerEndpoint) -> Result<(), HubClosed> {
         while let Some(daemon) = self.reach(endpoint).await? {
             let mut session = DaemonSession::new(&daemon, self);
-            let (failure, listed_at) = (session.run().await?, session.listed_at());
+            let failure = session.run().await?;
+            let listed_at = session.listed_at();
             if let Some(listed_at) = listed_at {
                 self.backoff.succeeded(listed_at.into_std());
                 let at = Timestamp(now_unix().as_secs() * 1000);

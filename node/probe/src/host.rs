@@ -127,7 +127,8 @@ impl HostProbe {
             }
         }
         if self.host.omitted_networks > 0 {
-            let (listed, more) = (self.host.networks.len(), self.host.omitted_networks);
+            let listed = self.host.networks.len();
+            let more = self.host.omitted_networks;
             reasons.push(format!(
                 "too many addresses: {listed} are listed, and {more} more count only while they are in use"
             ));

@@ -123,7 +123,8 @@ mod tests {
             ("readable again", 22, Some(('b', 9900)), None),
             ("absurd", 23, Some(('b', u64::MAX)), Some(990_000_000_000_000)),
         ];
-        let (mut meter, start) = (IoMeter::default(), Instant::now());
+        let mut meter = IoMeter::default();
+        let start = Instant::now();
         for (case, second, reading, want) in steps {
             let reading = reading.map(|(source, input)| (source, IoCounters { input, output: 7 }));
             meter.record(start + Duration::from_secs(second), reading);

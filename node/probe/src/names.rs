@@ -116,8 +116,14 @@ impl Config {
     /// Reads the host's DNS answers and uses the system's resolver.
     #[must_use]
     pub fn new(proc_root: PathBuf) -> Self {
-        let (received, signals, own_names) = Default::default();
-        Self { proc_root, netns_pid: 1, resolver: DnsResolver::System, received, signals, own_names }
+        Self {
+            proc_root,
+            netns_pid: 1,
+            resolver: DnsResolver::System,
+            received: ReceivedNames::default(),
+            signals: SignalQueue::default(),
+            own_names: Vec::new(),
+        }
     }
 }
 
@@ -133,15 +139,19 @@ pub fn spawn(
 ) -> JoinHandle<()> {
     tokio::spawn(async move {
         let stop = stop.child_token();
-        let (shared, nudge) = (Arc::clone(&config.received.0), EarlyRoundTrigger::default());
-        let (proc_root, door) = (config.proc_root.clone(), config.netns_pid);
+        let shared = Arc::clone(&config.received.0);
+        let nudge = EarlyRoundTrigger::default();
+        let proc_root = config.proc_root.clone();
+        let door = config.netns_pid;
         let working = tokio::spawn(worker::run_restarting(config.clone(), Arc::clone(&shared), stop.clone()));
         let schedule =
             ProbeSchedule { name: SourceId::Names, other_sources: &[], base: NAMES_ROUND_INTERVAL, budget: BUDGET };
         let of_rounds = wanted.clone();
         let rounds = schedule::spawn(schedule, updates, nudge.clone(), stop.clone(), move || {
-            let (mut probe, wanted) = (NamesProbe::new(Arc::clone(&shared)), of_rounds.clone());
-            let (proc_root, mut lookups) = (proc_root.clone(), LookupSignals::new(config.clone()));
+            let mut probe = NamesProbe::new(Arc::clone(&shared));
+            let wanted = of_rounds.clone();
+            let proc_root = proc_root.clone();
+            let mut lookups = LookupSignals::new(config.clone());
             move |now| {
                 lookups.round(now.clock);
                 let wanted = wanted.borrow().clone();
@@ -216,7 +226,8 @@ impl NamesProbe {
         read_askers: impl FnOnce(&RemoteAddresses) -> (AskerNamespaces, Duration),
     ) -> RoundReport {
         let learned = self.shared.names_revision();
-        let (is_same, is_check_due) = (*wanted == self.wanted, self.quiet_rounds >= QUIET_ROUNDS_MAX);
+        let is_same = *wanted == self.wanted;
+        let is_check_due = self.quiet_rounds >= QUIET_ROUNDS_MAX;
         if !is_same || is_check_due {
             let (namespaces, cpu_time) = read_askers(wanted);
             self.namespaces = namespaces;
@@ -226,7 +237,8 @@ impl NamesProbe {
             self.quiet_rounds += 1;
         } else {
             (self.wanted, self.learned, self.quiet_rounds) = (Arc::clone(wanted), learned, 0);
-            let (published, namespaces) = (&mut self.published, &self.namespaces);
+            let published = &mut self.published;
+            let namespaces = &self.namespaces;
             let update = |known: &mut _| published.update(now.clock, &wanted.namespaces, namespaces, known);
             self.is_due |= self.shared.with(update);
             self.shared.wake_look_ups();
@@ -259,7 +271,8 @@ impl NamesProbe {
         if let Some(reason) = self.shared.failure() {
             return SourceStatus { state: SourceState::Off, mode: String::new(), reason };
         }
-        let (snooping, resolver) = (self.shared.snooping(now), self.shared.with(|known| known.reverse.trouble()));
+        let snooping = self.shared.snooping(now);
+        let resolver = self.shared.with(|known| known.reverse.trouble());
         let (mode, state) = match (snooping.works, resolver.is_none()) {
             (true, true) if snooping.problem.is_none() => ("answers and reverse look-ups", SourceState::Ok),
             (true, true) => ("answers and reverse look-ups", SourceState::Degraded),

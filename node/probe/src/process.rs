@@ -93,7 +93,9 @@ pub fn spawn(
     let schedule = ProbeSchedule { name: SourceId::Process, other_sources: &[], base: interval, budget: BUDGET };
     schedule::spawn(schedule, updates, nudge, stop, move || {
         let mut scan = ProcessScanner::new(Config::new(proc_root.clone()));
-        let (runtime_containers, table, unmeasured) = (runtime_containers.clone(), table.clone(), unmeasured.clone());
+        let runtime_containers = runtime_containers.clone();
+        let table = table.clone();
+        let unmeasured = unmeasured.clone();
         let viewers = viewers.clone();
         move |now: ClockReading| {
             scan.set_watched(viewers.are_present(now.clock));

@@ -81,8 +81,12 @@ pub fn spawn(
     stop: CancellationToken,
 ) -> JoinHandle<()> {
     schedule::spawn(SCHEDULE, updates, EarlyRoundTrigger::default(), stop, move || {
-        let (proc_root, own, cluster, signals) = (proc_root.clone(), own.clone(), cluster.clone(), signals.clone());
-        let (mut probe, mut backoff) = (Err(String::new()), Backoff::default());
+        let proc_root = proc_root.clone();
+        let own = own.clone();
+        let cluster = cluster.clone();
+        let signals = signals.clone();
+        let mut probe = Err(String::new());
+        let mut backoff = Backoff::default();
         move |now: ClockReading| {
             if probe.is_err() && backoff.is_due(now.clock) {
                 backoff.failed(now.clock);
@@ -138,12 +142,15 @@ impl RequestProbe {
     fn round(&mut self, graph: &HostGraph, now: Instant) -> Result<(Vec<Signal>, RoundReport), String> {
         let period = now.saturating_duration_since(self.read_at);
         self.read_at = self.read_at.max(now);
-        let (was_attached, (cpu_time, lost)) = (self.counter.is_attached(), self.counter.take_costs());
+        let was_attached = self.counter.is_attached();
+        let (cpu_time, lost) = self.counter.take_costs();
         self.saved = (self.saved + period.as_secs_f64() * BUDGET - cpu_time.as_secs_f64()).min(SAVED_MAX);
         self.counter.set_attached(self.saved >= 0.0).map_err(|error| error.to_string())?;
         self.paused_at = (self.saved < 0.0).then_some(now).or(self.paused_at);
         let is_recent = |at: Option<Instant>| at.is_some_and(|at| now.saturating_duration_since(at) < REPORTED_FOR);
-        let (mut signals, mut updates, began) = (vec![Signal::RequestsPaused], Vec::new(), schedule::thread_cpu_time());
+        let mut signals = vec![Signal::RequestsPaused];
+        let mut updates = Vec::new();
+        let began = schedule::thread_cpu_time();
         if was_attached {
             let rows = [self.counter.take_rows(), self.counter.take_unanswered(QUERY_TIMEOUT)].concat();
             signals = self.tally.take(graph, rows, period);

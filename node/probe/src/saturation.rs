@@ -56,7 +56,9 @@ pub fn spawn(
 ) -> JoinHandle<()> {
     schedule::spawn(SCHEDULE, updates, EarlyRoundTrigger::default(), stop, move || {
         let mut probe = SaturationProbe::new(&proc_root);
-        let (own, cluster, signals) = (own.clone(), cluster.clone(), signals.clone());
+        let own = own.clone();
+        let cluster = cluster.clone();
+        let signals = signals.clone();
         move |now: ClockReading| {
             let graph = cluster.borrow().host(&own).map(|entry| entry.graph.clone());
             let (found, report) = probe.round(&graph.unwrap_or_else(|| HostGraph::new(own.clone()).into()), now);
@@ -173,7 +175,8 @@ impl SaturationProbe {
     }
 
     fn round(&mut self, graph: &HostGraph, now: ClockReading) -> (Vec<Signal>, RoundReport) {
-        let (root, number) = (self.proc_root.as_path(), self.rounds);
+        let root = self.proc_root.as_path();
+        let number = self.rounds;
         self.rounds += 1;
         let due = Some(std::mem::take(&mut self.next)).filter(|_| number % 2 == 1);
         let mut round = Round { graph, number, due, usage: BTreeMap::new(), frozen: Vec::new(), next: BTreeSet::new() };
@@ -222,7 +225,8 @@ fn measure_conntrack(proc_root: &Path, round: &mut Round<'_>) {
 /// Returns the CPU time of other threads.
 fn measure_accept_queues(proc_root: &Path, round: &mut Round<'_>) -> Duration {
     let graph = round.graph;
-    let (mut servers, mut namespaces) = (BTreeMap::new(), BTreeMap::new());
+    let mut servers = BTreeMap::new();
+    let mut namespaces = BTreeMap::new();
     for listener in graph.listeners.values().filter(|listener| listener.key.protocol == Protocol::Tcp) {
         // With socket activation, the first owner is systemd.
         let owner: Option<&Process> = listener.owners.iter().rev().find_map(|id| Some(&**graph.processes.get(id)?));
@@ -236,7 +240,8 @@ fn measure_accept_queues(proc_root: &Path, round: &mut Round<'_>) -> Duration {
     run_in_each_netns(proc_root, namespaces, |netns| {
         for queue in accept_queues::dump().unwrap_or_default() {
             if let Some(server) = servers.get(&(netns, queue.local)) {
-                let (port, max) = (queue.local.port().to_string(), queue.backlog.max(1));
+                let port = queue.local.port().to_string();
+                let max = queue.backlog.max(1);
                 round.add(Holder::Process(*server), Limit::AcceptQueue, &port, queue.waiting.into(), max.into());
             }
         }

@@ -32,7 +32,8 @@ mod tests {
 
     #[test]
     fn a_viewer_counts_for_half_a_minute() {
-        let ((viewed_at, receiver), start) = (watch::channel(None), Instant::now());
+        let (viewed_at, receiver) = watch::channel(None);
+        let start = Instant::now();
         let viewers = Viewers::new(receiver);
         assert!(!viewers.are_present(start));
         viewed_at.send_replace(Some(start));

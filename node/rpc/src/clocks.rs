@@ -71,7 +71,8 @@ async fn measure(rpc: &Rpc, host: &HostId) -> Option<ClockMeasurement> {
 }
 
 async fn round_trip(connection: &mut PeerConnection<'_>) -> Option<ClockMeasurement> {
-    let (started, sent) = (Instant::now(), now());
+    let started = Instant::now();
+    let sent = now();
     let response = connection.get("/api/clock").await.ok().filter(|response| response.status().is_success())?;
     let body = to_bytes(response.into_body(), RESPONSE_BYTES_MAX).await.ok()?;
     let theirs = Timestamp(std::str::from_utf8(&body).ok()?.parse().ok()?);

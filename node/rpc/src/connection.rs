@@ -54,7 +54,8 @@ impl<'a> PeerConnection<'a> {
 
     /// A connection for a request that this peer may send to all hosts, or that all peers may send to this host.
     pub async fn open_for_poll(rpc: &Rpc, host: &'a HostId) -> Result<Self, RpcError> {
-        let (streams, hosts) = (&rpc.streams, rpc.cluster.borrow().hosts().len());
+        let streams = &rpc.streams;
+        let hosts = rpc.cluster.borrow().hosts().len();
         let stream = if hosts <= CALLED_HOSTS_MAX { streams.open(host) } else { streams.open_without_call(host) };
         Self::over(stream, rpc, host).await
     }

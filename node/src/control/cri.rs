@@ -84,7 +84,8 @@ impl Cri {
 
     /// Converts an error of the runtime into an error of a control.
     fn failed(&self, error: RuntimeError) -> ControlError {
-        let (runtime, socket) = (self.config.runtime, self.config.shown_socket());
+        let runtime = self.config.runtime;
+        let socket = self.config.shown_socket();
         match error {
             RuntimeError::Connection(error) if error.kind() == io::ErrorKind::NotFound => {
                 ControlError::NotFound(format!("this host has no such container, and no {runtime}"))

@@ -88,7 +88,8 @@ impl HostReach {
     /// The reason why a terminal in the container can control the host, as a text for people. `None` if it cannot. A terminal in
     /// this peer's own container can always control the host, because this container shares the pids of the host.
     pub(super) async fn reason(self, sessions: &TerminalSessions) -> Option<String> {
-        let (proc_root, secrets) = (sessions.processes().proc_root().to_owned(), sessions.secret_paths());
+        let proc_root = sessions.processes().proc_root().to_owned();
+        let secrets = sessions.secret_paths();
         // A path can be on a network file system that does not respond.
         let found = tokio::task::spawn_blocking(move || self.find(&proc_root, &secrets)).await;
         match found.unwrap_or_else(|error| Err(error.into())) {
@@ -124,7 +125,8 @@ impl HostReach {
         if tables.first().is_some_and(can_change_kernel_settings) {
             return Ok(Some("can change the settings of the kernel".to_owned()));
         }
-        let (mut paths, mut mounted) = (self.mounts.clone(), Vec::new());
+        let mut paths = self.mounts.clone();
+        let mut mounted = Vec::new();
         for mount in tables.into_iter().flat_map(|table| table.mounts) {
             paths.extend(mount.layers.into_iter().map(|layer| (layer, false)));
             mounted.push((mount.source, mount.is_writable));
@@ -197,7 +199,8 @@ pub(super) fn capabilities_of(process: &Path) -> Vec<String> {
 fn reachable_processes(proc_root: &Path, pid: u32) -> io::Result<Vec<PathBuf>> {
     let namespace = |process: &Path, kind: &str| fs::read_link(process.join("ns").join(kind)).ok();
     let first = proc_root.join(pid.to_string());
-    let (pids, mut others) = (namespace(&first, "pid"), BTreeMap::new());
+    let pids = namespace(&first, "pid");
+    let mut others = BTreeMap::new();
     for process in fs::read_dir(proc_root)?.flatten().map(|entry| entry.path()) {
         if pids.is_some() && namespace(&process, "pid") == pids {
             others.entry(namespace(&process, "mnt")).or_insert(process);

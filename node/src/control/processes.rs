@@ -186,7 +186,8 @@ impl HostProcesses {
 
     /// Sends a signal to a process, see [`ui::control::HostControls::signal`].
     pub(super) fn signal(&self, id: ProcessId, signal: Signal, host_access: HostAccess) -> Result<(), ControlError> {
-        let (ProcessId { pid, start }, Signal(number)) = (id, signal);
+        let ProcessId { pid, start } = id;
+        let Signal(number) = signal;
         let signal = kernel_signal(signal)
             .ok_or_else(|| ControlError::NotPossible(format!("{number} is not the number of a signal")))?;
         let process = self.open(pid)?;
@@ -503,7 +504,8 @@ mod tests {
     fn a_signal_reaches_only_the_listed_process_and_outside_of_containers_needs_access_to_the_host() {
         let (mut child, _) =
             session("trap 'echo signal' USR1; trap 'exit 7' TERM; echo ready; while :; do sleep 0.01; done");
-        let (term, no_access) = (Signal(15), || Err("no access".to_owned()));
+        let term = Signal(15);
+        let no_access = || Err("no access".to_owned());
         let ProcessState { id, is_contained, .. } = host().state(child.id()).unwrap();
         assert!(!is_contained);
         let reused = ProcessId { start: id.start + 1, ..id };

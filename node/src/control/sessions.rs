@@ -164,7 +164,8 @@ impl TerminalSessions {
 
     /// Changes the stored sessions.
     async fn change(&self, change: impl FnOnce(&mut BTreeMap<String, OpenSession>) + Send + 'static) {
-        let (open, state_dir) = (Arc::clone(&self.open), self.state_dir.clone());
+        let open = Arc::clone(&self.open);
+        let state_dir = self.state_dir.clone();
         let written = tokio::task::spawn_blocking(move || {
             // The lock is held until the file is written, so that the newest content is written last.
             let mut open = open.lock();
@@ -179,7 +180,8 @@ impl TerminalSessions {
 
     /// Finds the processes of a session.
     pub(super) async fn find(&self, start: &SessionStart) -> Option<ProcessSession> {
-        let (processes, start) = (Arc::clone(&self.processes), start.clone());
+        let processes = Arc::clone(&self.processes);
+        let start = start.clone();
         tokio::task::spawn_blocking(move || processes.find_session(&start)).await.ok().flatten()
     }
 
@@ -204,7 +206,8 @@ impl TerminalSessions {
     /// Ends all processes of a session.
     pub(super) async fn end(&self, session: ProcessSession, patience: Duration) {
         let processes = Arc::clone(&self.processes);
-        let (leader, mark) = (session.leader, session.start.mark.clone());
+        let leader = session.leader;
+        let mark = session.start.mark.clone();
         let ended = tokio::task::spawn_blocking(move || processes.end_session(&session, patience)).await;
         if !ended.unwrap_or(false) {
             tracing::warn!(leader, "some processes of a terminal session cannot be killed");

@@ -31,7 +31,8 @@ pub async fn check_names(config: &discovery::Config, strangers: &Strangers) -> (
     // Most networks do not have the usual name. But a person who has configured DNS expects it to work.
     let needs_name = config.dns.as_ref().is_some_and(|dns| dns.server.is_some() || dns.name != MeshName::default());
     let registers = config.dns.as_ref().is_some_and(|dns| dns.update_key.is_some());
-    let (mut checks, mut found) = (Vec::new(), Vec::new());
+    let mut checks = Vec::new();
+    let mut found = Vec::new();
     for LookupStatus { name, is_mesh, outcome, .. } in discovery::look_up_once(config).await {
         let text = format!("{name}: {outcome}");
         match outcome {
@@ -75,7 +76,8 @@ pub async fn check_addresses(
         (address, checks)
     };
     let results: Vec<_> = stream::iter(addresses.iter().copied()).map(dial).buffered(DIALS_MAX).collect().await;
-    let (mut checks, mut has_peer) = (Vec::new(), false);
+    let mut checks = Vec::new();
+    let mut has_peer = false;
     let mut failed = BTreeMap::<DialError, Vec<SocketAddr>>::new();
     for (address, result) in results {
         match result {
@@ -173,7 +175,8 @@ async fn check_clock(peer: &mut PeerCheck, address: SocketAddr) -> Check {
 /// `None` if this host has no mesh port. The check of the port has then given the reason.
 async fn check_way_back(peer: PeerCheck, address: SocketAddr, own: Option<&OwnPort>) -> Option<Check> {
     const SUBJECT: &str = "way back";
-    let (OwnPort { port, peer: us, advertised, .. }, host) = (own?, address.ip());
+    let OwnPort { port, peer: us, advertised, .. } = own?;
+    let host = address.ip();
     Some(match peer.dial_back(*port).await {
         // A peer dials only the address from which the query came.
         Ok((seen, _)) if !advertised.is_empty() && advertised.iter().all(|address| address.ip() != seen) => Verdict::Warning.of(

@@ -20,6 +20,7 @@ pub async fn check_service(ServiceConfig { token, ca, proxy, role, operator: _ }
 }
 
 fn check_clock(seconds_ahead: i64) -> Check {
-    let (seconds, side) = (seconds_ahead.unsigned_abs(), if seconds_ahead > 0 { "ahead of" } else { "behind" });
+    let seconds = seconds_ahead.unsigned_abs();
+    let side = if seconds_ahead > 0 { "ahead of" } else { "behind" };
     Verdict::Warning.of("clock", format!("this clock is {seconds} s {side} that of the service: set both with NTP"))
 }

@@ -35,7 +35,9 @@ impl Hub {
 
 /// The time, and the milliseconds since the boot. `None` if this thread was interrupted between the two readings.
 fn read_time_and_uptime() -> Option<(Timestamp, u64)> {
-    let (before, now, after) = (uptime(), wall_clock(), uptime());
+    let before = uptime();
+    let now = wall_clock();
+    let after = uptime();
     let uptime_ms = u64::try_from(after.as_millis()).ok()?;
     (after.saturating_sub(before).as_millis() <= READING_MAX_MS).then_some((now, uptime_ms))
 }
@@ -124,7 +126,8 @@ mod tests {
     const HOUR: u64 = 3_600_000;
 
     fn container(created: u64, started: u64) -> Fact {
-        let (created_at, started_at) = (Timestamp(created), Some(Timestamp(started)));
+        let created_at = Timestamp(created);
+        let started_at = Some(Timestamp(started));
         Fact::Container(Container { created_at, started_at, ..Container::new(ContainerId::new("c").unwrap()) })
     }
 
@@ -135,7 +138,8 @@ mod tests {
     #[test]
     fn times_before_a_step_move_with_the_clock_and_later_times_stay() {
         for step in [86_400_000, -86_400_000, 3000, -3000] {
-            let (mut steps, stepped) = (ClockSteps::default(), |ms: u64| ms.saturating_add_signed(step));
+            let mut steps = ClockSteps::default();
+            let stepped = |ms: u64| ms.saturating_add_signed(step);
             let old = container(BOOT - HOUR, BOOT + HOUR - 1000);
             assert_eq!(steps.observe(Timestamp(BOOT + 500), 500, [&old].into_iter()), None);
             assert_eq!(steps.observe(Timestamp(BOOT + HOUR + 900), HOUR, [&old].into_iter()), None, "a small step");

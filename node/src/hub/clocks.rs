@@ -65,7 +65,8 @@ struct WatchedClock {
 impl MeshClocks {
     /// Also returns the ends of the channels for the web server.
     pub(super) fn new() -> (Self, ClockRequests) {
-        let ((requests, hosts), (sender, results)) = (mpsc::channel(WAITING_MAX), mpsc::channel(WAITING_MAX));
+        let (requests, hosts) = mpsc::channel(WAITING_MAX);
+        let (sender, results) = mpsc::channel(WAITING_MAX);
         let clocks = Self {
             hosts: BTreeMap::new(),
             order: RandomState::new(),
@@ -195,7 +196,8 @@ mod tests {
     impl TestMesh {
         /// Each host has sent one summary, which was ten seconds old.
         fn new(count: usize) -> Self {
-            let ((mut clocks, requests), mut writer) = (MeshClocks::new(), ClusterWriter::default());
+            let (mut clocks, requests) = MeshClocks::new();
+            let mut writer = ClusterWriter::default();
             let hosts: Vec<_> = (0..count).map(|at| HostId::new(&format!("h{at}")).unwrap()).collect();
             for host in &hosts {
                 writer.apply(host, []);
@@ -211,7 +213,8 @@ mod tests {
 
         /// Responds to all requests, and returns their number.
         fn respond(&mut self, ahead_ms: impl Fn(&HostId) -> i64) -> usize {
-            let (before, mut count) = (self.problems(), 0);
+            let before = self.problems();
+            let mut count = 0;
             while let Ok(host) = self.requests.hosts.try_recv() {
                 assert_eq!(self.problems(), before, "the messages wait for all results");
                 let measured = ClockMeasurement { ahead_ms: ahead_ms(&host), error_ms: 5 };

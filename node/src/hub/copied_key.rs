@@ -49,7 +49,8 @@ pub(crate) struct CopiedKey {
 
 impl CopiedKey {
     pub(crate) fn new(statements: RunStatements, raise_epoch: EpochRaiser) -> Self {
-        let (rested_at, paused_until) = (Time::ZERO, Time::ZERO);
+        let rested_at = Time::ZERO;
+        let paused_until = Time::ZERO;
         Self { statements, raise_epoch, rested_at, paused_until, problem: None, responded: None, needs_new_key: false }
     }
 

@@ -90,7 +90,8 @@ impl Departures {
         }));
         let mut found = Vec::new();
         for status in silent {
-            let (peer, heard_at) = (status.origin.peer, now.saturating_sub(status.silent));
+            let peer = status.origin.peer;
+            let heard_at = now.saturating_sub(status.silent);
             let reason = if self.stopped.contains(&peer) && mesh.silence(now, peer) >= RETURN_WITHIN {
                 "its peer was stopped"
             } else if host_fact(peer).is_some_and(|host| live.replaces(host, heard_at)) {
@@ -169,7 +170,8 @@ fn marks(host: &Host) -> impl Iterator<Item = MachineMark<'_>> {
 /// Whether one host has all addresses of the other. One common address is not enough: for example, each machine of
 /// VirtualBox has 10.0.2.15 beside its own address.
 fn have_same_addresses(old: &Host, new: &Host) -> bool {
-    let (old, new) = (own_addresses(old), own_addresses(new));
+    let old = own_addresses(old);
+    let new = own_addresses(new);
     old.is_subset(&new) || new.is_subset(&old)
 }
 
@@ -222,7 +224,8 @@ mod tests {
         ];
         let seconds = Time::from_secs;
         for (old, new, want) in cases {
-            let (silent, live) = (host(old), host(new));
+            let silent = host(old);
+            let live = host(new);
             let machines = LiveMachines::new([(&live, seconds(100))].into_iter());
             assert_eq!(machines.replaces(&silent, seconds(101)), want, "{old}, {new}");
             assert!(!machines.replaces(&silent, seconds(110)), "both were alive at the same time: {old}, {new}");

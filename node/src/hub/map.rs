@@ -105,7 +105,8 @@ impl MeshMap {
         if self.departures.contains(peer) {
             return;
         }
-        let (host, facts) = (self.host_id(peer), changes.iter().filter_map(decode).collect::<Vec<_>>());
+        let host = self.host_id(peer);
+        let facts = changes.iter().filter_map(decode).collect::<Vec<_>>();
         let summary_time = facts.iter().find_map(summary_time);
         self.apply(&host, facts);
         if let Some(read) = summary_time {

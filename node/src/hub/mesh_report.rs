@@ -15,7 +15,8 @@ impl LocalMeshStatus {
         (peers, host_ids): (&[PeerStatus], &[HostId]),
         cluster: &Cluster,
     ) -> api::peers::MeshReport {
-        let (me, discovery) = (peers.first(), &self.discovery);
+        let me = peers.first();
+        let discovery = &self.discovery;
         let mut problems = self.problems.clone();
         if peers.iter().skip(1).all(|peer| peer.life != PeerLiveness::Live) {
             problems.extend(unknown_peer(discovery));

@@ -56,7 +56,8 @@ mod tests {
     fn only_the_first_flows_of_a_limited_number_of_relations_are_new() {
         let mut relations = NewRelations::default();
         let mut admit = |second, port| {
-            let (owner, remote) = (FlowOwner::Netns(Netns(1)), [10, 0, 0, 1].into());
+            let owner = FlowOwner::Netns(Netns(1));
+            let remote = [10, 0, 0, 1].into();
             let key = FlowKey { owner, direction: Direction::Outgoing, protocol: Protocol::Tcp, remote, port };
             relations.admit(Time::from_secs(second), &Flow::new(key, 0, Netns(1), Timestamp(0)))
         };

@@ -170,7 +170,8 @@ impl Publisher {
     /// Why other hosts do not show everything that this host shows.
     fn problem(&mut self, now: Time) -> Option<&'static str> {
         let [own, objects] = [&self.queue, &self.objects].map(|queue| queue.backlog(now));
-        let (delay, without_room) = (own.delay.max(objects.delay), own.without_room + objects.without_room);
+        let delay = own.delay.max(objects.delay);
+        let without_room = own.without_room + objects.without_room;
         self.is_delayed = delay > if self.is_delayed { DELAY_REPORTED / 2 } else { DELAY_REPORTED };
         (without_room > 0).then_some(NO_ROOM).or(self.is_delayed.then_some(DELAYED))
     }
@@ -200,7 +201,8 @@ mod tests {
 
     #[test]
     fn a_flow_of_a_known_relation_is_urgent_when_its_process_is_ten_seconds_old() {
-        let (now, uptime) = (Duration::from_secs(500), Duration::from_secs(100));
+        let now = Duration::from_secs(500);
+        let uptime = Duration::from_secs(100);
         let started_at =
             |seconds| FlowOwner::Process(ProcessId { pid: 7, start: seconds * procfs::ticks_per_second() });
         // Columns: owner of the flow; its priority; the second in which it becomes urgent.

@@ -235,7 +235,8 @@ fn a_closed_peer_that_only_showed_the_map_is_no_silent_host() {
         if has_facts {
             writer.apply(&id, [FactChange::put(Fact::Host(Host::default()))]);
         }
-        let (peers, ids) = (&[peer][..], &[id][..]);
+        let peers = &[peer][..];
+        let ids = &[id][..];
         let report = hub.mesh_status.report(Timestamp(0), (peers, ids), &writer.cluster());
         assert_eq!(report.peers.len() == 1, want, "{life:?}, {has_facts}");
     }

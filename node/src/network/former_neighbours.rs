@@ -137,7 +137,8 @@ mod tests {
 
     #[test]
     fn the_next_run_with_the_same_peers_dials_the_neighbours_until_it_has_a_link() {
-        let (now, temporary) = (Instant::now(), tempfile::tempdir().unwrap());
+        let now = Instant::now();
+        let temporary = tempfile::tempdir().unwrap();
         let mut first = start(now, &temporary, "seed");
         let text = first.remember(now, vec![peer(1), peer(2)]).unwrap();
         first.dir.write(FILE, 0o600, &[text.as_bytes(), b"damaged \xff\n"].concat()).unwrap();
@@ -154,7 +155,8 @@ mod tests {
 
     #[test]
     fn neighbours_that_change_all_the_time_cause_few_writes_of_a_small_file() {
-        let (now, temporary) = (Instant::now(), tempfile::tempdir().unwrap());
+        let now = Instant::now();
+        let temporary = tempfile::tempdir().unwrap();
         let mut former = start(now, &temporary, "seed");
         let write = |step: u8| former.remember(now + Duration::from_secs(10) * u32::from(step), vec![peer(step)]);
         let texts: Vec<String> = (0..=u8::MAX).filter_map(write).collect();

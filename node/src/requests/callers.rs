@@ -24,7 +24,9 @@ pub(super) async fn respond<F: Future<Output = bool>>(
     mut callers: mpsc::Receiver<PeerId>,
     dial_back: impl Fn(PeerId) -> F,
 ) {
-    let (mut waiting, mut with_place, mut dials) = (VecDeque::new(), BTreeSet::new(), FuturesUnordered::new());
+    let mut waiting = VecDeque::new();
+    let mut with_place = BTreeSet::new();
+    let mut dials = FuturesUnordered::new();
     loop {
         tokio::select! {
             caller = callers.recv() => {
@@ -63,7 +65,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_flood_of_calls_causes_few_dials_and_does_not_delay_other_peers() {
         let [hostile, honest] = [1, 2].map(|byte| PeerId::from_bytes([byte; 32]));
-        let ((calls, callers), started, dials) = (mpsc::channel(1), Instant::now(), RefCell::new(Vec::new()));
+        let (calls, callers) = mpsc::channel(1);
+        let started = Instant::now();
+        let dials = RefCell::new(Vec::new());
         let call = async move {
             for peer in [hostile; 1000].into_iter().chain([honest; 2]) {
                 calls.send(peer).await.unwrap();

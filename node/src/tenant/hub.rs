@@ -77,7 +77,9 @@ impl TenantHub {
         requests: mpsc::Receiver<MapRequest>,
         has_peers: Arc<AtomicBool>,
     ) -> Box<Self> {
-        let (time, known_since, present) = (MeshTime::start(), BTreeMap::new(), BTreeSet::new());
+        let time = MeshTime::start();
+        let known_since = BTreeMap::new();
+        let present = BTreeSet::new();
         Box::new(Self {
             time,
             mesh,
@@ -169,7 +171,8 @@ impl TenantHub {
 
     /// Follows the peers of the mesh, and passes changes on to the map.
     fn observe(&mut self, output: &Output) {
-        let (now, map) = (self.time.now(), self.map.as_mut().map(|open| &mut open.map));
+        let now = self.time.now();
+        let map = self.map.as_mut().map(|open| &mut open.map);
         match *output {
             Output::Changed { ref interval, held, ref differences } => {
                 let changes = differences.as_deref().unwrap_or_else(|| interval.changes_after(held));

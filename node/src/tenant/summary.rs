@@ -79,7 +79,8 @@ impl TenantSummary {
     /// Reads the name and the liveness of a peer, and logs what has changed.
     pub(super) fn update_host(&mut self, mesh: &Mesh, peer: PeerId) {
         let Some(Fact::Host(host)) = decode(b"host", mesh.entry(peer, b"host").as_deref()) else { return };
-        let (life, name) = (mesh.life(peer), &host.name[..host.name.floor_char_boundary(NAME_BYTES_MAX)]);
+        let life = mesh.life(peer);
+        let name = &host.name[..host.name.floor_char_boundary(NAME_BYTES_MAX)];
         if life != PeerLiveness::Live && mesh.entry(peer, LEAVE_KEY).is_some() {
             return self.remove(peer, "host left");
         }
@@ -109,7 +110,8 @@ impl TenantSummary {
     }
 
     fn set_alarm(&mut self, peer: PeerId, change: &EntryChange, is_on: bool) {
-        let (alarms, alarm) = (Arc::make_mut(&mut self.alarms), (peer, change.key.clone()));
+        let alarms = Arc::make_mut(&mut self.alarms);
+        let alarm = (peer, change.key.clone());
         let was_on = if is_on { !alarms.insert(alarm) } else { alarms.remove(&alarm) };
         self.changes += u64::from(is_on || was_on);
     }

@@ -177,7 +177,8 @@ impl Follower {
     }
 
     async fn load_changed(&self, session: &mut Session<'_>) -> Result<Loaded> {
-        let (mut existing, mut changed) = (BTreeSet::new(), Vec::new());
+        let mut existing = BTreeSet::new();
+        let mut changed = Vec::new();
         for (id, revision) in session.rows::<(String, i64)>(query("SELECT id, revision FROM tenants")).await? {
             let id = to_id(&id)?;
             existing.insert(id);

@@ -145,7 +145,8 @@ fn handle(mesh: &mut Mesh, (role, neighbour): (Role, Role), now: Time, event: In
         };
         let outputs_max = OUTPUTS_MAX + if let Input::Received { frame, .. } = &event { frame.len() } else { 0 };
         mesh.handle(now, event);
-        let (mut outputs, mut sent) = (0, 0);
+        let mut outputs = 0;
+        let mut sent = 0;
         while let Some(output) = mesh.poll_output() {
             outputs += 1;
             match output {

@@ -56,7 +56,8 @@ async fn readiness(State(monitored): State<Arc<Monitored>>) -> (StatusCode, &'st
 async fn metrics(State(monitored): State<Arc<Monitored>>) -> Result<impl IntoResponse, StatusCode> {
     let Routes { directory, processes, tenants, .. } =
         &**monitored.routes.get().ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
-    let (mut registry, readings) = (Registry::with_prefix("scope_service"), tenants.readings());
+    let mut registry = Registry::with_prefix("scope_service");
+    let readings = tenants.readings();
     let number = |value: usize| i64::try_from(value).unwrap_or(i64::MAX);
     for (name, help, value) in [
         (

@@ -44,7 +44,8 @@ impl PauseDetector {
 
     /// Returns the end of the last pause. Somebody must call this every second.
     pub(crate) fn tick(&self) -> Instant {
-        let ((last, resumed), now) = (&mut *self.times.lock(), Instant::now());
+        let (last, resumed) = &mut *self.times.lock();
+        let now = Instant::now();
         if now - std::mem::replace(last, now) > PAUSE_NOTICED_AFTER {
             *resumed = now;
         }
@@ -64,11 +65,13 @@ async fn follow_until_pause(
     tenant: &Weak<RunningTenant>,
     Settings { accounts, url, pauses, .. }: &Settings,
 ) -> Option<()> {
-    let (resumed, mut account) = (pauses.tick(), tenant.upgrade()?.account());
+    let resumed = pauses.tick();
+    let mut account = tenant.upgrade()?.account();
     // Without the stored state, targets would get old messages again. The directory logs that the database is away.
     let Ok(saved) = accounts.problems(account.id).await else { return Some(()) };
     let mut watch = ProblemWatch::resume(saved.as_deref(), targets(&account), tenant.upgrade()?.problem_log());
-    let (mut stored, mut is_unsaved) = (saved.map(Sha256::digest), false);
+    let mut stored = saved.map(Sha256::digest);
+    let mut is_unsaved = false;
     loop {
         let running = tenant.upgrade()?;
         if !Arc::ptr_eq(&account, &running.account()) {

@@ -34,7 +34,8 @@ pub(crate) async fn accept(
         };
         let Some(permit) = front.permit(from.ip()) else { continue };
         _ = socket.set_nodelay(true);
-        let (secret, accepted) = (secret.clone(), accepted.clone());
+        let secret = secret.clone();
+        let accepted = accepted.clone();
         tokio::spawn(permit.hold(async move {
             match secure_incoming(socket, &secret).await {
                 Ok(stream) => _ = accepted.send(Box::new(stream)).await,

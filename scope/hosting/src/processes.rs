@@ -47,7 +47,8 @@ impl Processes {
         stop: &CancellationToken,
     ) -> Self {
         let others = Arc::new(Others::default());
-        let (followed, checks) = (others.clone(), stop.clone());
+        let followed = others.clone();
+        let checks = stop.clone();
         let update = move |addresses: &BTreeSet<SocketAddr>| {
             let mut others = followed.lock();
             others.retain(|address, _| addresses.contains(address));
@@ -84,7 +85,8 @@ impl Processes {
     /// tenant.
     pub(crate) fn before_this(&self, tenant: TenantId) -> Vec<Arc<OtherProcess>> {
         let Some(own) = self.own else { return Vec::new() };
-        let (own_rank, others) = (rank(tenant, own), self.others.lock());
+        let own_rank = rank(tenant, own);
+        let others = self.others.lock();
         let reachable = others.iter().filter(|(_, (other, _))| other.is_reachable());
         let ranked: BTreeMap<_, _> = reachable.map(|(address, (other, _))| (rank(tenant, *address), other)).collect();
         ranked.range(..own_rank).map(|(_, other)| Arc::clone(other)).collect()
@@ -111,7 +113,8 @@ mod tests {
     #[test]
     fn tenants_are_spread_evenly_and_only_those_of_a_lost_process_move() {
         let processes = [1, 2, 3].map(|host| SocketAddr::from(([10, 0, 0, host], 4050)));
-        let (before, after) = (owners(&processes), owners(&processes[1..]));
+        let before = owners(&processes);
+        let after = owners(&processes[1..]);
         for process in processes {
             let owned = before.iter().filter(|owner| **owner == process).count();
             assert!((900..1100).contains(&owned), "{process} owns {owned} tenants");

@@ -91,7 +91,8 @@ struct OpenSite {
 impl RunningTenant {
     pub(crate) fn start(account: Arc<Tenant>, settings: Settings, stop: &CancellationToken) -> Arc<Self> {
         debug!(tenant = %account.id, name = account.name, "tenant starts");
-        let (keypair, now) = (Keypair::generate_ed25519(), Instant::now());
+        let keypair = Keypair::generate_ed25519();
+        let now = Instant::now();
         let TenantLimits { hosts, bytes, browsers, requests_per_second } = account.limits;
         let peer = TenantPeer::start(TenantConfig {
             id: account.id,
@@ -122,7 +123,8 @@ impl RunningTenant {
 
     /// Serves a host or an operator until its connection ends, or until its token is no longer valid.
     pub(crate) async fn serve_peer(self: Arc<Self>, peer: NewPeer) {
-        let (token, address) = (peer.token, SocketAddr::new(peer.address, 0));
+        let token = peer.token;
+        let address = SocketAddr::new(peer.address, 0);
         let served = async {
             // The box frees the memory of the handshake. This task lives as long as the connection.
             if let Some(connection) = Box::pin(self.handshake(peer)).await {
@@ -228,7 +230,8 @@ impl RunningTenant {
     }
 
     pub(crate) fn reading(&self) -> TenantReading {
-        let (summary, WatchStatus { open_problems, failing_targets, .. }) = (self.summary(), *self.watch_status.lock());
+        let summary = self.summary();
+        let WatchStatus { open_problems, failing_targets, .. } = *self.watch_status.lock();
         let browsers = self.site.try_lock().map_or(0, |open| open.as_ref().map_or(0, |open| open.site.viewers()));
         let usage = Usage { hosts: summary.live_hosts(), bytes: summary.fact_bytes, browsers, problems: open_problems };
         TenantReading { account: self.account(), usage, failing_targets }

@@ -67,7 +67,8 @@ impl Tenants {
 
     /// Passes changes of accounts to the running tenants, and ends those that must not run here. Runs until it is dropped.
     pub(crate) async fn maintain(&self, directory: &Directory, processes: &Processes) {
-        let (mut accounts, mut ticks) = (directory.changes(), interval(REVIEW_EVERY));
+        let mut accounts = directory.changes();
+        let mut ticks = interval(REVIEW_EVERY);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {

@@ -63,7 +63,8 @@ async fn apply(change: &Change, args: &ContainerArgs) -> Result<()> {
     let requests = HostRequests::new(&args.reach).await?;
     let is_forced = change.removal == Some(Removal::Forced);
     // All containers are found before the first one is changed. So a typing error in one name changes nothing.
-    let (mut wanted, mut must_ask) = (Vec::<NamedContainer>::new(), change.removal == Some(Removal::OfStopped));
+    let mut wanted = Vec::<NamedContainer>::new();
+    let mut must_ask = change.removal == Some(Removal::OfStopped);
     for name in &args.nodes {
         let meanings = target::meanings(&requests.peer, name).await?;
         if meanings.is_empty() && is_forced {

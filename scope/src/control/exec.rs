@@ -102,7 +102,8 @@ async fn target(requests: &HostRequests, args: &ExecArgs, mode: Mode) -> Result<
         ensure!(nonce.accepts_exec_options, "the host of {} {reason}", label(container));
     }
     let command: String = args.command.iter().map(|word| format!("command={}&", encoded(word))).collect();
-    let (id, tty) = (encoded(container.id.as_str()), u8::from(mode.tty));
+    let id = encoded(container.id.as_str());
+    let tty = u8::from(mode.tty);
     Ok((host, format!("containers/{id}/exec?{command}tty={tty}&{size}{options}")))
 }
 
@@ -151,7 +152,8 @@ fn was_killed(code: i32) -> bool {
 
 /// Prints what the command writes. Returns its exit code.
 async fn print_output(mut from_host: SplitStream<PeerWebSocket>) -> Result<i32> {
-    let (mut stdout, mut stderr) = (tokio::io::stdout(), tokio::io::stderr());
+    let mut stdout = tokio::io::stdout();
+    let mut stderr = tokio::io::stderr();
     while let Some(message) = from_host.next().await {
         let message = match message.context("the connection to the host was lost")? {
             Message::Binary(message) => message,

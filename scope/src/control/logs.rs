@@ -110,7 +110,8 @@ struct LogReader {
 impl LogReader {
     /// Prints the merged logs. The writes block, which slows down the hosts if the reader of the output is slow.
     async fn print(mut self, follow: bool) -> Result<()> {
-        let (mut stdout, mut stderr) = (LogOutput::new(io::stdout()), LogOutput::new(io::stderr()));
+        let mut stdout = LogOutput::new(io::stdout());
+        let mut stderr = LogOutput::new(io::stderr());
         let mut next_search = Instant::now() + SEARCH_INTERVAL;
         let mut last_end = Instant::now();
         loop {

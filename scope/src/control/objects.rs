@@ -27,8 +27,8 @@ async fn change(reach: &ReachArgs, view: &str, wanted: &str, route: &str) -> Res
     let requests = HostRequests::new(reach).await?;
     let mut found = nodes::read(&requests.peer, view).await?;
     found.retain(|it| it.name() == wanted || it.name_in_project() == wanted);
-    let (wanted, name) =
-        (fitted(wanted, NAME_COLUMNS_MAX), |it: &Node| fitted(&it.name_in_project(), NAME_COLUMNS_MAX));
+    let wanted = fitted(wanted, NAME_COLUMNS_MAX);
+    let name = |it: &Node| fitted(&it.name_in_project(), NAME_COLUMNS_MAX);
     let node = match &found[..] {
         [only] => only,
         [] => bail!("there is no {wanted}: `scope ps {view}` lists all"),

@@ -74,7 +74,8 @@ async fn run(args: ServeArgs) -> Result<()> {
     tokio::spawn(stop_on_signal(stop.clone())?);
     tokio::spawn(memory::return_freed());
     let process = process_port.as_ref().map(|port| tracing::field::display(port.address));
-    let (trusted_proxies, version) = (args.trusted_proxy, env!("CARGO_PKG_VERSION"));
+    let trusted_proxies = args.trusted_proxy;
+    let version = env!("CARGO_PKG_VERSION");
     let config = hosting::Config {
         listener,
         url: url.clone(),

@@ -125,7 +125,8 @@ fn of_container(id: &str, tables: &[ConnectionTable], names: &BTreeMap<String, S
             ..Edge::default()
         };
         // `sent` means sent by this container, which is the server of incoming connections.
-        let (sent, received) = (number("sent"), number("received"));
+        let sent = number("sent");
+        let received = number("received");
         if table.id == "incoming-connections" {
             Edge { client: other, server: own.clone(), sent: received, received: sent, ..edge }
         } else {

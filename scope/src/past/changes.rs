@@ -19,7 +19,8 @@ const MISSING_PERIOD: Duration = Duration::from_secs(7 * 86_400);
 /// Prints the response to the query that the flags choose.
 pub(crate) fn changes(args: &ChangesArgs) -> Result<ExitCode> {
     if args.missing {
-        let (path, since) = ("/api/changes?only=missing".to_owned(), PastTime::Ago(MISSING_PERIOD));
+        let path = "/api/changes?only=missing".to_owned();
+        let since = PastTime::Ago(MISSING_PERIOD);
         return HistoryQuery { path, since, if_empty: "no connection is known to be missing" }
             .print(&args.ask, missing_lines);
     }
@@ -48,7 +49,8 @@ fn lines(responses: &HostResponses<Change>) -> Vec<String> {
 
 /// The kind of a change, its subject and its detail, for a terminal.
 pub(crate) fn described(change: &Change) -> [String; 3] {
-    let (kind, detail) = (kind_name(change.kind).to_owned(), fitted(&change.detail, TEXT_COLUMNS_MAX));
+    let kind = kind_name(change.kind).to_owned();
+    let detail = fitted(&change.detail, TEXT_COLUMNS_MAX);
     let Some(SeenRelation { key, programs, is_from_server, .. }) = &change.relation else {
         return [kind, end_name(&change.subject), detail];
     };
@@ -106,7 +108,8 @@ fn missing_lines(responses: &HostResponses<MissingRelation>) -> Vec<String> {
     responses.table(
         ["CLIENT", "SERVER", "PORT", "MISSING FOR", "SEEN IN"],
         |MissingRelation { relation: seen, hours }| {
-            let (key, regular) = (&seen.key, format!("{} of {hours} hours", seen.hours_seen));
+            let key = &seen.key;
+            let regular = format!("{} of {hours} hours", seen.hours_seen);
             [end_name(&key.client), end_name(&key.server), port_name(key), responses.age(seen.last_seen), regular]
         },
     )

@@ -62,7 +62,8 @@ async fn download(peer: &LocalPeer, args: &ExportArgs, file: &mut File) -> Resul
         "the running peer is too old for --redact: restart it with this version of scope"
     );
     let mut body = response.into_body();
-    let (total, mut received) = (body.size_hint().exact(), 0);
+    let total = body.size_hint().exact();
+    let mut received = 0;
     while let Some(frame) = timeout(SILENCE_MAX, body.frame()).await.context("the peer stopped responding")? {
         let frame = frame.context("the peer has not sent the whole file; its log may say why")?;
         let Ok(bytes) = frame.into_data() else { continue };

@@ -26,7 +26,9 @@ const TOKEN_DURATION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 pub(crate) fn show(args: &ShowArgs) -> Result<()> {
     log::start(LogFormat::Text, LevelFilter::WARN);
     let file = ExportedHistory::open(&args.file)?;
-    let (hosts, from, to) = (count(file.cluster.hosts().len() as u64, "host"), file.from, file.to);
+    let hosts = count(file.cluster.hosts().len() as u64, "host");
+    let from = file.from;
+    let to = file.to;
     print_line(format_args!("The file has the map of {hosts}, from {from} to {to}."))?;
     block_on_peer(serve(file, !args.no_browser))
 }

@@ -171,7 +171,8 @@ struct RunningPeer {
 impl RunningPeer {
     /// `None` if no peer responds.
     async fn ask(state_dir: &Path) -> Option<RunningPeer> {
-        let (run, peer) = (RunFile::find(state_dir).ok()??, local_peer::in_state_dir(state_dir));
+        let run = RunFile::find(state_dir).ok()??;
+        let peer = local_peer::in_state_dir(state_dir);
         Some(RunningPeer {
             pid: run.pid,
             flags: LaunchArgs::from_arguments(&run.arguments),

@@ -189,7 +189,8 @@ where
     let stop = CancellationToken::new();
     tokio::spawn(stop_on_signal(stop.clone())?);
     tokio::spawn(memory::return_freed());
-    let (mut guard, mut retry) = (None, JoinSet::new());
+    let mut guard = None;
+    let mut retry = JoinSet::new();
     node::run(config, listener, stop, |peer| {
         info!(%peer, address = address.map(display), "serving");
         let local_peer = local_peer::in_state_dir(state_dir.path());

@@ -64,7 +64,8 @@ pub(crate) fn launch(launch: &LaunchArgs) -> Result<()> {
     let daemon = ContainerDaemon::at(&socket.path)?;
     let image = PeerImage::of_this_program()?;
     let state_dir = std::path::absolute(launch.running.state_dir_of_root())?;
-    let (mut flags, secret_file) = (flags(launch)?, secret_file(image.name()));
+    let mut flags = flags(launch)?;
+    let secret_file = secret_file(image.name());
     let secret = secret_text(launch);
     if let Some((file_flag, _)) = secret {
         flags.arguments.insert(0, format!("{file_flag}={}", state_dir.join(&secret_file).display()));

@@ -28,9 +28,10 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<()> {
     let run = wanted.running.find()?;
     let peer = local_peer::in_state_dir(&wanted.running.state_dir()?);
     let (about, probes, peers, topologies, history) = block_on(async {
-        let (about, probes): (About, Vec<Probe>) = (peer.get("/api").await?, peer.get("/api/probes").await?);
-        let (peers, topologies): (MeshReport, Vec<TopologyEntry>) =
-            (peer.get("/api/peers").await?, peer.get("/api/topology").await?);
+        let about: About = peer.get("/api").await?;
+        let probes: Vec<Probe> = peer.get("/api/probes").await?;
+        let peers: MeshReport = peer.get("/api/peers").await?;
+        let topologies: Vec<TopologyEntry> = peer.get("/api/topology").await?;
         // A peer without a history responds with an error.
         Ok((about, probes, peers, topologies, peer.get::<Overview>("/api/history").await.ok()))
     })?;

@@ -35,7 +35,8 @@ const SIZE: TerminalSize = TerminalSize { columns: 91, rows: 17 };
 #[test]
 fn a_shell_in_a_container_has_a_terminal() {
     on_docker_host!(async {
-        let (controls, id) = (host_controls(), start("shell", &[], &["sleep", "100000"]));
+        let controls = host_controls();
+        let id = start("shell", &[], &["sleep", "100000"]);
         let Terminal { mut input, mut output, mut session } = exec(&controls, &id, &[], true).await.unwrap();
         // The output of a terminal has no frames. A client that expects frames would take these bytes for the header of
         // a frame of 4 GiB, and wait for the rest.
@@ -57,7 +58,8 @@ fn a_shell_in_a_container_has_a_terminal() {
 #[test]
 fn a_command_without_a_terminal_has_separate_outputs_and_an_end_of_its_input() {
     on_docker_host!(async {
-        let (controls, id) = (host_controls(), start("shell", &[], &["sleep", "100000"]));
+        let controls = host_controls();
+        let id = start("shell", &[], &["sleep", "100000"]);
         let command = ["sh", "-c", "cat; echo problem >&2; exit 4"];
         let Terminal { mut input, output, mut session } = exec(&controls, &id, &command, false).await.unwrap();
         let text = "a line\n".repeat(30_000);
@@ -81,7 +83,8 @@ fn a_command_without_a_terminal_has_separate_outputs_and_an_end_of_its_input() {
 #[test]
 fn no_process_of_a_terminal_survives_the_end_of_its_stream() {
     on_docker_host!(async {
-        let (controls, id) = (host_controls(), start("shell", &[], &["sleep", "100000"]));
+        let controls = host_controls();
+        let id = start("shell", &[], &["sleep", "100000"]);
         let start = async |tty| {
             let mut terminal = exec(&controls, &id, &["sh", "-c", STUBBORN], tty).await.unwrap();
             read_until(&mut terminal.output, "started").await;
@@ -120,7 +123,8 @@ fn no_process_of_a_terminal_survives_the_end_of_its_stream() {
 #[test]
 fn commands_of_a_killed_peer_end_when_it_starts_again() {
     on_docker_host!(async {
-        let (id, state_dir) = (start("shell", &[], &["sleep", "100000"]), state_dir());
+        let id = start("shell", &[], &["sleep", "100000"]);
+        let state_dir = state_dir();
         let killed_peer = || {
             // When the runtime is dropped, its tasks end like those of a killed peer, without doing anything else.
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -168,7 +172,8 @@ fn a_stuck_docker_delays_the_end_of_a_peer_by_less_than_two_seconds_and_no_comma
 #[test]
 fn all_terminals_end_when_the_peer_stops() {
     on_docker_host!(async {
-        let (controls, id) = (host_controls(), start("shell", &[], &["sleep", "100000"]));
+        let controls = host_controls();
+        let id = start("shell", &[], &["sleep", "100000"]);
         let mut terminals = Vec::new();
         let refused = loop {
             match exec(&controls, &id, &["sh", "-c", STUBBORN], true).await {
@@ -191,7 +196,8 @@ fn all_terminals_end_when_the_peer_stops() {
 #[test]
 fn the_main_process_of_a_container_can_be_used_like_a_terminal() {
     on_docker_host!(async {
-        let (controls, id) = (host_controls(), start("main", &["--interactive", "--tty"], &["sh"]));
+        let controls = host_controls();
+        let id = start("main", &["--interactive", "--tty"], &["sh"]);
         let attach = || controls.terminal(request(TerminalTarget::Attach(id.clone()), true), Ok(()));
         let Terminal { mut input, mut output, session } = attach().await.unwrap();
         input.write_all(b"echo $((40 + 2)); busybox stty size\n").await.unwrap();
@@ -315,7 +321,8 @@ fn each_change_of_a_container_has_its_effect() {
 fn attaching_and_signals_need_access_to_the_host_if_the_container_reaches_the_state_directory() {
     on_docker_host!(async {
         let state_dir = state_dir();
-        let (controls, no_access) = (controls_with(&state_dir), || Err("no access".to_owned()));
+        let controls = controls_with(&state_dir);
+        let no_access = || Err("no access".to_owned());
         for (name, source, reaches) in [("data", Path::new("/run/data"), false), ("backup", &state_dir, true)] {
             let id = start(name, &["--interactive", &format!("--volume={}:/a:ro", source.display())], &["cat"]);
             let pid = run("docker", &["inspect", "--format={{.State.Pid}}", name]).parse().unwrap();
@@ -405,7 +412,8 @@ pub(crate) async fn read_until(output: &mut OutputStream, wanted: &str) -> Strin
 
 /// Reads output to its end. Returns standard output and standard error.
 pub(crate) async fn read_all(mut output: OutputStream) -> (String, String) {
-    let (mut printed, mut errors) = (String::new(), String::new());
+    let mut printed = String::new();
+    let mut errors = String::new();
     // An error also ends the output.
     while let Some(Ok(piece)) = timeout(PATIENCE, output.next()).await.expect("the output ends") {
         let text = if piece.channel == OutputChannel::Stdout { &mut printed } else { &mut errors };

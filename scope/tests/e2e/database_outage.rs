@@ -53,7 +53,8 @@ fn the_maps_of_a_service_stay_live_while_its_database_is_away() {
     let returned = Instant::now();
     assert!(add.wait_exit(MAP_BOUND).success(), "{}", log.text());
     measured("`scope tenant add` ends after the database has returned", returned.elapsed());
-    let (late, host) = (cluster.service.invite("late"), lab.host("late"));
+    let late = cluster.service.invite("late");
+    let host = lab.host("late");
     let _peer = cluster.service.launch(&host, &late.token, &FEW_SOURCES);
     late.wait_hosts(&["late"]);
     cluster.wait_live(Instant::now());

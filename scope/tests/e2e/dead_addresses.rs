@@ -17,7 +17,8 @@ fn a_peer_joins_through_the_only_live_address_of_its_names() {
     let [seed, joiner] = ["seed", "joiner"].map(|name| lab.host(name));
     let _seed_peer = Peer::without_probes(&seed, &[]);
     let [silent, refusing, absent] = dead_networks(&joiner);
-    let (live, own) = (seed.address(), joiner.address());
+    let live = seed.address();
+    let own = joiner.address();
     serve(53, move |name| {
         let addresses = match name {
             "many.test" => first(198, silent).chain([own, live]).chain(first(100, refusing)).collect(),

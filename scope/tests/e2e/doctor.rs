@@ -59,7 +59,8 @@ impl From<Output> for Diagnosis {
 fn a_working_host_passes_all_checks_and_does_not_join_the_mesh() {
     let lab = lab!();
     let [here, there] = ["alpha", "beta"].map(|name| lab.host(name));
-    let (_dockerd, other) = (Dockerd::start(&here), Peer::without_probes(&there, &[]));
+    let _dockerd = Dockerd::start(&here);
+    let other = Peer::without_probes(&there, &[]);
     let address = there.address().to_string();
     let diagnosis = Diagnosis::of(&here, &["--no-dns", &address]);
     for subject in ["user", "state", "page port", "process", "ebpf", "conntrack", "docker", "mesh port"] {
@@ -89,7 +90,8 @@ fn without_a_peer_argument_the_peers_of_the_running_peer_are_checked() {
 fn the_flags_of_the_running_peer_apply() {
     let lab = lab!();
     let [here, there] = ["alpha", "beta"].map(|name| lab.host(name));
-    let (secret, address) = (here.run(binary(), &["secret", "new"]), there.address().to_string());
+    let secret = here.run(binary(), &["secret", "new"]);
+    let address = there.address().to_string();
     fs::write(here.namespaces().path("/run/join.secret"), &secret).expect("/run has room");
     let _other = Peer::without_probes(&there, &["--secret", &secret]);
     let flags = ["--secret-file", "/run/join.secret", "--advertise-addr", "192.0.2.1", &address, "fe80::1%typo"];
@@ -183,7 +185,8 @@ fn a_wrong_clock_is_found() {
 #[test]
 fn names_that_do_not_resolve_are_found() {
     let lab = lab!();
-    let (dns, here) = (BindDnsServer::start(&lab), lab.host("alpha"));
+    let dns = BindDnsServer::start(&lab);
+    let here = lab.host("alpha");
     let server = dns.address().to_string();
     fs::write(here.namespaces().path("/run/resolv.conf"), format!("nameserver {server}\n")).expect("/run has room");
     here.run("mount", &["--bind", "/run/resolv.conf", "/etc/resolv.conf"]);

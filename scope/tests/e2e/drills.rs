@@ -159,7 +159,9 @@ fn launch(host: &Host) -> Peer {
 fn three_outages_are_three_problems_with_their_causes_also_after_a_restart() {
     let lab = lab!();
     let host = lab.host("alpha");
-    let (shop, mut peer, drills) = (Shop::start(&host), launch(&host), [KILLED, STOPPED, FIREWALL]);
+    let shop = Shop::start(&host);
+    let mut peer = launch(&host);
+    let drills = [KILLED, STOPPED, FIREWALL];
     for problem in shop.inflict(&drills, 5) {
         assert_eq!(
             problem["affected"][0].as_str(),
@@ -254,7 +256,8 @@ mod all {
         let lab = lab!();
         let host = lab.host("alpha");
         serve(53, |_| Some(Reply::default()));
-        let (shop, _peer) = (Shop::start(&host), launch(&host));
+        let shop = Shop::start(&host);
+        let _peer = launch(&host);
         ["unused", "redeployed"].into_iter().for_each(|name| shop.run_server(name, &[]));
         shop.run_client("redeployed", "redeployed 80");
         let drills = [KILLED, STOPPED, FIREWALL, WRONG_PORT, WRONG_NAME, THROTTLED, FULL, FROZEN, LEAK];
@@ -275,7 +278,8 @@ mod all {
         let lab = lab!();
         let host = lab.host("alpha");
         serve(53, |_| Some(Reply::default()));
-        let (shop, _peer) = (Shop::start(&host), launch(&host));
+        let shop = Shop::start(&host);
+        let _peer = launch(&host);
         let run_server = |name: &str, option: &str, respond: &str| {
             shop.run(name, &[option], &format!("exec nc -ll -p 80 -e sh -c 'read line; {respond}'"));
             shop.docker.wait_socket(name, Awaited::Listener(80));
@@ -306,7 +310,8 @@ mod all {
         drill: impl FnOnce(&Shop<'_>, &Host),
     ) {
         let mesh = Mesh::launch(lab, &["alpha", "beta"], &[]);
-        let (shop, remote) = (Shop::start(&mesh.hosts[0]), Shop::start(&mesh.hosts[1]));
+        let shop = Shop::start(&mesh.hosts[0]);
+        let remote = Shop::start(&mesh.hosts[1]);
         let addresses = vec![remote.host.address()];
         serve(53, move |name| {
             let addresses = if name.ends_with(".shop.test") { addresses.clone() } else { Vec::new() };

@@ -65,7 +65,8 @@ fn the_page_shows_a_killed_host_a_replaced_container_and_a_removed_edge_as_they_
         })
     });
 
-    let (url, screenshots) = (api.url(), logs::directory());
+    let url = api.url();
+    let screenshots = logs::directory();
     let past = json!({
         "url": url, "before": before, "after": after, "killedHost": "gamma", "killedContainer": "cache", "edge": ["api", "db"],
         "replacedContainer": "web", "oldImage": IMAGE, "newImage": NEW_IMAGE, "screenshots": screenshots,

@@ -45,9 +45,11 @@ fn a_host_is_replaced_after_its_state_is_lost_and_disappears_after_its_leave_mes
     let lab = lab!();
     let mut mesh = Mesh::launch(&lab, &["alpha", "beta"], &["--no-docker"]);
     mesh.wait_met(MEET_BOUND);
-    let (alpha, seed) = (mesh.peers[0].api(), mesh.hosts[0].address().to_string());
+    let alpha = mesh.peers[0].api();
+    let seed = mesh.hosts[0].address().to_string();
     let launch = |name| Peer::launch(&mesh.hosts[1], &["--no-docker", "--hostname", name, &seed]);
-    let (state, saved) = (mesh.hosts[1].namespaces().path(STATE_DIR), mesh.hosts[1].namespaces().path("/run/saved"));
+    let state = mesh.hosts[1].namespaces().path(STATE_DIR);
+    let saved = mesh.hosts[1].namespaces().path("/run/saved");
 
     drop(mesh.peers.pop());
     fs::rename(&state, &saved).expect("the host's own /run is writable");

@@ -48,7 +48,8 @@ fn all_threads_of_a_peer_have_only_the_capabilities_that_its_flags_need() {
         let host = lab.host(name);
         let _peer = Peer::launch(&host, flags);
         let script = "grep -hE '^(Cap(Bnd|Eff|Prm)|NoNewPrivs)' /proc/$(busybox pidof scope)/task/*/status | sort -u";
-        let (set, is_locked) = (format!("{:016x}", want.bits()), u8::from(want != all));
+        let set = format!("{:016x}", want.bits());
+        let is_locked = u8::from(want != all);
         let want = format!("CapBnd:\t{set}\nCapEff:\t{set}\nCapPrm:\t{set}\nNoNewPrivs:\t{is_locked}");
         assert_eq!(host.run("sh", &["-c", script]), want, "{flags:?}");
     }

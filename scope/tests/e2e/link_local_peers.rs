@@ -57,7 +57,8 @@ fn allow_only_link_local_peers(host: &Host) {
 /// Adds the interface `link0` with this address and number, in the lab's network.
 #[track_caller]
 fn add_interface(host: &Host, address: &str, number: &str) {
-    let (port, init) = (format!("link{number}"), host.namespaces().init());
+    let port = format!("link{number}");
+    let init = host.namespaces().init();
     ip(&format!("link add link0 netns {init} index {number} type veth peer name {port}"));
     ip(&format!("link set {port} master lab0 up"));
     host.run("ip", &["link", "set", "link0", "addrgenmode", "none"]);

@@ -190,7 +190,8 @@ struct Usage {
 fn usage(peer: &mut Peer) -> Usage {
     let pid = peer.process().pid().expect("the peer runs");
     let read = |file: &str| fs::read_to_string(format!("/proc/{pid}/{file}")).expect("the peer runs");
-    let (stat, status) = (read("stat"), read("status"));
+    let stat = read("stat");
+    let status = read("status");
     // The fields 14 and 15 of proc_pid_stat(5), utime and stime, are in hundredths of a second.
     let (_, fields) = stat.rsplit_once(") ").expect("the name is in parentheses");
     let ticks: u64 = fields.split(' ').skip(11).take(2).filter_map(|field| field.parse::<u64>().ok()).sum();

@@ -63,8 +63,10 @@ fn an_outage_causes_one_notification_and_one_recovery_although_the_sender_is_kil
 #[test]
 fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
     let lab = lab!();
-    let (mut cluster, (url, messages)) = (ServiceMachines::start(&lab), webhook::start((OUTSIDE, 0), SECRET));
-    let (acme, host) = (cluster.customers[0].tenant.clone(), lab.host("gamma"));
+    let mut cluster = ServiceMachines::start(&lab);
+    let (url, messages) = webhook::start((OUTSIDE, 0), SECRET);
+    let acme = cluster.customers[0].tenant.clone();
+    let host = lab.host("gamma");
     let docker = Dockerd::start(&host);
     docker.run("db", &[], &["sleep", "100000"]);
     let _peer = cluster.service.launch(&host, &acme.token, &["--no-ebpf"]);
@@ -77,7 +79,8 @@ fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
     let next = || loop {
         let message = messages.recv_timeout(MESSAGE_BOUND).expect("a message");
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let (problem, link) = (&message["problem"], text(&message["link"]));
+        let problem = &message["problem"];
+        let link = text(&message["link"]);
         if problem["kind"] == "paused" || problem["kind"] == "host-lost" {
             let tenant = link.split('/').nth_back(1).unwrap_or_default();
             break format!(
@@ -128,8 +131,8 @@ fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
 
 /// The mode of the target in the status of a peer.
 fn mode(peer: &Peer) -> String {
-    let (about, probes) =
-        (peer.api().json("/api").unwrap_or_default(), peer.api().json("/api/probes").unwrap_or_default());
+    let about = peer.api().json("/api").unwrap_or_default();
+    let probes = peer.api().json("/api/probes").unwrap_or_default();
     let own = probes.as_array().into_iter().flatten().filter(|probe| probe["id"] == about["id"]);
     let sources = own.filter_map(|probe| probe["sources"].as_array()).flatten();
     sources.filter_map(|source| source["mode"].as_str()).filter(|mode| mode.starts_with("webhook")).collect()

@@ -25,7 +25,8 @@ fn the_responses_of_a_real_peer_match_the_openapi_document() {
 
     // Random IDs would give only 404. The role allows no changes. 502 is the response for a host that is not reachable.
     let token = String::from_utf8(peer::run(&host, "login", &["--role", "view", "--token"]).stdout).expect("a token");
-    let (container, [client, web]) = (web.trim_end_matches(";<container>"), [&client, &web].map(|id| encoded(id)));
+    let container = web.trim_end_matches(";<container>");
+    let [client, web] = [&client, &web].map(|id| encoded(id));
     let settings = format!(
         r#"headers = {{ Authorization = "Bearer {token}" }}
         parameters = {{ "path.host" = {own}, "path.source" = "{client}", "path.target" = "{web}", "query.topology" = "containers" }}

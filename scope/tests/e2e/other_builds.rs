@@ -26,7 +26,8 @@ fn the_status_names_each_host_with_an_incompatible_version() {
         Peer::launch_program(host, CHANGED, &["--no-probe", "--no-dns", &alpha.address().to_string()])
     });
     for (host, other) in [(&alpha, &beta), (&alpha, &gamma), (&beta, &alpha)] {
-        let (version, name) = (env!("CARGO_PKG_VERSION"), other.namespaces().name());
+        let version = env!("CARGO_PKG_VERSION");
+        let name = other.namespaces().name();
         let wanted = format!("{} runs scope/{version} (host {name}), which is incompatible", other.address());
         wait_for(&wanted, MEET_BOUND, || {
             let status = host.run(binary(), &["status", "--state-dir", STATE_DIR]);

@@ -12,8 +12,10 @@ use testkit::wait::ensure;
 #[test]
 fn an_idle_connection_does_not_lead_to_the_next_owner_of_a_port_on_another_host() {
     let lab = lab!();
-    let (alpha, beta) = (lab.host("alpha"), lab.host("beta"));
-    let (clients, servers) = (Dockerd::start(&alpha), Dockerd::start(&beta));
+    let alpha = lab.host("alpha");
+    let beta = lab.host("beta");
+    let clients = Dockerd::start(&alpha);
+    let servers = Dockerd::start(&beta);
     let serve = |name| {
         servers.run(name, &["--publish", "8080:80"], &[TRAFFIC, "serve", "80"]);
         servers.wait_socket(name, Awaited::Listener(80));

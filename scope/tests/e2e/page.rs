@@ -34,7 +34,8 @@ fn the_page_lists_the_peers_and_shows_a_killed_peer_as_suspect() {
     let lab = lab!();
     let mut mesh = Mesh::launch(&lab, &["alpha", "beta"], &["--no-docker"]);
     mesh.wait_met(MEET_BOUND);
-    let (live, suspect) = (picture("peers-live.png"), picture("peers-suspect.png"));
+    let live = picture("peers-live.png");
+    let suspect = picture("peers-suspect.png");
     let mut script = page_of(&mesh.peers[0]);
     script.args(["--topology", "hosts", "--peers", "alpha=live,beta=live", "--peers-later", "alpha=live,beta=suspect"]);
     script.arg("--screenshot").arg(&live).arg("--screenshot-later").arg(&suspect);

@@ -173,7 +173,8 @@ fn a_newer_program_replaces_the_container_and_keeps_the_identity_of_the_peer() {
     let api = Api::at(host.address());
     let id = || api.json("/api").expect("the peer responds")["id"].clone();
     launch(&host, PROGRAM, &[]);
-    let (old_id, old) = (id(), docker.engine().inspect(CONTAINER));
+    let old_id = id();
+    let old = docker.engine().inspect(CONTAINER);
 
     launch(&host, &newer_program(&host), &[]);
     let new = docker.engine().inspect(CONTAINER);

@@ -30,7 +30,8 @@ fn hundreds_of_clients_are_published_as_an_aggregate_and_listed_on_demand() {
     let lab = lab!();
     let mesh = Mesh::launch(&lab, &["alpha", "beta"], &["--no-docker"]);
     mesh.wait_met(MEET_BOUND);
-    let (alpha, beta) = (&mesh.hosts[0], &mesh.hosts[1]);
+    let alpha = &mesh.hosts[0];
+    let beta = &mesh.hosts[1];
     let _server = Process::applet(alpha, &[TRAFFIC, "answer", &PORT.to_string()]);
     sockets::wait(alpha.namespaces(), INIT, Awaited::Listener(PORT));
     // The test itself is the router of the hosts. It gets all addresses of the clients.
@@ -99,7 +100,8 @@ fn check_details(api: &Api, server: &str) -> Result<(), String> {
         Some(rows),
         inbound["more"].as_u64(),
     ];
-    let (shown, more) = (NAMED + LISTED, CLIENTS - NAMED - LISTED);
+    let shown = NAMED + LISTED;
+    let more = CLIENTS - NAMED - LISTED;
     let want = [CLIENTS, CLIENTS, shown, more, shown + 1, more].map(Some);
     ensure(got == want, || format!("{got:?} instead of {want:?}"))
 }

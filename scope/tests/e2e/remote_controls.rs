@@ -131,7 +131,8 @@ fn commands_on_one_host_control_a_container_on_another() {
     let stop = output(&mut control(alpha, &["container", "stop"], &["gamma/web"]));
     assert_eq!(String::from_utf8_lossy(&stop.stdout), "Stopped gamma/web\n", "{stop:?}");
     wait_for("the stopped container in `scope ps`", MAP_BOUND, || {
-        let (running, all) = (listed(&["web"]), listed(&["--all", "web"]));
+        let running = listed(&["web"]);
+        let all = listed(&["--all", "web"]);
         ensure(!running.contains("gamma/web") && all.contains("Exited"), || format!("{running}{all}"))
     });
     assert_eq!(follow.status(), None, "the container can start again, so its logs have not ended");
@@ -159,7 +160,8 @@ fn use_workload(cluster: &Cluster) {
         ensure(text == "gamma/shop-api-2 | first\nbeta/shop-api-1 | second\n", || text)
     });
     let [merged, single] = ["api", "shop-api-2"].map(|name| {
-        let (log, mut follow) = (Log::create("followed"), control(cluster.alpha(), &["logs"], &["--follow", name]));
+        let log = Log::create("followed");
+        let mut follow = control(cluster.alpha(), &["logs"], &["--follow", name]);
         follow.stdout(log.writer());
         let process = Process::spawn(follow);
         wait_text(&log, "first\n");
@@ -212,7 +214,8 @@ fn no_process_of_a_shell_survives_the_peer_through_which_it_was_opened() {
 #[test]
 fn a_machine_without_a_probe_controls_hosts_with_requests_that_work_only_once() {
     let lab = lab!();
-    let (laptop, gamma) = (lab.host("laptop"), lab.host("gamma"));
+    let laptop = lab.host("laptop");
+    let gamma = lab.host("gamma");
     let docker = Dockerd::start(&gamma);
     let web = start_web(&docker);
     let address = gamma.address().to_string();

@@ -55,7 +55,8 @@ fn client(port: u16) -> (String, Value) {
         format!(r#"curl -sk {flags} "{base}/ok?[1-170]" "{base}/missing?[1-10]" "{base}/broken?[1-20]""#)
     };
     let lines = |good: &str, bad: &str| format!("{{ yes '{good}' | head -180; yes '{bad}' | head -20; }}");
-    let (close, queries) = ("-H 'Connection: close'", lines("select 1;", "select nothing;"));
+    let close = "-H 'Connection: close'";
+    let queries = lines("select 1;", "select nothing;");
     let counted = |protocol: &str, errors: Value| json!({ "protocol": protocol, "total": 200, "totalErrors": errors });
     match port {
         80 => (curl(close, "http"), counted("http", 20.into())),
@@ -77,7 +78,8 @@ fn requests_and_errors_of_real_servers_are_counted_and_survive_a_killed_peer() {
     let lab = lab!();
     let hosts = Vec::from(["alpha", "beta"].map(|name| lab.host(name)));
     let [alpha, beta] = [0, 1].map(|at| Dockerd::start(&hosts[at]));
-    let (address, tls) = (hosts[1].address(), CertificateAuthority::new().issue(hosts[1].address()));
+    let address = hosts[1].address();
+    let tls = CertificateAuthority::new().issue(hosts[1].address());
     for (name, text) in [("nginx.conf", NGINX), ("tls.crt", &tls.certificate), ("tls.key", &tls.key)] {
         fs::write(hosts[1].namespaces().path(&format!("/run/{name}")), text).expect("/run has room");
     }
@@ -102,8 +104,10 @@ fn requests_and_errors_of_real_servers_are_counted_and_survive_a_killed_peer() {
     }
     let api = mesh.peers[0].api();
     let check = |route: &str, name: &str, port: u16| {
-        let (view, id) = (api.view("containers")?, |node: &Value| node["id"].as_str().unwrap_or_default().to_owned());
-        let (edge, want) = (api.edge("containers", &id(view.find(route)?), &id(view.find(name)?))?, client(port).1);
+        let view = api.view("containers")?;
+        let id = |node: &Value| node["id"].as_str().unwrap_or_default().to_owned();
+        let edge = api.edge("containers", &id(view.find(route)?), &id(view.find(name)?))?;
+        let want = client(port).1;
         let relations = edge["relations"].as_array().into_iter().flatten().filter(|it| it["port"] == port);
         let found = Vec::from_iter(relations.filter_map(|it| it.get("requests")));
         let is_right = |it: &Value| ["protocol", "total", "totalErrors"].iter().all(|field| it[field] == want[field]);
@@ -113,7 +117,8 @@ fn requests_and_errors_of_real_servers_are_counted_and_survive_a_killed_peer() {
     let mut open = Vec::from_iter(routes.iter().flat_map(|(route, _)| cases().map(move |case| (*route, case))));
     while !open.is_empty() {
         wait_for("the requests to one more port", Duration::from_secs(60), || {
-            let (before, mut errors) = (open.len(), Vec::new());
+            let before = open.len();
+            let mut errors = Vec::new();
             open.retain(|(route, (name, port))| check(route, name, *port).map_err(|error| errors.push(error)).is_err());
             ensure(open.len() < before, || errors.join("\n"))
         });

@@ -10,7 +10,8 @@ use testkit::wait::ensure;
 fn a_stopped_docker_hides_neither_its_own_running_containers_nor_those_of_podman() {
     let lab = lab!();
     let host = lab.host("alpha");
-    let (mut docker, podman) = (Dockerd::start(&host), Podman::start(&host));
+    let mut docker = Dockerd::start(&host);
+    let podman = Podman::start(&host);
     docker.run("by-docker", &[], &["sleep", "100000"]);
     podman.run("by-podman", &["sh", "-c", "busybox seq 3; exec sleep 100000"]);
     let peer = Peer::launch(&host, &[]);

@@ -147,7 +147,8 @@ fn the_service_cannot_control_hosts_but_the_operator_can() {
 fn check_that_the_service_refuses_controls(world: &World) {
     let host = world.tenant.api.wait_member("alpha").id;
     let web = world.docker[0].engine().inspect("web");
-    let (id, pid) = (web["Id"].as_str().expect("a container has an id"), &web["State"]["Pid"]);
+    let id = web["Id"].as_str().expect("a container has an id");
+    let pid = &web["State"]["Pid"];
     let container = format!("/api/hosts/{host}/containers/{id}");
     let reads = ["", "/logs", "/exec", "/attach"].map(|route| format!("{container}{route}"));
     let changes = ["start", "stop", "restart", "pause", "unpause", "kill", "remove"];

@@ -97,7 +97,8 @@ fn a_frozen_process_loses_its_tenants_and_gets_them_back() {
 
 /// The longest time between two responses that show `host` as live. Asks until `is_done` is set.
 fn longest_outage(tenant: &Tenant, host: &str, is_done: &AtomicBool) -> Duration {
-    let (mut longest, mut last_live) = (Duration::ZERO, Instant::now());
+    let mut longest = Duration::ZERO;
+    let mut last_live = Instant::now();
     while !is_done.load(Ordering::Relaxed) {
         let is_live = tenant.shows_hosts(&[host]).is_ok();
         longest = longest.max(last_live.elapsed());

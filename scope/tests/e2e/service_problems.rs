@@ -20,7 +20,8 @@ use testkit::wait::{ensure, wait_for};
 #[test]
 fn a_host_says_what_is_wrong_with_its_token() {
     let lab = lab!();
-    let (machine, host) = (lab.host("service"), lab.host("alpha"));
+    let machine = lab.host("service");
+    let host = lab.host("alpha");
     let service = Service::on(&machine);
     let _process = service.serve(&machine, &[]);
     let [acme, globex] = ["acme", "globex"].map(|name| service.add_tenant(name, &[]));
@@ -45,7 +46,8 @@ fn a_host_says_what_is_wrong_with_its_token() {
 #[test]
 fn revoking_ends_open_connections() {
     let lab = lab!();
-    let (machine, host) = (lab.host("service"), lab.host("alpha"));
+    let machine = lab.host("service");
+    let host = lab.host("alpha");
     let service = Service::on(&machine);
     let _process = service.serve(&machine, &[]);
     let tenant = service.add_tenant("acme", &[]);
@@ -72,7 +74,8 @@ fn revoking_ends_open_connections() {
 #[test]
 fn a_host_reports_a_proxy_that_does_not_respond_and_uses_it_when_it_does() {
     let lab = lab!();
-    let (machine, host) = (lab.host("service"), lab.host("alpha"));
+    let machine = lab.host("service");
+    let host = lab.host("alpha");
     let service = Service::on(&machine).with_tls();
     let _process = service.serve(&machine, &[]);
     let tenant = service.add_tenant("acme", &[]);
@@ -97,7 +100,8 @@ fn a_host_reports_a_proxy_that_does_not_respond_and_uses_it_when_it_does() {
 #[test]
 fn a_host_says_why_it_does_not_accept_the_certificate() {
     let lab = lab!();
-    let (machine, host) = (lab.host("service"), lab.host("alpha"));
+    let machine = lab.host("service");
+    let host = lab.host("alpha");
     let service = Service::on(&machine).with_tls();
     let _process = service.serve(&machine, &[]);
     let tenant = service.add_tenant("acme", &[]);
@@ -134,7 +138,8 @@ fn a_host_of_a_full_tenant_connects_when_the_limit_is_raised() {
 #[test]
 fn a_host_stays_connected_during_a_rename_and_returns_after_a_restart() {
     let lab = lab!();
-    let (machine, host) = (lab.host("service"), lab.host("alpha"));
+    let machine = lab.host("service");
+    let host = lab.host("alpha");
     let service = Service::on(&machine);
     let mut process = service.serve(&machine, &[]);
     let mut tenant = service.add_tenant("acme", &[]);
@@ -168,7 +173,8 @@ fn wait_problem(host: &Host, peer: &Peer, words: &str) {
         let problems = &state["peers"]["mesh"]["problems"];
         let mut texts = problems.as_array().into_iter().flatten().filter_map(Value::as_str);
         let problem = texts.find(|problem| problem.contains(words)).ok_or_else(|| problems.to_string())?;
-        let (status, log) = (status(host), peer.output());
+        let status = status(host);
+        let log = peer.output();
         let is_logged = log.lines().any(|line| line.contains("WARN") && line.contains(words));
         ensure(status.contains(problem) && is_logged, || format!("{status}\n{log}")).map(|()| problem.to_owned())
     });

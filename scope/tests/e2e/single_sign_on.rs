@@ -19,9 +19,11 @@ const AUTHORITY_FILE: &str = "/run/provider-ca.pem";
 
 /// Gives the provider a certificate that `hosts` trust. Returns its URL, and the script that runs it and the browser.
 fn prepare(hosts: &[Host], check: &str, url: &str) -> (String, Command) {
-    let (authority, issuer) = (CertificateAuthority::new(), format!("https://{OUTSIDE}:8443"));
+    let authority = CertificateAuthority::new();
+    let issuer = format!("https://{OUTSIDE}:8443");
     hosts.iter().for_each(|host| write_private(host, AUTHORITY_FILE, &authority.pem()));
-    let (tls, mut script) = (authority.issue(OUTSIDE), browser::script("live-sign-on.mjs"));
+    let tls = authority.issue(OUTSIDE);
+    let mut script = browser::script("live-sign-on.mjs");
     script
         .args([check, &issuer])
         .arg(logs::directory())

@@ -37,7 +37,8 @@ fn one_slow_answer_is_enough_to_join() {
     ];
     for arguments in cases {
         // Each case has a new host, so that no other peer knows its address and dials it.
-        let (host, start) = (lab.host("joiner"), Instant::now());
+        let host = lab.host("joiner");
+        let start = Instant::now();
         let peer = Peer::launch(&host, &[&["--no-probe"], arguments].concat());
         peer.wait_link(&format!("a link with {arguments:?}"));
         measured(&format!("joined with {arguments:?}"), start.elapsed());

@@ -131,8 +131,10 @@ fn the_services_of_a_swarm_have_edges_through_virtual_addresses_and_the_ingress(
 #[test]
 fn the_unit_of_the_hosted_service_serves_port_443_without_root() {
     let _lab = lab!();
-    let (authority, directory) = (CertificateAuthority::new(), tempfile::tempdir().expect("a directory"));
-    let (tls, files) = (authority.issue(Ipv4Addr::LOCALHOST), directory.path().join("tls"));
+    let authority = CertificateAuthority::new();
+    let directory = tempfile::tempdir().expect("a directory");
+    let tls = authority.issue(Ipv4Addr::LOCALHOST);
+    let files = directory.path().join("tls");
     let guide = include_str!("../../../docs/guides/hosted-service.md");
     let drop_in = guide.split("```").find_map(|block| block.strip_prefix("ini")).expect("the lines for TLS");
     fs::create_dir(&files).expect("a new directory");
@@ -271,7 +273,8 @@ fn metric(node: &Value, id: &str, field: &str) -> Result<f64, String> {
 /// The peer starts by itself, with its id and its history.
 fn check_reboot(vm: &Vm) {
     let id = || vm.json("/api").expect("the peer serves")["id"].clone();
-    let (id_before, time_before) = (id(), vm.run("date --utc +%FT%TZ"));
+    let id_before = id();
+    let time_before = vm.run("date --utc +%FT%TZ");
     vm.run("docker rm --force client");
     vm.reboot();
     check_short_connections(vm, "later");

@@ -20,7 +20,8 @@ const COMMAND: &str = "`scope launch --allow-from 203.0.113.9`";
 fn private_hosts_need_no_flags_and_a_public_one_reads_nothing_until_it_is_allowed() {
     let lab = lab!();
     let [alpha, beta] = ["alpha", "beta"].map(|name| lab.host(name));
-    let (outsider, seed) = (public_host(&lab, &[&alpha, &beta]), alpha.address().to_string());
+    let outsider = public_host(&lab, &[&alpha, &beta]);
+    let seed = alpha.address().to_string();
     let first = Peer::launch(&alpha, &[]);
     let second = Peer::launch(&beta, &[&seed]);
     second.api().wait_view("hosts", |view| view.has(&["alpha", "beta"]));
@@ -69,7 +70,8 @@ fn a_public_address_is_dialled_if_it_is_a_named_peer_but_not_because_of_the_mesh
 fn a_secret_or_a_public_page_admits_public_addresses() {
     let lab = lab!();
     let alpha = lab.host("alpha");
-    let (outsider, seed) = (public_host(&lab, &[&alpha]), alpha.address().to_string());
+    let outsider = public_host(&lab, &[&alpha]);
+    let seed = alpha.address().to_string();
     let peer = Peer::without_probes(&alpha, &["--view-without-login"]);
     assert!(reads(&outsider, &seed, "/api/report"));
 
@@ -87,7 +89,8 @@ fn dual_stack_hosts_need_no_flags_and_cause_no_warnings() {
         host.run("ip", &["address", "add", address, "dev", "eth0", "nodad"]);
         host.run("ip", &["route", "add", "2001:db8::/32", "dev", "eth0"]);
     }
-    let (outsider, seed) = (public_host(&lab, &[&alpha]), alpha.address().to_string());
+    let outsider = public_host(&lab, &[&alpha]);
+    let seed = alpha.address().to_string();
     let first = Peer::without_probes(&alpha, &["--http-addr", "[::]:4040"]);
     let peers = [Peer::without_probes(&near, &["2001:db8::1"]), Peer::without_probes(&far, &["2001:db8::1", &seed])];
     peers.iter().for_each(wait_for_link);
@@ -113,7 +116,8 @@ fn a_stranger_learns_only_its_own_address_from_the_mesh_port() {
     let cases =
         [("size test 1\n\0\0\0\0", &*refusal), ("/scope/request/1\x01", &refusal), ("\x13/multistream/1.0.0\n", &[])];
     for (sent, want) in cases {
-        let (mut stream, mut received) = (TcpStream::connect((alpha.address(), 4030)).expect("a port"), Vec::new());
+        let mut stream = TcpStream::connect((alpha.address(), 4030)).expect("a port");
+        let mut received = Vec::new();
         stream.write_all(sent.as_bytes()).expect("an open connection");
         let _ = stream.read_to_end(&mut received); // the peer may reset the connection
         assert_eq!(received, want, "{sent:?}");
@@ -124,7 +128,8 @@ fn a_stranger_learns_only_its_own_address_from_the_mesh_port() {
 fn a_local_peer_dials_neither_the_mesh_name_nor_its_former_neighbours() {
     let lab = lab!();
     let [local, loopback, other] = ["local", "loopback", "other"].map(|name| lab.host(name));
-    let (hosts, address) = ([&local, &loopback], other.address());
+    let hosts = [&local, &loopback];
+    let address = other.address();
     let earlier = hosts.map(|host| Peer::without_probes(host, &[]));
     let neighbour = Peer::without_probes(&other, &[&local.address().to_string(), &loopback.address().to_string()]);
     for file in hosts.map(|host| host.namespaces().path(&format!("{STATE_DIR}/neighbours"))) {

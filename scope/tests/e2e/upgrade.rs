@@ -54,7 +54,8 @@ fn three_hosts_are_upgraded_one_by_one_and_keep_the_map_the_history_and_the_toke
     scope(&mesh.hosts[0], "export", &["--from", &before[0].to_string(), "/run/export"]);
 
     for (number, &recorded_at) in before.iter().enumerate() {
-        let (host, api) = (&mesh.hosts[number], mesh.peers[number].api());
+        let host = &mesh.hosts[number];
+        let api = mesh.peers[number].api();
         let id = || api.json("/api").expect("the operator's token is valid")["id"].clone();
         let known_since = || api.json("/api/history").expect("a history")["relations"]["knownSince"].clone();
         let kept = (id(), known_since());

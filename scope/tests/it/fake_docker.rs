@@ -49,7 +49,8 @@ impl FakeDocker {
         let runtime = runtime.expect("the kernel can create threads");
         let directory = tempfile::tempdir().expect("a directory");
         let state = Arc::new(DaemonState { info, peer, requests: Mutex::default() });
-        let (path, daemon) = (directory.path().join("docker.sock"), state.clone());
+        let path = directory.path().join("docker.sock");
+        let daemon = state.clone();
         let listener = runtime.block_on(async { UnixListener::bind(path) }).expect("a new socket");
         runtime.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {

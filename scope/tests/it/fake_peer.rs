@@ -64,10 +64,12 @@ impl FakePeer {
         fs::write(state_dir.path().join("run.json"), run.to_string()).expect("a new file");
         let listener = UnixListener::bind(state_dir.path().join(CONTROL_SOCKET)).expect("a new socket");
         let requests = Arc::new(Mutex::new(Vec::new()));
-        let (response, log) = (Arc::new(response), requests.clone());
+        let response = Arc::new(response);
+        let log = requests.clone();
         thread::spawn(move || {
             for stream in listener.incoming() {
-                let (response, log) = (response.clone(), log.clone());
+                let response = response.clone();
+                let log = log.clone();
                 let stream = stream.expect("the socket accepts connections");
                 // The client may end at any time, so errors are normal.
                 thread::spawn(move || serve(stream, is_open, &*response, &log));
@@ -107,7 +109,8 @@ fn map(target: &str, is_open: bool) -> Option<Value> {
     };
     if let Some(wanted) = target.strip_prefix("GET /api/containers?name=") {
         let named = |id: &str, host: &str, name: &str| json!({ "id": id, "host": host, "name": name, "place": name, "state": "running", "isStale": false });
-        let (web, db) = (named("aaaa1111", OWN_HOST, "alpha/web"), named("bbbb2222", OTHER_HOST, "beta/db"));
+        let web = named("aaaa1111", OWN_HOST, "alpha/web");
+        let db = named("bbbb2222", OTHER_HOST, "beta/db");
         return Some(match wanted {
             "web" => json!([{ "name": "alpha/web", "containers": [web] }]),
             "db" => json!([{ "name": "beta/db", "containers": [db] }]),

@@ -17,7 +17,8 @@ use crate::older_versions::mesh;
 
 #[tokio::test]
 async fn unknown_kinds_of_facts_are_relayed_and_not_logged() {
-    let (state, log) = (tempfile::tempdir().expect("a directory"), tempfile::NamedTempFile::new().expect("a file"));
+    let state = tempfile::tempdir().expect("a directory");
+    let log = tempfile::NamedTempFile::new().expect("a file");
     let _peer = launch(state.path(), File::create(&log).expect("our own file"));
     let status =
         || serde_json::from_slice::<Value>(&run(scope("status", state.path()).arg("--json")).stdout).expect("JSON");
@@ -25,7 +26,8 @@ async fn unknown_kinds_of_facts_are_relayed_and_not_logged() {
         async || serde_json::from_value(status()["peers"]["mesh"]["listen"][0].take()).map_err(|it| it.to_string());
     let relay = wait_for("the address of the mesh", listen).await;
     // These two do not listen, so only the peer between them can pass facts on.
-    let ((origin, mut sender), (_, mut receiver)) = (join(relay, 1).await, join(relay, 2).await);
+    let (origin, mut sender) = join(relay, 1).await;
+    let (_, mut receiver) = join(relay, 2).await;
 
     let entry = |key: String, value: Vec<u8>| (EntryKey::new(key.as_bytes()).expect("a short key"), Some(value.into()));
     // Unknown keys, and known keys with unknown values.

@@ -195,12 +195,14 @@ fn record_frames(version: &Path) {
 
     let key = keypair(version);
     let newcomer = Keypair::generate_ed25519();
-    let (one, other) = (peer_of(&key), peer_of(&newcomer));
+    let one = peer_of(&key);
+    let other = peer_of(&newcomer);
     let mut meshes = [mesh(&key, 1), mesh(&newcomer, 2)];
     meshes[0].publish(Time::ZERO, facts.iter().map(entry)).expect("the facts fit");
     meshes[0].handle(Time::ZERO, Input::Up { peer: other, address: ([10, 0, 0, 2], 4030).into(), dialed: false });
     meshes[1].handle(Time::ZERO, Input::Up { peer: one, address: ([10, 0, 0, 1], 4030).into(), dialed: true });
-    let (mut now, mut recorded) = (Time::ZERO, Vec::new());
+    let mut now = Time::ZERO;
+    let mut recorded = Vec::new();
     while now < EXCHANGE {
         for (from, to, sender) in [(0, 1, one), (1, 0, other)] {
             while let Some(output) = meshes[from].poll_output() {
@@ -232,7 +234,8 @@ fn versions() -> Vec<PathBuf> {
 /// The recorded frames, with their times.
 fn frames(version: &Path) -> Vec<(Time, Vec<u8>)> {
     let bytes = fs::read(version.join(FRAMES)).expect("a recorded file");
-    let (mut rest, mut frames) = (bytes.as_slice(), Vec::new());
+    let mut rest = bytes.as_slice();
+    let mut frames = Vec::new();
     while let Some((head, after)) = rest.split_first_chunk::<8>() {
         let [at, len] = [0, 4].map(|start| u32::from_le_bytes(head[start..start + 4].try_into().expect("four bytes")));
         let (frame, after) = after.split_at(len as usize);

@@ -25,7 +25,8 @@ fn launch(docker: &FakeDocker, state_dir: &Path, address: SocketAddr) -> Command
 
 #[test]
 fn the_container_gets_the_host_and_only_the_needed_capabilities() {
-    let (address, directory) = (free_address(), tempfile::tempdir().expect("a directory"));
+    let address = free_address();
+    let directory = tempfile::tempdir().expect("a directory");
     let docker = FakeDocker::start(address, json!({ "SecurityOptions": ["name=seccomp,profile=default"] }));
     let state_dir = directory.path().join("state");
     let mut command = launch(&docker, &state_dir, address);
@@ -57,7 +58,8 @@ fn the_container_gets_the_host_and_only_the_needed_capabilities() {
     let packed = packed.filter(|entry| entry.path().is_ok_and(|path| path == Path::new("usr/bin/scope")));
     assert_eq!(packed.map(|entry| entry.size()).collect::<Vec<_>>(), [program.len() as u64]);
 
-    let (socket, state_dir) = (docker.socket().display().to_string(), state_dir.display().to_string());
+    let socket = docker.socket().display().to_string();
+    let state_dir = state_dir.display().to_string();
     let secret_file = format!("{state_dir}/container-{}.secret", image.trim_start_matches("localhost/scope:"));
     let mut capabilities =
         vec!["DAC_OVERRIDE", "KILL", "NET_BROADCAST", "NET_ADMIN", "NET_RAW", "SYS_PTRACE", "SYS_ADMIN"];
@@ -94,7 +96,8 @@ fn the_container_gets_the_host_and_only_the_needed_capabilities() {
 
 #[test]
 fn a_container_that_cannot_start_is_removed() {
-    let (directory, used) = (tempfile::tempdir().expect("a directory"), TcpListener::bind("127.0.0.1:0"));
+    let directory = tempfile::tempdir().expect("a directory");
+    let used = TcpListener::bind("127.0.0.1:0");
     let used = used.expect("a free port");
     let docker = FakeDocker::start(used.local_addr().expect("a bound socket"), json!({}));
     let output = run(&mut launch(&docker, directory.path(), free_address()));
@@ -106,7 +109,8 @@ fn a_container_that_cannot_start_is_removed() {
 
 #[test]
 fn a_runtime_without_root_permissions_is_refused() {
-    let (address, directory) = (free_address(), tempfile::tempdir().expect("a directory"));
+    let address = free_address();
+    let directory = tempfile::tempdir().expect("a directory");
     let docker = FakeDocker::start(address, json!({ "SecurityOptions": ["name=seccomp", "name=rootless"] }));
     let output = run(&mut launch(&docker, directory.path(), address));
     assert_eq!(output.status.code(), Some(1));

@@ -161,7 +161,8 @@ fn a_host_opens_no_port_and_every_command_says_why_it_is_not_connected() {
     let cause = status["peers"]["mesh"]["problems"][0].as_str().expect("the cause");
     assert!(cause.contains("127.0.0.1:9"), "{cause}");
 
-    let (status, doctor) = (host.run("status", &[]), host.run("doctor", &[]));
+    let status = host.run("status", &[]);
+    let doctor = host.run("doctor", &[]);
     assert_eq!((status.status.code(), doctor.status.code()), (Some(0), Some(1)));
     for text in [&host.greeting, &printed(&status), &printed(&doctor)] {
         assert!(text.contains(cause) && text.contains("ot connected"), "{text}");
@@ -209,7 +210,8 @@ fn the_doctor_tries_to_reach_the_service_and_checks_no_port() {
 #[test]
 fn wrong_flags_are_refused_with_the_reason_and_without_the_secret() {
     let directory = tempfile::tempdir().expect("a directory");
-    let (token, private) = (token(), OperatorKey::generate().expect("random bytes").reveal());
+    let token = token();
+    let private = OperatorKey::generate().expect("random bytes").reveal();
     let private_file = write(directory.path(), "operator.key", &private);
     let with_token = ("SCOPE_SERVICE_TOKEN", token.as_str());
     let empty_token = ("SCOPE_SERVICE_TOKEN", "");
@@ -306,7 +308,8 @@ fn the_container_gets_the_token_as_a_file_and_the_authorities_and_the_proxy() {
 #[test]
 fn commands_reach_a_host_through_scope_open_with_and_without_their_own_key() {
     let [service_dir, operator_dir] = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
-    let (service_dir, operator_dir) = (service_dir.path(), operator_dir.path());
+    let service_dir = service_dir.path();
+    let operator_dir = operator_dir.path();
     let _service =
         Foreground::start(scope("serve", service_dir).args(["--http-addr", "127.0.0.1:0"]), "The service is at");
     let [_, token] = ["add", "token"].map(|command| run(scope("tenant", service_dir).args([command, "shop"])).stdout);

@@ -9,7 +9,8 @@ use crate::command::{run, said, scope};
 #[test]
 fn no_command_uses_a_state_directory_that_others_can_write_to() {
     let parent = tempfile::tempdir().expect("a directory");
-    let (state_dir, target) = (parent.path().join("state"), parent.path().join("target"));
+    let state_dir = parent.path().join("state");
+    let target = parent.path().join("target");
     fs::write(&target, "precious").expect("a new file");
     fs::create_dir(&state_dir).expect("a new directory");
     fs::set_permissions(&state_dir, Permissions::from_mode(0o777)).expect("the owner may change the mode");

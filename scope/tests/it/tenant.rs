@@ -162,7 +162,8 @@ fn a_backup_is_restored_here_or_on_a_new_machine() {
 
 #[test]
 fn a_change_waits_for_postgresql_but_a_wrong_password_fails() {
-    let (service, mut server) = (Service::new(), Postgres::start());
+    let service = Service::new();
+    let mut server = Postgres::start();
     service.refuses(&format!("list --database {}", server.url().replace(PASSWORD, "wrong")), "password authentication");
     service.refuses("list --database mysql://db/scope", "postgres://");
     service.refuses(&format!("backup file --database {}", server.url()), "pg_dump");

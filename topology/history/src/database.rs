@@ -173,7 +173,8 @@ impl Database {
         }
         // A query may have opened the file only for reading. The disk can have been repaired since then.
         self.connection.take_if(|connection| connection.is_readonly(MAIN_DB).unwrap_or(true));
-        let (pages_max, delete_oldest) = (self.pages_max(), self.schema.delete_oldest);
+        let pages_max = self.pages_max();
+        let delete_oldest = self.schema.delete_oldest;
         let file_pages_max = (self.bytes_max - 2 * self.log_bytes()) / PAGE_BYTES;
         let transaction = self.connection()?.transaction()?;
         let goal = pages_max.max(used_pages(&transaction)?.saturating_sub(SHRINK_PAGES_MAX));
@@ -230,7 +231,8 @@ impl Database {
         // With an exclusive lock, the log needs no shared memory. Access to mapped memory can end the process if the disk is full.
         connection.execute_batch("PRAGMA locking_mode = EXCLUSIVE")?;
         let version = self.read_version(&connection)?;
-        let (log_bytes, log_pages) = (self.log_bytes(), self.log_bytes() / PAGE_BYTES);
+        let log_bytes = self.log_bytes();
+        let log_pages = self.log_bytes() / PAGE_BYTES;
         connection.execute_batch(&format!(
             "PRAGMA page_size = {PAGE_BYTES}; PRAGMA auto_vacuum = INCREMENTAL; PRAGMA journal_mode = WAL;
              PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = {log_pages}; PRAGMA journal_size_limit = {};",

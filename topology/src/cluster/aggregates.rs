@@ -71,7 +71,8 @@ impl InternetAddresses {
 
     /// Replaces the claims of a host. `this` stays the same pointer unless the host's public addresses changed.
     pub(crate) fn replace_claims(this: &mut Arc<Self>, old: &AddressClaims, new: &AddressClaims) {
-        let (old, new) = (public_networks(old), public_networks(new));
+        let old = public_networks(old);
+        let new = public_networks(new);
         if old != new {
             Arc::make_mut(this).cluster.update(&old, &new);
         }

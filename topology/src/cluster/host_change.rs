@@ -21,7 +21,9 @@ pub(super) struct HostChange {
 impl HostChange {
     /// `entry` has the new facts, but still the claims and the index of `old`.
     pub(super) fn of(old: &HostGraph, entry: &HostEntry) -> Self {
-        let (new, mut index, mut inputs) = (&*entry.graph, entry.index.clone(), Vec::new());
+        let new = &*entry.graph;
+        let mut index = entry.index.clone();
+        let mut inputs = Vec::new();
         let mut changed = |input: Input<'_>| inputs.push(input.of(&new.peer));
         index.update(old, new, &mut changed);
         let has_same_setup = new.has_same_setup(old);

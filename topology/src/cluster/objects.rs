@@ -75,7 +75,8 @@ impl ObjectSets {
     /// The NodePorts, load balancers and Ingresses that lead to a port of a pod, as texts for people.
     #[must_use]
     pub fn entrances(&self, replica: &ReplicaNames<'_>, protocol: Protocol, target: u16) -> Vec<String> {
-        let (set, mut texts) = (replica.cluster.and_then(|cluster| self.0.get(cluster)), Vec::new());
+        let set = replica.cluster.and_then(|cluster| self.0.get(cluster));
+        let mut texts = Vec::new();
         for used in
             ports(self.services_of(replica)).filter(|it| (it.port.protocol, it.port.target) == (protocol, Some(target)))
         {

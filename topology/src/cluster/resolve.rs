@@ -240,7 +240,9 @@ impl<'a> FlowResolver<'a> {
     }
 
     fn server(&mut self, flow: &Flow, client: &Endpoint) -> Option<FoundServer> {
-        let (to, protocol, port) = (flow.key.remote.to_canonical(), flow.key.protocol, flow.key.port);
+        let to = flow.key.remote.to_canonical();
+        let protocol = flow.key.protocol;
+        let port = flow.key.port;
         if aggregates::is_aggregate(to) {
             return Some(FoundServer::outside(Endpoint::Internet, port));
         }
@@ -340,7 +342,9 @@ impl<'a> FlowResolver<'a> {
 
     /// The server to which a host has forwarded the connections of a flow.
     fn forwarded_server(&self, flow: &Flow, server: SocketAddr) -> Option<Endpoint> {
-        let (protocol, to, port) = (flow.key.protocol, server.ip(), server.port());
+        let protocol = flow.key.protocol;
+        let to = server.ip();
+        let port = server.port();
         let host = match self.own.claims.has(to) {
             true => self.own,
             false => match self.holder(to) {
@@ -372,7 +376,8 @@ impl<'a> FlowResolver<'a> {
         }
         // It is unknown on which address of this host the proxy accepted the connection. If the port does not lead to
         // the same place on all addresses, there is no edge.
-        let (protocol, port) = (flow.key.protocol, flow.key.port);
+        let protocol = flow.key.protocol;
+        let port = flow.key.port;
         let mut behind = self
             .own
             .claims

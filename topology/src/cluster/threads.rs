@@ -45,7 +45,8 @@ impl Threads {
         items: Vec<T>,
         work: F,
     ) -> impl Iterator<Item = R> + use<T, R, F> {
-        let (mut done, mut left) = (Vec::new(), items);
+        let mut done = Vec::new();
+        let mut left = items;
         if let Some(pool) = self.0.as_ref().filter(|_| left.len() > 1) {
             // Hosts differ in size, so a free thread must be able to take any single item.
             let items = std::mem::take(&mut left).into_par_iter().with_max_len(1);
@@ -72,7 +73,8 @@ mod tests {
 
     #[test]
     fn the_threads_of_a_pool_work_at_the_same_time() {
-        let (threads, both) = (Threads::start(2), Barrier::new(2));
+        let threads = Threads::start(2);
+        let both = Barrier::new(2);
         let meet = || (both.wait(), thread::current().id()).1;
         let (first, second) = threads.join(meet, meet);
         assert_ne!(first, second);

@@ -82,7 +82,8 @@ impl DemoContainer {
     pub(super) fn facts(&self) -> Vec<Fact> {
         let mut facts = vec![Fact::Container(self.container())];
         if !self.has_failed {
-            let (netns, id) = (self.netns(), self.process());
+            let netns = self.netns();
+            let id = self.process();
             facts.push(Fact::Process(Process {
                 name: self.program().into(),
                 command_line: self.command(),
@@ -102,7 +103,8 @@ impl DemoContainer {
 
     fn container(&self) -> Container {
         let Service { name, port, image, .. } = *self.service;
-        let (id, project) = (self.id(), self.project());
+        let id = self.id();
+        let project = self.project();
         let number = 1 + self.places_of(name).take_while(|place| *place != self.number).count();
         let name_in_project = match self.service.course {
             Course::Job => format!("{name}-run-{}", id.short()),

@@ -32,7 +32,8 @@ struct Load<'a> {
 /// A value between a half and one and a half of `typical`. The same `subject` has the same values again.
 fn vary(typical: u64, subject: u64, step: u64) -> u64 {
     let height = |wave| scramble(&[subject, 0, wave]) % 80;
-    let (wave, part) = (step / WAVE, step % WAVE);
+    let wave = step / WAVE;
+    let part = step % WAVE;
     let slow = (height(wave) * (WAVE - part) + height(wave + 1) * part) / WAVE;
     let quick = scramble(&[subject, 1, step]) % 21;
     typical * (50 + slow + quick) / 100
@@ -77,7 +78,8 @@ impl Load<'_> {
             _ => (RequestProtocol::Other, 4000),
         };
         let subject = scramble(&[flow.serial.into()]);
-        let (responses, micros) = (self.cpu + 15, vary(micros, subject, self.step));
+        let responses = self.cpu + 15;
+        let micros = vary(micros, subject, self.step);
         let latency = Histogram::of([(micros, responses - responses / 10), (3 * micros, responses / 10)]);
         let checked = if protocol.has_status() { responses } else { 0 };
         let recent =

@@ -38,7 +38,8 @@ impl Demo {
             |it: &DemoContainer| it.project() == killed.project() && it.service.uses.contains(&killed.service.name);
         let clients = all().filter(|(_, it)| is_client(it)).map(|(host, client)| (host, client, failing.clone()));
         for (host, container, kind) in clients.chain([(host, killed, SymptomKind::Crashed(exit))]) {
-            let (serial, subject) = (container.number, party(host, container));
+            let serial = container.number;
+            let subject = party(host, container);
             let symptom = Symptom {
                 serial,
                 subject,

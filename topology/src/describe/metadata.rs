@@ -164,7 +164,8 @@ fn of_process(process: &Process) -> Vec<MetadataRow> {
 }
 
 fn of_container(container: &Container, clock: ClockOffset, until: Timestamp) -> impl Iterator<Item = MetadataRow> {
-    let (name, tag) = (image_name(&container.image), image_tag(&container.image));
+    let name = image_name(&container.image);
+    let tag = image_tag(&container.image);
     let addresses = container.networks.values().flatten();
     let started = container.started_at.filter(|_| container.state.is_running());
     let uptime = started.map(|at| clock.ours(at).seconds_until(until).to_string()).unwrap_or_default();

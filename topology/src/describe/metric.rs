@@ -244,7 +244,8 @@ pub(crate) fn of_requests(samples: &[TimedValue<RequestRates>]) -> Vec<MetricRow
 
 /// `None` stands for the greatest sample.
 fn max(max: Max, subject: &NodeSubject, entry: &HostEntry, keep: SampleSelection) -> Option<f64> {
-    let (host, is_live_view) = (&entry.graph.host, keep == SampleSelection::Newest);
+    let host = &entry.graph.host;
+    let is_live_view = keep == SampleSelection::Newest;
     let host_memory = Unit::Count.shown(host.memory_bytes);
     match (max, subject) {
         (Max::PercentPerCpu, _) if !is_live_view => Some(100.0 * f64::from(host.cpus.max(1))),

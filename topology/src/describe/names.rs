@@ -149,7 +149,8 @@ impl<'a> ContainerNames<'a> {
     fn matched_rest(&self, host: &str, rest: &str) -> Option<(NameKind, String)> {
         let Self { container, workload, .. } = self;
         let is_label = |name| container.labels.get(name).is_some_and(|value| value == rest);
-        let (label, is_pod) = (container_label(container), self.is_of(Orchestrator::Kubernetes));
+        let label = container_label(container);
+        let is_pod = self.is_of(Orchestrator::Kubernetes);
         // Only the workload of an orchestrator spans hosts.
         let host = if matches!(workload.kind, WorkloadKind::Orchestrated(_)) { host } else { self.host };
         let in_project = |name: &str| path(&[host, workload.project, name]);

@@ -228,7 +228,8 @@ fn of_group(id: &NodeId, members: usize) -> Labels {
 }
 
 fn of_collection(id: &NodeId, collection: &Collection) -> Labels {
-    let (label, first) = (collection.name(id), collection.replicas.first());
+    let label = collection.name(id);
+    let first = collection.replicas.first();
     let rank = match (id, first) {
         (NodeId::Pod(_), Some(pod)) => pod.names().workload.name.into_owned(),
         _ => label.clone(),

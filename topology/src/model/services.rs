@@ -89,7 +89,8 @@ impl ServiceCatalog {
     /// Also returns the rejected rules. If there are more than [`RULES_MAX`] rules or [`REGEXES_MAX`] expressions, only
     /// the first one beyond each limit is listed.
     pub fn with<'a>(rules: impl IntoIterator<Item = &'a ServiceRule>) -> (Self, Vec<RejectedRule>) {
-        let (mut own, mut problems) = (CompiledRules::default(), Vec::new());
+        let mut own = CompiledRules::default();
+        let mut problems = Vec::new();
         let mut seen = HashSet::new();
         for (number, rule) in (1..).zip(rules).filter(|(_, rule)| seen.insert(*rule)) {
             let Err(error) = own.add(rule) else { continue };

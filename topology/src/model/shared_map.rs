@@ -158,7 +158,9 @@ impl<E: MapEntry> SharedMap<E> {
     where
         E: PartialEq,
     {
-        let (is_shared, mut old, mut new) = (self.is_shared_with(old), old.entries(), self.entries());
+        let is_shared = self.is_shared_with(old);
+        let mut old = old.entries();
+        let mut new = self.entries();
         std::iter::from_fn(move || {
             loop {
                 let order = match (old.rest_of_chunk(), new.rest_of_chunk()) {
@@ -211,7 +213,8 @@ impl<E: MapEntry> SharedMap<E> {
     }
 
     fn store(&mut self, place: Result<Place, Place>, entry: E) {
-        let (chunks, Ok((chunk, at)) | Err((chunk, at))) = (Arc::make_mut(&mut self.chunks), place);
+        let chunks = Arc::make_mut(&mut self.chunks);
+        let (Ok((chunk, at)) | Err((chunk, at))) = place;
         self.len += usize::from(place.is_err());
         // Entries that arrive in their order fill the chunks completely.
         if chunks.is_empty() || at == CHUNK_MAX {
@@ -311,9 +314,11 @@ mod tests {
             // Each step writes or removes a run of keys, so that chunks are split and joined.
             steps in prop::collection::vec((0..300_u16, 1..80_u16, 1..4_usize, prop::option::of(0..2_u8)), 1..20),
         ) {
-            let (mut map, mut model) = (SharedMap::default(), BTreeMap::new());
+            let mut map = SharedMap::default();
+            let mut model = BTreeMap::new();
             for (first, count, stride, value) in steps {
-                let (old, old_model) = (map.clone(), model.clone());
+                let old = map.clone();
+                let old_model = model.clone();
                 for key in (first..first + count).step_by(stride) {
                     match value {
                         Some(value) => prop_assert_eq!(map.put((key, value)), model.insert(key, value) != Some(value)),

@@ -68,7 +68,8 @@ impl<'a> Workload<'a> {
     fn orchestrated(container: &'a Container) -> Option<Self> {
         let label = |name: &str| container.labels.get(name).map(String::as_str).filter(|value| !value.is_empty());
         ORCHESTRATORS.into_iter().find_map(|(orchestrator, project, name)| {
-            let (name, project) = (label(name)?, label(project).unwrap_or_default());
+            let name = label(name)?;
+            let project = label(project).unwrap_or_default();
             let name = match orchestrator {
                 Orchestrator::Kubernetes => {
                     let known = container.owner.as_ref().and_then(|owner| owner.workload.as_deref());
@@ -87,7 +88,8 @@ impl<'a> Workload<'a> {
     }
 
     fn single(container: &'a Container) -> Self {
-        let (name, image) = (container.name.as_str(), image_name(&container.image));
+        let name = container.name.as_str();
+        let image = image_name(&container.image);
         let (kind, name) = if container.id.is_service() {
             (WorkloadKind::Unit, name.strip_suffix(".service").unwrap_or(name))
         } else if !image.is_empty() && (name.is_empty() || is_generated(name)) {

@@ -166,7 +166,8 @@ fn number(value: u64) -> f64 {
 
 /// The containers or processes in each group of a view.
 fn members(view: &View, cluster: &Cluster) -> HashMap<NodeId, Vec<NodeSubject>> {
-    let (kind, options) = (view.kind(), view.options());
+    let kind = view.kind();
+    let options = view.options();
     let ids = Projection::new(kind, cluster);
     let mut members: HashMap<NodeId, Vec<NodeSubject>> = HashMap::default();
     let mut add = |group: Option<NodeId>, subject: NodeSubject| {
@@ -186,14 +187,18 @@ fn members(view: &View, cluster: &Cluster) -> HashMap<NodeId, Vec<NodeSubject>> 
                 for process in graph.processes.values() {
                     let container = graph.container_of(process).cloned();
                     let group = ids.process(peer, process, container.as_deref());
-                    let (peer, host, process) = (peer.clone(), graph.host.clone(), process.clone());
+                    let peer = peer.clone();
+                    let host = graph.host.clone();
+                    let process = process.clone();
                     add(group, NodeSubject::Process { peer, host, process, container });
                 }
             }
             ViewKind::ContainersByImage | ViewKind::ContainersByHostname => {
                 for container in graph.containers.values().filter(|container| options.show(container)) {
                     let group = ids.container(peer, container);
-                    let (peer, host, container) = (peer.clone(), graph.host.clone(), container.clone());
+                    let peer = peer.clone();
+                    let host = graph.host.clone();
+                    let container = container.clone();
                     add(group, NodeSubject::Container { peer, host, container });
                 }
             }

@@ -217,7 +217,8 @@ impl<'a> Parser<'a> {
 
     /// A number with its unit. There can be a space between them.
     fn number(&mut self, unit: Unit, example: &str) -> Result<f64, SearchError> {
-        let (start, rest) = (self.at, self.rest());
+        let start = self.at;
+        let rest = self.rest();
         let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
         self.advance(digits);
         let is_attached = self.at == start + digits;

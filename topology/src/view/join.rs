@@ -78,8 +78,15 @@ struct Vertex {
 
 impl Vertex {
     fn new(id: NodeId) -> Self {
-        let (held, pointers) = Default::default();
-        Self { id, held, pointers, is_known: false, is_touched: false, is_hidden: false, node: None }
+        Self {
+            id,
+            held: Vec::new(),
+            pointers: Vec::new(),
+            is_known: false,
+            is_touched: false,
+            is_hidden: false,
+            node: None,
+        }
     }
 
     /// The position of a host's share in `held`, or the position where it belongs.

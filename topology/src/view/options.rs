@@ -263,7 +263,8 @@ mod tests {
             ("nginx", ("io.kubernetes.pod.namespace", "system"), false),
         ];
         for (image, (name, value), want) in cases {
-            let (id, labels) = (ContainerId::new("a").expect("an id"), [(name.into(), value.into())].into());
+            let id = ContainerId::new("a").expect("an id");
+            let labels = [(name.into(), value.into())].into();
             let container = Container { image: image.into(), labels, ..Container::new(id) };
             assert_eq!(is_system(&container), want, "{image} with {name}={value}");
         }

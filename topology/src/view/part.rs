@@ -197,7 +197,8 @@ impl<'a> PartBuilder<'a> {
                 continue;
             }
             let Some(id) = self.ids.container(&graph.peer, container) else { continue };
-            let (peer, host) = (|| graph.peer.clone(), || graph.host.clone());
+            let peer = || graph.peer.clone();
+            let host = || graph.host.clone();
             let subject = match self.ids.kind {
                 ViewKind::Containers => {
                     NodeSubject::Container { peer: peer(), host: host(), container: container.clone() }

@@ -82,7 +82,8 @@ fn shown(cluster: &Cluster, kind: ViewKind) -> BTreeSet<NodeId> {
 pub(crate) fn wrong(cluster: &Cluster) -> Vec<String> {
     let mut wrong = Vec::new();
     for kind in ViewKind::ALL {
-        let (told, drawn) = (told(cluster, kind), drawn(&View::of(cluster, kind, ViewOptions::default())));
+        let told = told(cluster, kind);
+        let drawn = drawn(&View::of(cluster, kind, ViewOptions::default()));
         let name = |(from, to): &Drawn| format!("{from} -> {to}");
         wrong.extend(told.difference(&drawn).map(|edge| format!("{kind:?}: {} is missing", name(edge))));
         wrong.extend(drawn.difference(&told).map(|edge| format!("{kind:?}: {} has no relation", name(edge))));

@@ -37,7 +37,8 @@ pub(crate) fn told(text: &str, figures: &str) -> ClusterWriter {
     let mut blocks: BTreeMap<&str, FlowMetrics> = BTreeMap::new();
     for line in figures.lines().map(str::trim).filter(|line| !line.is_empty()) {
         let mut words = line.split_whitespace();
-        let (host, serial) = (words.next().expect("a host"), words.next().expect("a serial"));
+        let host = words.next().expect("a host");
+        let serial = words.next().expect("a serial");
         let columns: BTreeMap<_, _> = words.filter_map(|word| word.split_once('=')).collect();
         let value = |name: &str| columns.get(name).map_or(0, |value| value.parse::<u32>().expect("a number"));
         let block = blocks.entry(host).or_default();
@@ -105,8 +106,10 @@ fn figures(of: &topology::describe::detail::ConnectionMetrics) -> String {
     fn text<V: ToString>(value: Option<V>) -> String {
         value.map_or("-".into(), |value| value.to_string())
     }
-    let (open, opened) = (text(of.open), text(of.opened));
-    let (sent, received) = (text(of.sent), text(of.received));
+    let open = text(of.open);
+    let opened = text(of.opened);
+    let sent = text(of.sent);
+    let received = text(of.received);
     format!("{open}/{opened} {sent}/{received} {} {}", text(of.rtt_micros), text(of.counters.retransmits))
 }
 
@@ -241,7 +244,8 @@ fn the_larger_value_of_both_ends_is_taken() {
 
 #[test]
 fn the_clients_number_is_taken_if_its_host_counts_every_connection() {
-    let (ok, degraded) = (Some(SourceState::Ok), Some(SourceState::Degraded));
+    let ok = Some(SourceState::Ok);
+    let degraded = Some(SourceState::Degraded);
     let cases = [
         // case, state of the eBPF source, lost events, age of the client's flow in seconds, expected metrics
         ("there is no eBPF source", None, 0, 60, "1/501 -/- - -"),
@@ -382,8 +386,8 @@ fn an_edge_is_stale_if_all_hosts_that_report_it_are_silent() {
     ";
     let mut writer = told(text, "a 1 open=1\n b 1 open=1");
     let [a, b] = ["a", "b"].map(|host| NodeId::Host(peer(host)));
-    let (suspect, gone) =
-        (HostLiveness::Suspect { since: NOW }, HostLiveness::Gone { since: Timestamp(NOW.0 - 60_000) });
+    let suspect = HostLiveness::Suspect { since: NOW };
+    let gone = HostLiveness::Gone { since: Timestamp(NOW.0 - 60_000) };
     let cases = [
         // liveness of host a, liveness of host b, whether the edge fades, why it is stale
         (HostLiveness::Live, HostLiveness::Live, false, None),
@@ -527,7 +531,8 @@ fn the_time_when_a_connection_was_last_seen_is_converted_to_our_clock() {
 #[test]
 fn a_missing_edge_has_no_details() {
     let cluster = told(SHOP, "").cluster();
-    let (client, web) = (container("client"), container("web"));
+    let client = container("client");
+    let web = container("web");
     assert!(edge(&cluster, ViewKind::Containers, &client, &web).is_some());
     for (source, target) in [(&web, &client), (&client, &NodeId::InternetOut), (&container("none"), &web)] {
         assert_eq!(edge(&cluster, ViewKind::Containers, source, target), None, "{source} {target}");

@@ -288,7 +288,8 @@ impl Scribe {
     fn name(&mut self, words: &[&str]) {
         let reverse = words.iter().find_map(|word| word.strip_prefix("reverse=")).map(str::to_owned);
         let asked = words[1..].iter().filter(|word| !word.contains('='));
-        let (mut names, mut receivers) = (Vec::new(), Vec::new());
+        let mut names = Vec::new();
+        let mut receivers = Vec::new();
         for name in asked.flat_map(|names| names.split(',')) {
             let (name, receiver) = name.split_once('@').map_or((name, None), |(name, of)| (name, Some(self.netns[of])));
             names.push(name.to_owned());

@@ -75,9 +75,12 @@ fn host(number: u32) -> (SyntheticHost, HostId) {
 /// Facts about flows, namespaces, DNS names and services. Some of the flows use address translation. Namespaces of different
 /// hosts have an address in common. Some addresses belong to a known service only while a certain host publishes its rules.
 fn translated(number: u32) -> Vec<Fact> {
-    let (own, next) = (format!("10.0.0.{}", number + 1), format!("10.0.0.{}", (number + 1) % HOSTS + 1));
-    let (inside, next_inside) = (format!("10.0.9.{}", number + 1), format!("10.0.9.{}", (number + 1) % HOSTS + 1));
-    let (mask, next_mask) = (format!("192.0.2.{}", number + 1), format!("192.0.2.{}", (number + 1) % HOSTS + 1));
+    let own = format!("10.0.0.{}", number + 1);
+    let next = format!("10.0.0.{}", (number + 1) % HOSTS + 1);
+    let inside = format!("10.0.9.{}", number + 1);
+    let next_inside = format!("10.0.9.{}", (number + 1) % HOSTS + 1);
+    let mask = format!("192.0.2.{}", number + 1);
+    let next_mask = format!("192.0.2.{}", (number + 1) % HOSTS + 1);
     let [out, incoming] = [Direction::Outgoing, Direction::Incoming];
     let flows = [
         // process, direction, remote address, port, address that the client connected to, masquerade address
@@ -297,7 +300,8 @@ proptest! {
 fn several_threads_give_the_same_edges_and_text_as_one() {
     let hosts: Vec<_> = (0..40).map(|number| SyntheticHost::new(number, 40)).collect();
     let peers: Vec<_> = hosts.iter().map(|host| host.peer()).collect();
-    let (mut one, mut two) = (ClusterWriter::default(), ClusterWriter::with_threads(Threads::start(2)));
+    let mut one = ClusterWriter::default();
+    let mut two = ClusterWriter::with_threads(Threads::start(2));
     for step in 0..3 {
         let changes = |host: &SyntheticHost| if step == 0 { host.changes() } else { host.churn(step) };
         let changed = || peers.iter().zip(hosts.iter().map(changes)).skip(step as usize);

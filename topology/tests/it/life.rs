@@ -83,7 +83,8 @@ fn nodes_of_a_silent_host_are_marked_and_keep_their_edges() {
 
 #[test]
 fn a_group_is_stale_if_all_hosts_that_know_it_are_silent() {
-    let (suspect, gone) = (HostLiveness::Suspect { since: ago(9000) }, HostLiveness::Gone { since: ago(60_000) });
+    let suspect = HostLiveness::Suspect { since: ago(9000) };
+    let gone = HostLiveness::Gone { since: ago(60_000) };
     let cases = [
         // liveness of host a, liveness of host b, expected line of the group
         (HostLiveness::Live, HostLiveness::Live, "curl/2 processes -> nginx/2 processes"),
@@ -225,9 +226,10 @@ fn a_fault_of_a_host_is_a_trouble_of_its_node() {
     let mut writer = ClusterWriter::default();
     write(&mut writer, PAIR);
     let mut view = View::of(&writer.cluster(), ViewKind::Hosts, ViewOptions::default());
-    let (subject, kind) = (Party::outside("b".to_owned()), SymptomKind::WrongClock);
-    let (is_in_use, change, servers) = Default::default();
-    let symptom = Symptom { serial: 1, subject, kind, since: NOW, is_in_use, change, servers };
+    let subject = Party::outside("b".to_owned());
+    let kind = SymptomKind::WrongClock;
+    let symptom =
+        Symptom { serial: 1, subject, kind, since: NOW, is_in_use: false, change: String::new(), servers: Vec::new() };
     writer.apply(&peer("b"), [FactChange::put(Fact::Symptom(symptom))]);
     let updated = view.update(&writer.cluster()).updated;
     let troubles = updated.iter().flat_map(|node| condition::troubles(&node.subject));
@@ -238,7 +240,8 @@ fn a_fault_of_a_host_is_a_trouble_of_its_node() {
 fn a_silent_host_has_no_current_metrics_and_its_uptime_does_not_grow() {
     let mut writer = off(3_600_000);
     writer.set_life(&peer("a"), HostLiveness::Gone { since: NOW });
-    let (cluster, later) = (writer.cluster(), Timestamp(NOW.0 + 300_000));
+    let cluster = writer.cluster();
+    let later = Timestamp(NOW.0 + 300_000);
     assert_eq!(times(&cluster, later), ("3600".into(), "3600".into(), ago(HOUR_MS).to_string(), [300, 300]));
     let view = View::of(&cluster, ViewKind::Hosts, ViewOptions::default());
     let metrics = view.nodes().flat_map(|node| Summary::metrics_of(node, &cluster));

@@ -94,7 +94,8 @@ fn unknown_addresses_of_a_network_are_a_node_of_every_view() {
 #[test]
 fn only_a_few_valid_dns_names_are_kept_for_an_address() {
     let address = IpAddr::from([203, 0, 113, 5]);
-    let (long, longest) = ("a".repeat(254), "b".repeat(253));
+    let long = "a".repeat(254);
+    let longest = "b".repeat(253);
     let many: Vec<String> = (0..REMOTE_NAMES_MAX + 2).map(|number| number.to_string()).collect();
     let many: Vec<&str> = many.iter().map(String::as_str).collect();
     let cases = [
@@ -140,7 +141,8 @@ fn unused_rules_are_reported_for_the_host_they_came_from() {
     let regexes =
         |of: &str, count| (0..count).map(|n| named(RulePattern::Regex(format!("{of}{n}")))).collect::<Vec<_>>();
     let suffixes = |of: &str, count| (0..count).map(|n| suffix(&format!("{of}{n}"))).collect::<Vec<_>>();
-    let (of, together) = ("this host's rule", "because the limit is for all hosts together");
+    let of = "this host's rule";
+    let together = "because the limit is for all hosts together";
     let cases = [
         // rules of host a, rules of host b, expected messages for a and b
         (vec![suffix("a")], vec![suffix("a"), suffix("b")], [None, None]),
@@ -248,7 +250,8 @@ fn a_process_with_the_name_of_a_service_is_a_separate_node() {
     let mut writer = told(&format!("{SHOP}\nprocess 7 service-Buckets"), "");
     know_bucket(&mut writer);
     let view = View::of(&writer.cluster(), ViewKind::ProcessesByName, ViewOptions::default());
-    let (service, process) = (NodeId::Service("Buckets".into()), NodeId::ProcessName("service-Buckets".into()));
+    let service = NodeId::Service("Buckets".into());
+    let process = NodeId::ProcessName("service-Buckets".into());
     for (text, id) in [("service-Buckets", service), ("name:service-Buckets", process)] {
         assert!(view.node(&id).is_some(), "{text}");
         assert_eq!(view.find(text), Some(id), "{text}");

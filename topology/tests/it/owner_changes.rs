@@ -16,7 +16,9 @@ fn after_change(before: &str, after: &str) -> (usize, String) {
 
 /// Like [`after_change`], for several consecutive clusters.
 fn after_changes(steps: &[&str]) -> (usize, String) {
-    let (mut watch, mut marks, mut last) = (RemoteWatch::default(), BTreeMap::new(), cluster(steps[0]));
+    let mut watch = RemoteWatch::default();
+    let mut marks = BTreeMap::new();
+    let mut last = cluster(steps[0]);
     for step in &steps[1..] {
         let mut writer = ClusterWriter::default();
         write(&mut writer, step);
@@ -116,7 +118,8 @@ fn the_start_of_a_container_is_compared_only_with_flows_of_its_own_host() {
 fn the_edge_of_an_idle_connection_returns_after_the_peer_of_its_server_has_restarted() {
     // The server reports no connection of this client, for example because a router hides the client's address.
     let on_b = |facts: &str| client_of("10.0.0.2:80", &format!("host b 10.0.0.2/24 \n {facts}"));
-    let (whole, other) = (on_b("process 20 db listen 80"), on_b("process 30 db listen 80"));
+    let whole = on_b("process 20 db listen 80");
+    let other = on_b("process 30 db listen 80");
     for gap in [on_b(""), client_of("10.0.0.2:80", "")] {
         assert_eq!(after_changes(&[&whole, &gap, &whole]), (0, "app@a -> db@b tcp 80 at 10.0.0.2 [a1||]".to_owned()));
         assert_eq!(after_changes(&[&whole, &gap, &other]), (1, String::new()));
@@ -126,7 +129,8 @@ fn the_edge_of_an_idle_connection_returns_after_the_peer_of_its_server_has_resta
 #[test]
 fn a_container_that_returns_after_a_restart_is_a_new_endpoint() {
     let on_b = |facts: &str| client_of("10.1.0.2:80", &format!("host b 10.0.0.2/24 \n {facts}"));
-    let (first, second) = (on_b("container db 10.1.0.2 started=before"), on_b("container db 10.1.0.2 started=later"));
+    let first = on_b("container db 10.1.0.2 started=before");
+    let second = on_b("container db 10.1.0.2 started=later");
     assert_eq!(after_changes(&[&first, &on_b(""), &first]).0, 0);
     assert_eq!(after_changes(&[&first, &on_b(""), &second]), (1, String::new()));
 }
@@ -195,7 +199,8 @@ fn the_flow_that_an_ended_server_leaves_to_its_parent_does_not_speak_for_the_nex
 #[test]
 fn a_flow_is_not_marked_if_a_worker_ends_and_leaves_its_flow_to_the_listener() {
     let step = |facts: &str| client_of("127.0.0.1:80", &format!("process 20 master listen 80 \n {facts}"));
-    let (worker, master) = (step("process 21 worker \n flow 21:80 <- 127.0.0.1"), step("flow 20:80 <- 127.0.0.1"));
+    let worker = step("process 21 worker \n flow 21:80 <- 127.0.0.1");
+    let master = step("flow 20:80 <- 127.0.0.1");
     assert_eq!(after_change(&worker, &master).0, 0);
 }
 

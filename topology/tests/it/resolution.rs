@@ -292,7 +292,8 @@ fn a_flow_over_a_unix_socket_leads_to_the_process_that_listens_now() {
     let mut writer =
         crate::edges::told("host a\n container app\n process 1 cli in app\n process 2 db\n process 3 new", "");
     let id = |pid| topology::ProcessId { pid, start: pid.into() };
-    let (owner, address) = (FlowOwner::Process(id(1)), UnixListener::address_of(7));
+    let owner = FlowOwner::Process(id(1));
+    let address = UnixListener::address_of(7);
     let key = FlowKey { owner, direction: Direction::Outgoing, protocol: Protocol::Unix, remote: address, port: 0 };
     let listener = |pid| Fact::UnixListener(UnixListener { address, path: "/run/db".into(), owner: id(pid) });
     let steps = [

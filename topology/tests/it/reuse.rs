@@ -163,7 +163,8 @@ fn flow(mix: Mix) -> impl Strategy<Value = Fact> {
             let owner =
                 if number < PROCESSES { FlowOwner::Process(process_id(number)) } else { FlowOwner::Netns(netns) };
             let key = FlowKey { owner, direction, protocol, remote, port };
-            let (via, remote_has_left) = (via.map(SocketAddr::from), has_left.is_some());
+            let via = via.map(SocketAddr::from);
+            let remote_has_left = has_left.is_some();
             Fact::Flow(Flow { via, masquerade, remote_has_left, ..Flow::new(key, serial, netns, Timestamp(10)) })
         },
     )
@@ -234,15 +235,16 @@ fn fact_change(cluster: &Cluster, host: &HostId, change: Change) -> Option<FactC
         }
         Change::Symptom(number, kind) => {
             let subject = Party::of_container(graph, graph.containers.get(&container_id(number))?);
-            let (serial, since, (change, servers)) = (number.into(), Timestamp(5), Default::default());
+            let serial = number.into();
+            let since = Timestamp(5);
             Some(FactChange::put(Fact::Symptom(Symptom {
                 serial,
                 subject,
                 kind,
                 since,
                 is_in_use: true,
-                change,
-                servers,
+                change: String::new(),
+                servers: Vec::new(),
             })))
         }
         Change::Restart(number, at) => {

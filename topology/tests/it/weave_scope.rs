@@ -27,7 +27,8 @@ const HOSTS: &str = "
 ";
 
 fn image() -> Image {
-    let (id, labels) = (ImageId::new("2dcb").expect("an id"), [("maintainer".into(), "me".into())].into());
+    let id = ImageId::new("2dcb").expect("an id");
+    let labels = [("maintainer".into(), "me".into())].into();
     Image { tags: vec!["nginx:1.27".into()], size_bytes: 276_000_000, labels, ..Image::new(id) }
 }
 
@@ -112,7 +113,8 @@ fn a_compact_summary_has_nothing_that_only_weave_scope_needs() {
 
 #[test]
 fn an_image_has_its_number_of_containers_its_hosts_and_its_labels() {
-    let (mut writer, id) = (writer(), NodeId::ImageName("nginx".into()));
+    let mut writer = writer();
+    let id = NodeId::ImageName("nginx".into());
     let mut view = View::of(&writer.cluster(), ViewKind::ContainersByImage, ViewOptions::default());
     writer.apply(&peer("a"), [FactChange::put(Fact::Image(image()))]);
     let cluster = writer.cluster();

@@ -137,7 +137,8 @@ impl IdTokenVerifier {
         }
         let time = |seconds| Timestamp::from_second(seconds).map_err(|_| TokenError::Invalid);
         let nonce = claims.nonce().ok_or(TokenError::Invalid)?.secret().clone();
-        let (hash, subject) = (Sha256::digest(&nonce), claims.subject().as_str());
+        let hash = Sha256::digest(&nonce);
+        let subject = claims.subject().as_str();
         let verified_address =
             claims.email().filter(|_| claims.email_verified() == Some(true)).map(|it| it.to_string());
         let with_name =

@@ -456,7 +456,8 @@ mod tests {
     #[test]
     fn behind_a_service_only_a_single_request_of_the_operator_for_this_host_is_accepted() {
         let behind = |operator| TokenVerifier::behind_service(MESH, operator, "db1".to_owned()).unwrap();
-        let (with_key, without_key) = (behind(Some(operator(MESH).public())), behind(None));
+        let with_key = behind(Some(operator(MESH).public()));
+        let without_key = behind(None);
         let request = Some(SignedRequest::new("n1", "POST", "/api/hosts/db1/x"));
         let single = TokenClaims { hosts: vec!["db1".to_owned()], request, ..login(Role::Exec) };
         let other_key = TokenKey::new(&[98; 32], Issuer::Operator { mesh: MESH });
@@ -536,7 +537,8 @@ mod tests {
         for (field, value, want) in cases {
             let mut claims = serde_json::to_value(login(Role::Exec)).unwrap();
             claims[field] = value.parse().unwrap();
-            let (message, footer) = (claims.to_string(), key.issuer.footer());
+            let message = claims.to_string();
+            let footer = key.issuer.footer();
             let token = PublicToken::sign(&key.secret, message.as_bytes(), Some(footer.as_bytes()), None).unwrap();
             assert_eq!(verifier("db1").verify(&token, at(0)).err(), want, "{field}");
         }

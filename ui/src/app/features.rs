@@ -55,7 +55,8 @@ impl Features {
         let App { about, cluster, mut registry, access, controls, history, limits, .. } = app;
         let file_period = history.file_period();
         let store_metrics = StoreMetrics::new(&mut registry);
-        let (metrics, tasks) = (Arc::new(HttpMetrics::new(registry, &about)), TaskTracker::new());
+        let metrics = Arc::new(HttpMetrics::new(registry, &about));
+        let tasks = TaskTracker::new();
         let clock = file_period.map_or(ViewClock::Wall, |(_, end)| ViewClock::stopped(end));
         let views = ViewCache::new(cluster.clone(), metrics.clone(), VIEWS_MAX);
         let live =
@@ -163,7 +164,6 @@ impl Features {
 fn auth(server: Arc<Server>, controls: Controls) -> Auth {
     let Controls { verifier, key, limit, view_without_login, proxy_login, operator, revoked, known, audit, .. } =
         controls;
-    let (codes, nonces, failed) = Default::default();
     Auth {
         server,
         verifier,
@@ -175,9 +175,9 @@ fn auth(server: Arc<Server>, controls: Controls) -> Auth {
         revoked,
         known,
         silences: controls.silences,
-        codes,
-        nonces,
-        failed,
+        codes: Default::default(),
+        nonces: Default::default(),
+        failed: Default::default(),
         operator,
         audit,
     }

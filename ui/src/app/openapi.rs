@@ -32,7 +32,8 @@ struct Base;
 
 fn document() -> Value {
     let about = PeerAbout { id: String::new(), hostname: String::new(), version: "" };
-    let (cluster, peers) = (watch::channel(Default::default()).1, watch::channel(Arc::default()).1);
+    let cluster = watch::channel(Default::default()).1;
+    let peers = watch::channel(Arc::default()).1;
     let features = Features::new(
         App::new(about, cluster, peers, Registry::default(), Access::default()),
         None,

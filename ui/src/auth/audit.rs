@@ -86,13 +86,12 @@ impl AuditLog {
 
     fn with_sizes(directory: &Path, bytes_max: [u64; 3]) -> io::Result<Self> {
         let open = |file: usize| AuditFile::open(directory.join(Self::FILES[file]), bytes_max[file]);
-        let (repetitions, rates) = Default::default();
         Ok(Self(Arc::new(Mutex::new(AuditFiles {
             changes: open(0)?,
             reads: open(1)?,
             failures: open(2)?,
-            repetitions,
-            rates,
+            repetitions: Repetitions::default(),
+            rates: ActionRates::default(),
         }))))
     }
 
@@ -208,7 +207,10 @@ struct AuditLine {
 
 impl AuditLine {
     fn new(who: &str, address: IpAddr, action: &'static str, target: &str) -> Self {
-        let (time, result, who, target) = (String::new(), String::new(), shortened(who), shortened(target));
+        let time = String::new();
+        let result = String::new();
+        let who = shortened(who);
+        let target = shortened(target);
         Self {
             time,
             action,

@@ -129,7 +129,8 @@ impl IdentityProvider {
             .into_iter()
             .filter(|it| it != "openid")
             .map(Scope::new);
-        let (state, nonce) = (CsrfToken::new(derived(key, "state") + suffix), Nonce::new(key.public_half()));
+        let state = CsrfToken::new(derived(key, "state") + suffix);
+        let nonce = Nonce::new(key.public_half());
         let client = CoreClient::from_provider_metadata(metadata, self.verifier.settings().client_id.clone(), None)
             .set_redirect_uri(redirect.clone());
         let request =
@@ -192,7 +193,8 @@ impl IdentityProvider {
         let allowed_at = self.fetches.lock().attempted.map_or_else(Instant::now, |at| at + FETCH_PAUSE);
         sleep_until(allowed_at).await;
         let begun = *self.fetches.lock().attempted.insert(Instant::now());
-        let (issuer, http) = (&self.verifier.settings().issuer, self.http());
+        let issuer = &self.verifier.settings().issuer;
+        let http = self.http();
         let result = match timeout(FETCH_TIME_MAX, CoreProviderMetadata::discover_async(issuer.clone(), &http)).await {
             Ok(result) => result.map_err(|error| with_causes(&error)),
             Err(_) => Err(format!("no response within {FETCH_TIME_MAX:?}")),
@@ -213,7 +215,8 @@ impl IdentityProvider {
 
     /// The discovery document names further addresses. With plain HTTP, everybody on the way could replace the keys.
     fn http(&self) -> impl Fn(HttpRequest) -> BoxFuture<'static, io::Result<HttpResponse>> + Send + Sync + use<> {
-        let (fetch, is_local) = (self.fetch, self.verifier.settings().issuer.url().scheme() == "http");
+        let fetch = self.fetch;
+        let is_local = self.verifier.settings().issuer.url().scheme() == "http";
         move |request| {
             Box::pin(async move {
                 if !is_local && request.uri().scheme_str() != Some("https") {
@@ -273,7 +276,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_cancelled_fetch_does_not_keep_a_withdrawn_key_valid() {
-        let (issuer, client_id) = (IssuerUrl::new(ISSUER.into()).expect("a URL"), ClientId::new("scope".into()));
+        let issuer = IssuerUrl::new(ISSUER.into()).expect("a URL");
+        let client_id = ClientId::new("scope".into());
         let settings = ProviderSettings { issuer, client_id, groups_claim: "groups".into(), scopes: None };
         let provider = IdentityProvider::new(settings, |_| Box::pin(respond()));
         let token = BASE64URL_NOPAD.encode(br#"{"kid":"old"}"#);

@@ -43,7 +43,8 @@ impl KnownTokens {
 
     /// Adds a token, or notes its use. Writes the file in the background, for each token at most once an hour.
     pub(crate) fn note(&self, claims: &TokenClaims, by_operator: bool, last_used: Option<Timestamp>) {
-        let (TokenClaims { id, role, expires, .. }, person) = (claims, claims.person.clone());
+        let TokenClaims { id, role, expires, .. } = claims;
+        let person = claims.person.clone();
         let mut entries = self.entries.lock();
         // A proof can have a lower role than its token.
         let role = entries.get(id).map_or(*role, |known| known.role.max(*role));
@@ -69,7 +70,8 @@ impl KnownTokens {
 
     /// The tokens that have not expired.
     pub(crate) fn list(&self, revoked: &RevokedTokens) -> Vec<KnownToken> {
-        let (entries, now) = (self.entries.lock().clone(), token_time());
+        let entries = self.entries.lock().clone();
+        let now = token_time();
         let is_revoked = |token: &KnownToken| revoked.contains(&TokenClaims::new(token.id, token.role, token.expires));
         entries
             .into_values()

@@ -179,7 +179,8 @@ impl RevokedTokens {
     /// Revokes tokens. Returns the number of new and changed entries. The file is written once, after the list in memory has changed. So
     /// a check of a token, which reads this list, does not wait for the disk.
     fn add_all(&self, revoked: Vec<RevokedToken>, now: Timestamp) -> Result<usize, RevokeError> {
-        let (mut added, mut is_full) = (0, false);
+        let mut added = 0;
+        let mut is_full = false;
         self.entries.send_if_modified(|entries| {
             entries.retain(|_, entry| entry.expires > now);
             for revoked in revoked {
@@ -293,7 +294,8 @@ mod tests {
         // This named pipe replaces the new file. The writer waits until the test reads the pipe.
         assert!(std::process::Command::new("mkfifo").arg(&new).status().expect("mkfifo").success());
         let logins = RevokedTokens::open(file.clone()).expect("an empty list");
-        let (writer, mut changes) = (logins.clone(), logins.changes());
+        let writer = logins.clone();
+        let mut changes = logins.changes();
         let batch = (0..100).map(|id| revoked(id, 100)).collect();
         let writer = std::thread::spawn(move || writer.add_all(batch, at(0)));
         changes.wait_for(|entries| entries.len() == 100).await.expect("the list exists");
@@ -319,7 +321,8 @@ mod tests {
 
     #[test]
     fn revoking_all_tokens_spares_only_newer_ones() {
-        let (logins, id) = (RevokedTokens::default(), |second| AccessTokenId::new(at(second), [0, 7]).0);
+        let logins = RevokedTokens::default();
+        let id = |second| AccessTokenId::new(at(second), [0, 7]).0;
         logins.add(RevokedToken { all: true, ..revoked(id(50), 2000) }, at(50)).expect("room");
         let random = 0x4f5e_6a7b_8c9d_0e1f;
         assert_eq!(

@@ -58,7 +58,8 @@ impl SingleSignOn {
 /// Begins a single sign-on. Only the page at `signInOrigin` may do this.
 #[utoipa::path(post, path = "/api/sign-in", responses((status = 200, body = SignInStart)))]
 pub(crate) async fn begin(State(auth): State<Arc<Auth>>, request: Parts) -> Result<Json<SignInStart>, ApiError> {
-    let ((provider, redirect), key) = (admit(&auth, &request)?, DelegatedKey(random_bytes()));
+    let (provider, redirect) = admit(&auth, &request)?;
+    let key = DelegatedKey(random_bytes());
     // All tenants have the same redirect address, so the state says where the browser goes from there.
     let suffix = tenant_of(&request).map(|tenant| format!(".{}", tenant.name)).unwrap_or_default();
     Ok(Json(SignInStart { url: provider.authorization_url(key, redirect, &suffix).await?, key: key.reveal() }))
@@ -71,7 +72,8 @@ pub(crate) async fn finish(
     request: Parts,
     body: Body<SignInCode>,
 ) -> Result<Json<NewToken>, ApiError> {
-    let ((provider, redirect), SignInCode { code, state, key }) = (admit(&auth, &request)?, read(body)?);
+    let (provider, redirect) = admit(&auth, &request)?;
+    let SignInCode { code, state, key } = read(body)?;
     let client = Source::of(&request.extensions).client(&auth.server.proxies, &request.headers);
     if auth.failed.must_wait(client) {
         return Err(AccessError::TooManyFailures.into());
@@ -125,7 +127,9 @@ fn tenant_of(request: &Parts) -> Option<&Arc<TenantMembers>> {
 
 impl TenantMembers {
     fn token_for(&self, id_token: IdToken) -> Result<String, ApiError> {
-        let (now, tenant, person) = (token_time(), &self.name, &id_token.person);
+        let now = token_time();
+        let tenant = &self.name;
+        let person = &id_token.person;
         if id_token.expires <= now {
             return Err(AccessError::BadToken(TokenError::SignInEnded).into());
         }

@@ -35,7 +35,8 @@ impl StoredList {
         let Some(file) = &self.0 else { return Ok(()) };
         let (file, is_behind) = &mut *file.lock();
         *is_behind = true;
-        let (new, bytes) = (file.with_extension("new"), serde_json::to_vec(&list())?);
+        let new = file.with_extension("new");
+        let bytes = serde_json::to_vec(&list())?;
         let on_disk = OFlags::DSYNC.bits().cast_signed();
         let mut options = OpenOptions::new();
         options

@@ -111,7 +111,8 @@ pub(super) async fn forward(
     mut request: Request,
 ) -> Result<Response, ApiError> {
     let client_upgrade = hyper::upgrade::on(&mut request);
-    let ((mut parts, body), client) = (request.into_parts(), caller.client);
+    let (mut parts, body) = request.into_parts();
+    let client = caller.client;
     let is_upgrade = parts.headers.contains_key(UPGRADE);
     // An upgraded connection no longer counts in the limit for HTTP connections, so it counts as a WebSocket.
     let permit = is_upgrade.then(|| api.server.admit_socket(client));
@@ -314,7 +315,8 @@ fn authorization(token: &str) -> Result<HeaderValue, AccessError> {
 async fn copy(stop: CancellationToken, client: OnUpgrade, peer: OnUpgrade, permit: Permit, token_end: TokenEnd) {
     let copied = async {
         let (client, peer) = tokio::try_join!(client, peer)?;
-        let (mut client, mut peer) = (TokioIo::new(client), TokioIo::new(peer));
+        let mut client = TokioIo::new(client);
+        let mut peer = TokioIo::new(peer);
         let copied = copy_bidirectional_with_sizes(&mut client, &mut peer, COPY_BYTES, COPY_BYTES).await;
         Ok::<_, hyper::Error>(copied)
     };

@@ -99,7 +99,8 @@ pub(super) async fn scale(
     path: ContainerPath,
     Params(query): Params,
 ) -> Result<StatusCode, ApiError> {
-    let (object, text) = (ObjectId::of(path)?, query.get("replicas").map(String::as_str).unwrap_or_default());
+    let object = ObjectId::of(path)?;
+    let text = query.get("replicas").map(String::as_str).unwrap_or_default();
     let replicas = text.parse().ok().filter(|it| *it <= REPLICAS_MAX);
     let replicas = replicas.ok_or_else(|| bad_parameter("replicas", text, "it is a number from 0 to 10000"))?;
     let resource =

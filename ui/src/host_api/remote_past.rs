@@ -48,7 +48,8 @@ pub(super) async fn forward_past(
     if !is_past || caller.forwarded_by().is_some() || api.server.peers.borrow().mesh.service.is_some() {
         return Ok(next.run(request).await);
     }
-    let (parts, known) = (request.into_parts().0, recorder.lock().clone());
+    let parts = request.into_parts().0;
+    let known = recorder.lock().clone();
     let host = match known {
         Some(host) => host,
         None => longest_recording(&api, &caller, &parts).await.ok_or(HostApiError::NoRecording)?,

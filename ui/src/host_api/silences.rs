@@ -30,7 +30,8 @@ pub(super) async fn set(
     caller: Caller,
     request: Parts,
 ) -> Result<Json<NewSilence>, ApiError> {
-    let (auth, for_host) = (&api.auth, requested(&request.uri, caller.person.clone())?);
+    let auth = &api.auth;
+    let for_host = requested(&request.uri, caller.person.clone())?;
     let silence = match proof(auth, &caller, &request)?.map(|proof| verify(auth, proof)) {
         Some(Ok(for_all)) => for_all,
         // Root needs no token for this host, so it must learn why its key is wrong.
@@ -62,7 +63,8 @@ fn proof(auth: &Auth, caller: &Caller, request: &Parts) -> Result<Option<Silence
 
 /// Fails if the silence would have no effect.
 fn check_reach(auth: &Auth, silence: &Silence) -> Result<(), SilenceError> {
-    let (cluster, own) = (auth.server.cluster.borrow().clone(), auth.server.about.id.as_str());
+    let cluster = auth.server.cluster.borrow().clone();
+    let own = auth.server.about.id.as_str();
     if !cluster.hosts().any(|(peer, _)| peer.as_str() == own) {
         return Err(SilenceError::NoHost);
     }

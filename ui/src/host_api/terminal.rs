@@ -63,7 +63,8 @@ pub(crate) async fn exec(
     query: Params,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let (command, options) = (values(request.uri(), "command")?, exec_options(&query, request.uri())?);
+    let command = values(request.uri(), "command")?;
+    let options = exec_options(&query, request.uri())?;
     let target = TerminalTarget::Exec { container: container_id(path)?, command, options };
     let wanted = TerminalRequest { target, tty: flag(&query, "tty"), size: size(&query)? };
     open(&api, &caller, wanted, window(&query)?, request)

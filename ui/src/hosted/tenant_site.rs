@@ -57,7 +57,8 @@ impl TenantSite {
         app.limits =
             ServerLimits { sockets: browsers_max, renders: RENDERS_MAX, live_renders: RENDERS_MAX, ..app.limits };
         app.map_hosts = MapHosts::OfTenant;
-        let (clock_requests, stop) = (app.clock_requests.take(), stop.child_token());
+        let clock_requests = app.clock_requests.take();
+        let stop = stop.child_token();
         let features = Features::new(app, None, stop.clone());
         let maintained = features.clone();
         let maintenance = async move { maintained.maintain(clock_requests).await };
@@ -84,7 +85,8 @@ impl TenantSite {
 
     /// Closes the live views of revoked invitations. Each has its number and its end.
     pub fn revoke(&self, invitations: &[(AccessTokenId, Timestamp)]) {
-        let (revoked, now) = (&self.features.auth.revoked, token_time());
+        let revoked = &self.features.auth.revoked;
+        let now = token_time();
         let known = revoked.changes();
         for &(id, expires) in
             invitations.iter().filter(|(id, expires)| *expires > now && !known.borrow().contains_key(id))

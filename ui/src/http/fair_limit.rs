@@ -106,7 +106,8 @@ mod tests {
     #[test]
     fn one_client_can_use_everything_until_others_come() {
         let limit = FairLimit::new(8);
-        let (greedy, other) = (client("10.0.0.1"), client("10.0.0.2"));
+        let greedy = client("10.0.0.1");
+        let other = client("10.0.0.2");
         let taken: Vec<Permit> = (0..8).map(|_| limit.take(greedy).expect("a free permit")).collect();
         assert!(limit.take(greedy).is_none(), "it cannot take a permit from itself");
         let others: Vec<Permit> = std::iter::from_fn(|| limit.take(other)).collect();

@@ -54,6 +54,8 @@ fn sources(entry: &HostEntry) -> impl Iterator<Item = ProbeSource> {
 /// Reports service rules of a host that are not used. This entry comes from the local peer and not from the host, because each peer
 /// combines the rules of all hosts itself.
 fn rejected_rules(rejected: &RejectedHostRules) -> ProbeSource {
-    let (name, mode, reason) = ("services".into(), "rules".into(), rejected.to_string());
+    let name = "services".into();
+    let mode = "rules".into();
+    let reason = rejected.to_string();
     ProbeSource { name, state: SourceState::Degraded, mode, reason, cpu_percent: None, lost: None }
 }

@@ -25,7 +25,8 @@ pub(crate) async fn problems(
 ) -> Result<Response, ApiError> {
     let since = optional_time(&query, "since", shown.now())?;
     let response = || {
-        let (cluster, now) = (shown.cluster(), shown.now());
+        let cluster = shown.cluster();
+        let now = shown.now();
         let mut problems = topology::problems::of(&cluster);
         if shown.is_live() {
             // Otherwise a problem that has just ended would be in neither list.

@@ -22,7 +22,8 @@ pub(crate) async fn screen(State(api): State<Arc<MapApi>>, Params(query): Params
     let ids = query.get("hosts").into_iter().flat_map(|ids| ids.split(','));
     let hosts: Vec<_> = ids.take(HOSTS_MAX).filter_map(|id| HostId::new(id).ok()).collect();
     fetch_for_screen(&api.metrics, &hosts, ON_SCREEN);
-    let (cluster, now) = (api.server.cluster.borrow().clone(), api.server.clock.now());
+    let cluster = api.server.cluster.borrow().clone();
+    let now = api.server.clock.now();
     let live = cluster.hosts().filter(|(_, entry)| entry.life.is_live());
     let ages: Vec<_> = live.filter_map(|(_, entry)| entry.summary_age(now)).collect();
     Json(Screen { summary_hosts: ages.len(), summary_age_seconds: ages.into_iter().max().unwrap_or(0) })

@@ -43,7 +43,8 @@ struct JoinCommand {
 /// The machines that run no peer, and the command that adds them.
 #[utoipa::path(get, path = "/api/unwatched", params(At), responses((status = 200, body = UnwatchedResponse<'_>)))]
 pub(crate) async fn serve(shown: Shown, headers: HeaderMap) -> Response {
-    let (cluster, mesh) = (shown.cluster(), shown.mesh());
+    let cluster = shown.cluster();
+    let mesh = shown.mesh();
     let uses_service = shown.server().hosts == MapHosts::OfTenant || mesh.mesh.service.is_some();
     let response = || {
         let peers: BTreeSet<IpAddr> = mesh.peers.iter().flat_map(|peer| &peer.addresses).map(SocketAddr::ip).collect();

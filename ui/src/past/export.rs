@@ -101,7 +101,8 @@ pub(crate) async fn serve(
     caller: Caller,
     params: Params,
 ) -> Result<Response, ApiError> {
-    let (past, response_at) = (api.past()?, Instant::now() + RESPONSE_AFTER);
+    let past = api.past()?;
+    let response_at = Instant::now() + RESPONSE_AFTER;
     let period = Period::parse(&params.0, api.server.clock.now())?;
     let is_redacted = flag(&params, "redact");
     let redaction = if is_redacted { Redaction::ALL } else { Redaction::default() };
@@ -110,7 +111,8 @@ pub(crate) async fn serve(
     let from = period.from.map_or("the start".to_owned(), |from| from.to_string());
     let extent = if is_redacted { ", redacted" } else { "" };
     let action = AuditedAction::new(&api.auth, &caller, "export", &format!("from {from} to {}{extent}", period.to))?;
-    let (recording, directory) = (past.recording.clone(), exports.directory.clone());
+    let recording = past.recording.clone();
+    let directory = exports.directory.clone();
     let mut writing = spawn_blocking(move || {
         let written = write(&recording, period, redaction, &directory);
         let _ = fs::remove_dir_all(&directory);

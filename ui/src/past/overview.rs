@@ -38,7 +38,8 @@ pub(crate) async fn serve(
         let state = spawn_blocking(move || table_state(&relations)).await.map_err(PastError::from)?;
         return Ok(Json(Overview { relations: Some(state), ..Overview::default() }));
     }
-    let (past, now) = (api.past()?, api.server.clock.now());
+    let past = api.past()?;
+    let now = api.server.clock.now();
     let period = Period::parse(&query, now)?;
     let step = query.get("step").map_or(Ok(DEFAULT_STEP), |text| parse_step(text))?;
     let overview = move |recording: &Recording| overview(recording, relations.as_deref(), period, step, now);

@@ -200,7 +200,8 @@ impl Drop for ReplayLease {
     fn drop(&mut self) {
         let mut pool = self.replays.pool.lock();
         pool.leased -= 1;
-        let (client, since) = (self.permit.client, Instant::now());
+        let client = self.permit.client;
+        let since = Instant::now();
         pool.idle.extend(self.replay.take().map(|replay| IdleReplay { replay, client, since }));
     }
 }

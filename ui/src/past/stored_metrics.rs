@@ -57,7 +57,8 @@ pub(crate) async fn of_node(
     Params(query): Params,
 ) -> Result<Json<StoredMetrics>, ApiError> {
     let (topology, id) = path_parameters(path)?;
-    let (kind, own) = (kind(&topology)?, api.past()?.recording.own());
+    let kind = kind(&topology)?;
+    let own = api.past()?.recording.own();
     let period = Period::parse(&query, api.server.clock.now())?;
     let node = NodeId::parse(kind, &id).ok_or_else(|| ViewError::NoNode { kind, id: quoted(&id) })?;
     let (host, measured) = match &node {
@@ -144,7 +145,8 @@ fn find(cluster: &Cluster, node: &NodeId) -> Found {
         NodeId::Host(host) => return Some((host.clone(), None)),
         NodeId::Process(peer, pid) => {
             let graph = &cluster.host(peer)?.graph;
-            let (host, process) = (graph.host.clone(), graph.process(*pid)?.clone());
+            let host = graph.host.clone();
+            let process = graph.process(*pid)?.clone();
             NodeSubject::Process { peer: peer.clone(), host, process, container: None }
         }
         NodeId::Container(id) => {

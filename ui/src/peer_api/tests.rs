@@ -50,7 +50,8 @@ impl Peer {
     fn start(id: &str, network: impl PeerStreams) -> Self {
         let about = PeerAbout { id: id.to_owned(), hostname: id.to_owned(), version: "1" };
         let controls = Controls { peers: Arc::new(network), ..Controls::none(&about) };
-        let ((cluster, reader), (metrics, mut fetched)) = (watch::channel(Cluster::default()), mpsc::channel(1));
+        let (cluster, reader) = watch::channel(Cluster::default());
+        let (metrics, mut fetched) = mpsc::channel(1);
         let app = App::new(about, reader, watch::channel(Arc::default()).1, Registry::default(), Access::default());
         let (viewers, viewed_at) = watch::channel(None);
         let app = app.with_controls(controls).fetching_metrics(metrics).reporting_viewers(viewers);

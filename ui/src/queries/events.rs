@@ -59,7 +59,8 @@ pub(crate) async fn events(
 ) -> Result<Response, ApiError> {
     api.check_possible()?;
     let permit = api.server.admit_socket(caller.client)?;
-    let (stop, token_end) = (api.server.stop.clone(), TokenEnd::of(&caller, &api.auth));
+    let stop = api.server.stop.clone();
+    let token_end = TokenEnd::of(&caller, &api.auth);
     let end = async move {
         tokio::select! {
             () = stop.cancelled() => {}
@@ -93,8 +94,10 @@ async fn next_event((mut log, position): Reader) -> Option<(Bytes, Reader)> {
 /// Starts to poll the hosts, unless this is done already.
 fn subscribe(api: &Arc<QueryApi>) -> watch::Receiver<EventLog> {
     let start = || {
-        let (log, since) = (watch::Sender::new(EventLog::new(u32::from_ne_bytes(random_bytes()))), now());
-        let (api, written) = (api.clone(), log.clone());
+        let log = watch::Sender::new(EventLog::new(u32::from_ne_bytes(random_bytes())));
+        let since = now();
+        let api = api.clone();
+        let written = log.clone();
         api.server.tasks.clone().spawn(async move {
             tokio::select! {
                 () = api.server.stop.cancelled() => {}

@@ -58,7 +58,8 @@ pub(crate) async fn policy(
         let responded = rows.into_iter().filter_map(|(id, rows)| {
             Some(HostRelations { graph: &cluster.host(&id)?.graph, relations: SeenRelation::merge(rows) })
         });
-        let (responded, evidence) = (Vec::from_iter(responded), evidence(&coverage, since));
+        let responded = Vec::from_iter(responded);
+        let evidence = evidence(&coverage, since);
         if responded.is_empty() {
             let first = coverage.silent_hosts.first().map(|host| format!("; {}: {}", host.name, host.reason));
             return Err(QueryError::AllSilent(first.unwrap_or_default()));

@@ -124,7 +124,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn equal_queries_share_a_response_until_it_expires() {
-        let (responses, created) = (SharedResponses::new(LIFETIME), Cell::new(0));
+        let responses = SharedResponses::new(LIFETIME);
+        let created = Cell::new(0);
         let ask = async |number| {
             let create = async {
                 created.set(created.get() + 1);

@@ -87,7 +87,8 @@ impl Samples {
         {
             let workload = Party::of_container(&host.graph, container).name;
             let name = if container.name.is_empty() { container.id.short() } else { &container.name };
-            let (labels, runs) = ([("container", name), ("workload", &*workload)], container.state.has_processes());
+            let labels = [("container", name), ("workload", &*workload)];
+            let runs = container.state.has_processes();
             self.add(RUNNING, &labels, f64::from(u8::from(runs)));
             if let Some(sample) = measured.get(&container.id.prefix()).filter(|_| runs) {
                 self.add(CPU, &labels, f64::from(sample.cpu) / 10_000.0);

@@ -47,7 +47,8 @@ impl StoreMetrics {
             return;
         }
         let Ok(reading) = self.reading.clone().try_acquire_owned() else { return };
-        let (metrics, history) = (self.clone(), history.clone());
+        let metrics = self.clone();
+        let history = history.clone();
         let read = spawn_blocking(move || {
             if let Some(status) = history.recording.map(|recording| recording.status()) {
                 metrics.set("recording", status.bytes, status.bytes_max, status.problem.is_some());

@@ -209,7 +209,8 @@ impl ViewCache {
                 let mut edges = ViewEdges::of_view(view, &cluster).edges;
                 let all = edges.len();
                 edges.retain(|edge| found.contains_key(&edge.source) && found.contains_key(&edge.target));
-                let (hidden, incomplete) = (Some(all - edges.len()), incomplete.map(|it| it.to_string()));
+                let hidden = Some(all - edges.len());
+                let incomplete = incomplete.map(|it| it.to_string());
                 SharedJson::new(&Edges { edges, hidden, incomplete })
             }
         };
@@ -228,7 +229,8 @@ impl ViewCache {
         let kept = self.slot(kind, ViewOptions::default());
         let mut kept = kept.lock();
         let cluster = self.follow(&mut kept);
-        let (source, target) = (kept.view.find(source)?, kept.view.find(target)?);
+        let source = kept.view.find(source)?;
+        let target = kept.view.find(target)?;
         Some((cluster.version(), EdgeDetail::of_view(&kept.view, &cluster, &source, &target, fetched)?))
     }
 
@@ -314,7 +316,8 @@ mod tests {
         let cache = Arc::new(ViewCache::new(watch::channel(Cluster::default()).1, metrics, VIEWS_MAX));
         let view = cache.slot(ViewKind::Containers, ViewOptions::default());
         let _rendering = (view.lock(), cache.report.lock(), cache.slots.lock());
-        let (shared, (done, result)) = (cache.clone(), std::sync::mpsc::channel());
+        let shared = cache.clone();
+        let (done, result) = std::sync::mpsc::channel();
         std::thread::spawn(move || {
             shared.sweep();
             done.send(shared.cluster().version() == shared.version())

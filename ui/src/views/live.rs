@@ -105,7 +105,8 @@ impl LiveViews {
         metrics: Arc<HttpMetrics>,
         renders_max: usize,
     ) -> Self {
-        let (custom_views, renders) = (FairLimit::new(CUSTOM_VIEWS_MAX), Arc::new(RenderLimiter::new(renders_max)));
+        let custom_views = FairLimit::new(CUSTOM_VIEWS_MAX);
+        let renders = Arc::new(RenderLimiter::new(renders_max));
         Self { cluster, clock, owners: Arc::default(), tasks, metrics, custom_views, renders }
     }
 

@@ -277,7 +277,8 @@ impl Sender {
         self.clients += 1;
         let client = std::net::Ipv4Addr::from_bits((10 << 24) + self.clients).to_string();
         let token = token.unwrap_or_default();
-        let (authorization, protocols) = (bearer(token), terminal_protocols(token));
+        let authorization = bearer(token);
+        let protocols = terminal_protocols(token);
         // These headers look like those of a browser that uses HTTPS through a proxy on this machine.
         let mut headers = vec![
             ("x-forwarded-for", client.as_str()),

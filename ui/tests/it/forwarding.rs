@@ -313,7 +313,8 @@ async fn what_a_host_receives_is_useless_elsewhere_and_an_old_host_receives_noth
 #[tokio::test]
 async fn an_old_token_for_all_hosts_only_views_and_is_not_passed_on() {
     let (mesh, entry, acting) = start(HostOptions::default()).await;
-    let (token, logs) = (operator_key(MESH).sign(&login(Role::Host)), format!("containers/{WEB}/logs"));
+    let token = operator_key(MESH).sign(&login(Role::Host));
+    let logs = format!("containers/{WEB}/logs");
     for through in [&entry, &acting] {
         assert_eq!(ask(through, &acting, "GET", "access", &token).await.json()["level"], "view");
         assert_eq!(ask(through, &acting, "GET", &logs, &token).await.status.as_u16(), 403);

@@ -295,7 +295,8 @@ impl HostControls for FakeHost {
         self.queries.fetch_add(1, Ordering::Relaxed);
         let phase = if id == OLD { ContainerPhase::Exited } else { ContainerPhase::Running };
         let controls_host = (id == PRIVILEGED).then(|| "it is privileged".to_owned());
-        let (id, name) = (id.to_owned(), "web".to_owned());
+        let id = id.to_owned();
+        let name = "web".to_owned();
         let state = ContainerState { id, name, phase, tty: false, open_stdin: false, controls_host };
         let known = Self::check(&state.id);
         Box::pin(async move { known.map(|()| state) })

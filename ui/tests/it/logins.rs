@@ -305,7 +305,8 @@ async fn many_pages_with_the_same_container_ask_its_runtime_once_a_second() {
     let started = Instant::now();
     let responses = join_all((0..30).map(|_| host.served.ask("GET", &actions, &headers))).await;
     assert!(responses.iter().all(|response| response.status.as_u16() == 200));
-    let (asked_first, seconds) = (asked(), started.elapsed().as_secs() as usize);
+    let asked_first = asked();
+    let seconds = started.elapsed().as_secs() as usize;
     assert!(asked_first <= seconds + 1, "{asked_first} requests in {seconds} s");
 
     // A change makes other actions possible, so the page must not get the old state.

@@ -15,7 +15,8 @@ use crate::harness::{Served, id, peer};
 use crate::hosts::{HostOptions, TestHost, TestMesh, bearer, delegation, login};
 
 pub(crate) fn paused(serial: u32, name: &str) -> Fact {
-    let (subject, kind) = (Party::outside(name.to_owned()), SymptomKind::Paused);
+    let subject = Party::outside(name.to_owned());
+    let kind = SymptomKind::Paused;
     Fact::Symptom(Symptom {
         serial,
         subject,

@@ -128,7 +128,8 @@ fn created(response: &Value) -> Vec<String> {
 #[tokio::test]
 async fn the_changes_of_all_hosts_are_merged_by_our_clock_and_have_their_nodes() {
     let mesh = TestMesh::default();
-    let (mut a, mut b) = (TableHost::start("a", &mesh, 0).await, TableHost::start("b", &mesh, 60 * MINUTE_MS).await);
+    let mut a = TableHost::start("a", &mesh, 0).await;
+    let mut b = TableHost::start("b", &mesh, 60 * MINUTE_MS).await;
     let queue = b.run('1', "queue");
     a.run('2', "cache");
     a.meets(&["b"]);
@@ -154,7 +155,8 @@ async fn the_changes_of_all_hosts_are_merged_by_our_clock_and_have_their_nodes()
 #[tokio::test]
 async fn each_query_has_its_own_list() {
     let mesh = TestMesh::default();
-    let (mut a, _b) = (TableHost::start("a", &mesh, 0).await, TableHost::start("b", &mesh, 0).await);
+    let mut a = TableHost::start("a", &mesh, 0).await;
+    let _b = TableHost::start("b", &mesh, 0).await;
     a.meets(&["b"]);
     let lists =
         [("changes?only=new-outside", "changes"), ("changes?only=missing", "missing"), ("unused?days=7", "unused")];
@@ -259,7 +261,8 @@ async fn a_host_gets_only_its_share_and_cannot_speak_for_others() {
 async fn both_ends_of_a_relation_inside_a_host_get_its_name() {
     let mesh = TestMesh::default();
     let mut a = TableHost::start("a", &mesh, 0).await;
-    let (end, at) = (|host| change_of(host)["subject"].take(), now().to_string());
+    let end = |host| change_of(host)["subject"].take();
+    let at = now().to_string();
     let missing = |client, server, is_from_server| {
         json!({
             "client": end(client), "server": end(server), "isFromServer": is_from_server, "protocol": "tcp", "port": 1, "programs": [],
@@ -281,7 +284,8 @@ async fn both_ends_of_a_relation_inside_a_host_get_its_name() {
 #[tokio::test]
 async fn rules_of_nftables_are_for_one_host() {
     let mesh = TestMesh::default();
-    let (mut a, _b) = (TableHost::start("a", &mesh, 0).await, TableHost::start("b", &mesh, 0).await);
+    let mut a = TableHost::start("a", &mesh, 0).await;
+    let _b = TableHost::start("b", &mesh, 0).await;
     a.meets(&["b"]);
     for (query, host, has_web) in [("", "a", true), ("&host=b", "b", false)] {
         let response = a.host.served.get(&format!("/api/policy?format=nftables{query}")).await;

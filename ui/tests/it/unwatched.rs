@@ -16,7 +16,8 @@ async fn start() -> Served {
         .map(|(name, address)| InterfaceAddress::new(name, address.parse().expect("an address"), 24));
     served.put(Fact::Host(Host { name: "a".into(), networks: networks.into(), ..Host::default() }));
     let owner = FlowOwner::Process(ProcessId { pid: 2, start: 1 });
-    let (direction, remote) = (Direction::Outgoing, [192, 168, 1, 9].into());
+    let direction = Direction::Outgoing;
+    let remote = [192, 168, 1, 9].into();
     let key = FlowKey { owner, direction, protocol: Protocol::Tcp, remote, port: 5432 };
     served.put(Fact::Flow(Flow::new(key, 2, Netns(2), Timestamp(1))));
     served

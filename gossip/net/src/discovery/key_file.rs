@@ -145,11 +145,13 @@ fn parse(text: &str) -> Result<Clause, InvalidTsigKey> {
         Some(Token::Word(word)) => Some(word),
         _ => None,
     };
-    let (keyword, name) = (word(), word());
+    let keyword = word();
+    let name = word();
     if keyword.as_deref() != Some("key") || tokens.next() != Some(Token::Mark('{')) {
         return Err(InvalidTsigKey::Syntax);
     }
-    let (mut algorithm, mut secret) = (None, None);
+    let mut algorithm = None;
+    let mut secret = None;
     loop {
         let statement = match tokens.next() {
             Some(Token::Mark('}')) => break,

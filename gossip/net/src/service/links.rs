@@ -246,7 +246,8 @@ impl Registration {
     }
 
     async fn move_frames(&self, stream: Box<dyn Socket>, frames: FrameReceiver) -> LinkDownReason {
-        let (peer, (inbound, mut outbound)) = (self.connection.peer, stream.split());
+        let peer = self.connection.peer;
+        let (inbound, mut outbound) = stream.split();
         let read = async {
             let result = link::read(peer, inbound, &self.events, |_| ()).await;
             // A consumer that has ended may have queued its last frames.

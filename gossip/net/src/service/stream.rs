@@ -143,7 +143,8 @@ pub async fn secure_incoming(socket: TcpStream, secret: &TokenSecret) -> Result<
 
 async fn secure_process(socket: TcpStream, side: Side, secret: &TokenSecret) -> Result<ServiceStream, HandshakeError> {
     socket.set_nodelay(true)?;
-    let (keypair, prologue) = (Keypair::generate_ed25519(), derive(&secret.0, b"scope process prologue 1"));
+    let keypair = Keypair::generate_ed25519();
+    let prologue = derive(&secret.0, b"scope process prologue 1");
     let (_, socket) = Box::pin(in_time(encrypt(socket.compat(), side, &keypair, prologue, MESSAGE_BYTES_MAX))).await?;
     Ok(ServiceStream::new(socket, Vec::new()))
 }

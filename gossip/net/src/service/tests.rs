@@ -133,7 +133,8 @@ async fn a_viewer_notices_that_the_service_relays_to_another_host() {
 #[tokio::test]
 async fn a_host_limits_the_streams_of_a_hostile_service() {
     let (_, _host, service) = connect_to_hostile_service(UplinkRole::Publisher).await;
-    let (mut streams, mut responses) = (Vec::new(), Vec::new());
+    let mut streams = Vec::new();
+    let mut responses = Vec::new();
     for _ in 0..65 {
         let mut stream = service.streams.open().await.unwrap();
         responses.push(ask(&mut stream, &[StreamKind::Request as u8]).await);
@@ -149,7 +150,8 @@ async fn admit_hostile_host() -> (TenantNetwork, Box<dyn Socket>) {
     let config =
         TenantNetworkConfig { keypair: keypair.clone(), hosts_max: 1, viewers_max: 0, bytes_per_second_max: 1 << 20 };
     let mut tenant = start_tenant(config);
-    let (acceptor, (near, far)) = (tenant.acceptor.clone(), tokio::io::duplex(1 << 16));
+    let acceptor = tenant.acceptor.clone();
+    let (near, far) = tokio::io::duplex(1 << 16);
     tokio::spawn(async move { acceptor.serve(authenticate(far, &keypair, &SECRET).await.unwrap(), ADDRESS).await });
     let hello = Hello { role: UplinkRole::Publisher, is_check: false, run: Run::start() };
     let (_, socket, _) = introduce(near, &Keypair::generate_ed25519(), &SECRET, hello).await.unwrap();

@@ -146,7 +146,8 @@ impl Driver {
         while let Some(attempt) = closing.run_until_cancelled(Box::pin(self.dialer.dial(self.hello))).await {
             let pause = match attempt {
                 Ok(admitted) => {
-                    let (service, since) = (admitted.service, Instant::now());
+                    let service = admitted.service;
+                    let since = Instant::now();
                     self.run_connection(admitted).await;
                     self.status.send_replace(UplinkStatus::Connecting);
                     retries.after_connection(since, Instant::now()).max(self.links.table().ban(service))

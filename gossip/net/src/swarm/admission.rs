@@ -162,7 +162,8 @@ mod tests {
 
     fn connect(admission: &mut AdmissionBehaviour, peer: libp2p::PeerId, host: &str) -> bool {
         let address = multiaddr((host.parse::<IpAddr>().unwrap(), 4030).into());
-        let (role_override, port_use) = (Endpoint::Dialer, PortUse::New);
+        let role_override = Endpoint::Dialer;
+        let port_use = PortUse::New;
         let is_admitted = admission.admit(peer, &address).is_ok();
         if is_admitted {
             admission.on_swarm_event(FromSwarm::ConnectionEstablished(ConnectionEstablished {

@@ -278,7 +278,8 @@ impl Driver {
         // From here on, the dial counts as successful. If the link ends earlier, the caller gets `DialFailed` and no `Up`.
         self.attempts.remove(&id);
         let (sender, frames) = link::queue();
-        let (received_bytes, end) = (Arc::<AtomicU64>::default(), CancellationToken::new());
+        let received_bytes = Arc::<AtomicU64>::default();
+        let end = CancellationToken::new();
         self.links_started += 1;
         neighbour.link = LinkState::Running(RunningLink {
             number: self.links_started,

@@ -91,7 +91,8 @@ impl Paths {
         }
         mtu_probe::respond(&mut socket).await?;
         if let Some(segment_bytes_max) = socket.segment_bytes_max() {
-            let (remote_port, port) = (address.port(), socket.stream().local_addr()?.port());
+            let remote_port = address.port();
+            let port = socket.stream().local_addr()?.port();
             // The port on which the other peer listens is unknown here. Usually all peers use the same one.
             address.set_port(port);
             self.table.send_modify(|table| table.on_accepted(remote_port, LimitedPath { address, segment_bytes_max }));
@@ -133,9 +134,11 @@ impl Paths {
     }
 
     async fn check(&self, path: LimitedPath, rounds: usize) -> Option<Verdict> {
-        let (address, result) = (path.address, check::check(path, rounds).await);
+        let address = path.address;
+        let result = check::check(path, rounds).await;
         debug!(%address, ?result, "path checked");
-        let (verdict, mut change) = (result.ok(), None);
+        let verdict = result.ok();
+        let mut change = None;
         self.table.send_modify(|table| change = table.on_checked(address.ip(), verdict));
         match (change, PacketLoss::of(&[path])) {
             (Some(PathChange::Confirmed), Some(loss)) => warn!("{loss}"),

@@ -101,7 +101,8 @@ impl RequestService {
         let (to_serve, connections) = mpsc::channel(CONNECTIONS_MAX);
         // There is room for all streams that can be open at the same time, so a burst of requests is not refused.
         let (incoming_out, incoming) = mpsc::channel(STREAMS_MAX);
-        let (tasks, idle_max) = (TaskTracker::new(), config.request_idle_max);
+        let tasks = TaskTracker::new();
+        let idle_max = config.request_idle_max;
         let dialer = RequestDialer { noise: noise.clone(), own_addresses, paths };
         let opener = RequestOpener::new(us, dialer, to_serve, idle_max, tasks.clone(), stop.clone());
         let service = RequestService {
@@ -120,7 +121,8 @@ impl RequestService {
     /// Runs until the service is stopped and all its connections are closed.
     pub(super) async fn run(mut self) {
         let handshakes = NetworkLimit::new(HANDSHAKES_MAX);
-        let (connections, limits) = (NetworkLimit::new(CONNECTIONS_MAX), SharedLimits::new());
+        let connections = NetworkLimit::new(CONNECTIONS_MAX);
+        let limits = SharedLimits::new();
         loop {
             tokio::select! {
                 () = self.stop.cancelled() => break,
@@ -137,7 +139,8 @@ impl RequestService {
         let Some(permit) = handshakes.take(address.ip()) else {
             return debug!(%address, "connection for requests refused: too many handshakes are pending");
         };
-        let (noise, opener) = (self.noise.clone(), self.opener.clone());
+        let noise = self.noise.clone();
+        let opener = self.opener.clone();
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(async move {
             match handshake::respond(noise.clone(), socket, address).await {
                 Ok((connection, Purpose::Request)) => opener.serve(connection),

@@ -64,7 +64,8 @@ async fn peers_are_found_while_they_run_and_remove_their_own_records_at_exit() {
 fn the_status_lists_the_names_before_the_first_lookup_starts() {
     let config = Config { peers: vec!["192.0.2.1".parse().expect("an address")], dns: None };
     let (status, reader) = watch::channel(DiscoveryStatus::default());
-    let (found, view) = (mpsc::channel(1).0, watch::channel(MeshAddresses::default()).1);
+    let found = mpsc::channel(1).0;
+    let view = watch::channel(MeshAddresses::default()).1;
     let _not_polled =
         discovery::run(config, limits::Strangers::default(), found, view, status, CancellationToken::new());
     assert_eq!(reader.borrow().names.len(), 1);
@@ -266,7 +267,8 @@ async fn a_peer_is_registered_in_weave_dns_until_its_exit() {
 async fn an_absent_or_refusing_weave_dns_is_reported() {
     let bind = BindServer::start("");
     let failing = WeaveApi::start(|_| 500).await;
-    let (absent, refusing) = (unused_address(), failing.address());
+    let absent = unused_address();
+    let refusing = failing.address();
     let cases = [
         (absent, WeaveError::Absent { server: absent }),
         (refusing, WeaveError::Refused { server: refusing, status: 500 }),

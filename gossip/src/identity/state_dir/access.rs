@@ -19,7 +19,8 @@ pub(super) fn other_owner(opened: &Stat) -> Option<u32> {
 
 /// Whether the permissions of a file or directory allow other users to write.
 pub(super) fn others_can_write(opened: impl AsFd, stat: &Stat) -> bool {
-    let (by_all, by_group) = (stat.st_mode & 0o002 != 0, stat.st_mode & 0o020 != 0);
+    let by_all = stat.st_mode & 0o002 != 0;
+    let by_group = stat.st_mode & 0o020 != 0;
     by_all || (by_group && (!is_private_group(stat.st_gid) || has_access_list(opened)))
 }
 

@@ -60,7 +60,8 @@ fn a_directory_that_others_can_change_is_refused() {
 #[test]
 fn the_target_of_a_link_in_the_path_is_checked_too() {
     let dir = TempDir::new().unwrap();
-    let (safe, shared) = (dir.path().join("safe"), dir.path().join("shared"));
+    let safe = dir.path().join("safe");
+    let shared = dir.path().join("shared");
     fs::create_dir_all(safe.join("scope")).unwrap();
     fs::create_dir_all(shared.join("scope")).unwrap();
     set_mode(&shared.join("scope"), 0o777);
@@ -163,7 +164,8 @@ mod needs_root {
     fn a_directory_link_or_file_of_another_user_is_refused() {
         let dir = TempDir::new().unwrap();
         set_mode(dir.path(), 0o1777);
-        let (path, link) = (dir.path().join("scope"), dir.path().join("link"));
+        let path = dir.path().join("scope");
+        let link = dir.path().join("link");
         let state_dir = StateDir::create(&path).unwrap();
         symlink(&path, &link).unwrap();
         StateDir::open(&link).expect("the link belongs to root");

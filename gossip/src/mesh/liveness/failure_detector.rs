@@ -143,7 +143,8 @@ pub(super) struct FailureDetector {
 
 impl FailureDetector {
     pub(super) fn new(forget_after: Duration) -> FailureDetector {
-        let (rows, events) = (vec![Row::new(Time::ZERO)], VecDeque::new());
+        let rows = vec![Row::new(Time::ZERO)];
+        let events = VecDeque::new();
         FailureDetector {
             rows,
             roll_calls: RollCalls::default(),

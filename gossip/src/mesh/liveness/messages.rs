@@ -152,7 +152,8 @@ impl Liveness {
     /// The message with the last heartbeat of a peer. If the peer is lost, the heartbeat is part of a report, so that the
     /// neighbour does not take it as a sign of life.
     pub(in crate::mesh) fn heartbeat_message(&self, ix: PeerIndex) -> Option<Message> {
-        let (handle, is_lost) = (OriginHandle(ix.0), self.is_lost(ix));
+        let handle = OriginHandle(ix.0);
+        let is_lost = self.is_lost(ix);
         let beat = self.last_heartbeat(ix).filter(|beat| is_lost || beat.count > 0)?;
         Some(if is_lost { Message::Lost { handle, beat } } else { Message::Beat { handle, beat } })
     }

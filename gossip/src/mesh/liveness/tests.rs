@@ -115,7 +115,8 @@ fn forged_heartbeats_for_four_origins_are_a_violation() {
 fn after_many_returns_a_lost_peer_has_more_time() {
     // returns, seconds until the next loss, seconds until the peer is suspect
     for (returns, pause, want) in [(8, 0, 1), (9, 0, 11), (9, 30, 1)] {
-        let (mut detector, second) = (FailureDetector::new(Duration::from_secs(600)), Time::from_secs(1));
+        let mut detector = FailureDetector::new(Duration::from_secs(600));
+        let second = Time::from_secs(1);
         let peers = || (1..=returns).map(PeerIndex);
         for ix in peers() {
             detector.assign(ix, Time::ZERO);

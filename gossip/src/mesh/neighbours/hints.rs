@@ -117,7 +117,8 @@ impl Hints {
     ) -> HintDials {
         self.hints.retain(|_, hint| hint.found + HINT_FOR > now);
         let ages = || self.hints.values().filter_map(|hint| hint.attempts.under_way_for(now));
-        let (running, young) = (ages().count(), ages().filter(|age| *age < HEAD_START).count());
+        let running = ages().count();
+        let young = ages().filter(|age| *age < HEAD_START).count();
         let urgent_room = room.saturating_sub(young).min(URGENT_DIALS_MAX.saturating_sub(running));
         let mut due: Vec<_> = self.hints.iter_mut().filter(|(_, hint)| hint.attempts.is_free(now)).collect();
         let ordinary_room = room.saturating_sub(running);

@@ -133,7 +133,8 @@ fn a_peer_whose_working_links_lead_to_few_hosts_is_not_throttled() {
     for (live, is_one_host, want) in [(3, false, true), (2, false, false), (3, true, false)] {
         let (mut cx, neighbours) = after_churn(3);
         if is_one_host {
-            let (address, host) = (address(1), address(1).ip());
+            let address = address(1);
+            let host = address.ip();
             cx.links.values_mut().for_each(|link| (link.address, link.host) = (address, host));
         }
         let life = |ix: PeerIndex| if ix.0 <= live { PeerLiveness::Live } else { PeerLiveness::Suspect };

@@ -110,7 +110,9 @@ impl Replication {
     /// Returns the interval if it is complete, alone or with earlier parts.
     fn collect_parts(&mut self, cx: &mut Context, push: &Push, interval: Interval) -> Reception {
         let Push { via, ix, head, span, ref payload, is_response, .. } = *push;
-        let (now, origin, host) = (cx.now, interval.origin(), cx.link(via).host);
+        let now = cx.now;
+        let origin = interval.origin();
+        let host = cx.link(via).host;
         if !span.is_whole() && !is_response {
             return drop_push(cx, push, span.complete_at, Delivery::UnrequestedPart);
         }
@@ -232,7 +234,8 @@ impl Replication {
 
 /// Decodes a payload within the budget of its sender. `None` if it takes too much memory.
 fn decode(cx: &mut Context, via: PeerIndex, payload: &Bytes) -> Result<Option<Vec<EntryChange>>, ProtocolViolation> {
-    let (now, host) = (cx.now, cx.link(via).host);
+    let now = cx.now;
+    let host = cx.link(via).host;
     let memory_max = cx.budgets.memory_of_payload(now, host, payload.len());
     match wire::decode_payload_within(payload, memory_max) {
         Ok(changes) => {

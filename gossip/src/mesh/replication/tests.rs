@@ -69,7 +69,8 @@ fn a_push_is_applied_once_and_only_with_a_valid_signature() {
     let mut writer = Peer::new();
     let mut reader = Peer::reader_of(&writer);
     writer.write(b"a", 10);
-    let (push, mut forged) = (writer.respond(&reader), writer.respond(&reader));
+    let push = writer.respond(&reader);
+    let mut forged = writer.respond(&reader);
     forged.head.signature[0] ^= 1;
     let outcomes = [&forged, &push, &push].map(|push| reader.take(push));
     assert_eq!(outcomes, [Err(ProtocolViolation::Forged), Ok(Delivery::Applied), Ok(Delivery::Duplicate)]);

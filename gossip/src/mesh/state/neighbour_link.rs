@@ -269,7 +269,8 @@ impl NeighbourLink {
     pub(in crate::mesh) fn on_bytes_written(&mut self, now: Time, bytes: usize) {
         self.in_flight = self.in_flight.saturating_sub(bytes);
         let Some((since, before)) = self.busy else { return };
-        let (time, total) = (now.saturating_sub(since), before + bytes);
+        let time = now.saturating_sub(since);
+        let total = before + bytes;
         if time >= WINDOW_FOR {
             let in_time = total as f64 * WINDOW_FOR.as_secs_f64() / time.as_secs_f64();
             self.window_bytes = (in_time as usize).clamp(WINDOW_BYTES_MIN, WINDOW_BYTES_MAX);

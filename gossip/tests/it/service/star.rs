@@ -68,11 +68,15 @@ impl Star {
 
     fn start(&mut self, role: Role, limits: ReplicaLimits, key: Keypair, epoch: Epoch) -> usize {
         let number = self.peers.len();
-        let (agent, addresses) = ("scope/test".to_owned(), vec![ADDRESS]);
+        let agent = "scope/test".to_owned();
+        let addresses = vec![ADDRESS];
         let config = Config { role, cluster: ClusterId::OPEN, agent, addresses, limits, forget_after: FORGET_AFTER };
-        let (origin, signatures) = (OriginId { peer: peer_of(&key), epoch }, Ed25519::try_from(&key).unwrap());
+        let origin = OriginId { peer: peer_of(&key), epoch };
+        let signatures = Ed25519::try_from(&key).unwrap();
         let mesh = Mesh::new(config, origin, Arc::new(signatures), [number as u8; 32], self.now);
-        let (outputs, sent, received) = (Vec::new(), Vec::new(), Vec::new());
+        let outputs = Vec::new();
+        let sent = Vec::new();
+        let received = Vec::new();
         self.peers.push(Peer { mesh, key, role, outputs, sent, received, ticks: 0, due: None, frozen: None });
         self.handle(number, Input::Found(vec![SocketAddr::from(([192, 0, 2, 2], 4030))]));
         number
@@ -97,7 +101,8 @@ impl Star {
     }
 
     pub(super) fn connect(&mut self, client: usize, service: usize) {
-        let (peer, address) = (self.id(client), ADDRESS);
+        let peer = self.id(client);
+        let address = ADDRESS;
         self.links.extend([((client, self.id(service)), service), ((service, peer), client)]);
         self.handle(client, Input::Up { peer: self.id(service), address, dialed: true });
         match self.peers[client].role {

@@ -35,7 +35,8 @@ impl Strangers {
     /// Whether the address is a stranger. An unspecified address stands for an unknown one, so no exception applies to it.
     pub fn contains(&self, address: IpAddr) -> bool {
         let Some(exceptions) = &self.0 else { return false };
-        let (address, exceptions) = (address.to_canonical(), exceptions.read());
+        let address = address.to_canonical();
+        let exceptions = exceptions.read();
         let is_admitted = is_private(address)
             || exceptions.allowed.iter().chain(&exceptions.local).any(|network| network.contains(&address))
             || exceptions.named.values().any(|addresses| addresses.contains(&address));
@@ -54,7 +55,8 @@ impl Strangers {
     /// IPv4 address and no public one. Other interfaces do not count, because hosting providers put several customers into one /64.
     pub fn set_interfaces<'a>(&self, addresses: impl IntoIterator<Item = (&'a str, IpAddr, u8)>) {
         let Some(exceptions) = &self.0 else { return };
-        let (mut is_lan, mut networks) = (BTreeMap::new(), Vec::new());
+        let mut is_lan = BTreeMap::new();
+        let mut networks = Vec::new();
         for (label, address, prefix) in addresses {
             let interface = label.split(':').next().unwrap_or(label); // `eth0:1` is an alias of `eth0`
             // A machine can give itself a link-local address on any network.

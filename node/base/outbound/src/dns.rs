@@ -266,7 +266,9 @@ mod tests {
         let server = |number| NameServer::At(SocketAddr::new(ip(number), 53));
         let unknown = |number| LookupError::UnknownName { server: server(number) };
         for (servers, want_first, want) in cases {
-            let (start, answers, first) = (tokio::time::Instant::now(), &Answers::new(1), RefCell::new(None));
+            let start = tokio::time::Instant::now();
+            let answers = &Answers::new(1);
+            let first = RefCell::new(None);
             let lookups = (0..).zip(&servers).map(|(number, &(delay, knows))| async move {
                 sleep(Duration::from_millis(delay)).await;
                 answers.add_hosts(server(number), knows.then_some(ip(number)), Instant::now());

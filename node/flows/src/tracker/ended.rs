@@ -83,7 +83,8 @@ impl Tracker {
 
     /// Counts the end of a connection that a scan listed.
     fn finish(&mut self, mut connection: ListedConnection, ended: EndedConnections, round: &RoundInput<'_>) {
-        let (netns, now) = (ended.netns, round.now);
+        let netns = ended.netns;
+        let now = round.now;
         let evidence = evidence(round.end_source(netns));
         self.translate_again(&mut connection, netns, evidence, round);
         let ListedConnection { mut counted, local, remote, translation, is_owner_assumed, .. } = connection;

@@ -74,7 +74,8 @@ mod tests {
 
     #[test]
     fn an_address_of_this_host_stays_its_own_until_no_flow_leads_there() {
-        let (mut external, container) = (ExternalAddresses::default(), network("eth0 172.20.0.2/16"));
+        let mut external = ExternalAddresses::default();
+        let container = network("eth0 172.20.0.2/16");
         let mut select =
             |remotes: &str, networks: &[InterfaceAddress]| external.select(addresses(remotes), networks.iter());
         let both = "172.20.0.2 192.0.2.1";

@@ -325,7 +325,8 @@ impl FlowTable {
     /// Removes a connection from its flow, but keeps its usage. If the flow has no other connections, open or ended, the flow
     /// is removed too.
     pub(super) fn leave_out(&mut self, connection: &CountedConnection) {
-        let (key, totals) = (&connection.flow, connection.totals());
+        let key = &connection.flow;
+        let totals = connection.totals();
         self.update(key, |entry| {
             let counting = entry.counting(connection);
             *counting = counting.minus(totals);

@@ -189,7 +189,8 @@ impl NamespaceSockets {
         let keys = |is_open| -> HashSet<SocketKey> {
             snapshot.sockets.iter().filter(|socket| socket.is_open == is_open).map(SocketEnd::key).collect()
         };
-        let (open, remains) = (keys(true), keys(false));
+        let open = keys(true);
+        let remains = keys(false);
         self.connections.retain(|key, connection| {
             let is_recent = |at| now.saturating_duration_since(at) < END_REPORT_WAIT;
             connection.closed_at.is_none_or(is_recent) || remains.contains(key)

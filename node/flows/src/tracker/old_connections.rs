@@ -94,7 +94,8 @@ impl Tracker {
         namespace: &mut ScannedNamespace<'_>,
         now: ClockReading,
     ) -> bool {
-        let (key, sockets) = (socket.key(), &mut *namespace.sockets);
+        let key = socket.key();
+        let sockets = &mut *namespace.sockets;
         let Some(old) = sockets.old.0.get_mut(&key) else { return false };
         if let Some(connection) = &mut old.left_out {
             connection.closed_at = (!socket.is_open).then_some(now.clock);

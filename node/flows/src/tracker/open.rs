@@ -29,7 +29,8 @@ pub(super) struct ScannedNamespace<'a> {
 impl Tracker {
     /// Closes the connections that the snapshot does not list as open any more.
     pub(super) fn close_unlisted(&mut self, namespace: &mut ScannedNamespace<'_>, round: &RoundInput<'_>) {
-        let (netns, now) = (namespace.report.netns, round.now.clock);
+        let netns = namespace.report.netns;
+        let now = round.now.clock;
         for (key, mut connection) in namespace.sockets.take_closed(namespace.snapshot, now) {
             self.translate_again(&mut connection, netns, namespace.snapshot.source, round);
             let is_without_cookie = matches!(key, SocketKey::Addresses(Protocol::Tcp, ..));
@@ -63,13 +64,15 @@ impl Tracker {
 
     /// Counts an open connection. If it is already counted, updates its byte counts and its flow.
     fn take_open(&mut self, socket: &SocketEnd, namespace: &mut ScannedNamespace<'_>, round: &RoundInput<'_>) {
-        let (key, now) = (socket.key(), round.now.clock);
+        let key = socket.key();
+        let now = round.now.clock;
         // A process that is too new for the process table cannot own a flow yet.
         let owner = socket.owner.filter(|id| round.processes.contains(*id)).map(FlowOwner::Process);
         if let Some(previous) = namespace.sockets.connections.get_mut(&key)
             && previous.is_settled(owner, round.translations.generation(), now)
         {
-            let (info, user) = (socket.info.unwrap_or(previous.counted.info), owner.unwrap_or(previous.counted.user));
+            let info = socket.info.unwrap_or(previous.counted.info);
+            let user = owner.unwrap_or(previous.counted.user);
             let counted = CountedConnection { info, user, ..previous.counted };
             self.flows.replace(&previous.counted, &counted, Some(namespace.snapshot.read_at.unwrap_or(now)));
             previous.counted = counted;
@@ -101,7 +104,8 @@ impl Tracker {
         round: &RoundInput<'_>,
     ) -> Option<ListedConnection> {
         let SocketEnd { protocol, direction, local, remote, .. } = *socket;
-        let (netns, now) = (namespace.report.netns, round.now);
+        let netns = namespace.report.netns;
+        let now = round.now;
         // Conntrack may have removed the entry of this connection. The translation of a connection never changes, so
         // the previous response is still right.
         let translation = translation(direction, protocol, local, remote, round.translations)
@@ -148,7 +152,8 @@ impl Tracker {
     /// process.
     fn take_remains(&mut self, socket: &SocketEnd, namespace: &mut ScannedNamespace<'_>, round: &RoundInput<'_>) {
         let SocketEnd { protocol, direction, local, remote, .. } = *socket;
-        let (netns, now) = (namespace.report.netns, round.now);
+        let netns = namespace.report.netns;
+        let now = round.now;
         let translation = translation(direction, protocol, local, remote, round.translations);
         let remote_end = RemoteEnd::new(direction, local, remote, translation);
         let flow =
@@ -186,7 +191,8 @@ impl Tracker {
             return;
         }
         let FlowKey { owner, direction, protocol, .. } = connection.counted.flow;
-        let (local, remote) = (connection.local, connection.remote);
+        let local = connection.local;
+        let remote = connection.remote;
         connection.translation = translation(direction, protocol, local, remote, round.translations);
         if connection.translation.is_none() {
             return;

@@ -60,7 +60,8 @@ fn cookie(local: SocketAddr, remote: SocketAddr) -> Option<SocketCookie> {
         IpAddr::V4(v4) => u64::from(v4.octets()[3]),
         IpAddr::V6(v6) => u64::from(v6.octets()[15]),
     };
-    let (from, to) = (u64::from(local.port()), u64::from(remote.port()));
+    let from = u64::from(local.port());
+    let to = u64::from(remote.port());
     let number = from << 48 | to << 32 | last_byte(local) << 8 | last_byte(remote);
     (from != 0 && to != 0).then(|| SocketCookie::new(number).expect("ports are not 0"))
 }
@@ -213,7 +214,8 @@ impl World {
     ) {
         self.seconds = seconds;
         let at = |seconds| self.start + Duration::from_secs_f64(seconds);
-        let (read_at, scanned_at) = (self.read_at.map(at), self.scanned_at.map(at));
+        let read_at = self.read_at.map(at);
+        let scanned_at = self.scanned_at.map(at);
         let scan = |netns, text: &str| {
             let mut snapshot =
                 SocketSnapshot { read_at, is_truncated: self.is_truncated, ..snapshot(netns, text, &self.table) };
@@ -520,7 +522,8 @@ fn a_flow_fades_and_is_removed_and_keeps_its_serial_number_meanwhile() {
     let serial = world.tracker.flows.flows().next().map(|flow| flow.serial);
     let closed = 1.0;
     world.round(closed, &[(WEB, "")], Vec::new());
-    let (fades, goes) = (FADES_AFTER.as_secs_f64(), REMOVED_AFTER.as_secs_f64());
+    let fades = FADES_AFTER.as_secs_f64();
+    let goes = REMOVED_AFTER.as_secs_f64();
     world.round(fades - 0.1, &[], Vec::new());
     world.expect("7.70/to/10.9.9.9/80 0/1");
     world.round(closed + fades, &[], Vec::new());

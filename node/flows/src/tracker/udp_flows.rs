@@ -34,7 +34,8 @@ impl Tracker {
         let owners = self.address_owners(round.host);
         for flow in &listed {
             if let Some((netns, end)) = self.forwarded_end(flow, &owners) {
-                let (id, owner) = ((netns, end.direction, end.key()), FlowOwner::Forwarded(flow.server.ip()));
+                let id = (netns, end.direction, end.key());
+                let owner = FlowOwner::Forwarded(flow.server.ip());
                 let remote = RemoteEnd {
                     remote: flow.client.ip(),
                     port: flow.server.port(),
@@ -128,7 +129,9 @@ impl Tracker {
             return None;
         }
         let is_open = if flow.protocol == Protocol::Tcp { !flow.has_ended } else { flow.is_stream };
-        let (cookie, protocol, direction) = (None, flow.protocol, Direction::Incoming);
+        let cookie = None;
+        let protocol = flow.protocol;
+        let direction = Direction::Incoming;
         Some((
             owners.host?,
             SocketEnd {
@@ -173,7 +176,8 @@ impl Tracker {
                 Direction::Incoming => listening().or_else(|| namespace.unconnected(local)),
                 Direction::Outgoing => namespace.unconnected(local).or_else(listening).or_else(closed),
             };
-            let (cookie, protocol) = (None, flow.protocol);
+            let cookie = None;
+            let protocol = flow.protocol;
             Some((netns, SocketEnd { cookie, protocol, direction, local, remote, owner, is_open, info: None }))
         };
         let server = end(Direction::Incoming, flow.server, flow.translated_client);

@@ -37,7 +37,10 @@ const PREFIXES: [(&str, &str); 7] = [
 
 /// All containers in the path of a cgroup, the outermost container first.
 pub(super) fn containers(path: &str) -> Vec<ContainerCgroup> {
-    let (mut found, mut creator, mut is_in_machine, mut start) = (Vec::new(), CgroupCreator::Host, false, 0);
+    let mut found = Vec::new();
+    let mut creator = CgroupCreator::Host;
+    let mut is_in_machine = false;
+    let mut start = 0;
     for component in path.split('/') {
         let end = start + component.len();
         match container(component).filter(|_| start > 0) {
@@ -84,7 +87,8 @@ fn user(component: &str) -> Option<u32> {
 fn container(component: &str) -> Option<(ContainerId, &'static str)> {
     let bare = component.strip_suffix(".scope").unwrap_or(component);
     let split = bare.len().checked_sub(ID_DIGITS)?;
-    let (before, digits) = (bare.get(..split)?, bare.get(split..)?);
+    let before = bare.get(..split)?;
+    let digits = bare.get(split..)?;
     if !digits.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f')) {
         return None;
     }

@@ -177,7 +177,8 @@ mod tests {
     #[test]
     fn ids_differ_between_hosts_and_show_services() {
         let id = |path: &str, boot_id: &str| parse(&format!("0::{path}"), boot_id).expect("a container").id;
-        let (web, service) = ("/lxc/web", "/system.slice/web.service");
+        let web = "/lxc/web";
+        let service = "/system.slice/web.service";
         assert_eq!(id(web, "a"), id(web, "a"));
         assert_ne!(id(web, "a"), id(web, "b"));
         assert_ne!(id(web, "a"), id("/lxc/db", "a"));

@@ -300,7 +300,8 @@ mod tests {
     fn inactive_files_are_read_again_when_the_memory_use_has_changed_noticeably() {
         let tree = tree(&[("two/d/memory.current", "")]);
         let dirs = CgroupDirs::resolve(&mounts(tree.path()), &paths(Some("/d"), None));
-        let (mut reader, mut memory) = (CgroupUsageReader::default(), None);
+        let mut reader = CgroupUsageReader::default();
+        let mut memory = None;
         // columns: memory in use, inactive files, expected working set
         for (current, inactive, want) in [(1100, 100, 1000), (1106, 106, 1006), (1112, 112, 1000)] {
             std::fs::write(tree.path().join("two/d/memory.current"), format!("{current}\n")).expect("written");

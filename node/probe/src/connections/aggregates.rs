@@ -71,7 +71,8 @@ mod tests {
 
     #[test]
     fn a_server_with_the_name_of_a_known_service_is_not_aggregated() {
-        let (names, now) = (ReceivedNames::default(), Instant::now());
+        let names = ReceivedNames::default();
+        let now = Instant::now();
         let test = internet_test(Arc::default(), names.clone());
         let [service, other, unnamed] = [1, 2, 3].map(|last| IpAddr::from([203, 0, 113, last]));
         names.add("api.github.com", service, now);

@@ -61,7 +61,8 @@ impl ConnectingSockets {
         owner: impl Fn(u64) -> Option<ProcessId>,
     ) -> Vec<Signal> {
         let wait_max = if has_ebpf { WAIT_MAX } else { WAIT_MAX_WITHOUT_EBPF };
-        let (before, mut signals) = (std::mem::take(&mut self.seen), Vec::new());
+        let before = std::mem::take(&mut self.seen);
+        let mut signals = Vec::new();
         self.failed_at.retain(|_, at| now.saturating_duration_since(*at) < RECENTLY_FAILED);
         for scan in scans {
             // The scan of a quiet namespace repeats an older list.
@@ -134,7 +135,8 @@ mod tests {
 
     #[test]
     fn a_socket_that_waits_too_long_fails_once_in_each_reading() {
-        let (mut sockets, start) = (ConnectingSockets::default(), Instant::now());
+        let mut sockets = ConnectingSockets::default();
+        let start = Instant::now();
         let steps = [
             // columns: second of the reading, cookie, whether eBPF runs, expected failures
             (0, 7, true, 0),

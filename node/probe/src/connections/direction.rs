@@ -123,7 +123,8 @@ impl DirectionClassifier {
         ephemeral: &RangeInclusive<u16>,
         tracked: impl Fn(&InetSocket) -> Option<Direction>,
     ) -> Option<Direction> {
-        let (local, remote) = (socket.local, socket.remote);
+        let local = socket.local;
+        let remote = socket.remote;
         let remote_is_here = remote.ip().is_loopback() || here.contains(&remote.ip());
         let by_open_listeners =
             self.listening_ends(local, remote, remote_is_here, 0).direction(ephemeral.contains(&local.port()));
@@ -335,7 +336,8 @@ mod tests {
     #[test]
     fn a_closed_listener_is_remembered_and_its_connections_keep_their_direction() {
         let mut classifier = DirectionClassifier::default();
-        let (early, late) = ("10.0.0.1:40000 10.0.0.2:80", "10.0.0.1:40000 10.0.0.3:80");
+        let early = "10.0.0.1:40000 10.0.0.2:80";
+        let late = "10.0.0.1:40000 10.0.0.3:80";
         assert_eq!(directions(&mut classifier, &["*:40000"], &[]), []);
         // The server closed its listener after it accepted the connection, so scans show the connection without the
         // listener.

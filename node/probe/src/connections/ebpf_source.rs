@@ -157,7 +157,8 @@ impl EbpfSource {
     }
 
     fn load(&mut self, now: Instant, channels: &ConnectionProbeChannels) -> Result<(), String> {
-        let (nudge, nudge_processes) = (channels.nudge.clone(), channels.nudge_processes.clone());
+        let nudge = channels.nudge.clone();
+        let nudge_processes = channels.nudge_processes.clone();
         let changed = Arc::clone(&self.changed_namespaces);
         let loaded = Tracer::load(&self.proc_root).map_err(|error| error.to_string());
         let watched = loaded.and_then(|(tracer, reports)| {

@@ -550,7 +550,8 @@ fn ephemeral(proc_root: &Path) -> RangeInclusive<u16> {
 
 fn port_range(text: &str) -> Option<RangeInclusive<u16>> {
     let mut ports = text.split_whitespace().map(|port| port.parse::<u16>().ok());
-    let (first, last) = (ports.next()??, ports.next()??);
+    let first = ports.next()??;
+    let last = ports.next()??;
     (first <= last).then_some(first..=last)
 }
 

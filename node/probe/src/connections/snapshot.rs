@@ -182,7 +182,8 @@ mod tests {
     use super::*;
 
     fn socket(local: u16, remote: &str, state: SocketState) -> InetSocket {
-        let (local, remote) = (([127, 0, 0, 1], local).into(), remote.parse().unwrap());
+        let local = ([127, 0, 0, 1], local).into();
+        let remote = remote.parse().unwrap();
         InetSocket {
             local,
             remote,

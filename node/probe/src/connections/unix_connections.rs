@@ -28,7 +28,8 @@ pub(super) struct UnixConnections {
 impl UnixConnections {
     pub(super) fn find(scans: &[NetnsScan], owners: &SocketOwners, table: &ProcessTable) -> Self {
         let sockets = || scans.iter().flat_map(|scan| scan.unix.iter().map(|socket| (scan.netns, socket)));
-        let (mut found, mut by_address) = (Self::default(), HashMap::<_, Vec<_>>::new());
+        let mut found = Self::default();
+        let mut by_address = HashMap::<_, Vec<_>>::new();
         for (netns, socket) in sockets() {
             let UnixRole::Server(at) = &socket.role else { continue };
             by_address.entry(at).or_default().push((netns, socket.inode));
@@ -74,7 +75,8 @@ impl UnixConnections {
             FactKey::Flow(flow) if flow.protocol == Protocol::Unix => Some(flow.remote),
             _ => None,
         };
-        let (used, mut unused) = (facts.keys().filter_map(remote).collect::<BTreeSet<_>>(), HashMap::new());
+        let used = facts.keys().filter_map(remote).collect::<BTreeSet<_>>();
+        let mut unused = HashMap::new();
         for (address, (listener, container)) in &self.listeners {
             let has_room =
                 |id| *unused.entry(id).and_modify(|count| *count += 1).or_insert(1) <= UNUSED_PER_CONTAINER_MAX;

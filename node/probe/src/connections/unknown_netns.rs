@@ -43,7 +43,8 @@ mod tests {
 
     #[test]
     fn a_namespace_that_stays_unknown_stops_causing_searches() {
-        let (mut unknown, start) = (UnknownNamespaces::default(), Instant::now());
+        let mut unknown = UnknownNamespaces::default();
+        let start = Instant::now();
         let cases = [
             // columns: second, reported namespace, whether namespace 1 is unknown, whether an extra search is due
             (0, Some(1), true, true),

@@ -40,7 +40,8 @@ mod tests {
     #[test]
     fn only_running_processes_are_found() {
         let us = process(std::process::id());
-        let (ended, earlier) = (ProcessId { pid: u32::MAX, ..us }, ProcessId { start: us.start + 1, ..us });
+        let ended = ProcessId { pid: u32::MAX, ..us };
+        let earlier = ProcessId { start: us.start + 1, ..us };
         let task = Task { id: ended, ancestors: vec![earlier, us], name: String::new() };
         assert_eq!(find(Path::new("/proc"), &ProcessTable::default(), [&task].into_iter()), [us].into());
     }

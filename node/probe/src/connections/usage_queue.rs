@@ -102,7 +102,8 @@ mod tests {
     #[test]
     fn a_busy_namespace_leaves_room_for_the_others() {
         let usage = |netns| {
-            let (owner, remote) = (FlowOwner::Netns(netns), [203, 0, 113, 1].into());
+            let owner = FlowOwner::Netns(netns);
+            let remote = [203, 0, 113, 1].into();
             let key = FlowKey { owner, direction: Direction::Incoming, protocol: Protocol::Tcp, remote, port: 80 };
             FlowUsage::new(key, netns)
         };

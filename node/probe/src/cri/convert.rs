@@ -149,7 +149,8 @@ pub(super) fn container(
 
 /// Reads `linux.resources` of the OCI runtime specification. Kubernetes sets no other limits for a single container.
 fn limits(resources: &serde_json::Value) -> ResourceLimits {
-    let (memory, cpu) = (&resources["memory"], &resources["cpu"]);
+    let memory = &resources["memory"];
+    let cpu = &resources["cpu"];
     ResourceLimits::from(ReportedLimits {
         memory: memory["limit"].as_i64(),
         memory_and_swap: memory["swap"].as_i64(),

@@ -70,7 +70,8 @@ impl FakeRuntime {
     }
 
     fn reader(&self) -> CriRuntime {
-        let (runtime, variables) = (SourceId::CriO, ShownVariables::Masked);
+        let runtime = SourceId::CriO;
+        let variables = ShownVariables::Masked;
         CriRuntime::new(Config { runtime, sockets: vec![self.socket.clone()], variables })
     }
 
@@ -185,7 +186,8 @@ fn pod(method: &str, message: &Bytes, states: &[(&str, ContainerState)]) -> Resu
             ContainerStatusResponse { status: Some(status), info }.encode_to_vec()
         }
         "/runtime.v1.ImageService/ListImages" => {
-            let (id, repo_tags) = (IMAGE.to_owned(), vec!["docker.io/library/nginx:1".to_owned()]);
+            let id = IMAGE.to_owned();
+            let repo_tags = vec!["docker.io/library/nginx:1".to_owned()];
             ListImagesResponse { images: vec![Image { id, repo_tags, size: 7, ..Image::default() }] }.encode_to_vec()
         }
         _ => return Err((12, "unknown method")),
@@ -202,7 +204,9 @@ async fn the_containers_of_a_pod_share_the_network_of_its_sandbox() {
     read(&mut runtime).await;
     assert!(matches!(runtime.state, RuntimeState::Works), "{:?}", runtime.state);
     let containers = containers(&runtime);
-    let (web, job, refused) = (&containers["web"], &containers["job"], &containers["refused"]);
+    let web = &containers["web"];
+    let job = &containers["job"];
+    let refused = &containers["refused"];
     let sandbox = &containers["shop-7d4b9"];
     assert_eq!(web.command, "nginx -g daemon off;");
     assert_eq!((web.image.as_str(), web.image_id.is_some()), ("docker.io/library/nginx:1", true));
@@ -286,7 +290,8 @@ async fn a_runtime_that_hangs_gets_fewer_and_fewer_requests() {
     let socket = directory.path().join("runtime.sock");
     // The kernel accepts connections to this socket, and nobody reads them.
     let _listener = UnixListener::bind(&socket).unwrap();
-    let (runtime, variables) = (SourceId::Containerd, ShownVariables::Masked);
+    let runtime = SourceId::Containerd;
+    let variables = ShownVariables::Masked;
     let mut runtime = CriRuntime::new(Config { runtime, sockets: vec![socket], variables });
     let start = now();
     let mut attempts = Vec::new();

@@ -40,10 +40,13 @@ pub(super) struct DaemonClient {
 impl DaemonClient {
     /// `user` is the ID of the user who runs the daemon; `None` if root runs it.
     pub(super) fn new(endpoint: DockerEndpoint, user: Option<u32>) -> Result<Self, Error> {
-        let (limits, is_podman) = (ResponseLimits::new(user), Arc::new(AtomicBool::new(false)));
+        let limits = ResponseLimits::new(user);
+        let is_podman = Arc::new(AtomicBool::new(false));
         let seen = Arc::clone(&is_podman);
         let transport = move |request: BollardRequest| {
-            let (endpoint, limits, is_podman) = (endpoint.clone(), limits.clone(), Arc::clone(&seen));
+            let endpoint = endpoint.clone();
+            let limits = limits.clone();
+            let is_podman = Arc::clone(&seen);
             async move {
                 let stream = limits.apply(connect(&endpoint, user).await?);
                 let response = send(stream, path_only(&request)?).await?;

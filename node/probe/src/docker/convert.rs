@@ -80,7 +80,8 @@ pub(super) fn container(
         ports::of_inspected(settings.and_then(|settings| settings.ports.as_ref()), exposed);
     (container.mounts, container.omitted.mounts) = mounts(response.mounts.as_deref().unwrap_or_default());
     container.setting_hashes = response.config.as_ref().map(|config| {
-        let (command, env) = ((&response.path, &response.args), config.env.as_deref().unwrap_or_default());
+        let command = (&response.path, &response.args);
+        let env = config.env.as_deref().unwrap_or_default();
         let (names, words) = network_settings::names_and_words(response, &container);
         Arc::new(SettingHashes { names, words, ..hashes(&container, command, env, variables) })
     });
@@ -328,7 +329,8 @@ fn within_budget<V>(
     rows: impl ExactSizeIterator<Item = (String, V)>,
     bytes: impl Fn(&(String, V)) -> usize,
 ) -> (BTreeMap<String, V>, usize) {
-    let (mut left, mut omitted) = (TABLE_BYTES_MAX, rows.len());
+    let mut left = TABLE_BYTES_MAX;
+    let mut omitted = rows.len();
     let fitting = rows.take(ROWS_MAX).map_while(|row| {
         left = left.checked_sub(bytes(&row))?;
         omitted -= 1;

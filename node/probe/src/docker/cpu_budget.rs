@@ -68,7 +68,8 @@ mod tests {
 
     #[test]
     fn the_probe_rests_only_when_its_savings_are_spent_and_never_for_long() {
-        let (start, ms) = (Instant::now(), Duration::from_millis);
+        let start = Instant::now();
+        let ms = Duration::from_millis;
         let mut budget = DockerCpuBudget::new(start, ms(70));
         let steps = [
             // columns, in ms: time, CPU time of the thread, expected rest

@@ -63,7 +63,8 @@ impl EventFeed {
     /// working. `patience` is the time limit of the response.
     pub(super) fn open(client: DaemonClient, works_after: Duration, patience: Duration) -> Self {
         let backoff = Backoff::new(BACKOFFS[0], BACKOFFS[1]).reset_after(works_after);
-        let (subscribed_at, since) = (Instant::now(), now_unix());
+        let subscribed_at = Instant::now();
+        let since = now_unix();
         let patience = patience + Duration::from_secs(1); // bollard ignores fractions of a second
         let mut feed =
             Self { client, stream: None, subscribed_at, since, works_after, patience, backoff, problem: None };

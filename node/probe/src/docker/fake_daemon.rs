@@ -266,7 +266,8 @@ async fn respond(mut stream: UnixStream, shared: Arc<SharedDaemonState>) -> std:
     let body = body(&shared.world(), &parts); // created before the wait, so a delayed response is outdated
     shared.wait_while_held(&request).await;
     let (status, body) = body.map_or(("404 Not Found", json!({"message": "no such thing"})), |body| ("200 OK", body));
-    let (body, length) = (body.to_string(), body.to_string().len());
+    let body = body.to_string();
+    let length = body.len();
     let of_podman = if shared.world().is_podman { "Libpod-API-Version: 4.3.1\r\n" } else { "" };
     let head = format!("HTTP/1.1 {status}\r\n{of_podman}Connection: close\r\nContent-Length: {length}\r\n\r\n");
     stream.write_all((head + &body).as_bytes()).await

@@ -349,7 +349,8 @@ impl Drop for Sleeper {
 
 #[tokio::test]
 async fn without_events_a_restart_is_noticed_by_the_end_of_the_first_process() {
-    let (mut fake, first) = (FakeDaemon::new(&[("a", "running")]), Sleeper::start());
+    let mut fake = FakeDaemon::new(&[("a", "running")]);
+    let first = Sleeper::start();
     fake.set_process("a", first.0.id());
     fake.refuse(&["events"]);
     fake.start();
@@ -365,7 +366,8 @@ async fn without_events_a_restart_is_noticed_by_the_end_of_the_first_process() {
 
 #[tokio::test]
 async fn a_users_daemon_without_socket_is_remembered_while_its_containers_run() {
-    let (mut fake, first) = (FakeDaemon::new(&[("a", "running")]), Sleeper::start());
+    let mut fake = FakeDaemon::new(&[("a", "running")]);
+    let first = Sleeper::start();
     fake.set_process("a", first.0.id());
     fake.pose_as_podman();
     fake.start();
@@ -531,7 +533,8 @@ async fn a_probe_that_panics_is_off_until_it_restarts() {
     let (updates, mut received) = mpsc::channel(16);
     let (runtime_containers, containers) = watch::channel(RuntimeContainers::default());
     let (_unreadable, unreadable) = watch::channel(Arc::default());
-    let (nudge, stop) = (Arc::new(|| panic!("wanted by this test")), CancellationToken::new());
+    let nudge = Arc::new(|| panic!("wanted by this test"));
+    let stop = CancellationToken::new();
     let channels = DockerProbeChannels { updates, runtime_containers, nudge, unreadable };
     let thread = spawn(config, SourceId::Docker, channels, stop.clone());
     while containers.borrow().find(&id("a")).is_none() {

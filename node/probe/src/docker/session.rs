@@ -83,7 +83,8 @@ pub(super) struct DaemonSession<'a> {
 impl<'a> DaemonSession<'a> {
     pub(super) fn new(daemon: &'a DockerDaemon, probe: &'a mut DockerProbe) -> Self {
         probe.registry.forget_requests();
-        let (now, timing) = (Instant::now(), &probe.config.timing);
+        let now = Instant::now();
+        let timing = &probe.config.timing;
         let patience = patience(timing.request_timeout, daemon.responded_after);
         Self {
             daemon,
@@ -214,7 +215,9 @@ impl<'a> DaemonSession<'a> {
     }
 
     fn take_list(&mut self, mark: u64, list: &[ContainerSummary]) {
-        let (now, timing, runtime) = (Instant::now(), &self.probe.config.timing, self.daemon.runtime);
+        let now = Instant::now();
+        let timing = &self.probe.config.timing;
+        let runtime = self.daemon.runtime;
         let has_events = self.events.problem().is_none();
         let is_refresh = now >= self.refresh_at;
         if is_refresh {
@@ -317,7 +320,8 @@ impl<'a> DaemonSession<'a> {
 
     /// The status after the first list.
     fn status(&self) -> SourceStatus {
-        let (endpoint, timing) = (&self.daemon.endpoint, &self.probe.config.timing);
+        let endpoint = &self.daemon.endpoint;
+        let timing = &self.probe.config.timing;
         let MissingContainers { unshown, silent, containers_refused, images_refused } = self.probe.registry.problem();
         let late = || format!("changes appear after up to {} s, because", timing.poll_every.as_secs());
         let mut reasons = Vec::new();
@@ -391,7 +395,8 @@ impl<'a> DaemonSession<'a> {
         if std::mem::replace(&mut self.is_pinging, true) {
             return;
         }
-        let (client, limit) = (self.daemon.client.clone(), self.patience);
+        let client = self.daemon.client.clone();
+        let limit = self.patience;
         self.responses.push(Box::pin(async move {
             let asked_at = Instant::now();
             let pong = timeout(limit, client.ping(limit / 2)).await.map_err(|_| DaemonFailure::Silent(limit));
@@ -409,7 +414,8 @@ impl<'a> DaemonSession<'a> {
     fn ask_list(&mut self) {
         self.is_listing = true;
         let mark = self.probe.registry.list_mark();
-        let (client, limit) = (self.daemon.client.clone(), self.probe.config.timing.request_timeout * LONG_TIMEOUTS);
+        let client = self.daemon.client.clone();
+        let limit = self.probe.config.timing.request_timeout * LONG_TIMEOUTS;
         self.responses.push(Box::pin(async move {
             let list = timeout(limit, client.list()).await;
             let list = list.map_err(|_| DaemonFailure::Silent(limit));
@@ -422,7 +428,8 @@ impl<'a> DaemonSession<'a> {
         let is_resting = self.probe.registry.is_resting(now);
         while let Some(request) = self.probe.registry.next_request(now) {
             let client = self.daemon.client.clone();
-            let (limit, runtime) = (self.patience, self.daemon.runtime);
+            let limit = self.patience;
+            let runtime = self.daemon.runtime;
             let variables = self.probe.config.variables;
             self.responses.push(match request {
                 InspectRequest::Container(id) => Box::pin(inspect_container(client, id, runtime, variables, limit)),

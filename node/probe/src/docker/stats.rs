@@ -220,7 +220,8 @@ mod tests {
             serde_json::from_value::<ContainerStatsResponse>(sample).expect("a sample")
         };
         for (owns_network, received) in [(true, Some(2000)), (false, None)] {
-            let (mut meters, start) = (StreamMeters { owns_network, ..StreamMeters::default() }, Instant::now());
+            let mut meters = StreamMeters { owns_network, ..StreamMeters::default() };
+            let start = Instant::now();
             for (second, bytes) in [(0, 500), (3, 500), (4, 4500)] {
                 meters.record(start + Duration::from_secs(second), &sample(bytes));
             }

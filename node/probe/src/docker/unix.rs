@@ -31,7 +31,8 @@ mod tests {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("docker.sock");
         let _listener = UnixListener::bind(&path).expect("a free path");
-        let (path, own) = (path.to_str().expect("UTF-8"), geteuid().as_raw());
+        let path = path.to_str().expect("UTF-8");
+        let own = geteuid().as_raw();
         for (user, want) in [(None, true), (Some(own), true), (Some(own + 1), false)] {
             assert_eq!(connect(path, user).await.is_ok(), want, "{user:?}");
         }

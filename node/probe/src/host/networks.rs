@@ -106,7 +106,8 @@ pub(crate) fn read_all() -> std::io::Result<Networks> {
 }
 
 fn list() -> std::io::Result<impl Iterator<Item = InterfaceAddress>> {
-    let (default_interfaces, subinterfaces) = (default_interfaces(), links::subinterfaces().unwrap_or_default());
+    let default_interfaces = default_interfaces();
+    let subinterfaces = links::subinterfaces().unwrap_or_default();
     Ok(getifaddrs()?.filter_map(move |interface| {
         let address = ip(interface.address.as_ref()?).filter(|address| is_worth_telling(*address))?;
         let is_among = |names: &[String]| names.iter().any(|name| name == without_label(&interface.interface_name));

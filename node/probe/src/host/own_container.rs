@@ -188,8 +188,11 @@ mod tests {
         type Namespaces<'a> = &'a [(&'a str, u32)];
         let own: [(&str, u32); 2] = [("mnt", 7), ("net", 8)];
         let host: [(&str, u32); 2] = [("mnt", 1), ("net", 2)];
-        let (main, started_by_init, other) = ("Pid:\t1\nPPid:\t0\n", "Pid:\t9\nPPid:\t1\n", "Pid:\t70\nPPid:\t60\n");
-        let (v1, v2) = ("1:name=systemd:/init.scope\n0::/\n", "0::/init.scope\n");
+        let main = "Pid:\t1\nPPid:\t0\n";
+        let started_by_init = "Pid:\t9\nPPid:\t1\n";
+        let other = "Pid:\t70\nPPid:\t60\n";
+        let v1 = "1:name=systemd:/init.scope\n0::/\n";
+        let v2 = "0::/init.scope\n";
         // Columns: what; status of this peer; namespaces of process 1; its cgroups; the missing options.
         let cases: [(_, _, Namespaces<'_>, _, &[MissingOption]); 8] = [
             ("all options", other, &[("mnt", 1), ("net", 8)], v2, &[]),
@@ -218,7 +221,8 @@ mod tests {
     #[test]
     fn the_label_of_a_process_shows_which_security_module_hides_the_host() {
         use MissingOption::{InspectProcesses, NoAppArmor, NoSelinux};
-        let (all, default) = (Some("000001ffffffffff"), Some("00000000a80425fb"));
+        let all = Some("000001ffffffffff");
+        let default = Some("00000000a80425fb");
         let cases = [
             ("docker-default (enforce)\n", all, Some(NoAppArmor)),
             ("cri-containerd.apparmor.d (enforce)\n", default, Some(NoAppArmor)),

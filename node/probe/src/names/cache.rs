@@ -127,7 +127,9 @@ mod tests {
 
     /// The names after these events, at the time of the last one.
     fn after(history: &[Event]) -> String {
-        let (start, mut cache, mut now) = (Instant::now(), DnsAnswerCache::new(), 0);
+        let start = Instant::now();
+        let mut cache = DnsAnswerCache::new();
+        let mut now = 0;
         for (second, name, ttl) in history {
             now = *second;
             if !name.is_empty() {
@@ -177,7 +179,8 @@ mod tests {
 
     #[test]
     fn the_revision_grows_with_each_new_name() {
-        let (now, mut cache) = (Instant::now(), DnsAnswerCache::new());
+        let now = Instant::now();
+        let mut cache = DnsAnswerCache::new();
         let mut learn = |name: &str, count: u32| {
             let addresses: Vec<_> = (0..count).map(address).collect();
             cache.add(now, ASKER, &answer(name, 300, &addresses));
@@ -188,7 +191,8 @@ mod tests {
 
     #[test]
     fn an_asker_with_too_many_addresses_loses_its_oldest_ones() {
-        let (now, mut cache) = (Instant::now(), DnsAnswerCache::new());
+        let now = Instant::now();
+        let mut cache = DnsAnswerCache::new();
         let count = u32::try_from(ADDRESSES_MAX).unwrap();
         assert!(!cache.add(now, Asker::LOOPBACK, &answer("b", 300, &[address(0)])));
         let full =
@@ -203,7 +207,8 @@ mod tests {
 
     #[test]
     fn an_asker_gets_only_its_own_names() {
-        let (now, mut cache) = (Instant::now(), DnsAnswerCache::new());
+        let now = Instant::now();
+        let mut cache = DnsAnswerCache::new();
         cache.add(now, Asker::Interface(8), &answer("bucket.s3.amazonaws.com", 300, &[address(1)]));
         assert_eq!(names(&cache, now, address(1)), "");
         cache.add(now, ASKER, &answer("a", 300, &[address(1)]));

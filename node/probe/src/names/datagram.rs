@@ -34,14 +34,16 @@ impl<'a> Datagram<'a> {
             TCP => datagram.get(usize::from(datagram.get(12)? >> 4) * 4..)?,
             _ => return None,
         };
-        let (from, to) = (SocketAddr::new(from, from_port?), SocketAddr::new(to, to_port?));
+        let from = SocketAddr::new(from, from_port?);
+        let to = SocketAddr::new(to, to_port?);
         Some(Self { from, to, is_tcp: protocol == TCP, payload })
     }
 
     /// The DNS messages in the payload. Over TCP, each message follows its length (RFC 1035, section 4.2.2). Segments are not
     /// joined, so the last message can be incomplete.
     pub(super) fn messages(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
-        let (is_tcp, mut rest) = (self.is_tcp, self.payload);
+        let is_tcp = self.is_tcp;
+        let mut rest = self.payload;
         std::iter::from_fn(move || {
             let (length, bytes) = match rest.split_first_chunk()? {
                 (length, bytes) if is_tcp => (usize::from(u16::from_be_bytes(*length)), bytes),
@@ -67,7 +69,8 @@ fn ipv4(packet: &[u8]) -> Option<IpPacket<'_>> {
 }
 
 fn ipv6(packet: &[u8]) -> Option<IpPacket<'_>> {
-    let (from, to) = (array::<16>(packet, 8)?.into(), array::<16>(packet, 24)?.into());
+    let from = array::<16>(packet, 8)?.into();
+    let to = array::<16>(packet, 24)?.into();
     Some((from, to, *packet.get(6)?, packet.get(IPV6_HEADER..)?))
 }
 
@@ -121,7 +124,8 @@ mod tests {
     #[test]
     fn datagrams_are_found_in_packets_of_both_versions() {
         let datagram = udp(53, 4000, b"payload");
-        let (v4, v6) = ("192.0.2.53:53 192.0.2.7:4000", "[2001:db8::53]:53 [2001:db8::7]:4000");
+        let v4 = "192.0.2.53:53 192.0.2.7:4000";
+        let v6 = "[2001:db8::53]:53 [2001:db8::7]:4000";
         let cases = [
             ("v4", ipv4(0, UDP, 0, &datagram), Some((v4, "payload"))),
             ("v4 with options", ipv4(8, UDP, 0, &datagram), Some((v4, "payload"))),

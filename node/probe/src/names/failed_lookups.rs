@@ -199,7 +199,8 @@ mod tests {
     /// A batch consists of words. `2-db` is a negative response for `db` in namespace 2, `2+db` a positive one, and `2?db` a query.
     /// The host is 1. Only the search list of 4 is known.
     fn signals(batches: &[&str]) -> String {
-        let (mut lookups, mut lines) = (FailedLookups::new(), Vec::new());
+        let mut lookups = FailedLookups::new();
+        let mut lines = Vec::new();
         let mut now = Instant::now();
         for words in batches.iter().chain(&[""]) {
             now += Duration::from_secs(2);

@@ -75,8 +75,15 @@ pub(super) struct LookupSignals {
 
 impl LookupSignals {
     pub(super) fn new(config: Config) -> Self {
-        let (namespaces, sockets, search_lists) = Default::default();
-        Self { config, lookups: FailedLookups::new(), namespaces, sockets, search_lists, askers: None, batch_at: None }
+        Self {
+            config,
+            lookups: FailedLookups::new(),
+            namespaces: BTreeMap::new(),
+            sockets: HashMap::default(),
+            search_lists: HashMap::default(),
+            askers: None,
+            batch_at: None,
+        }
     }
 
     /// Ends a batch if it is due, and sends the signals.
@@ -157,7 +164,9 @@ impl ResolverSockets {
             let socket = socket_with(AddressFamily::INET, SocketType::RAW, flags, Some(ipproto::UDP))?;
             sockopt::set_socket_recv_buffer_size(&socket, BUFFER_BYTES).map(|()| socket)
         };
-        let (queries, responses, resolver) = (open()?, open()?, SocketAddrV4::new(EMBEDDED_RESOLVER, 0));
+        let queries = open()?;
+        let responses = open()?;
+        let resolver = SocketAddrV4::new(EMBEDDED_RESOLVER, 0);
         bind(&queries, &resolver)?;
         connect(&responses, &resolver)?;
         Ok(Self { queries, responses })

@@ -178,8 +178,10 @@ mod tests {
     #[test]
     fn a_question_belongs_to_the_first_interface_through_which_it_arrives() {
         let from = |client: &str| DnsQuestion { client: client.parse().unwrap(), ..question(1) };
-        let (container, host) = ("172.17.0.2:4000", "192.0.2.7:4000");
-        let (of_container, of_host) = (Asker::Interface(CONTAINER), Asker::Address([192, 0, 2, 7].into()));
+        let container = "172.17.0.2:4000";
+        let host = "192.0.2.7:4000";
+        let of_container = Asker::Interface(CONTAINER);
+        let of_host = Asker::Address([192, 0, 2, 7].into());
         // columns: case, sightings with the client's address, client's address in the answer, who asked
         type Case<'a> = (&'a str, &'a [(&'a str, PacketSighting)], &'a str, Asker);
         let cases: [Case<'_>; 9] = [
@@ -224,7 +226,8 @@ mod tests {
             ),
         ];
         for (what, sightings, answered, want) in cases {
-            let (now, mut questions) = (Instant::now(), OpenDnsQuestions::new());
+            let now = Instant::now();
+            let mut questions = OpenDnsQuestions::new();
             for (client, seen) in sightings {
                 questions.asked(now, from(client), *seen);
             }
@@ -237,7 +240,8 @@ mod tests {
         let start = Instant::now();
         let at = |ms: u64| start + Duration::from_millis(ms);
         let translated = DnsQuestion { client: "192.0.2.1:5000".parse().unwrap(), ..question(1) };
-        let (of_container, of_host) = (Asker::Interface(CONTAINER), Asker::Address([192, 0, 2, 1].into()));
+        let of_container = Asker::Interface(CONTAINER);
+        let of_host = Asker::Address([192, 0, 2, 1].into());
         // columns: case, time of the arrival in ms, time of the drop in ms, time of the sighting at eth0 in ms, who asked
         let cases = [
             ("no drop, from the host", None, None, 2, Some(of_host)),
@@ -286,7 +290,8 @@ mod tests {
 
     #[test]
     fn a_container_with_too_many_questions_loses_its_oldest_ones() {
-        let (now, mut questions) = (Instant::now(), OpenDnsQuestions::new());
+        let now = Instant::now();
+        let mut questions = OpenDnsQuestions::new();
         let count = u16::try_from(OPEN_MAX).unwrap();
         questions.asked(now, question(0), arrives(OTHER_CONTAINER));
         (1..count + 10).for_each(|id| _ = questions.asked(now, question(id), arrives(CONTAINER)));

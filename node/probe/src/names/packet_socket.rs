@@ -123,7 +123,8 @@ impl DnsPacketSocket {
         let mut length = size_of::<libc::sockaddr_ll>() as libc::socklen_t;
         // SAFETY: `buffer`, `address` and `length` live through the call, and both lengths are those of the values.
         let read = unsafe {
-            let (to, from) = (buffer.as_mut_ptr().cast(), (&raw mut address).cast());
+            let to = buffer.as_mut_ptr().cast();
+            let from = (&raw mut address).cast();
             libc::recvfrom(self.as_raw_fd(), to, buffer.len(), 0, from, &raw mut length)
         };
         let Ok(read) = usize::try_from(read) else {

@@ -245,7 +245,9 @@ mod tests {
 
     #[test]
     fn a_name_is_published_only_for_the_namespace_that_received_it() {
-        let (liar, client, host) = (interface(LIAR), interface(CLIENT), Asker::Address([192, 0, 2, 7].into()));
+        let liar = interface(LIAR);
+        let client = interface(CLIENT);
+        let host = Asker::Address([192, 0, 2, 7].into());
         let unknown = Asker::Interface(99);
         // columns: received names, namespaces that connect to the address, published names, whether a reverse lookup is due
         type Case<'a> = (&'a [(Asker, &'a str)], &'a [Netns], &'a str, bool);
@@ -262,7 +264,9 @@ mod tests {
             (&[(unknown, "a")], &[CLIENT, HOST], "", true),
         ];
         for (received, clients, want, is_due) in cases {
-            let (now, mut published, mut known) = (Instant::now(), PublishedNames::default(), LearnedNames::new());
+            let now = Instant::now();
+            let mut published = PublishedNames::default();
+            let mut known = LearnedNames::new();
             for (asker, name) in received {
                 add(&mut known, now, *asker, name, address(1));
             }
@@ -275,7 +279,9 @@ mod tests {
 
     #[test]
     fn a_new_namespace_with_the_number_of_an_old_one_does_not_get_its_names() {
-        let (now, mut published, mut known) = (Instant::now(), PublishedNames::default(), LearnedNames::new());
+        let now = Instant::now();
+        let mut published = PublishedNames::default();
+        let mut known = LearnedNames::new();
         add(&mut known, now, interface(LIAR), "s3", address(1));
         let wanted = [(address(1), [LIAR].into())].into();
         published.update(now, &wanted, &namespaces(), &mut known);
@@ -287,8 +293,11 @@ mod tests {
 
     #[test]
     fn names_stay_as_long_as_their_address_is_wanted() {
-        let (start, mut published, mut known) = (Instant::now(), PublishedNames::default(), LearnedNames::new());
-        let (named, nameless) = (address(1), address(2));
+        let start = Instant::now();
+        let mut published = PublishedNames::default();
+        let mut known = LearnedNames::new();
+        let named = address(1);
+        let nameless = address(2);
         add(&mut known, start, interface(CLIENT), "a.test", named);
         let want = |addresses: &[IpAddr]| addresses.iter().map(|address| (*address, [CLIENT].into())).collect();
         let both: WantedAddresses = want(&[named, nameless]);

@@ -243,7 +243,8 @@ mod tests {
 
     #[test]
     fn the_probes_own_questions_are_known_for_a_while() {
-        let (now, mut look_ups) = (Instant::now(), ReverseLookups::new());
+        let now = Instant::now();
+        let mut look_ups = ReverseLookups::new();
         look_ups.checks(now, "a.test".into());
         let last = now + CHECK_KEPT - Duration::from_millis(1);
         assert!(look_ups.has_checked(last, "a.test") && !look_ups.has_checked(last, "b.test"));

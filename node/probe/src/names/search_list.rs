@@ -22,7 +22,8 @@ pub(super) fn read(proc_root: &Path, pid: u32) -> SearchList {
 fn read_file(root: &Path) -> io::Result<String> {
     let resolve = ResolveFlags::IN_ROOT | ResolveFlags::NO_MAGICLINKS;
     let found = openat2(File::open(root)?, "etc/resolv.conf", OFlags::PATH | OFlags::CLOEXEC, Mode::empty(), resolve)?;
-    let (found, mut text) = (File::from(found), String::new());
+    let found = File::from(found);
+    let mut text = String::new();
     if !found.metadata()?.is_file() || found.metadata()?.len() == 0 {
         return Err(io::ErrorKind::InvalidInput.into());
     }

@@ -130,7 +130,8 @@ fn handle_message(
 ) {
     match message {
         DnsMessage::Question(question) => {
-            let (name, kind) = (question.name.clone(), question.kind);
+            let name = question.name.clone();
+            let kind = question.kind;
             let Some(asker) = questions.asked(now, question, seen).filter(|_| kind == RecordType::A) else { return };
             shared.with(|known| {
                 if !(asker.may_be_host() && known.reverse.has_checked(now, &name)) {
@@ -140,7 +141,8 @@ fn handle_message(
         }
         DnsMessage::Answer(question, records) => {
             let Some(asker) = questions.answered(now, &question) else { return };
-            let (name, outcome) = (question.name.clone(), records.outcome);
+            let name = question.name.clone();
+            let outcome = records.outcome;
             let answer = records.answer(question);
             let is_full = shared.with(|known| {
                 if asker.may_be_host() && known.reverse.has_checked(now, &name) {
@@ -203,8 +205,8 @@ mod tests {
             name: "a.test".into(),
             kind: RecordType::A,
         };
-        let (from_host, from_container) =
-            (PacketSighting { interface: 2, is_outgoing: true }, PacketSighting { interface: 7, is_outgoing: false });
+        let from_host = PacketSighting { interface: 2, is_outgoing: true };
+        let from_container = PacketSighting { interface: 7, is_outgoing: false };
         let cases = [
             // columns: where the question was seen, whether the probe asked the same shortly before, who gets the name
             (from_host, false, Some(Asker::Address([192, 0, 2, 7].into()))),
@@ -213,7 +215,9 @@ mod tests {
             (from_container, true, Some(Asker::Interface(7))),
         ];
         for (seen, has_asked, want) in cases {
-            let (now, shared, mut questions) = (Instant::now(), NameWorkerState::new(), OpenDnsQuestions::new());
+            let now = Instant::now();
+            let shared = NameWorkerState::new();
+            let mut questions = OpenDnsQuestions::new();
             if has_asked {
                 shared.with(|known| known.reverse.checks(now, "a.test".into()));
             }

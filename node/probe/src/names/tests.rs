@@ -49,7 +49,8 @@ fn names_are_published_when_they_change_but_not_too_often() {
     let start = read_clocks();
     let at = |ms: u64| ClockReading { clock: start.clock + Duration::from_millis(ms), ..start };
     let address: IpAddr = [192, 0, 2, 1].into();
-    let (nothing, wanted) = (flows_to(&[]), flows_to(&[address]));
+    let nothing = flows_to(&[]);
+    let wanted = flows_to(&[address]);
     let mut round = |ms: u64, name: &str, wanted: &Arc<RemoteAddresses>| {
         if !name.is_empty() {
             learn(&shared, at(ms).clock, name, address);
@@ -145,7 +146,9 @@ fn a_missing_worker_thread_is_reported_until_it_runs_again() {
 #[test]
 fn the_status_says_that_an_asker_has_too_many_names_for_an_address() {
     for count in [NAMES_PER_ASKER_MAX, NAMES_PER_ASKER_MAX + 1, 20] {
-        let ((mut probe, shared), now, address) = (probe(), read_clocks(), [192, 0, 2, 1].into());
+        let (mut probe, shared) = probe();
+        let now = read_clocks();
+        let address = [192, 0, 2, 1].into();
         for number in 0..count {
             learn(&shared, now.clock, &format!("{number}.test"), address);
         }

@@ -230,7 +230,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_thread_that_panics_is_reported_and_restarted_after_growing_backoffs() {
-        let (shared, stop) = (Arc::new(NameWorkerState::new()), CancellationToken::new());
+        let shared = Arc::new(NameWorkerState::new());
+        let stop = CancellationToken::new();
         let (started, mut starts) = mpsc::unbounded_channel();
         let work = move |shared: Arc<NameWorkerState>| {
             started.send(()).expect("the test waits for it");
@@ -252,7 +253,8 @@ mod tests {
 
     #[tokio::test]
     async fn stop_ends_the_work_without_a_failure() {
-        let (shared, stop) = (Arc::new(NameWorkerState::new()), CancellationToken::new());
+        let shared = Arc::new(NameWorkerState::new());
+        let stop = CancellationToken::new();
         let (started, mut starts) = mpsc::unbounded_channel();
         let work = move |_| {
             started.send(()).expect("the test waits for it");

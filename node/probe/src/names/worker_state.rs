@@ -35,8 +35,12 @@ pub(super) struct LearnedNames {
 impl LearnedNames {
     /// No names and no lookups.
     pub(super) fn new() -> Self {
-        let (responses, namespaces) = Default::default();
-        Self { cache: DnsAnswerCache::new(), reverse: ReverseLookups::new(), responses, namespaces }
+        Self {
+            cache: DnsAnswerCache::new(),
+            reverse: ReverseLookups::new(),
+            responses: Batch::default(),
+            namespaces: BTreeMap::new(),
+        }
     }
 }
 

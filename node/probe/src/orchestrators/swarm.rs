@@ -71,9 +71,12 @@ impl Swarm {
     async fn read_services(&mut self, cluster: &ClusterId, now: Timestamp) -> Result<Vec<Object>, String> {
         let services = docker::get_json(&self.docker, "/services?status=true").await?;
         self.is_cut = items(&services).len() > OBJECTS_MAX;
-        let (mut objects, mut lacking, mut explained) = (Vec::new(), BTreeMap::new(), 0);
+        let mut objects = Vec::new();
+        let mut lacking = BTreeMap::new();
+        let mut explained = 0;
         for json in items(&services).iter().take(OBJECTS_MAX) {
-            let (id, mut object) = (text(&json["ID"]), service(cluster, json));
+            let id = text(&json["ID"]);
+            let mut object = service(cluster, json);
             if matches!(object.kind, ObjectKind::Workload { desired: Some(desired), ready, .. } if ready < desired) {
                 let since = *lacking.entry(id.to_owned()).or_insert(self.lacking_since.get(id).copied().unwrap_or(now));
                 if since.seconds_until(now) >= HOLD_S && explained < EXPLAINED_MAX {
@@ -139,11 +142,14 @@ fn is_due(last: &mut Option<Instant>, interval: Duration) -> bool {
 }
 
 fn service(cluster: &ClusterId, json: &Value) -> Object {
-    let (spec, status, update) = (&json["Spec"], &json["ServiceStatus"], &json["UpdateStatus"]);
-    let (stack, name) = (text(&spec["Labels"][SWARM_STACK]), text(&spec["Name"]));
+    let spec = &json["Spec"];
+    let status = &json["ServiceStatus"];
+    let update = &json["UpdateStatus"];
+    let stack = text(&spec["Labels"][SWARM_STACK]);
+    let name = text(&spec["Name"]);
     let is_job = ["ReplicatedJob", "GlobalJob"].iter().any(|mode| !spec["Mode"][mode].is_null());
-    let (desired, ready) =
-        (number(&status["DesiredTasks"]).filter(|_| !is_job), number(&status["RunningTasks"]).unwrap_or(0));
+    let desired = number(&status["DesiredTasks"]).filter(|_| !is_job);
+    let ready = number(&status["RunningTasks"]).unwrap_or(0);
     let paused_at = super::time(&update["StartedAt"]).filter(|_| text(&update["State"]).ends_with("paused"));
     Object {
         cluster: cluster.clone(),

@@ -58,7 +58,8 @@ mod tests {
 
     /// Reads the stat of process `holder` as that of `pid`. Returns whether the file had to be opened.
     fn must_open(stats: &mut OpenStats, pid: u32, holder: u32) -> bool {
-        let (mut buffer, mut has_opened) = ([0; 1024], false);
+        let mut buffer = [0; 1024];
+        let mut has_opened = false;
         let open = || {
             has_opened = true;
             Ok(File::open(format!("/proc/{holder}/stat")).unwrap().into())
@@ -70,7 +71,8 @@ mod tests {
 
     #[test]
     fn a_file_stays_open_while_it_is_used_and_there_is_room() {
-        let (mut stats, own) = (OpenStats { files_max: 1, ..OpenStats::new() }, std::process::id());
+        let mut stats = OpenStats { files_max: 1, ..OpenStats::new() };
+        let own = std::process::id();
         assert_eq!([1, 2].map(|pid| must_open(&mut stats, pid, own)), [true, true]);
         stats.close_unused();
         assert_eq!([1, 2].map(|pid| must_open(&mut stats, pid, own)), [false, true]);

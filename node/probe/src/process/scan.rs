@@ -212,7 +212,8 @@ impl ProcessScanner {
         for at in 0..self.pids.len() {
             changed |= self.visit(procfs, self.pids[at], plan);
         }
-        let (before, scans) = (self.known.len(), self.scans);
+        let before = self.known.len();
+        let scans = self.scans;
         self.known.retain(|_, known| known.seen == scans);
         changed |= before != self.known.len();
         if !changed && !plan.runtime_changed {
@@ -229,7 +230,8 @@ impl ProcessScanner {
 
     /// Finds the container of each process by its cgroups.
     fn find_cgroup_containers(&mut self) {
-        let (known, containers) = (&self.known, &mut self.containers);
+        let known = &self.known;
+        let containers = &mut self.containers;
         let named = |by_host: bool| {
             let named = known.iter().filter_map(|(pid, process)| Some((*pid, process, process.membership.as_deref()?)));
             named.filter(move |(_, _, membership)| (membership.creator == CgroupCreator::Host) == by_host)

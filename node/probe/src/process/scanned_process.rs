@@ -167,7 +167,8 @@ impl ScannedProcess {
             return Some(false);
         }
         let details = ProcessDetails::read(procfs, containers, self.thread, &self.comm)?;
-        let (membership, plain_container) = (details.membership.map(Box::new), details.plain_container.map(Box::new));
+        let membership = details.membership.map(Box::new);
+        let plain_container = details.plain_container.map(Box::new);
         let has_moved = self.membership != membership || self.plain_container != plain_container;
         let changed = self.fact.name != details.name
             || self.fact.command_line != details.command_line

@@ -62,7 +62,8 @@ fn parse(text: &str) -> BTreeMap<u32, String> {
     let mut names = BTreeMap::new();
     for line in text.lines() {
         let mut fields = line.split(':');
-        let (name, uid) = (fields.next(), fields.nth(1).and_then(|uid| uid.parse().ok()));
+        let name = fields.next();
+        let uid = fields.nth(1).and_then(|uid| uid.parse().ok());
         if let (Some(name), Some(uid)) = (name.filter(|name| is_name(name)), uid) {
             names.entry(uid).or_insert_with(|| name.to_owned());
         }

@@ -59,7 +59,8 @@ impl Tally {
         });
         let serials: HashSet<u32> = graph.flows.values().map(|flow| flow.serial).collect();
         let prefixes: HashSet<u64> = graph.containers.keys().map(topology::ContainerId::prefix).collect();
-        let (owners, mut signals) = (Owners::of(graph), Vec::new());
+        let owners = Owners::of(graph);
+        let mut signals = Vec::new();
         // Another flow can take the place of a flow, for example when its process becomes known.
         for (_, series) in Vec::from_iter(self.flows.extract_if(.., |serial, _| !serials.contains(serial))) {
             if let Some(successor) = series.key.and_then(|key| owners.flow(&key)) {
@@ -72,7 +73,8 @@ impl Tally {
         // A multiplexed connection cancels the turns of its beginning.
         new.sort_by_key(|(row, _)| row.key.protocol);
         for (row, waited) in std::mem::take(&mut self.waiting).into_iter().chain(new) {
-            let (RequestKey { netns, direction, port, protocol, .. }, flow) = (row.key, owners.flow(&row.key));
+            let RequestKey { netns, direction, port, protocol, .. } = row.key;
+            let flow = owners.flow(&row.key);
             if flow.is_none() && waited < WAITING_ROUNDS {
                 self.waiting.push((row, waited + 1));
                 continue;
@@ -88,7 +90,8 @@ impl Tally {
             if let Some(container) = owners.container(owner).filter(|_| direction == Direction::Incoming) {
                 self.containers.entry(container.prefix()).or_default().add(&row, period, waited);
             }
-            let (flow, mut counts) = (flow.map(|flow| flow.serial), row.counts);
+            let flow = flow.map(|flow| flow.serial);
+            let mut counts = row.counts;
             if protocol == RequestProtocol::Dns {
                 // The source `names` reports the look-ups that fail.
                 (counts.server_errors, counts.unanswered) = (0, 0);
@@ -184,16 +187,19 @@ mod tests {
     /// Takes rows of a server: the address of the client, the requests, and the packets out of turn. Each flow has a serial, the
     /// address of a client, and an owner. Returns the totals of the flows.
     fn round(tally: &mut Tally, flows: &[(u32, &str, u64)], rows: &[(&str, u32, u32)]) -> Vec<(u32, u64)> {
-        let (mut writer, host, direction) =
-            (ClusterWriter::default(), HostId::new("host").unwrap(), Direction::Incoming);
+        let mut writer = ClusterWriter::default();
+        let host = HostId::new("host").unwrap();
+        let direction = Direction::Incoming;
         writer.apply(&host, []);
         for &(serial, remote, owner) in flows {
-            let (owner, remote) = (FlowOwner::Netns(Netns(owner)), remote.parse().unwrap_or(aggregate_address(None)));
+            let owner = FlowOwner::Netns(Netns(owner));
+            let remote = remote.parse().unwrap_or(aggregate_address(None));
             let key = FlowKey { owner, direction, protocol: Protocol::Tcp, remote, port: 443 };
             writer.apply(&host, [FactChange::put(Fact::Flow(Flow::new(key, serial, Netns(1), Timestamp(0))))]);
         }
         let row = |&(remote, responses, out_of_turn): &(&str, u32, u32)| {
-            let (remote, protocol) = (remote.parse().unwrap(), RequestProtocol::Tls);
+            let remote = remote.parse().unwrap();
+            let protocol = RequestProtocol::Tls;
             let key = RequestKey { netns: Netns(1), direction, remote, port: 443, protocol };
             RequestRow { key, counts: RequestCounts { responses, ..RequestCounts::default() }, out_of_turn }
         };

@@ -35,7 +35,8 @@ impl Cgroups {
         if round.is_refresh() {
             self.mounts = CgroupMounts::read(proc_root);
         }
-        let (graph, mut before) = (round.graph, std::mem::take(&mut self.known));
+        let graph = round.graph;
+        let mut before = std::mem::take(&mut self.known);
         for container in graph.containers.values().filter(|container| container.state.is_running()) {
             let Some(pid) = container.init_pid else { continue };
             let key = (container.id.clone(), pid);

@@ -47,7 +47,9 @@ impl FileSystems {
         let is_full = self.blocked.len() >= BLOCKED_MAX;
         due.retain(|it| !(self.blocked.contains_key(&it.mount.device) || is_full && it.mount.is_remote()));
         let mounts: Vec<Mount> = due.iter().map(|it| it.mount.clone()).collect();
-        let (stat, (results, received), (end, ended)) = (self.stat, mpsc::channel(), mpsc::channel());
+        let stat = self.stat;
+        let (results, received) = mpsc::channel();
+        let (end, ended) = mpsc::channel();
         let work = move || {
             if mounts.iter().all(|mount| results.send(stat(mount)).is_ok()) {
                 let _ = end.send(thread_cpu_time());

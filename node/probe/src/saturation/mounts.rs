@@ -172,6 +172,7 @@ fn read(process: &Path) -> Vec<Mount> {
 /// Selects lines before they are parsed, because most mounts store no files.
 fn may_store_files(line: &str) -> Option<bool> {
     let (mount, file_system) = line.split_once(" - ")?;
-    let (device, fs_type) = (mount.split(' ').nth(2)?, file_system.split(' ').next()?);
+    let device = mount.split(' ').nth(2)?;
+    let fs_type = file_system.split(' ').next()?;
     Some(!device.starts_with("0:") || LOCAL_TYPES.contains(&fs_type) || REMOTE_TYPES.contains(&fs_type))
 }

@@ -41,7 +41,8 @@ impl Processes {
         let servers: BTreeSet<&ProcessId> = tcp_and_udp.chain(unix).collect();
         self.known.retain(|id, _| graph.processes.get(id).is_some());
         for process in graph.processes.values() {
-            let (id, container) = (process.id, process.container.as_ref());
+            let id = process.id;
+            let container = process.container.as_ref();
             let is_server = servers.contains(&id);
             if !(is_server || container.is_some()) || !round.is_due(container) {
                 continue;

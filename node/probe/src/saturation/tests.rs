@@ -75,7 +75,8 @@ impl Bench {
 
 /// A bench with the container `a` in the hierarchies with these options.
 fn with_cgroup(fs_type: &str, controllers: &str, line: &str) -> Bench {
-    let (mut bench, id) = (Bench::new(None), "a".repeat(64));
+    let mut bench = Bench::new(None);
+    let id = "a".repeat(64);
     let point = bench.tree.path().join("cgroup");
     bench.write("self/mountinfo", &format!("1 0 0:1 /{id} {} rw - {fs_type} c rw{controllers}\n", point.display()));
     bench.write("7/cgroup", &format!("{line}:/{id}\n"));

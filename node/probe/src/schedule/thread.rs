@@ -145,7 +145,9 @@ pub fn spawn<R: FnMut(ClockReading) -> RoundReport>(
 ) -> JoinHandle<()> {
     tokio::spawn(async move {
         let (ended, has_ended) = oneshot::channel::<()>();
-        let (of_thread, trigger, runtime) = (updates.clone(), nudge.clone(), Handle::current());
+        let of_thread = updates.clone();
+        let trigger = nudge.clone();
+        let runtime = Handle::current();
         // A probe may start tokio tasks when it is created, so create it within the runtime.
         let mut start = move || {
             let _entered = runtime.enter();
@@ -321,7 +323,8 @@ mod tests {
     #[tokio::test]
     async fn an_early_round_runs_at_once_and_does_not_repeat_the_status() {
         let (updates, mut hub) = mpsc::channel(8);
-        let (nudge, stop) = (EarlyRoundTrigger::default(), CancellationToken::new());
+        let nudge = EarlyRoundTrigger::default();
+        let stop = CancellationToken::new();
         let probe = spawn(schedule(LONG), updates, nudge.clone(), stop.clone(), || |_| round_with(SourceState::Ok));
         assert!(matches!(hub.recv().await, Some(ProbeUpdate::Cost(..))));
         assert!(matches!(hub.recv().await, Some(ProbeUpdate::Status(SourceId::Process, _))));
@@ -384,7 +387,8 @@ mod tests {
 
     #[test]
     fn only_a_stop_ends_a_backoff_early() {
-        let (nudge, start) = (EarlyRoundTrigger::default(), Instant::now());
+        let nudge = EarlyRoundTrigger::default();
+        let start = Instant::now();
         nudge.trigger_early_round();
         assert!(nudge.backoff(start + Duration::from_millis(20)) && start.elapsed() >= Duration::from_millis(20));
         nudge.stop();

@@ -38,8 +38,11 @@ impl Meaning {
         lower[..name.len()].copy_from_slice(name);
         lower.make_ascii_lowercase();
 
-        let (mut meaning, mut key_meaning, mut is_guessable) = (Self::Unknown, Self::Password, true);
-        let (mut previous, mut last): (&[u8], &[u8]) = (b"", b"");
+        let mut meaning = Self::Unknown;
+        let mut key_meaning = Self::Password;
+        let mut is_guessable = true;
+        let mut previous: &[u8] = b"";
+        let mut last: &[u8] = b"";
         let mut start = 0;
         for at in 0..=name.len() {
             let is_separator = name.get(at).is_none_or(|byte| !byte.is_ascii_alphanumeric());

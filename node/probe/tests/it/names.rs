@@ -246,7 +246,8 @@ table ip dns {
                 }
             }
         };
-        let (names, receivers) = (vec!["bucket.s3.amazonaws.com".to_owned()], vec![[netns_of(threads[0])].into()]);
+        let names = vec!["bucket.s3.amazonaws.com".to_owned()];
+        let receivers = vec![[netns_of(threads[0])].into()];
         let want = RemoteName { address, names, receivers, reverse: None };
         assert_eq!(timeout(PATIENCE, seen).await.unwrap(), [want]);
         probe.stop().await;

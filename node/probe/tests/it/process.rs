@@ -84,7 +84,9 @@ fn recorded_processes_have_their_names_users_and_containers() {
             (it.id.pid, it.name.as_str(), it.parent, it.user.as_str(), container)
         })
         .collect();
-    let (web, redis, java) = (Some(&WEB[..12]), Some(&REDIS[..12]), Some(&JAVA[..12]));
+    let web = Some(&WEB[..12]);
+    let redis = Some(&REDIS[..12]);
+    let java = Some(&JAVA[..12]);
     let want = [
         (1, "init", 0, "root", None),
         (2, "[kthreadd]", 0, "root", None),
@@ -183,7 +185,8 @@ fn without_a_memory_controller_the_cpu_is_still_measured() {
 #[test]
 fn without_viewers_every_fifth_scan_measures_a_container() {
     let tree = tree_with_cgroups();
-    let (mut scan, mut now) = (scan(tree.root()), read_clocks());
+    let mut scan = scan(tree.root());
+    let mut now = read_clocks();
     let mut cpu = |is_watched: bool, used_ms: u32| {
         let file = format!("cgroup/unified/system.slice/docker-{WEB}.scope/cpu.stat");
         tree.write(&file, format!("usage_usec {used_ms}000\n").as_bytes());
@@ -421,13 +424,15 @@ fn a_user_cannot_add_processes_to_a_container_that_the_runtime_knows() {
     // Process 1200 runs in another container, and its cgroup also names the stopped container.
     tree.write("1200/cgroup", format!("5:memory:/docker/{REDIS}/docker/{stopped}\n").as_bytes());
     let known = |init_pid| reported(SourceId::Docker, &[(&stopped, init_pid)]);
-    let (mut scan, mut now) = (scan(tree.root()), read_clocks());
+    let mut scan = scan(tree.root());
+    let mut now = read_clocks();
     let mut containers_of = |runtime: &RuntimeContainers| {
         now = later(now, BEAT);
         let table = scan.scan_once(now, runtime).table.expect("another result than before");
         [4001, 1200].map(|pid| table.rows[&pid].container.as_ref().map(ToString::to_string))
     };
-    let (inside, of_redis) = (Some(stopped.clone()), Some(REDIS.to_owned()));
+    let inside = Some(stopped.clone());
+    let of_redis = Some(REDIS.to_owned());
     assert_eq!(containers_of(&none()), [None, inside.clone()], "the runtime does not know the container");
     assert_eq!(containers_of(&known(None)), [None, of_redis.clone()], "the container is stopped");
     assert_eq!(containers_of(&known(Some(4001))), [inside, of_redis], "the runtime started this process");
@@ -551,7 +556,8 @@ fn a_thread_pool_that_grows_and_shrinks_is_reported_once_a_minute() {
 #[test]
 fn a_thread_that_exists_for_a_moment_changes_no_fact() {
     let tree = Tree::of_debian();
-    let (mut scan, start) = (scan(tree.root()), read_clocks());
+    let mut scan = scan(tree.root());
+    let start = read_clocks();
     for beat in 0..70 {
         // The extra thread exists in two of three scans, among them those that read the details of the process.
         let threads = if beat < 3 || beat % 3 == 2 { " 20 0 42 0 " } else { " 20 0 43 0 " };
@@ -574,7 +580,8 @@ fn a_process_is_left_out_while_it_may_be_a_short_one() {
     ];
     for (uptime, has_started, want) in cases {
         let tree = Tree::of_debian();
-        let (mut scan, now) = (scan(tree.root()), read_clocks());
+        let mut scan = scan(tree.root());
+        let now = read_clocks();
         scan.scan_once(now, &none());
         tree.edit("4001/stat", " 40900 ", " 50900 ");
         tree.write("uptime", uptime.as_bytes());
@@ -586,7 +593,8 @@ fn a_process_is_left_out_while_it_may_be_a_short_one() {
 #[test]
 fn an_early_scan_does_not_read_old_processes() {
     let tree = Tree::of_debian();
-    let (mut scan, start) = (scan(tree.root()), read_clocks());
+    let mut scan = scan(tree.root());
+    let start = read_clocks();
     for beat in 0..=2 {
         scan.scan_once(later(start, BEAT * beat), &none());
     }
@@ -703,7 +711,8 @@ fn a_program_that_was_started_through_a_link_in_proc_has_its_own_name() {
     // The echo shows that the program runs.
     child.stdin.as_mut().expect("a pipe").write_all(b"x").expect("written");
     child.stdout.as_mut().expect("a pipe").read_exact(&mut [0]).expect("read");
-    let (mut scan, now) = (ProcessScanner::new(Config::new(PathBuf::from("/proc"))), read_clocks());
+    let mut scan = ProcessScanner::new(Config::new(PathBuf::from("/proc")));
+    let now = read_clocks();
     let deadline = Instant::now() + Duration::from_secs(20);
     let found = (0..)
         .take_while(|_| Instant::now() < deadline)

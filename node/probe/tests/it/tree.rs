@@ -51,7 +51,8 @@ fn copy_tree(from: &Path, to: &Path) {
     fs::create_dir_all(to).expect("made");
     for entry in fs::read_dir(from).expect("listed") {
         let entry = entry.expect("an entry");
-        let (path, copy) = (entry.path(), to.join(entry.file_name()));
+        let path = entry.path();
+        let copy = to.join(entry.file_name());
         let kind = entry.file_type().expect("a type");
         if kind.is_dir() {
             copy_tree(&path, &copy);

@@ -170,7 +170,8 @@ impl MetricDemand {
 
     fn start(&self, exchange: &Arc<MetricExchange>, host: &HostId, extent: Extent) -> FetchTask {
         let fetcher = Fetcher { rpc: exchange.rpc.clone(), host: host.clone(), fetched: self.fetched.clone() };
-        let (stop, queue) = (exchange.rpc.stop.child_token(), self.queue.clone());
+        let stop = exchange.rpc.stop.child_token();
+        let queue = self.queue.clone();
         let task = FetchTask { extent, started: Instant::now(), _stop: stop.clone().drop_guard() };
         exchange.rpc.tasks.spawn(async move {
             match extent {
@@ -195,7 +196,8 @@ impl DemandState {
     /// screen with few others. Among equal hosts, those with a stream come first, so that they do not replace each other all the
     /// time. Then come those with the most containers and processes.
     fn select_hosts(&mut self, exchange: &Arc<MetricExchange>, demand: &MetricDemand) {
-        let (cluster, now) = (exchange.rpc.cluster.borrow().clone(), Instant::now());
+        let cluster = exchange.rpc.cluster.borrow().clone();
+        let now = Instant::now();
         self.attention.retain(|host, attention| attention.until.0 > now && cluster.host(host).is_some());
         let is_gone = |entry: &HostEntry| matches!(entry.life, HostLiveness::Gone { .. });
         let others = cluster.hosts().filter(|(host, entry)| host.as_str() != exchange.rpc.own && !is_gone(entry));

@@ -83,7 +83,8 @@ impl Fetcher {
         if response.status() != StatusCode::OK {
             return Err(FetchError::Refused(response.status()));
         }
-        let (mut body, mut decoder) = (response.into_body().into_data_stream(), MetricDecoder::new());
+        let mut body = response.into_body().into_data_stream();
+        let mut decoder = MetricDecoder::new();
         let mut history = MetricHistory::default();
         loop {
             let mut bytes = 0;

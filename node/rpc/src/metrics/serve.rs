@@ -50,7 +50,8 @@ async fn send_batches(
     current: impl Fn() -> Arc<MetricHistory>,
     body: &mpsc::Sender<Result<Bytes, Infallible>>,
 ) -> Option<Infallible> {
-    let (mut encoder, mut sent) = (MetricEncoder::default(), Arc::default());
+    let mut encoder = MetricEncoder::default();
+    let mut sent = Arc::default();
     loop {
         let history = current();
         for block in history.added_since(&sent) {

@@ -105,7 +105,8 @@ impl MetricDecoder {
 
     /// Decompresses some bytes. Returns whether it made progress.
     fn decompress(&mut self) -> Result<bool, MalformedStream> {
-        let (total, length) = (self.decompressor.total_in(), self.plain.len());
+        let total = self.decompressor.total_in();
+        let length = self.plain.len();
         self.plain.reserve(STEP_BYTES);
         let status = self.decompressor.decompress_vec(&self.compressed, &mut self.plain, FlushDecompress::None);
         status.map_err(|_| MalformedStream)?;
@@ -124,7 +125,8 @@ mod tests {
     use super::*;
 
     fn decode(stream: &[u8], part_bytes: usize) -> Result<Vec<Record>, MalformedStream> {
-        let (mut decoder, mut records) = (MetricDecoder::new(), Vec::new());
+        let mut decoder = MetricDecoder::new();
+        let mut records = Vec::new();
         for part in stream.chunks(part_bytes) {
             decoder.feed(Bytes::copy_from_slice(part));
             while let Some(record) = decoder.next_record()? {
@@ -140,7 +142,9 @@ mod tests {
 
     #[test]
     fn batches_are_read_completely_however_the_stream_is_split() {
-        let (mut encoder, mut stream, mut want) = (MetricEncoder::default(), Vec::new(), Vec::new());
+        let mut encoder = MetricEncoder::default();
+        let mut stream = Vec::new();
+        let mut want = Vec::new();
         for batch in [SyntheticHost::new(0, 2).metrics(Timestamp(7)), Vec::new(), vec![processes(100_000)]] {
             for block in &batch {
                 stream.extend(encoder.add(block));

@@ -46,7 +46,8 @@ pub struct MergedResponse<R> {
 pub async fn ask_all<R: Row>(tables: &Tables, query: HistoryQuery, mut hosts: Vec<AskedHost>) -> HostResponses<R> {
     hosts.sort_by(|one, other| one.name.cmp(&other.name));
     let share = (MERGED_ROWS_MAX / hosts.len().max(1)).clamp(1, ROWS_MAX);
-    let (queue, last_start) = (QueryQueue::new(&tables.queue), Instant::now() + DEADLINE - HOST_DEADLINE);
+    let queue = QueryQueue::new(&tables.queue);
+    let last_start = Instant::now() + DEADLINE - HOST_DEADLINE;
     let asked = hosts.iter().map(|host| ask_one(tables, query, host, share, (&queue, last_start)));
     let mut all = HostResponses { rows: Vec::new(), coverage: Coverage::default() };
     for (host, response) in hosts.iter().zip(join_all(asked).await) {

@@ -71,7 +71,8 @@ async fn read_response(tables: &Tables, query: &Query) -> Result<Vec<u8>, TableE
 
 /// A reader continues at the position `after`. A new reader has none, and gets the changes since the time `since`.
 async fn read_events(tables: &Tables, query: &Query) -> Result<Vec<u8>, TableError> {
-    let (after, since) = (number(query, "after")?.unwrap_or(0), number(query, "since")?.unwrap_or(0));
+    let after = number(query, "after")?.unwrap_or(0);
+    let since = number(query, "since")?.unwrap_or(0);
     with_table(tables, move |table| Ok(encode_recent(table.changes_after(Some(after)), Timestamp(since)))).await
 }
 

@@ -62,7 +62,8 @@ pub(super) async fn start(
     }
     let start = SessionStart::now(Some(id.clone()));
     let process = process(container.raw_spec, &request, &start.mark)?;
-    let (container_id, exec_id) = (id.to_string(), format!("scope-{}", start.mark));
+    let container_id = id.to_string();
+    let exec_id = format!("scope-{}", start.mark);
     let size = request.tty.then_some(request.size);
     let command = Command { client: container.client, container_id, exec_id, size };
     let (reply, response) = oneshot::channel();
@@ -191,7 +192,8 @@ impl Command {
         signals: &ClientSignals,
     ) -> Result<(u32, Pin<Box<dyn AsyncWrite + Send>>, OutputStream), RuntimeError> {
         let fifo = |name: &str| Fifo::create(absolute(directory)?.join(format!("{}-{name}", self.exec_id)));
-        let (stdin, stdout) = (fifo("in")?, fifo("out")?);
+        let stdin = fifo("in")?;
+        let stdout = fifo("out")?;
         let stderr = if self.size.is_some() { None } else { Some(fifo("err")?) };
         // A FIFO without a reader can be opened for reading and writing, but not for writing only.
         let input = pipe::OpenOptions::new().read_write(true).open_sender(&stdin.0)?;

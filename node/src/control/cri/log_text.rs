@@ -88,7 +88,9 @@ impl CriLogText {
         let header = std::mem::take(&mut self.header);
         let mut fields = header.split(|byte| *byte == b' ');
         let mut field = || fields.next().unwrap_or_default();
-        let (time, channel, tags) = (field(), field(), field());
+        let time = field();
+        let channel = field();
+        let tags = field();
         let channel = if channel == b"stderr" { OutputChannel::Stderr } else { OutputChannel::Stdout };
         let at = || std::str::from_utf8(time).ok()?.parse::<Timestamp>().ok();
         let is_skipped = self.since.is_some_and(|since| at().is_some_and(|at| at < since));

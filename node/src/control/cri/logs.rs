@@ -118,7 +118,8 @@ impl LogReader {
 impl LogFile {
     /// The next bytes. Empty at the end of the file.
     async fn read(&mut self) -> io::Result<Vec<u8>> {
-        let (file, offset) = (Arc::clone(&self.file), self.offset);
+        let file = Arc::clone(&self.file);
+        let offset = self.offset;
         let read = spawn_blocking(move || {
             let mut bytes = vec![0; CHUNK_BYTES];
             let length = file.read_at(&mut bytes, offset)?;

@@ -113,7 +113,8 @@ impl DockerClient {
     }
 
     fn silent(&self, limit: Duration) -> ControlError {
-        let (endpoint, seconds) = (&self.endpoint, limit.as_secs());
+        let endpoint = &self.endpoint;
+        let seconds = limit.as_secs();
         ControlError::Unavailable(format!("the Docker daemon at {endpoint} did not respond within {seconds} s"))
     }
 

@@ -95,7 +95,8 @@ async fn request(
     if !follow {
         return Ok(LogResponse::Arriving(client.send(request).await?.into()));
     }
-    let (client, request) = (client.clone(), request.limit(Duration::MAX));
+    let client = client.clone();
+    let request = request.limit(Duration::MAX);
     let mut response: ControlFuture<'static, _> = Box::pin(async move { client.send(request).await });
     match timeout(SILENT_AFTER, &mut response).await {
         Ok(response) => Ok(LogResponse::Arriving(response?.into())),

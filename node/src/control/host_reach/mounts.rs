@@ -85,7 +85,9 @@ impl MountTable {
     /// Replaces the links in a path. The kernel would follow absolute links from the root of this peer, and the systemd unit forbids
     /// openat2(2), which could prevent that.
     pub(super) fn resolve(&self, path: &Path) -> PathBuf {
-        let (mut resolved, mut rest, mut links) = (PathBuf::from("/"), path.to_owned(), 0);
+        let mut resolved = PathBuf::from("/");
+        let mut rest = path.to_owned();
+        let mut links = 0;
         loop {
             let mut parts = rest.components();
             let Some(part) = parts.next() else { return resolved };

@@ -24,7 +24,8 @@ fn run(key: &Keypair, name: u8, age: u64) -> (Hub, Time) {
 
 /// Connects two hubs until they have nothing to send.
 fn visit(mut hubs: [&mut (Hub, Time); 2]) {
-    let (ids, address) = (hubs.each_ref().map(|it| it.0.mesh.origin().peer), ([192, 0, 2, 1], 4030).into());
+    let ids = hubs.each_ref().map(|it| it.0.mesh.origin().peer);
+    let address = ([192, 0, 2, 1], 4030).into();
     for (side, (hub, now)) in hubs.iter_mut().enumerate() {
         hub.mesh.handle(*now, Input::Up { peer: ids[1 - side], address, dialed: side == 0 });
     }
@@ -104,7 +105,8 @@ fn two_old_runs_report_a_problem_and_the_later_one_pauses() {
 #[test]
 fn states_of_earlier_runs_only_raise_the_epoch_even_if_it_cannot_be_stored() {
     let key = Keypair::generate_ed25519();
-    let ((mut hub, now), (earlier, _)) = (run(&key, 1, 0), run(&key, 2, 9000));
+    let (mut hub, now) = run(&key, 1, 0);
+    let (earlier, _) = run(&key, 2, 9000);
     hub.copied_key.raise_epoch = Box::new(|_| Err(IdentityError::NotAnEpoch("epoch".into())));
     for epoch in (1..=2 * RAISES_BURST).map(|number| Epoch(u64::from(number) * 10)) {
         hub.superseded(now, epoch, Some(&earlier.copied_key.statements.statement(PAUSE)));

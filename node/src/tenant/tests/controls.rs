@@ -29,7 +29,8 @@ struct RunningPeer {
 impl RunningPeer {
     /// Returns when the peer is connected to the service.
     async fn start(mesh: Membership, operator: Option<OperatorKey>) -> Self {
-        let (directory, stop) = (TempDir::new().unwrap(), CancellationToken::new());
+        let directory = TempDir::new().unwrap();
+        let stop = CancellationToken::new();
         let state_dir = StateDir::create(&directory.path().join("state")).unwrap();
         let control = ControlConfig {
             limit: Role::Host,
@@ -122,7 +123,8 @@ async fn an_operator_controls_only_the_hosts_with_the_same_key_and_learns_why_ot
 
 #[tokio::test]
 async fn the_service_cannot_control_a_host_even_with_stolen_tokens() {
-    let (service, key) = (Service::start(3).await, OperatorKey::generate().unwrap());
+    let service = Service::start(3).await;
+    let key = OperatorKey::generate().unwrap();
     let public = Some(token_key(&key).public());
     let host = RunningPeer::start(service.membership(UplinkRole::Publisher, public), None).await;
     let map = service.peer.open_map("service".to_owned(), ui::Access::default()).await.unwrap();
@@ -146,7 +148,8 @@ async fn the_service_cannot_control_a_host_even_with_stolen_tokens() {
 
 #[tokio::test]
 async fn a_viewer_passes_no_lasting_token_on_to_a_host() {
-    let (service, key) = (Service::start(3).await, OperatorKey::generate().unwrap());
+    let service = Service::start(3).await;
+    let key = OperatorKey::generate().unwrap();
     let viewer = RunningPeer::start(service.membership(UplinkRole::Viewer, None), Some(key.clone())).await;
     let public = Some(token_key(&key).public());
     let host = RunningPeer::start(service.membership(UplinkRole::Publisher, public), None).await;

@@ -32,7 +32,8 @@ struct TestPeer {
 
 impl TestPeer {
     async fn start(service: &Service, role: UplinkRole) -> Self {
-        let (directory, stop) = (TempDir::new().unwrap(), CancellationToken::new());
+        let directory = TempDir::new().unwrap();
+        let stop = CancellationToken::new();
         let state_dir = StateDir::create(&directory.path().join("state")).unwrap();
         let identity = SharedIdentity::new(Identity::open(state_dir.clone()).unwrap());
         let verifier = TokenVerifier::new(&TokenKey::new(&[1; 32], Issuer::Host("a".into())), None, Vec::new());
@@ -143,7 +144,8 @@ async fn a_tenant_is_empty_after_a_leave_message_but_remembers_a_silent_host() {
     let service = Service::start(3).await;
     assert!(service.peer.is_empty());
     let (map, _guard) = service.peer.request_map().await.unwrap();
-    let (stopped, viewer) = (TestPeer::host(&service, 0).await, TestPeer::start(&service, UplinkRole::Viewer).await);
+    let stopped = TestPeer::host(&service, 0).await;
+    let viewer = TestPeer::start(&service, UplinkRole::Viewer).await;
     stopped.is_shown_in(&viewer.hub.map.cluster).await;
     assert!(!service.peer.is_empty());
     stopped.announce_leave().await;

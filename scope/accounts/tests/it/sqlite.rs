@@ -26,7 +26,8 @@ async fn only_the_owner_can_read_the_files() {
 #[tokio::test]
 async fn a_running_directory_notices_a_restore_that_as_many_changes_follow_as_it_has_undone() {
     let dir = tempfile::tempdir().unwrap();
-    let (database, backup) = (Database::Sqlite(dir.path().join("service.db")), dir.path().join("backup"));
+    let database = Database::Sqlite(dir.path().join("service.db"));
+    let backup = dir.path().join("backup");
     let accounts = open(&database).await;
     accounts.add("acme", TenantLimits::default()).await.unwrap();
     let token = accounts.token("acme", Publisher).await.unwrap();
@@ -51,7 +52,8 @@ async fn a_running_directory_notices_a_restore_that_as_many_changes_follow_as_it
 #[tokio::test]
 async fn a_restore_keeps_the_present_problems_of_the_tenants_that_stay() {
     let dir = tempfile::tempdir().unwrap();
-    let (accounts, backup) = (open(&Database::Sqlite(dir.path().join("service.db"))).await, dir.path().join("backup"));
+    let accounts = open(&Database::Sqlite(dir.path().join("service.db"))).await;
+    let backup = dir.path().join("backup");
     let acme = accounts.add("acme", TenantLimits::default()).await.unwrap().id;
     accounts.store_problems(acme, "old", false).await.unwrap();
     accounts.back_up(&backup).await.unwrap();
@@ -85,7 +87,8 @@ async fn a_running_directory_notices_that_the_files_were_replaced() {
 #[tokio::test]
 async fn a_file_that_is_no_backup_changes_nothing() {
     let dir = tempfile::tempdir().unwrap();
-    let (own, file) = (dir.path().join("service.db"), dir.path().join("file"));
+    let own = dir.path().join("service.db");
+    let file = dir.path().join("file");
     let accounts = open(&Database::Sqlite(own.clone())).await;
     let acme = accounts.add("acme", TenantLimits::default()).await.unwrap();
     assert!(matches!(accounts.restore(&file).await, Err(AccountsError::File { .. })));

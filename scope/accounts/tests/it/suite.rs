@@ -51,11 +51,10 @@ fn url() -> ServiceUrl {
 async fn members_targets_and_problems_belong_to_one_tenant(database: &Database) {
     let accounts = open(database).await;
     let [own, other] = ["acme", "other"];
-    let (acme, before) = (
-        accounts.add(own, TenantLimits::default()).await.unwrap(),
-        accounts.add(other, TenantLimits::default()).await.unwrap(),
-    );
-    let (member, day) = ("group:ops".parse().unwrap(), std::time::Duration::from_hours(24));
+    let acme = accounts.add(own, TenantLimits::default()).await.unwrap();
+    let before = accounts.add(other, TenantLimits::default()).await.unwrap();
+    let member = "group:ops".parse().unwrap();
+    let day = std::time::Duration::from_hours(24);
     for _ in 0..2 {
         accounts.add_member(own, &member).await.unwrap();
     }
@@ -201,7 +200,8 @@ async fn processes_start_and_change_tenants_at_the_same_time(database: &Database
     for process in 0..4 {
         let database = database.clone();
         processes.spawn(async move {
-            let (accounts, directory) = (open(&database).await, follow(&database).await);
+            let accounts = open(&database).await;
+            let directory = follow(&database).await;
             let secret = accounts.process_secret().await.unwrap();
             let has_added = accounts.add("shared", TenantLimits { hosts: 0, ..TenantLimits::default() }).await.is_ok();
             let token = accounts.token("shared", Publisher).await.unwrap();

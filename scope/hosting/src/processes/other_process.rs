@@ -79,7 +79,8 @@ enum SendError {
 impl OtherProcess {
     /// Checks the process again and again, until `stop` is cancelled or the guard is dropped.
     pub(super) fn watch(address: SocketAddr, secret: TokenSecret, stop: &CancellationToken) -> (Arc<Self>, DropGuard) {
-        let (state, end) = (watch::Sender::new(Reachability::NotChecked), stop.child_token());
+        let state = watch::Sender::new(Reachability::NotChecked);
+        let end = stop.child_token();
         let process = Arc::new(Self { address, secret, state, idle: Mutex::default(), end: end.clone() });
         tokio::spawn(end.clone().run_until_cancelled_owned(process.clone().check_for_ever()));
         (process, end.drop_guard())

@@ -88,7 +88,8 @@ mod tests {
     #[test]
     fn paths_are_absolute_because_the_other_run_has_another_working_directory() {
         let directory = std::env::current_dir().expect("tests have a working directory");
-        let (secret, services) = (directory.join("join.secret"), PathBuf::from("/etc/services.toml"));
+        let secret = directory.join("join.secret");
+        let services = PathBuf::from("/etc/services.toml");
         let flags = given(&["--services", "/etc/services.toml", "--secret-file", "join.secret"]);
         let arguments = [format!("--secret-file={}", secret.display()), "--services=/etc/services.toml".to_owned()];
         assert_eq!((flags.arguments, flags.paths), (arguments.into(), vec![secret, services]));

@@ -17,7 +17,8 @@ use crate::output::stdout::print_line;
 /// Revokes tokens on this host or, with the operator key, on all hosts.
 pub(super) async fn revoke(args: &RevokeArgs) -> Result<()> {
     let requests = HostRequests::new(&args.reach).await?;
-    let (peer, id) = (&requests.peer, args.id.map_or_else(new_token_id, Ok)?);
+    let peer = &requests.peer;
+    let id = args.id.map_or_else(new_token_id, Ok)?;
     // This command does not know when the token expires, so it gives the latest possible time.
     let expires = end_of_token(TOKEN_DURATION_MAX)?;
     let request = ApiRequest::post(REVOKE_ROUTE, &Revocation { id, expires: Some(expires), all: args.all });

@@ -74,7 +74,9 @@ impl LogMerge {
 
     /// Adds the log of a container. `name` must be safe for a terminal.
     pub(super) fn add(&mut self, id: String, name: String, body: LogBody) {
-        let (decoder, open, lines) = (OutputDecoder::new(false), Default::default(), VecDeque::new());
+        let decoder = OutputDecoder::new(false);
+        let open = Default::default();
+        let lines = VecDeque::new();
         self.sources.push(Source { id, name, body, decoder, open, lines, end: None, patience: PATIENCE });
     }
 
@@ -84,7 +86,8 @@ impl LogMerge {
 
     /// The next event. `None` if all logs have ended. Cancelling this loses nothing.
     pub(super) async fn next(&mut self) -> Option<Merged> {
-        let (options, has_prefixes) = (self.options, self.has_prefixes);
+        let options = self.options;
+        let has_prefixes = self.has_prefixes;
         loop {
             for source in &mut self.sources {
                 while source.needs_more() && source.read(options, has_prefixes).now_or_never().is_some() {}

@@ -56,7 +56,8 @@ pub(super) async fn notify(accounts: &Accounts, command: &TargetCommand) -> Resu
             print_line(format_args!("Removed the target {id}."))
         }
         TargetCommand::Test { name } => {
-            let (targets, mut failures) = (when_available(|| accounts.tenant(name)).await?.targets, 0);
+            let targets = when_available(|| accounts.tenant(name)).await?.targets;
+            let mut failures = 0;
             ensure!(
                 !targets.is_empty(),
                 "the tenant has no targets: add one with `scope tenant notify add {name} URL`"

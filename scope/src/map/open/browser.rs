@@ -62,7 +62,8 @@ fn owner(table: &str, from: SocketAddrV4, to: SocketAddrV4) -> Option<u32> {
     // The kernel writes the address as a number in the byte order of the machine.
     let written =
         |address: SocketAddrV4| format!("{:08X}:{:04X}", u32::from_ne_bytes(address.ip().octets()), address.port());
-    let (from, to) = (written(from), written(to));
+    let from = written(from);
+    let to = written(to);
     let rows = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
     let mut rows = rows.filter(|row| row.get(1..3) == Some(&[&*from, &*to]));
     rows.next()?.get(7)?.parse().ok()

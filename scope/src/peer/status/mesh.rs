@@ -180,7 +180,8 @@ mod tests {
 
     #[test]
     fn the_address_of_a_peer_is_one_on_which_it_accepts_connections() {
-        let (incoming, outgoing) = (LinkDirection::Incoming, LinkDirection::Outgoing);
+        let incoming = LinkDirection::Incoming;
+        let outgoing = LinkDirection::Outgoing;
         let own = ["172.17.0.1:4031", "192.0.2.7:4031", "[2001:db8::7]:4031"];
         // Columns: the connection; the addresses that the peer reports; the address in the table.
         let cases = [

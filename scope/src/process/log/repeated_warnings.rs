@@ -42,7 +42,8 @@ impl RepeatedWarnings {
 
 impl<S: Subscriber> Layer<S> for RepeatedWarnings {
     fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
-        let (level, module) = (*event.metadata().level(), event.metadata().target());
+        let level = *event.metadata().level();
+        let module = event.metadata().target();
         if matches!(level, Level::DEBUG | Level::TRACE) {
             return true;
         }
@@ -62,7 +63,8 @@ mod tests {
 
     #[test]
     fn an_equal_warning_is_written_once_a_minute() {
-        let (filter, start) = (RepeatedWarnings::default(), Instant::now());
+        let filter = RepeatedWarnings::default();
+        let start = Instant::now();
         let cases = [
             // columns: second, level, module, hash, whether the line is written
             (0, Level::WARN, "server", 1, true),

@@ -13,7 +13,8 @@ impl NetworkPartition {
     /// partition is possible at a time.
     #[track_caller]
     pub fn between(one: &[Host], other: &[Host]) -> Self {
-        let (one, other) = (ports(one), ports(other));
+        let one = ports(one);
+        let other = ports(other);
         nft("add table bridge cut");
         nft("add chain bridge cut forward { type filter hook forward priority 0; }");
         nft(&format!("add rule bridge cut forward iifname {one} oifname {other} drop"));

@@ -54,7 +54,8 @@ impl Socket {
     fn parse(line: &str) -> Option<Self> {
         let mut fields = line.split_whitespace().skip(1);
         let mut port = || u16::from_str_radix(fields.next()?.split_once(':')?.1, 16).ok();
-        let (local_port, remote_port) = (port()?, port()?);
+        let local_port = port()?;
+        let remote_port = port()?;
         Some(Self { local_port, remote_port, state: fields.next()?.to_owned() })
     }
 }

@@ -57,7 +57,8 @@ impl ServiceMachines {
     /// Starts everything, and waits until each tenant shows its host.
     #[track_caller]
     pub fn start(lab: &Lab) -> Self {
-        let (database, balancer) = (lab.host("database"), lab.host("balancer"));
+        let database = lab.host("database");
+        let balancer = lab.host("balancer");
         let network = format!("--net=/proc/{}/ns/net", database.namespaces().init());
         let postgres = Postgres::start_in(&["nsenter", &network], (database.address(), 5432).into());
         let service = Service::on(&balancer).with_database(&postgres.url());

@@ -40,7 +40,8 @@ pub fn import(namespaces: &Namespaces, program: &str, options: &[&str]) {
 /// Writes an image as a file in the format of `docker save`, for runtimes that cannot build an image. `add_files` gets its root.
 #[track_caller]
 pub(crate) fn archive(archive: &Path, name: &str, entrypoint: &[&str], add_files: impl FnOnce(&Path)) {
-    let (root, parts) = (temporary_directory(), temporary_directory());
+    let root = temporary_directory();
+    let parts = temporary_directory();
     add_files(root.path());
     let layer = parts.path().join("layer.tar");
     tar(root.path(), &layer, &["."]);

@@ -155,7 +155,8 @@ impl Kubernetes {
             [manager, format!("kube-scheduler {common}")].map(|line| Daemon::start(nodes[0].namespaces(), &line)),
         );
         let runtimes = [0, 1].map(|index| {
-            let (node, other) = (&nodes[index], &nodes[1 - index]);
+            let node = &nodes[index];
+            let other = &nodes[1 - index];
             let [own_pods, other_pods] = [index + 1, 2 - index].map(|number| format!("10.88.{number}.0/24"));
             control_plane.admit(node);
             node.run("bash", &[&format!("{SCRIPTS}/kubernetes-node.sh")]);

@@ -43,7 +43,8 @@ impl Podman {
     /// [`Podman::start`] for a user without root permissions. The user needs no entry in `/etc/passwd`.
     #[track_caller]
     pub fn start_rootless(host: &Host, user: u32) -> Self {
-        let (home, runtime) = (format!("/run/home-{user}"), format!("/run/user/{user}"));
+        let home = format!("/run/home-{user}");
+        let runtime = format!("/run/user/{user}");
         let socket = format!("{runtime}/podman/podman.sock");
         host.run("mkdir", &["-p", &home, &format!("{runtime}/podman")]);
         host.run("chown", &["--recursive", &format!("{user}:{user}"), &home, &runtime]);

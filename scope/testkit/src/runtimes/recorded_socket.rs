@@ -35,12 +35,14 @@ impl RecordedSocket {
         fs::copy(real.join(RUN_FILE), recorded.join(RUN_FILE)).expect("the peer runs");
         let listener = UnixListener::bind(recorded.join(CONTROL_SOCKET)).expect("the directory is new");
         let this = Self { peer: real.join(CONTROL_SOCKET), requests: Arc::default() };
-        let (peer, requests) = (this.peer.clone(), Arc::clone(&this.requests));
+        let peer = this.peer.clone();
+        let requests = Arc::clone(&this.requests);
         // The thread waits for connections until the test process ends.
         thread::spawn(move || {
             for (number, client) in listener.incoming().enumerate() {
                 requests.lock().push(Vec::new());
-                let (client, requests) = (client.expect("a connection"), Arc::clone(&requests));
+                let client = client.expect("a connection");
+                let requests = Arc::clone(&requests);
                 forward(client, &peer, move |bytes| {
                     requests.lock()[number].extend_from_slice(bytes);
                 });
@@ -75,8 +77,10 @@ impl RecordedSocket {
 fn forward(client: UnixStream, peer: &Path, record: impl Fn(&[u8]) + Send + 'static) {
     let peer = UnixStream::connect(peer).expect("the peer runs");
     let clone = |stream: &UnixStream| stream.try_clone().expect("a free file descriptor");
-    let (mut from_client, mut to_peer) = (clone(&client), clone(&peer));
-    let (mut from_peer, mut to_client) = (peer, client);
+    let mut from_client = clone(&client);
+    let mut to_peer = clone(&peer);
+    let mut from_peer = peer;
+    let mut to_client = client;
     // Errors mean that one of the two has closed the connection.
     thread::spawn(move || {
         let mut buffer = [0; 16 << 10];

@@ -37,7 +37,8 @@ impl IdentityProvider {
     pub async fn authorize(&self, url: &str, name: &str) -> String {
         let mut client = Client::new(self.issuer.trim_start_matches("http://").parse().expect("an address"));
         let mut forms = [format!("prompt=login&login={name}&password=any"), "prompt=consent".to_owned()].into_iter();
-        let (mut location, mut cookies) = (url.to_owned(), BTreeMap::<String, String>::new());
+        let mut location = url.to_owned();
+        let mut cookies = BTreeMap::<String, String>::new();
         while let Some(path) = location.strip_prefix(&self.issuer).or(location.starts_with('/').then_some(&location)) {
             let form = path.starts_with("/interaction/").then(|| forms.next().expect("the provider has two forms"));
             let request = Request::builder()

@@ -32,11 +32,13 @@ pub fn serve(port: u16, script: impl Fn(&str) -> Option<Reply> + Send + Sync + '
     let address = SocketAddr::from((OUTSIDE, port));
     let udp = Arc::new(UdpSocket::bind(address).expect("the port is free in a new lab"));
     let tcp = TcpListener::bind(address).expect("the port is free in a new lab");
-    let (script, mut buffer) = (Arc::new(script), [0; UDP_BYTES_MAX]);
+    let script = Arc::new(script);
+    let mut buffer = [0; UDP_BYTES_MAX];
     let for_tcp = script.clone();
     thread::spawn(move || {
         while let Ok((length, client)) = udp.recv_from(&mut buffer) {
-            let (udp, script) = (udp.clone(), script.clone());
+            let udp = udp.clone();
+            let script = script.clone();
             thread::spawn(move || {
                 answer(&buffer[..length], &*script, UDP_BYTES_MAX).map(|it| udp.send_to(&it, client))
             });
@@ -65,12 +67,14 @@ fn serve_connection(mut stream: TcpStream, script: &Script) -> io::Result<()> {
 
 /// The answer to a query (RFC 1035 §4.1). Returns after the delay of the reply.
 fn answer(query: &[u8], script: &Script, bytes_max: usize) -> Option<Vec<u8>> {
-    let (mut labels, mut at) = (Vec::new(), HEADER_BYTES);
+    let mut labels = Vec::new();
+    let mut at = HEADER_BYTES;
     while let length @ 1.. = usize::from(*query.get(at)?) {
         labels.push(String::from_utf8_lossy(query.get(at + 1..=at + length)?));
         at += 1 + length;
     }
-    let (question, kind) = (query.get(HEADER_BYTES..at + 5)?, &query[at + 1..at + 3]);
+    let question = query.get(HEADER_BYTES..at + 5)?;
+    let kind = &query[at + 1..at + 3];
     let reply = script(&labels.join(".")).filter(|reply| !(reply.ignores_ipv6 && kind == TYPE_AAAA))?;
     // A pointer to the name of the question, the type A, the class IN, a TTL of 30 s, and the address.
     let record = |address: &Ipv4Addr| [&[0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 30, 0, 4][..], &address.octets()].concat();

@@ -9,7 +9,8 @@ use serde_json::Value;
 
 /// Starts a receiver at `address`, which can have the port 0. Returns its URL, and the documents that it gets at `/{secret}`.
 pub fn start(address: impl Into<SocketAddr>, secret: &str) -> (String, Receiver<Value>) {
-    let (listener, (sender, receiver)) = (TcpListener::bind(address.into()).expect("a free port"), mpsc::channel());
+    let listener = TcpListener::bind(address.into()).expect("a free port");
+    let (sender, receiver) = mpsc::channel();
     let url = format!("http://{}/{secret}", listener.local_addr().expect("a bound socket"));
     let request_line = format!("POST /{secret} HTTP/1.1");
     thread::spawn(move || {

@@ -120,7 +120,8 @@ async fn exchange(sender: &mut SendRequest<String>, request: Request<String>) ->
 
 impl Response {
     async fn read(response: hyper::Response<Incoming>) -> Self {
-        let (status, headers) = (response.status().as_u16(), response.headers().clone());
+        let status = response.status().as_u16();
+        let headers = response.headers().clone();
         let mut reply = Self { status, headers, body: String::new(), stream: None };
         let is_gzip = reply.header(CONTENT_ENCODING.as_str()) == "gzip";
         if status == 101 {

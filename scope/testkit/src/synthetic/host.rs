@@ -69,7 +69,8 @@ impl TestHost {
     pub fn start(config: UplinkConfig, content: HostContent) -> Self {
         let HostContent { shape, facts, agent, memory_kib } = content;
         let name = agent.clone();
-        let (peer, mesh) = (peer_id(&config.keypair), new_mesh(&config, agent));
+        let peer = peer_id(&config.keypair);
+        let mesh = new_mesh(&config, agent);
         let Uplink { commands, events, status, incoming, .. } = start_uplink(config).expect("a valid configuration");
         let mut driver = MeshDriver::new(mesh, commands, events);
         driver.publish(facts.into_iter().map(FactChange::put).collect());
@@ -229,7 +230,8 @@ async fn serve_requests(mut incoming: mpsc::Receiver<IncomingStream>, app: impl 
 
 /// The app of a host whose history of metrics is full.
 fn new_app(peer: PeerId, name: String, shape: SyntheticHost, memory_kib: u64) -> ui::App {
-    let (id, now) = (host_id(peer), wall_clock());
+    let id = host_id(peer);
+    let now = wall_clock();
     let mut writer = ClusterWriter::default();
     writer.apply(&id, [FactChange::put(Fact::Host(Host { name: name.clone(), ..Host::default() }))]);
     for age in (0..SAMPLES_MAX as u64).rev() {
@@ -240,7 +242,8 @@ fn new_app(peer: PeerId, name: String, shape: SyntheticHost, memory_kib: u64) ->
         writer.add_metrics(&id, blocks);
     }
     let about = ui::PeerAbout { id: id.to_string(), hostname: name, version: "0.1.0" };
-    let (cluster, peers) = (watch::channel(writer.cluster()).1, watch::channel(Arc::default()).1);
+    let cluster = watch::channel(writer.cluster()).1;
+    let peers = watch::channel(Arc::default()).1;
     ui::App::new(about, cluster, peers, ui::Registry::default(), ui::Access::default())
 }
 

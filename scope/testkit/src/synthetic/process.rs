@@ -169,8 +169,8 @@ impl Setup {
 
 /// The content of a new invitation.
 pub fn view_login() -> TokenClaims {
-    let (id, expires) =
-        (AccessTokenId(u64::from_le_bytes(random())), Timestamp::now() + SignedDuration::from_hours(24));
+    let id = AccessTokenId(u64::from_le_bytes(random()));
+    let expires = Timestamp::now() + SignedDuration::from_hours(24);
     TokenClaims::new(id, Role::View, expires)
 }
 

@@ -77,7 +77,8 @@ fn the_chart_creates_a_closed_mesh_that_shows_all_edges() {
 fn the_controls_need_their_cluster_role() {
     let lab = lab!();
     let cluster = Kubernetes::start(&lab, "nftables");
-    let (plane, alpha) = (&cluster.control_plane, &cluster.nodes[0]);
+    let plane = &cluster.control_plane;
+    let alpha = &cluster.nodes[0];
     cluster.import("scope:1", Path::new(binary()));
     alpha.run(binary(), &["secret", "new", "/run/keys"]);
     plane.kubectl("create namespace scope");

@@ -92,7 +92,8 @@ fn a_rollout_and_a_drain_are_no_problem() {
     let lab = lab!();
     let cluster = Kubernetes::start(&lab, "iptables");
     let peers = launch_with_credentials(&cluster);
-    let (api, plane) = (peers[0].api(), &cluster.control_plane);
+    let api = peers[0].api();
+    let plane = &cluster.control_plane;
     deploy_shop(&cluster);
     wait_shop(&api);
     let has_none = || has_no_problem(&api);

@@ -25,7 +25,8 @@ struct Members {
 impl Members {
     fn start(lab: &Lab, names: &[&str]) -> Self {
         let master = lab.host("master");
-        let (plane, hosts) = (ControlPlane::start(&master), Vec::from_iter(names.iter().map(|name| lab.host(name))));
+        let plane = ControlPlane::start(&master);
+        let hosts = Vec::from_iter(names.iter().map(|name| lab.host(name)));
         hosts.iter().for_each(|host| plane.admit(host));
         plane.apply(&[
             json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "shop" } }),
@@ -89,7 +90,8 @@ fn no_object_vanishes_if_the_watcher_or_the_api_server_is_lost() {
     peers.iter().for_each(|peer| wait_row(&peer.api(), "services", "web", "state", "no endpoints"));
 
     let first = wait_watcher(&peers[0].api(), &NAMES);
-    let (watcher, others) = (&members.hosts[first..=first], &members.hosts[(first + 1) % 3..][..1]);
+    let watcher = &members.hosts[first..=first];
+    let others = &members.hosts[(first + 1) % 3..][..1];
     let third = (first + 2) % 3;
     let api = peers[third].api();
     // The third host reaches both, so this partition must not matter.

@@ -29,7 +29,8 @@ const STORM_FLOWS: &str = "60000";
 fn a_peer_without_btf_reports_it_and_loads_ebpf_when_btf_appears_313_315() {
     let lab = lab!();
     let world = World::with_docker(&lab, &["alpha"]);
-    let (host, docker) = (&world.hosts[0], world.docker());
+    let host = &world.hosts[0];
+    let docker = world.docker();
     run_server(docker, "server", &[], 80);
     let to = format!("{}:80", docker.address("server", "bridge", "IPAddress"));
     docker.run("client", &[], &visits(&to));
@@ -64,7 +65,8 @@ fn is_seen_by_ebpf(edge: &Value) -> bool {
 fn lost_events_of_connection_tracking_are_counted_and_repaired() {
     let lab = lab!();
     let world = World::with_docker(&lab, &["alpha"]);
-    let (host, docker) = (&world.hosts[0], world.docker());
+    let host = &world.hosts[0];
+    let docker = world.docker();
     docker.run("server", &[], &["traffic", "serve-udp", "53"]);
     docker.wait_socket("server", Awaited::Datagrams(53));
     ask(docker, "early");

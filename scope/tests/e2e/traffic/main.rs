@@ -145,7 +145,8 @@ fn hand_over(port: u16, after: Duration) -> Outcome {
     loop {
         let (stream, _) = listener.accept()?;
         thread::sleep(after);
-        let (input, output) = (OwnedFd::from(stream.try_clone()?), OwnedFd::from(stream));
+        let input = OwnedFd::from(stream.try_clone()?);
+        let output = OwnedFd::from(stream);
         children.push(Command::new("cat").stdin(input).stdout(output).spawn()?);
     }
 }
@@ -162,7 +163,9 @@ fn serve_udp(port: u16) -> Outcome {
 
 /// Opens connection `n` at `n / rate` seconds after the start. Any thread may open it.
 fn connect(to: SocketAddr, rate: u64, life: Duration, length: Duration) -> Outcome {
-    let (start, next, made) = (Instant::now(), AtomicU64::new(0), AtomicU64::new(0));
+    let start = Instant::now();
+    let next = AtomicU64::new(0);
+    let made = AtomicU64::new(0);
     let total = rate * length.as_secs();
     thread::scope(|scope| {
         for _ in 0..THREADS.min(usize::try_from(rate).unwrap_or(THREADS)) {
@@ -290,7 +293,8 @@ fn hold(count: usize, servers: &[&str]) -> Outcome {
 
 fn push(to: SocketAddr, bytes: usize) -> Outcome {
     let mut stream = TcpStream::connect(to)?;
-    let (load, start) = (vec![b'.'; bytes / PORTIONS as usize], Instant::now());
+    let load = vec![b'.'; bytes / PORTIONS as usize];
+    let start = Instant::now();
     for portion in 1.. {
         stream.write_all(&load)?;
         thread::sleep((start + BEAT * portion / PORTIONS).saturating_duration_since(Instant::now()));

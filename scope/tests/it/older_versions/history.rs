@@ -35,7 +35,8 @@ const DEPLOYED: Timestamp = Timestamp(START.0 + 20_000);
 #[test]
 fn the_history_and_the_exports_of_older_versions_are_read() {
     for version in versions() {
-        let (was, is) = (read_json(&version.join(CONTENT)), content(&version));
+        let was = read_json(&version.join(CONTENT));
+        let is = content(&version);
         assert!(contains(&is, &was), "{}: the content was {was}, and is read as {is}", version.display());
     }
 }

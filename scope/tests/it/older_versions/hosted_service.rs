@@ -25,7 +25,8 @@ const TARGET: &str = "https://hooks.example.org/acme";
 #[test]
 fn a_tenant_of_an_older_service_keeps_its_account_and_its_token() {
     for version in versions() {
-        let (was, is) = (read_json(&version.join(TENANT)), printed(copy_of(&version.join(SERVICE)).path()));
+        let was = read_json(&version.join(TENANT));
+        let is = printed(copy_of(&version.join(SERVICE)).path());
         assert!(contains(&is, &was), "{}: the tenant was {was}, and is read as {is}", version.display());
     }
 }
@@ -53,7 +54,8 @@ pub(super) fn record(version: &Path) {
     tokio::runtime::Runtime::new().expect("a runtime").block_on(async {
         let accounts = open(state_dir.path()).await;
         let tenant = accounts.tenant("acme").await.expect("the new tenant");
-        let (target, problem) = (&tenant.targets[0].id, Problem { until: None, ..samples::problem() });
+        let target = &tenant.targets[0].id;
+        let problem = Problem { until: None, ..samples::problem() };
         let outage = json!({
             "first": problem, "newest": problem, "ended": 2, "is_end_unsure": true, "is_announced": true, "has_lost_host": true,
         });

@@ -175,7 +175,9 @@ fn symptoms() -> impl Iterator<Item = Fact> {
         LargePacketsLost,
     ];
     (1..).zip(failing.into_iter().chain(degraded).chain(exhausted).chain(others)).map(|(serial, kind)| {
-        let (subject, change, servers) = (party("shop/api"), "replaced".to_owned(), vec![party("shop/db")]);
+        let subject = party("shop/api");
+        let change = "replaced".to_owned();
+        let servers = vec![party("shop/db")];
         Fact::Symptom(Symptom { serial, subject, kind, since: Timestamp(1), is_in_use: true, change, servers })
     })
 }
@@ -192,7 +194,8 @@ pub(super) fn silence() -> Silence {
 
 pub(super) fn problem() -> Problem {
     let Silence { subject, from, until, person, .. } = silence();
-    let (client, server) = (party("shop/api"), party(&subject));
+    let client = party("shop/api");
+    let server = party(&subject);
     Problem {
         id: "0123456789abcdef".to_owned(),
         severity: Severity::Critical,

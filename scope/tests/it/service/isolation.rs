@@ -120,7 +120,8 @@ async fn each_route_shows_only_the_own_tenant() {
         // Without an upgrade, this route stands for a node that does not exist.
         let is_no_socket = route.ends_with("/ws") && transport != Transport::WebSocket;
         if routes::WITH_MARKERS.contains(&route) && !is_no_socket {
-            let (status, body) = (response.status, response.body);
+            let status = response.status;
+            let body = response.body;
             assert!(body.contains(&twins[asker].marker()), "{honest:?} shows no marker: {status} {body:.600}");
         }
     }

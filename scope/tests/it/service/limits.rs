@@ -13,7 +13,8 @@ use topology::model::fact::{Fact, Process};
 /// Two tenants with the same limits. The test takes the first one to its limit.
 async fn start(limits: TenantLimits) -> (Service, TestTenant, TestTenant) {
     let service = Service::start().await;
-    let (full, other) = (service.add_tenant("full", limits).await, service.add_tenant("other", limits).await);
+    let full = service.add_tenant("full", limits).await;
+    let other = service.add_tenant("other", limits).await;
     (service, full, other)
 }
 

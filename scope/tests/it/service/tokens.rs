@@ -112,7 +112,8 @@ async fn a_stream_ends_when_its_invitation_expires() {
 #[tokio::test]
 async fn a_host_with_a_forged_or_swapped_token_is_refused() {
     let (service, shop, bank) = start().await;
-    let (own, other) = (|| shop.token.clone(), || bank.token.clone());
+    let own = || shop.token.clone();
+    let other = || bank.token.clone();
     let cases = [
         (ServiceToken { secret: TokenSecret(random()), ..own() }, "the token was forged or changed"),
         (ServiceToken { secret: other().secret, ..own() }, "the token was forged or changed"),
@@ -131,7 +132,8 @@ async fn a_host_with_a_forged_or_swapped_token_is_refused() {
 async fn revoking_a_service_token_disconnects_its_hosts_and_no_others() {
     let (service, shop, _) = start().await;
     let new_token = service.tenant_command(&["token", "shop", "--new"]).await.parse().expect("a token");
-    let (old_host, new_host) = (host_with(&shop, shop.token.clone()), host_with(&shop, new_token));
+    let old_host = host_with(&shop, shop.token.clone());
+    let new_host = host_with(&shop, new_token);
     tokio::join!(old_host.connected(), new_host.connected());
 
     service.tenant_command(&["revoke", "shop", &shop.token.reveal()]).await;

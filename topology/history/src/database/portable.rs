@@ -104,7 +104,8 @@ fn create_tables(path: &Path, schema: &Schema) -> Result<Connection, Cause> {
 /// Whether this is a regular file of the expected kind that uses no log. For a log, SQLite would create further files.
 /// See <https://sqlite.org/fileformat.html#the_database_header>.
 fn has_portable_header(path: &Path, schema: &Schema) -> std::io::Result<bool> {
-    let (file, mut header) = (fs::metadata(path)?, [0; 72]);
+    let file = fs::metadata(path)?;
+    let mut header = [0; 72];
     if !file.is_file() || file.len() < header.len() as u64 {
         return Ok(false);
     }

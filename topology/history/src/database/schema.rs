@@ -55,7 +55,8 @@ impl Schema {
             return Ok(());
         }
         missing.iter().try_for_each(|migration| migration(&transaction))?;
-        let (id, version) = (self.application_id, self.version());
+        let id = self.application_id;
+        let version = self.version();
         transaction.execute_batch(&format!("PRAGMA application_id = {id}; PRAGMA user_version = {version};"))?;
         Ok(transaction.commit()?)
     }

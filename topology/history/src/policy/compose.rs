@@ -41,7 +41,8 @@ pub fn compose(evidence: &Evidence, hosts: &[HostRelations<'_>], only_project: O
         PolicyText::new("Networks and published ports that Compose projects have not needed.", evidence, NOTES);
     let mut hosts = Vec::from_iter(hosts);
     hosts.sort_by_key(|host| host.graph.name());
-    let (mut has_projects, mut names) = (false, ServiceNames::default());
+    let mut has_projects = false;
+    let mut names = ServiceNames::default();
     for seen_by in hosts {
         let workloads = Workloads::of(seen_by.graph);
         let mut projects = BTreeMap::<&str, Vec<&End>>::new();

@@ -102,7 +102,9 @@ pub fn nftables(
     internet: &InternetAddresses,
     verdict: Verdict,
 ) -> String {
-    let (host, workloads, mut relations) = (seen_by.graph.name(), Workloads::of(seen_by.graph), seen_by.ordered());
+    let host = seen_by.graph.name();
+    let workloads = Workloads::of(seen_by.graph);
+    let mut relations = seen_by.ordered();
     relations.retain(|seen| !seen.is_over_loopback());
     let title = format!("Rules of nftables for the containers of {host}. They allow the connections that were seen.");
     let mut text = PolicyText::new(&title, evidence, &format!("{}\n{NOTES}", verdict.note()));
@@ -206,7 +208,9 @@ impl Table<'_> {
         let published = seen.published_port.filter(|port| key.server.host != self.host && *port != key.port);
         let port = published.map_or_else(|| key.port.to_string(), |port| format!("{{ {}, {port} }}", key.port));
         let rule = |family: &Family| {
-            let (from, to, ip) = (client.expression(family)?, server.expression(family)?, family.header);
+            let from = client.expression(family)?;
+            let to = server.expression(family)?;
+            let ip = family.header;
             Some(format!("\t\t{ip} saddr {from} {ip} daddr {to} {} dport {port} accept", key.protocol.as_str()))
         };
         let rules: Vec<String> = FAMILIES.iter().filter_map(rule).collect();

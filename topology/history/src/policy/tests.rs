@@ -82,7 +82,8 @@ fn policies(cluster: &Cluster, relations: Vec<SeenRelation>, warnings: &[&str]) 
 }
 
 fn shop() -> (Cluster, Vec<SeenRelation>) {
-    let (api, mut db) = (service("shop", "api", 3), service("shop", "db", 4));
+    let api = service("shop", "api", 3);
+    let mut db = service("shop", "db", 4);
     db.networks.insert("six".into(), vec!["fd00::4".parse().unwrap()]);
     let in_mode = |container, network_mode: String| Container { network_mode, networks: [].into(), ..container };
     let containers = vec![

@@ -50,9 +50,11 @@ impl Recording {
     /// If the file cannot be read.
     pub fn activity(&self, from: Timestamp, to: Timestamp, step: Duration) -> Result<Activity, DatabaseError> {
         let minute = MINUTE_MS.unsigned_abs();
-        let (first, minutes) = (from.0 / minute, (to.0 / minute + 1).saturating_sub(from.0 / minute));
+        let first = from.0 / minute;
+        let minutes = (to.0 / minute + 1).saturating_sub(from.0 / minute);
         let step = step.as_secs().div_ceil(60).max(minutes.div_ceil(STEPS_MAX)).max(1);
-        let (start, mut changes) = (Timestamp(first * minute), vec![0_u32; minutes.div_ceil(step) as usize]);
+        let start = Timestamp(first * minute);
+        let mut changes = vec![0_u32; minutes.div_ceil(step) as usize];
         let gaps = self.store().query(to, |connection, timeline| {
             let mut statement =
                 connection.prepare_cached("SELECT position, changes FROM minutes WHERE position BETWEEN ? AND ?")?;
@@ -149,7 +151,8 @@ impl MinuteWriter {
         if change.count == 0 {
             return;
         }
-        let (now, minute) = (run.last, |offset| run.time(offset).0 / MINUTE_MS.unsigned_abs());
+        let now = run.last;
+        let minute = |offset| run.time(offset).0 / MINUTE_MS.unsigned_abs();
         if self.moments.first().is_some_and(|moment| minute(moment.first) != minute(now)) {
             self.flush(run);
             *self = Self::default();
@@ -169,7 +172,9 @@ impl MinuteWriter {
         if !std::mem::take(&mut self.is_new) {
             return;
         }
-        let (offset, mut levels, mut moments) = (self.moments[0].first, 0, Vec::new());
+        let offset = self.moments[0].first;
+        let mut levels = 0;
+        let mut moments = Vec::new();
         for moment in &self.moments {
             put_signed(&mut moments, moment.last - offset);
             put_number(&mut moments, moment.levels.into());

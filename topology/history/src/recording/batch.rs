@@ -42,7 +42,8 @@ impl BatchWriter {
     /// Passes the records to the run as a row.
     pub(super) fn finish(&mut self, run: &mut PendingRun) {
         if !self.is_empty() {
-            let (offset, records) = (self.last.max(self.next_row), bytes::pack(&std::mem::take(&mut self.records)));
+            let offset = self.last.max(self.next_row);
+            let records = bytes::pack(&std::mem::take(&mut self.records));
             run.push(Row::Batch { offset, first: self.first, records });
             self.next_row = offset + 1;
         }
@@ -63,7 +64,9 @@ pub(super) struct Record {
 pub(super) fn read(batch: &[u8]) -> impl Iterator<Item = Record> {
     let mut reader = Reader(batch);
     std::iter::from_fn(move || {
-        let (stay, delay, length) = (reader.signed()?, reader.signed()?, reader.bytes()?.len());
+        let stay = reader.signed()?;
+        let delay = reader.signed()?;
+        let length = reader.bytes()?.len();
         let end = batch.len() - reader.0.len();
         Some(Record { stay, delay, entries: end - length..end })
     })

@@ -69,7 +69,8 @@ impl Recording {
         let mut file = Database::create_portable(path, &SCHEMA)?;
         let mut periods = timeline.runs.iter().filter_map(|run| run.within(from, to));
         let copied = periods.try_fold(false, |has_moments, period| {
-            let (first, last) = (period.run.position(period.from), period.run.position(period.to));
+            let first = period.run.position(period.from);
+            let last = period.run.position(period.to);
             Ok(self.copy_run(&Run { first, last, ..period.run.clone() }, redaction, &mut file)? || has_moments)
         });
         let result = copied.and_then(|has_moments| has_moments.then_some(()).ok_or(ExportError::Empty { from, to }));

@@ -63,7 +63,8 @@ impl Recording {
             spans.retain(|span| span.stay.is_none() || *of == Measured::Host);
             choose_points(connection, &spans)
         })?;
-        let (mut reader, mut series) = (SampleReader::default(), Vec::new());
+        let mut reader = SampleReader::default();
+        let mut series = Vec::new();
         for (stay, point) in points {
             // The recorder can take the lock between two samples.
             let Some(sample) = self.store().database.read(|connection| reader.read(connection, point))? else {
@@ -97,7 +98,9 @@ fn choose_points(connection: &Connection, spans: &[Span]) -> rusqlite::Result<Ve
     let length = |span: &Span| (span.to - span.from).saturating_add(1).max(0);
     let step = spans.iter().map(length).fold(0, i64::saturating_add) / POINTS_MAX as i64 + 1;
     let sql = "SELECT position, base FROM samples WHERE position BETWEEN ? AND ? ORDER BY position LIMIT 1";
-    let (mut statement, mut points, mut skip) = (connection.prepare_cached(sql)?, Vec::new(), 0);
+    let mut statement = connection.prepare_cached(sql)?;
+    let mut points = Vec::new();
+    let mut skip = 0;
     for span in spans.iter().filter(|span| length(span) > 0) {
         let mut next = span.from + skip;
         while let Some(point) = statement.query_row([next, span.to], Based::from_row).optional()? {

@@ -117,7 +117,8 @@ impl Recorder {
     /// Records the differences to the previous cluster.
     pub(super) fn observe(&mut self, cluster: &Cluster) {
         let earlier = std::mem::replace(&mut self.cluster, cluster.clone());
-        let (mut old_hosts, mut records) = (earlier.hosts().peekable(), Vec::new());
+        let mut old_hosts = earlier.hosts().peekable();
+        let mut records = Vec::new();
         for (peer, new) in cluster.hosts() {
             while let Some((_, old)) = old_hosts.next_if(|(old_peer, _)| *old_peer < peer) {
                 self.remove_host(old);
@@ -149,7 +150,8 @@ impl Recorder {
     /// Takes the snapshots that are due.
     pub(super) fn take_snapshots(&mut self) {
         let all_snapshots = self.snapshots().map(|snapshots| snapshots.full.plain_bytes).sum();
-        let (now, log_bytes_max) = (self.progress(), REPLAYED_BYTES.min(self.bytes_max / 2).max(all_snapshots));
+        let now = self.progress();
+        let log_bytes_max = REPLAYED_BYTES.min(self.bytes_max / 2).max(all_snapshots);
         for (stay, (_, host)) in self.stays.values_mut().zip(self.cluster.hosts()) {
             if let Some(snapshots) = stay.snapshots.as_mut().filter(|it| it.is_due(now, log_bytes_max)) {
                 self.run.push(snapshots.take(host, now));
@@ -178,7 +180,8 @@ impl Recorder {
 
     /// Starts to record the omitted hosts for which there is room. The own host comes first, and always has room.
     fn admit_hosts(&mut self, cluster: &Cluster) {
-        let (now, mut used) = (self.progress(), self.host_bytes());
+        let now = self.progress();
+        let mut used = self.host_bytes();
         let hosts = self.stays.values_mut().zip(cluster.hosts());
         let mut due: Vec<_> = hosts.filter(|(it, _)| it.snapshots.is_none() && it.admission_at <= now.offset).collect();
         due.sort_by_key(|(_, (peer, _))| **peer != self.run.own);

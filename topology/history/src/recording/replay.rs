@@ -75,9 +75,16 @@ impl Replay {
     #[must_use]
     pub fn new(recording: Arc<Recording>) -> Self {
         let threads = Threads::start(THREADS_MAX.min(*CORES));
-        let (reader, hosts) = Default::default();
         let writer = ClusterWriter::with_threads(threads.clone());
-        Self { recording, threads, generation: 0, reader, writer, hosts, metrics: None }
+        Self {
+            recording,
+            threads,
+            generation: 0,
+            reader: SourceReader::default(),
+            writer,
+            hosts: BTreeMap::new(),
+            metrics: None,
+        }
     }
 
     /// The threads of this replay. A move and the updates of its views are faster if they [run](Threads::run) there together.
@@ -133,7 +140,8 @@ impl Replay {
 
     fn set_hosts(&mut self, hosts: BTreeMap<HostId, HostSource>) {
         self.hosts.keys().filter(|host| !hosts.contains_key(*host)).for_each(|host| self.writer.forget(host));
-        let (old, empty) = (&self.hosts, HostSource::default());
+        let old = &self.hosts;
+        let empty = HostSource::default();
         let changed: Vec<_> = hosts.keys().filter(|host| old.get(*host) != hosts.get(*host)).collect();
         entries::apply(&mut self.writer, &changed, |host| hosts[host].changes_since(old.get(host).unwrap_or(&empty)));
         self.hosts = hosts;

@@ -165,7 +165,8 @@ impl SampleReader {
 
     /// The metrics of the own host in some samples.
     pub(super) fn history(&mut self, connection: &Connection, samples: &[Based]) -> rusqlite::Result<MetricHistory> {
-        let (mut history, mut earlier) = (MetricHistory::default(), Sample::default());
+        let mut history = MetricHistory::default();
+        let mut earlier = Sample::default();
         for sample in samples {
             let Some(sample) = self.read(connection, *sample)? else { continue };
             sample.blocks(&earlier).for_each(|block| history.push(block));
@@ -233,7 +234,8 @@ const REQUEST_COLUMN: usize = 8;
 
 /// A row keeps the figures that people see, but no totals. It has only zeros if the flow has no requests.
 fn request_row(sample: &RequestSample) -> [u64; 6] {
-    let (figures, rates) = (sample.figures(), sample.rates());
+    let figures = sample.figures();
+    let rates = sample.rates();
     let protocol = RequestProtocol::ALL.iter().position(|it| *it == sample.protocol).map_or(0, |at| at as u64 + 1);
     let [p50, p99] = [figures.p50_micros, figures.p99_micros].map(|it| it.map(ByteRate::new).unwrap_or_default());
     let [rate, errors, p50, p95, p99] = [rates.rate, rates.errors, p50, rates.latency, p99].map(|it| it.0.into());
@@ -274,8 +276,10 @@ fn flow_table(block: &FlowMetrics) -> MetricTable {
 
 fn flow_block(table: &MetricTable) -> MetricBlock {
     let [open, ended, opened, rtt, idle] = [0, 1, 2, 3, 5].map(|column| narrow(table.column(column)));
-    let (at, serials) = (Timestamp(table.at), narrow(&table.keys));
-    let (sent, received) = (table.column(6).into(), table.column(7).into());
+    let at = Timestamp(table.at);
+    let serials = narrow(&table.keys);
+    let sent = table.column(6).into();
+    let received = table.column(7).into();
     let mut block =
         FlowMetrics { at, serials, open, ended, opened, sent, received, rtt, idle, ..FlowMetrics::default() };
     block

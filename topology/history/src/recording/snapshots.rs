@@ -55,7 +55,8 @@ impl Snapshots {
         let keys = all_keys(host);
         let plain = encode(host, &keys);
         let entries = bytes::pack(&plain);
-        let (plain_bytes, packed_bytes) = (plain.len() as u64, entries.len() as u64);
+        let plain_bytes = plain.len() as u64;
+        let packed_bytes = entries.len() as u64;
         let full = FullSnapshot { offset: now.offset, facts: keys.len(), plain_bytes, packed_bytes };
         // Steps of 256 divided by the golden ratio spread any number of hosts evenly.
         let wait = 256 - u16::from((stay as u8).wrapping_mul(159));

@@ -61,7 +61,10 @@ struct Stays {
 impl Stays {
     fn load(connection: &Connection, (previous, run): (Option<&Run>, &Run), at: Position) -> rusqlite::Result<Self> {
         let first = previous.filter(|_| at - run.start < RETURN_MS).unwrap_or(run).start;
-        let (mut current, mut names, mut removed, mut later) = (Vec::new(), BTreeMap::new(), BTreeSet::new(), 0);
+        let mut current = Vec::new();
+        let mut names = BTreeMap::new();
+        let mut removed = BTreeSet::new();
+        let mut later = 0;
         let mut statement = connection.prepare_cached("SELECT * FROM stays WHERE id >= ? ORDER BY id")?;
         for row in statement.query_map([first], |row| row.try_into())? {
             let (id, peer, name, since, until): (i64, String, String, Position, Option<Position>) = row?;
@@ -115,7 +118,8 @@ impl SourceReader {
         at: Position,
     ) -> rusqlite::Result<Sources> {
         let Stays { current, mut names } = Stays::load(connection, runs, at)?;
-        let (earlier, unpacker) = (std::mem::take(&mut self.rows), Unpacker::new(moment_bytes_max(connection)?));
+        let earlier = std::mem::take(&mut self.rows);
+        let unpacker = Unpacker::new(moment_bytes_max(connection)?);
         let mut loader = Loader { connection, earlier, rows: &mut self.rows, unpacker };
         let mut hosts = HashMap::default();
         for (stay, _) in &current {

@@ -31,7 +31,8 @@ impl Run {
     /// `None` if the row is not plausible. So calculations with the positions of a run cannot overflow.
     fn new((start, started_at, own, first, last): (Position, i64, String, Position, Position)) -> Option<Self> {
         let is_ordered = [0, start, first, last, i64::MAX / 4 * 3].is_sorted() && last - start < RUN_SPACING;
-        let (started_at, own) = (Timestamp(started_at.try_into().ok()?), HostId::new(&own).ok()?);
+        let started_at = Timestamp(started_at.try_into().ok()?);
+        let own = HostId::new(&own).ok()?;
         is_ordered.then_some(Self { start, started_at, own, first, last, is_open: false })
     }
 
@@ -52,7 +53,8 @@ impl Run {
     /// The part of the run from `from` to `to`. `None` if there is none.
     pub(super) fn within(&self, from: Timestamp, to: Timestamp) -> Option<Period<'_>> {
         let end = Timestamp(self.time(self.last).0 + if self.is_open { OPEN_MS } else { 0 });
-        let (from, to) = (from.max(self.time(self.first)), to.min(end));
+        let from = from.max(self.time(self.first));
+        let to = to.min(end);
         (from <= to).then_some(Period { run: self, from, to })
     }
 }

@@ -145,7 +145,8 @@ impl RelationCache {
             let cached = self.relations.get_mut(&key).expect("the key is from this map");
             // The probe does not count the connections that were open at its start.
             cached.usage.counters.connections = cached.usage.counters.connections.max(1);
-            let (usage, is_baseline) = (&cached.usage, cached.is_baseline);
+            let usage = &cached.usage;
+            let is_baseline = cached.is_baseline;
             let (class, is_new_outside) = admit(UnknownRelation { key: &key, usage, is_baseline, is_second_row })?;
             cached.head = Some(RowHead { id: self.next_id, class, is_new_outside });
             self.next_id += 1;

@@ -209,8 +209,8 @@ impl ChangeLog {
         if self.budgets.len() >= BUDGETS_MAX {
             self.budgets.retain(|_, budget| budget.full_at > time.uptime);
         }
-        let (burst, own) =
-            (burst(change.kind), (Some((change.subject.clone(), cause(change).to_owned())), change.kind));
+        let burst = burst(change.kind);
+        let own = (Some((change.subject.clone(), cause(change).to_owned())), change.kind);
         let has_own = self.budgets.len() < BUDGETS_MAX || self.budgets.contains_key(&own);
         if has_own && !self.budgets.entry(own.clone()).or_default().take(time, burst, REFILL_INTERVAL) {
             return self.budgets.get_mut(&own);

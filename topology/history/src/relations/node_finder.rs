@@ -87,7 +87,8 @@ impl NodeFinder {
     }
 
     fn outside_endpoints(&self, end: &End, role: Role, addresses: &[IpAddr]) -> Vec<Endpoint> {
-        let (internet, with_edge) = (self.cluster.internet(), self.outside.get_or_init(|| self.outside_with_edge()));
+        let internet = self.cluster.internet();
+        let with_edge = self.outside.get_or_init(|| self.outside_with_edge());
         let endpoint = |address: &IpAddr| {
             let service = internet.service(*address, &[&end.name]).filter(|_| role == Role::Server);
             let public = || internet.contains(*address, &[]).then_some(Endpoint::Internet);
@@ -113,7 +114,8 @@ impl NodeFinder {
 }
 
 fn endpoints_by_end(host: &HostEntry) -> EndpointsByEnd {
-    let (graph, mut endpoints) = (&host.graph, EndpointsByEnd::default());
+    let graph = &host.graph;
+    let mut endpoints = EndpointsByEnd::default();
     let mut add = |end, endpoint| endpoints.entry(end).or_default().push(endpoint);
     add(End::of_host(graph.name()), Endpoint::Host(graph.peer.clone()));
     for container in graph.containers.values() {

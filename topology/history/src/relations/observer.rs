@@ -109,8 +109,18 @@ type Sightings = HashMap<(LocalRelation, Option<Arc<str>>, Option<IpAddr>), Sigh
 
 impl Observer {
     pub(crate) fn new(own: HostId) -> Self {
-        let (uptime, retried_at, flows, recent, usual, waiting, shares) = Default::default();
-        Self { own, last_now: None, uptime, retried_at, flows, recent, usual, waiting, shares, dropped: 0 }
+        Self {
+            own,
+            last_now: None,
+            uptime: Duration::ZERO,
+            retried_at: Duration::default(),
+            flows: KnownFlows::default(),
+            recent: RecentEnds::default(),
+            usual: UsualClients::default(),
+            waiting: Waiting::default(),
+            shares: Shares::default(),
+            dropped: 0,
+        }
     }
 
     /// Takes a relation that an earlier run has seen at `address`. Connections and DNS caches outlive a restart of the peer, so
@@ -167,7 +177,8 @@ impl Observer {
     /// The sightings of the connections and bytes that wait here or are `held` by the tracker, with the best ends that are known
     /// now. `cluster` must be that of the last [`Self::observe`]. The call has no effect on later sightings.
     pub(crate) fn pending(&mut self, cluster: &Cluster, held: &[FlowUsage]) -> Vec<Sighting> {
-        let (now, uptime) = (self.last_now.unwrap_or_default(), self.uptime);
+        let now = self.last_now.unwrap_or_default();
+        let uptime = self.uptime;
         let has_traffic =
             |WaitingUsage { usage, .. }: &&WaitingUsage| (usage.connections, usage.sent, usage.received) != (0, 0, 0);
         let held = held.iter().map(|usage| WaitingUsage::new(usage.clone(), uptime));

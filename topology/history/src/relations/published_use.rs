@@ -21,7 +21,8 @@ pub(crate) enum PublishedUse {
 
 impl PublishedUse {
     pub(crate) fn of(seen: &SeenRelation) -> Self {
-        let (client, host) = (&seen.key.client, &seen.key.server.host);
+        let client = &seen.key.client;
+        let host = &seen.key.server.host;
         let is_published = seen.published_port.is_some();
         if seen.is_over_loopback() {
             let is_of_host = matches!(client.kind, EndKind::Program | EndKind::Host);

@@ -70,7 +70,8 @@ impl Queries<'_> {
 
     pub(super) fn new_outside(&self, since: Timestamp, until: Timestamp) -> Response<Change> {
         let condition = "is_new_outside AND class = ?1 AND first_seen BETWEEN ?2 AND ?3";
-        let (mut rows, mut total) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut total = 0;
         for class in Class::ALL {
             let values = (class as u8, sql_time(since), sql_time(until));
             total += Row::count(self.file, condition, values)?;
@@ -85,7 +86,8 @@ impl Queries<'_> {
         let serials = self.serials(since, until);
         let change = |row: Row| {
             let relation = self.seen(row, &serials);
-            let (at, subject) = (relation.first_seen, relation.key.client.clone());
+            let at = relation.first_seen;
+            let subject = relation.key.client.clone();
             Change { at, kind: ChangeKind::RelationNew, subject, detail: String::new(), relation: Some(relation) }
         };
         let omitted = total.saturating_sub(rows.len() as u64);
@@ -207,8 +209,10 @@ impl Queries<'_> {
     }
 
     pub(super) fn relations(&self, since: Timestamp, now: Timestamp) -> Response<SeenRelation> {
-        let (serials, condition) = (self.serials(since, now), "class = ?1 AND last_hour >= ?2");
-        let (mut relations, mut omitted) = (Vec::new(), 0);
+        let serials = self.serials(since, now);
+        let condition = "class = ?1 AND last_hour >= ?2";
+        let mut relations = Vec::new();
+        let mut omitted = 0;
         for class in Class::ALL {
             // A relation within this host has two rows.
             let limit = 2 * self.rows_max.saturating_sub(relations.len());
@@ -255,7 +259,8 @@ impl Queries<'_> {
         let condition = "is_incoming AND local = ? AND protocol = ? AND port = ? AND class = ? AND last_hour >= ?";
         // The index does not order the rows of one hour, so more rows are read than listed.
         let newest = format!("{condition} ORDER BY last_hour DESC LIMIT {}", 4 * USERS_MAX);
-        let (owner, mut users) = (encode_end(&port.owner), Vec::new());
+        let owner = encode_end(&port.owner);
+        let mut users = Vec::new();
         for class in Class::ALL {
             let values = params![owner, port.protocol.as_str(), port.port, class as u8, hour_of(since)];
             let rows = Row::select(self.file, &newest, values)?;

@@ -181,7 +181,9 @@ impl Row {
 
     fn read(row: &rusqlite::Row<'_>) -> rusqlite::Result<Self> {
         let end = |column| decode(row, column).map(|(kind, name, project, host)| End { kind, name, project, host });
-        let (is_incoming, name, number): (bool, String, i64) = (row.get(2)?, row.get(3)?, row.get(6)?);
+        let is_incoming: bool = row.get(2)?;
+        let name: String = row.get(3)?;
+        let number: i64 = row.get(6)?;
         let (client, server) = if is_incoming { (end(5)?, end(1)?) } else { (end(1)?, end(5)?) };
         let protocol =
             [Protocol::Tcp, Protocol::Udp, Protocol::Sctp, Protocol::Unix].into_iter().find(|it| it.as_str() == name);

@@ -144,7 +144,8 @@ impl State {
 
     /// Why recent relations or changes are missing.
     pub(super) fn problem(&self) -> Option<String> {
-        let (now, lost) = (self.watch.time()?, self.lost_at.into_iter().chain(self.log.lost_at));
+        let now = self.watch.time()?;
+        let lost = self.lost_at.into_iter().chain(self.log.lost_at);
         let lost = lost.max_by_key(|at| at.uptime).filter(|at| now.since(at.uptime) < LOSS_REPORT_DURATION)?;
         Some(format!("too many new relations or changes at once: some were not stored, the last ones at {}", lost.now))
     }
@@ -197,7 +198,9 @@ impl Admission<'_> {
     }
 
     fn is_first_outside_client(&mut self, key: &RowKey) -> rusqlite::Result<bool> {
-        let (local, protocol, port) = (encode_end(key.local()), key.relation.protocol.as_str(), key.relation.port);
+        let local = encode_end(key.local());
+        let protocol = key.relation.protocol.as_str();
+        let port = key.relation.port;
         if !self.public_ports.insert((local.clone(), protocol, port)) {
             return Ok(false);
         }

@@ -115,7 +115,8 @@ impl Watch {
     }
 
     fn add_minute(&mut self, minute: u64) {
-        let (hour, bit) = (hour_of(Timestamp(minute * MINUTE_MS)), 1 << (minute % 60));
+        let hour = hour_of(Timestamp(minute * MINUTE_MS));
+        let bit = 1 << (minute % 60);
         match self.hours.get(&hour) {
             Some(known) if known.minutes & bit != 0 => {}
             Some(_) => self.hours.get_deferred(&hour).into_iter().for_each(|known| known.minutes |= bit),

@@ -74,8 +74,11 @@ fn run<S: Store>(plan: Option<(u64, Fault)>, survivors: Survivors) -> Run {
     let path = directory.path().join("file");
     vfs::install();
     disk::reset(plan);
-    let (store, mut host) = (S::open(&path), Host::default());
-    let (mut committed, mut failures, mut has_room_again) = (0, 0, false);
+    let store = S::open(&path);
+    let mut host = Host::default();
+    let mut committed = 0;
+    let mut failures = 0;
+    let mut has_room_again = false;
     for step in 1..=COMMITS {
         if step == REPAIRED_BEFORE {
             has_room_again = disk::repair();
@@ -114,7 +117,8 @@ fn replaces_a_damaged_file<S: Store>() {
     let damaged_tables = [&valid[..4096], &vec![0xff; valid.len() - 4096]].concat();
     for content in [&b"not a database, but long enough"[..], &valid[..5000], &negative_version, &damaged_tables] {
         std::fs::write(&path, content).unwrap();
-        let (store, mut host) = (S::open(&path), Host::default());
+        let store = S::open(&path);
+        let mut host = Host::default();
         // The first commit may be the one that finds the damage.
         host.step(&store).or_else(|_| host.step(&store)).unwrap();
         assert!(is_set_aside(&path) && !store.has_problem());

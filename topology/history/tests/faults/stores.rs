@@ -39,9 +39,13 @@ pub(crate) struct Host {
 impl Host {
     pub(crate) fn step(&mut self, store: &impl Store) -> Result<(), DatabaseError> {
         self.steps += 1;
-        let (now, name) = (time(self.steps), format!("web{}", self.steps));
+        let now = time(self.steps);
+        let name = format!("web{}", self.steps);
         let container = Container::new(ContainerId::new(&name).unwrap());
-        let (owner, address, protocol, port) = (FlowOwner::Process(PROGRAM), [127, 0, 0, 1].into(), Protocol::Tcp, 80);
+        let owner = FlowOwner::Process(PROGRAM);
+        let address = [127, 0, 0, 1].into();
+        let protocol = Protocol::Tcp;
+        let port = 80;
         let flow = FlowKey { owner, direction: Direction::Outgoing, protocol, remote: address, port };
         let key = ListenerKey { netns: NETNS, protocol, address, port };
         let facts = [

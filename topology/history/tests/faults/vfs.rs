@@ -93,7 +93,8 @@ unsafe extern "C" fn open(
     // SAFETY: see the top of this file. Without methods, SQLite does not close the file.
     unsafe {
         (*place).pMethods = ptr::null();
-        let (path, create) = (path(name).to_owned(), flags & ffi::SQLITE_OPEN_CREATE != 0);
+        let path = path(name).to_owned();
+        let create = flags & ffi::SQLITE_OPEN_CREATE != 0;
         let file =
             disk::access().ok().and_then(|()| File::options().read(true).write(true).create(create).open(&path).ok());
         let Some(file) = file else { return ffi::SQLITE_CANTOPEN };

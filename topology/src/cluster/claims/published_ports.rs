@@ -26,7 +26,8 @@ pub(super) type PublishedPortEntry = ((Protocol, u16), PublishedPort);
 pub(super) fn of_container(container: &Container) -> impl Iterator<Item = PublishedPortEntry> {
     let first = container.networks.values().flatten().next().copied();
     container.ports.iter().filter_map(move |port| {
-        let (published, container) = (port.published?, first?);
+        let published = port.published?;
+        let container = first?;
         let to = PublishedPort { address: published.ip(), container, container_port: port.container_port };
         Some(((port.protocol, published.port()), to))
     })
@@ -45,7 +46,8 @@ pub(super) fn of_proxy(process: &Process) -> Option<PublishedPortEntry> {
     };
     let port = |name| after(name)?.parse::<u16>().ok();
     let address = |name| after(name)?.parse::<IpAddr>().ok();
-    let (address, container) = (address("-host-ip")?, address("-container-ip")?);
+    let container = address("-container-ip")?;
+    let address = address("-host-ip")?;
     let to = PublishedPort { address, container, container_port: port("-container-port")? };
     Some(((protocol, port("-host-port")?), to))
 }

@@ -104,8 +104,8 @@ impl HostLookup<'_> {
         from: &ClientAddressFilter<'_>,
     ) -> impl Iterator<Item = (IpAddr, Holder)> {
         netns.map(|netns| (netns, protocol, port)).into_iter().flat_map(move |door| {
-            let (accepted, listening) =
-                (self.accepted(door).filter(|it| from(it.remote())), LazyCell::new(move || self.listening(door)));
+            let accepted = self.accepted(door).filter(|it| from(it.remote()));
+            let listening = LazyCell::new(move || self.listening(door));
             accepted.filter_map(move |it| Some((it.remote(), self.holder(&self.owner(it.key.owner)?, &listening))))
         })
     }
@@ -209,7 +209,9 @@ impl HostLookup<'_> {
         flow: &Flow,
         from: &ClientAddressFilter<'_>,
     ) -> Box<[Endpoint]> {
-        let (protocol, to, port) = (flow.key.protocol, flow.key.remote.to_canonical(), flow.key.port);
+        let protocol = flow.key.protocol;
+        let to = flow.key.remote.to_canonical();
+        let port = flow.key.port;
         let names = |named: u16| named == port || flow.via.is_some_and(|via| via.port() == named);
         // Without address translation, a connection to an address of the host ends in the host's own namespace.
         let is_dialled = |it: &IncomingFlow<'_>| {

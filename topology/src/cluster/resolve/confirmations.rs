@@ -35,7 +35,8 @@ impl FlowResolver<'_> {
         marked: impl Iterator<Item = &'e Edge>,
         edges: &EdgeMap,
     ) -> ExplainedReports {
-        let (sockets, mut explained) = (HashSet::from_iter(marked.map(server_socket)), HashSet::default());
+        let sockets = HashSet::from_iter(marked.map(server_socket));
+        let mut explained = HashSet::default();
         let outgoing = edges.values().filter(|edge| edge.flow.direction == Direction::Outgoing);
         for edge in outgoing.filter(|edge| sockets.contains(&server_socket(edge))) {
             if let Some(flow) = self.own.flows().get(&edge.flow).filter(|flow| !flow.remote_has_left) {

@@ -200,9 +200,11 @@ mod tests {
 
     #[test]
     fn a_flow_with_too_many_inputs_depends_on_the_whole_host_and_leaves_nothing_behind() {
-        let (host, log, mut dependencies) =
-            (HostId::new("a").expect("an id"), InputLog::default(), Dependencies::default());
-        let (owner, remote) = (FlowOwner::Netns(Netns(1)), [10, 0, 0, 1].into());
+        let host = HostId::new("a").expect("an id");
+        let log = InputLog::default();
+        let mut dependencies = Dependencies::default();
+        let owner = FlowOwner::Netns(Netns(1));
+        let remote = [10, 0, 0, 1].into();
         let flow = FlowKey { owner, direction: Direction::Outgoing, protocol: Protocol::Tcp, remote, port: 80 };
         (0..10_000).for_each(|pid| log.add_of_host(&host, Input::Process(pid)));
         dependencies.set_inputs(&host, flow, log.take());

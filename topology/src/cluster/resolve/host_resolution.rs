@@ -20,7 +20,8 @@ pub(crate) struct HostResolution {
 impl HostResolution {
     /// Reads no edges of other hosts, so the hosts can be resolved in any order.
     pub(crate) fn of(entry: &HostEntry, outdated: &OutdatedFlows, cluster: &Cluster, index: &AddressIndex) -> Self {
-        let (flows, log) = (&entry.graph.flows, &InputLog::default());
+        let flows = &entry.graph.flows;
+        let log = &InputLog::default();
         let mut resolver =
             FlowResolver::new(HostLookup::new(entry, Some(log)), ClusterLookup::new(cluster, index, log));
         let mut next =

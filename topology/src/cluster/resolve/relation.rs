@@ -86,7 +86,8 @@ pub(crate) fn relations<'a>(sources: impl Iterator<Item = HostEdges<'a>>) -> Vec
     pairs.sort_unstable();
     let mut pairs = pairs.into_iter().peekable();
     let mut is_explained = vec![false; reports.server_reports.len()];
-    let (mut numbers, mut heard) = (Vec::new(), Vec::new());
+    let mut numbers = Vec::new();
+    let mut heard = Vec::new();
     for (index, report) in reports.client_reports.iter().enumerate() {
         numbers.extend(std::iter::from_fn(|| pairs.next_if(|(client, _)| *client == index)).map(|(_, server)| server));
         // If the reports come from several servers, the client can have used any of these servers. Then keep only the
@@ -135,7 +136,8 @@ impl RelationBuilder {
 
     /// Adds a client's report and the server reports that match it.
     fn add_client_report(&mut self, reports: &FlowReports<'_>, report: &FlowReport<'_>, heard: &[&ServerReport<'_>]) {
-        let (bond, flow) = (report.bond(), reports.flow_ref(report.host, report.flow));
+        let bond = report.bond();
+        let flow = reports.flow_ref(report.host, report.flow);
         let Some(first) = heard.first().map(|heard| report.server_as(heard).0.ident) else {
             return self.entry(bond, report, &report.edge.server).client_flows.push(flow);
         };

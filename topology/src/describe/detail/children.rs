@@ -47,7 +47,8 @@ struct Members {
 
 /// The children of a node, grouped by view. Views without children are left out.
 pub(super) fn of(cluster: &Cluster, kind: ViewKind, parent: &Node, now: Timestamp) -> Vec<ChildTable> {
-    let (id, ids) = (&parent.id, Projection::new(kind, cluster));
+    let id = &parent.id;
+    let ids = Projection::new(kind, cluster);
     if id.is_outside() || matches!(id, NodeId::Process(..)) {
         return Vec::new();
     }
@@ -87,7 +88,9 @@ impl Members {
             let is_pause = ids.kind.has_collections() && container.as_deref().is_some_and(is_sandbox);
             if !is_pause && ids.has_process(id, peer, process, container.as_deref()) {
                 let id = NodeId::Process(peer.clone(), process.id.pid);
-                let (peer, host, process) = (peer.clone(), graph.host.clone(), process.clone());
+                let peer = peer.clone();
+                let host = graph.host.clone();
+                let process = process.clone();
                 let subject = NodeSubject::Process { peer, host, process, container };
                 self.processes.push(node(id, subject, entry.life));
             }
@@ -105,7 +108,9 @@ impl Members {
             if matches!(id, NodeId::Host(_)) && !image.is_empty() {
                 self.images.entry(image.to_owned()).or_insert((0, entry.life)).0 += 1;
             }
-            let (peer, host, container) = (peer.clone(), graph.host.clone(), container.clone());
+            let peer = peer.clone();
+            let host = graph.host.clone();
+            let container = container.clone();
             let id = NodeId::Container(container.id.clone());
             self.containers.push(node(id, NodeSubject::Container { peer, host, container }, entry.life));
         }
@@ -144,7 +149,9 @@ fn replicas(cluster: &Cluster, id: &NodeId) -> Vec<Node> {
             .values()
             .filter(|it| it.state.is_running() && !is_sandbox(it) && name(entry, it) == own)
         {
-            let (peer, host, container) = (peer.clone(), entry.graph.host.clone(), container.clone());
+            let peer = peer.clone();
+            let host = entry.graph.host.clone();
+            let container = container.clone();
             let id = NodeId::Container(container.id.clone());
             found.push(node(id, NodeSubject::Container { peer, host, container }, entry.life));
         }

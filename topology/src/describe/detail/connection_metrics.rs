@@ -279,9 +279,11 @@ impl TrafficAggregate {
 
     pub(super) fn take(&mut self, relation: &Relation, tellers: &FlowIndex<'_>) {
         self.is_confirmed |= relation.is_confirmed();
-        let (mut sides, mut shared) = (BothEndsMetrics::default(), Vec::new());
+        let mut sides = BothEndsMetrics::default();
+        let mut shared = Vec::new();
         for account in tellers.of(relation) {
-            let (entry, flow) = (account.entry, account.flow);
+            let entry = account.entry;
+            let flow = account.flow;
             self.is_open |= flow.open && entry.life.is_live();
             self.life =
                 Some(self.life.map_or(entry.life, |life| std::cmp::max_by_key(life, entry.life, |it| it.precedence())));

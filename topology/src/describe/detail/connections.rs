@@ -85,7 +85,8 @@ pub(super) fn of(
 ) -> (Vec<ConnectionTable>, BTreeSet<HostId>) {
     let relations = cluster.relations();
     let tellers = FlowIndex::new(cluster, &relations);
-    let (mut inbound, mut outbound) = (Rows::default(), Rows::default());
+    let mut inbound = Rows::default();
+    let mut outbound = Rows::default();
     for relation in relations.iter() {
         let Some((client, server)) = Projection::new(kind, cluster).ends(relation) else { continue };
         let by_address = client.is_outside() || server.is_outside() || relation.protocol == Protocol::Unix;

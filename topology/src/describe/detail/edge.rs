@@ -131,7 +131,8 @@ impl EdgeDetail {
         fetched: &FetchedAddresses,
     ) -> Option<Self> {
         let kind = drawn.kind();
-        let (from, to) = (vertex(drawn, source)?, vertex(drawn, target)?);
+        let from = vertex(drawn, source)?;
+        let to = vertex(drawn, target)?;
         let all = cluster.relations();
         let tellers = FlowIndex::new(cluster, &all);
         let is_of_edge = |relation: &Relation| {

@@ -40,7 +40,8 @@ pub struct OpenPort {
 /// The open ports of a node, by number. For a host, these are the ports in its own network namespace, and the published
 /// ports of its containers. Also returns the number of ports that did not fit.
 pub(super) fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId) -> (Vec<OpenPort>, usize) {
-    let (mut ports, ids) = (BTreeMap::new(), Projection::new(kind, cluster));
+    let mut ports = BTreeMap::new();
+    let ids = Projection::new(kind, cluster);
     for graph in cluster.hosts().map(|(_, entry)| &*entry.graph).filter(|graph| may_have(graph, ids, id)) {
         for found in HostPort::all(graph) {
             let Some(processes) = holders(graph, &found, ids, id) else { continue };

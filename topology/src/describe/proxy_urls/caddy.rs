@@ -63,7 +63,9 @@ fn of_matcher<'a>(site: &Directives<'a>, matcher: &'a str) -> Vec<Route<'a>> {
     if !matcher.starts_with('@') {
         return vec![Route { host: None, path: Some(matcher).filter(|it| it.starts_with('/')) }];
     }
-    let (mut hosts, mut paths, mut is_defined) = (Vec::new(), Vec::new(), false);
+    let mut hosts = Vec::new();
+    let mut paths = Vec::new();
+    let mut is_defined = false;
     for (name, value) in site {
         let mut parts = name.split('.').map(keyword).skip_while(|part| *part != matcher);
         if parts.next().is_none() {

@@ -65,7 +65,8 @@ impl<'a> CompactWriter<'a> {
 
     /// The JSON of each node. The numbers are the keys of the nodes in the stream.
     pub fn write(&mut self, nodes: &[(u32, &Node)]) -> Vec<Box<RawValue>> {
-        let (cluster, now) = (self.cluster, self.now);
+        let cluster = self.cluster;
+        let now = self.now;
         let write_chunk = |nodes: &[(u32, &Node)]| {
             let mut writer = Self::new(cluster, now);
             (nodes.iter().map(|(key, node)| writer.write_node(*key, node)).collect::<Vec<_>>(), writer.kinds)

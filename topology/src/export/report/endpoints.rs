@@ -30,7 +30,8 @@ pub(super) fn take(cluster: &Cluster, _: Timestamp, put: &mut dyn FnMut(ReportNo
         }
         for flow in entry.graph.flows.values() {
             let id = flow_id(peer, flow.key);
-            let (latest, adjacency) = (flow_rows(peer, entry, flow), links.flows.remove(&id).unwrap_or_default());
+            let latest = flow_rows(peer, entry, flow);
+            let adjacency = links.flows.remove(&id).unwrap_or_default();
             put(ReportNode { latest, adjacency, ..ReportNode::new(id, TOPOLOGY, entry.life) });
         }
     }

@@ -45,7 +45,8 @@ impl ReportNode {
 
     /// A node whose parent is a host.
     pub(super) fn on_host(id: String, topology: &'static str, entry: &HostEntry) -> Self {
-        let (mut node, host) = (Self::new(id, topology, entry.life), host_id(&entry.graph.peer));
+        let mut node = Self::new(id, topology, entry.life);
+        let host = host_id(&entry.graph.peer);
         node.set("host_node_id", &host);
         node.parents.insert("host", [host]);
         node
@@ -73,7 +74,9 @@ impl ReportNode {
     }
 
     pub(super) fn to_json(&self, now: Timestamp) -> Value {
-        let (mut latest, mut sets, timestamp) = (Map::new(), Map::new(), now.to_string());
+        let mut latest = Map::new();
+        let mut sets = Map::new();
+        let timestamp = now.to_string();
         let rows = self.rows.iter().map(|row| (row.id, &row.value));
         let values = rows.chain(self.latest.iter().map(|(name, value)| (name.as_str(), value)));
         for (name, value) in values.filter(|(_, value)| !value.is_empty()) {

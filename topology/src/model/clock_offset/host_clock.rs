@@ -102,7 +102,8 @@ mod tests {
     /// Passes summaries to a clock, each with the real offset and its delay. Returns the positions of the summaries that have
     /// caused a round trip, the final offset, and whether it is reported.
     fn run(summaries: &[(i64, i64)], is_reachable: bool, wait: u32) -> (Vec<usize>, i64, bool) {
-        let (mut clock, mut round_trips) = (HostClock::default(), Vec::new());
+        let mut clock = HostClock::default();
+        let mut round_trips = Vec::new();
         for (position, &(ahead_ms, delay)) in summaries.iter().enumerate() {
             if clock.observe_summary(Timestamp(NOW.0.saturating_add_signed(ahead_ms - delay)), NOW, wait) {
                 round_trips.push(position);
@@ -150,7 +151,8 @@ mod tests {
 
     #[test]
     fn late_summaries_do_not_hide_a_clock_that_was_found_behind() {
-        let (mut clock, behind) = (HostClock::default(), ClockMeasurement { ahead_ms: -300_000, error_ms: 5 });
+        let mut clock = HostClock::default();
+        let behind = ClockMeasurement { ahead_ms: -300_000, error_ms: 5 };
         clock.observe_round_trip(behind);
         for _ in 0..4 {
             clock.observe_summary(Timestamp(NOW.0 - 309_000), NOW, 0);
@@ -160,7 +162,8 @@ mod tests {
 
     #[test]
     fn a_round_trip_from_before_a_step_is_repeated() {
-        let (mut clock, read) = (HostClock::default(), Timestamp(NOW.0 + 5000));
+        let mut clock = HostClock::default();
+        let read = Timestamp(NOW.0 + 5000);
         assert!(clock.observe_summary(read, NOW, 0));
         clock.observe_round_trip(ClockMeasurement { ahead_ms: 0, error_ms: 5 });
         assert!(clock.observe_summary(read, NOW, 0));

@@ -43,7 +43,8 @@ pub fn wrong_clocks<'a>(
     }
     wrong.sort_by_key(|(.., clock)| std::cmp::Reverse(clock.ahead_ms.unsigned_abs()));
     let named = wrong.iter().take(NAMED_MAX).map(|(_, name, clock)| format!("{} is {clock}", short_name(name)));
-    let (count, named) = (wrong.len(), named.collect::<Vec<_>>().join(", "));
+    let count = wrong.len();
+    let named = named.collect::<Vec<_>>().join(", ");
     let text = format!("the clocks of {count} hosts differ from this host's clock ({named}, …): {ADVICE}");
     vec![(WrongClock::Many, text)]
 }

@@ -245,7 +245,8 @@ impl Party {
         address: SocketAddr,
     ) -> Option<Self> {
         let host = hosts.find(|host| {
-            let (ip, is_own) = (address.ip(), host.peer == asker.peer);
+            let ip = address.ip();
+            let is_own = host.peer == asker.peer;
             host.host.networks.iter().any(|it| it.address == ip && (is_own || it.local_bridge().is_none()))
                 || (is_own && ip.is_loopback())
         })?;

@@ -123,7 +123,9 @@ impl Histogram {
     pub fn percentile(&self, percent: u64) -> Option<u64> {
         let mut rank = (self.count() * percent).div_ceil(100).max(1);
         self.0.iter().find_map(|&(bucket, count)| {
-            let (start, end, count) = (Self::start(bucket), Self::start(bucket + 1), u64::from(count));
+            let start = Self::start(bucket);
+            let end = Self::start(bucket + 1);
+            let count = u64::from(count);
             let found = (rank <= count).then(|| start + (end - start) * (2 * rank - 1) / (2 * count));
             rank = rank.saturating_sub(count);
             found
@@ -222,7 +224,8 @@ impl RequestSample {
     /// Limits the rows of a block to about 100 KB in their encoding, so that the block fits into a message. Returns whether it has
     /// removed rows.
     pub fn keep_busiest(rows: &mut Vec<(u32, Self)>) -> bool {
-        let (bytes, mut room) = (|(_, it): &(u32, Self)| 40 + 5 * it.recent.latency.0.len(), Some(100_000_usize));
+        let bytes = |(_, it): &(u32, Self)| 40 + 5 * it.recent.latency.0.len();
+        let mut room = Some(100_000_usize);
         let is_full = Some(rows.iter().map(bytes).sum()) > room;
         if is_full {
             rows.sort_by_key(|(_, it)| std::cmp::Reverse(it.rate));
@@ -240,7 +243,8 @@ impl RequestSample {
     /// unknown instead of 0.
     fn share(&self, count: u64) -> Option<u64> {
         let RequestCounts { checked, unanswered, .. } = self.recent;
-        let (known, all) = (u64::from(checked) + u64::from(unanswered), self.recent.requests());
+        let known = u64::from(checked) + u64::from(unanswered);
+        let all = self.recent.requests();
         let of = if 2 * known >= all { known } else { all * u64::from(count > 0) };
         (of > 0 && (checked > 0 || self.protocol.has_status())).then(|| (count * 10_000).div_ceil(of).min(10_000))
     }
@@ -269,7 +273,8 @@ impl RequestSample {
     #[must_use]
     pub fn figures(&self) -> RequestFigures {
         let Self { protocol, ref recent, rate, totals: [total, failures, client_errors], is_sampled } = *self;
-        let (is_counted, hundredths) = (protocol.is_counted(), |value: u64| value as f64 / 100.0);
+        let is_counted = protocol.is_counted();
+        let hundredths = |value: u64| value as f64 / 100.0;
         // The recording has neither totals nor the status 4xx.
         let has_totals = is_counted && total > 0;
         let has_client_errors = has_totals && matches!(protocol, RequestProtocol::Http | RequestProtocol::Dns);
@@ -339,7 +344,8 @@ mod tests {
         let latency = Histogram::of((0..20).map(|power| (64 << power, 1000)));
         let recent = RequestCounts { responses: 20_000, checked: 20_000, latency, ..RequestCounts::default() };
         let row = |at: u32| (at, RequestSample { rate: at.into(), recent: recent.clone(), ..RequestSample::default() });
-        let (mut rows, mut bytes) = (Vec::from_iter((0..20_000).map(row)), Vec::new());
+        let mut rows = Vec::from_iter((0..20_000).map(row));
+        let mut bytes = Vec::new();
         assert!(RequestSample::keep_busiest(&mut rows));
         ciborium::into_writer(&rows, &mut bytes).expect("room");
         assert!((50_000..120_000).contains(&bytes.len()), "{}", bytes.len());

@@ -130,7 +130,8 @@ impl CompiledRules {
 impl MatchedService {
     /// The service of a rule. If the rule has no `name`, each DNS name is a service of its own.
     pub(super) fn new(name: Option<&str>, icon: Option<&str>, group: Option<&str>) -> Self {
-        let (icon, group) = (icon.map(Arc::from), group.map(Arc::from));
+        let icon = icon.map(Arc::from);
+        let group = group.map(Arc::from);
         match name {
             Some(name) => Self::Named(Arc::new(Service { name: name.into(), icon, group })),
             None => Self::EachName { icon, group },

@@ -89,7 +89,8 @@ mod tests {
 
     #[test]
     fn selected_rules_keep_the_order_of_hosts_and_lists() {
-        let (a, b) = (rules("a", 3, RulePattern::Suffix), rules("b", 2, RulePattern::Suffix));
+        let a = rules("a", 3, RulePattern::Suffix);
+        let b = rules("b", 2, RulePattern::Suffix);
         let mixed = [&b[1..], &a[..1], &b[..1]].concat();
         let want: Vec<&ServiceRule> = a.iter().chain(&mixed[..1]).chain(&b[..1]).collect();
         assert_eq!(select_rules(&[&a, &mixed, &b]), want);

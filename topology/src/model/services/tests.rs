@@ -148,7 +148,8 @@ fn rules_beyond_the_limits_are_rejected() {
     let suffixes = (0..RULES_MAX + 5).map(|number| named(suffix(&format!("s{number}.test")), "x"));
     let regexes =
         (0..REGEXES_MAX + 5).map(|number| named(regex(&format!(r"r{number}(\.[a-z0-9-]+){{1,4}}\.test")), "x"));
-    let (suffixes, regexes): (Vec<_>, Vec<_>) = (suffixes.collect(), regexes.collect());
+    let suffixes: Vec<_> = suffixes.collect();
+    let regexes: Vec<_> = regexes.collect();
     let (services, problems) = ServiceCatalog::with(&suffixes);
     assert_eq!(problems, [RejectedRule { number: RULES_MAX + 1, error: RuleError::TooMany }]);
     let last = format!("s{}.test", RULES_MAX - 1);

@@ -34,7 +34,8 @@ fn host_key(name: &str) -> TokenKey {
 }
 
 fn host(name: &str) -> TokenVerifier {
-    let (issuer, client_id) = (IssuerUrl::new("https://id.example.org".into()).unwrap(), ClientId::new("scope".into()));
+    let issuer = IssuerUrl::new("https://id.example.org".into()).unwrap();
+    let client_id = ClientId::new("scope".into());
     let provider =
         IdTokenVerifier::new(ProviderSettings { issuer, client_id, groups_claim: "groups".into(), scopes: None });
     let key = json!({ "kty": "OKP", "crv": "Ed25519", "kid": "1", "x": base64(*provider_key(1).pk) });
@@ -80,7 +81,8 @@ fn the_host_that_acts_checks_each_claim_and_its_own_roles() {
 
 #[test]
 fn a_token_needs_the_signature_of_the_provider() {
-    let (signed, other) = (token(1, &json!({})), token(1, &json!({ "sub": "18" })));
+    let signed = token(1, &json!({}));
+    let other = token(1, &json!({ "sub": "18" }));
     let [header, claims, _] = signed.split('.').collect::<Vec<_>>()[..] else { panic!("three parts") };
     let with_algorithm = |name: &str| format!("{}.{claims}.", base64(json!({ "alg": name }).to_string()));
     let changed = format!("{header}.{claims}.{}", other.rsplit('.').next().unwrap());

@@ -265,7 +265,9 @@ impl OutputSender<'_> {
         let mut has_output_ended = false;
         // `last_wait` is the end of the last write that had to wait for the client. `warned` is the time of the last activity before
         // the idle warning.
-        let (mut last_output, mut last_wait, mut warned) = (Instant::now(), Instant::now(), None);
+        let mut last_output = Instant::now();
+        let mut last_wait = Instant::now();
+        let mut warned = None;
         loop {
             let client = *self.client.borrow_and_update();
             // If input waits, acknowledgements wait behind it. Output is then sent without them, because the program may read its input

@@ -32,7 +32,8 @@ pub(crate) struct GzipJson(Vec<Bytes>);
 impl GzipJson {
     /// Serializes and compresses a document. This can take tens of milliseconds.
     pub(crate) fn new(document: &impl Serialize, threads: &Threads) -> Self {
-        let (mut parts, mut checksum) = (vec![Bytes::from_static(&GZIP_HEADER)], Crc::new());
+        let mut parts = vec![Bytes::from_static(&GZIP_HEADER)];
+        let mut checksum = Crc::new();
         for_each_part(document, TEXT_BYTES, &mut |text| {
             checksum.update(text);
             parts.extend(threads.map(text.chunks(PART_BYTES).collect(), open_blocks));

@@ -144,7 +144,8 @@ async fn a_search_says_if_nodes_outside_the_top_entries_could_match() {
 #[tokio::test(start_paused = true)]
 async fn a_search_waits_only_briefly_for_a_host_that_fails_and_says_so() {
     for b in [Network::Refusing, Network::Dropping, Network::Response(vec![0; 20_000])] {
-        let (mesh, started) = (Mesh::start(HOSTS_MAX, b).await, Instant::now());
+        let mesh = Mesh::start(HOSTS_MAX, b).await;
+        let started = Instant::now();
         assert_eq!(mesh.get(HOT).await["incomplete"], "the result may be incomplete: 1 host sent no metrics");
         assert!(started.elapsed() < SEARCH_WAIT);
     }
@@ -166,7 +167,8 @@ async fn a_host_is_asked_to_dial_back_for_its_top_entries_only_in_a_small_cluste
 async fn a_live_view_of_containers_has_the_top_entries_of_all_hosts() {
     for (kind, want) in [(ViewKind::Hosts, None), (ViewKind::Containers, Some(9000))] {
         let Mesh { viewer, .. } = Mesh::start(HOSTS_MAX, b()).await;
-        let (options, metrics_interval) = (ViewOptions::default(), Duration::from_secs(2));
+        let options = ViewOptions::default();
+        let metrics_interval = Duration::from_secs(2);
         let key = LiveViewKey { kind, options, format: LiveFormat::Numbered, metrics_interval };
         let _subscription =
             viewer.features.map.live.follow(key, Client::LOCAL_SOCKET, None).expect("a free permit").await;

@@ -178,7 +178,8 @@ mod tests {
 
     #[test]
     fn a_relation_that_both_ends_report_is_one_event() {
-        let (end, at) = (change("").subject, "2026-01-01T00:00:00Z");
+        let end = change("").subject;
+        let at = "2026-01-01T00:00:00Z";
         let relation = |port: u16| {
             let relation = json!({
                 "client": end, "server": end, "protocol": "tcp", "port": port, "programs": [], "addresses": [], "firstSeen": at,

@@ -30,7 +30,8 @@ const PAUSES_AFTER_FAILURE: u32 = 5;
 /// Polls all hosts, also those that join later, for their changes after `since`. Runs until it is dropped.
 pub(super) async fn poll_hosts(api: &QueryApi, log: &watch::Sender<EventLog>, since: Timestamp) {
     let queue = Semaphore::new(TURNS_MAX);
-    let (mut polled, mut polls) = (BTreeSet::new(), FuturesUnordered::new());
+    let mut polled = BTreeSet::new();
+    let mut polls = FuturesUnordered::new();
     let mut beat = interval(PAUSE_MIN);
     beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
     // A host that returns to the map must not repeat its changes. So it begins at the time at which the last host has left.

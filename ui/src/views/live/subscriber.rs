@@ -29,7 +29,9 @@ pub(crate) struct ViewSubscriber {
 impl ViewSubscriber {
     /// Waits until the subscription has to end although the client is still there. Returns the reason.
     pub(super) fn end(&self) -> impl Future<Output = &'static str> + Send + use<> {
-        let (stop, lost, token_end) = (self.stop.clone(), self.permit.lost(), self.token_end.clone());
+        let stop = self.stop.clone();
+        let lost = self.permit.lost();
+        let token_end = self.token_end.clone();
         async move {
             tokio::select! {
                 () = stop.cancelled() => "the peer is shutting down",

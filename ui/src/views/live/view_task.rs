@@ -89,7 +89,8 @@ impl LiveViewTask {
     pub(super) async fn run(mut self, renders: Arc<RenderLimiter>) {
         renders.run(|| self.update(MessageTrigger::MetricsInterval)).await;
         loop {
-            let (quiet_until, unused_until) = (self.quiet_until, self.unused_until);
+            let quiet_until = self.quiet_until;
+            let unused_until = self.unused_until;
             let is_used = unused_until.is_none();
             tokio::select! {
                 biased;

@@ -65,7 +65,8 @@ async fn the_metrics_of_edges_can_follow_the_structure() {
 #[tokio::test]
 async fn a_page_can_follow_two_moments() {
     let (served, _stores) = recorded().await;
-    let (mut one, mut other) = (Page::default(), Page::default());
+    let mut one = Page::default();
+    let mut other = Page::default();
     one.go(&served, at(5), "").await;
     other.go(&served, at(6), "").await;
     assert_eq!(one.go(&served, at(15), "").await["reset"], Value::Null);
@@ -76,7 +77,8 @@ async fn a_page_can_follow_two_moments() {
 #[tokio::test]
 async fn a_move_skips_changes_that_the_options_hide() {
     let (served, _stores) = recorded().await;
-    let (mut page, mut time) = (Page::default(), at(5));
+    let mut page = Page::default();
+    let mut time = at(5);
     // The change at 20 s removes a stopped container.
     let moves = [
         ("later", 10, false, "cache client web"),

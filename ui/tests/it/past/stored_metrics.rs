@@ -21,7 +21,8 @@ async fn shown_by_b(mesh: &TestMesh) -> Value {
 
 #[tokio::test]
 async fn the_metrics_of_a_node_come_from_its_host_with_converted_times() {
-    let (mesh, stores) = (TestMesh::default(), Stores::new("peer-a"));
+    let mesh = TestMesh::default();
+    let stores = Stores::new("peer-a");
     let mut owner = host("peer-a", &mesh, stores.history()).await;
     for second in (45..=120).step_by(15) {
         owner.served.measure(MetricBlock::Processes(ProcessMetrics {

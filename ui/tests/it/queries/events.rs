@@ -54,7 +54,8 @@ impl Events {
 #[tokio::test]
 async fn no_event_is_lost_or_doubled_if_a_host_is_late_or_silent_or_a_client_reconnects() {
     let mesh = TestMesh::default();
-    let (mut a, mut b) = (TableHost::start("a", &mesh, 0).await, TableHost::start("b", &mesh, 0).await);
+    let mut a = TableHost::start("a", &mesh, 0).await;
+    let mut b = TableHost::start("b", &mesh, 0).await;
     let before = b.run('1', "before").created_at;
     while now() <= before {
         tokio::task::yield_now().await;

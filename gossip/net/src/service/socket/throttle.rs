@@ -54,7 +54,8 @@ impl Throttle {
 
     /// Takes bytes from the bucket. Returns the time that the stream must wait.
     fn pay(&self, bytes: usize) -> Duration {
-        let (mut state, now) = (self.state.lock(), Instant::now());
+        let mut state = self.state.lock();
+        let now = Instant::now();
         let debt_max = self.rate.tokens.saturating_mul(WAIT_MAX.as_secs());
         let wait = state.bytes.borrow(now - self.started, bytes as u64, debt_max, self.rate);
         if !wait.is_zero() {
@@ -135,7 +136,8 @@ mod tests {
             (0.001, &[3], &[8]),
         ];
         for (rate, quanta, want) in cases {
-            let (throttle, start) = (&Throttle::new((rate * QUANTUM_BYTES as f64) as usize), Instant::now());
+            let throttle = &Throttle::new((rate * QUANTUM_BYTES as f64) as usize);
+            let start = Instant::now();
             let reads = quanta.iter().map(|quanta| async move {
                 let mut bytes = vec![0; quanta * QUANTUM_BYTES];
                 Throttled::new(Cursor::new(bytes.clone()), throttle).read_exact(&mut bytes).await.unwrap();

@@ -46,6 +46,7 @@ pub(super) fn problem(refused: &Connection, refusal: &Refusal) -> String {
 }
 
 fn keeps_key(old: &Connection, new: &Connection) -> bool {
-    let (old, new) = (old.hello.run, new.hello.run);
+    let old = old.hello.run;
+    let new = new.hello.run;
     new.overlaps(old) && KeyConflict { own: old.age(), other: new.age() }.keeps_key()
 }

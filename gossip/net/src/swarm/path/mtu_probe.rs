@@ -105,7 +105,8 @@ pub(super) struct Header {
 impl Header {
     pub(super) async fn read(socket: &mut MeshSocket) -> io::Result<Header> {
         let [preface @ .., a, b, c, d] = read_first_bytes(socket).await?;
-        let (padding_bytes, limit) = (u16::from_le_bytes([a, b]), u16::from_le_bytes([c, d]));
+        let padding_bytes = u16::from_le_bytes([a, b]);
+        let limit = u16::from_le_bytes([c, d]);
         if preface != *PROBE_PREFACE || padding_bytes > PADDING_BYTES_MAX {
             return Err(ErrorKind::InvalidData.into());
         }

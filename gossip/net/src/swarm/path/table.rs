@@ -142,7 +142,8 @@ mod tests {
             (&[LOST, None, None, None], &[Confirmed], false),
         ];
         for (verdicts, want, is_reported) in cases {
-            let (mut table, host) = (PathTable::default(), path(1).address.ip());
+            let mut table = PathTable::default();
+            let host = path(1).address.ip();
             table.suspect(path(1));
             let changes: Vec<_> = verdicts.iter().filter_map(|verdict| table.on_checked(host, *verdict)).collect();
             assert_eq!((&changes[..], table.confirmed().len()), (want, is_reported.into()), "{verdicts:?}");

@@ -42,7 +42,8 @@ async fn both_sides_apply_the_limit_and_then_exchange_data() {
     })
     .await;
     let mut socket = connect_and_test(address, Some(512)).await.unwrap();
-    let (sent, mut received) = ((0..100_000_u32).map(|n| (n % 251) as u8).collect::<Vec<_>>(), Vec::new());
+    let sent = (0..100_000_u32).map(|n| (n % 251) as u8).collect::<Vec<_>>();
+    let mut received = Vec::new();
     socket.write_all(&sent).await.unwrap();
     socket.read_to_end(&mut received).await.unwrap();
     let (echo, listener_bytes) = received.split_last_chunk().unwrap();

@@ -41,7 +41,8 @@ impl Transport for PathTransport {
 
     fn dial(&mut self, address: Multiaddr, _: DialOpts) -> Result<Self::Dial, TransportError<io::Error>> {
         let valid = socket_address(&address).filter(|it| it.port() != 0 && !it.ip().is_unspecified());
-        let (address, paths) = (valid.ok_or(TransportError::MultiaddrNotSupported(address))?, self.paths.clone());
+        let address = valid.ok_or(TransportError::MultiaddrNotSupported(address))?;
+        let paths = self.paths.clone();
         Ok(in_time(async move { paths.test(paths.connect(address).await?, address).await }).boxed())
     }
 

@@ -89,7 +89,8 @@ impl PeerCheck {
     /// # Errors
     /// If the connection breaks, or no response arrives in time.
     pub async fn time(&mut self) -> Result<RemoteTime, DialError> {
-        let (asked_at, start) = (since_1970(), Instant::now());
+        let asked_at = since_1970();
+        let start = Instant::now();
         let response = in_time(async { self.ask(&[ASK_TIME]).await.map_err(broken) }).await?;
         Ok(RemoteTime {
             asked_at,

@@ -82,7 +82,8 @@ impl DialBacks {
 
     /// Takes a connection with which a peer responds to a call. Closes it if no call waits.
     pub(super) fn respond(&self, connection: AuthenticatedConnection) {
-        let (peer, mut state) = (connection.peer, self.state());
+        let peer = connection.peer;
+        let mut state = self.state();
         let Some(waiting) = state.waiting.remove(&peer) else {
             return debug!(%peer, "connection for requests closed: no request waits for it");
         };

@@ -47,7 +47,8 @@ impl RequestDialer {
         // Many hosts have the same addresses, such as the address of Docker's bridge.
         let own = self.own_addresses.borrow().clone();
         let mut addresses = addresses.iter().copied().filter(move |address| !own.contains(address));
-        let (mut connects, mut handshakes) = (FuturesUnordered::new(), FuturesUnordered::new());
+        let mut connects = FuturesUnordered::new();
+        let mut handshakes = FuturesUnordered::new();
         let mut furthest = None;
         loop {
             if let Some(address) = addresses.next() {

@@ -252,7 +252,8 @@ impl OpenerState {
         addresses: &[SocketAddr],
         may_call: &CancellationToken,
     ) -> Result<AuthenticatedConnection, DialError> {
-        let (allowed_at, has_failed) = (OnceLock::new(), CancellationToken::new());
+        let allowed_at = OnceLock::new();
+        let has_failed = CancellationToken::new();
         let dialing = self.dialer.dial(peer, addresses, Purpose::Request, || has_failed.cancel());
         if !self.dial_backs.are_carried() || self.dialer.own_addresses.borrow().is_empty() {
             return dialing.await;

@@ -128,7 +128,9 @@ fn try_start(options: &str) -> Result<BindServer, String> {
 }
 
 fn named_conf(dir: &Path, address: SocketAddr, options: &str) -> String {
-    let (dir, ip, port) = (dir.display(), address.ip(), address.port());
+    let dir = dir.display();
+    let ip = address.ip();
+    let port = address.port();
     format!(
         r#"
 options {{

@@ -146,7 +146,8 @@ async fn the_response_of_a_reverse_proxy_is_explained() {
 async fn an_unreachable_service_or_a_refusing_proxy_is_named() {
     let unused = TcpSocket::new_v4().unwrap();
     unused.bind(([127, 0, 0, 1], 0).into()).unwrap();
-    let (closed, proxy) = (unused.local_addr().unwrap().to_string(), proxy().await);
+    let closed = unused.local_addr().unwrap().to_string();
+    let proxy = proxy().await;
     let cases = [
         (None, ": the connection was refused"),
         (Some(closed.clone()), "the proxy cannot be reached: the connection was refused"),

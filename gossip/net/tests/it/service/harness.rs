@@ -52,7 +52,8 @@ pub(super) async fn http_server(
     tokio::spawn(async move {
         while let Ok((socket, remote)) = listener.accept().await {
             socket.set_nodelay(true).unwrap();
-            let (tls, response) = (tls.clone(), response.clone());
+            let tls = tls.clone();
+            let response = response.clone();
             let response = move |request| response(request, remote);
             tokio::spawn(async move {
                 match tls {
@@ -70,7 +71,9 @@ pub(super) async fn http_server(
 
 /// One of the two valid tokens, 1 and 2, or an unknown one.
 pub(super) fn token(url: &str, number: u8) -> ServiceToken {
-    let (tenant, id, secret) = (TenantId([7; 16]), TokenId([number; 8]), TokenSecret([number; 32]));
+    let tenant = TenantId([7; 16]);
+    let id = TokenId([number; 8]);
+    let secret = TokenSecret([number; 32]);
     ServiceToken { url: url.parse().unwrap(), tenant, id, secret }
 }
 
@@ -137,7 +140,8 @@ impl Service {
     }
 
     pub(super) async fn join_with(&mut self, config: UplinkConfig) -> Peer {
-        let (role, mut peer) = (config.role, Peer::start(config));
+        let role = config.role;
+        let mut peer = Peer::start(config);
         assert_eq!(self.up().await, (peer.id, role));
         assert_eq!(peer.up().await, self.id);
         peer
@@ -154,7 +158,8 @@ impl Service {
 
 impl Front {
     fn start(config: TenantNetworkConfig) -> (TenantNetwork, Front) {
-        let (keypair, network) = (Arc::new(config.keypair.clone()), start_tenant(config));
+        let keypair = Arc::new(config.keypair.clone());
+        let network = start_tenant(config);
         let front = Front { keypair, acceptor: network.acceptor.clone(), stop: CancellationToken::new() };
         (network, front)
     }

@@ -49,7 +49,8 @@ async fn a_hundred_hosts_connect_to_one_tenant() {
 async fn a_full_tenant_refuses_new_peers_but_takes_a_restarted_one() {
     let mut service = Service::start(TenantNetworkConfig { hosts_max: 1, viewers_max: 1, ..limits() }, None).await;
     let first = config(&service.url, Publisher);
-    let (host, _viewer) = (service.join_with(first.clone()).await, service.join(Viewer).await);
+    let host = service.join_with(first.clone()).await;
+    let _viewer = service.join(Viewer).await;
     assert_eq!(service.network.acceptor.problem(), None);
     assert_contains(&Peer::start(config(&service.url, Viewer)).failure().await, "full (limit of viewers: 1)");
     assert_contains(&Peer::start(config(&service.url, Publisher)).failure().await, "full (limit of hosts: 1)");
@@ -111,7 +112,8 @@ async fn a_host_connects_again_after_the_tenant_has_restarted() {
 #[tokio::test]
 async fn a_frame_for_an_earlier_link_is_not_sent_on_a_later_one() {
     let mut service = Service::start(limits(), None).await;
-    let (_viewer, mut host) = (service.join(Viewer).await, service.join(Publisher).await);
+    let _viewer = service.join(Viewer).await;
+    let mut host = service.join(Publisher).await;
     service.network.commands.send(NetworkCommand::Disconnect { peer: host.id, ban: None }).await.unwrap();
     assert_eq!(down(&mut service.network.events).await, (host.id, LinkDownReason::Asked));
     assert_eq!(down(&mut host.uplink.events).await.1, LinkDownReason::Closed);
@@ -136,7 +138,8 @@ async fn a_banned_peer_is_refused() {
 #[tokio::test]
 async fn a_host_that_has_banned_the_service_stays_away() {
     let mut service = Service::start(limits(), None).await;
-    let (mut banning, other) = (service.join(Publisher).await, service.join(Publisher).await);
+    let mut banning = service.join(Publisher).await;
+    let other = service.join(Publisher).await;
     let disconnect = |ban| NetworkCommand::Disconnect { peer: service.id, ban };
     banning.uplink.commands.send(disconnect(Some(Duration::from_secs(3600)))).await.unwrap();
     assert_eq!(down(&mut banning.uplink.events).await.1, LinkDownReason::Asked);

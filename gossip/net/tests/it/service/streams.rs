@@ -14,7 +14,8 @@ use super::harness::{Peer, Service, assert_contains, limits, next, pattern, rece
 
 async fn star(config: TenantNetworkConfig) -> (Service, Peer, Peer) {
     let mut service = Service::start(config, None).await;
-    let (host, viewer) = (service.join(Publisher).await, service.join(Viewer).await);
+    let host = service.join(Publisher).await;
+    let viewer = service.join(Viewer).await;
     (service, host, viewer)
 }
 
@@ -82,7 +83,8 @@ async fn a_circuit_is_reset_when_its_viewer_ends() {
 #[tokio::test]
 async fn streams_lead_only_from_the_service_or_a_viewer_to_a_host() {
     let (mut service, host, viewer) = star(limits()).await;
-    let (other_host, other_viewer) = (service.join(Publisher).await, service.join(Viewer).await);
+    let other_host = service.join(Publisher).await;
+    let other_viewer = service.join(Viewer).await;
     let cases = [
         (&host.uplink.opener, other_host.id, OpenError::NotViewer),
         (&viewer.uplink.opener, other_viewer.id, OpenError::NotConnected),

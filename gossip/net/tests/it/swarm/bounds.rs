@@ -14,7 +14,9 @@ async fn a_neighbour_that_does_not_read_stops_only_the_sender() {
     let (mut a, mut b) = SwarmPeer::pair().await;
     let frame = Bytes::from(vec![1; FRAME_BYTES_MAX / 2]);
     a.send(b.id(), frame.clone()).await;
-    let (mut given, mut written, mut pings_since) = (1, 0, 0);
+    let mut given = 1;
+    let mut written = 0;
+    let mut pings_since = 0;
     // If ten pings get a response and no frame is written in the meantime, the sender is blocked although the link is alive.
     while pings_since < 10 {
         match within("an event", a.swarm.events.recv()).await.unwrap() {
@@ -75,7 +77,8 @@ async fn a_consumer_that_does_not_read_does_not_stop_the_driver() {
     let mut last = SwarmPeer::new().await;
     last.dial(deaf.address()).await;
     assert_eq!(last.up().await, (deaf.id(), true));
-    let (mut failed, mut up) = (0, std::collections::BTreeSet::new());
+    let mut failed = 0;
+    let mut up = std::collections::BTreeSet::new();
     while !up.contains(&last.id()) {
         match deaf.event().await {
             NetworkEvent::DialFailed { reason, .. } => {

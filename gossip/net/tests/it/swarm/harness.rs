@@ -50,7 +50,8 @@ impl SwarmPeer {
 
     /// Two peers with a link. The first one has dialled.
     pub(super) async fn pair() -> (SwarmPeer, SwarmPeer) {
-        let (mut a, mut b) = (SwarmPeer::new().await, SwarmPeer::new().await);
+        let mut a = SwarmPeer::new().await;
+        let mut b = SwarmPeer::new().await;
         a.link(&mut b).await;
         (a, b)
     }
@@ -78,7 +79,8 @@ impl SwarmPeer {
     /// Dials another peer, and waits until both report the link.
     pub(super) async fn link(&mut self, other: &mut SwarmPeer) {
         self.dial(other.address()).await;
-        let (we, they) = (self.id(), other.id());
+        let we = self.id();
+        let they = other.id();
         assert_eq!(self.up().await, (they, true));
         assert_eq!(other.up().await, (we, false));
     }

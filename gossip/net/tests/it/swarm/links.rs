@@ -41,7 +41,8 @@ async fn frames_of_any_size_arrive_whole_and_in_order() {
 async fn sending_much_data_in_both_directions_does_not_deadlock() {
     for frame_bytes in [64 * 1024, FRAME_BYTES_MAX] {
         let (mut a, mut b) = SwarmPeer::pair().await;
-        let (to_a, to_b) = (a.id(), b.id());
+        let to_a = a.id();
+        let to_b = b.id();
         let (sent, came) = within("the data", async {
             tokio::join!(
                 exchange(&mut a, to_b, frame_bytes, BULK_BYTES),
@@ -59,7 +60,9 @@ const BULK_BYTES: usize = 64 << 20;
 /// Returns the number of bytes received.
 async fn exchange(peer: &mut SwarmPeer, to: gossip::PeerId, frame_bytes: usize, bytes: usize) -> usize {
     let frame = Bytes::from(vec![7; frame_bytes]);
-    let (mut given, mut written, mut came) = (0, 0, 0);
+    let mut given = 0;
+    let mut written = 0;
+    let mut came = 0;
     while written < bytes || came < bytes {
         while given < bytes && given - written < FRAME_BYTES_MAX {
             peer.send(to, frame.clone()).await;
@@ -78,8 +81,10 @@ async fn exchange(peer: &mut SwarmPeer, to: gossip::PeerId, frame_bytes: usize, 
 #[tokio::test]
 async fn peers_that_dial_each_other_at_once_get_one_link() {
     for round in 0..20 {
-        let (mut a, mut b) = (SwarmPeer::new().await, SwarmPeer::new().await);
-        let (to_a, to_b) = (a.address(), b.address());
+        let mut a = SwarmPeer::new().await;
+        let mut b = SwarmPeer::new().await;
+        let to_a = a.address();
+        let to_b = b.address();
         // Dial with and without the peer's id. In some rounds one side dials twice, as it does for a name with several
         // addresses.
         let peer = (round % 2 == 0).then_some(b.id());
@@ -123,7 +128,8 @@ async fn a_frame_that_was_made_before_a_link_began_is_not_sent_on_it() {
 #[tokio::test]
 async fn an_idle_link_stays_up() {
     let config = || gossip_net::swarm::Config { silence_max: Duration::from_secs(1), ..config() };
-    let (mut a, mut b) = (SwarmPeer::with(config()).await, SwarmPeer::with(config()).await);
+    let mut a = SwarmPeer::with(config()).await;
+    let mut b = SwarmPeer::with(config()).await;
     a.link(&mut b).await;
     // 60 pings at intervals of 20 ms take longer than `silence_max`.
     a.stays_quiet(60).await;
@@ -154,7 +160,8 @@ async fn a_disconnect_command_ends_the_link_on_both_sides() {
 
 #[tokio::test]
 async fn a_closed_connection_is_noticed_at_once_on_both_sides() {
-    let (mut a, mut b) = (SwarmPeer::new().await, SwarmPeer::new().await);
+    let mut a = SwarmPeer::new().await;
+    let mut b = SwarmPeer::new().await;
     let cable = CuttableConnection::to(b.address()).await;
     a.dial(cable.address).await;
     assert_eq!((a.up().await, b.up().await), ((b.id(), true), (a.id(), false)));
@@ -168,7 +175,8 @@ async fn a_closed_connection_is_noticed_at_once_on_both_sides() {
 #[tokio::test]
 async fn a_cut_cable_is_noticed_on_both_sides() {
     let config = || gossip_net::swarm::Config { silence_max: Duration::from_millis(500), ..config() };
-    let (mut a, mut b) = (SwarmPeer::with(config()).await, SwarmPeer::with(config()).await);
+    let mut a = SwarmPeer::with(config()).await;
+    let mut b = SwarmPeer::with(config()).await;
     let cable = CuttableConnection::to(b.address()).await;
     a.dial(cable.address).await;
     assert_eq!((a.up().await, b.up().await), ((b.id(), true), (a.id(), false)));
@@ -184,7 +192,8 @@ async fn a_cut_cable_is_noticed_on_both_sides() {
 async fn a_peer_that_reconnects_before_its_silence_is_noticed_gets_a_new_link() {
     let config = || gossip_net::swarm::Config { silence_max: Duration::from_secs(2), ..config() };
     for dead_side_dials in [true, false] {
-        let (mut a, mut b) = (SwarmPeer::with(config()).await, SwarmPeer::with(config()).await);
+        let mut a = SwarmPeer::with(config()).await;
+        let mut b = SwarmPeer::with(config()).await;
         let cable = CuttableConnection::to(b.address()).await;
         a.dial(cable.address).await;
         assert_eq!((a.up().await, b.up().await), ((b.id(), true), (a.id(), false)));
@@ -225,7 +234,8 @@ async fn many_peers_that_join_at_once_all_get_a_link_after_some_retries() {
 
 #[tokio::test]
 async fn a_dead_neighbour_does_not_prevent_the_shutdown() {
-    let (mut a, mut b) = (SwarmPeer::new().await, SwarmPeer::new().await);
+    let mut a = SwarmPeer::new().await;
+    let mut b = SwarmPeer::new().await;
     let cable = CuttableConnection::to(b.address()).await;
     a.dial(cable.address).await;
     assert_eq!((a.up().await, b.up().await), ((b.id(), true), (a.id(), false)));

@@ -23,11 +23,13 @@ async fn failed(peer: &mut SwarmPeer) -> (Vec<SocketAddr>, DialError) {
 
 #[tokio::test]
 async fn peers_with_different_secrets_get_no_link_and_both_report_the_reason() {
-    let (one, other) = (ClusterSecret::generate().unwrap(), ClusterSecret::generate().unwrap());
+    let one = ClusterSecret::generate().unwrap();
+    let other = ClusterSecret::generate().unwrap();
     let cases = [(Some(&one), Some(&other)), (Some(&one), None), (None, Some(&other))];
     for (ours, theirs) in cases {
         let with = |secret: Option<&ClusterSecret>| Config { secret: secret.cloned(), ..config() };
-        let (mut a, mut b) = (SwarmPeer::with(with(ours)).await, SwarmPeer::with(with(theirs)).await);
+        let mut a = SwarmPeer::with(with(ours)).await;
+        let mut b = SwarmPeer::with(with(theirs)).await;
         a.dial(b.address()).await;
         assert_eq!(failed(&mut a).await, (vec![b.address()], DialError::Secret));
         match b.event().await {
@@ -56,7 +58,8 @@ async fn peers_connect_if_they_share_one_generation_of_the_secret() {
     };
     for steps in [[&[0][..], &[0, 1], &[1]], [&[1], &[1, 2], &[2]]] {
         for (ours, theirs) in steps.into_iter().flat_map(|ours| steps.map(|theirs| (ours, theirs))) {
-            let (mut a, mut b) = (start(ours).await, start(theirs).await);
+            let mut a = start(ours).await;
+            let mut b = start(theirs).await;
             if ours.iter().any(|generation| theirs.contains(generation)) {
                 a.link(&mut b).await;
                 a.swarm.requests.open(b.id(), vec![b.address()]).await.unwrap();
@@ -98,7 +101,8 @@ async fn a_program_that_responds_with_binary_data_is_not_reported_as_another_sec
 #[tokio::test]
 async fn a_failed_dial_reports_the_reason() {
     let mut a = SwarmPeer::new().await;
-    let (mut b, c) = (SwarmPeer::new().await, SwarmPeer::new().await);
+    let mut b = SwarmPeer::new().await;
+    let c = SwarmPeer::new().await;
     let nobody = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     let greeter = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let other_service = greeter.local_addr().unwrap();
@@ -166,7 +170,8 @@ async fn neighbours_beyond_the_limit_are_denied_whichever_side_dials() {
 #[tokio::test]
 async fn a_banned_peer_is_refused_until_the_ban_ends() {
     let config = Config { silence_max: Duration::from_secs(5), ..config() };
-    let (mut a, mut b) = (SwarmPeer::with(config).await, SwarmPeer::new().await);
+    let mut a = SwarmPeer::with(config).await;
+    let mut b = SwarmPeer::new().await;
     a.link(&mut b).await;
     let forever = Duration::MAX / 1_000_000_000;
     a.tell(NetworkCommand::Disconnect { peer: b.id(), ban: Some(forever) }).await;

@@ -71,7 +71,8 @@ async fn relay_once(to: SocketAddr) -> (SocketAddr, JoinHandle<()>) {
 
 #[tokio::test]
 async fn a_stream_carries_bytes_in_both_directions() {
-    let (a, mut b) = (SwarmPeer::new().await, SwarmPeer::new().await);
+    let a = SwarmPeer::new().await;
+    let mut b = SwarmPeer::new().await;
     let (mut ours, mut theirs) = a.stream_to(&mut b).await;
     let long: Vec<u8> = (0..3_000_000_u32).map(|i| i.to_le_bytes()[i as usize % 3]).collect();
     for bytes in [&b"hello"[..], &long] {
@@ -88,7 +89,8 @@ async fn a_stream_carries_bytes_in_both_directions() {
 
 #[tokio::test]
 async fn the_other_side_notices_a_dropped_stream_and_a_stopped_peer() {
-    let (a, mut b) = (SwarmPeer::new().await, SwarmPeer::new().await);
+    let a = SwarmPeer::new().await;
+    let mut b = SwarmPeer::new().await;
     let (ours, mut theirs) = a.stream_to(&mut b).await;
     drop(ours);
     assert!(read_to_end(&mut theirs).await.is_err());
@@ -105,7 +107,8 @@ async fn the_other_side_notices_a_dropped_stream_and_a_stopped_peer() {
 
 #[tokio::test]
 async fn many_streams_share_a_connection_and_do_not_wait_for_each_other() {
-    let (a, mut b) = (SwarmPeer::new().await, SwarmPeer::new().await);
+    let a = SwarmPeer::new().await;
+    let mut b = SwarmPeer::new().await;
     let (address, _relay) = relay_once(b.address()).await;
     let mut streams = Vec::new();
     for _ in 0..STREAMS_MAX {
@@ -133,7 +136,8 @@ async fn many_streams_share_a_connection_and_do_not_wait_for_each_other() {
     transfers.join_all().await;
     assert!(!flood.is_finished());
     // Ended streams make room for others.
-    let (mut ours, mut theirs) = (a.request(b.id(), address).await.unwrap(), b.incoming().await.stream);
+    let mut ours = a.request(b.id(), address).await.unwrap();
+    let mut theirs = b.incoming().await.stream;
     send(&mut ours, &mut theirs, b"more").await;
     flood.abort();
 }
@@ -141,10 +145,12 @@ async fn many_streams_share_a_connection_and_do_not_wait_for_each_other() {
 #[tokio::test]
 async fn a_connection_is_closed_some_time_after_its_last_stream() {
     let config = || Config { request_idle_max: Duration::from_millis(50), ..config() };
-    let (a, mut b, mut c) =
-        (SwarmPeer::with(config()).await, SwarmPeer::with(config()).await, SwarmPeer::with(config()).await);
+    let a = SwarmPeer::with(config()).await;
+    let mut b = SwarmPeer::with(config()).await;
+    let mut c = SwarmPeer::with(config()).await;
     let (address, used) = relay_once(b.address()).await;
-    let (mut ours, mut theirs) = (a.request(b.id(), address).await.unwrap(), b.incoming().await.stream);
+    let mut ours = a.request(b.id(), address).await.unwrap();
+    let mut theirs = b.incoming().await.stream;
     let (address, idle) = relay_once(c.address()).await;
     drop((a.request(c.id(), address).await.unwrap(), c.incoming().await));
     within("the end of the idle connection", idle).await.unwrap();
@@ -158,10 +164,13 @@ async fn a_connection_is_closed_some_time_after_its_last_stream() {
 
 #[tokio::test]
 async fn an_unreachable_peer_is_an_error_with_the_reason_and_all_addresses() {
-    let (one, other) = (ClusterSecret::generate().unwrap(), ClusterSecret::generate().unwrap());
+    let one = ClusterSecret::generate().unwrap();
+    let other = ClusterSecret::generate().unwrap();
     let with = |secret: &ClusterSecret| Config { secret: Some(secret.clone()), ..config() };
-    let (a, b) = (SwarmPeer::with(with(&one)).await, SwarmPeer::with(with(&one)).await);
-    let (stranger, open) = (SwarmPeer::with(with(&other)).await, SwarmPeer::new().await);
+    let a = SwarmPeer::with(with(&one)).await;
+    let b = SwarmPeer::with(with(&one)).await;
+    let stranger = SwarmPeer::with(with(&other)).await;
+    let open = SwarmPeer::new().await;
     let nobody = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     let somebody = PeerId::try_from(Keypair::generate_ed25519().public()).unwrap();
     let cases = [
@@ -228,7 +237,8 @@ async fn a_peer_that_has_restarted_or_moved_is_reached_again() {
 #[tokio::test]
 async fn requests_do_not_affect_replication() {
     let full = Config { links_max: 1, ..config() };
-    let (mut a, mut b) = (SwarmPeer::new().await, SwarmPeer::with(full).await);
+    let mut a = SwarmPeer::new().await;
+    let mut b = SwarmPeer::with(full).await;
     a.link(&mut b).await;
     // Requests work between neighbours, in both directions, and also if `b` can have no more neighbours.
     let c = SwarmPeer::new().await;
@@ -279,8 +289,8 @@ async fn a_peer_that_cannot_be_dialled_dials_back() {
     let refusing = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap(); // the kernel connects, but nobody responds
     for address in [refusing, silent.local_addr().unwrap()] {
-        let (a, mut hidden) =
-            (SwarmPeer::new().await, SwarmPeer::with(Config { listen: Vec::new(), ..config() }).await);
+        let a = SwarmPeer::new().await;
+        let mut hidden = SwarmPeer::with(Config { listen: Vec::new(), ..config() }).await;
         let mut calls = a.swarm.requests.dial_back_calls();
         let response = async {
             within("a call", calls.wait_for(|calls| calls.contains_key(&hidden.id()))).await.unwrap();
@@ -298,7 +308,8 @@ async fn a_peer_that_cannot_be_dialled_dials_back() {
 
 #[tokio::test]
 async fn a_peer_that_can_be_dialled_is_not_called() {
-    let (a, mut b) = (SwarmPeer::new().await, SwarmPeer::new().await);
+    let a = SwarmPeer::new().await;
+    let mut b = SwarmPeer::new().await;
     let calls = a.swarm.requests.dial_back_calls();
     // A slow handshake would cause a call, so the clock stands still. A paused clock does not jump while a blocking task runs.
     let (_running, ended) = std::sync::mpsc::channel::<()>();
@@ -331,7 +342,8 @@ async fn a_peer_is_called_only_if_one_of_the_waiting_requests_allows_it() {
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addresses = || vec![silent.local_addr().unwrap()];
     let somebody = PeerId::try_from(Keypair::generate_ed25519().public()).unwrap();
-    let (requests, calls) = (&a.swarm.requests, a.swarm.requests.dial_back_calls());
+    let requests = &a.swarm.requests;
+    let calls = a.swarm.requests.dial_back_calls();
     requests.open_without_call(somebody, addresses()).await.unwrap_err();
     assert!(!calls.has_changed().unwrap());
     let _ = tokio::join!(requests.open_without_call(somebody, addresses()), requests.open(somebody, addresses()));
@@ -340,7 +352,8 @@ async fn a_peer_is_called_only_if_one_of_the_waiting_requests_allows_it() {
 
 #[tokio::test]
 async fn requests_are_refused_if_nobody_handles_them() {
-    let (a, mut b) = (SwarmPeer::new().await, SwarmPeer::new().await);
+    let a = SwarmPeer::new().await;
+    let mut b = SwarmPeer::new().await;
     b.swarm.incoming_requests.close();
     assert_eq!(a.request_to(&b).await.unwrap_err(), RequestStreamError::Busy);
 }

@@ -9,10 +9,12 @@ use super::harness::{SwarmPeer, config};
 #[tokio::test]
 async fn a_run_that_dials_another_run_with_its_key_gets_the_same_conflict_as_that_run() {
     let settings = config();
-    let (mut first, mut second) = (SwarmPeer::with(settings.clone()).await, SwarmPeer::with(settings).await);
+    let mut first = SwarmPeer::with(settings.clone()).await;
+    let mut second = SwarmPeer::with(settings).await;
     second.dial(first.address()).await;
     let conflict = |event| if let NetworkEvent::SameKey { conflict, .. } = event { Some(conflict) } else { None };
-    let (one, other) = (first.find("a conflict", conflict).await, second.find("a conflict", conflict).await);
+    let one = first.find("a conflict", conflict).await;
+    let other = second.find("a conflict", conflict).await;
     assert_eq!((one.own, one.other), (other.other, other.own));
 }
 

@@ -94,7 +94,8 @@ impl DnsClient {
             answers.add(self.server, hosts, port, lookup.valid_until());
             Ok::<bool, NetError>(has_hosts)
         };
-        let (mut v4, mut v6) = (pin!(add(RecordType::A)), pin!(add(RecordType::AAAA)));
+        let mut v4 = pin!(add(RecordType::A));
+        let mut v6 = pin!(add(RecordType::AAAA));
         let both = tokio::select! {
             biased;
             v4 = &mut v4 => match v4 {

@@ -76,7 +76,8 @@ impl FlowTable {
             self.publish(FlowEntry::new(flow, entry.active_at, entry.rated_at));
         }
         let Some(aggregate) = self.flows.get_mut(&key) else { return };
-        let (before, read_at) = (aggregate.flow.clone(), aggregate.read_at);
+        let before = aggregate.flow.clone();
+        let read_at = aggregate.read_at;
         aggregate.absorb(&entry);
         // A new flow is no new reading of the open connections in the aggregate.
         aggregate.read_at = read_at;

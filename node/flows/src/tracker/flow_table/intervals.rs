@@ -62,7 +62,8 @@ mod tests {
     #[test]
     #[expect(clippy::disallowed_methods, reason = "an `Instant` cannot be made in another way; any will do")]
     fn the_number_and_the_age_of_remembered_relations_are_limited() {
-        let (mut intervals, start) = (Intervals::default(), Instant::now());
+        let mut intervals = Intervals::default();
+        let start = Instant::now();
         for port in 0..5000 {
             intervals.remember((Netns(1), Direction::Outgoing, Protocol::Tcp, [10, 0, 0, 1].into(), port), start);
         }

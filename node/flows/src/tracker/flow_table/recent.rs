@@ -96,7 +96,9 @@ mod tests {
     /// The published number at each second, if `ends` returns the number of connections that end in that second.
     #[expect(clippy::disallowed_methods, reason = "only the clock can create an `Instant`")]
     fn recently_ended(ends: impl Fn(u64) -> u64) -> Vec<u32> {
-        let (start, mut table, remote) = (Instant::now(), FlowTable::default(), [10, 0, 0, 2].into());
+        let start = Instant::now();
+        let mut table = FlowTable::default();
+        let remote = [10, 0, 0, 2].into();
         let owner = FlowOwner::Netns(Netns(1));
         let key = FlowKey { owner, direction: Direction::Outgoing, protocol: Protocol::Tcp, remote, port: 80 };
         let end = RemoteEnd { remote, port: 80, via: None, masquerade: None };

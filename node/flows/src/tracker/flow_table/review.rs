@@ -152,7 +152,8 @@ impl FlowTable {
             *importance = importance.saturating_add(entry.importance(now));
         }
         for entry in self.aggregated.values().filter(|entry| entry.is_internet) {
-            let (port, address) = (self.ports.entry(entry.port()).or_default(), entry.flow.key.remote);
+            let port = self.ports.entry(entry.port()).or_default();
+            let address = entry.flow.key.remote;
             port.aggregated += 1;
             if entry.is_regular() && !port.named.contains_key(&address) {
                 port.candidate = port.candidate.max(Some((entry.importance(now), address)));

@@ -90,7 +90,8 @@ impl FlowTable {
         if !std::mem::take(&mut self.usage.has_changed) {
             return None;
         }
-        let (mut copy, mut counted_twice) = (Vec::new(), self.usage.counted_twice.clone());
+        let mut copy = Vec::new();
+        let mut counted_twice = self.usage.counted_twice.clone();
         let mut per_namespace: BTreeMap<Netns, usize> = BTreeMap::new();
         let periods = self.usage.held.iter().map(|(_, period)| period).chain([&self.usage.current]);
         for (key, held) in periods.flatten().filter(|(_, held)| has_traffic(held.totals)) {
@@ -130,7 +131,8 @@ impl FlowTable {
 
     /// Takes back the held usage of a connection. Returns the part that is already reported.
     pub(super) fn withdraw_usage(&mut self, connection: &CountedConnection) -> TrafficTotals {
-        let (key, mut reported) = ((connection.usage_key(), None), connection.totals());
+        let key = (connection.usage_key(), None);
+        let mut reported = connection.totals();
         self.usage.has_changed = true;
         let held = self.usage.held.iter_mut().rev().map(|(_, period)| period);
         for usage in std::iter::once(&mut self.usage.current).chain(held).filter_map(|period| period.get_mut(&key)) {

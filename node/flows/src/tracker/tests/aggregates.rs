@@ -169,7 +169,8 @@ fn an_idle_connection_does_not_hide_the_traffic_of_short_ones() {
 #[test]
 fn the_list_is_limited_and_adds_up_to_the_aggregate() {
     let mut world = world();
-    let (old, kept) = (1000, AGGREGATED_KEPT as u32);
+    let old = 1000;
+    let kept = AGGREGATED_KEPT as u32;
     world.round(0.0, &[], visits(0..old, 1));
     world.round(5.0, &[], [visits(old..old + kept - 1, 1), visits(20_000..20_001, 7)].concat());
     let list = world.tracker.aggregated_addresses_if_due(world.now()).expect("a review has run");

@@ -10,7 +10,8 @@ fn to_server() -> (SocketAddr, AddressTranslation) {
 }
 
 fn udp(client: &str, server: &str) -> UdpFlow {
-    let (client, server) = (at(client), at(server));
+    let client = at(client);
+    let server = at(server);
     UdpFlow {
         has_ended: false,
         protocol: Protocol::Udp,
@@ -91,7 +92,8 @@ fn a_udp_flow_keeps_its_process_when_its_socket_is_closed() {
 
 #[test]
 fn a_udp_exchange_with_a_client_elsewhere_is_open_only_if_it_goes_on() {
-    let (query, mut world) = (udp("10.9.9.9:5000", "10.0.0.1:53"), World::new(EndSource::Ebpf));
+    let query = udp("10.9.9.9:5000", "10.0.0.1:53");
+    let mut world = World::new(EndSource::Ebpf);
     world.full_round(0.0, &[(HOST, "udp 9 *:53")], vec![], Some(vec![query]));
     world.expect("9.90/incoming/udp/10.9.9.9/53 0/1");
     world.full_round(2.0, &[], vec![], Some(vec![UdpFlow { is_stream: true, ..query }]));

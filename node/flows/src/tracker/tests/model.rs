@@ -116,7 +116,9 @@ impl Model {
                 self.next_port += 1;
                 self.opened[*remote] += 1;
                 let pid = if self.world.table.rows.contains_key(pid) { *pid } else { PARENT };
-                let (port, remote, unknown) = (self.next_port, *remote, *unknown);
+                let port = self.next_port;
+                let remote = *remote;
+                let unknown = *unknown;
                 self.open.push(Connection { pid, port, remote, unknown, is_listed: false });
             }
             Step::Close(which) => self.close(*which),
@@ -201,7 +203,8 @@ proptest! {
         let mut before = BTreeMap::new();
         for step in &steps {
             model.take(step);
-            let (truth, counted) = (model.truth(), model.counted());
+            let truth = model.truth();
+            let counted = model.counted();
             for (remote, (_, opened)) in &truth {
                 let of = |counts: &BTreeMap<IpAddr, (u64, u64)>| counts.get(remote).map_or(0, |(_, opened)| *opened);
                 let range = of(&before)..=*opened;

@@ -78,7 +78,8 @@ fn old_connections_of_a_server_do_not_count_for_the_next_client_with_their_addre
 
 #[test]
 fn a_connection_soon_after_the_mark_removes_it_only_if_it_stays_open() {
-    let (both, end) = (format!("{OPEN}\n{NEW}"), 1.0 + MARK_KEPT.as_secs_f64());
+    let both = format!("{OPEN}\n{NEW}");
+    let end = 1.0 + MARK_KEPT.as_secs_f64();
     for (later, want) in [(&*both, Some((false, 6))), (OPEN, None)] {
         let mut world = marked(EndSource::Ebpf, OPEN);
         world.round(2.0, &[(WEB, &both)], Vec::new());

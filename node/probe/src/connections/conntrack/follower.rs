@@ -47,7 +47,9 @@ pub struct ConntrackHealth {
 impl ConntrackHealth {
     /// State before the first attempt.
     fn at_start() -> Self {
-        let (state, mode, reason) = (SourceState::Off, SourceStatus::STARTING, "not started yet".to_owned());
+        let state = SourceState::Off;
+        let mode = SourceStatus::STARTING;
+        let reason = "not started yet".to_owned();
         Self { state, mode, reason, losses: 0, resyncs: 0, cpu: Duration::ZERO }
     }
 }
@@ -99,7 +101,8 @@ pub fn spawn(proc_root: &Path, nudge: EarlyRoundTrigger, stop: &CancellationToke
     let wakeup = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
     let shared = Arc::new(SharedConntrackTable::new(wakeup, nudge));
     let (health_sender, health) = watch::channel(ConntrackHealth::at_start());
-    let (of_thread, proc_root) = (Arc::clone(&shared), proc_root.to_owned());
+    let of_thread = Arc::clone(&shared);
+    let proc_root = proc_root.to_owned();
     std::thread::Builder::new().name("scope-conntrack".to_owned()).spawn(move || {
         run(
             &of_thread,
@@ -109,7 +112,8 @@ pub fn spawn(proc_root: &Path, nudge: EarlyRoundTrigger, stop: &CancellationToke
         );
     })?;
     let stop = stop.child_token();
-    let (of_task, ends_with) = (StopFollowerOnDrop(Arc::clone(&shared)), stop.clone().drop_guard());
+    let of_task = StopFollowerOnDrop(Arc::clone(&shared));
+    let ends_with = stop.clone().drop_guard();
     tokio::spawn(async move {
         let _of_task = of_task;
         stop.cancelled().await;
@@ -243,7 +247,8 @@ mod tests {
     fn flow() -> ConntrackChange {
         let [source, destination] = [([10, 40, 0, 2], 40_001).into(), ([10, 41, 0, 2], 53).into()];
         let original = ConntrackTuple { protocol: Protocol::Udp, source, destination };
-        let (reply, bytes) = (original.mirrored(), None);
+        let reply = original.mirrored();
+        let bytes = None;
         ConntrackChange::Seen(ConntrackEntry {
             original,
             reply,

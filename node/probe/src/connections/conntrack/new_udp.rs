@@ -95,7 +95,8 @@ mod tests {
     #[test]
     fn only_the_first_datagram_and_the_first_response_of_a_relation_are_new() {
         use ConntrackChange::{Gone, Seen};
-        let (mut relations, start) = (NewUdpRelations::default(), Instant::now());
+        let mut relations = NewUdpRelations::default();
+        let start = Instant::now();
         let cases = [
             // columns: second, event, whether it is new
             (0, Seen(entry(1, 40_000, false)), true),
@@ -116,7 +117,8 @@ mod tests {
 
     #[test]
     fn many_clients_cause_few_reports_and_use_limited_memory() {
-        let (mut relations, start) = (NewUdpRelations::default(), Instant::now());
+        let mut relations = NewUdpRelations::default();
+        let start = Instant::now();
         let is_new = |client: &u16| {
             let now = start + Duration::from_millis(u64::from(*client) * 5);
             relations.observe(&ConntrackChange::Seen(entry(*client, 40_000, true)), now)

@@ -83,8 +83,11 @@ pub fn parse(datagram: &[u8], changes: &mut Vec<ConntrackChange>) -> Result<Dump
 /// Parses the entry of a message. `Some(None)` if the protocol of the entry is not supported, `None` if the message is
 /// malformed.
 fn entry(payload: &[u8]) -> Option<Option<ConntrackEntry>> {
-    let (mut original, mut reply) = (None, None);
-    let (mut status, mut zone, mut closed) = (0, None, false);
+    let mut original = None;
+    let mut reply = None;
+    let mut status = 0;
+    let mut zone = None;
+    let mut closed = false;
     let mut bytes = [None; 2];
     for attribute in attributes(payload.get(FAMILY_HEADER_BYTES..)?) {
         let (kind, value) = attribute?;
@@ -99,7 +102,8 @@ fn entry(payload: &[u8]) -> Option<Option<ConntrackEntry>> {
             _ => {}
         }
     }
-    let (original, reply) = (original?, reply?);
+    let original = original?;
+    let reply = reply?;
     let (Some(there), Some(back)) = (original.tuple, reply.tuple) else { return Some(None) };
     Some(Some(ConntrackEntry {
         original: there,
@@ -122,7 +126,9 @@ struct ZonedTuple {
 }
 
 fn direction(value: &[u8]) -> Option<ZonedTuple> {
-    let (mut addresses, mut ports, mut zone) = (None, None, None);
+    let mut addresses = None;
+    let mut ports = None;
+    let mut zone = None;
     for attribute in attributes(value) {
         match attribute? {
             (attribute::TUPLE_IP, value) => addresses = Some(addresses_of(value)?),
@@ -141,7 +147,8 @@ fn direction(value: &[u8]) -> Option<ZonedTuple> {
 }
 
 fn addresses_of(value: &[u8]) -> Option<(IpAddr, IpAddr)> {
-    let (mut source, mut destination) = (None, None);
+    let mut source = None;
+    let mut destination = None;
     for attribute in attributes(value) {
         match attribute? {
             (attribute::IP_V4_SOURCE, value) => source = Some(IpAddr::from(exactly::<4>(value)?)),
@@ -156,7 +163,9 @@ fn addresses_of(value: &[u8]) -> Option<(IpAddr, IpAddr)> {
 
 /// Protocol, source port and destination port. `Some(None)` if the protocol is not TCP, UDP or SCTP.
 fn ports_of(value: &[u8]) -> Option<Option<(Protocol, [u16; 2])>> {
-    let (mut number, mut source, mut destination) = (None, None, None);
+    let mut number = None;
+    let mut source = None;
+    let mut destination = None;
     for attribute in attributes(value) {
         match attribute? {
             (attribute::PROTOCOL_NUMBER, value) => number = Some(u8::from_ne_bytes(exactly(value)?)),

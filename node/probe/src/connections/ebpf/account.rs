@@ -74,10 +74,12 @@ struct Meter {
 
 impl Meter {
     fn update(&mut self, text: &str, runs: u64) -> Spent {
-        let (nanos, measured) = (field(text, "run_time_ns").unwrap_or(0), field(text, "run_cnt").unwrap_or(0));
+        let nanos = field(text, "run_time_ns").unwrap_or(0);
+        let measured = field(text, "run_cnt").unwrap_or(0);
         self.age = self.age.saturating_add(1);
         if measured > self.runs {
-            let (spent, by) = (nanos.saturating_sub(self.nanos), measured - self.runs);
+            let spent = nanos.saturating_sub(self.nanos);
+            let by = measured - self.runs;
             *self = Self { nanos, runs: measured, nanos_per_run: Some(spent as f64 / by as f64), age: 0 };
         }
         let cpu_time = self.nanos_per_run.map(|nanos| Duration::from_nanos((nanos * runs as f64) as u64));

@@ -157,7 +157,8 @@ impl RequestCounter {
     /// What the rows have gained since the last call. The programs go on counting, so only a row that has gained nothing is removed.
     pub fn take_rows(&mut self) -> Vec<RequestRow> {
         Vec::from_iter(self.visitors.keys().map_while(Result::ok)).iter().for_each(|it| drop(self.visitors.remove(it)));
-        let (before, mut rows) = (std::mem::take(&mut self.read), Vec::new());
+        let before = std::mem::take(&mut self.read);
+        let mut rows = Vec::new();
         for (key, words) in Vec::from_iter(self.rows.iter().flatten()) {
             let old = before.get(&key);
             if old != Some(&words) {
@@ -173,7 +174,8 @@ impl RequestCounter {
 
     /// Takes the DNS queries that have waited for `age`. Only a client knows that it has got no response.
     pub fn take_unanswered(&mut self, age: Duration) -> Vec<RequestRow> {
-        let (now, mut counts) = (monotonic(), HashMap::<KeyBytes, u32>::new());
+        let now = monotonic();
+        let mut counts = HashMap::<KeyBytes, u32>::new();
         for (id, query) in Vec::from_iter(self.queries.iter().take(QUERIES_MAX).flatten()) {
             let asked = Duration::from_nanos(u64::from_ne_bytes(at(&query, 0)));
             if asked + age <= now && self.queries.remove(&id).is_ok() {

@@ -174,7 +174,8 @@ impl Tracer {
 
     /// Takes the UDP sockets that were closed since the last call.
     pub fn take_closed_udp(&mut self) -> Vec<ClosedUdpSocket> {
-        let (rows, mut tasks) = (Vec::from_iter(self.closed_udp.iter().map_while(Result::ok)), HashMap::new());
+        let rows = Vec::from_iter(self.closed_udp.iter().map_while(Result::ok));
+        let mut tasks = HashMap::new();
         let take = |(key @ [netns, port], process): ([u32; 2], _)| {
             self.closed_udp.remove(&key).ok()?;
             let task = tasks.entry(process).or_insert_with(|| self.task(&process)).clone()?;

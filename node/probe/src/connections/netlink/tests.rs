@@ -60,7 +60,8 @@ fn an_incomplete_dump_is_repeated_three_times_at_most() {
         (3, Err(NetlinkError::Incomplete), vec![0]),
     ];
     for (incomplete, want, items_want) in cases {
-        let (mut items, mut attempts) = (vec![0], 0);
+        let mut items = vec![0];
+        let mut attempts = 0;
         let extent = dump(NETLINK_SOCK_DIAG, std::slice::from_ref(&request), 1, &mut items, |_, items| {
             attempts += 1;
             items.push(attempts);

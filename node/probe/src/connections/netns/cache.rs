@@ -205,7 +205,8 @@ impl CachedTcpConnections {
                 }
             }
         }
-        let (mut sockets, mut connecting) = (Vec::new(), Vec::new());
+        let mut sockets = Vec::new();
+        let mut connecting = Vec::new();
         let mut extent = DumpExtent::Whole;
         // If the counters show no sockets except the listeners, there are no connections to dump.
         if !here.counters.is_some_and(|counters| counters.agree(listeners, &[])) {

@@ -70,7 +70,8 @@ fn parse(snmp: &str, sockstat: &str, sockstat6: &str) -> Option<NetnsTcpCounters
 /// A value of `/proc/net/snmp`: a line of names, then a line of values.
 fn in_columns(snmp: &str, name: &str) -> Option<u64> {
     let mut lines = snmp.lines().filter(|line| line.starts_with("Tcp:"));
-    let (names, values) = (lines.next()?, lines.next()?);
+    let names = lines.next()?;
+    let values = lines.next()?;
     names.split(' ').zip(values.split(' ')).find_map(|(column, value)| (column == name).then(|| value.parse().ok())?)
 }
 

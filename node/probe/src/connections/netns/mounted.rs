@@ -65,7 +65,8 @@ impl MountedNamespaces {
     /// The mounts, and whether all files are mounts. A file is created first and mounted later, which does not change the directory.
     fn list(&self) -> (BTreeMap<Netns, PathBuf>, bool) {
         let namespace_device = fs::metadata("/proc/thread-self/ns/net").map(|file| file.dev()).ok();
-        let (mut mounts, mut is_complete) = (BTreeMap::new(), true);
+        let mut mounts = BTreeMap::new();
+        let mut is_complete = true;
         // The list can exceed the scanner's limit, so that the scanner reports the missing namespaces.
         for entry in fs::read_dir(&self.directory).into_iter().flatten().flatten().take(2 * NAMESPACES_MAX) {
             match fs::metadata(entry.path()) {

@@ -52,7 +52,8 @@ mod tests {
 
     #[test]
     fn a_namespace_wakes_up_when_a_process_runs_after_a_long_pause() {
-        let (mut sleep, start) = (NetnsSleep::default(), Instant::now());
+        let mut sleep = NetnsSleep::default();
+        let start = Instant::now();
         let cases = [
             // columns: second, CPU clocks, whether the namespace wakes up, whether it sleeps afterwards
             (0, Some(1), false, false),

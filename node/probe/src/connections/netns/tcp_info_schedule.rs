@@ -86,7 +86,8 @@ mod tests {
 
     #[test]
     fn only_many_sockets_without_a_viewer_are_read_once_a_minute() {
-        let (mut schedule, start) = (TcpInfoSchedule::default(), Instant::now());
+        let mut schedule = TcpInfoSchedule::default();
+        let start = Instant::now();
         let cases = [
             // columns: second, sockets, whether somebody watches, expected minimum age and interval of the figures
             (0, 1000, false, (0, 5)),
@@ -103,7 +104,8 @@ mod tests {
 
     #[test]
     fn each_namespace_is_due_once_per_interval_in_one_of_two_scans() {
-        let (mut schedule, start) = (TcpInfoSchedule::default(), Instant::now());
+        let mut schedule = TcpInfoSchedule::default();
+        let start = Instant::now();
         let namespaces: Vec<_> = (0..65).map(|at| Netns(4_026_531_840 + 57 * at)).collect();
         let mut counts: Vec<_> = namespaces.iter().map(|netns| schedule.count(*netns, start)).collect();
         let mut due_by_second = Vec::new();

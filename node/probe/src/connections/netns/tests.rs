@@ -53,7 +53,8 @@ fn inode_of(scan: &NetnsScan, local: SocketAddr) -> u64 {
 #[test]
 fn our_own_sockets_are_found_with_direction_and_owner() {
     let trios = [trio(Ipv4Addr::LOCALHOST), trio(Ipv6Addr::LOCALHOST)];
-    let (mut scanner, mut owners) = (NetnsScanner::new(Path::new(PROC)), SocketOwners::new(Path::new(PROC)));
+    let mut scanner = NetnsScanner::new(Path::new(PROC));
+    let mut owners = SocketOwners::new(Path::new(PROC));
     let namespaces = ourselves();
     let scans = scanner.scan(&namespaces, Instant::now());
     assert_eq!(scans.problems, []);
@@ -63,7 +64,8 @@ fn our_own_sockets_are_found_with_direction_and_owner() {
     assert_eq!((Some(&scan.netns), scan.source), (namespaces.keys().next(), SocketSource::SockDiag));
     let us = process(std::process::id());
     for trio in &trios {
-        let (outgoing, incoming) = (find(scan, &trio.client).unwrap(), find(scan, &trio.server).unwrap());
+        let outgoing = find(scan, &trio.client).unwrap();
+        let incoming = find(scan, &trio.server).unwrap();
         assert_eq!((outgoing.direction, incoming.direction), (Some(Direction::Outgoing), Some(Direction::Incoming)));
         let listening = inode_of(scan, trio.listener.local_addr().unwrap());
         for inode in [outgoing.inode, incoming.inode, listening] {

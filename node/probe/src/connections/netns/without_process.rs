@@ -257,7 +257,8 @@ mod tests {
 
         #[test]
         fn only_a_few_sockets_of_a_process_are_copied_in_each_period() {
-            let (root, now) = (proc_with("0::/\n", "", None), Instant::now());
+            let root = proc_with("0::/\n", "", None);
+            let now = Instant::now();
             let mut finder = finder(root.path());
             let sockets: Vec<_> = (0..20).map(|_| bind()).collect();
             let copies = [now, now + COPY_PERIOD / 2, now + COPY_PERIOD].map(|at| {
@@ -269,7 +270,9 @@ mod tests {
 
         #[test]
         fn a_namespace_that_needs_a_copy_is_read_once_per_interval() {
-            let (root, now, sockets) = (proc_with("0::/\n", "", None), Instant::now(), [lone_socket()]);
+            let root = proc_with("0::/\n", "", None);
+            let now = Instant::now();
+            let sockets = [lone_socket()];
             let mut scanner = NetnsScanner::new(root.path());
             scanner.set_without_process(search(&mut finder(root.path()), &sockets, now));
             // Each scan also visits our own namespace.

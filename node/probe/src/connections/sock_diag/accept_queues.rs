@@ -21,7 +21,8 @@ pub(crate) struct AcceptQueue {
 
 /// The queues in the namespace that the calling thread is in.
 pub(crate) fn dump() -> Result<Vec<AcceptQueue>, NetlinkError> {
-    let (requests, mut queues) = (SocketQuery::Listeners.requests(), Vec::new());
+    let requests = SocketQuery::Listeners.requests();
+    let mut queues = Vec::new();
     netlink::dump(NETLINK_SOCK_DIAG, &requests, NETNS_SOCKETS_MAX, &mut queues, |datagram, queues| {
         netlink::parse(datagram, |_, payload| {
             let header = InetResponseHeader::parse(payload).map_err(|_| MalformedPayload)?;

@@ -69,7 +69,9 @@ pub fn dump(limit: usize, sockets: &mut Vec<UnixSocket>) -> Result<DumpExtent, N
 /// The server that a message describes, or the client at its other end.
 fn socket(payload: &[u8]) -> Result<Option<UnixSocket>, MalformedPayload> {
     let header = UnixResponseHeader::parse(payload).map_err(|_| MalformedPayload)?;
-    let (mut path, mut file, mut peer) = (None, None, None);
+    let mut path = None;
+    let mut file = None;
+    let mut peer = None;
     for attribute in NlasIterator::new(&payload[SOCKET_BYTES..]) {
         let attribute = attribute.map_err(|_| MalformedPayload)?;
         let value = attribute.value();
@@ -80,7 +82,8 @@ fn socket(payload: &[u8]) -> Result<Option<UnixSocket>, MalformedPayload> {
             _ => {}
         }
     }
-    let (own, has_datagrams) = (u64::from(header.inode), header.kind == SOCK_DGRAM);
+    let own = u64::from(header.inode);
+    let has_datagrams = header.kind == SOCK_DGRAM;
     let (inode, role) = match (path.map(|path| UnixAddress { path, file }), peer) {
         (Some(address), None) if has_datagrams || header.state == TCP_LISTEN => (own, UnixRole::Server(address)),
         (_, Some(server)) if has_datagrams => (own, UnixRole::Sender(server)),

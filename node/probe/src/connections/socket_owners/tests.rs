@@ -135,7 +135,8 @@ fn a_holder_missing_in_the_process_list_is_reported_once() {
     assert!(!meets(&[1, 2], &namespaces(&[old, young]), &told));
     // Without the kernel's list only processes in the process list are searched, so the second holder is not found.
     let proc = Proc::new();
-    let (old, young) = (proc.run(10, 1, &[1]), proc.run(11, 2, &[2]));
+    let old = proc.run(10, 1, &[1]);
+    let young = proc.run(11, 2, &[2]);
     let mut owners = proc.owners();
     let mut meets = |processes: &[ProcessId]| {
         owners.update(&[scan(&[], &[1, 2])], &namespaces(processes));
@@ -147,7 +148,8 @@ fn a_holder_missing_in_the_process_list_is_reported_once() {
 #[test]
 fn our_own_sockets_cause_no_query() {
     let proc = Proc::new();
-    let (us, other) = (proc.run(10, 1, &[2, 3]), ProcessId { pid: 11, start: 2 });
+    let us = proc.run(10, 1, &[2, 3]);
+    let other = ProcessId { pid: 11, start: 2 };
     symlink("10", proc.0.path().join("self")).unwrap();
     let both = namespaces(&[us, other]);
     let mut owners = proc.owners();
@@ -201,7 +203,8 @@ fn only_the_oldest_owners_of_a_listener_are_kept() {
 #[test]
 fn processes_are_read_only_for_sockets_without_a_known_owner() {
     let proc = Proc::new();
-    let (a, b) = (proc.run(10, 1, &[1]), proc.run(11, 2, &[2]));
+    let a = proc.run(10, 1, &[1]);
+    let b = proc.run(11, 2, &[2]);
     let both = namespaces(&[a, b]);
     let mut owners = proc.owners();
     // columns: scan, processes, expected number of processes that are read
@@ -246,7 +249,8 @@ fn searches_for_a_missing_holder_become_less_frequent() {
 #[test]
 fn a_socket_passed_to_another_namespace_is_found_there() {
     let proc = Proc::new();
-    let (inside, outside) = (proc.run(10, 1, &[1]), proc.run(20, 2, &[2]));
+    let inside = proc.run(10, 1, &[1]);
+    let outside = proc.run(20, 2, &[2]);
     let namespaces = NetnsProcesses::from([(NETNS, vec![inside]), (Netns(2), vec![outside])]);
     let mut owners = proc.owners();
     let mut walked = || owners.update(&[scan(&[1], &[2])], &namespaces).processes;
@@ -258,7 +262,8 @@ fn a_socket_passed_to_another_namespace_is_found_there() {
 #[test]
 fn an_owner_in_another_namespace_is_kept() {
     let proc = Proc::new();
-    let (inside, outside) = (proc.run(10, 1, &[]), proc.run(20, 2, &[1]));
+    let inside = proc.run(10, 1, &[]);
+    let outside = proc.run(20, 2, &[1]);
     let mut owners = proc.owners();
     let both = NetnsProcesses::from([(NETNS, vec![inside]), (Netns(2), vec![outside])]);
     for _ in 0..4 {
@@ -330,7 +335,8 @@ fn a_listener_with_too_many_owners_keeps_the_oldest_and_is_reported() {
 #[test]
 fn a_search_that_confirms_all_owners_is_no_change() {
     let proc = Proc::new();
-    let (server, mut owners) = (proc.run(1, 1, &[10, 11]), proc.owners());
+    let server = proc.run(1, 1, &[10, 11]);
+    let mut owners = proc.owners();
     let mut changes_during_searches = |processes: &[ProcessId]| {
         let has_changed = |_: &u64| {
             owners.update(&[scan(&[10], &[11, 12])], &namespaces(processes));

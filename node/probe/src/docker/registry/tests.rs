@@ -37,7 +37,8 @@ fn list(registry: &mut ContainerRegistry, containers: Vec<Container>, all: bool)
 
 #[test]
 fn events_go_before_the_list_and_have_reserved_slots() {
-    let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
+    let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
+    let now = Instant::now();
     let names: Vec<String> = (0..20).map(|n| format!("c{n:02}")).collect();
     list(&mut registry, running(&names.iter().map(String::as_str).collect::<Vec<_>>()), true);
     assert_eq!(
@@ -58,7 +59,8 @@ fn events_go_before_the_list_and_have_reserved_slots() {
 
 #[test]
 fn containers_that_do_not_respond_wait_longer_each_time() {
-    let (mut registry, start) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
+    let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
+    let start = Instant::now();
     list(&mut registry, running(&["a", "b", "c"]), true);
     let mut now = start;
     for wait in [5, 10, 20, 40, 60, 60] {
@@ -87,7 +89,8 @@ fn containers_that_do_not_respond_wait_longer_each_time() {
 
 #[test]
 fn at_most_two_retries_run_at_a_time() {
-    let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
+    let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
+    let now = Instant::now();
     list(&mut registry, running(&["a", "b", "c"]), true);
     for name in requests(&mut registry, now) {
         registry.container_responded(&id(&name), InspectOutcome::Failed, now);
@@ -101,7 +104,8 @@ fn at_most_two_retries_run_at_a_time() {
 
 #[test]
 fn a_due_retry_waits_for_a_free_slot_without_waking_up() {
-    let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
+    let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
+    let now = Instant::now();
     list(&mut registry, running(&["late"]), true);
     assert_eq!(requests(&mut registry, now), ["late"]);
     registry.container_responded(&id("late"), InspectOutcome::Failed, now);
@@ -117,7 +121,8 @@ fn a_due_retry_waits_for_a_free_slot_without_waking_up() {
 
 #[test]
 fn a_rest_delays_the_list_but_no_event() {
-    let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
+    let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
+    let now = Instant::now();
     list(&mut registry, running(&["late"]), true);
     assert_eq!(requests(&mut registry, now), ["late"]);
     registry.container_responded(&id("late"), InspectOutcome::Failed, now);
@@ -134,7 +139,8 @@ fn a_rest_delays_the_list_but_no_event() {
 
 #[test]
 fn a_late_response_does_not_bring_a_removed_container_back() {
-    let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
+    let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
+    let now = Instant::now();
     for _ in 0..3 * REQUESTS_MAX {
         registry.apply(DockerEventAction::Inspect(id("a")));
         assert_eq!(requests(&mut registry, now), ["a"]);
@@ -146,7 +152,8 @@ fn a_late_response_does_not_bring_a_removed_container_back() {
 
 #[test]
 fn a_list_removes_missing_containers_unless_an_event_named_them_since() {
-    let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
+    let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
+    let now = Instant::now();
     list(&mut registry, running(&["a", "b"]), true);
     respond(&mut registry, &["a", "b"], now);
     let mark = registry.list_mark();
@@ -161,7 +168,8 @@ fn a_list_removes_missing_containers_unless_an_event_named_them_since() {
 
 #[test]
 fn after_a_later_list_only_changed_containers_are_inspected() {
-    let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
+    let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
+    let now = Instant::now();
     list(&mut registry, running(&["a", "b"]), true);
     let _ = requests(&mut registry, now);
     respond(&mut registry, &["a", "b"], now);
@@ -190,7 +198,8 @@ fn running_containers_are_kept_when_there_are_too_many() {
 
 #[test]
 fn images_come_and_go_with_their_containers() {
-    let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
+    let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
+    let now = Instant::now();
     let image_id = |text: &str| ImageId::new(text).expect("an id");
     let image = |tag: &str| Image { tags: vec![tag.to_owned()], size_bytes: 1, ..Image::new(image_id("i1")) };
     let made = Container { image_id: Some(image_id("i1")), ..container("a", ContainerState::Running) };
@@ -237,7 +246,8 @@ fn each_container_has_its_first_process_if_it_is_known() {
 
 #[test]
 fn an_image_that_the_daemon_refuses_is_asked_for_again_only_after_a_while() {
-    let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
+    let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
+    let now = Instant::now();
     let image = ImageId::new("i1").expect("an id");
     let made = || vec![Container { image_id: Some(image.clone()), ..container("a", ContainerState::Exited(0)) }];
     list(&mut registry, made(), true);
@@ -260,7 +270,8 @@ fn an_image_that_the_daemon_refuses_is_asked_for_again_only_after_a_while() {
 
 #[test]
 fn an_image_that_loses_its_name_without_an_event_is_inspected_again() {
-    let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
+    let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
+    let now = Instant::now();
     let image = ImageId::new("i1").expect("an id");
     let made = |name: &str| Container {
         image: name.to_owned(),
@@ -289,7 +300,8 @@ fn an_image_that_loses_its_name_without_an_event_is_inspected_again() {
 
 #[test]
 fn a_container_that_is_removed_at_its_exit_shows_this_exit_for_a_moment() {
-    let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
+    let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
+    let now = Instant::now();
     list(&mut registry, running(&["job"]), true);
     registry.take_run_event(&id("job"), Timestamp(2), RunEvent::Died(3), now);
     registry.apply(DockerEventAction::Remove(id("job")));

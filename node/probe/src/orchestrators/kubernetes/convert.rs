@@ -56,7 +56,8 @@ pub(super) fn objects<'a>(
             slices.entry((&it.service.0, &it.service.1)).or_default().push(it);
         }
     }
-    let (mut objects, mut due) = (Vec::new(), None);
+    let mut objects = Vec::new();
+    let mut due = None;
     for entry in entries {
         let Entry::Object(object, shown) = entry else { continue };
         let mut object = object.clone();
@@ -100,8 +101,8 @@ pub(super) fn entry(
     let shown = finding
         .as_ref()
         .map_or(Timestamp(0)..Timestamp(0), |it| after(it.since, it.hold_s)..it.until.unwrap_or(Timestamp(u64::MAX)));
-    let (namespace, name) =
-        (text(&json["metadata"]["namespace"]).to_owned(), json["metadata"]["name"].as_str()?.to_owned());
+    let namespace = text(&json["metadata"]["namespace"]).to_owned();
+    let name = json["metadata"]["name"].as_str()?.to_owned();
     let trouble = finding.map(|it| trouble(it.kind, it.detail, it.since));
     Some(Entry::Object(Object { cluster: cluster.clone(), namespace, name, kind, trouble }, shown))
 }
@@ -135,7 +136,8 @@ fn workload(controller: &str, desired: &Value, ready: &Value) -> ObjectKind {
 }
 
 pub(super) fn deployment(cluster: &ClusterId, json: &Value) -> Option<Entry> {
-    let (failure, progress) = (condition(json, "ReplicaFailure"), condition(json, "Progressing"));
+    let failure = condition(json, "ReplicaFailure");
+    let progress = condition(json, "Progressing");
     let found = match () {
         () if failure["status"] == "True" => finding(TroubleKind::NotStarting, failure, super::pods::START_HOLD_S),
         () if progress["reason"] == "ProgressDeadlineExceeded" => finding(TroubleKind::StuckRollout, progress, 0),
@@ -176,7 +178,8 @@ pub(super) fn service(cluster: &ClusterId, json: &Value) -> Option<Entry> {
             "SCTP" => Protocol::Sctp,
             _ => Protocol::Tcp,
         };
-        let (target, node_port) = (number(&it["targetPort"]), number(&it["nodePort"]));
+        let target = number(&it["targetPort"]);
+        let node_port = number(&it["nodePort"]);
         Some(ServicePort {
             name: text(&it["name"]).to_owned(),
             protocol,
@@ -200,7 +203,8 @@ pub(super) fn service(cluster: &ClusterId, json: &Value) -> Option<Entry> {
 }
 
 pub(super) fn endpoint_slice(_: &ClusterId, json: &Value) -> Option<Entry> {
-    let (metadata, endpoints) = (&json["metadata"], items(&json["endpoints"]));
+    let metadata = &json["metadata"];
+    let endpoints = items(&json["endpoints"]);
     let pods = endpoints.iter().map(|it| &it["targetRef"]).filter(|it| it["kind"] == "Pod");
     Some(Entry::Endpoints(Endpoints {
         service: (
@@ -220,7 +224,8 @@ pub(super) fn endpoint_slice(_: &ClusterId, json: &Value) -> Option<Entry> {
 
 pub(super) fn ingress(cluster: &ClusterId, json: &Value) -> Option<Entry> {
     let route = |host: &Value, path: &str, backend: &Value| {
-        let (service, port) = (backend["service"]["name"].as_str()?.to_owned(), &backend["service"]["port"]);
+        let service = backend["service"]["name"].as_str()?.to_owned();
+        let port = &backend["service"]["port"];
         let port = port["name"].as_str().map_or_else(|| port["number"].to_string(), str::to_owned);
         Some(IngressRoute { url: [host.as_str().unwrap_or("*"), path].concat(), service, port })
     };

@@ -83,13 +83,15 @@ fn status(json: &Value) -> String {
 }
 
 fn what_is_wrong(json: &Value) -> Option<Finding<'_>> {
-    let (status, scheduled) = (&json["status"], condition(json, "PodScheduled"));
+    let status = &json["status"];
+    let scheduled = condition(json, "PodScheduled");
     if is_deleted(json) {
         None
     } else if status["reason"] == "Evicted" {
         let changes =
             items(&status["conditions"]).iter().map(|it| &it["lastTransitionTime"]).chain([&status["startTime"]]);
-        let (since, detail) = (changes.filter_map(time).max()?, text(&status["message"]));
+        let since = changes.filter_map(time).max()?;
+        let detail = text(&status["message"]);
         Some(Finding {
             kind: TroubleKind::Evicted,
             detail,

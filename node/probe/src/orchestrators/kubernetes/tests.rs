@@ -161,7 +161,8 @@ fn all_runs_of_a_cron_job_are_one_workload() {
 
 #[test]
 fn a_named_port_has_each_number_of_its_pods() {
-    let (service, old) = (find("Service", "door"), find("EndpointSlice", "door"));
+    let service = find("Service", "door");
+    let old = find("EndpointSlice", "door");
     let mut new = old.clone();
     new["ports"] = json!([{ "name": "pods", "port": 9090 }]);
     let objects = converted(&[service, old, new], Timestamp(0)).0;

@@ -109,7 +109,8 @@ struct ResourceCopy {
 
 impl Watch {
     pub(super) fn start(client: Client, cluster: ClusterId, resource: Resource) -> Self {
-        let (path, copy) = (resource.path, Arc::<Mutex<ResourceCopy>>::default());
+        let path = resource.path;
+        let copy = Arc::<Mutex<ResourceCopy>>::default();
         let follower = Follower { client, cluster, resource, copy: copy.clone(), version: None };
         Self { path, copy, _task: AbortOnDropHandle::new(tokio::spawn(follower.run())) }
     }
@@ -133,7 +134,8 @@ impl Watch {
 
     /// Why the copy is not complete and current, for people.
     pub(super) fn problem(&self) -> Option<String> {
-        let (copy, name) = (self.copy.lock(), self.path.rsplit('/').next().unwrap_or_default());
+        let copy = self.copy.lock();
+        let name = self.path.rsplit('/').next().unwrap_or_default();
         match &copy.state {
             ResourceState::Refused(failure) | ResourceState::Failed(failure) => Some(failure.explained(name)),
             _ => (copy.entries.len() >= OBJECTS_MAX).then(|| format!("only {OBJECTS_MAX} {name} are shown")),
@@ -160,7 +162,8 @@ struct Follower {
 
 impl Follower {
     async fn run(mut self) {
-        let (mut backoff, mut errors) = (Backoff::new(Duration::from_secs(1), RETRY_MAX), 0);
+        let mut backoff = Backoff::new(Duration::from_secs(1), RETRY_MAX);
+        let mut errors = 0;
         loop {
             let result = match self.version.clone() {
                 Some(version) => timeout(WATCH_DURATION + RETRY_MAX, self.watch(&version))
@@ -227,7 +230,8 @@ impl Follower {
     }
 
     async fn watch(&mut self, version: &str) -> Result<(), Failure> {
-        let (field_selector, timeout) = (self.resource.fields.clone(), WATCH_DURATION.as_secs().try_into().ok());
+        let field_selector = self.resource.fields.clone();
+        let timeout = WATCH_DURATION.as_secs().try_into().ok();
         let request = Request::new(self.resource.path)
             .watch(&WatchParams { field_selector, timeout, ..WatchParams::default() }, version);
         let mut events = pin!(self.client.request_events::<Value>(request.map_err(kube::Error::BuildRequest)?).await?);

@@ -46,8 +46,10 @@ fn traffic(world: &TestNetwork) -> Traffic {
 /// One line per entry, sorted: `protocol original | reply`, and the flags `replied` and `assured`.
 fn lines<'a>(entries: impl Iterator<Item = &'a ConntrackEntry>) -> BTreeSet<String> {
     let line = |entry: &ConntrackEntry| {
-        let (there, back) = (entry.original, entry.reply);
-        let (replied, assured) = (entry.replied, entry.assured);
+        let there = entry.original;
+        let back = entry.reply;
+        let replied = entry.replied;
+        let assured = entry.assured;
         let addresses = format!("{} > {} | {} > {}", there.source, there.destination, back.source, back.destination);
         format!("{} {addresses} {replied} {assured}", there.protocol.as_str())
     };
@@ -119,7 +121,8 @@ fn follow(
 fn flush(world: &TestNetwork) {
     world.gateway.run(|| {
         let netlink = netlink_sys::Socket::new(netlink_sys::protocols::NETLINK_NETFILTER).expect("a socket");
-        let (delete_entry, request_and_acknowledge) = (0x102_u16, 5_u16);
+        let delete_entry = 0x102_u16;
+        let request_and_acknowledge = 5_u16;
         let words = [20_u32.to_ne_bytes(), [0; 4], 1_u32.to_ne_bytes(), [0; 4], [0; 4]];
         let mut message = words.concat();
         message[4..6].copy_from_slice(&delete_entry.to_ne_bytes());

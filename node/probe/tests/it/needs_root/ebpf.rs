@@ -107,7 +107,8 @@ fn stat(pid: u32) -> (u32, ProcessId) {
     let text = std::fs::read_to_string(format!("/proc/{pid}/stat")).expect("it runs");
     let (_, fields) = text.rsplit_once(')').expect("a name");
     let number = |index| fields.split_whitespace().nth(index).and_then(|field| field.parse::<u64>().ok());
-    let (parent, start) = (number(1).expect("a parent"), number(19).expect("a start"));
+    let parent = number(1).expect("a parent");
+    let start = number(19).expect("a start");
     (u32::try_from(parent).expect("a pid"), ProcessId { pid, start })
 }
 

@@ -32,7 +32,8 @@ fn connect(listener: &TcpListener, to: SocketAddr) -> [TcpStream; 2] {
 /// Each message begins with `>` if the client sends it, or with `<`. It must arrive unchanged.
 fn talk(ends: &[TcpStream; 2], messages: &[&[u8]]) {
     for (arrow, bytes) in messages.iter().filter_map(|message| message.split_first()) {
-        let (from, mut received) = (usize::from(*arrow == b'<'), vec![0; bytes.len()]);
+        let from = usize::from(*arrow == b'<');
+        let mut received = vec![0; bytes.len()];
         (&ends[from]).write_all(bytes).expect("an open connection");
         (&ends[1 - from]).read_exact(&mut received).expect("the message");
         assert_eq!(received, bytes);
@@ -45,7 +46,8 @@ const OK: &[u8] = b"<HTTP/1.1 200 OK\r\n\r\n";
 #[test]
 fn both_ends_count_the_same_requests() {
     let (mut counter, netns) = start();
-    let (query, get) = (&b">Q\0\0\0\x06x\0"[..], &b">*2\r\n$3\r\nGET\r\n$1\r\nk\r\n"[..]);
+    let query = &b">Q\0\0\0\x06x\0"[..];
+    let get = &b">*2\r\n$3\r\nGET\r\n$1\r\nk\r\n"[..];
     // The protocol; the numbers of responses, of 4xx, of errors, without a response, and with a time.
     let cases: [(&[&[u8]], &str); 17] = [
         (&[b">\0\0\x01\0\0\0\0\0\x01x", b"<data"], "Multiplexed 0 0 0 0 0"),
@@ -106,7 +108,8 @@ fn both_ends_count_the_same_requests() {
         let rows =
             counter.take_rows().into_iter().filter(|row| (row.key.netns, row.key.port) == (netns, address.port()));
         let lines = rows.map(|row| {
-            let (it, timed) = (&row.counts, row.counts.latency.count());
+            let it = &row.counts;
+            let timed = row.counts.latency.count();
             format!(
                 "{:?} {} {} {} {} {timed}",
                 row.key.protocol, it.responses, it.client_errors, it.server_errors, it.unanswered

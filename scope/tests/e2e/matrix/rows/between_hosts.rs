@@ -145,7 +145,8 @@ pub(crate) const OVERLAY: Row = Row::still(
 /// Connects the overlay bridge of `host` to that of `other` by VXLAN.
 #[track_caller]
 fn tunnel(host: &Host, other: &Host) {
-    let (own, far) = (host.address().to_string(), other.address().to_string());
+    let own = host.address().to_string();
+    let far = other.address().to_string();
     let link = ["link", "add", "vxlan0", "type", "vxlan", "id", "42", "dstport", "4789", "dev", "eth0"];
     host.run("ip", &[&link[..], &["local", &own, "remote", &far]].concat());
     host.run("ip", &["link", "set", "vxlan0", "master", "overlay0", "up"]);

@@ -108,14 +108,17 @@ pub(super) fn attempts() -> impl Strategy<Value = Attempt> {
 impl Attempt {
     /// An ordinary `GET` request of a tenant for its own map.
     pub(super) fn honest(asker: usize, route: &'static str) -> Self {
-        let (kind, transport, credentials) = (ViewKind::Containers, Transport::Plain, Credentials::OfScript);
+        let kind = ViewKind::Containers;
+        let transport = Transport::Plain;
+        let credentials = Credentials::OfScript;
         Self { asker, method: Method::GET, target: OWN, route, kind, transport, credentials, forged: Vec::new() }
     }
 
     /// Sends the request, and checks that the response reveals nothing of the other tenant. Without a token, the response must not reveal
     /// the own tenant either. For a stream, the body of the result is the first message.
     pub(super) async fn check(&self, client: &mut Client, twins: &[Twin; 2]) -> Response {
-        let (own, other) = (&twins[self.asker], &twins[1 - self.asker]);
+        let own = &twins[self.asker];
+        let other = &twins[1 - self.asker];
         let request = self.request(own, other);
         let sent = format!("{:?} {:?}", request.uri_ref(), request.headers_ref()).to_lowercase();
         let mut response = client.send_with_body(request, if self.method == Method::POST { "{}" } else { "" }).await;

@@ -78,7 +78,8 @@ impl Twin {
     }
 
     fn symptom(&self) -> Fact {
-        let (name, host) = (format!("m{}-paused", self.marker), HostId::new(&self.first_peer().to_string()).ok());
+        let name = format!("m{}-paused", self.marker);
+        let host = HostId::new(&self.first_peer().to_string()).ok();
         Fact::Symptom(Symptom {
             serial: 1,
             subject: Party { name, host, container: containers().next().map(|container| container.id) },

@@ -102,7 +102,8 @@ impl<'a> Service<'a> {
 
     /// Whether a relation needs the network. `None` if this is unknown.
     fn uses(&self, seen: &SeenRelation, network: &Network<'_>) -> Option<bool> {
-        let (other, is_published) = (self.other_end(seen), seen.published_port.is_some());
+        let other = self.other_end(seen);
+        let is_published = seen.published_port.is_some();
         if seen.is_over_loopback() {
             return Some(false);
         }

@@ -15,7 +15,8 @@ type Bindings = BTreeMap<(u16, Protocol), BTreeSet<SocketAddr>>;
 /// Compose can only replace the whole list of ports. So the advice repeats the ports that stay.
 pub(super) fn advise(host: &ObservedHost<'_>, end: &End, advice: &mut Advice) {
     let mut bindings = bindings_of(host.workloads.0[end].first());
-    let (mut evidence, mut unpublished) = (Vec::new(), Vec::new());
+    let mut evidence = Vec::new();
+    let mut unpublished = Vec::new();
     for (&(port, protocol), at) in bindings.iter_mut().filter(|(_, at)| at.iter().any(|at| !at.ip().is_loopback())) {
         let name = format!("{port}/{}", protocol.as_str());
         let clients = clients(host, end, (port, protocol), at);
@@ -26,8 +27,8 @@ pub(super) fn advise(host: &ObservedHost<'_>, end: &End, advice: &mut Advice) {
             advice.doubts.push(format!("the published port {name}: {why}"));
             continue;
         }
-        let (who, period) =
-            (if clients.is_empty() { "Nobody has" } else { "Only this host has" }, host.evidence.period());
+        let who = if clients.is_empty() { "Nobody has" } else { "Only this host has" };
+        let period = host.evidence.period();
         evidence.push(format!("{who} used the published port {name} {period}."));
         evidence.extend(clients.iter().map(|seen| format!("  {}", described(seen, &end.host))));
         *at = on_loopback(at, &clients);

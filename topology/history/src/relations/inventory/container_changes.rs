@@ -152,7 +152,8 @@ impl Comparer<'_> {
     /// Finds the restart, the exit and the end of a container that has started before.
     fn compare_runs(&mut self, container: &Container, old: &KnownContainer, new: &KnownContainer) {
         let id = &container.id;
-        let (ran, runs) = (old.phase == Phase::Running, new.phase == Phase::Running);
+        let ran = old.phase == Phase::Running;
+        let runs = new.phase == Phase::Running;
         let is_same_run = old.started_at.is_some() && old.started_at == container.started_at;
         let has_restarted = new.has_started_since(old) || (runs && !ran && !is_same_run);
         // Files of older versions have no exits.
@@ -343,7 +344,8 @@ impl Comparer<'_> {
         if self.containers.steps.len() == STEPS_MAX {
             self.containers.steps.pop_front();
         }
-        let (uptime, changes) = (self.comparison.time.uptime, changes.into_iter().flatten().collect());
+        let uptime = self.comparison.time.uptime;
+        let changes = changes.into_iter().flatten().collect();
         self.containers.steps.push_back(Step {
             id: id.clone(),
             container: container.clone(),

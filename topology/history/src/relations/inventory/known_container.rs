@@ -186,7 +186,8 @@ impl KnownContainer {
 
     /// Its image as the subject of a change.
     pub(super) fn image_subject(&self) -> End {
-        let (name, host) = (repository(&self.image).to_owned(), self.subject.host.clone());
+        let name = repository(&self.image).to_owned();
+        let host = self.subject.host.clone();
         End { kind: EndKind::Image, name, project: String::new(), host }
     }
 }

@@ -117,7 +117,8 @@ impl KnownPorts {
 
         // A runtime that responds late shows more of what has existed before the first start.
         let is_adopting = containers.adopted_at.is_some_and(|at| comparison.time.since(at) < BASELINE_DURATION);
-        let (time, mut earlier) = (comparison.time, std::mem::take(&mut self.candidates));
+        let time = comparison.time;
+        let mut earlier = std::mem::take(&mut self.candidates);
         for (key, current) in current.into_iter().filter(|(_, it)| it.is_owner_known) {
             if !self.known.contains_key(&key) && self.known.len() < PORTS_MAX {
                 let has_old_owner = comparison.is_before_first_start(current.owner_since).unwrap_or(true);
@@ -194,7 +195,8 @@ fn current_ports(comparison: Comparison<'_>) -> BTreeMap<PortKey, CurrentPort> {
     let booted_at = comparison.graph.host.booted_at;
     let mut ports: BTreeMap<PortKey, CurrentPort> = BTreeMap::new();
     for found in open_ports(comparison.graph).into_iter().filter(|port| !port.is_ephemeral()) {
-        let (key, may_be_client) = (PortKey::of(&found), found.may_be_client());
+        let key = PortKey::of(&found);
+        let may_be_client = found.may_be_client();
         let FoundPort { row, process, container, is_owner_known, .. } = found;
         let started_at = process.map(|it| Timestamp(booted_at.0.saturating_add(it.id.start.saturating_mul(TICK_MS))));
         let created_at = container.map(|container| container.created_at).filter(|at| at.0 > 0);

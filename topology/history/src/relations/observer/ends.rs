@@ -88,7 +88,8 @@ impl<'a> EndFinder<'a> {
         usual: &'a mut UsualClients,
         now: Duration,
     ) -> Self {
-        let (names, clients) = (EndpointNames::new(cluster), ClientFlows::default());
+        let names = EndpointNames::new(cluster);
+        let clients = ClientFlows::default();
         Self {
             flows,
             search: cluster.host(own).map(|own| Search {

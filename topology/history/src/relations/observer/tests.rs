@@ -122,7 +122,8 @@ fn a_process_whose_container_has_no_fact_yet_is_not_a_program_of_the_host() {
 #[test]
 fn a_short_process_is_an_end_on_the_host_and_a_program_in_a_container() {
     let mut world = World::new();
-    let (shell, web) = (world.program("a", 5, "bash"), world.container("a", service("web", 10, "172.17.1.2")));
+    let shell = world.program("a", 5, "bash");
+    let web = world.container("a", service("web", 10, "172.17.1.2"));
     world.container("a", service("db", 20, "172.17.1.3"));
     let curl = |actor| FlowUsage { program: Some("curl".into()), ..world.connect(actor, "172.17.1.3:80") };
     let usage = [shell, shell.unknown(), web.unknown()].map(curl).into();
@@ -134,7 +135,8 @@ fn a_short_process_is_an_end_on_the_host_and_a_program_in_a_container() {
 #[test]
 fn the_server_on_a_host_is_the_program_that_listens() {
     let mut world = World::new();
-    let (listener, session) = (world.program("a", 5, "sshd"), world.program("a", 6, "sshd-session"));
+    let listener = world.program("a", 5, "sshd");
+    let session = world.program("a", 6, "sshd-session");
     let client = world.program("a", 7, "ssh");
     world.listen(listener, 22);
     let usage = vec![world.connect(client, "127.0.0.1:22"), world.accept(session, 22, "127.0.0.1")];
@@ -154,7 +156,8 @@ fn a_health_check_over_loopback_has_its_container_at_both_ends() {
 fn connections_through_a_docker_proxy_count_once_for_its_container() {
     let mut world = World::new();
     let web = world.container("a", publishing(service("web", 10, "172.17.1.2"), 8080, 80));
-    let (proxy, curl) = (world.program("a", 5, "docker-proxy"), world.program("a", 6, "curl"));
+    let proxy = world.program("a", 5, "docker-proxy");
+    let curl = world.program("a", 6, "curl");
     world.listen(web, 80);
     world.listen(proxy, 8080);
     let usage = vec![
@@ -218,7 +221,8 @@ fn an_unknown_process_in_a_pod_counts_for_its_workload() {
         ..service("", pid, address)
     });
     let pod = world.container("a", sandbox);
-    let (netns, container) = (Some(pod.netns), Some(app.id.clone()));
+    let netns = Some(pod.netns);
+    let container = Some(app.id.clone());
     world.put("a", Fact::Container(app));
     world.put("a", Fact::Process(Process { netns, container, ..Process::new(ProcessId { pid: 11, start: 0 }) }));
     let usage = world.connect(pod.unknown(), "203.0.113.9:443");

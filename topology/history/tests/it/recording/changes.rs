@@ -15,7 +15,8 @@ fn process(pid: u32, threads: u32) -> Fact {
 
 /// A flow of a process to the Internet.
 fn flow(pid: u32, port: u16) -> Fact {
-    let (owner, remote) = (FlowOwner::Process(ProcessId { pid, start: 1 }), [203, 0, 113, 1].into());
+    let owner = FlowOwner::Process(ProcessId { pid, start: 1 });
+    let remote = [203, 0, 113, 1].into();
     let key = FlowKey { owner, direction: Direction::Outgoing, protocol: Protocol::Tcp, remote, port };
     Fact::Flow(Flow::new(key, pid * 1000 + u32::from(port), Netns(1), START))
 }
@@ -23,7 +24,8 @@ fn flow(pid: u32, port: u16) -> Fact {
 #[test]
 fn each_view_has_only_the_changes_that_it_shows() {
     let summary = Fact::Summary(MetricSummary { at: START, cpu: 1, memory_kib: 2, load1: 3 });
-    let (put, remove) = (FactChange::put, |fact: Fact| FactChange::Remove(fact.key()));
+    let put = FactChange::put;
+    let remove = |fact: Fact| FactChange::Remove(fact.key());
     let cases = [
         // what happens, its changes, the views that change: hosts, containers, processes
         ("a container starts", vec![put(container("web"))], "-c-"),
@@ -40,7 +42,8 @@ fn each_view_has_only_the_changes_that_it_shows() {
     let mut peer = Peer::with_hosts(&["a"], MIB);
     let views = [(ViewKind::Hosts, 'h'), (ViewKind::ContainersByImage, 'c'), (ViewKind::Processes, 'p')];
     for (what, changes, want) in cases {
-        let (before, at) = (peer.now, peer.wait(20 * SECOND));
+        let before = peer.now;
+        let at = peer.wait(20 * SECOND);
         peer.change(|writer| writer.apply(&id("a"), changes));
         for (from, direction) in [(before, Later), (Timestamp(at.0 + 1), Earlier)] {
             let is_found = |kind| peer.recording.nearest_change(from, direction, kind).unwrap() == Some(at);
@@ -101,7 +104,8 @@ fn a_step_to_a_stored_change_writes_nothing() {
     let pending = peer.run_for(MINUTE);
     peer.put("a", [container("db")]);
     let log = || std::fs::read(peer.directory.path().join("map.db-wal")).unwrap();
-    let (before, next) = (log(), |at| peer.recording.nearest_change(at, Later, ViewKind::Containers).unwrap());
+    let before = log();
+    let next = |at| peer.recording.nearest_change(at, Later, ViewKind::Containers).unwrap();
     assert_eq!(next(START), Some(stored));
     assert!(log() == before);
     assert_eq!(next(stored), Some(pending));

@@ -46,7 +46,8 @@ fn export(peer: &Peer, from: u64, to: u64) -> PathBuf {
 
 /// Runs every query. Errors are fine.
 fn query_all(recording: Recording) -> String {
-    let (recording, all) = (Arc::new(recording), (Timestamp(0), Timestamp(u64::MAX)));
+    let recording = Arc::new(recording);
+    let all = (Timestamp(0), Timestamp(u64::MAX));
     let _ = (recording.status(), recording.activity(all.0, all.1, Duration::ZERO));
     let _ = ["a", "b"].map(|host| recording.metrics(&id(host), &Measured::Host, all.0, all.1));
     let _ =
@@ -66,11 +67,13 @@ fn edit(path: &Path, sql: &str) {
 fn an_export_has_the_moments_of_its_period_and_no_others() {
     let peer = incident();
     let path = export(&peer, 17, 28);
-    let (bytes, file) = (fs::read(&path).unwrap(), Arc::new(Recording::open_export(&path).unwrap()));
+    let bytes = fs::read(&path).unwrap();
+    let file = Arc::new(Recording::open_export(&path).unwrap());
     assert_eq!((file.own(), file.status().from, file.status().to), (&id("a"), Some(minute(17)), Some(minute(28))));
     let mut replay = Replay::new(file.clone());
     for number in 15..=30 {
-        let (got, want) = (replay.go_to(minute(number)).unwrap(), peer.moment(minute(number)));
+        let got = replay.go_to(minute(number)).unwrap();
+        let want = peer.moment(minute(number));
         assert_eq!(got.is_recorded, want.is_recorded && (17..=28).contains(&number), "minute {number}");
         assert!(got.cluster.host(&id("late")).is_none());
         if got.is_recorded {
@@ -92,8 +95,10 @@ fn an_export_has_the_moments_of_its_period_and_no_others() {
 fn a_redacted_export_has_all_moments_but_no_variables_arguments_or_labels() {
     let mut peer = Peer::with_hosts(&["a", "b"], 64 * MIB);
     for number in 1..=12 {
-        let (name, text) = (format!("c{number}"), format!("PRIVATE-{number}"));
-        let (command, labels) = (format!("server {text}"), BTreeMap::from([(text.clone(), text.clone())]));
+        let name = format!("c{number}");
+        let text = format!("PRIVATE-{number}");
+        let command = format!("server {text}");
+        let labels = BTreeMap::from([(text.clone(), text.clone())]);
         let process = Process { command_line: command.clone(), ..Process::new(ProcessId { pid: 7, start: 1 }) };
         let image = Image { labels: labels.clone(), ..Image::new(ImageId::new("bbbb").unwrap()) };
         let env = [(text.clone(), Some(text))].into();

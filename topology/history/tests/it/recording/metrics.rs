@@ -10,7 +10,8 @@ use super::*;
 
 /// Blocks whose values depend on the number of the sample.
 fn blocks(at: Timestamp, number: u32) -> Vec<MetricBlock> {
-    let (containers, pids) = (vec![ContainerId::new("web").unwrap().prefix()], vec![7, 100 + number]);
+    let containers = vec![ContainerId::new("web").unwrap().prefix()];
+    let pids = vec![7, 100 + number];
     vec![
         MetricBlock::Host(HostMetrics { at, cpu: number, memory_kib: 2, load1: 300, ..HostMetrics::default() }),
         MetricBlock::Containers(ContainerMetrics {
@@ -115,10 +116,12 @@ fn a_moment_has_the_metrics_of_its_last_two_minutes() {
 
 #[test]
 fn the_nodes_of_a_moment_have_the_metrics_that_they_had_then() {
-    let (mut peer, host) = (Peer::with_file("map.db", MIB), SyntheticHost::new(0, 1));
+    let mut peer = Peer::with_file("map.db", MIB);
+    let host = SyntheticHost::new(0, 1);
     peer.writer.add_metrics(&id("a"), host.metrics(Timestamp(START.0 - SECOND)));
     peer.put("a", host.facts());
-    let (live, past) = (peer.writer.cluster(), peer.moment(START).cluster);
+    let live = peer.writer.cluster();
+    let past = peer.moment(START).cluster;
     for kind in [ViewKind::Hosts, ViewKind::Containers, ViewKind::Processes] {
         for node in View::of(&live, kind, ViewOptions::defaults(kind)).nodes() {
             assert_eq!(Summary::metrics_of(node, &past), Summary::metrics_of(node, &live));

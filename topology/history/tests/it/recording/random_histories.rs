@@ -62,7 +62,8 @@ enum Event {
 }
 
 fn event() -> impl Strategy<Value = Event> {
-    let (host, since) = (|| 0..HOSTS.len(), Timestamp(7));
+    let host = || 0..HOSTS.len();
+    let since = Timestamp(7);
     let some = || (host(), 0..70_usize, prop_oneof![1..4_usize, 1..70_usize]);
     let lives = vec![HostLiveness::Live, HostLiveness::Suspect { since }, HostLiveness::Gone { since }];
     prop_oneof![
@@ -87,7 +88,8 @@ fn synthetic(host: usize) -> SyntheticHost {
 
 /// About 70 facts of all kinds.
 fn some_facts(host: usize) -> Vec<Fact> {
-    let (mut kind, mut seen) = (None, 0);
+    let mut kind = None;
+    let mut seen = 0;
     let mut facts = synthetic(host).facts();
     facts.retain(|fact| {
         let is_first = kind.replace(std::mem::discriminant(fact)) != kind;
@@ -217,7 +219,8 @@ proptest! {
 
     #[test]
     fn a_replay_has_the_facts_and_views_of_the_live_cluster(events in prop::collection::vec(event(), 40..120)) {
-        let (peer, facts) = (Peer::with_file("map.db", MIB), [0, 1, 2].map(some_facts));
+        let peer = Peer::with_file("map.db", MIB);
+        let facts = [0, 1, 2].map(some_facts);
         let mut model = Model { peer, facts, runs: vec![Vec::new()], has_clock_gone_back: false, viewer: None };
         (0..HOSTS.len()).for_each(|host| model.apply(Event::Put { host, from: 0, count: 70 }));
         events.into_iter().for_each(|event| model.apply(event));

@@ -53,9 +53,10 @@ fn act(peer: &mut Peer, db: &mut Program, steps: &str) {
 
 #[test]
 fn each_incident_has_one_change_that_keeps_its_cause() {
-    let (crash, restart) = ("ContainerStopped db: exit code 3", "ContainerRestarted db");
-    let (unhealthy, healthy) =
-        ("ContainerUnhealthy db: its health check fails", "ContainerHealthy db: its health check succeeds again");
+    let crash = "ContainerStopped db: exit code 3";
+    let restart = "ContainerRestarted db";
+    let unhealthy = "ContainerUnhealthy db: its health check fails";
+    let healthy = "ContainerHealthy db: its health check succeeds again";
     let cases: [(&str, &[&str]); 15] = [
         ("crash downtime", &[crash]),
         ("downtime+crash", &[crash]),

@@ -92,11 +92,13 @@ fn a_failed_commit_is_reported_and_the_next_one_counts_nothing_twice() {
 fn what_is_seen_before_the_file_can_be_opened_is_stored_later() {
     let (mut peer, web, db) = peer_with_relation();
     peer.restart(MINUTE);
-    let (directory, away) = (peer.directory.path().to_owned(), peer.directory.path().with_extension("away"));
+    let directory = peer.directory.path().to_owned();
+    let away = peer.directory.path().with_extension("away");
     fs::rename(&directory, &away).unwrap();
     peer.connect(&web, &db, 5432);
     peer.observe();
-    let (commit, status) = (peer.table.commit(peer.now), peer.table.status());
+    let commit = peer.table.commit(peer.now);
+    let status = peer.table.status();
     fs::rename(&away, &directory).unwrap();
     assert_eq!(Some(commit.unwrap_err().to_string()), status.problem);
     peer.pass(SECOND);

@@ -68,8 +68,16 @@ impl Peer {
     pub(super) fn with_limit(bytes_max: u64) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let table = Relations::new(directory.path().join("relations.db"), bytes_max, own());
-        let (writer, facts, usage) = Default::default();
-        let mut peer = Self { directory, table, now: START, writer, facts, bytes_max, usage, last_number: 1 };
+        let mut peer = Self {
+            directory,
+            table,
+            now: START,
+            writer: ClusterWriter::default(),
+            facts: BTreeMap::new(),
+            bytes_max,
+            usage: Vec::new(),
+            last_number: 1,
+        };
         let network = |name: &str, address: [u8; 4]| InterfaceAddress::new(name, address.into(), 16);
         peer.put(Fact::Host(Host {
             name: "a".into(),
@@ -162,7 +170,8 @@ impl Peer {
     pub(super) fn start(&mut self, program: &mut Program) {
         self.last_number += 1;
         self.put(Fact::Process(program.process.clone()));
-        let (now, pid) = (Some(self.now), Some(self.last_number));
+        let now = Some(self.now);
+        let pid = Some(self.last_number);
         self.change(program, |it| (it.state, it.started_at, it.init_pid) = (ContainerState::Running, now, pid));
     }
 
@@ -238,7 +247,8 @@ impl Peer {
 
     /// One connection to port 443 of a server in the Internet.
     pub(super) fn fetch(&mut self, client: &Program, name: &str, address: [u8; 4]) {
-        let (address, names) = (address.into(), vec![name.into()]);
+        let address = address.into();
+        let names = vec![name.into()];
         self.put(Fact::RemoteName(RemoteName { address, names, receivers: Vec::new(), reverse: None }));
         self.flow(client, Direction::Outgoing, address, 443);
     }

@@ -10,11 +10,13 @@ use super::peer::{DAY, HOUR, MINUTE, Peer, START, change_text, own, relation_tex
 #[test]
 fn a_new_relation_is_one_change_with_its_current_counters() {
     let mut peer = Peer::started();
-    let (web, db) = (peer.run("shop-web-1", "nginx:1"), peer.run("shop-db-1", "postgres:1"));
+    let web = peer.run("shop-web-1", "nginx:1");
+    let db = peer.run("shop-db-1", "postgres:1");
     peer.listen(&db, "0.0.0.0:5432");
     peer.pass(MINUTE);
     peer.now.0 += 1;
-    let (since, position) = (peer.now, peer.table.changes_after(None).position);
+    let since = peer.now;
+    let position = peer.table.changes_after(None).position;
     peer.pass_hours(2, |peer, _| peer.connect(&web, &db, 5432));
     peer.connect(&web, &db, 5432);
     peer.observe();
@@ -175,7 +177,8 @@ fn a_server_with_a_shared_unix_socket_is_never_plainly_unused() {
     let remote = serve("used", 3, "/run/db/used");
     let client = peer.spawn("backup").process;
     peer.pass(2 * HOUR);
-    let (owner, netns) = (FlowOwner::Process(client.id), client.netns.unwrap());
+    let owner = FlowOwner::Process(client.id);
+    let netns = client.netns.unwrap();
     let key = FlowKey { owner, direction: Direction::Outgoing, protocol: Protocol::Unix, remote, port: 0 };
     peer.put(Fact::Flow(Flow::new(key, 1, netns, peer.now)));
     peer.usage.push(topology::model::usage::FlowUsage::new(key, netns));

@@ -242,7 +242,9 @@ impl<'a> FlowReports<'a> {
     /// only the client's host.
     fn looks_like(&self, told: &FlowReport<'a>, remote: IpAddr) -> bool {
         let Some(source) = self.sources.get(told.host) else { return false };
-        let (claims, client, remote) = (source.claims, &told.edge.client, remote.to_canonical());
+        let claims = source.claims;
+        let client = &told.edge.client;
+        let remote = remote.to_canonical();
         if told.server.host != told.client.host {
             return claims.may_be_from(told.flow, client, remote);
         }

@@ -84,7 +84,8 @@ struct ReportMatcher<'r, 'a> {
 
 impl<'r, 'a> ReportMatcher<'r, 'a> {
     fn new(reports: &'r FlowReports<'a>, server_reports: usize) -> Self {
-        let (alike, spent) = (HashMap::with_capacity(server_reports), HashMap::with_capacity(server_reports));
+        let alike = HashMap::with_capacity(server_reports);
+        let spent = HashMap::with_capacity(server_reports);
         Self { reports, slots: reports.slots(), alike, spent }
     }
 
@@ -93,7 +94,9 @@ impl<'r, 'a> ReportMatcher<'r, 'a> {
         let key = heard.flow.key;
         let Some(report) = &heard.report else {
             let netns = Some(heard.flow.netns);
-            let (server, protocol, port) = (heard.host, key.protocol, key.port);
+            let server = heard.host;
+            let protocol = key.protocol;
+            let port = key.port;
             let slot = ReportMatchKey { server, netns, protocol, port, from: ClientOrigin::Loopback };
             let like =
                 ReportGroupKey { slot, named: port, via: None, remote: key.remote.to_canonical(), container: None };

@@ -53,7 +53,8 @@ impl<'a> RelationParts<'a> {
         let host = flows.of(relation).next().filter(|aggregate| aggregate.entry.life.is_live())?.entry;
         self.aggregating_hosts.insert(host.graph.peer.clone());
         let contents = &fetched.get(&host.graph.peer)?.aggregates;
-        let (mut by_address, mut unlisted) = (BTreeMap::<IpAddr, Vec<_>>::new(), self.unlisted);
+        let mut by_address = BTreeMap::<IpAddr, Vec<_>>::new();
+        let mut unlisted = self.unlisted;
         for aggregate in flows.of(relation) {
             let content = contents.iter().find(|content| content.flow == aggregate.flow.key)?;
             let listed = content.addresses.iter().map(|(address, traffic)| (*address, traffic));

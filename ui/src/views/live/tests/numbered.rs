@@ -121,7 +121,8 @@ async fn a_client_that_returns_gets_only_what_it_lacks() {
 async fn a_client_that_falls_behind_gets_only_what_it_lacks() {
     let mut scene = Scene::new();
     scene.start(1, "init");
-    let (mut slow, mut quick) = (StreamClient::default(), StreamClient::default());
+    let mut slow = StreamClient::default();
+    let mut quick = StreamClient::default();
     let (mut slow_feed, _) = slow.subscribe(&scene).await;
     let (mut quick_feed, _) = quick.subscribe(&scene).await;
     for number in 2..=u32::try_from(BACKLOG_MAX).expect("small") + 5 {

@@ -62,7 +62,8 @@ impl<'a> ConntrackSession<'a> {
         health_sender: &'a watch::Sender<ConntrackHealth>,
     ) -> Self {
         let last = health_sender.borrow();
-        let (losses, resyncs) = (last.losses, last.resyncs);
+        let losses = last.losses;
+        let resyncs = last.resyncs;
         drop(last);
         Self {
             shared,
@@ -173,7 +174,8 @@ impl<'a> ConntrackSession<'a> {
             return;
         }
         let now = Instant::now();
-        let (mut table, mut new_udp) = (self.shared.table(), self.shared.new_udp());
+        let mut table = self.shared.table();
+        let mut new_udp = self.shared.new_udp();
         for change in self.changes.drain(..) {
             if new_udp.observe(&change, now) {
                 self.shared.nudge.trigger_early_round();
@@ -226,7 +228,9 @@ impl<'a> ConntrackSession<'a> {
             SourceState::Ok => tracing::info!(mode, "following conntrack"),
             _ => tracing::warn!(?state, mode, reason, "conntrack data is incomplete or missing"),
         }
-        let (losses, resyncs, cpu) = (self.losses, self.resyncs, thread_cpu_time());
+        let losses = self.losses;
+        let resyncs = self.resyncs;
+        let cpu = thread_cpu_time();
         self.health_sender.send_replace(ConntrackHealth { state, mode, reason, losses, resyncs, cpu });
         if is_first {
             self.shared.nudge.trigger_early_round();

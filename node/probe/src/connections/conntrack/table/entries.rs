@@ -141,7 +141,8 @@ impl ConntrackFlows {
         self.next += 1;
         self.flows.insert(number, ConntrackFlow { entry, generation, is_lingering: false });
         self.by_rank.insert((EvictionRank::of(&entry), number));
-        let (flows, hasher) = (&self.flows, &self.hasher);
+        let flows = &self.flows;
+        let hasher = &self.hasher;
         let of = |number: &ConntrackFlowNumber| &flows[number].entry;
         let hash = hasher.hash_one(entry.original);
         self.by_original.insert_unique(hash, number, |number| hasher.hash_one(of(number).original));

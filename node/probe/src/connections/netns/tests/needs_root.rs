@@ -46,7 +46,8 @@ fn sockets_of_another_namespace_are_found_and_our_threads_stay_in_their_own() {
             assert_ne!(netns, before);
             let mut namespaces = ourselves();
             namespaces.insert(netns, vec![process(thread)]);
-            let (mut scanner, mut owners) = (NetnsScanner::new(Path::new(PROC)), SocketOwners::new(Path::new(PROC)));
+            let mut scanner = NetnsScanner::new(Path::new(PROC));
+            let mut owners = SocketOwners::new(Path::new(PROC));
             let scans = scanner.scan(&namespaces, Instant::now());
             assert_eq!(scans.problems, []);
             assert_eq!(scans.namespaces.iter().map(|scan| scan.netns).collect::<Vec<_>>(), [before, netns]);
@@ -55,7 +56,8 @@ fn sockets_of_another_namespace_are_found_and_our_threads_stay_in_their_own() {
             assert_eq!(scan.ephemeral, 20000..=29999);
             assert_eq!((scan.listeners.len(), scan.connections.len()), (2, 4));
             for trio in &trios {
-                let (outgoing, incoming) = (find(scan, &trio.client).unwrap(), find(scan, &trio.server).unwrap());
+                let outgoing = find(scan, &trio.client).unwrap();
+                let incoming = find(scan, &trio.server).unwrap();
                 assert_eq!(
                     (outgoing.direction, incoming.direction),
                     (Some(Direction::Outgoing), Some(Direction::Incoming))
@@ -92,7 +94,8 @@ fn a_quiet_namespace_is_not_dumped_again_and_a_change_is_found_at_once() {
         |thread, mut trio| {
             let netns = of(Path::new(PROC), thread).unwrap();
             let namespaces = NetnsProcesses::from([(netns, vec![process(thread)])]);
-            let (mut scanner, start) = (isolated_scanner(), Instant::now());
+            let mut scanner = isolated_scanner();
+            let start = Instant::now();
             let mut connections = |interval: u64| {
                 let intervals = u32::try_from(interval).expect("a small number");
                 let scans = scanner.scan(&namespaces, start + intervals * TCP_INFO_INTERVAL);
@@ -128,13 +131,15 @@ fn with_own(namespaces: &[Netns]) -> NetnsScanFocus {
 fn an_idle_namespace_is_read_twice_a_minute_until_it_has_a_new_process() {
     with_new_netns(addresses_up, |thread, ()| {
         let netns = of(Path::new(PROC), thread).unwrap();
-        let (mut scanner, start) = (isolated_scanner(), Instant::now());
+        let mut scanner = isolated_scanner();
+        let start = Instant::now();
         scanner.set_focus(with_own(&[]));
         let mut visits = |seconds: std::ops::Range<u64>, processes: &[ProcessId]| -> usize {
             let namespaces = NetnsProcesses::from([(netns, processes.to_vec())]);
             seconds.map(|second| scanner.scan(&namespaces, start + Duration::from_secs(second)).visited - 1).sum()
         };
-        let (old, new) = (process(thread), ProcessId { pid: u32::MAX, start: u64::MAX });
+        let old = process(thread);
+        let new = ProcessId { pid: u32::MAX, start: u64::MAX };
         assert_eq!(visits(0..11, &[old]), 3, "the namespace is new");
         visits(11..30, &[old]);
         assert_eq!(visits(30..90, &[old]), 2);
@@ -149,7 +154,8 @@ fn a_sleeping_namespace_is_read_every_two_minutes_and_when_it_wakes_up() {
         Command::new("cat").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap()
     };
     with_new_netns(start_cat, |thread, mut cat| {
-        let (netns, pid) = (of(Path::new(PROC), thread).unwrap(), Pid::from_child(&cat));
+        let netns = of(Path::new(PROC), thread).unwrap();
+        let pid = Pid::from_child(&cat);
         let stop = || {
             kill_process(pid, Signal::STOP).unwrap();
             waitpid(Some(pid), WaitOptions::UNTRACED).unwrap();
@@ -158,7 +164,8 @@ fn a_sleeping_namespace_is_read_every_two_minutes_and_when_it_wakes_up() {
         };
         stop();
         let namespaces = NetnsProcesses::from([(netns, vec![process(cat.id())])]);
-        let (mut scanner, start) = (isolated_scanner(), Instant::now());
+        let mut scanner = isolated_scanner();
+        let start = Instant::now();
         scanner.set_focus(with_own(&[]));
         let mut visits = |seconds: std::ops::Range<u64>| -> usize {
             seconds.map(|second| scanner.scan(&namespaces, start + Duration::from_secs(second)).visited - 1).sum()
@@ -185,7 +192,8 @@ fn a_namespace_without_reported_connections_is_read_once_per_interval() {
         |thread, mut trio| {
             let netns = of(Path::new(PROC), thread).unwrap();
             let namespaces = NetnsProcesses::from([(netns, vec![process(thread)])]);
-            let (mut scanner, start) = (isolated_scanner(), Instant::now());
+            let mut scanner = isolated_scanner();
+            let start = Instant::now();
             let mut scan = |second: u64, news: &[Netns]| {
                 scanner.set_focus(with_own(news));
                 let scans = scanner.scan(&namespaces, start + Duration::from_secs(second));
@@ -324,7 +332,8 @@ fn figures_of_a_quiet_namespace_are_read_once_per_interval() {
         |thread, mut trio| {
             let netns = of(Path::new(PROC), thread).unwrap();
             let namespaces = NetnsProcesses::from([(netns, vec![process(thread)])]);
-            let (mut scanner, start) = (isolated_scanner(), Instant::now());
+            let mut scanner = isolated_scanner();
+            let start = Instant::now();
             let mut scan = |second: u64| {
                 let scans = scanner.scan(&namespaces, start + Duration::from_secs(second));
                 scans.namespaces.into_iter().find(|scan| scan.netns == netns).expect("scanned")
@@ -359,7 +368,8 @@ fn without_viewers_the_figures_of_many_connections_are_read_once_a_minute() {
         |thread, _pairs| {
             let netns = of(Path::new(PROC), thread).unwrap();
             let namespaces = NetnsProcesses::from([(netns, vec![process(thread)])]);
-            let (mut scanner, start) = (isolated_scanner(), Instant::now());
+            let mut scanner = isolated_scanner();
+            let start = Instant::now();
             scanner.set_focus(NetnsScanFocus::Only(HashSet::new()));
             let mut readings = |seconds: std::ops::Range<u64>, is_watched| {
                 scanner.set_watched(is_watched);
@@ -392,7 +402,8 @@ fn udp_sockets_are_read_again_although_their_number_is_the_same() {
         |thread, pairs| {
             let netns = of(Path::new(PROC), thread).unwrap();
             let namespaces = NetnsProcesses::from([(netns, vec![process(thread)])]);
-            let (mut scanner, start) = (isolated_scanner(), Instant::now());
+            let mut scanner = isolated_scanner();
+            let start = Instant::now();
             let mut scan = |interval: u64| {
                 let intervals = u32::try_from(interval).expect("a small number");
                 let scans = scanner.scan(&namespaces, start + intervals * TCP_INFO_INTERVAL);
@@ -424,7 +435,8 @@ fn an_expected_udp_socket_is_read_at_once() {
     with_new_netns(addresses_up, |thread, ()| {
         let netns = of(Path::new(PROC), thread).unwrap();
         let namespaces = NetnsProcesses::from([(netns, vec![process(thread)])]);
-        let (mut scanner, now) = (isolated_scanner(), Instant::now());
+        let mut scanner = isolated_scanner();
+        let now = Instant::now();
         scanner.set_focus(with_own(&[]));
         let mut udp_sockets = |address: [u8; 4]| {
             scanner.expect_udp_sockets(&[address.into()].into());
@@ -444,7 +456,8 @@ fn a_namespace_has_its_own_addresses() {
         |thread, ()| {
             let netns = of(Path::new(PROC), thread).unwrap();
             let namespaces = NetnsProcesses::from([(netns, vec![process(thread)])]);
-            let (mut scanner, start) = (isolated_scanner(), Instant::now());
+            let mut scanner = isolated_scanner();
+            let start = Instant::now();
             let mut networks = |second| {
                 let scans = scanner.scan(&namespaces, start + Duration::from_secs(second));
                 scans.namespaces.into_iter().find(|scan| scan.netns == netns).expect("scanned").networks
@@ -466,9 +479,11 @@ fn a_namespace_has_its_own_addresses() {
 #[test]
 fn a_mounted_namespace_without_sockets_is_scanned_until_its_file_is_removed() {
     with_new_netns(addresses_up, |thread, ()| {
-        let (netns, mounts) = (of(Path::new(PROC), thread).unwrap(), tempfile::tempdir().unwrap());
+        let netns = of(Path::new(PROC), thread).unwrap();
+        let mounts = tempfile::tempdir().unwrap();
         let mut finder = NetnsWithoutProcess::new(Path::new(PROC), mounts.path().to_owned());
-        let (mut scanner, now) = (NetnsScanner::new(Path::new(PROC)), Instant::now());
+        let mut scanner = NetnsScanner::new(Path::new(PROC));
+        let now = Instant::now();
         let mut is_scanned = |second: u64| {
             // The clock of the file system is too coarse for changes that follow each other at once.
             let changed_at = std::time::UNIX_EPOCH + Duration::from_secs(second);
@@ -505,7 +520,8 @@ fn a_server_that_closes_first_never_counts_as_a_client() {
             drop(clients);
         }
     };
-    let (mut classifier, mut reversed) = (DirectionClassifier::default(), Vec::new());
+    let mut classifier = DirectionClassifier::default();
+    let mut reversed = Vec::new();
     std::thread::scope(|scope| {
         let traffic = scope.spawn(connect_often);
         while !traffic.is_finished() {

@@ -55,7 +55,8 @@ fn start(
     first: Result<DestroyListener, DestroyListenerError>,
 ) -> Result<(Arc<OwnedFd>, JoinHandle<()>), Errno> {
     let stop_event = Arc::new(eventfd(0, EventfdFlags::CLOEXEC)?);
-    let (thread_queue, thread_stop_event) = (Arc::clone(shared), Arc::clone(&stop_event));
+    let thread_queue = Arc::clone(shared);
+    let thread_stop_event = Arc::clone(&stop_event);
     let thread = std::thread::Builder::new().name("scope-destroyed".to_owned());
     let mut first = Some(first);
     let run_thread = move || {
@@ -245,7 +246,9 @@ mod tests {
 
     #[test]
     fn an_ended_connection_gets_its_namespace_by_the_id() {
-        let (own, web, db) = (Netns(1), Netns(2), Netns(3));
+        let own = Netns(1);
+        let web = Netns(2);
+        let db = Netns(3);
         let shared = Arc::new(SharedNotificationQueue::new(DestroyListenerHealth::Everywhere));
         let ids = NetnsIds::default();
         let mut feed = DestroyedConnectionFeed { proc_root: "/proc".into(), own: Some(own), ids, shared, thread: None };

@@ -27,7 +27,8 @@ impl Following {
     /// Starts a follower in the namespace of `place`.
     fn start(place: &TestNetns, proc_root: PathBuf) -> Self {
         let stop = CancellationToken::new();
-        let (runtime, its_stop) = (tokio::runtime::Handle::current(), stop.clone());
+        let runtime = tokio::runtime::Handle::current();
+        let its_stop = stop.clone();
         let follower = place.run(move || {
             let _entered = runtime.enter();
             spawn(&proc_root, EarlyRoundTrigger::default(), &its_stop).expect("threads and descriptors are left")

@@ -99,7 +99,8 @@ impl TestNetwork {
     /// Connects from the client's `port` to the address `named`. The connection arrives at a listener in `place` with the
     /// address `real`. Both ends have sent data.
     pub(super) fn connect(&self, place: &TestNetns, port: u16, named: &str, real: &str) -> Connection {
-        let (named, real): (SocketAddr, SocketAddr) = (addr(named), addr(real));
+        let named: SocketAddr = addr(named);
+        let real: SocketAddr = addr(real);
         let listener = place.run(move || listen(real));
         let there = self.client.run(move || dial(client_of(named, port), named));
         let here = listener.accept().expect("the connection arrives").0;
@@ -111,7 +112,8 @@ impl TestNetwork {
     /// Sends a UDP query from the client's `port` to the address `named`. The query arrives at a socket of the server
     /// with the address `real`, and the server responds to it.
     pub(super) fn ask(&self, port: u16, named: &str, real: &str) -> HistoryQuery {
-        let (named, real): (SocketAddr, SocketAddr) = (addr(named), addr(real));
+        let named: SocketAddr = addr(named);
+        let real: SocketAddr = addr(real);
         let here = self.server.run(move || UdpSocket::bind(real).expect("the port is free"));
         let there = self.client.run(move || UdpSocket::bind(client_of(named, port)).expect("the port is free"));
         let query = HistoryQuery { there, here };

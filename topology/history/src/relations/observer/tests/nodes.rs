@@ -19,12 +19,14 @@ fn the_nodes_of_a_relation_have_an_edge_in_each_view() {
     usage.push(world.accept(web, 80, "203.0.113.1"));
     world.observe(Vec::new());
     world.after(FACTS_WAIT);
-    let (sightings, cluster) = (world.sightings(usage), world.writer.cluster());
+    let sightings = world.sightings(usage);
+    let cluster = world.writer.cluster();
     assert_eq!(sightings.len(), 5);
 
     for kind in [ViewKind::Processes, ViewKind::Containers, ViewKind::ContainersByImage, ViewKind::Hosts] {
         let options = ViewOptions::from_query(kind, &[("pseudo".to_owned(), "show".to_owned())].into());
-        let (finder, view) = (NodeFinder::new(&cluster, kind), View::of(&cluster, kind, options));
+        let finder = NodeFinder::new(&cluster, kind);
+        let view = View::of(&cluster, kind, options);
         for Sighting { key, address, .. } in &sightings {
             let clients = finder.nodes(&key.client, Role::Client, &[*address]);
             let servers = finder.nodes(&key.server, Role::Server, &[*address]);
@@ -39,7 +41,8 @@ fn the_nodes_of_a_relation_have_an_edge_in_each_view() {
 fn an_end_runs_while_one_of_its_containers_runs_on_a_live_host() {
     let mut world = World::new();
     let stopped = Container { state: ContainerState::Exited(0), ..service("web", 10, "") };
-    let (end, running) = (End::of_container("a", &stopped), service("web", 20, ""));
+    let end = End::of_container("a", &stopped);
+    let running = service("web", 20, "");
     let want = [&running, &stopped].map(|container| NodeId::Container(container.id.clone()));
     world.put("a", Fact::Container(stopped));
     assert!(!end.runs(&world.writer.cluster()));

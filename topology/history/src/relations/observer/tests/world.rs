@@ -59,7 +59,8 @@ pub(super) fn publishing(container: Container, port: u16, container_port: u16) -
 impl World {
     /// Host `a` at 10.0.0.1, whose peer starts now.
     pub(super) fn starting() -> Self {
-        let (writer, observer) = (ClusterWriter::default(), Observer::new(peer("a")));
+        let writer = ClusterWriter::default();
+        let observer = Observer::new(peer("a"));
         let mut world = Self { writer, observer, now: Timestamp(1_800_000_000_000), serial: 0 };
         world.host("a", 1);
         world.observe(Vec::new());
@@ -94,7 +95,8 @@ impl World {
     }
 
     pub(super) fn container(&mut self, host: &'static str, container: Container) -> Actor {
-        let (pid, id) = (container.init_pid.unwrap(), container.id.clone());
+        let pid = container.init_pid.unwrap();
+        let id = container.id.clone();
         self.put(host, Fact::Container(container));
         self.process(host, pid, "app", Netns(pid.into()), Some(id))
     }
@@ -128,7 +130,8 @@ impl World {
     }
 
     pub(super) fn look_up(&mut self, client: Actor, address: &str, names: &[&str]) {
-        let (address, receivers) = (address.parse().unwrap(), vec![[client.netns].into(); names.len()]);
+        let address = address.parse().unwrap();
+        let receivers = vec![[client.netns].into(); names.len()];
         let names = names.iter().map(|&name| name.to_owned()).collect();
         self.put("a", Fact::RemoteName(RemoteName { address, names, receivers, reverse: None }));
     }
