@@ -24,37 +24,37 @@ impl FactRandomizer {
     #[must_use]
     pub fn of(self, fact: Fact) -> Fact {
         match fact {
-            Fact::Container(mut it) => {
-                it.id = self.container(&it.id);
-                it.image_id = it.image_id.as_ref().map(image);
-                it.created_at = self.moment(it.created_at, it.id.prefix());
-                it.started_at = it.started_at.map(|at| self.moment(at, it.id.prefix() + 1));
-                it.init_pid = it.init_pid.map(|pid| self.process(ProcessId { pid, start: 1 }).pid);
-                Fact::Container(it)
+            Fact::Container(mut container) => {
+                container.id = self.container(&container.id);
+                container.image_id = container.image_id.as_ref().map(image_id);
+                container.created_at = self.moment(container.created_at, container.id.prefix());
+                container.started_at = container.started_at.map(|at| self.moment(at, container.id.prefix() + 1));
+                container.init_pid = container.init_pid.map(|pid| self.process(ProcessId { pid, start: 1 }).pid);
+                Fact::Container(container)
             }
-            Fact::Image(mut it) => {
-                it.id = image(&it.id);
-                Fact::Image(it)
+            Fact::Image(mut image) => {
+                image.id = image_id(&image.id);
+                Fact::Image(image)
             }
-            Fact::Process(mut it) => {
-                it.id = self.process(it.id);
-                it.container = it.container.as_ref().map(|id| self.container(id));
-                Fact::Process(it)
+            Fact::Process(mut process) => {
+                process.id = self.process(process.id);
+                process.container = process.container.as_ref().map(|id| self.container(id));
+                Fact::Process(process)
             }
-            Fact::Listener(mut it) => {
-                it.owners = it.owners.into_iter().map(|id| self.process(id)).collect();
-                Fact::Listener(it)
+            Fact::Listener(mut listener) => {
+                listener.owners = listener.owners.into_iter().map(|id| self.process(id)).collect();
+                Fact::Listener(listener)
             }
-            Fact::UnixListener(mut it) => {
-                it.owner = self.process(it.owner);
-                Fact::UnixListener(it)
+            Fact::UnixListener(mut listener) => {
+                listener.owner = self.process(listener.owner);
+                Fact::UnixListener(listener)
             }
-            Fact::Flow(mut it) => {
-                if let FlowOwner::Process(id) = it.key.owner {
-                    it.key.owner = FlowOwner::Process(self.process(id));
+            Fact::Flow(mut flow) => {
+                if let FlowOwner::Process(id) = flow.key.owner {
+                    flow.key.owner = FlowOwner::Process(self.process(id));
                 }
-                it.first_seen = self.moment(it.first_seen, u64::from(it.serial));
-                Fact::Flow(it)
+                flow.first_seen = self.moment(flow.first_seen, u64::from(flow.serial));
+                Fact::Flow(flow)
             }
             same @ (Fact::Host(_)
             | Fact::Member(_)
@@ -101,6 +101,6 @@ fn digits(seed: u64, id: &str) -> String {
 ///
 /// # Panics
 /// Never: hexadecimal digits make an id.
-fn image(id: &ImageId) -> ImageId {
+fn image_id(id: &ImageId) -> ImageId {
     ImageId::new(&digits(0, id.as_str())).expect("hexadecimal digits make an id")
 }

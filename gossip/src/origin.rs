@@ -182,7 +182,9 @@ impl OriginState {
         let mut writes = Vec::new();
         for (key, version, value) in self.iter() {
             match old_changes.next_if(|change| change.version <= version) {
-                Some(it) if (it.version, it.key.as_bytes(), it.value.as_deref()) == (version, key, Some(value)) => {}
+                Some(change)
+                    if (change.version, change.key.as_bytes(), change.value.as_deref())
+                        == (version, key, Some(value)) => {}
                 Some(_) => return None,
                 None => writes.push(removal(key, self.version)),
             }

@@ -263,7 +263,7 @@ impl Hub {
                 Output::Superseded { epoch, statement } => self.superseded(self.now(), epoch, statement.as_deref()),
                 Output::Dial { .. } | Output::Send { .. } | Output::Disconnect { .. } => {
                     if let Some(command) =
-                        self.links.command(output).and_then(|it| self.copied_key.filter(self.now(), it))
+                        self.links.command(output).and_then(|command| self.copied_key.filter(self.now(), command))
                     {
                         self.links.send(command).await;
                     }

@@ -91,7 +91,9 @@ impl Membership {
     /// The label that all signatures in the mesh include.
     pub(crate) fn cluster(&self) -> ClusterId {
         match self {
-            Self::Peers(mesh) => mesh.secret.as_ref().map_or(ClusterId::OPEN, |it| ClusterId(it.cluster_label())),
+            Self::Peers(mesh) => {
+                mesh.secret.as_ref().map_or(ClusterId::OPEN, |secret| ClusterId(secret.cluster_label()))
+            }
             Self::Service(service) => service.token.tenant.cluster(),
         }
     }

@@ -120,7 +120,7 @@ impl NetworkChannels {
             NetworkEvent::Up { peer, address, .. } => info!(%peer, %address, "connected"),
             NetworkEvent::Down { peer, reason } => info!(%peer, %reason, "disconnected"),
             NetworkEvent::DialFailed { peer, addresses, reason } => debug!(?peer, ?addresses, %reason, "dial failed"),
-            NetworkEvent::SameKey { .. } if matches!(&self.route, Route::Service(it) if it.has_new_key) => {}
+            NetworkEvent::SameKey { .. } if matches!(&self.route, Route::Service(service) if service.has_new_key) => {}
             NetworkEvent::SameKey { address, conflict } => self.key_conflict = Some((*conflict, address.ip())),
             _ => {}
         }

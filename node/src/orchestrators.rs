@@ -71,8 +71,10 @@ impl OrchestratorTask {
             let objects = report.objects.take();
             let had_objects = watcher.has_objects;
             watcher.observe(&report, objects.is_some(), now);
-            if let Some((cluster, _)) =
-                report.member.as_ref().filter(|(it, _)| it.is_kubernetes() && stored.as_ref() != Some(it))
+            if let Some((cluster, _)) = report
+                .member
+                .as_ref()
+                .filter(|(cluster, _)| cluster.is_kubernetes() && stored.as_ref() != Some(cluster))
             {
                 stored = Some(cluster.clone());
                 self.store(cluster);
@@ -97,7 +99,9 @@ impl OrchestratorTask {
             }
             if std::mem::replace(&mut status, report.status) != status {
                 updates.push(
-                    status.clone().map_or(ProbeUpdate::Ended(own_source), |it| ProbeUpdate::Status(own_source, it)),
+                    status
+                        .clone()
+                        .map_or(ProbeUpdate::Ended(own_source), |status| ProbeUpdate::Status(own_source, status)),
                 );
             }
             for update in updates {

@@ -228,7 +228,8 @@ mod tests {
         for (direction, address, want) in cases {
             let link = PeerLinkReport { address: parse(address), direction, rtt: None, bytes_in: 0, bytes_out: 0 };
             let peer = PeerReport { link: Some(link), ..report("12D3KooW", "", &published.map(parse)) };
-            let want = Target { name: "12D3KooW".to_owned(), addresses: want.iter().map(|it| parse(it)).collect() };
+            let want =
+                Target { name: "12D3KooW".to_owned(), addresses: want.iter().map(|address| parse(address)).collect() };
             assert_eq!(Target::of(&peer), want);
         }
     }

@@ -350,7 +350,7 @@ mod tests {
         let command = Cli::command();
         let launch = command.find_subcommand("launch").expect("a subcommand");
         let has_none = ["help", "detach", "container", "peers"];
-        for argument in launch.get_arguments().filter(|it| !has_none.contains(&it.get_id().as_str())) {
+        for argument in launch.get_arguments().filter(|argument| !has_none.contains(&argument.get_id().as_str())) {
             let long = argument.get_long().expect("a long flag");
             let variable = argument.get_env().and_then(|name| name.to_str());
             assert_eq!(variable, Some(&*format!("SCOPE_{}", long.to_uppercase().replace('-', "_"))));

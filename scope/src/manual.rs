@@ -30,15 +30,15 @@ mod tests {
         let _ = write!(page, "\n## {}\n\n{about}\n", command.get_bin_name().unwrap_or("scope"));
         let arguments = command
             .get_arguments()
-            .filter(|it| !it.is_hide_set() && !["help", "version"].contains(&it.get_id().as_str()));
+            .filter(|argument| !argument.is_hide_set() && !["help", "version"].contains(&argument.get_id().as_str()));
         let rows: String = arguments.map(row).collect();
         if !rows.is_empty() {
             let _ = write!(page, "\n| argument | meaning | default | variable |\n| --- | --- | --- | --- |\n{rows}");
         }
         command
             .get_subcommands()
-            .filter(|it| !it.is_hide_set() && it.get_name() != "help")
-            .for_each(|it| describe(it, page));
+            .filter(|subcommand| !subcommand.is_hide_set() && subcommand.get_name() != "help")
+            .for_each(|subcommand| describe(subcommand, page));
     }
 
     fn row(argument: &Arg) -> String {
@@ -46,12 +46,13 @@ mod tests {
         let help = argument.get_long_help().or(argument.get_help()).map(ToString::to_string).unwrap_or_default();
         let has_value = argument.get_action().takes_values();
         let values = argument.get_possible_values();
-        let values = values.iter().filter(|_| has_value).map(|it| match it.get_help() {
-            Some(help) => format!("<br>`{}`: {help}", it.get_name()),
-            None => format!("<br>`{}`", it.get_name()),
+        let values = values.iter().filter(|_| has_value).map(|value| match value.get_help() {
+            Some(help) => format!("<br>`{}`: {help}", value.get_name()),
+            None => format!("<br>`{}`", value.get_name()),
         });
         let help = (help.replace("\n\n", "<br>").replace('\n', " ") + &values.collect::<String>()).replace('|', r"\|");
-        let defaults: Vec<_> = argument.get_default_values().iter().filter(|_| has_value).map(|it| code(it)).collect();
+        let defaults: Vec<_> =
+            argument.get_default_values().iter().filter(|_| has_value).map(|value| code(value)).collect();
         let variable = argument.get_env().map(code).unwrap_or_default();
         format!("| `{argument}` | {help} | {} | {variable} |\n", defaults.join(", "))
     }

@@ -319,7 +319,7 @@ impl ClusterWriter {
             self.index
                 .contested(&entry.claims)
                 .into_iter()
-                .for_each(|it| self.dependencies.changed(InputId::address(it)));
+                .for_each(|address| self.dependencies.changed(InputId::address(address)));
         }
         let Some(entry) = self.cluster.hosts.get_mut(peer).map(Arc::make_mut) else { return };
         entry.life = life;

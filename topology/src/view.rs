@@ -176,7 +176,8 @@ impl View {
         let parts = cluster.threads().map(changed, |(peer, entry)| (peer, entry, HostPart::of(ids, options, entry)));
         let mut with_new_clock = BTreeSet::new();
         for (peer, entry, part) in parts {
-            with_new_clock.extend(self.rendered_hosts.get(peer).filter(|it| it.clock != entry.clock).map(|_| peer));
+            with_new_clock
+                .extend(self.rendered_hosts.get(peer).filter(|rendered| rendered.clock != entry.clock).map(|_| peer));
             self.replace_host_part(peer, entry.version, entry.clock, part);
         }
         let mut diff = self.join.redraw_touched();
@@ -185,7 +186,7 @@ impl View {
     }
 
     fn is_rendered(&self, peer: &HostId, version: u64) -> bool {
-        self.rendered_hosts.get(peer).is_some_and(|it| it.version == version)
+        self.rendered_hosts.get(peer).is_some_and(|rendered| rendered.version == version)
     }
 
     /// Renders the sets of objects that have changed.

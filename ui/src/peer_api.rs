@@ -73,7 +73,7 @@ async fn assignment(State(api): State<Arc<PeerApi>>, query: Params, request: Req
     let text = query.0.get("cluster").map(String::as_str).unwrap_or_default();
     let cluster = ClusterId::new(text).map_err(|_| bad_parameter("cluster", text, "it is the ID of a cluster"))?;
     api.assignments.send_modify(|all| {
-        all.retain(|it| it.is_kubernetes() != cluster.is_kubernetes());
+        all.retain(|other| other.is_kubernetes() != cluster.is_kubernetes());
         all.extend(flag(&query, "watch").then_some(cluster));
     });
     Ok(StatusCode::NO_CONTENT)

@@ -186,8 +186,10 @@ async fn respond<R: Row + ListedRow, Asked: Future<Output = Result<Arc<MergedRes
 fn document<R: Row + ListedRow>(api: &QueryApi, merged: &MergedResponse<R>, kind: Option<ViewKind>) -> SharedJson {
     let cluster = api.server.cluster.borrow().clone();
     let finder = kind.map(|kind| NodeFinder::new(&cluster, kind));
-    let rows =
-        merged.rows.iter().map(|row| Located { row: row.clone(), nodes: finder.as_ref().map(|it| row.nodes(it)) });
+    let rows = merged
+        .rows
+        .iter()
+        .map(|row| Located { row: row.clone(), nodes: finder.as_ref().map(|finder| row.nodes(finder)) });
     let memory_bytes = R::memory_bytes(&merged.rows);
     let coverage = merged.coverage.clone();
     let mut response = QueryResponse { time: now(), memory_bytes, coverage, ..QueryResponse::default() };

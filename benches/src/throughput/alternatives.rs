@@ -52,8 +52,12 @@ impl Alternative {
                 let replica = Replica::new(origins::reader(), ReplicaLimits::default());
                 measure_store(workload, replica, Replica::apply)
             }
-            Alternative::CrdtsMap => measure_store(workload, CrdtMapState::default(), |map, it| map.write(&it)),
-            Alternative::HashMap => measure_store(workload, PlainMaps::new(), |maps, it| write_to_hash_map(maps, &it)),
+            Alternative::CrdtsMap => {
+                measure_store(workload, CrdtMapState::default(), |map, interval| map.write(&interval))
+            }
+            Alternative::HashMap => {
+                measure_store(workload, PlainMaps::new(), |maps, interval| write_to_hash_map(maps, &interval))
+            }
             Alternative::Sha256 => measure_bytes(workload, |bytes, _| _ = black_box(Sha256::digest(bytes))),
             Alternative::Blake3 => measure_bytes(workload, |bytes, _| _ = black_box(blake3::hash(bytes))),
             Alternative::Memcpy => measure_bytes(workload, |bytes, copy| black_box(copy).copy_from_slice(bytes)),

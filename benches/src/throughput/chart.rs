@@ -32,7 +32,7 @@ pub fn svg(results: &[ScenarioResult]) -> String {
 fn write_group(svg: &mut String, result: &ScenarioResult, top: usize) -> std::fmt::Result {
     let stores = Alternative::STORES.iter().zip(&result.stores);
     let mut bars: Vec<(String, Duration)> =
-        stores.map(|(store, it)| (format!("merge: {}", store.name()), it.time)).collect();
+        stores.map(|(store, measurement)| (format!("merge: {}", store.name()), measurement.time)).collect();
     bars.push(("scope, from frames to the map".to_owned(), result.peer.time));
     let longest = bars.iter().map(|(_, time)| *time).max().unwrap_or_default();
 

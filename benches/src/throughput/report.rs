@@ -63,9 +63,10 @@ impl ScenarioResult {
     }
 
     fn to_json(&self) -> Value {
-        let cost = |it: &Measurement| json!({ "seconds": it.time.as_secs_f64(), "bytes_per_host": it.bytes_per_host });
+        let cost =
+            |cost: &Measurement| json!({ "seconds": cost.time.as_secs_f64(), "bytes_per_host": cost.bytes_per_host });
         let by_name = |names: [Alternative; 3], costs: &[Measurement; 3]| -> Map<_, _> {
-            names.iter().zip(costs).map(|(name, it)| (name.name().to_owned(), cost(it))).collect()
+            names.iter().zip(costs).map(|(name, measurement)| (name.name().to_owned(), cost(measurement))).collect()
         };
         let stages = Stage::ALL.iter().zip(self.peer.stages.into_iter().flatten());
         let stages: Map<_, _> = stages.map(|(stage, time)| (stage.name().into(), time.as_secs_f64().into())).collect();
@@ -97,30 +98,34 @@ pub fn tables(results: &[ScenarioResult]) -> String {
         let rows: Vec<String> = results.iter().map(|result| line(&result.name, cells(result))).collect();
         format!("{title}\n{header}\n{}", rows.join("\n"))
     };
-    let memory = |it: &Measurement| it.bytes_per_host.map(bytes).unwrap_or_default();
+    let memory = |measurement: &Measurement| measurement.bytes_per_host.map(bytes).unwrap_or_default();
     let stores = Alternative::STORES.map(Alternative::name);
     let merge = table(
         "1. The CRDT merge alone, beside two maps that get the same keys and values: time, then memory per host",
         &[&["keys"], &stores[..], &stores[..]].concat(),
-        &|it| {
-            let times = it.stores.map(|it| time(it.time));
-            let sizes = it.stores.each_ref().map(memory);
-            [&[it.size.keys.to_string()], &times[..], &sizes[..]].concat()
+        &|row| {
+            let times = row.stores.map(|cost| time(cost.time));
+            let sizes = row.stores.each_ref().map(memory);
+            [&[row.size.keys.to_string()], &times[..], &sizes[..]].concat()
         },
     );
     let peer = table(
         "2. The whole way from received frames to the map, and the time of each stage",
         &[&["received", "per host", "keys/s", "time"], &Stage::ALL.map(Stage::name)[..]].concat(),
-        &|it| {
-            let totals =
-                [bytes(it.size.received_bytes), memory(&it.peer), it.keys_per_second(&it.peer), time(it.peer.time)];
-            totals.into_iter().chain(it.peer.stages.into_iter().flatten().map(time)).collect()
+        &|row| {
+            let totals = [
+                bytes(row.size.received_bytes),
+                memory(&row.peer),
+                row.keys_per_second(&row.peer),
+                time(row.peer.time),
+            ];
+            totals.into_iter().chain(row.peer.stages.into_iter().flatten().map(time)).collect()
         },
     );
     let read = table(
         "3. For scale: the time to read the same keys and values once",
         &[&["bytes"], &Alternative::READERS.map(Alternative::name)[..]].concat(),
-        &|it| [&[bytes(it.size.plain_bytes)], &it.readers.map(|it| time(it.time))[..]].concat(),
+        &|row| [&[bytes(row.size.plain_bytes)], &row.readers.map(|cost| time(cost.time))[..]].concat(),
     );
     [merge, peer, read].join("\n\n")
 }

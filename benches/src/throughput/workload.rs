@@ -122,7 +122,7 @@ impl Workload {
         };
         let mut senders = Vec::from_iter((0..hosts).map(|number| Sender::new(number, host(number).changes())));
         let churn = |senders: &mut [Sender], step| {
-            Vec::from_iter(senders.iter_mut().zip(0..).map(|(it, number)| it.change(host(number).churn(step))))
+            Vec::from_iter(senders.iter_mut().zip(0..).map(|(sender, number)| sender.change(host(number).churn(step))))
         };
         churn(&mut senders, 0);
         let (names, mut reports) = introduce(&senders);

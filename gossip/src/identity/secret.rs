@@ -165,7 +165,9 @@ impl ClusterSecret {
 
     /// The [label](Self::operator_label) and the public half of each operator key whose tokens the host accepts.
     pub fn operator_keys(&self) -> impl Iterator<Item = ([u8; 16], [u8; KEY_BYTES])> {
-        std::iter::once(self).chain(self.previous()).filter_map(|it| Some((it.operator_label(), it.operator?)))
+        std::iter::once(self)
+            .chain(self.previous())
+            .filter_map(|secret| Some((secret.operator_label(), secret.operator?)))
     }
 
     /// The secret Noise prologue. A handshake succeeds only if both sides use the same prologue.
@@ -349,7 +351,7 @@ mod tests {
         let new = key.join_secret();
         let other = ClusterSecret::generate().unwrap();
         let parse = |secrets: &[&ClusterSecret]| {
-            secrets.iter().map(|it| it.reveal() + "\n").collect::<String>().parse::<ClusterSecret>()
+            secrets.iter().map(|secret| secret.reveal() + "\n").collect::<String>().parse::<ClusterSecret>()
         };
         let both = parse(&[&old, new]).unwrap();
         assert_eq!((both.generation(), both.previous(), both.cluster_label()), (1, Some(&old), old.cluster_label()));

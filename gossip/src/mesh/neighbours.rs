@@ -361,7 +361,8 @@ impl Neighbours {
         let is_throttled = self.is_throttled(cx, &life);
         let is_skipped = |ix: PeerIndex| life(ix) == PeerLiveness::Live || (is_throttled && peers[ix].is_known());
         let is_known = |address: SocketAddr, found_there: Option<PeerIndex>| {
-            let has_it = |ix: PeerIndex| peers[ix].roster.as_ref().is_some_and(|it| it.addresses.contains(&address));
+            let has_it =
+                |ix: PeerIndex| peers[ix].roster.as_ref().is_some_and(|roster| roster.addresses.contains(&address));
             found_there.is_some_and(is_skipped) || peers.all().any(|ix| is_skipped(ix) && has_it(ix))
         };
         let dials =

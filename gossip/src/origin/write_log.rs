@@ -95,7 +95,7 @@ impl WriteLog {
         changes: &'a [EntryChange],
     ) -> impl Iterator<Item = (&'a EntryChange, Option<CurrentWrite<'_>>)> {
         let mut position =
-            changes.first().map_or(0, |first| self.writes.partition_point(|it| it.version < first.version));
+            changes.first().map_or(0, |first| self.writes.partition_point(|write| write.version < first.version));
         changes.iter().map(move |change| {
             while self.writes.get(position).is_some_and(|write| write.version < change.version) {
                 position += 1;
@@ -151,8 +151,11 @@ impl WriteLog {
         let key = change.key.as_bytes();
         let value = change.value.as_deref().unwrap_or_default();
         let key_at = |position: &usize| &bytes[writes[*position].key()];
-        let previous = match index.entry(hasher.hash_one(key), |it| key_at(it) == key, |it| hasher.hash_one(key_at(it)))
-        {
+        let previous = match index.entry(
+            hasher.hash_one(key),
+            |stored| key_at(stored) == key,
+            |stored| hasher.hash_one(key_at(stored)),
+        ) {
             Entry::Occupied(mut entry) => Some(std::mem::replace(entry.get_mut(), writes.len())),
             Entry::Vacant(entry) => {
                 entry.insert(writes.len());
@@ -190,7 +193,8 @@ impl WriteLog {
         while left > 0 && self.writes[position].version <= up_to {
             let write = self.writes[position];
             if write.state == WriteState::Tombstone {
-                let entry = self.index.find_entry(self.hasher.hash_one(&self.bytes[write.key()]), |it| *it == position);
+                let entry =
+                    self.index.find_entry(self.hasher.hash_one(&self.bytes[write.key()]), |stored| *stored == position);
                 entry.expect("each current write is in the index").remove();
                 self.mark_stale(position);
                 (left, last) = (left - 1, Some(write.version));
@@ -306,17 +310,19 @@ mod tests {
                 map.retain(|_, change| change.value.is_some() || Some(change.version) > last_dropped);
                 log.shrink();
 
-                let mut want: Vec<_> = map.values().map(|it| (it.version, it.key.as_bytes(), it.value.as_deref())).collect();
+                let mut want: Vec<_> =
+                    map.values().map(|change| (change.version, change.key.as_bytes(), change.value.as_deref())).collect();
                 want.sort();
                 let content = |write: CurrentWrite<'_>| (write.version, write.key.to_vec(), write.value.map(<[u8]>::to_vec));
-                let got: Vec<_> = log.since(Version::ZERO).map(|it| (it.version, it.key, it.value)).collect();
+                let got: Vec<_> =
+                    log.since(Version::ZERO).map(|entry| (entry.version, entry.key, entry.value)).collect();
                 prop_assert_eq!(got, want);
                 for (change, found) in log.get_each(&changes) {
-                    prop_assert_eq!(found.map(|it| it.version), map.get(&change.key).map(|it| it.version));
+                    prop_assert_eq!(found.map(|entry| entry.version), map.get(&change.key).map(|want| want.version));
                     prop_assert_eq!(found.map(content), log.get(change.key.as_bytes()).map(content));
                 }
                 prop_assert_eq!(log.footprint(), map.values().map(Footprint::of_change).sum());
-                prop_assert_eq!(log.tombstones(), map.values().filter(|it| it.value.is_none()).count());
+                prop_assert_eq!(log.tombstones(), map.values().filter(|change| change.value.is_none()).count());
             }
         }
     }

@@ -70,8 +70,8 @@ impl Listener {
                 let origin = interval.origin();
                 let until = interval.span().until;
                 sent.iter()
-                    .filter(|it| it.origin() == origin && it.span().until <= until)
-                    .for_each(|it| model.write(it));
+                    .filter(|interval| interval.origin() == origin && interval.span().until <= until)
+                    .for_each(|interval| model.write(interval));
             }
         }
         for peer in (0..WRITERS).map(peer_id) {
@@ -120,7 +120,7 @@ impl Model {
 }
 
 fn entries(replica: &Replica) -> Entries {
-    let of_peer = |peer| replica.entries(peer).into_iter().map(move |it| ((peer, it.key), it.value.unwrap()));
+    let of_peer = |peer| replica.entries(peer).into_iter().map(move |entry| ((peer, entry.key), entry.value.unwrap()));
     (0..WRITERS).map(peer_id).flat_map(of_peer).collect()
 }
 

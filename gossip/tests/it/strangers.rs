@@ -399,5 +399,13 @@ fn count_requests(world: &World, of: OriginId) -> usize {
         Message::Want { handle, .. } | Message::Graft { handle, .. } => name == Some(handle),
         _ => false,
     };
-    world.lost.iter().cloned().flat_map(wire::decode).map(Result::unwrap).map(is_request).filter(|it| *it).count()
+    world
+        .lost
+        .iter()
+        .cloned()
+        .flat_map(wire::decode)
+        .map(Result::unwrap)
+        .map(is_request)
+        .filter(|is_request| *is_request)
+        .count()
 }

@@ -88,7 +88,7 @@ impl Tracker {
     /// Takes UDP sockets that have been closed. A DNS query ends before any scan, so only they show its process.
     pub fn note_closed_udp(&mut self, sockets: Vec<ClosedUdpSocket>) {
         let room = FLOWS_MAX.saturating_sub(self.closed_udp.len());
-        self.closed_udp.extend(sockets.into_iter().take(room).map(|it| ((it.netns, it.port), it.task)));
+        self.closed_udp.extend(sockets.into_iter().take(room).map(|socket| ((socket.netns, socket.port), socket.task)));
     }
 
     /// Forgets a namespace with all its flows. Needed when the kernel has given the number of an ended namespace to a new

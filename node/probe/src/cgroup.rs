@@ -117,7 +117,8 @@ pub fn parse(text: &str) -> Option<CgroupMembership> {
 fn nested_containers(lines: &[(CgroupLine<'_>, Vec<name::ContainerCgroup>)]) -> Option<Vec<CgroupMembership>> {
     let named = || lines.iter().filter(|(_, containers)| !containers.is_empty());
     let (_, managed) = named().min_by_key(|(line, _)| !line.is_always_managed())?;
-    let contains = |containers: &[name::ContainerCgroup], id: &ContainerId| containers.iter().any(|it| it.id == *id);
+    let contains =
+        |containers: &[name::ContainerCgroup], id: &ContainerId| containers.iter().any(|container| container.id == *id);
     let innermost = &managed.last()?.id;
     let longer = named().map(|(_, containers)| containers).filter(|containers| contains(containers, innermost));
     let longest = longer.min_by_key(|containers| Reverse(containers.len()))?;
@@ -248,7 +249,7 @@ mod tests {
             for text in [format!("{outer}\n{inner}\n"), format!("{inner}\n{outer}\n")] {
                 let innermost = parse(&text).expect("a container");
                 let chain = std::iter::successors(Some(&innermost), |inner| inner.outer.as_deref());
-                assert_eq!(chain.map(|it| it.id.as_str()).collect::<Vec<_>>(), want, "{text}");
+                assert_eq!(chain.map(|container| container.id.as_str()).collect::<Vec<_>>(), want, "{text}");
                 assert_eq!(innermost.creator == CgroupCreator::Host, want.len() == 1, "{text}");
                 assert_eq!(innermost.runtime == DOCKER, want.len() == 1, "{text}");
             }

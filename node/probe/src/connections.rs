@@ -337,7 +337,7 @@ impl ConnectionProbe {
     fn send_attempts(&mut self, now: Instant, scans: &NetnsScans, ended: &[EndedConnections]) {
         let has_ebpf = self.ebpf.is_active();
         let signals = &self.channels.signals;
-        signals.send(self.ebpf.take_attempts().into_iter().map(|it| attempts::of_tracer(it, &self.table)));
+        signals.send(self.ebpf.take_attempts().into_iter().map(|attempt| attempts::of_tracer(attempt, &self.table)));
         let owner = |inode| self.owners.of(inode).first().copied();
         signals.send(self.connecting.timed_out(now, &scans.namespaces, has_ebpf, owner));
         if !has_ebpf {

@@ -22,7 +22,8 @@ pub(crate) fn facts<'a>(
 ) -> BTreeMap<FactKey, Fact> {
     let images: BTreeMap<&ImageId, &Image> = images.map(|image| (&image.id, image)).collect();
     let image_of = |container: &Container| images.get(container.image_id.as_ref()?).copied();
-    let containers: Vec<_> = containers.map(|it| (it, valid_name(it, image_of(it)))).collect();
+    let containers: Vec<_> =
+        containers.map(|container| (container, valid_name(container, image_of(container)))).collect();
     // A container without a valid name joins the other containers of its image.
     let used: BTreeMap<&ImageId, &String> =
         containers.iter().filter_map(|(container, name)| container.image_id.as_ref().zip(name.as_ref())).collect();

@@ -104,7 +104,7 @@ mod tests {
         ];
         for (lines, want) in cases {
             let got = IoCounters::parse_net_dev(&format!("{header}{lines}"));
-            assert_eq!(got.map(|it| (it.input, it.output)), want, "{lines}");
+            assert_eq!(got.map(|rates| (rates.input, rates.output)), want, "{lines}");
         }
     }
 

@@ -59,8 +59,11 @@ fn time(value: &Value) -> Option<Timestamp> {
 
 /// A message of an orchestrator can quote a command or a URL with a password. `secret "db" not found` quotes only a name.
 fn trouble(kind: TroubleKind, detail: &str, since: Timestamp) -> Box<Trouble> {
-    let name = detail.strip_prefix("secret \"").and_then(|it| it.strip_suffix("\" not found"));
-    let detail =
-        if name.is_some_and(|it| !it.contains([' ', '"'])) { detail.into() } else { secrets::masked(detail.trim()) };
+    let name = detail.strip_prefix("secret \"").and_then(|rest| rest.strip_suffix("\" not found"));
+    let detail = if name.is_some_and(|name| !name.contains([' ', '"'])) {
+        detail.into()
+    } else {
+        secrets::masked(detail.trim())
+    };
     Box::new(Trouble { kind, detail: detail.into_owned(), since })
 }

@@ -125,7 +125,8 @@ struct RequestProbe {
 impl RequestProbe {
     fn load(proc_root: &Path) -> Result<Self, String> {
         // In its own cgroup namespace, a peer would see only its own sockets.
-        let is_inside = std::fs::read_to_string(proc_root.join("1/cgroup")).is_ok_and(|it| it.contains("0::/.."));
+        let is_inside =
+            std::fs::read_to_string(proc_root.join("1/cgroup")).is_ok_and(|cgroups| cgroups.contains("0::/.."));
         let cgroup = CgroupMounts::read(proc_root).unified_root().filter(|_| !is_inside);
         let cgroup = cgroup.ok_or("the root of cgroup v2 is not mounted, or is outside the cgroup namespace")?;
         let counter = RequestCounter::load(&cgroup).map_err(|error| error.to_string())?;

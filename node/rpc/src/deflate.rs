@@ -37,8 +37,10 @@ mod tests {
     #[test]
     fn no_text_is_lost_after_a_large_block() {
         // Ids of containers compress badly, so their blocks are large.
-        let random = std::iter::successors(Some(1_u64), |it| Some(it.wrapping_mul(6_364_136_223_846_793_005) | 1));
-        let text: Vec<u8> = random.flat_map(|it| format!("{:08x}", it >> 32).into_bytes()).take(128 * 1024).collect();
+        let random =
+            std::iter::successors(Some(1_u64), |number| Some(number.wrapping_mul(6_364_136_223_846_793_005) | 1));
+        let text: Vec<u8> =
+            random.flat_map(|number| format!("{:08x}", number >> 32).into_bytes()).take(128 * 1024).collect();
         for length in (32 * 1024..text.len()).step_by(1024) {
             let mut encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
             encoder.write_all(&text[..length]).expect("room in memory");

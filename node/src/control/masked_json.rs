@@ -168,7 +168,8 @@ mod tests {
         ];
         for (variables, want) in cases {
             assert_eq!(masked_inspection(response.clone(), variables)["Config"]["Env"], want, "{variables:?}");
-            let values = masked_environment(&response["Config"]["Env"], variables).ok().map(|it| json!(it.variables));
+            let values =
+                masked_environment(&response["Config"]["Env"], variables).ok().map(|masked| json!(masked.variables));
             let want = (want[0] == "MODE=production").then(|| json!({ "MODE": "production", "TOKEN": MASK }));
             assert_eq!(values, want, "{variables:?}");
         }

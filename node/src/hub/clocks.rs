@@ -118,7 +118,7 @@ impl MeshClocks {
         let mut hosts: Vec<HostId> = self
             .hosts
             .iter()
-            .filter(|(_, it)| !it.is_silent && is_suitable(it))
+            .filter(|(_, host)| !host.is_silent && is_suitable(host))
             .map(|(host, _)| host.clone())
             .collect();
         hosts.sort_by_cached_key(|host| self.order.hash_one(host));

@@ -137,7 +137,11 @@ mod tests {
         for (second, is_repeated, want) in steps {
             let calls = (0..100).map(|number| DialBackCall { number, is_repeated });
             let priorities = calls.map(|call| take_priority(&mut rested_at, Time::from_secs(second), call));
-            assert_eq!(priorities.filter(|it| *it != Priority::Lazy).count(), want, "{second} s, {is_repeated}");
+            assert_eq!(
+                priorities.filter(|priority| *priority != Priority::Lazy).count(),
+                want,
+                "{second} s, {is_repeated}"
+            );
         }
     }
 }

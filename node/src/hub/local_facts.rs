@@ -250,7 +250,7 @@ impl LocalFacts {
         let by_process = self.facts_by_probe.get(&SourceId::Process);
         let is_of_runtime = |id: &ContainerId| {
             let fact = by_process.and_then(|facts| facts.get(&FactKey::Container(id.clone())));
-            matches!(fact, Some(Fact::Container(it)) if it.runtime == name && it.user.is_none())
+            matches!(fact, Some(Fact::Container(container)) if container.runtime == name && container.user.is_none())
         };
         self.undescribed.iter().any(|(id, rounds)| *rounds >= ROUNDS_UNTIL_SHOWN && is_of_runtime(id))
     }

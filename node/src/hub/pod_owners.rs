@@ -22,23 +22,24 @@ impl PodOwners {
         all: impl Iterator<Item = &'a Fact>,
     ) -> Vec<FactKey> {
         let containers: Vec<&Container> =
-            all.filter_map(|it| if let Fact::Container(it) = it { Some(it) } else { None }).collect();
-        let before: Vec<_> = containers.iter().map(|it| self.owner_of(it)).collect();
+            all.filter_map(|fact| if let Fact::Container(fact) = fact { Some(fact) } else { None }).collect();
+        let before: Vec<_> = containers.iter().map(|container| self.owner_of(container)).collect();
         // A container can outlive the object of its pod.
-        self.workloads.retain(|uid, _| containers.iter().any(|it| pod_uid(it) == Some(uid)));
+        self.workloads.retain(|uid, _| containers.iter().any(|container| pod_uid(container) == Some(uid)));
         for fact in of_source {
             match fact {
                 Fact::Member(member) => self.cluster = Some(member.cluster.clone()),
                 Fact::Pod(object)
-                    if let Some(pod) = object.pod().filter(|it| it.workload != workload_of_pod(&object.name)) =>
+                    if let Some(pod) = object.pod().filter(|pod| pod.workload != workload_of_pod(&object.name)) =>
                 {
                     self.workloads.insert(pod.uid.clone(), pod.workload.clone());
                 }
                 _ => {}
             }
         }
-        let changed = containers.into_iter().zip(before).filter(|(it, before)| self.owner_of(it) != *before);
-        changed.map(|(it, _)| FactKey::Container(it.id.clone())).collect()
+        let changed =
+            containers.into_iter().zip(before).filter(|(container, before)| self.owner_of(container) != *before);
+        changed.map(|(container, _)| FactKey::Container(container.id.clone())).collect()
     }
 
     pub(super) fn added_to(&self, mut fact: Fact) -> Fact {

@@ -40,7 +40,8 @@ impl OwnAddresses {
     /// On another host, a loopback address leads to that host itself. Peers on this host can use the other addresses too. So
     /// loopback addresses are published only if there are no others, except link-local ones.
     pub(super) fn in_dial_order(&self, listens: &[SocketAddr]) -> Vec<SocketAddr> {
-        let mut ranked: Vec<_> = self.advertised.iter().chain(listens).map(|it| (self.kind(*it), *it)).collect();
+        let mut ranked: Vec<_> =
+            self.advertised.iter().chain(listens).map(|address| (self.kind(*address), *address)).collect();
         if ranked.iter().any(|(kind, _)| *kind < AddressKind::LinkLocal) {
             ranked.retain(|(kind, _)| *kind != AddressKind::Loopback);
         }
@@ -56,14 +57,14 @@ impl OwnAddresses {
 
     fn kind(&self, address: SocketAddr) -> AddressKind {
         let ip = address.ip();
-        match self.interfaces.iter().find(|it| it.address == ip) {
+        match self.interfaces.iter().find(|interface| interface.address == ip) {
             _ if self.advertised.contains(&address) => AddressKind::Advertised,
             _ if ip.is_loopback() => AddressKind::Loopback,
             _ if matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local()) => AddressKind::LinkLocal,
             Some(own) if own.local_bridge().is_some() => AddressKind::Bridge,
             Some(own) if own.has_neighbours() => AddressKind::Ordinary,
             Some(own) => AddressKind::Single {
-                on_interface: self.interfaces.iter().filter(|it| it.interface == own.interface).count(),
+                on_interface: self.interfaces.iter().filter(|interface| interface.interface == own.interface).count(),
             },
             // The list of interfaces has a limit, and keeps the most useful addresses.
             None => AddressKind::Single { on_interface: usize::MAX },
@@ -74,7 +75,9 @@ impl OwnAddresses {
 /// Reads the addresses of this host's interfaces, and updates the exceptions that depend on them.
 pub(crate) fn read_interfaces(strangers: &Strangers) -> Vec<InterfaceAddress> {
     let interfaces = probe::host::networks();
-    strangers.set_interfaces(interfaces.iter().map(|it| (it.interface.as_str(), it.address, it.prefix)));
+    strangers.set_interfaces(
+        interfaces.iter().map(|interface| (interface.interface.as_str(), interface.address, interface.prefix)),
+    );
     interfaces
 }
 
@@ -91,7 +94,7 @@ mod tests {
     }
 
     fn published(own: &OwnAddresses) -> Vec<SocketAddr> {
-        let listens: Vec<_> = own.interfaces.iter().map(|it| SocketAddr::new(it.address, 4030)).collect();
+        let listens: Vec<_> = own.interfaces.iter().map(|interface| SocketAddr::new(interface.address, 4030)).collect();
         own.in_dial_order(&listens.repeat(2))
     }
 

@@ -48,8 +48,10 @@ impl Refusals {
 
     /// Forgets old and harmless refusals, and logs each other one once.
     pub(super) fn update(&mut self, now: Instant, peers: &[PeerStatus]) {
-        self.0.retain(|host, it| now < it.last + SHOWN_FOR && !peers.iter().any(|peer| works_anyway(peer, *host)));
-        for refusal in self.0.values_mut().filter(|it| !it.is_reported && now >= it.first + PATIENCE) {
+        self.0.retain(|host, refusal| {
+            now < refusal.last + SHOWN_FOR && !peers.iter().any(|peer| works_anyway(peer, *host))
+        });
+        for refusal in self.0.values_mut().filter(|refusal| !refusal.is_reported && now >= refusal.first + PATIENCE) {
             refusal.is_reported = true;
             warn!("{}", refusal.reason);
         }
@@ -57,7 +59,7 @@ impl Refusals {
 
     /// The reported refusals, each with the way out.
     pub(super) fn problems(&self) -> impl Iterator<Item = String> {
-        self.0.values().filter(|it| it.is_reported).map(|it| it.reason.to_string())
+        self.0.values().filter(|refusal| refusal.is_reported).map(|refusal| refusal.reason.to_string())
     }
 }
 

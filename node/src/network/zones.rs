@@ -47,7 +47,7 @@ mod tests {
 
     #[test]
     fn a_link_local_address_is_tried_in_the_zones_of_recent_links() {
-        let parse = |text: &str| text.split(' ').map(|it| it.parse().unwrap()).collect::<Vec<SocketAddr>>();
+        let parse = |text: &str| text.split(' ').map(|word| word.parse().unwrap()).collect::<Vec<SocketAddr>>();
         // Columns: the addresses of links; the addresses of a peer; the addresses to dial.
         let cases = [
             ("10.0.0.1:1 [fd00::1]:1", "[fe80::2]:2", "[fe80::2]:2"),

@@ -40,7 +40,7 @@ impl Assignments {
     /// Takes the new entries of a host.
     pub(super) fn observe(&mut self, mesh: &Mesh, peer: PeerId, changes: &[EntryChange]) {
         let before = self.offers.get(&peer).cloned();
-        for change in changes.iter().filter(|it| it.key.as_bytes().starts_with(b"member/")) {
+        for change in changes.iter().filter(|change| change.key.as_bytes().starts_with(b"member/")) {
             let offers = self.offers.entry(peer).or_default();
             match codec::decode_change(change.key.as_bytes(), change.value.as_deref()) {
                 Ok(FactChange::Put(fact)) => {
@@ -93,7 +93,7 @@ impl Assignments {
 }
 
 async fn send(opener: StreamOpener, mut orders: watch::Receiver<Orders>) {
-    while let Ok(open) = orders.wait_for(|it| !it.is_empty()).await.map(|it| it.clone()) {
+    while let Ok(open) = orders.wait_for(|open| !open.is_empty()).await.map(|open| open.clone()) {
         let order = async |(peer, cluster, must_watch): &(PeerId, ClusterId, bool)| {
             rpc::assignments::send(opener.open(*peer).await.ok()?, cluster, *must_watch).await
         };

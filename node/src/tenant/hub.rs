@@ -176,7 +176,7 @@ impl TenantHub {
         match *output {
             Output::Changed { ref interval, held, ref differences } => {
                 let changes = differences.as_deref().unwrap_or_else(|| interval.changes_after(held));
-                self.summary.send_modify(|it| it.observe(&self.mesh, interval.origin().peer, changes));
+                self.summary.send_modify(|summary| summary.observe(&self.mesh, interval.origin().peer, changes));
                 self.assignments.observe(&self.mesh, interval.origin().peer, changes);
                 if let Some(map) = map {
                     map.take_changes(now, interval.origin().peer, changes);
@@ -187,7 +187,7 @@ impl TenantHub {
                     map.set_life(now, &self.mesh, peer, life);
                 }
                 self.known_since.entry(peer).or_insert(now);
-                self.summary.send_modify(|it| it.update_host(&self.mesh, peer));
+                self.summary.send_modify(|summary| summary.update_host(&self.mesh, peer));
                 self.assignments.assign(&self.mesh);
                 self.set_present(peer, life == PeerLiveness::Live || self.may_return(peer));
             }
@@ -197,7 +197,7 @@ impl TenantHub {
                     map.forget(peer);
                 }
                 self.known_since.remove(&peer);
-                self.summary.send_modify(|it| it.forget(&self.mesh, peer));
+                self.summary.send_modify(|summary| summary.forget(&self.mesh, peer));
                 self.assignments.forget(peer);
                 self.set_present(peer, false);
             }

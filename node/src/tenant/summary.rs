@@ -68,7 +68,7 @@ impl TenantSummary {
                     self.set_alarm(
                         peer,
                         change,
-                        matches!(fact, Some(Fact::Pod(it) | Fact::Object(it)) if it.trouble.is_some()),
+                        matches!(fact, Some(Fact::Pod(object) | Fact::Object(object)) if object.trouble.is_some()),
                     );
                 }
                 _ => {}

@@ -24,7 +24,7 @@ pub(crate) fn log(old: Option<&Tenant>, new: Option<&Tenant>) {
     }
     let [old, new] = [old, new].map(|tenant| tenant.map(parts).unwrap_or_default());
     for (verb, (kind, which)) in
-        new.difference(&old).map(|it| ("added", it)).chain(old.difference(&new).map(|it| ("ended", it)))
+        new.difference(&old).map(|item| ("added", item)).chain(old.difference(&new).map(|item| ("ended", item)))
     {
         info!(tenant, %id, which, "{kind} {verb}");
     }
@@ -33,8 +33,9 @@ pub(crate) fn log(old: Option<&Tenant>, new: Option<&Tenant>) {
 /// The kind and the public name of everything that gives access to a tenant.
 fn parts(tenant: &Tenant) -> BTreeSet<(&'static str, String)> {
     let tokens = tenant.tokens.iter().filter(|token| token.secret.is_some());
-    let tokens = tokens
-        .map(|it| (if it.role == UplinkRole::Viewer { "viewer token" } else { "service token" }, it.id.to_string()));
+    let tokens = tokens.map(|token| {
+        (if token.role == UplinkRole::Viewer { "viewer token" } else { "service token" }, token.id.to_string())
+    });
     let invitations = tenant.invitations.iter().map(|id| ("invitation", id.to_string()));
     let members = tenant.members.iter().map(|(_, member)| ("member", member.to_string()));
     let targets = tenant.targets.iter().map(|target| ("notification target", target.id.clone()));

@@ -27,11 +27,11 @@ impl Accounts {
     /// Also [`AccountsError::TooMany`].
     pub async fn add_target(&self, name: &str, url: &str, with_warnings: bool) -> Result<String> {
         let (mut session, tenant) = self.begin_change_of(name).await?;
-        if tenant.targets.iter().filter(|it| it.url != url).count() >= TARGETS_MAX {
+        if tenant.targets.iter().filter(|target| target.url != url).count() >= TARGETS_MAX {
             return Err(AccountsError::TooMany(TARGETS_MAX, "notification targets"));
         }
-        let same = tenant.targets.iter().find(|it| it.url == url && it.with_warnings == with_warnings);
-        let id = same.map_or_else(|| HEXLOWER.encode(&random_bytes::<4>()), |it| it.id.clone());
+        let same = tenant.targets.iter().find(|target| target.url == url && target.with_warnings == with_warnings);
+        let id = same.map_or_else(|| HEXLOWER.encode(&random_bytes::<4>()), |target| target.id.clone());
         session
             .execute(
                 query("DELETE FROM notify_targets WHERE tenant = $1 AND url = $2")

@@ -21,13 +21,13 @@ use crate::running_tenant::TenantReading;
 type TenantMetric = (&'static str, &'static str, fn(&TenantReading) -> usize);
 
 const OF_TENANTS: [TenantMetric; 7] = [
-    ("hosts", "Hosts that report", |it| it.usage.hosts),
-    ("hosts_limit", "Maximum number of hosts", |it| it.account.limits.hosts),
-    ("fact_bytes", "Size of the facts of all hosts", |it| it.usage.bytes),
-    ("fact_bytes_limit", "Maximum size of the facts", |it| it.account.limits.bytes),
-    ("browsers", "Browsers that watch the map", |it| it.usage.browsers),
-    ("problems", "Open problems", |it| it.usage.problems),
-    ("failing_targets", "Notification targets whose last message has failed", |it| it.failing_targets),
+    ("hosts", "Hosts that report", |reading| reading.usage.hosts),
+    ("hosts_limit", "Maximum number of hosts", |reading| reading.account.limits.hosts),
+    ("fact_bytes", "Size of the facts of all hosts", |reading| reading.usage.bytes),
+    ("fact_bytes_limit", "Maximum size of the facts", |reading| reading.account.limits.bytes),
+    ("browsers", "Browsers that watch the map", |reading| reading.usage.browsers),
+    ("problems", "Open problems", |reading| reading.usage.problems),
+    ("failing_targets", "Notification targets whose last message has failed", |reading| reading.failing_targets),
 ];
 
 /// The state of the routes.
@@ -73,9 +73,9 @@ async fn metrics(State(monitored): State<Arc<Monitored>>) -> Result<impl IntoRes
     }
     for (name, help, value) in OF_TENANTS {
         let family = Family::<[(&str, String); 1], Gauge>::default();
-        readings
-            .iter()
-            .for_each(|it| _ = family.get_or_create(&[("tenant", it.account.name.clone())]).set(number(value(it))));
+        readings.iter().for_each(|reading| {
+            family.get_or_create(&[("tenant", reading.account.name.clone())]).set(number(value(reading)));
+        });
         registry.register(format!("tenant_{name}"), help, family);
     }
     Ok(([(CONTENT_TYPE, ui::METRICS_MEDIA_TYPE)], ui::encoded_metrics(&registry)))

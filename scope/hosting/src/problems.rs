@@ -112,10 +112,13 @@ async fn follow_until_pause(
 }
 
 fn targets(account: &Tenant) -> Vec<TenantTarget> {
-    let parse = |it: &accounts::TargetRecord| {
-        let target =
-            it.url.parse().inspect_err(|error| warn!(id = it.id, %error, "a notification target is invalid")).ok()?;
-        Some(TenantTarget { id: it.id.clone(), target, with_warnings: it.with_warnings })
+    let parse = |record: &accounts::TargetRecord| {
+        let target = record
+            .url
+            .parse()
+            .inspect_err(|error| warn!(id = record.id, %error, "a notification target is invalid"))
+            .ok()?;
+        Some(TenantTarget { id: record.id.clone(), target, with_warnings: record.with_warnings })
     };
     account.targets.iter().filter_map(parse).collect()
 }

@@ -166,8 +166,9 @@ impl RunningTenant {
 
     /// Waits until a token is revoked, or is gone because a backup was restored.
     async fn until_invalid(&self, token: TokenId) {
-        let find =
-            |account: &Arc<Tenant>| account.tokens.iter().find(|it| it.id == token).map(|it| it.secret.is_some());
+        let find = |account: &Arc<Tenant>| {
+            account.tokens.iter().find(|record| record.id == token).map(|record| record.secret.is_some())
+        };
         let mut account = self.account.subscribe();
         // The token can be newer than the last update of this tenant.
         _ = account.wait_for(|account| find(account).is_some()).await;

@@ -55,9 +55,10 @@ impl Tenants {
             needed
                 .filter(|id| processes.before_this(*id).is_empty())
                 .filter_map(|id| directory.by_id(id))
-                .for_each(|it| drop(self.get(&it)));
-            let usages =
-                std::collections::BTreeMap::from_iter(self.readings().into_iter().map(|it| (it.account.id, it.usage)));
+                .for_each(|account| drop(self.get(&account)));
+            let usages = std::collections::BTreeMap::from_iter(
+                self.readings().into_iter().map(|reading| (reading.account.id, reading.usage)),
+            );
             if !usages.is_empty() {
                 _ = accounts.store_usage(&usages).await;
             }

@@ -21,7 +21,7 @@ pub(crate) fn find(running: &RunningPeerArgs) -> Result<LocalPeer> {
 pub(crate) fn in_state_dir(state_dir: &Path) -> LocalPeer {
     let person = ["SUDO_USER", "USER", "LOGNAME"]
         .into_iter()
-        .find_map(|name| std::env::var(name).ok().filter(|it| !it.is_empty()));
+        .find_map(|name| std::env::var(name).ok().filter(|name| !name.is_empty()));
     LocalPeer {
         socket: state_dir.join(CONTROL_SOCKET),
         person: person.or_else(|| Some(format!("uid {}", rustix::process::getuid().as_raw()))),

@@ -45,7 +45,7 @@ impl Node {
     /// `PROJECT/NAME` of a workload, a pod or a Service.
     pub(crate) fn name_in_project(&self) -> String {
         let projects = ["kubernetes_namespace", "swarm_stack", "compose_project"].map(|id| self.metadata(id));
-        projects.into_iter().filter(|it| !it.is_empty()).chain([self.name()]).collect::<Vec<_>>().join("/")
+        projects.into_iter().filter(|project| !project.is_empty()).chain([self.name()]).collect::<Vec<_>>().join("/")
     }
 
     /// Name of the node in the view `topology` that contains this node, for example the container of a process.

@@ -43,7 +43,9 @@ impl ServiceConnection {
         let deadline = Instant::now() + FIRST_ATTEMPT_TIMEOUT;
         loop {
             let connection = Self::of(&peer.get::<MeshReport>("/api/peers").await?.mesh);
-            let has_result = connection.as_ref().is_some_and(|it| it.is_connected || !it.problems.is_empty());
+            let has_result = connection
+                .as_ref()
+                .is_some_and(|connection| connection.is_connected || !connection.problems.is_empty());
             if has_result || Instant::now() > deadline {
                 return connection.context("the peer uses no service");
             }

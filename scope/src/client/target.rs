@@ -31,7 +31,7 @@ pub(crate) async fn find(peer: &LocalPeer, wanted: &str) -> Result<NameMatch> {
 
 /// Keeps the containers of pods that have the name `container`. Keeps all if there is no such wish.
 pub(crate) fn keep_called(all: &mut Vec<NamedContainer>, container: Option<&str>) {
-    all.retain(|it| container.is_none_or(|wanted| it.name.rsplit('/').next() == Some(wanted)));
+    all.retain(|candidate| container.is_none_or(|wanted| candidate.name.rsplit('/').next() == Some(wanted)));
 }
 
 /// Like [`find`], with only the containers that have the name `container` in their pods.
@@ -73,7 +73,7 @@ pub(crate) fn only(mut meanings: Vec<NameMatch>, wanted: &str) -> Result<NameMat
 pub(crate) async fn find_host(peer: &LocalPeer, wanted: &str) -> Result<HostId> {
     let called = |node: nodes::Node| match &node.0.id {
         NodeId::Host(id)
-            if [node.metadata("host_name"), node.name()].iter().any(|it| is_host_called(id, it, wanted)) =>
+            if [node.metadata("host_name"), node.name()].iter().any(|name| is_host_called(id, name, wanted)) =>
         {
             Some(id.clone())
         }

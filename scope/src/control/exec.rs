@@ -85,12 +85,13 @@ async fn target(requests: &HostRequests, args: &ExecArgs, mode: Mode) -> Result<
     }
     let replicas = target::find_in_pods(&requests.peer, &args.node, args.container.as_deref()).await?.containers;
     // A replica on this host needs no key.
-    let container =
-        replicas.iter().min_by_key(|it| (it.is_stale, it.state != "running", it.host.as_str() != requests.about.id));
+    let container = replicas.iter().min_by_key(|replica| {
+        (replica.is_stale, replica.state != "running", replica.host.as_str() != requests.about.id)
+    });
     let container = container.expect("a name that was found has a container");
     // The name of a container in a pod is `HOST/POD/CONTAINER`.
-    let running = || replicas.iter().filter(|it| it.state == "running");
-    match BTreeSet::from_iter(running().map(|it| Vec::from_iter(it.name.split('/').take(2)))).len() {
+    let running = || replicas.iter().filter(|replica| replica.state == "running");
+    match BTreeSet::from_iter(running().map(|replica| Vec::from_iter(replica.name.split('/').take(2)))).len() {
         count @ 2.. => note(&format!("using {}, one of {count} replicas", label(container))),
         _ if running().count() > 1 => note(&format!("using {}; -c chooses another container", label(container))),
         _ => {}

@@ -49,7 +49,7 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<()> {
         if args.previous {
             containers = containers
                 .into_iter()
-                .filter_map(|it| Some(NamedContainer { id: it.previous.clone()?, ..it }))
+                .filter_map(|container| Some(NamedContainer { id: container.previous.clone()?, ..container }))
                 .collect();
             ensure!(
                 !containers.is_empty(),
@@ -80,7 +80,9 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<()> {
     });
     match printed {
         // The reader has seen enough, as in `scope logs web | head`.
-        Err(error) if error.downcast_ref::<io::Error>().is_some_and(|it| it.kind() == ErrorKind::BrokenPipe) => Ok(()),
+        Err(error) if error.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == ErrorKind::BrokenPipe) => {
+            Ok(())
+        }
         printed => printed,
     }
 }
@@ -167,11 +169,13 @@ impl LogReader {
         let Ok([NameMatch { mut containers, .. }]) = <[_; 1]>::try_from(meanings) else { return Ok(()) };
         target::keep_called(&mut containers, self.container.as_deref());
         // Swarm keeps old containers, so their logs never end.
-        let replaced = self.merge.ids().find(|id| containers.iter().all(|it| it.id.as_str() != *id));
+        let replaced = self.merge.ids().find(|id| containers.iter().all(|container| container.id.as_str() != *id));
         if let Some(replaced) = replaced.filter(|_| self.merge.ids().len() >= LOGS_MAX).map(str::to_owned) {
             self.merge.remove(&replaced);
         }
-        containers.retain(|it| !self.known.contains(&it.id) && self.merge.ids().all(|id| id != it.id.as_str()));
+        containers.retain(|container| {
+            !self.known.contains(&container.id) && self.merge.ids().all(|id| id != container.id.as_str())
+        });
         self.open(containers, None, true).await;
         Ok(())
     }

@@ -26,9 +26,9 @@ pub(crate) fn pod(PodCommand::Delete { pod, reach }: &PodCommand) -> Result<()> 
 async fn change(reach: &ReachArgs, view: &str, wanted: &str, route: &str) -> Result<String> {
     let requests = HostRequests::new(reach).await?;
     let mut found = nodes::read(&requests.peer, view).await?;
-    found.retain(|it| it.name() == wanted || it.name_in_project() == wanted);
+    found.retain(|node| node.name() == wanted || node.name_in_project() == wanted);
     let wanted = fitted(wanted, NAME_COLUMNS_MAX);
-    let name = |it: &Node| fitted(&it.name_in_project(), NAME_COLUMNS_MAX);
+    let name = |node: &Node| fitted(&node.name_in_project(), NAME_COLUMNS_MAX);
     let node = match &found[..] {
         [only] => only,
         [] => bail!("there is no {wanted}: `scope ps {view}` lists all"),
@@ -47,9 +47,9 @@ async fn change(reach: &ReachArgs, view: &str, wanted: &str, route: &str) -> Res
     );
     // Each peer of the cluster can do it, and root needs no key for this one.
     let own = nodes::read(&requests.peer, "pods").await?;
-    let is_same_cluster = |it: &Node| {
-        it.metadata("object_peer") == requests.about.id
-            && it.metadata("object_id").split(':').next() == object.split(':').next()
+    let is_same_cluster = |node: &Node| {
+        node.metadata("object_peer") == requests.about.id
+            && node.metadata("object_id").split(':').next() == object.split(':').next()
     };
     let host = if own.iter().any(is_same_cluster) { &requests.about.id } else { peer };
     let request = requests.request(Method::POST, host, &format!("objects/{}/{route}", encoded(object))).await?;

@@ -157,20 +157,23 @@ fn lines(edges: &[Edge]) -> Vec<String> {
         [
             fitted(&edge.client, NAME_COLUMNS_MAX),
             fitted(
-                &edge.service.as_ref().map_or_else(|| edge.server.clone(), |it| format!("{} via {it}", edge.server)),
+                &edge
+                    .service
+                    .as_ref()
+                    .map_or_else(|| edge.server.clone(), |service| format!("{} via {service}", edge.server)),
                 NAME_COLUMNS_MAX,
             ),
             fitted(&edge.socket.clone().or(port).unwrap_or_default(), NAME_COLUMNS_MAX),
             edge.open.map(|open| open.to_string()).unwrap_or_default(),
             rate(edge.sent),
             rate(edge.received),
-            edge.requests.map_or_else(String::new, |it| {
-                it.rate.map_or_else(|| "not countable".to_owned(), |rate| format!("{rate:.1}"))
+            edge.requests.map_or_else(String::new, |requests| {
+                requests.rate.map_or_else(|| "not countable".to_owned(), |rate| format!("{rate:.1}"))
             }),
-            edge.requests.filter(|it| it.rate > Some(0.0)).map_or_else(String::new, |it| {
-                it.error_percent.map_or_else(|| "unknown".to_owned(), |percent| format!("{percent:.1} %"))
+            edge.requests.filter(|requests| requests.rate > Some(0.0)).map_or_else(String::new, |requests| {
+                requests.error_percent.map_or_else(|| "unknown".to_owned(), |percent| format!("{percent:.1} %"))
             }),
-            edge.requests.and_then(|it| it.p95_micros).map(latency).unwrap_or_default(),
+            edge.requests.and_then(|requests| requests.p95_micros).map(latency).unwrap_or_default(),
         ]
     };
     let rows: Vec<[String; 9]> = [header.map(str::to_owned)].into_iter().chain(edges.iter().map(row)).collect();

@@ -46,7 +46,8 @@ fn lines(problem: &Problem, now: Timestamp) -> Vec<String> {
     };
     let impact = if problem.impact.is_empty() { String::new() } else { format!(" {}.", text(&problem.impact)) };
     let head = format!("{severity}  {}, {period}.{impact}", text(&problem.summary));
-    let silence = problem.silence.iter().map(|it| format!("          ({})", text(&super::silence::describe(it, now))));
+    let silence =
+        problem.silence.iter().map(|silence| format!("          ({})", text(&super::silence::describe(silence, now))));
     let evidence = problem.evidence.iter().map(|line| format!("          - {}", text(line)));
     [head].into_iter().chain(silence).chain(evidence).collect()
 }

@@ -73,11 +73,11 @@ fn is_out_of_memory(node: &Node) -> bool {
 fn lines(listed: Listed, nodes: &[Node]) -> Vec<String> {
     match listed {
         Listed::Containers => table(["NAME", "IMAGE", "STATE", "UP", "CPU", "MEMORY", "ID"], nodes, container),
-        Listed::Workloads => table(["NAME", "KIND", "STATE", "RESTARTS", "CPU", "MEMORY", "TROUBLE"], nodes, |it| {
-            collection(it, it.metadata("kind"))
+        Listed::Workloads => table(["NAME", "KIND", "STATE", "RESTARTS", "CPU", "MEMORY", "TROUBLE"], nodes, |node| {
+            collection(node, node.metadata("kind"))
         }),
-        Listed::Pods => table(["NAME", "HOST", "STATE", "RESTARTS", "CPU", "MEMORY", "TROUBLE"], nodes, |it| {
-            collection(it, it.host_name())
+        Listed::Pods => table(["NAME", "HOST", "STATE", "RESTARTS", "CPU", "MEMORY", "TROUBLE"], nodes, |node| {
+            collection(node, node.host_name())
         }),
         Listed::Services => {
             table(["NAME", "KIND", "STATE", "ADDRESSES", "PORTS", "EXTERNAL", "INGRESSES"], nodes, service)

@@ -31,13 +31,13 @@ pub(crate) fn silence(args: &SilenceArgs) -> Result<()> {
         let Some(name) = &args.name else { return list(&known.silences) };
         let mesh: MeshReport = requests.peer.get("/api/peers").await?;
         let (subject, hosts) = find(&requests, &known, &mesh, name).await?;
-        let timed = || known.silences.iter().filter(|it| it.subject == subject && it.until.is_some());
+        let timed = || known.silences.iter().filter(|silence| silence.subject == subject && silence.until.is_some());
         ensure!(
             !args.end || timed().count() > 0,
             "{} has no timed silence; a silence by a label ends only without the label",
             escaped(&subject)
         );
-        let hosts = if args.end { timed().filter_map(|it| it.host.clone()).collect() } else { hosts };
+        let hosts = if args.end { timed().filter_map(|silence| silence.host.clone()).collect() } else { hosts };
         let duration = if args.end { Duration::ZERO } else { args.duration };
         let from = read_clocks().at;
         let until = Timestamp(from.0.saturating_add(duration.as_millis().try_into()?));
@@ -64,7 +64,9 @@ fn list(silences: &[ActiveSilence]) -> Result<()> {
     if silences.is_empty() {
         note("nothing is silenced");
     }
-    silences.iter().try_for_each(|it| print_line(format_args!("{} is {}", it.subject, describe(it, read_clocks().at))))
+    silences.iter().try_for_each(|silence| {
+        print_line(format_args!("{} is {}", silence.subject, describe(silence, read_clocks().at)))
+    })
 }
 
 /// For example `silenced on all hosts for another 2 h, by anna`.
@@ -77,18 +79,26 @@ pub(crate) fn describe(silence: &ActiveSilence, now: Timestamp) -> String {
 
 /// The subject that a name means: that of a problem, a host, or the workload of containers.
 async fn find(requests: &HostRequests, known: &Problems, mesh: &MeshReport, name: &str) -> Result<Subject> {
-    let of_problems = known.problems.iter().map(|it| (it.id.as_str(), &it.subject, it.hosts().cloned().collect()));
-    let of_silences = known.silences.iter().map(|it| ("", &it.subject, it.host.iter().cloned().collect()));
+    let of_problems = known
+        .problems
+        .iter()
+        .map(|problem| (problem.id.as_str(), &problem.subject, problem.hosts().cloned().collect()));
+    let of_silences =
+        known.silences.iter().map(|silence| ("", &silence.subject, silence.host.iter().cloned().collect()));
     let subjects: Vec<(&str, &String, BTreeSet<HostId>)> = of_problems.chain(of_silences).collect();
     let path = format!("/api/containers?name={}", encoded(name));
-    let containers = requests.peer.get::<Vec<NameMatch>>(&path).await?.into_iter().flat_map(|it| it.containers);
-    let mut found: Vec<Subject> = containers.map(|it| (it.subject, [it.host].into())).collect();
-    let hosts = mesh.peers.iter().filter(|it| is_host_called(&it.id, &it.host, name));
-    found.extend(hosts.map(|it| (it.host.clone(), [it.id.clone()].into())));
+    let containers = requests.peer.get::<Vec<NameMatch>>(&path).await?.into_iter().flat_map(|found| found.containers);
+    let mut found: Vec<Subject> = containers.map(|container| (container.subject, [container.host].into())).collect();
+    let hosts = mesh.peers.iter().filter(|peer| is_host_called(&peer.id, &peer.host, name));
+    found.extend(hosts.map(|peer| (peer.host.clone(), [peer.id.clone()].into())));
     // A removed container is only the subject of a problem.
     let is_called = |id: &str, subject: &str| id == name || subject == name || subject.rsplit('/').next() == Some(name);
-    found
-        .extend(subjects.into_iter().filter(|(id, it, _)| is_called(id, it)).map(|(_, it, hosts)| (it.clone(), hosts)));
+    found.extend(
+        subjects
+            .into_iter()
+            .filter(|(id, subject, _)| is_called(id, subject))
+            .map(|(_, subject, hosts)| (subject.clone(), hosts)),
+    );
     if found.iter().any(|(subject, _)| subject == name) {
         found.retain(|(subject, _)| subject == name);
     }
@@ -106,10 +116,12 @@ fn hosts_to_ask<'a>(
     mesh: &'a MeshReport,
     hosts: &BTreeSet<HostId>,
 ) -> Result<Vec<(&'a HostId, &'a str)>> {
-    let live = || mesh.peers.iter().filter(|it| it.life == ReportedLiveness::Live && !it.host.is_empty());
-    let mut asked: Vec<_> = live().filter(|it| hosts.contains(&it.id) && !requests.has_key()).collect();
+    let live = || mesh.peers.iter().filter(|peer| peer.life == ReportedLiveness::Live && !peer.host.is_empty());
+    let mut asked: Vec<_> = live().filter(|peer| hosts.contains(&peer.id) && !requests.has_key()).collect();
     if asked.is_empty() {
-        asked.push(live().min_by_key(|it| !it.is_self).context("this peer reaches no host; `scope status` says why")?);
+        asked.push(
+            live().min_by_key(|peer| !peer.is_self).context("this peer reaches no host; `scope status` says why")?,
+        );
     }
-    Ok(asked.into_iter().map(|it| (&it.id, it.host.as_str())).collect())
+    Ok(asked.into_iter().map(|peer| (&peer.id, peer.host.as_str())).collect())
 }

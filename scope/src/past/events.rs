@@ -182,7 +182,7 @@ mod tests {
             "7 events of db2 were skipped; `scope changes` lists them",
         ];
         let want: Vec<_> =
-            [Event::Change(change().into())].into_iter().chain(notes.map(|it| Event::Note(it.into()))).collect();
+            [Event::Change(change().into())].into_iter().chain(notes.map(|note| Event::Note(note.into()))).collect();
         for size in [1, 7, stream.len()] {
             let mut decoder = EventDecoder::default();
             let pieces = stream.as_bytes().chunks(size);

@@ -41,7 +41,7 @@ fn path(args: &PolicyArgs) -> Result<String> {
         }
     };
     let [host, project] =
-        [("host", &args.host), ("project", &args.project)].map(|(name, it)| parameter(name, it.as_ref()));
+        [("host", &args.host), ("project", &args.project)].map(|(name, value)| parameter(name, value.as_ref()));
     Ok(format!("/api/policy?format={format}&since={}{host}{project}", args.since))
 }
 

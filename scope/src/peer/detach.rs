@@ -67,7 +67,7 @@ pub(crate) fn detach(launch: &LaunchArgs) -> Result<()> {
 /// Runs this command again without `--detach`, in its own session, so that the peer keeps running when the terminal
 /// closes.
 fn start(log: &File) -> Result<Child> {
-    let arguments: Vec<OsString> = std::env::args_os().skip(1).filter(|it| it != "--detach").collect();
+    let arguments: Vec<OsString> = std::env::args_os().skip(1).filter(|argument| argument != "--detach").collect();
     let mut command = Command::new(std::env::current_exe().context("cannot find this program")?);
     command.args(arguments).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?);
     // SAFETY: setsid is async-signal-safe, and the closure neither allocates memory nor takes locks.

@@ -39,7 +39,7 @@ mod tests {
                 "db1",
                 "db2.example",
             ];
-            assert!(want.iter().all(|name| names.iter().any(|it| it == name)), "{names:?}");
+            assert!(want.iter().all(|name| names.iter().any(|other| other == name)), "{names:?}");
             assert!(names.iter().all(|name| want.contains(&name.as_str())), "{names:?}");
         }
         assert_eq!(likely("a", &[], "b", ""), ["a.local", "a", "a", "b"]);

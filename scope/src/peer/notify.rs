@@ -23,7 +23,7 @@ pub(crate) fn test(args: &NotifyTestArgs) -> Result<()> {
     for (number, NotifyResult { target, error }) in (1..).zip(&results) {
         print_line(format_args!("URL {number} ({target}): {}", error.as_deref().unwrap_or("sent")))?;
     }
-    let failures = results.iter().filter(|it| it.error.is_some()).count();
+    let failures = results.iter().filter(|result| result.error.is_some()).count();
     ensure!(failures == 0, "{failures} of {} messages were not accepted", results.len());
     Ok(())
 }

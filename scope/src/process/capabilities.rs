@@ -55,7 +55,9 @@ pub(crate) fn keep_only(mut kept: Set) -> io::Result<()> {
             kept |= substitutes;
         }
     }
-    for capability in (0..u64::BITS).map(|bit| Set::from_bits_retain(1 << bit)).filter(|it| !kept.contains(*it)) {
+    for capability in
+        (0..u64::BITS).map(|bit| Set::from_bits_retain(1 << bit)).filter(|capability| !kept.contains(*capability))
+    {
         match remove_capability_from_bounding_set(capability) {
             // The kernel has no further capabilities, or this process lacks `CAP_SETPCAP`. Then `no_new_privs` has the same effect.
             Err(Errno::INVAL | Errno::PERM) => break,

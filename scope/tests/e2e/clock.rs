@@ -61,8 +61,11 @@ fn a_wrong_clock_is_reported_once_until_it_is_corrected_and_uptimes_stay_right()
                 ["alpha", "beta"].iter().try_for_each(|host| check_host(api, clock, host))?;
                 check_report(api, (ahead != 0).then_some((subject, text)), ahead - clock)?;
                 let problems = api.json("/api/problems")?["problems"].take();
-                let clocks = problems.as_array().into_iter().flatten().filter(|it| it["kind"] == "wrong-clock");
-                ensure(clocks.map(|it| &it["subject"]).eq((ahead != 0).then_some("beta")), || problems.to_string())
+                let clocks =
+                    problems.as_array().into_iter().flatten().filter(|problem| problem["kind"] == "wrong-clock");
+                ensure(clocks.map(|problem| &problem["subject"]).eq((ahead != 0).then_some("beta")), || {
+                    problems.to_string()
+                })
             });
         }
     }

@@ -122,7 +122,7 @@ impl<'a> Shop<'a> {
         wait_for(&format!("{summaries:?}"), PROBLEM_BOUND, || {
             let found = self.critical(&[]);
             let has = |summary: &&str| {
-                found.iter().any(|it| it["summary"].as_str().is_some_and(|it| it.starts_with(summary)))
+                found.iter().any(|problem| problem["summary"].as_str().is_some_and(|text| text.starts_with(summary)))
             };
             ensure(found.len() == summaries.len() && summaries.iter().all(has), || {
                 ask(self.host, "problems", &[]).rows
@@ -165,7 +165,7 @@ fn three_outages_are_three_problems_with_their_causes_also_after_a_restart() {
     for problem in shop.inflict(&drills, 5) {
         assert_eq!(
             problem["affected"][0].as_str(),
-            problem["subject"].as_str().map(|it| format!("{it}-client")).as_deref()
+            problem["subject"].as_str().map(|subject| format!("{subject}-client")).as_deref()
         );
     }
     wait_line(&host, "problems", &[], &["CRITICAL", "shop/db was killed", "shop/db-client cannot reach it"]);
@@ -175,7 +175,7 @@ fn three_outages_are_three_problems_with_their_causes_also_after_a_restart() {
         let stored = host.run("cat", &[&format!("{STATE_DIR}/symptoms.json")]);
         ensure(stored.matches("has_worked").count() >= drills.len(), || stored)
     });
-    let beginnings = |problems: Vec<Value>| Vec::from_iter(problems.iter().map(|it| it["since"].clone()));
+    let beginnings = |problems: Vec<Value>| Vec::from_iter(problems.iter().map(|problem| problem["since"].clone()));
     let before = beginnings(shop.critical(&[]));
     peer.process().signal(Signal::KILL);
     drop(peer);
@@ -267,7 +267,8 @@ mod all {
         shop.run_server("redeployed", &[]);
         shop.inflict(&drills, REGULAR_USE);
         shop.repair(&drills);
-        let mut subjects = Vec::from_iter(shop.critical(&["--since=1h"]).iter().map(|it| it["subject"].to_string()));
+        let mut subjects =
+            Vec::from_iter(shop.critical(&["--since=1h"]).iter().map(|problem| problem["subject"].to_string()));
         subjects.dedup();
         assert_eq!(subjects.len(), drills.len(), "{subjects:?}");
     }

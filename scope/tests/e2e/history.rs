@@ -32,7 +32,9 @@ fn the_page_shows_a_killed_host_a_replaced_container_and_a_removed_edge_as_they_
     let lab = lab!();
     let hosts = Vec::from(["alpha", "beta", "gamma"].map(|name| lab.host(name)));
     let [beta, gamma] = thread::scope(|scope| {
-        [&hosts[1], &hosts[2]].map(|host| scope.spawn(|| Dockerd::start(host))).map(|it| it.join().expect("it starts"))
+        [&hosts[1], &hosts[2]]
+            .map(|host| scope.spawn(|| Dockerd::start(host)))
+            .map(|thread| thread.join().expect("it starts"))
     });
     beta.run_server("db", &[], 5432);
     beta.run_server("web", &[], 80);

@@ -50,7 +50,10 @@ fn a_revocation_succeeds_only_if_all_live_hosts_confirm_and_reaches_hosts_that_r
 
     let mut map = open(&laptop, &mesh.hosts[0]);
     let (is_complete, list) = login(&["list"]);
-    assert!(is_complete && list.lines().any(|row| [&id, "ada", "beta"].iter().all(|it| row.contains(it))), "{list}");
+    assert!(
+        is_complete && list.lines().any(|row| [&id, "ada", "beta"].iter().all(|word| row.contains(word))),
+        "{list}"
+    );
     // This host cannot store the revocation.
     let obstacle = mesh.hosts[2].namespaces().path(&format!("{STATE_DIR}/revoked.new"));
     fs::create_dir(&obstacle).expect("/run is writable");

@@ -98,7 +98,7 @@ fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
     // The numbers of a round are set after its state is stored.
     wait_for("the problem in the metrics", MEET_BOUND, || {
         let text = cluster.machines[owner].run("curl", &["-sf", &metrics.replace("metrics", "readyz"), &metrics]);
-        let has = |line: &str| text.lines().any(|it| it == line);
+        let has = |line: &str| text.lines().any(|other| other == line);
         ensure(
             has(r#"scope_service_tenant_hosts{tenant="acme"} 2"#)
                 && !has(r#"scope_service_tenant_problems{tenant="acme"} 0"#),
@@ -112,7 +112,7 @@ fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
 
     // The only host of globex dies together with the processes of both tenants.
     let other_owner = wait_for("the other owner", MEET_BOUND, || cluster.owner(&cluster.customers[1].tenant.api));
-    [owner, other_owner].into_iter().for_each(|it| cluster.processes[it].process().signal(Signal::KILL));
+    [owner, other_owner].into_iter().for_each(|index| cluster.processes[index].process().signal(Signal::KILL));
     cluster.customers[1].peer.process().signal(Signal::KILL);
     docker.docker(&["unpause", "db"]);
     let mut later = [next(), next()];

@@ -144,7 +144,7 @@ fn run_service(docker: &Dockerd, name: &str, options: &[&str], port: u16) {
 fn wait_for_tables(host: &Host) {
     wait_for("the tables of both hosts", MEET_BOUND, || {
         let response: Value =
-            serde_json::from_str(&ask(host, "changes", &["--json"]).rows).map_err(|it| it.to_string())?;
+            serde_json::from_str(&ask(host, "changes", &["--json"]).rows).map_err(|error| error.to_string())?;
         let second = |field: &str| Some(response[field].as_str()?.parse::<jiff::Timestamp>().ok()?.as_second());
         let age = second("time").zip(second("knownSince")).map(|(now, since)| now - since);
         ensure(response["hosts"] == 2 && age >= Some(WARM_UP_SECONDS), || response.to_string())

@@ -40,7 +40,7 @@ const SERVERS: [(&str, &str, &[u16], &str); 4] = [
 /// Starts a container that has the programs of this machine.
 fn run(docker: &Dockerd, name: &str, options: &[String], script: &str) {
     let shared =
-        ["/usr", "/lib", "/lib64", "/etc/passwd", "/etc/group"].into_iter().filter(|it| fs::metadata(it).is_ok());
+        ["/usr", "/lib", "/lib64", "/etc/passwd", "/etc/group"].into_iter().filter(|path| fs::metadata(path).is_ok());
     let mounts = Vec::from_iter(shared.map(|path| format!("--volume={path}:{path}:ro")));
     let options = mounts.iter().chain(options).map(String::as_str).chain(["--tmpfs=/tmp:uid=65534"]);
     let script =
@@ -108,9 +108,10 @@ fn requests_and_errors_of_real_servers_are_counted_and_survive_a_killed_peer() {
         let id = |node: &Value| node["id"].as_str().unwrap_or_default().to_owned();
         let edge = api.edge("containers", &id(view.find(route)?), &id(view.find(name)?))?;
         let want = client(port).1;
-        let relations = edge["relations"].as_array().into_iter().flatten().filter(|it| it["port"] == port);
-        let found = Vec::from_iter(relations.filter_map(|it| it.get("requests")));
-        let is_right = |it: &Value| ["protocol", "total", "totalErrors"].iter().all(|field| it[field] == want[field]);
+        let relations = edge["relations"].as_array().into_iter().flatten().filter(|relation| relation["port"] == port);
+        let found = Vec::from_iter(relations.filter_map(|relation| relation.get("requests")));
+        let is_right =
+            |requests: &Value| ["protocol", "total", "totalErrors"].iter().all(|field| requests[field] == want[field]);
         ensure(matches!(found[..], [only] if is_right(only)), || format!("{route} to port {port}: {}", json!(found)))
     };
     // The edges disappear 45 seconds after their last connection, so each is checked while the clients go on to the next port.

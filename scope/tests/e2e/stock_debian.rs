@@ -228,7 +228,8 @@ fn check_problems(vm: &Vm) {
     wait_for("the problems", VM_BOUND, || {
         let response = vm.json("/api/problems")?;
         let problems = response["problems"].as_array().into_iter().flatten();
-        let mut found: Vec<String> = problems.map(|it| format!("{} {}", it["subject"], it["kind"])).collect();
+        let mut found: Vec<String> =
+            problems.map(|problem| format!("{} {}", problem["subject"], problem["kind"])).collect();
         found.sort();
         ensure(found == wanted, || response.to_string())
     });

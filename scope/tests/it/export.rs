@@ -29,7 +29,11 @@ fn only_a_redacted_export_has_no_variables() {
         let recording = Arc::new(Recording::open_export(&file.expect("a file")).expect("an export"));
         let end = recording.status().to.expect("a period");
         let cluster = Replay::new(recording).go_to(end).expect("a moment").cluster;
-        cluster.hosts().flat_map(|(_, host)| host.graph.containers.values()).map(|it| !it.env.is_empty()).max()
+        cluster
+            .hosts()
+            .flat_map(|(_, host)| host.graph.containers.values())
+            .map(|container| !container.env.is_empty())
+            .max()
     });
     assert_eq!(have_variables, [Some(true), Some(false)]);
 }

@@ -22,8 +22,9 @@ async fn unknown_kinds_of_facts_are_relayed_and_not_logged() {
     let _peer = launch(state.path(), File::create(&log).expect("our own file"));
     let status =
         || serde_json::from_slice::<Value>(&run(scope("status", state.path()).arg("--json")).stdout).expect("JSON");
-    let listen =
-        async || serde_json::from_value(status()["peers"]["mesh"]["listen"][0].take()).map_err(|it| it.to_string());
+    let listen = async || {
+        serde_json::from_value(status()["peers"]["mesh"]["listen"][0].take()).map_err(|error| error.to_string())
+    };
     let relay = wait_for("the address of the mesh", listen).await;
     // These two do not listen, so only the peer between them can pass facts on.
     let (origin, mut sender) = join(relay, 1).await;
@@ -37,7 +38,7 @@ async fn unknown_kinds_of_facts_are_relayed_and_not_logged() {
     sender.mesh.publish(sender.now(), entries.clone()).expect("the facts fit");
     let has_all = |driver: &MeshDriver| {
         let received = driver.mesh.entries(origin);
-        entries.iter().all(|(key, value)| received.iter().any(|it| it.key == *key && it.value == *value))
+        entries.iter().all(|(key, value)| received.iter().any(|entry| entry.key == *key && entry.value == *value))
     };
     let exchange = async {
         while !has_all(&receiver) {

@@ -194,7 +194,8 @@ impl Database {
         let configured = self.bytes_max - 3 * self.log_bytes();
         let disk = self.path.parent().and_then(|directory| rustix::fs::statvfs(directory).ok());
         // Some file systems report no size at all.
-        let free = disk.filter(|it| it.f_blocks > 0).map_or(u64::MAX, |it| it.f_bavail.saturating_mul(it.f_frsize));
+        let free =
+            disk.filter(|disk| disk.f_blocks > 0).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
         // Without this margin, each transaction would add pages before it frees others.
         let present = file_bytes(&self.path) / 8 * 7;
         self.is_disk_nearly_full = free < FREE_BYTES_MIN && present < configured;

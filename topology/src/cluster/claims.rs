@@ -151,10 +151,13 @@ impl AddressClaims {
 
     fn publication(&self, protocol: Protocol, to: IpAddr, port: u16) -> Option<&PublishedPort> {
         let rest = &self.published[self.published.partition_point(|(outside, _)| *outside < (protocol, port))..];
-        let published = rest.iter().take_while(|(outside, _)| *outside == (protocol, port)).map(|(_, it)| it);
+        let published =
+            rest.iter().take_while(|(outside, _)| *outside == (protocol, port)).map(|(_, published)| published);
         // A published port must lead to an address of a container. The lookup at the address of a container ignores
         // published ports, so there is no loop.
-        published.filter(|it| self.namespace_addresses.contains_key(&it.container)).find(|it| it.fits(to))
+        published
+            .filter(|published| self.namespace_addresses.contains_key(&published.container))
+            .find(|published| published.fits(to))
     }
 
     /// Whether this is the host's own namespace.
@@ -179,7 +182,7 @@ impl AddressClaims {
         }
         let of_client = |home: &AddressTarget| match home.netns {
             Some(netns) => netns == flow.netns,
-            None => client.container().is_some_and(|it| home.container.as_ref() == Some(&it.id)),
+            None => client.container().is_some_and(|container| home.container.as_ref() == Some(&container.id)),
         };
         self.namespace_addresses.get(&remote).is_some_and(of_client)
     }

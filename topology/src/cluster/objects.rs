@@ -77,8 +77,8 @@ impl ObjectSets {
     pub fn entrances(&self, replica: &ReplicaNames<'_>, protocol: Protocol, target: u16) -> Vec<String> {
         let set = replica.cluster.and_then(|cluster| self.0.get(cluster));
         let mut texts = Vec::new();
-        for used in
-            ports(self.services_of(replica)).filter(|it| (it.port.protocol, it.port.target) == (protocol, Some(target)))
+        for used in ports(self.services_of(replica))
+            .filter(|used| (used.port.protocol, used.port.target) == (protocol, Some(target)))
         {
             texts.extend(used.port.node_port.map(|port| format!("NodePort {port}")));
             texts
@@ -91,13 +91,14 @@ impl ObjectSets {
     /// The Service through which a client has reached a pod at `dialled`.
     #[must_use]
     pub fn service_in_front(&self, replica: &ReplicaNames<'_>, dialled: SocketAddr) -> Option<UsedService<'_>> {
-        ports(self.services_of(replica)).find(|it| it.has_address(dialled) || it.port.node_port == Some(dialled.port()))
+        ports(self.services_of(replica))
+            .find(|used| used.has_address(dialled) || used.port.node_port == Some(dialled.port()))
     }
 
     /// The name of a namespace for people. If the mesh has several Kubernetes clusters, it names its cluster: `shop@1a2b3c4d`.
     #[must_use]
     pub fn qualified(&self, cluster: Option<&ClusterId>, namespace: &str) -> String {
-        match cluster.filter(|it| it.is_kubernetes() && self.has_several_clusters()) {
+        match cluster.filter(|cluster| cluster.is_kubernetes() && self.has_several_clusters()) {
             Some(cluster) => format!("{namespace}@{}", cluster.short()),
             None => namespace.to_owned(),
         }
@@ -105,7 +106,7 @@ impl ObjectSets {
 
     /// Whether the mesh has several Kubernetes clusters.
     pub(crate) fn has_several_clusters(&self) -> bool {
-        self.0.keys().filter(|it| it.is_kubernetes()).count() > 1
+        self.0.keys().filter(|cluster| cluster.is_kubernetes()).count() > 1
     }
 
     pub(crate) fn is_same(&self, other: &Self) -> bool {
@@ -129,8 +130,10 @@ impl ObjectSets {
         });
         let mut candidates: Vec<Candidate<'_>> = published.collect();
         for old in self.0.values().filter(|_| now.is_some()) {
-            let of_watcher = || candidates.iter().filter(|it| *it.watcher == old.watcher);
-            if of_watcher().count() < Member::PER_HOST_MAX && of_watcher().all(|it| *it.cluster != old.cluster) {
+            let of_watcher = || candidates.iter().filter(|candidate| *candidate.watcher == old.watcher);
+            if of_watcher().count() < Member::PER_HOST_MAX
+                && of_watcher().all(|candidate| *candidate.cluster != old.cluster)
+            {
                 let stale_since = old.stale_since.or(now);
                 candidates.push(Candidate {
                     cluster: &old.cluster,
@@ -140,17 +143,20 @@ impl ObjectSets {
                 });
             }
         }
-        candidates.retain(|it| {
-            it.stale_since.zip(now).is_none_or(|(since, now)| since.seconds_until(now) < STALE_SECONDS_MAX)
+        candidates.retain(|candidate| {
+            candidate.stale_since.zip(now).is_none_or(|(since, now)| since.seconds_until(now) < STALE_SECONDS_MAX)
         });
-        candidates.sort_by_key(|it| (it.cluster, it.stale_since.map(std::cmp::Reverse), it.watcher));
-        candidates.dedup_by_key(|it| it.cluster);
-        let unchanged = |it: &Candidate<'_>| self.0.get(it.cluster).filter(|old| it.is(old));
-        if candidates.len() == self.0.len() && candidates.iter().all(|it| unchanged(it).is_some()) {
+        candidates.sort_by_key(|candidate| {
+            (candidate.cluster, candidate.stale_since.map(std::cmp::Reverse), candidate.watcher)
+        });
+        candidates.dedup_by_key(|candidate| candidate.cluster);
+        let unchanged = |candidate: &Candidate<'_>| self.0.get(candidate.cluster).filter(|old| candidate.is(old));
+        if candidates.len() == self.0.len() && candidates.iter().all(|candidate| unchanged(candidate).is_some()) {
             return false;
         }
-        let set =
-            |it: &Candidate<'_>| (it.cluster.clone(), unchanged(it).cloned().unwrap_or_else(|| it.indexed(version)));
+        let set = |candidate: &Candidate<'_>| {
+            (candidate.cluster.clone(), unchanged(candidate).cloned().unwrap_or_else(|| candidate.indexed(version)))
+        };
         self.0 = Arc::new(candidates.iter().map(set).collect());
         true
     }
@@ -159,25 +165,27 @@ impl ObjectSets {
 impl ObjectSet {
     /// All objects, in no particular order.
     pub fn objects(&self) -> impl Iterator<Item = &Arc<Object>> {
-        self.of_watcher.values().filter(|it| it.cluster == self.cluster)
+        self.of_watcher.values().filter(|set| set.cluster == self.cluster)
     }
 
     /// The Service with this address in the cluster.
     #[must_use]
     pub fn service_at(&self, address: SocketAddr) -> Option<UsedService<'_>> {
-        ports(self.objects()).find(|it| it.has_address(address))
+        ports(self.objects()).find(|used| used.has_address(address))
     }
 
     /// The host and the path of each route of an Ingress to a port of a Service.
     pub fn ingresses_of<'a>(&'a self, used: UsedService<'a>) -> impl Iterator<Item = &'a str> {
-        let routes = self.ingresses.iter().filter(move |it| it.namespace == used.object.namespace).flat_map(|it| {
-            match &it.kind {
+        let routes = self.ingresses.iter().filter(move |ingress| ingress.namespace == used.object.namespace).flat_map(
+            |ingress| match &ingress.kind {
                 ObjectKind::Ingress(routes) => routes.as_slice(),
                 _ => &[],
-            }
-        });
+            },
+        );
         let is_its_port = move |port: &str| port == used.port.name || port.parse() == Ok(used.port.port);
-        routes.filter(move |it| it.service == used.object.name && is_its_port(&it.port)).map(|it| it.url.as_str())
+        routes
+            .filter(move |route| route.service == used.object.name && is_its_port(&route.port))
+            .map(|route| route.url.as_str())
     }
 }
 
@@ -222,7 +230,7 @@ impl<'a> Candidate<'a> {
 
     fn indexed(&self, version: u64) -> ObjectSet {
         let mut services = HashMap::<String, Vec<Arc<Object>>>::default();
-        let own = || self.objects.values().filter(|it| it.cluster == *self.cluster);
+        let own = || self.objects.values().filter(|object| object.cluster == *self.cluster);
         for object in own() {
             for backend in object.service().into_iter().flat_map(|spec| &spec.backends) {
                 services.entry(backend_key(&object.namespace, backend)).or_default().push(object.clone());
@@ -236,7 +244,7 @@ impl<'a> Candidate<'a> {
             cluster: self.cluster.clone(),
             of_watcher: self.objects.clone(),
             services: Arc::new(services),
-            ingresses: own().filter(|it| matches!(it.kind, ObjectKind::Ingress(_))).cloned().collect(),
+            ingresses: own().filter(|object| matches!(object.kind, ObjectKind::Ingress(_))).cloned().collect(),
         }
     }
 }

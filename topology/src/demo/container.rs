@@ -40,7 +40,8 @@ pub(super) struct DemoContainer {
 impl DemoContainer {
     /// Container `number` of a demo, which has run for days.
     pub(super) fn new(setup: Setup, number: u32, service: &str) -> Self {
-        let service = SERVICES.iter().find(|it| it.name == service).expect("`SERVICES` has all names in `CONTAINERS`");
+        let service =
+            SERVICES.iter().find(|known| known.name == service).expect("`SERVICES` has all names in `CONTAINERS`");
         let age_ms = scramble(&[setup.seed, number.into()]) % (40 * DAY_MS);
         let created = Timestamp(setup.booted.0 + 2 * DAY_MS + age_ms);
         let has_failed = number == KILLED;
@@ -183,7 +184,7 @@ impl DemoContainer {
         let outside =
             |name: &str| OUTSIDE.iter().find(|(known, _)| *known == name).map(|(_, address)| IpAddr::from(*address));
         let servers = self.service.uses.iter().flat_map(|name| {
-            let port = SERVICES.iter().find(|it| it.name == *name).and_then(|it| it.port).unwrap_or(443);
+            let port = SERVICES.iter().find(|known| known.name == *name).and_then(|known| known.port).unwrap_or(443);
             let running = self.places_of(name).filter(|place| *place != KILLED);
             outside(name).into_iter().chain(running.map(address)).map(move |address| (address, port))
         });

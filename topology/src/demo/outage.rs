@@ -34,9 +34,11 @@ impl Demo {
             has_worked: true,
             lost: Vec::new(),
         }));
-        let is_client =
-            |it: &DemoContainer| it.project() == killed.project() && it.service.uses.contains(&killed.service.name);
-        let clients = all().filter(|(_, it)| is_client(it)).map(|(host, client)| (host, client, failing.clone()));
+        let is_client = |container: &DemoContainer| {
+            container.project() == killed.project() && container.service.uses.contains(&killed.service.name)
+        };
+        let clients =
+            all().filter(|(_, container)| is_client(container)).map(|(host, client)| (host, client, failing.clone()));
         for (host, container, kind) in clients.chain([(host, killed, SymptomKind::Crashed(exit))]) {
             let serial = container.number;
             let subject = party(host, container);

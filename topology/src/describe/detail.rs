@@ -164,7 +164,9 @@ impl Detail {
         if let NodeSubject::Host { peer, .. } = &node.subject {
             summary.tables.extend(cluster.host(peer).and_then(metadata::sources_table));
         }
-        if let Some(entry) = node.subject.peer().and_then(|peer| cluster.host(peer)).filter(|it| it.life.is_live()) {
+        if let Some(entry) =
+            node.subject.peer().and_then(|peer| cluster.host(peer)).filter(|entry| entry.life.is_live())
+        {
             summary.metadata.splice(..0, metadata::missing_metrics(&node.subject, entry, now));
         }
         let (ports, omitted) = ports::of(cluster, kind, id);

@@ -194,7 +194,7 @@ impl MetricRow {
 /// The metrics of a host, container, process or collection. Groups, services and pseudo nodes have none.
 pub(crate) fn rows(subject: &NodeSubject, cluster: &Cluster, keep: SampleSelection) -> Vec<MetricRow> {
     if let NodeSubject::Collection(collection) = subject {
-        return collection.containers().map(|it| rows(&it, cluster, keep)).fold(Vec::new(), add_rows);
+        return collection.containers().map(|container| rows(&container, cluster, keep)).fold(Vec::new(), add_rows);
     }
     let Some(entry) = subject.peer().and_then(|peer| cluster.host(peer)) else { return Vec::new() };
     let series = |metric: &Metric| match subject {
@@ -206,7 +206,7 @@ pub(crate) fn rows(subject: &NodeSubject, cluster: &Cluster, keep: SampleSelecti
         _ => None,
     };
     // Only servers have requests.
-    let series = |metric: &Metric| series(metric).filter(|it| it.newest.is_some() || !metric.is_of_requests());
+    let series = |metric: &Metric| series(metric).filter(|series| series.newest.is_some() || !metric.is_of_requests());
     let row = |metric| Some(series(metric)?.row(metric, max(metric.max, subject, entry, keep)).adjusted_to_host(entry));
     METRICS.iter().filter_map(row).collect()
 }
@@ -228,7 +228,7 @@ fn add_rows(mut all: Vec<MetricRow>, more: Vec<MetricRow>) -> Vec<MetricRow> {
 
 /// The metrics of the requests of an edge. The oldest sample is first.
 pub(crate) fn of_requests(samples: &[TimedValue<RequestRates>]) -> Vec<MetricRow> {
-    let columns: [fn(&RequestRates) -> ByteRate; 3] = [|it| it.rate, |it| it.errors, |it| it.latency];
+    let columns: [fn(&RequestRates) -> ByteRate; 3] = [|rates| rates.rate, |rates| rates.errors, |rates| rates.latency];
     let row = |(metric, column): (&Metric, fn(&RequestRates) -> ByteRate)| {
         let values = known_rates(samples.iter().map(|(at, rates)| (*at, column(rates))));
         metric.series(values, SampleSelection::All).row(metric, None)
@@ -341,8 +341,9 @@ impl MetricValue {
     }
 
     fn newest(series: impl Fn(&Metric) -> Option<Series>) -> Vec<Self> {
-        let value =
-            |metric: &Metric| series(metric)?.newest.map(|it| Self { id: metric.id, at: it.date, value: it.value });
+        let value = |metric: &Metric| {
+            series(metric)?.newest.map(|sample| Self { id: metric.id, at: sample.date, value: sample.value })
+        };
         METRICS.iter().filter_map(value).collect()
     }
 }

@@ -137,10 +137,11 @@ impl<'a> RunningContainers<'a> {
     ) -> HostPort<'a> {
         let key = listener.map(|listener| listener.key);
         let in_host_network = key.filter(|key| self.graph.host.netns.is_none_or(|netns| netns == key.netns));
-        let namespace_owner = container.map(|it| self.namespace_owners.get(&it.id).copied().unwrap_or(it));
+        let namespace_owner =
+            container.map(|container| self.namespace_owners.get(&container.id).copied().unwrap_or(container));
         let ports = namespace_owner.iter().flat_map(|owner| &owner.ports);
-        let same = ports.filter(|it| (it.protocol, it.container_port) == (protocol, port));
-        let published: Vec<SocketAddr> = same.filter_map(|it| it.published).collect();
+        let same = ports.filter(|mapping| (mapping.protocol, mapping.container_port) == (protocol, port));
+        let published: Vec<SocketAddr> = same.filter_map(|mapping| mapping.published).collect();
         let reachable = match in_host_network {
             Some(key) => self.reachable_at_host(key.address),
             None => self.reachable_in_namespace(key, namespace_owner, &published),
@@ -164,8 +165,9 @@ impl<'a> RunningContainers<'a> {
     }
 
     fn reachable_at_host(&self, address: IpAddr) -> Reachable {
-        let is_bridge =
-            |it: &InterfaceAddress| it.address == address && it.local_bridge() == Some(LocalBridge::Containers);
+        let is_bridge = |interface: &InterfaceAddress| {
+            interface.address == address && interface.local_bridge() == Some(LocalBridge::Containers)
+        };
         match address {
             _ if address.to_canonical().is_loopback() => Reachable::Host,
             _ if self.graph.host.networks.iter().any(is_bridge) => Reachable::ContainerNetworks,
@@ -184,9 +186,13 @@ impl<'a> RunningContainers<'a> {
         if bound.is_some_and(|address| address.is_loopback()) {
             return Reachable::Container;
         }
-        let is_bound = |it: &InterfaceAddress| bound.is_some_and(|at| at.is_unspecified() || at == it.address);
+        let is_bound =
+            |interface: &InterfaceAddress| bound.is_some_and(|at| at.is_unspecified() || at == interface.address);
         let addresses = self.graph.addresses_in(key.map(|key| key.netns));
-        if addresses.iter().any(|it| is_bound(it) && self.graph.network_kind(it) == NetworkKind::Lan) {
+        if addresses
+            .iter()
+            .any(|interface| is_bound(interface) && self.graph.network_kind(interface) == NetworkKind::Lan)
+        {
             return Reachable::Network;
         }
         if owner.is_some_and(|owner| owner.network_mode == "none") {

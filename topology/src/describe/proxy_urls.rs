@@ -91,7 +91,8 @@ fn is_host(host: &str) -> bool {
             && !part.ends_with('-')
     };
     // A browser reads a host such as `0x7f.1` as an address. Only the usual form of an address shows where the link leads.
-    let ends_with_number = host.rsplit('.').next().is_some_and(|last| last.starts_with(|it: char| it.is_ascii_digit()));
+    let ends_with_number =
+        host.rsplit('.').next().is_some_and(|last| last.starts_with(|character: char| character.is_ascii_digit()));
     if ends_with_number {
         return host.parse::<Ipv4Addr>().is_ok();
     }

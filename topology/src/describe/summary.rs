@@ -96,7 +96,7 @@ impl Summary {
         summary.tables = metadata::tables(node);
         summary.tables.extend(metadata::weave_scope::image_table(node, cluster));
         if let NodeSubject::Group { hosts, .. } = &node.subject {
-            summary.parents.extend(hosts.iter().map(|it| host_parent(&it.peer, &it.host)));
+            summary.parents.extend(hosts.iter().map(|entry| host_parent(&entry.peer, &entry.host)));
         }
         Self { metrics: metric::rows(&node.subject, cluster, samples), ..summary }
     }
@@ -258,7 +258,7 @@ fn of_service(id: &NodeId, service: &Service) -> Labels {
 fn parents(node: &Node) -> Vec<ParentNode> {
     match &node.subject {
         NodeSubject::Process { peer, host, container, .. } => {
-            let container = container.iter().filter(|it| !is_sandbox(it)).flat_map(|container| {
+            let container = container.iter().filter(|container| !is_sandbox(container)).flat_map(|container| {
                 let own = ParentNode {
                     id: NodeId::Container(container.id.clone()),
                     label: container_label(container).into(),

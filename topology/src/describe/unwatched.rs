@@ -76,7 +76,8 @@ impl<'a> Unwatched<'a> {
         let mut machines: BTreeMap<IpAddr, Machine<'a>> = BTreeMap::new();
         for (_, entry) in cluster.hosts().filter(|(_, entry)| entry.life.is_live()) {
             let mut positions = HashMap::default();
-            for contact in contacts(entry).filter(|it| it.shows_machine(&host_networks) && !peers.contains(&it.address))
+            for contact in contacts(entry)
+                .filter(|contact| contact.shows_machine(&host_networks) && !peers.contains(&contact.address))
             {
                 let next_position = positions.len();
                 let position = *positions.entry(contact.address).or_insert(next_position);

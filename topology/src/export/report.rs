@@ -212,7 +212,9 @@ fn take_namespaces(cluster: &Cluster, _: Timestamp, put: &mut dyn FnMut(ReportNo
     let hosts = cluster.hosts();
     let namespaces =
         hosts.flat_map(|(peer, entry)| entry.graph.namespaces.values().map(move |namespace| (peer, entry, namespace)));
-    for (peer, entry, namespace) in namespaces.filter(|(_, entry, it)| Some(it.netns) != entry.graph.host.netns) {
+    for (peer, entry, namespace) in
+        namespaces.filter(|(_, entry, namespace)| Some(namespace.netns) != entry.graph.host.netns)
+    {
         let networks = namespace.networks.iter().map(|net| format!("{}/{}", net.address, net.prefix));
         let latest = vec![
             ("network_namespace".to_owned(), namespace.netns.0.to_string()),

@@ -910,7 +910,7 @@ impl SourceStatus {
     #[must_use]
     pub fn is_working_runtime(&self, name: &str) -> bool {
         self.state != SourceState::Off
-            && ["docker", "podman", "containerd", "cri-o"].iter().any(|it| name.starts_with(it))
+            && ["docker", "podman", "containerd", "cri-o"].iter().any(|runtime| name.starts_with(runtime))
     }
 }
 

@@ -160,21 +160,21 @@ impl HostGraph {
                 set(&mut self.status, status);
                 false
             }
-            Fact::Container(it) => put(&mut self.containers, it.id.clone(), it),
-            Fact::Image(it) => put(&mut self.images, it.id.clone(), it),
-            Fact::Process(it) => put(&mut self.processes, it.id, it),
-            Fact::Listener(it) => put(&mut self.listeners, it.key, it),
-            Fact::UnixListener(it) => put(&mut self.unix_listeners, it.address, it.bounded()),
-            Fact::Symptom(it) => put(&mut self.symptoms, it.serial, it.bounded()),
-            Fact::Silence(it) => put(&mut self.silences, it.key(), it),
-            Fact::Flow(it) => self.flows.put(it),
-            Fact::Namespace(it) => put(&mut self.namespaces, it.netns, it),
-            Fact::RemoteName(it) => put(&mut self.names, it.address, it.bounded()),
+            Fact::Container(container) => put(&mut self.containers, container.id.clone(), container),
+            Fact::Image(image) => put(&mut self.images, image.id.clone(), image),
+            Fact::Process(process) => put(&mut self.processes, process.id, process),
+            Fact::Listener(listener) => put(&mut self.listeners, listener.key, listener),
+            Fact::UnixListener(listener) => put(&mut self.unix_listeners, listener.address, listener.bounded()),
+            Fact::Symptom(symptom) => put(&mut self.symptoms, symptom.serial, symptom.bounded()),
+            Fact::Silence(silence) => put(&mut self.silences, silence.key(), silence),
+            Fact::Flow(flow) => self.flows.put(flow),
+            Fact::Namespace(namespace) => put(&mut self.namespaces, namespace.netns, namespace),
+            Fact::RemoteName(name) => put(&mut self.names, name.address, name.bounded()),
             Fact::Services(rules) => set(&mut self.services, rules),
-            Fact::Member(it) => put(&mut self.members, it.cluster.clone(), it),
-            Fact::Pod(it) => put(&mut self.pods, it.number(), it.bounded()),
-            Fact::Object(it) => put(&mut self.objects, it.number(), it.bounded()),
-            Fact::CompleteSet(it) => put(&mut self.complete_sets, it.cluster.clone(), it),
+            Fact::Member(member) => put(&mut self.members, member.cluster.clone(), member),
+            Fact::Pod(pod) => put(&mut self.pods, pod.number(), pod.bounded()),
+            Fact::Object(object) => put(&mut self.objects, object.number(), object.bounded()),
+            Fact::CompleteSet(set) => put(&mut self.complete_sets, set.cluster.clone(), set),
             Fact::Summary(_) => false,
         }
     }
@@ -236,8 +236,12 @@ impl HostGraph {
     /// The path of a Unix socket at which programs outside of a container can reach it.
     #[must_use]
     pub fn shared_unix_socket(&self, container: &Container) -> Option<&str> {
-        let is_inside = |id| self.processes.get(id).is_some_and(|it| it.container.as_ref() == Some(&container.id));
-        let shared = self.unix_listeners.values().find(|it| is_inside(&it.owner) && it.is_shared_by(container))?;
+        let is_inside =
+            |id| self.processes.get(id).is_some_and(|process| process.container.as_ref() == Some(&container.id));
+        let shared = self
+            .unix_listeners
+            .values()
+            .find(|listener| is_inside(&listener.owner) && listener.is_shared_by(container))?;
         Some(&shared.path)
     }
 

@@ -210,7 +210,8 @@ impl<T: Columns> Blocks<T> {
 
     /// The blocks that were added since `earlier` was cloned from these blocks.
     fn added_since(&self, earlier: &Self) -> impl Iterator<Item = &T> {
-        let last = earlier.blocks.back().and_then(|last| self.blocks.iter().rposition(|it| Arc::ptr_eq(it, last)));
+        let last =
+            earlier.blocks.back().and_then(|last| self.blocks.iter().rposition(|block| Arc::ptr_eq(block, last)));
         self.iter().skip(last.map_or(0, |last| last + 1))
     }
 }

@@ -38,7 +38,9 @@ impl Redaction {
             }
             // The error of a runtime can quote a command or a variable.
             Fact::Pod(object) | Fact::Object(object) if self.env || self.args => {
-                if let Some(trouble) = object.trouble.as_mut().filter(|it| it.kind == TroubleKind::NotStarting) {
+                if let Some(trouble) =
+                    object.trouble.as_mut().filter(|trouble| trouble.kind == TroubleKind::NotStarting)
+                {
                     "its host does not publish the reason".clone_into(&mut trouble.detail);
                 }
             }

@@ -328,7 +328,8 @@ mod tests {
                 prop_assert!(map.iter().eq(&model) && old.iter().eq(&old_model));
                 prop_assert_eq!((map.values().len(), map.is_shared_with(&old)), (model.len(), model == old_model));
                 prop_assert!((0..400).all(|key| map.get(&key) == model.get(&key)));
-                prop_assert!((0..400).all(|key| map.last_up_to(&key) == model.range(..=key).next_back().map(|(_, it)| it)));
+                let last_up_to = |key: u16| model.range(..=key).next_back().map(|(_, entry)| entry);
+                prop_assert!((0..400).all(|key| map.last_up_to(&key) == last_up_to(key)));
                 let group = map.with_prefix(first / 50, |key| key / 50).map(|(key, _)| key);
                 prop_assert!(group.eq(model.keys().filter(|key| *key / 50 == first / 50)));
                 let keys = BTreeSet::from_iter(model.keys().chain(old_model.keys()));

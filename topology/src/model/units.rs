@@ -30,7 +30,7 @@ pub fn whole_size(bytes: u64) -> String {
 
 /// Parses a positive size such as `64MB`, `64MiB`, `64m` or `65536`. The units are those of [`size`].
 pub fn parse_size(text: &str) -> Result<usize, &'static str> {
-    let (number, unit) = text.split_at(text.find(|it: char| !it.is_ascii_digit()).unwrap_or(text.len()));
+    let (number, unit) = text.split_at(text.find(|character: char| !character.is_ascii_digit()).unwrap_or(text.len()));
     let unit = unit.trim_start().to_uppercase().replace("IB", "B");
     let power = UNITS.iter().position(|known| [*known, known.trim_end_matches('B')].contains(&unit.as_str()));
     let bytes =

@@ -156,5 +156,6 @@ pub fn replica_name(container: &Container) -> String {
 }
 /// The parts of a setting that can be the name of a container or a network, such as `db` in `postgres://db:5432`.
 pub fn name_words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|it: char| !(it.is_ascii_alphanumeric() || "._-".contains(it))).filter(|word| !word.is_empty())
+    text.split(|character: char| !(character.is_ascii_alphanumeric() || "._-".contains(character)))
+        .filter(|word| !word.is_empty())
 }

@@ -54,11 +54,13 @@ pub(super) fn texts<'a>(
     let containers = container.into_iter();
     match field {
         TextField::Name => names(node, subject),
-        TextField::Image => borrowed(containers.map(|it| it.image.as_str())),
+        TextField::Image => borrowed(containers.map(|container| container.image.as_str())),
         TextField::Host => borrowed(host.into_iter().flat_map(host_names)),
-        TextField::Container => borrowed(containers.flat_map(|it| [container_label(it), &it.name])),
+        TextField::Container => {
+            borrowed(containers.flat_map(|container| [container_label(container), &container.name]))
+        }
         TextField::Command => {
-            let own = process.map(|it| &it.command_line).or(container.map(|it| &it.command));
+            let own = process.map(|process| &process.command_line).or(container.map(|container| &container.command));
             borrowed(own.map(String::as_str))
         }
         TextField::Id => owned(id(subject)),
@@ -67,31 +69,38 @@ pub(super) fn texts<'a>(
             let stale = node.life.stale().map(|stale| format!("stale ({})", stale.state));
             owned(stale.into_iter().chain(condition::troubles(subject).map(|trouble| format!("trouble ({trouble})"))))
         }
-        TextField::State => borrowed(containers.map(|it| metadata::state(it.state))),
-        TextField::Health => borrowed(containers.map(|it| metadata::health(it.health))),
-        TextField::Label => owned(containers.flat_map(|it| &it.labels).map(|(name, value)| format!("{name}={value}"))),
+        TextField::State => borrowed(containers.map(|container| metadata::state(container.state))),
+        TextField::Health => borrowed(containers.map(|container| metadata::health(container.health))),
+        TextField::Label => {
+            owned(containers.flat_map(|container| &container.labels).map(|(name, value)| format!("{name}={value}")))
+        }
         // A collection has its project even without a container.
         TextField::LabelValue(names)
             if names.contains(&labels::POD_NAMESPACE)
-                && let NodeSubject::Collection(it) = subject =>
+                && let NodeSubject::Collection(collection) = subject =>
         {
-            owned(it.project().map(|(_, cluster, project)| objects.qualified(cluster, project)))
+            owned(collection.project().map(|(_, cluster, project)| objects.qualified(cluster, project)))
         }
         TextField::LabelValue(names) => {
-            let values = containers.flat_map(|it| names.iter().filter_map(move |name| it.labels.get(*name)));
+            let values =
+                containers.flat_map(|container| names.iter().filter_map(move |name| container.labels.get(*name)));
             borrowed(values.map(String::as_str))
         }
         TextField::Url => owned(containers.flat_map(proxy_urls::of)),
-        TextField::Network => {
-            borrowed(containers.flat_map(|it| it.networks.keys().chain([&it.network_mode])).map(String::as_str))
-        }
-        TextField::User => borrowed(process.map(|it| it.user.as_str())),
-        TextField::Mount => borrowed(containers.flat_map(|it| &it.mounts).flat_map(|it| [&*it.source, &*it.target])),
+        TextField::Network => borrowed(
+            containers
+                .flat_map(|container| container.networks.keys().chain([&container.network_mode]))
+                .map(String::as_str),
+        ),
+        TextField::User => borrowed(process.map(|process| process.user.as_str())),
+        TextField::Mount => borrowed(
+            containers.flat_map(|container| &container.mounts).flat_map(|mount| [&*mount.source, &*mount.target]),
+        ),
         TextField::Environment => {
-            let variables = containers.flat_map(|it| &it.env);
+            let variables = containers.flat_map(|container| &container.env);
             owned(variables.map(|(name, value)| format!("{name}={}", value.as_deref().unwrap_or("***"))))
         }
-        TextField::OperatingSystem => borrowed(host.into_iter().flat_map(|it| [&*it.os, &*it.kernel])),
+        TextField::OperatingSystem => borrowed(host.into_iter().flat_map(|host| [&*host.os, &*host.kernel])),
     }
 }
 
@@ -102,9 +111,9 @@ fn names<'a>(node: &Node, subject: &'a NodeSubject) -> Vec<Cow<'a, str>> {
         NodeSubject::Process { process, .. } => borrowed([process.name.as_str()]),
         NodeSubject::Container { container, .. } => borrowed([container_label(container), &container.name]),
         NodeSubject::Group { .. } => owned([label(node).0]),
-        NodeSubject::Collection(it) => {
+        NodeSubject::Collection(collection) => {
             let name = label(node).0;
-            owned(it.project().map(|(.., project)| format!("{project}/{name}")).into_iter().chain([name]))
+            owned(collection.project().map(|(.., project)| format!("{project}/{name}")).into_iter().chain([name]))
         }
         NodeSubject::Service { .. } | NodeSubject::Pseudo { .. } => owned(<[String; 2]>::from(label(node))),
     }
@@ -113,7 +122,9 @@ fn names<'a>(node: &Node, subject: &'a NodeSubject) -> Vec<Cow<'a, str>> {
 /// Whether commands accept `name` for the container of a subject.
 pub(super) fn is_called(subject: &NodeSubject, name: &str) -> bool {
     match (subject.peer(), Facts::of(subject)) {
-        (Some(peer), Facts { host: Some(host), container: Some(it), .. }) => names::is_called(peer, host, it, name),
+        (Some(peer), Facts { host: Some(host), container: Some(container), .. }) => {
+            names::is_called(peer, host, container, name)
+        }
         _ => false,
     }
 }
@@ -140,7 +151,8 @@ fn addresses<'a>(subject: &NodeSubject) -> Vec<Cow<'a, str>> {
     match subject {
         NodeSubject::Host { host, .. } => owned(host.networks.iter().map(|network| network.address.to_string())),
         _ => {
-            let addresses = Facts::of(subject).container.into_iter().flat_map(|it| it.networks.values().flatten());
+            let addresses =
+                Facts::of(subject).container.into_iter().flat_map(|container| container.networks.values().flatten());
             owned(addresses.map(ToString::to_string))
         }
     }

@@ -36,14 +36,15 @@ impl Collection {
         self.replicas.extend(other.replicas);
         self.is_filtered &= other.is_filtered;
         // A CronJob can have the name of a Deployment.
-        let is_job = |it: &WatchedObject| matches!(it.object.kind, ObjectKind::Workload { desired: None, .. });
+        let is_job =
+            |watched: &WatchedObject| matches!(watched.object.kind, ObjectKind::Workload { desired: None, .. });
         self.object = self.object.take().into_iter().chain(other.object).min_by_key(is_job);
     }
 
     /// Its name, without its project.
     #[must_use]
     pub fn name(&self, id: &NodeId) -> String {
-        match (&self.object, self.replicas.first().map(|it| it.names()), id) {
+        match (&self.object, self.replicas.first().map(|replica| replica.names()), id) {
             (Some(watched), ..) => watched.object.name.clone(),
             (None, Some(names), NodeId::Pod(_)) => names.pod.unwrap_or_default().0.to_owned(),
             (None, Some(names), _) => names.workload.name.into_owned(),
@@ -69,8 +70,8 @@ impl Collection {
     pub fn readiness(&self) -> (usize, usize) {
         // Kubernetes and Swarm keep ended replicas only for their logs.
         let keeps_ended = matches!(self.project(), Some((Orchestrator::Kubernetes | Orchestrator::Swarm, ..)));
-        let ready = self.replicas.iter().filter(|it| it.is_ready()).count();
-        match self.object.as_ref().map(|it| (&it.object.kind, it.stale_since)) {
+        let ready = self.replicas.iter().filter(|replica| replica.is_ready()).count();
+        match self.object.as_ref().map(|watched| (&watched.object.kind, watched.stale_since)) {
             Some((ObjectKind::Workload { ready, desired: Some(desired), .. }, None)) => {
                 (*ready as usize, *desired as usize)
             }
@@ -79,7 +80,7 @@ impl Collection {
                 ready,
                 self.replicas
                     .iter()
-                    .filter(|it| !keeps_ended || it.is_active() && it.status() != "Terminating")
+                    .filter(|replica| !keeps_ended || replica.is_active() && replica.status() != "Terminating")
                     .count(),
             ),
         }
@@ -87,8 +88,8 @@ impl Collection {
 
     /// The faults that the orchestrator reports for it and its replicas.
     pub fn troubles(&self) -> impl Iterator<Item = &Trouble> {
-        let own = self.object.as_ref().and_then(|it| it.object.trouble.as_deref());
-        self.replicas.iter().filter_map(|it| it.trouble()).chain(own)
+        let own = self.object.as_ref().and_then(|watched| watched.object.trouble.as_deref());
+        self.replicas.iter().filter_map(|replica| replica.trouble()).chain(own)
     }
 
     /// The containers of its replicas.

@@ -18,8 +18,15 @@ pub fn troubles(subject: &NodeSubject) -> impl Iterator<Item = &'static str> {
             of_container(container).collect()
         }
         NodeSubject::Collection(collection) => {
-            let containers = collection.replicas.iter().filter(|it| it.is_active()).flat_map(|it| &it.containers);
-            containers.flat_map(|it| of_container(it)).chain(collection.troubles().map(|it| it.kind.words())).collect()
+            let containers = collection
+                .replicas
+                .iter()
+                .filter(|replica| replica.is_active())
+                .flat_map(|replica| &replica.containers);
+            containers
+                .flat_map(|container| of_container(container))
+                .chain(collection.troubles().map(|trouble| trouble.kind.words()))
+                .collect()
         }
         NodeSubject::Host { troubles, .. } => troubles.clone(),
         _ => Vec::new(),

@@ -151,13 +151,14 @@ impl ViewOptions {
         let workload = replica.names().workload;
         let is_infrastructure = || {
             let is_of_system = replica.object.as_ref().is_some_and(|pod| is_system_namespace(&pod.namespace));
-            is_of_system || replica.all_containers().next().is_some_and(|it| is_system(it))
+            is_of_system || replica.all_containers().next().is_some_and(|container| is_system(container))
         };
-        let has_symptom =
-            |graph: &HostGraph| graph.symptoms.values().any(|it| it.subject.name == workload.subject(graph.name()));
+        let has_symptom = |graph: &HostGraph| {
+            graph.symptoms.values().any(|symptom| symptom.subject.name == workload.subject(graph.name()))
+        };
         let has_problem = || replica.trouble().is_some() || graph.is_some_and(has_symptom);
         // A pod that has just ended still has its address and its edges.
-        let has_address = replica.sandbox.as_ref().is_some_and(|it| !it.networks.is_empty());
+        let has_address = replica.sandbox.as_ref().is_some_and(|sandbox| !sandbox.networks.is_empty());
         self.show_role(is_infrastructure, has_problem)
             && self.show_state(replica.is_active() || has_address || replica.trouble().is_some())
     }

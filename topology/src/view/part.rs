@@ -64,10 +64,10 @@ impl HostPart {
     pub(super) fn of_objects(ids: Projection<'_>, options: ViewOptions, set: &ObjectSet) -> Self {
         let life = set.stale_since.map_or(HostLiveness::Live, |since| HostLiveness::Suspect { since });
         let mut builder = PartBuilder::new(ids, Self { life, ..Self::default() });
-        let unscheduled = set.objects().filter(|it| it.pod().is_some());
+        let unscheduled = set.objects().filter(|object| object.pod().is_some());
         builder.add_replicas(
             options,
-            unscheduled.map(|it| Replica { object: Some(it.clone()), ..Replica::default() }),
+            unscheduled.map(|object| Replica { object: Some(object.clone()), ..Replica::default() }),
             None,
         );
         for object in set.objects() {
@@ -103,10 +103,14 @@ impl HostPart {
         let mut shares = Vec::with_capacity(subjects.len());
         let mut subjects = subjects.into_iter().peekable();
         let mut edges = edges.chunk_by(|a, b| a.0 == b.0).peekable();
-        while let Some(vertex) = subjects.peek().map(|it| it.0).into_iter().chain(edges.peek().map(|it| it[0].0)).min()
+        while let Some(vertex) =
+            subjects.peek().map(|subject| subject.0).into_iter().chain(edges.peek().map(|group| group[0].0)).min()
         {
-            let subject = std::iter::from_fn(|| subjects.next_if(|it| it.0 == vertex)).map(|it| it.1).reduce(combine);
-            let targets = edges.next_if(|it| it[0].0 == vertex).unwrap_or_default().iter().map(|it| it.1).collect();
+            let subject = std::iter::from_fn(|| subjects.next_if(|subject| subject.0 == vertex))
+                .map(|subject| subject.1)
+                .reduce(combine);
+            let targets =
+                edges.next_if(|group| group[0].0 == vertex).unwrap_or_default().iter().map(|edge| edge.1).collect();
             shares.push((vertex, NodeShare { subject, targets, life: self.life }));
         }
         shares
@@ -191,7 +195,7 @@ impl<'a> PartBuilder<'a> {
 
     fn take_containers(&mut self, options: ViewOptions, graph: &HostGraph) {
         self.inside.reserve(graph.containers.len() * 3);
-        for container in graph.containers.values().filter(|it| !is_sandbox(it)) {
+        for container in graph.containers.values().filter(|container| !is_sandbox(container)) {
             if !options.show(container) {
                 self.part.filtered += 1;
                 continue;
@@ -228,7 +232,7 @@ impl<'a> PartBuilder<'a> {
         let mut nodes = HashMap::<NodeId, Collection>::default();
         for replica in replicas.map(Arc::new) {
             let is_filtered = !options.show_replica(&replica, graph);
-            for id in self.ids.collections(graph.map(|it| &it.peer), &replica.names()) {
+            for id in self.ids.collections(graph.map(|graph| &graph.peer), &replica.names()) {
                 let collection = nodes.entry(id).or_insert_with(|| Collection { is_filtered, ..Collection::default() });
                 collection.is_filtered &= is_filtered;
                 collection.replicas.push(replica.clone());

@@ -45,7 +45,7 @@ impl<'a> Projection<'a> {
     /// The node of a server. `port` is the one on which it listens.
     #[must_use]
     pub fn server(self, endpoint: &Endpoint, port: u16, dialled: Dialled) -> Option<NodeId> {
-        match endpoint.container().filter(|it| self.kind == ViewKind::Services && it.owner.is_some()) {
+        match endpoint.container().filter(|container| self.kind == ViewKind::Services && container.owner.is_some()) {
             Some(container) => self.service(&ReplicaNames::of(container), port, dialled),
             None if *endpoint == Endpoint::Internet => Some(NodeId::InternetOut),
             None => self.endpoint(endpoint),
@@ -59,10 +59,10 @@ impl<'a> Projection<'a> {
         {
             return of_object(used.object);
         }
-        let possible = || objects::ports(self.objects.services_of(pod)).filter(|it| it.port.target == Some(port));
+        let possible = || objects::ports(self.objects.services_of(pod)).filter(|used| used.port.target == Some(port));
         // A client of a headless Service connects to the pod itself, and so does an ingress controller.
         let direct =
-            || only(possible().filter(|it| it.spec.addresses.is_empty())).unwrap_or_else(|| workload_id(None, pod));
+            || only(possible().filter(|used| used.spec.addresses.is_empty())).unwrap_or_else(|| workload_id(None, pod));
         only(possible())
             .or_else(|| (matches!(dialled, Dialled::ByClient(_)) || possible().next().is_none()).then(direct))
     }
@@ -120,7 +120,7 @@ impl<'a> Projection<'a> {
             ViewKind::Pods => Vec::from_iter(replica.pod.map(|(_, uid)| NodeId::Pod(uid.into()))),
             ViewKind::Services => match self.objects.services_of(replica) {
                 [] if replica.cluster.is_some() => vec![workload_id(peer, replica)],
-                services => services.iter().filter_map(|it| of_object(it)).collect(),
+                services => services.iter().filter_map(|service| of_object(service)).collect(),
             },
             _ => vec![workload_id(peer, replica)],
         }
@@ -172,7 +172,7 @@ pub(super) fn of_object(object: &Object) -> Option<NodeId> {
 /// The node of a Service, if all ports belong to it.
 fn only<'a>(mut ports: impl Iterator<Item = UsedService<'a>>) -> Option<NodeId> {
     let first = ports.next()?.object;
-    of_object(first).filter(|_| ports.all(|it| it.object.name == first.name))
+    of_object(first).filter(|_| ports.all(|used| used.object.name == first.name))
 }
 
 fn path(place: Option<&str>, project: &str, name: &str) -> Arc<str> {

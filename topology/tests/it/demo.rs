@@ -86,9 +86,11 @@ fn containers_restart_fail_and_are_replaced_and_a_host_is_silent() {
     let [mut restarted, mut replaced, mut failing, mut silent] = [0; 4];
     for _ in 0..300 {
         let cluster = after(&mut demo, 1);
-        restarted += containers(&cluster).filter(|it| old.contains(&it.id) && it.restart_count == 1).count();
-        replaced += containers(&cluster).filter(|it| !old.contains(&it.id)).count();
-        failing += containers(&cluster).filter(|it| it.state == ContainerState::Restarting).count();
+        restarted += containers(&cluster)
+            .filter(|container| old.contains(&container.id) && container.restart_count == 1)
+            .count();
+        replaced += containers(&cluster).filter(|container| !old.contains(&container.id)).count();
+        failing += containers(&cluster).filter(|container| container.state == ContainerState::Restarting).count();
         silent += cluster.hosts().filter(|(_, host)| !host.life.is_live()).count();
     }
     assert!([restarted, replaced, failing, silent].iter().all(|count| *count > 0), "{restarted} {replaced} {failing}");
@@ -99,9 +101,9 @@ fn containers_restart_fail_and_are_replaced_and_a_host_is_silent() {
 fn a_demo_has_one_critical_problem_at_all_times() {
     let mut demo = Demo::new(50, 1, NOW);
     for cluster in [demo.cluster(), after(&mut demo, 100)] {
-        let critical = problems::of(&cluster).into_iter().filter(|it| it.severity == Severity::Critical);
+        let critical = problems::of(&cluster).into_iter().filter(|problem| problem.severity == Severity::Critical);
         assert_eq!(
-            critical.map(|it| format!("{}. {}.", it.summary, it.impact)).collect::<Vec<_>>(),
+            critical.map(|problem| format!("{}. {}.", problem.summary, problem.impact)).collect::<Vec<_>>(),
             ["shop/search was killed: out of memory (limit 2.0 GB). shop/api and shop/scheduler cannot reach it."]
         );
     }
@@ -111,5 +113,8 @@ fn a_demo_has_one_critical_problem_at_all_times() {
 fn a_demo_has_unwatched_machines() {
     let cluster = Demo::new(50, 1, NOW).cluster();
     let machines = Unwatched::of(&cluster, &BTreeSet::new()).machines;
-    assert_eq!(machines.iter().map(|it| it.name).collect::<Vec<_>>(), ["nas.example.org", "ldap.example.org"]);
+    assert_eq!(
+        machines.iter().map(|machine| machine.name).collect::<Vec<_>>(),
+        ["nas.example.org", "ldap.example.org"]
+    );
 }

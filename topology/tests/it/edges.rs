@@ -310,8 +310,11 @@ fn a_server_flow_of_several_clients_counts_once() {
     ";
     let cluster = told(text, "a 1 open=2 opened=5\n a 2 open=3 opened=6\n a 3 open=6 opened=11").cluster();
     let whole = edge(&cluster, ViewKind::Containers, &container("client"), &container("web")).expect("an edge");
-    let rows: Vec<_> =
-        whole.relations.iter().map(|it| format!("{} {}", it.client.label, figures(&it.traffic.figures))).collect();
+    let rows: Vec<_> = whole
+        .relations
+        .iter()
+        .map(|relation| format!("{} {}", relation.client.label, figures(&relation.traffic.figures)))
+        .collect();
     assert_eq!(figures(&whole.traffic.figures), "6/11 -/- - -", "the server counts all of them");
     assert_eq!(rows, ["curl (21) 3/6 -/- - -", "wget (20) 2/5 -/- - -"], "each client counts its own");
     let [wget, nginx] = [20, 30].map(|pid| NodeId::Process(peer("a"), pid));

@@ -101,7 +101,7 @@ fn translated(number: u32) -> Vec<Fact> {
         (2, out, "203.0.113.77", 443, None, None),
         (2, out, "10.0.200.1", 443, None, None),
     ];
-    let mut facts: Vec<Fact> = (1000..).zip(flows).map(|(serial, it)| Fact::Flow(flow(serial, it))).collect();
+    let mut facts: Vec<Fact> = (1000..).zip(flows).map(|(serial, spec)| Fact::Flow(flow(serial, spec))).collect();
     let namespaces = [
         // namespace, its networks, its address in 10.0.9.0/24
         (0, vec!["172.17.0.2/16", "fe80::2/64"], Some(&inside)),
@@ -233,15 +233,15 @@ pub(crate) fn afresh(cluster: &Cluster) -> Cluster {
         let graph = &entry.graph;
         let facts = [Fact::Host((*graph.host).clone())].into_iter();
         let facts = facts
-            .chain(graph.containers.values().map(|it| Fact::Container((**it).clone())))
-            .chain(graph.images.values().map(|it| Fact::Image((**it).clone())))
-            .chain(graph.processes.values().map(|it| Fact::Process((**it).clone())))
-            .chain(graph.listeners.values().map(|it| Fact::Listener((**it).clone())))
-            .chain(graph.unix_listeners.values().map(|it| Fact::UnixListener((**it).clone())))
-            .chain(graph.symptoms.values().map(|it| Fact::Symptom((**it).clone())))
+            .chain(graph.containers.values().map(|container| Fact::Container((**container).clone())))
+            .chain(graph.images.values().map(|image| Fact::Image((**image).clone())))
+            .chain(graph.processes.values().map(|process| Fact::Process((**process).clone())))
+            .chain(graph.listeners.values().map(|listener| Fact::Listener((**listener).clone())))
+            .chain(graph.unix_listeners.values().map(|listener| Fact::UnixListener((**listener).clone())))
+            .chain(graph.symptoms.values().map(|symptom| Fact::Symptom((**symptom).clone())))
             .chain(graph.flows.values().cloned().map(Fact::Flow))
-            .chain(graph.namespaces.values().map(|it| Fact::Namespace((**it).clone())))
-            .chain(graph.names.values().map(|it| Fact::RemoteName((**it).clone())))
+            .chain(graph.namespaces.values().map(|namespace| Fact::Namespace((**namespace).clone())))
+            .chain(graph.names.values().map(|name| Fact::RemoteName((**name).clone())))
             .chain([Fact::Services((*graph.services).clone())]);
         writer.set_life(peer, entry.life);
         writer.apply(peer, facts.map(FactChange::put));

@@ -111,7 +111,7 @@ fn readers_keep_the_last_complete_set_for_an_hour() {
         writer.set_time(Timestamp(NOW.0 + minutes * 60_000));
         let cluster = writer.cluster();
         view.update(&cluster);
-        let names = Vec::from_iter(view.nodes().filter(|it| !it.id.is_pseudo()).map(|it| it.id.to_string()));
+        let names = Vec::from_iter(view.nodes().filter(|node| !node.id.is_pseudo()).map(|node| node.id.to_string()));
         (names.join(" ").replace(";<workload>", ""), cluster.objects().get("one").map(|set| set.stale_since.is_some()))
     };
     let [old, new] = ["old", "new"].map(|name| deployment("one", name, 1));
@@ -144,7 +144,7 @@ fn an_edge_leads_to_the_service_that_the_client_has_used() {
     let at = |name, address: &[[u8; 4]]| {
         let mut fact = service(name, 8080);
         if let Fact::Object(Object { kind: ObjectKind::Service(spec), .. }) = &mut fact {
-            spec.addresses = address.iter().map(|it| (*it).into()).collect();
+            spec.addresses = address.iter().map(|address| (*address).into()).collect();
         }
         fact
     };

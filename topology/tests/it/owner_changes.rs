@@ -164,8 +164,9 @@ fn the_connection_of_another_process_does_not_confirm_a_marked_flow() {
     ];
     for (target, old, new, report) in cases {
         let last = format!("process 11 fresh \n flow 11 -> {target} \n {new} \n flow 30:{report}");
-        let (marks, relations) =
-            after_changes(&[&old, &new, &last].map(|it| client_of(target, it)).each_ref().map(|it| &**it));
+        let (marks, relations) = after_changes(
+            &[&old, &new, &last].map(|client| client_of(target, client)).each_ref().map(|client| &**client),
+        );
         assert_eq!((marks, relations.lines().count()), (1, 1), "{relations}");
         assert!(relations.starts_with("fresh@a -> ") && relations.ends_with("confirmed"), "{relations}");
     }

@@ -727,7 +727,7 @@ fn an_edge_moves_when_the_owner_of_its_address_becomes_known() {
             let mut lines = drawn.lines().filter(|line| line.contains(&format!(" at {address} ")));
             let line = lines.next().unwrap_or_default();
             assert_eq!(lines.next(), None, "{told}: one edge");
-            line.split(" -> ").nth(1).and_then(|it| it.split(" tcp ").next()).unwrap_or_default()
+            line.split(" -> ").nth(1).and_then(|server| server.split(" tcp ").next()).unwrap_or_default()
         };
         assert_eq!((leads_to("10.0.0.2"), leads_to("172.17.0.3")), (host_is, container_is), "{told}");
     }
@@ -759,7 +759,8 @@ fn facts_of_one_host_change_the_edges_of_another() {
     for (told, port_leads_to, outside_is) in cases {
         write(&mut writer, &format!("{b}\n{told}"));
         let cluster = writer.cluster();
-        let of_a: Vec<String> = relations(&cluster).lines().filter(|it| it.contains("[a")).map(str::to_owned).collect();
+        let of_a: Vec<String> =
+            relations(&cluster).lines().filter(|line| line.contains("[a")).map(str::to_owned).collect();
         let leads_to = |port: &str| {
             let line = of_a.iter().find(|line| line.contains(&format!(" tcp {port} at ")));
             line.and_then(|line| line.split(" -> ").nth(1)?.split(" tcp ").next()).unwrap_or_default()
@@ -774,8 +775,8 @@ fn facts_of_one_host_change_the_edges_of_another() {
 fn many_clients_of_many_processes_have_one_relation_each() {
     const MANY: u32 = 500;
     let numbers = || 1000..1000 + MANY;
-    let clients = numbers().map(|it| format!("process {it} php-fpm\nflow {it} -> 10.0.0.2:5432\n"));
-    let servers = numbers().map(|it| format!("process {it} postgres\nflow {it}:5432 <- 10.0.0.1\n"));
+    let clients = numbers().map(|number| format!("process {number} php-fpm\nflow {number} -> 10.0.0.2:5432\n"));
+    let servers = numbers().map(|number| format!("process {number} postgres\nflow {number}:5432 <- 10.0.0.1\n"));
     let text = format!(
         "host a 10.0.0.1/24\n{}host b 10.0.0.2/24\nprocess 30 postgres listen 5432\n{}",
         clients.collect::<String>(),

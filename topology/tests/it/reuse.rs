@@ -56,7 +56,8 @@ fn ipv6([a, b, c, d]: [u8; 4]) -> IpAddr {
 }
 
 fn address(mix: Mix, of: &'static [[u8; 4]]) -> impl Strategy<Value = IpAddr> {
-    (select(of), prop::bool::weighted(mix.ipv6)).prop_map(|(it, is_ipv6)| if is_ipv6 { ipv6(it) } else { it.into() })
+    (select(of), prop::bool::weighted(mix.ipv6))
+        .prop_map(|(address, is_ipv6)| if is_ipv6 { ipv6(address) } else { address.into() })
 }
 
 fn any_address(mix: Mix) -> impl Strategy<Value = IpAddr> {
@@ -259,7 +260,7 @@ type OnHost<T> = (u8, T);
 
 /// The first facts, and then the steps.
 fn history(mix: Mix) -> impl Strategy<Value = (Vec<OnHost<Fact>>, Vec<Vec<OnHost<Change>>>)> {
-    let first_fact = fact(mix).prop_filter("no host", |it| !matches!(it, Fact::Host(_)));
+    let first_fact = fact(mix).prop_filter("no host", |fact| !matches!(fact, Fact::Host(_)));
     let step = prop::collection::vec((0..HOSTS, change(mix)), 1..3);
     (prop::collection::vec((0..HOSTS, first_fact), 0..300), prop::collection::vec(step, 1..40))
 }

@@ -31,7 +31,8 @@ fn with_flow(flow: &str, change: fn(&mut Flow)) -> Vec<String> {
     write(&mut writer, &format!("{HOSTS}flow {flow}"));
     writer.set_life(&peer("silent"), HostLiveness::Gone { since: NOW });
     let cluster = writer.cluster();
-    let mut flow = cluster.host(&peer("a")).and_then(|it| it.graph.flows.values().next()).expect("a flow").clone();
+    let mut flow =
+        cluster.host(&peer("a")).and_then(|entry| entry.graph.flows.values().next()).expect("a flow").clone();
     change(&mut flow);
     writer.apply(&peer("a"), [FactChange::put(Fact::Flow(flow))]);
     addresses(&writer.cluster())

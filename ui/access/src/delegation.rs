@@ -137,5 +137,5 @@ pub(crate) fn read_session(
     let sealed = UntrustedToken::<Local, V4>::try_from(evidence).map_err(|_| TokenError::Invalid)?;
     let seed = LocalToken::decrypt(sealing_key, &sealed, None, None).map_err(|_| TokenError::OtherHost)?;
     let delegation = Delegation::parse(&format!("{certificate}{SEPARATOR}{}", seed.payload()));
-    delegation.filter(|it| it.key.public_half() == delegate).ok_or(TokenError::Invalid)
+    delegation.filter(|delegation| delegation.key.public_half() == delegate).ok_or(TokenError::Invalid)
 }

@@ -140,7 +140,7 @@ impl IdTokenVerifier {
         let hash = Sha256::digest(&nonce);
         let subject = claims.subject().as_str();
         let verified_address =
-            claims.email().filter(|_| claims.email_verified() == Some(true)).map(|it| it.to_string());
+            claims.email().filter(|_| claims.email_verified() == Some(true)).map(|email| email.to_string());
         let with_name =
             || claims.preferred_username().map_or(subject.to_owned(), |name| format!("{subject} ({})", **name));
         let groups = match claims.additional_claims().0.get(groups_claim) {

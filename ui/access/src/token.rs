@@ -581,8 +581,9 @@ mod tests {
             (thief.sign(&proof("db1")), Err(TokenError::Invalid)),
         ];
         for (row, (token, want)) in cases.into_iter().enumerate() {
-            let claims =
-                verifier("db1").verify(&token, at(0)).map(|it| (it.claims.id, it.claims.role, it.claims.expires));
+            let claims = verifier("db1")
+                .verify(&token, at(0))
+                .map(|verified| (verified.claims.id, verified.claims.role, verified.claims.expires));
             assert_eq!(claims, want, "row {row}");
         }
         assert_eq!(with_seed("A"), None, "a seed of zeros");

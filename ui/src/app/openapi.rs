@@ -62,7 +62,7 @@ fn completed(mut operation: Value, method: &str, path: &str) -> Value {
     let content = json!({ "application/json": { "schema": { "$ref": "#/components/schemas/Error" } } });
     operation["responses"]["default"] = json!({ "description": "An error.", "content": content });
     // The names of the handlers are not unique.
-    let words = path.split(|it: char| !it.is_alphanumeric()).filter(|word| !word.is_empty());
+    let words = path.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty());
     operation["operationId"] = words.fold(method.to_owned(), |id, word| format!("{id}_{word}")).into();
     operation
 }

@@ -76,7 +76,7 @@ struct Fetches {
 impl Fetches {
     /// A fetch that still runs, or was cancelled, does not count. Otherwise a second request could use keys of any age.
     fn has_recent_result(&self) -> bool {
-        let times = [self.success.as_ref().map(|it| it.0), self.failure.as_ref().map(|it| it.0)];
+        let times = [self.success.as_ref().map(|success| success.0), self.failure.as_ref().map(|failure| failure.0)];
         times.into_iter().flatten().any(|at| at.elapsed() < KEYS_KEPT)
     }
 }
@@ -127,7 +127,7 @@ impl IdentityProvider {
             .clone()
             .unwrap_or_else(usual)
             .into_iter()
-            .filter(|it| it != "openid")
+            .filter(|scope| scope != "openid")
             .map(Scope::new);
         let state = CsrfToken::new(derived(key, "state") + suffix);
         let nonce = Nonce::new(key.public_half());

@@ -31,9 +31,10 @@ impl KnownTokens {
     pub fn open(path: PathBuf) -> Self {
         let file = StoredList::at(path);
         match file.read::<KnownToken>() {
-            Ok(tokens) => {
-                Self { entries: Arc::new(Mutex::new(tokens.into_iter().map(|it| (it.id, it)).collect())), file }
-            }
+            Ok(tokens) => Self {
+                entries: Arc::new(Mutex::new(tokens.into_iter().map(|token| (token.id, token)).collect())),
+                file,
+            },
             Err(error) => {
                 warn!(%error, "cannot read tokens.json, so `scope login list` is incomplete: remove it from the state directory");
                 Self::default()
@@ -75,8 +76,8 @@ impl KnownTokens {
         let is_revoked = |token: &KnownToken| revoked.contains(&TokenClaims::new(token.id, token.role, token.expires));
         entries
             .into_values()
-            .filter(|it| it.expires > now)
-            .map(|it| KnownToken { is_revoked: is_revoked(&it), ..it })
+            .filter(|token| token.expires > now)
+            .map(|token| KnownToken { is_revoked: is_revoked(&token), ..token })
             .collect()
     }
 }

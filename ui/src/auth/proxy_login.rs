@@ -48,7 +48,8 @@ mod tests {
 
     #[test]
     fn a_user_header_needs_a_single_address_or_the_secret() {
-        let proxies = TrustedProxies(["10.0.0.5/32", "172.17.0.0/16"].map(|it| it.parse().expect("a network")).into());
+        let proxies =
+            TrustedProxies(["10.0.0.5/32", "172.17.0.0/16"].map(|network| network.parse().expect("a network")).into());
         let cases = [
             // Columns: the secret of the peer; the sender; its secret; whether the user counts.
             (None, "10.0.0.5", "", true),
@@ -62,8 +63,8 @@ mod tests {
         ];
         for (secret, from, sent, want) in cases {
             let header = HeaderName::from_static("x-user");
-            let headers =
-                [(header.clone(), "eve"), (SECRET_HEADER, sent)].map(|(name, it)| (name, it.parse().expect("ASCII")));
+            let headers = [(header.clone(), "eve"), (SECRET_HEADER, sent)]
+                .map(|(name, value)| (name, value.parse().expect("ASCII")));
             let source = Source::Network { address: from.parse().expect("an address"), is_encrypted: false };
             let user =
                 ProxyLogin::new(header, Role::Exec, secret).user(&proxies, &source, &HeaderMap::from_iter(headers));

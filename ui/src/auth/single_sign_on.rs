@@ -100,7 +100,7 @@ pub(crate) async fn finish(
 pub(crate) async fn fetch_keys(State(auth): State<Arc<Auth>>, request: Request, next: Next) -> Response {
     if let Some(sign_on) = &auth.single_sign_on
         && let Some(token) =
-            credentials::token(request.headers()).ok().flatten().filter(|it| it.starts_with(ID_TOKEN_START))
+            credentials::token(request.headers()).ok().flatten().filter(|token| token.starts_with(ID_TOKEN_START))
     {
         sign_on.provider.prepare_for(token.split('~').next().unwrap_or_default()).await;
     }

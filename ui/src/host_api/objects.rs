@@ -37,9 +37,9 @@ impl ObjectId {
     /// The names become parts of a path of the API server, so they may have only the characters of DNS names.
     fn of(path: ContainerPath) -> Result<Self, ApiError> {
         let id = container_id(path)?;
-        let is_name = |it: &&str| {
-            it.starts_with(|first: char| first.is_ascii_alphanumeric())
-                && it.bytes().all(|it| it.is_ascii_alphanumeric() || b"-.".contains(&it))
+        let is_name = |name: &&str| {
+            name.starts_with(|first: char| first.is_ascii_alphanumeric())
+                && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte))
         };
         match id.split(':').collect::<Vec<_>>()[..] {
             ref parts @ [cluster, kind, namespace, name] if parts.iter().all(is_name) => {
@@ -53,8 +53,8 @@ impl ObjectId {
     fn scalable(&self) -> Option<&'static str> {
         [("Deployment", "deployments"), ("StatefulSet", "statefulsets")]
             .into_iter()
-            .find(|it| it.0 == self.kind)
-            .map(|it| it.1)
+            .find(|resource| resource.0 == self.kind)
+            .map(|resource| resource.1)
     }
 }
 
@@ -101,7 +101,7 @@ pub(super) async fn scale(
 ) -> Result<StatusCode, ApiError> {
     let object = ObjectId::of(path)?;
     let text = query.get("replicas").map(String::as_str).unwrap_or_default();
-    let replicas = text.parse().ok().filter(|it| *it <= REPLICAS_MAX);
+    let replicas = text.parse().ok().filter(|count| *count <= REPLICAS_MAX);
     let replicas = replicas.ok_or_else(|| bad_parameter("replicas", text, "it is a number from 0 to 10000"))?;
     let resource =
         object.scalable().ok_or_else(|| ControlError::NotPossible(format!("a {} cannot be scaled", object.kind)))?;

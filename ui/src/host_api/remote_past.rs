@@ -55,7 +55,7 @@ pub(super) async fn forward_past(
         None => longest_recording(&api, &caller, &parts).await.ok_or(HostApiError::NoRecording)?,
     };
     let response = send(&api, &host, &caller, parts).await;
-    *recorder.lock() = response.as_ref().is_ok_and(|it| !it.status().is_server_error()).then_some(host);
+    *recorder.lock() = response.as_ref().is_ok_and(|response| !response.status().is_server_error()).then_some(host);
     response.map(isolated)
 }
 

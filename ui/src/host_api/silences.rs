@@ -68,8 +68,9 @@ fn check_reach(auth: &Auth, silence: &Silence) -> Result<(), SilenceError> {
     if !cluster.hosts().any(|(peer, _)| peer.as_str() == own) {
         return Err(SilenceError::NoHost);
     }
-    let is_elsewhere =
-        |it: &problems::Problem| it.subject == silence.subject && it.hosts().all(|it| it.as_str() != own);
+    let is_elsewhere = |problem: &problems::Problem| {
+        problem.subject == silence.subject && problem.hosts().all(|host| host.as_str() != own)
+    };
     if silence.proof.is_none() && silence.lasts_at(now()) && problems::of(&cluster).iter().any(is_elsewhere) {
         return Err(SilenceError::NeedsOperator("the problem is on another host"));
     }

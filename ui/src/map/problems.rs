@@ -34,8 +34,9 @@ pub(crate) async fn problems(
         }
         let silences = api.auth.silences.mark(&cluster, &mut problems, now);
         // After a failover, the cluster lacks the hosts that have not returned.
-        let is_missing =
-            |it: &topology::problems::Problem| it.is_of_lost_hosts() && it.hosts().all(|id| cluster.host(id).is_none());
+        let is_missing = |problem: &topology::problems::Problem| {
+            problem.is_of_lost_hosts() && problem.hosts().all(|id| cluster.host(id).is_none())
+        };
         problems.extend(api.stored_problems.iter().flat_map(|log| log.open_problems()).filter(is_missing));
         let log = api.stored_problems.as_ref().unwrap_or(&api.problems);
         problems.extend(since.into_iter().flat_map(|since| log.ended_between(since, now)));

@@ -47,7 +47,8 @@ impl FromStr for EmbedOrigin {
             Some((host, port)) => (host, port.parse::<u16>().map_err(|_| EmbedOriginError::Malformed)?),
             None => (authority, usual_port),
         };
-        let is_part = |part: &str| !part.is_empty() && part.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'-');
+        let is_part =
+            |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
         if port == 0 || !host.split('.').all(is_part) {
             return Err(EmbedOriginError::Malformed);
         }
@@ -89,7 +90,7 @@ mod tests {
             ("http://[fd00::1]", Err(Ipv6)),
         ];
         for (text, want) in cases {
-            assert_eq!(text.parse::<EmbedOrigin>().map(|it| it.to_string()), want.map(str::to_owned), "{text}");
+            assert_eq!(text.parse::<EmbedOrigin>().map(|origin| origin.to_string()), want.map(str::to_owned), "{text}");
         }
         let hosts =
             ["", "a/b", "a;script-src", "a https:", "a,b", "a\r\nx", "u@a", "a:0", "a:65536", "a:", "a..b", "ä"];

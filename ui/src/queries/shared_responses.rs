@@ -146,7 +146,7 @@ mod tests {
     async fn too_many_different_queries_are_refused_and_cancelled_ones_are_forgotten() {
         let responses = SharedResponses::<_, ()>::new(LIFETIME);
         let mut asked: Vec<_> =
-            (0..=RUNNING_MAX).map(|it| Box::pin(responses.get(key(it), CLIENT, pending()))).collect();
+            (0..=RUNNING_MAX).map(|number| Box::pin(responses.get(key(number), CLIENT, pending()))).collect();
         let errors: Vec<_> = asked.iter_mut().filter_map(|asked| asked.now_or_never()?.err()).collect();
         assert_eq!(errors, [QueryError::Busy(RUNNING_MAX)]);
         drop(asked);

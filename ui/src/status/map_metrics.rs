@@ -83,7 +83,7 @@ impl Samples {
             .graph
             .containers
             .values()
-            .filter(|it| !it.id.is_service() && !topology::model::workload::is_sandbox(it))
+            .filter(|container| !container.id.is_service() && !topology::model::workload::is_sandbox(container))
         {
             let workload = Party::of_container(&host.graph, container).name;
             let name = if container.name.is_empty() { container.id.short() } else { &container.name };
@@ -101,8 +101,10 @@ impl Samples {
     /// The host of the client reports an edge, if there is one. So a sum over all hosts counts each connection once.
     fn add_edges(&mut self, cluster: &Cluster, host: &HostEntry) {
         let mut requests = BTreeMap::<(String, String), RequestSample>::new();
-        for edge in
-            host.edges.values().filter(|it| it.flow.direction == Direction::Outgoing || it.client.peer().is_none())
+        for edge in host
+            .edges
+            .values()
+            .filter(|edge| edge.flow.direction == Direction::Outgoing || edge.client.peer().is_none())
         {
             let (Some(client), Some(server), Some(flow)) =
                 (name_of(cluster, &edge.client), name_of(cluster, &edge.server), host.metrics.flow(edge.serial))
@@ -119,7 +121,8 @@ impl Samples {
         for ((client, server), sample) in requests {
             let RequestFigures { rate, error_percent, p95_micros, .. } = sample.figures();
             let errors = rate.zip(error_percent).map(|(rate, percent)| rate * percent / 100.0);
-            for (metric, value) in [(REQUESTS, rate), (ERRORS, errors), (LATENCY, p95_micros.map(|it| it as f64 / 1e6))]
+            for (metric, value) in
+                [(REQUESTS, rate), (ERRORS, errors), (LATENCY, p95_micros.map(|micros| micros as f64 / 1e6))]
             {
                 value
                     .into_iter()

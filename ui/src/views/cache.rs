@@ -122,7 +122,7 @@ impl ViewCache {
             None => nodes.get(cluster.version(), || document(sorted(view), None, None)),
             Some(search) => {
                 let found = search.find(view, &cluster, now);
-                document(found.nodes(view), Some(found.hidden), found.incomplete.map(|it| it.to_string()))
+                document(found.nodes(view), Some(found.hidden), found.incomplete.map(|reason| reason.to_string()))
             }
         };
         (cluster.version(), text)
@@ -210,7 +210,7 @@ impl ViewCache {
                 let all = edges.len();
                 edges.retain(|edge| found.contains_key(&edge.source) && found.contains_key(&edge.target));
                 let hidden = Some(all - edges.len());
-                let incomplete = incomplete.map(|it| it.to_string());
+                let incomplete = incomplete.map(|reason| reason.to_string());
                 SharedJson::new(&Edges { edges, hidden, incomplete })
             }
         };

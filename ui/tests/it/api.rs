@@ -410,7 +410,7 @@ async fn metrics_count_requests_by_route() {
         "scope_build_info{version=\"0.1.0\"} 1",
         "# TYPE scope_cluster_changes_total counter",
     ] {
-        assert!(text.lines().any(|it| it == line), "{line} in {text}");
+        assert!(text.lines().any(|other| other == line), "{line} in {text}");
     }
 }
 

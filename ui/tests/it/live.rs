@@ -121,7 +121,7 @@ async fn events_have_the_same_messages_as_sockets_compressed_or_not() {
     }
     let text = String::from_utf8(served.get("/metrics").await.body.to_vec()).expect("text");
     for line in ["scope_live_views 1", "scope_websockets 3"] {
-        assert!(text.lines().any(|it| it == line), "{line} in {text}");
+        assert!(text.lines().any(|other| other == line), "{line} in {text}");
     }
 
     let (position, _) = all[0].read(2).await;

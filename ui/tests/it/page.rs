@@ -24,7 +24,8 @@ async fn all_links_of_the_page_work() {
     let served = Served::start().await;
     let page = served.get("/").await;
     let text = String::from_utf8(page.body.to_vec()).expect("UTF-8");
-    let links: Vec<_> = text.split(['"', '\'']).filter(|it| it.starts_with("./") || it.starts_with("api/")).collect();
+    let links: Vec<_> =
+        text.split(['"', '\'']).filter(|part| part.starts_with("./") || part.starts_with("api/")).collect();
     assert!(!links.is_empty(), "{text}");
     for link in links {
         let response = served.get(&format!("/{}", link.trim_start_matches("./"))).await;
@@ -37,7 +38,8 @@ async fn all_links_of_the_page_work() {
 async fn the_named_sites_may_embed_the_page_and_nothing_else() {
     const POLICY: &str = "content-security-policy";
     let origins = ["https://wiki.example.org", "http://10.0.0.1:8099"];
-    let access = Access { embed_origins: origins.map(|it| it.parse().expect("an origin")).into(), ..Access::default() };
+    let access =
+        Access { embed_origins: origins.map(|origin| origin.parse().expect("an origin")).into(), ..Access::default() };
     let embedded = Served::start_with_access("peer-a", None, History::default(), Listeners::from, access).await;
     let usual = Served::start().await;
     assert_eq!(embedded.get("/api").await.json()["embedOrigins"], json!(origins));

@@ -107,7 +107,7 @@ async fn peers_are_sorted_with_the_local_one_first_then_by_liveness() {
     assert_eq!((&about["openMesh"], &about["meshProblems"]), (&json!(true), &json!(1)));
     let metrics = String::from_utf8(served.get("/metrics").await.body.to_vec()).expect("text");
     for line in ["scope_peers{life=\"live\"} 3", "scope_peers{life=\"suspect\"} 1", "scope_peers{life=\"gone\"} 1"] {
-        assert!(metrics.lines().any(|it| it == line), "{line} in {metrics}");
+        assert!(metrics.lines().any(|other| other == line), "{line} in {metrics}");
     }
 }
 
@@ -142,7 +142,8 @@ async fn a_host_was_last_seen_when_the_mesh_heard_from_it() {
     let host = |name: &str| FactChange::put(Fact::Host(Host { name: name.into(), ..Host::default() }));
     served.write(|writer| ["d", "x"].iter().for_each(|name| writer.apply(&id(name), [host(name)])));
     let probes = served.get("/api/probes").await.json();
-    let seen: Vec<_> = probes.as_array().expect("a list").iter().map(|it| (&it["hostname"], &it["lastSeen"])).collect();
+    let seen: Vec<_> =
+        probes.as_array().expect("a list").iter().map(|probe| (&probe["hostname"], &probe["lastSeen"])).collect();
     let want = [
         (json!("a"), json!("2026-11-22T09:30:00Z")),
         (json!("d"), json!("2026-11-22T09:29:48Z")),

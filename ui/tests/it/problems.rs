@@ -86,7 +86,7 @@ async fn wait_stored(host: &TestHost, is_wanted: impl Fn(&[&Silence]) -> bool) {
 async fn silenced(host: &TestHost) -> Vec<Value> {
     let problems = host.served.get("/api/problems").await.json()["problems"].take();
     let problems = problems.as_array().expect("a list").iter();
-    problems.filter(|it| it["silence"].is_object()).map(|it| it["subject"].clone()).collect()
+    problems.filter(|problem| problem["silence"].is_object()).map(|problem| problem["subject"].clone()).collect()
 }
 
 #[tokio::test]

@@ -122,7 +122,7 @@ async fn two_sockets_of_one_view_share_one_rendering() {
     assert_eq!(sockets[0].0, sockets[1].0);
     let text = String::from_utf8(served.get("/metrics").await.body.to_vec()).expect("text");
     for line in ["scope_view_updates_total{topology=\"containers\"} 1", "scope_live_views 1", "scope_websockets 2"] {
-        assert!(text.lines().any(|it| it == line), "{line} in {text}");
+        assert!(text.lines().any(|other| other == line), "{line} in {text}");
     }
 }
 

@@ -153,8 +153,12 @@ pub(super) async fn in_time<T>(steps: impl Future<Output = Result<T, HandshakeEr
 /// Makes a text from the other side safe for logs and terminals: one short line without control characters.
 pub(super) fn printable(text: &[u8]) -> String {
     let text = String::from_utf8_lossy(text);
-    let is_shown = |it: char| it.is_ascii_graphic() || it.is_alphanumeric();
-    let line: String = text.chars().take(TEXT_CHARACTERS_MAX).map(|it| if is_shown(it) { it } else { ' ' }).collect();
+    let is_shown = |character: char| character.is_ascii_graphic() || character.is_alphanumeric();
+    let line: String = text
+        .chars()
+        .take(TEXT_CHARACTERS_MAX)
+        .map(|character| if is_shown(character) { character } else { ' ' })
+        .collect();
     line.trim().to_owned()
 }
 
@@ -224,7 +228,7 @@ impl Hello {
 
     fn decode(bytes: &[u8]) -> Option<Hello> {
         let [role, is_check, run @ ..] = bytes else { return None };
-        let role = [UplinkRole::Publisher, UplinkRole::Viewer].into_iter().find(|it| *it as u8 == *role)?;
+        let role = [UplinkRole::Publisher, UplinkRole::Viewer].into_iter().find(|known| *known as u8 == *role)?;
         let run = Run { known: RunAge::from_bytes(*run.first_chunk()?), known_at: Instant::now() };
         Some(Hello { role, is_check: *is_check != 0, run })
     }

@@ -120,7 +120,7 @@ impl Links {
         let Some(events) = table.events.clone() else { return Ok(None) };
         admit(&table)?;
         let new = || ConnectedPeer { newest: connection.clone(), connections: 0, turn: Arc::default(), link: None };
-        let peer = table.peers.entry(connection.peer).and_modify(|it| it.replace(connection)).or_insert_with(new);
+        let peer = table.peers.entry(connection.peer).and_modify(|link| link.replace(connection)).or_insert_with(new);
         peer.connections += 1;
         Ok(Some(Registration { links: self.clone(), connection: connection.clone(), turn: peer.turn.clone(), events }))
     }
@@ -236,7 +236,8 @@ impl Registration {
     async fn announce(&self, up: NetworkEvent) -> Option<FrameReceiver> {
         let room = self.events.reserve().await.ok()?;
         let table = &mut *self.links.table();
-        let peer = table.peers.get_mut(&self.connection.peer).filter(|it| Arc::ptr_eq(&it.newest, &self.connection))?;
+        let peer =
+            table.peers.get_mut(&self.connection.peer).filter(|link| Arc::ptr_eq(&link.newest, &self.connection))?;
         table.events.as_ref()?;
         let (sender, frames) = link::queue();
         table.links_started += 1;

@@ -69,14 +69,14 @@ impl ReceivedData {
 
     pub(super) fn closed(&self, stream: u32) {
         let mut unread = self.unread();
-        let frames = unread.streams.remove(&stream).map_or(0, |it| it.frames);
+        let frames = unread.streams.remove(&stream).map_or(0, |unread| unread.frames);
         unread.free(frames);
     }
 
     /// To be called when data of a stream was read.
     pub(super) fn read(&self, stream: u32, bytes: usize) {
         let mut unread = self.unread();
-        let frames = unread.streams.get_mut(&stream).map_or(0, |it| it.take(bytes));
+        let frames = unread.streams.get_mut(&stream).map_or(0, |unread| unread.take(bytes));
         unread.free(frames);
     }
 

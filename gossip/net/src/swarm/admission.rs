@@ -50,8 +50,9 @@ impl AdmissionBehaviour {
         if self.peers.len() >= self.links_max {
             return Err(ConnectionDenied::new(DenialReason::LinksMax(self.links_max)));
         }
-        if let Some(host) = socket_address(remote).map(|it| network(it.ip())).filter(|it| !it.is_loopback())
-            && self.peers.values().filter(|it| **it == host).count() >= LINKS_PER_NETWORK_MAX
+        if let Some(host) =
+            socket_address(remote).map(|address| network(address.ip())).filter(|host| !host.is_loopback())
+            && self.peers.values().filter(|other| **other == host).count() >= LINKS_PER_NETWORK_MAX
         {
             let text = format!("there are already {LINKS_PER_NETWORK_MAX} neighbours at {host}");
             return Err(ConnectionDenied::new(DenialReason::Limit(text)));
@@ -61,7 +62,7 @@ impl AdmissionBehaviour {
 
     fn admit_handshake(&mut self, connection: ConnectionId, host: IpAddr) -> Result<(), ConnectionDenied> {
         let host = network(host);
-        if self.handshakes.values().filter(|it| **it == host).count() >= HANDSHAKES_PER_HOST_MAX {
+        if self.handshakes.values().filter(|other| **other == host).count() >= HANDSHAKES_PER_HOST_MAX {
             let text = format!("{HANDSHAKES_PER_HOST_MAX} handshakes with {host} are already pending");
             return Err(ConnectionDenied::new(DenialReason::Limit(text)));
         }
@@ -107,15 +108,16 @@ impl NetworkBehaviour for AdmissionBehaviour {
 
     fn on_swarm_event(&mut self, event: FromSwarm<'_>) {
         match event {
-            FromSwarm::ConnectionEstablished(it) => {
-                let host = socket_address(it.endpoint.get_remote_address()).map(|it| network(it.ip()));
-                self.peers.entry(it.peer_id).or_insert(host.unwrap_or(Ipv4Addr::UNSPECIFIED.into()));
+            FromSwarm::ConnectionEstablished(established) => {
+                let host =
+                    socket_address(established.endpoint.get_remote_address()).map(|address| network(address.ip()));
+                self.peers.entry(established.peer_id).or_insert(host.unwrap_or(Ipv4Addr::UNSPECIFIED.into()));
             }
-            FromSwarm::ConnectionClosed(it) if it.remaining_established == 0 => {
-                self.peers.remove(&it.peer_id);
+            FromSwarm::ConnectionClosed(closed) if closed.remaining_established == 0 => {
+                self.peers.remove(&closed.peer_id);
             }
-            FromSwarm::ListenFailure(it) => {
-                self.handshakes.remove(&it.connection_id);
+            FromSwarm::ListenFailure(failure) => {
+                self.handshakes.remove(&failure.connection_id);
             }
             _ => {}
         }

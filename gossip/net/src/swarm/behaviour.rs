@@ -86,7 +86,7 @@ pub(super) fn swarm(
     paths: Paths,
 ) -> Result<libp2p::Swarm<Behaviour>, SwarmStartError> {
     let transport = transport(&config.keypair, config.secret.as_ref(), requests, paths)
-        .map_err(|it| SwarmStartError::Noise(it.to_string()))?;
+        .map_err(|error| SwarmStartError::Noise(error.to_string()))?;
     let settings =
         libp2p::swarm::Config::with_tokio_executor().with_idle_connection_timeout(IDLE_MAX).with_smart_dial();
     Ok(libp2p::Swarm::new(transport, Behaviour::new(config), config.keypair.public().to_peer_id(), settings))

@@ -109,7 +109,7 @@ impl Driver {
     /// Waits until the ports that the system chose are known. Returns the addresses that this peer listens on.
     pub(super) async fn until_listening(&mut self) -> Vec<SocketAddr> {
         let learn_ports = async {
-            while self.listeners.iter().any(|it| it.address.port() == 0) {
+            while self.listeners.iter().any(|listener| listener.address.port() == 0) {
                 let event = self.swarm.select_next_some().await;
                 self.on_swarm_event(event);
             }
@@ -117,7 +117,7 @@ impl Driver {
         if tokio::time::timeout(LISTENING_MAX, learn_ports).await.is_err() {
             debug!("a listener has no port yet");
         }
-        self.listeners.iter().map(|it| it.address).collect()
+        self.listeners.iter().map(|listener| listener.address).collect()
     }
 
     pub(super) async fn run(
@@ -237,8 +237,10 @@ impl Driver {
             self.ban(peer, until);
         }
         self.end_link(peer, LinkDownReason::Asked);
-        let connections =
-            self.neighbours.get(&peer).map_or_else(Vec::new, |it| it.connections.iter().map(|it| it.id).collect());
+        let connections = self
+            .neighbours
+            .get(&peer)
+            .map_or_else(Vec::new, |neighbour| neighbour.connections.iter().map(|connection| connection.id).collect());
         for connection in connections {
             self.close_connection(peer, connection, DialError::Dropped);
         }
@@ -272,7 +274,8 @@ impl Driver {
     }
 
     fn start_link(&mut self, peer: PeerId, events: mpsc::Sender<NetworkEvent>) {
-        let announced = self.neighbours.get_mut(&peer).filter(|it| matches!(it.link, LinkState::Announced));
+        let announced =
+            self.neighbours.get_mut(&peer).filter(|neighbour| matches!(neighbour.link, LinkState::Announced));
         let neighbour = announced.expect("an Up event is retracted if its link ends before the event is sent");
         let (id, inbound, outbound) = neighbour.take_substreams().expect("only a ready connection is announced");
         // From here on, the dial counts as successful. If the link ends earlier, the caller gets `DialFailed` and no `Up`.
@@ -352,8 +355,8 @@ impl Driver {
     }
 
     fn close_connection(&mut self, peer: PeerId, id: ConnectionId, why: DialError) {
-        let connection = self.neighbours.get_mut(&peer).and_then(|it| it.connection(id));
-        if let Some(connection) = connection.filter(|it| it.closing.is_none()) {
+        let connection = self.neighbours.get_mut(&peer).and_then(|neighbour| neighbour.connection(id));
+        if let Some(connection) = connection.filter(|connection| connection.closing.is_none()) {
             connection.closing = Some(why);
             self.swarm.close_connection(id);
         }
@@ -381,7 +384,7 @@ impl Driver {
     }
 
     fn is_linked(&self, peer: &PeerId) -> bool {
-        self.neighbours.get(peer).is_some_and(|it| !matches!(it.link, LinkState::None))
+        self.neighbours.get(peer).is_some_and(|neighbour| !matches!(neighbour.link, LinkState::None))
     }
 
     /// Aborts all links, even those that wait for room in the event channel. Then closes all connections. Returns when all

@@ -74,7 +74,7 @@ pub(super) struct Neighbour {
 
 impl Neighbour {
     pub(super) fn connection(&mut self, id: ConnectionId) -> Option<&mut NeighbourConnection> {
-        self.connections.iter_mut().find(|it| it.id == id)
+        self.connections.iter_mut().find(|connection| connection.id == id)
     }
 
     pub(super) fn chosen(&mut self) -> Option<&mut NeighbourConnection> {
@@ -82,24 +82,26 @@ impl Neighbour {
     }
 
     pub(super) fn remove(&mut self, id: ConnectionId) -> Option<NeighbourConnection> {
-        let at = self.connections.iter().position(|it| it.id == id)?;
+        let at = self.connections.iter().position(|connection| connection.id == id)?;
         Some(self.connections.remove(at))
     }
 
     /// Picks a connection if none is picked, or if the picked one is closing. Returns the connection if it was newly
     /// picked.
     pub(super) fn choose(&mut self, we_decide: bool) -> Option<ConnectionId> {
-        if self.chosen().is_some_and(|it| it.closing.is_none()) {
+        if self.chosen().is_some_and(|connection| connection.closing.is_none()) {
             return None;
         }
-        let usable = |it: &&NeighbourConnection| it.closing.is_none() && (we_decide || it.inbound.is_some());
-        self.chosen = self.connections.iter().find(usable).map(|it| it.id);
+        let usable = |connection: &&NeighbourConnection| {
+            connection.closing.is_none() && (we_decide || connection.inbound.is_some())
+        };
+        self.chosen = self.connections.iter().find(usable).map(|connection| connection.id);
         self.chosen
     }
 
     /// The picked connection, once both substreams are open.
     pub(super) fn ready(&mut self) -> Option<&mut NeighbourConnection> {
-        self.chosen().filter(|it| it.inbound.is_some() && it.outbound.is_some())
+        self.chosen().filter(|connection| connection.inbound.is_some() && connection.outbound.is_some())
     }
 
     /// Takes the substreams of a connection that is [`ready`](Neighbour::ready): the one to read from, then the one to
@@ -122,13 +124,17 @@ impl Neighbour {
     /// Whether the link has received nothing for longer than `silence_max`.
     pub(super) fn is_silent(&mut self, now: Instant, silence_max: Duration) -> bool {
         let running = matches!(self.link, LinkState::Running(_));
-        running && self.chosen().is_some_and(|it| now.duration_since(it.heard) > silence_max)
+        running && self.chosen().is_some_and(|connection| now.duration_since(connection.heard) > silence_max)
     }
 
     /// The connections of other runs than the one that has connected last. After a power loss, they are dead. If two machines
     /// use one key, each needs a link for a moment to learn of the other.
     pub(super) fn of_replaced_runs(&self) -> Vec<ConnectionId> {
-        let runs = self.connections.iter().filter(|it| it.closing.is_none()).filter_map(|it| Some((it.id, it.run?)));
+        let runs = self
+            .connections
+            .iter()
+            .filter(|connection| connection.closing.is_none())
+            .filter_map(|connection| Some((connection.id, connection.run?)));
         let last = runs.clone().next_back().map(|(_, run)| run);
         runs.filter(|(_, run)| Some(*run) != last).map(|(id, _)| id).collect()
     }
@@ -140,11 +146,14 @@ impl Neighbour {
     /// dead. The peer may have noticed this first, and may have dialled the second connection as a replacement.
     pub(super) fn superfluous(&mut self, now: Instant, unused_max: Duration, we_decide: bool) -> Vec<ConnectionId> {
         let linked = if matches!(self.link, LinkState::None) { None } else { self.chosen };
-        let alive_at = self.chosen().map(|it| it.heard).filter(|_| linked.is_some() && we_decide);
-        let open = self.connections.iter().filter(|it| it.closing.is_none() && Some(it.id) != linked);
-        open.filter(|it| now.duration_since(it.since) > unused_max || alive_at.is_some_and(|at| at > it.since))
-            .map(|it| it.id)
-            .collect()
+        let alive_at = self.chosen().map(|connection| connection.heard).filter(|_| linked.is_some() && we_decide);
+        let open =
+            self.connections.iter().filter(|connection| connection.closing.is_none() && Some(connection.id) != linked);
+        open.filter(|connection| {
+            now.duration_since(connection.since) > unused_max || alive_at.is_some_and(|at| at > connection.since)
+        })
+        .map(|connection| connection.id)
+        .collect()
     }
 }
 

@@ -81,7 +81,7 @@ impl OperatorKey {
     #[must_use]
     pub fn reveal(&self) -> String {
         let (prefix, rotation) =
-            self.join.rotation.map_or((OPERATOR_PREFIX, Vec::new()), |it| (ROTATED_PREFIX, it.bytes()));
+            self.join.rotation.map_or((OPERATOR_PREFIX, Vec::new()), |rotation| (ROTATED_PREFIX, rotation.bytes()));
         format!("{prefix}{}", text_form::encode(&[&self.seed[..], &self.join.shared, &rotation].concat()))
     }
 

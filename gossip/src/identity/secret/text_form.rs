@@ -55,7 +55,7 @@ pub fn decode_any_length(text: &str) -> Result<Vec<u8>, TextFormError> {
 
 fn check_characters(text: &str) -> Result<(), TextFormError> {
     let is_base32 = |character: char| matches!(character, 'a'..='z' | 'A'..='Z' | '2'..='7');
-    if let Some((at, character)) = text.chars().enumerate().find(|(_, it)| !is_base32(*it)) {
+    if let Some((at, character)) = text.chars().enumerate().find(|(_, character)| !is_base32(*character)) {
         return Err(TextFormError::Character { character, at: at + 1 });
     }
     Ok(())

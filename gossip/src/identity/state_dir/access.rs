@@ -45,7 +45,7 @@ fn is_private_group_of(uid: u32, gid: u32, users: &str, groups: &str) -> bool {
     let users: Vec<(&str, u32, u32)> = users.lines().filter_map(user).collect();
     let has_gid = |line: &&str| line.split(':').nth(2).and_then(|text| text.parse().ok()) == Some(gid);
     let mut members =
-        groups.lines().filter(has_gid).filter_map(|line| line.split(':').nth(3)).flat_map(|it| it.split(','));
+        groups.lines().filter(has_gid).filter_map(|line| line.split(':').nth(3)).flat_map(|members| members.split(','));
     let is_primary = users.iter().any(|user| (user.1, user.2) == (uid, gid));
     let is_shared = users.iter().any(|user| user.2 == gid && user.1 != uid && user.1 != 0);
     let is_own_name = |name: &str| name.is_empty() || users.iter().any(|user| (user.0, user.1) == (name, uid));

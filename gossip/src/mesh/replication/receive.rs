@@ -96,7 +96,10 @@ impl Replication {
             if (OriginVersion { epoch, version: head.version }) > peer.held_version {
                 let mut changes = decode(cx, via, payload)?.into_iter().flatten();
                 let statement = changes.find(|change| change.key.as_bytes() == RUN_STATEMENT_KEY);
-                cx.outputs.push_back(Output::Superseded { epoch, statement: statement.and_then(|it| it.value) });
+                cx.outputs.push_back(Output::Superseded {
+                    epoch,
+                    statement: statement.and_then(|statement| statement.value),
+                });
             }
             return Ok(Reception::Dropped(Delivery::Own));
         }

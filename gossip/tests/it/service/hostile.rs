@@ -89,7 +89,9 @@ fn nobody_can_report_a_publisher_as_lost_or_delay_its_changes() {
     star.freeze(victim);
     star.peers[victim].received.clear();
     let from = ResumePosition { epoch: Epoch(9), version: Version(99), removals_after: Version(99) };
-    for (hostile, handle) in [hostile_publisher, hostile_viewer].into_iter().flat_map(|by| HANDLES.map(|it| (by, it))) {
+    for (hostile, handle) in
+        [hostile_publisher, hostile_viewer].into_iter().flat_map(|by| HANDLES.map(|handle| (by, handle)))
+    {
         let lies = [
             name(&star, handle, victim, 99),
             Message::Lost { handle, beat },

@@ -46,7 +46,10 @@ impl Strangers {
     /// Replaces the addresses of the peer at this position of the command line.
     pub fn set_named_peer(&self, position: usize, addresses: impl IntoIterator<Item = IpAddr>) {
         let Some(exceptions) = &self.0 else { return };
-        exceptions.write().named.insert(position, addresses.into_iter().map(|it| it.to_canonical()).collect());
+        exceptions
+            .write()
+            .named
+            .insert(position, addresses.into_iter().map(|address| address.to_canonical()).collect());
     }
 
     /// Replaces the addresses of this host. Each has the name of its interface and the length of its prefix.
@@ -123,7 +126,7 @@ mod tests {
             let on = |label, text, prefix| addresses(text).map(move |address| (label, address, prefix));
             let own = on("eth0", "2001:db8::1", 64).chain(on("eth0:1", v4, 24)).chain(on("docker0", "172.17.0.1", 16));
             strangers.set_interfaces(own);
-            assert_eq!(addresses("2001:db8::2").all(|it| strangers.contains(it)), want, "{v4}");
+            assert_eq!(addresses("2001:db8::2").all(|address| strangers.contains(address)), want, "{v4}");
             check(&strangers, "2001:db8::1", "2001:db8:0:1::2 192.0.2.2");
         }
     }

@@ -277,7 +277,8 @@ mod tests {
             let note = |_| _ = first.borrow_mut().get_or_insert(start.elapsed().as_millis());
             let got = gather(lookups.collect(), answers, note).await.map(|resolved| resolved.addresses);
             got.iter().cloned().for_each(note);
-            let addresses = |numbers: Vec<u8>| numbers.into_iter().map(|it| SocketAddr::new(ip(it), 1)).collect();
+            let addresses =
+                |numbers: Vec<u8>| numbers.into_iter().map(|number| SocketAddr::new(ip(number), 1)).collect();
             assert_eq!((first.take(), got), (want_first, want.map(addresses).map_err(unknown)), "{servers:?}");
         }
     }

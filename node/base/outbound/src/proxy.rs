@@ -104,7 +104,8 @@ impl Proxy {
 
     fn from_variables(url: &ServiceUrl, get: impl Fn(&str) -> Option<String>) -> Result<Option<Proxy>, ProxyError> {
         let find = |name: &str| {
-            let with_value = |name: String| get(&name).filter(|it| !it.trim().is_empty()).map(|value| (name, value));
+            let with_value =
+                |name: String| get(&name).filter(|value| !value.trim().is_empty()).map(|value| (name, value));
             with_value(name.to_owned()).or_else(|| with_value(name.to_ascii_uppercase()))
         };
         if find("no_proxy").is_some_and(|(_, list)| list.split([',', ' ']).any(|entry| excludes(entry, url))) {
@@ -126,12 +127,13 @@ fn excludes(entry: &str, url: &ServiceUrl) -> bool {
     let without_port = entry.strip_suffix(&format!(":{}", url.port())).unwrap_or(&entry);
     let is_match = match ip_address(url.host()) {
         Some(ip) => {
-            [entry.as_str(), without_port].into_iter().any(|it| ip_address(it) == Some(ip))
+            [entry.as_str(), without_port].into_iter().any(|form| ip_address(form) == Some(ip))
                 || entry.parse::<IpNet>().is_ok_and(|network| network.contains(&ip))
         }
         None => {
             let domain = without_port.trim_start_matches(['*', '.']);
-            !domain.is_empty() && url.host().strip_suffix(domain).is_some_and(|it| it.is_empty() || it.ends_with('.'))
+            !domain.is_empty()
+                && url.host().strip_suffix(domain).is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('.'))
         }
     };
     is_match || entry == "*"
@@ -209,7 +211,8 @@ mod tests {
             ("https://[::1]", "ALL_PROXY=all NO_PROXY=::1", None),
         ];
         for (url, variables, want) in cases {
-            let get = |name: &str| variables.split(' ').find_map(|it| it.strip_prefix(name)?.strip_prefix('='));
+            let get =
+                |name: &str| variables.split(' ').find_map(|variable| variable.strip_prefix(name)?.strip_prefix('='));
             let proxy = Proxy::from_variables(&url.parse().unwrap(), |name| get(name).map(str::to_owned)).unwrap();
             assert_eq!(proxy.map(|proxy| proxy.host).as_deref(), want, "{url} with {variables}");
         }

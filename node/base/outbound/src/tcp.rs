@@ -67,7 +67,8 @@ pub async fn connect(host: &str, port: u16) -> Result<(TcpStream, SocketAddr), T
         resolved.map(|resolved| report(resolved.addresses))
     };
     let mut tried = HashSet::new();
-    let addresses = batches.flat_map(stream::iter).filter(move |it| ready(tried.insert(*it))).take(ADDRESSES_MAX);
+    let addresses =
+        batches.flat_map(stream::iter).filter(move |address| ready(tried.insert(*address))).take(ADDRESSES_MAX);
     tokio::select! {
         biased;
         Err(error) = lookup => Err(TcpError::Name(error)),

@@ -67,10 +67,11 @@ impl Tracker {
         for ended in std::mem::take(&mut round.ended) {
             reported.extend(ended.cookie);
             let mut namespace = self.namespaces.get_mut(&ended.netns);
-            if namespace.as_mut().is_some_and(|it| ended.keys().any(|key| it.old.forget(&key))) {
+            if namespace.as_mut().is_some_and(|namespace| ended.keys().any(|key| namespace.old.forget(&key))) {
                 continue;
             }
-            let listed = namespace.and_then(|it| ended.keys().find_map(|key| it.connections.remove(&key)));
+            let listed =
+                namespace.and_then(|namespace| ended.keys().find_map(|key| namespace.connections.remove(&key)));
             match listed {
                 Some(connection) => self.finish(connection, ended, round),
                 // Neither the source nor a scan knows the direction, so the connection is not counted.

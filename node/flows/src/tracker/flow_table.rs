@@ -443,7 +443,7 @@ impl FlowTable {
         let aggregated = self
             .aggregated
             .values()
-            .filter(|it| is_affected(it) || self.flows.get(&it.aggregate_key()).is_some_and(is_affected));
+            .filter(|entry| is_affected(entry) || self.flows.get(&entry.aggregate_key()).is_some_and(is_affected));
         let aggregated: Vec<FlowKey> = aggregated.map(|entry| entry.flow.key).collect();
         let aggregated: Vec<_> = aggregated.iter().filter_map(|key| self.take_from_aggregate(key)).collect();
         self.has_changed |= self.flows.values().any(is_affected);

@@ -156,7 +156,9 @@ impl NamespaceSockets {
         let netns = self.listeners.keys().next()?.netns;
         let listener_at = |address| {
             let key = ListenerKey { netns, protocol, address, port: local.port() };
-            self.listeners.get(&key).filter(|it| it.key.address.is_ipv4() == local.is_ipv4() || !it.v6_only)
+            self.listeners
+                .get(&key)
+                .filter(|listener| listener.key.address.is_ipv4() == local.is_ipv4() || !listener.v6_only)
         };
         let all_addresses: &[IpAddr] = match local {
             SocketAddr::V4(_) => &[IpAddr::V4(Ipv4Addr::UNSPECIFIED), IpAddr::V6(Ipv6Addr::UNSPECIFIED)],
@@ -176,7 +178,8 @@ impl NamespaceSockets {
     /// Whether a UDP socket is open that can send from `local` to `remote`.
     pub(super) fn has_udp_socket(&self, local: SocketAddr, remote: SocketAddr) -> bool {
         let connected = self.connections.get(&SocketKey::Addresses(Protocol::Udp, local, remote));
-        connected.is_some_and(|it| it.counted.is_open) || self.unconnected.iter().any(|it| it.0.port() == local.port())
+        connected.is_some_and(|connection| connection.counted.is_open)
+            || self.unconnected.iter().any(|socket| socket.0.port() == local.port())
     }
 
     /// Removes and returns the connections that were open and are not open in `snapshot`. Also removes connections that

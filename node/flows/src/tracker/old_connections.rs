@@ -55,7 +55,7 @@ impl OldConnections {
     /// Ends a snapshot. Forgets the left-out connections that were closed so long ago that no report of their end can follow.
     pub(super) fn end_snapshot(&mut self, now: Instant) {
         let is_recent = |at| now.saturating_duration_since(at) < END_REPORT_WAIT;
-        self.0.retain(|_, old| old.left_out.as_ref().and_then(|it| it.closed_at).is_none_or(is_recent));
+        self.0.retain(|_, old| old.left_out.as_ref().and_then(|left_out| left_out.closed_at).is_none_or(is_recent));
     }
 }
 
@@ -71,7 +71,11 @@ impl Tracker {
             let returned: Vec<_> = sockets.old.0.extract_if(|_, old| mark(old) == Some(false)).collect();
             for (key, old) in returned {
                 // The connection may have taken the mark to a flow with another serial number.
-                sockets.connections.get(&key).iter().for_each(|it| self.flows.remove_mark(&it.counted.flow));
+                sockets
+                    .connections
+                    .get(&key)
+                    .iter()
+                    .for_each(|connection| self.flows.remove_mark(&connection.counted.flow));
                 count_again(&mut self.flows, *netns, sockets, key, old, now);
             }
             for old in sockets.old.0.values_mut().filter(|old| old.left_out.is_some() && mark(old).is_some()) {
@@ -122,7 +126,9 @@ impl Tracker {
                 if old.left_out.is_some() {
                     return true;
                 }
-                let Some(counted) = connections.get(key).map(|it| it.counted).filter(|it| it.is_open) else {
+                let Some(counted) =
+                    connections.get(key).map(|connection| connection.counted).filter(|counted| counted.is_open)
+                else {
                     return false;
                 };
                 if !self.flows.has_only_old_connections(&counted.flow) {
@@ -146,7 +152,7 @@ fn count_again(
     old: OldConnection,
     now: ClockReading,
 ) {
-    let Some(connection) = old.left_out.filter(|it| it.closed_at.is_none()) else { return };
+    let Some(connection) = old.left_out.filter(|connection| connection.closed_at.is_none()) else { return };
     let ListedConnection { counted, local, remote, translation, .. } = *connection;
     let remote_end = RemoteEnd::new(counted.flow.direction, local, remote, translation);
     if flows.observe(counted.flow, netns, &remote_end, Evidence::default(), now) {

@@ -238,7 +238,7 @@ impl World {
             scanned_at: self.scans[netns],
             snapshot: seen.iter().find(|(of, _)| of == netns).map(|(_, text)| scan(*netns, text)),
         });
-        let namespaces = namespaces.filter(|it| !self.unreadable.contains(&it.netns)).collect();
+        let namespaces = namespaces.filter(|namespace| !self.unreadable.contains(&namespace.netns)).collect();
         let alive = self.namespaces.iter().map(|(netns, _)| *netns).collect();
         let now = self.now();
         self.tracker.take(RoundInput {
@@ -282,7 +282,7 @@ impl World {
                 write!(text, " {}+{}B/s", figures.sent, figures.received).expect("a string takes all");
             }
             flow.via.iter().for_each(|via| write!(text, " via {via}").expect("a string takes all"));
-            flow.masquerade.iter().for_each(|it| write!(text, " as {it}").expect("a string takes all"));
+            flow.masquerade.iter().for_each(|address| write!(text, " as {address}").expect("a string takes all"));
             text.push_str(if flow.open { "\n" } else { " fading\n" });
         }
         text

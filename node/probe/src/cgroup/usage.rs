@@ -108,7 +108,9 @@ impl CgroupUsageReader {
             VersionedCgroupDir::V2(dir) => (dir, "memory.current", "inactive_file"),
         };
         let current = parse_number(self.read(dir, current)?)?;
-        if let Some(before) = before.filter(|it| it.current_then.abs_diff(current) <= it.working_set() / 100) {
+        if let Some(before) =
+            before.filter(|before| before.current_then.abs_diff(current) <= before.working_set() / 100)
+        {
             return Some(CgroupMemory { current, ..before });
         }
         let inactive_files = self.read(dir, "memory.stat").and_then(|text| field(text, inactive)).unwrap_or(0);
@@ -292,7 +294,7 @@ mod tests {
         for (paths, want) in cases {
             let dirs = CgroupDirs::resolve(&mounts(tree.path()), &paths);
             let got = CgroupUsageReader::default().disk(&dirs, &mut DiskLayers::default());
-            assert_eq!(got.map(|it| (it.input, it.output)), want, "{paths:?}");
+            assert_eq!(got.map(|rates| (rates.input, rates.output)), want, "{paths:?}");
         }
     }
 

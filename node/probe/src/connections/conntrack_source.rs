@@ -299,10 +299,10 @@ impl TranslationCounts {
             return 0;
         }
         let mut all = self.all();
-        all.sort_unstable_by_key(|(it, count)| (Reverse(*count), it.destination, it.source));
+        all.sort_unstable_by_key(|(tuple, count)| (Reverse(*count), tuple.destination, tuple.source));
         let (kept, omitted) = first(all, TRANSLATIONS_MAX);
         self.first = kept[0];
-        self.others = kept[1..].iter().map(|(it, count)| ((it.destination, it.source), *count)).collect();
+        self.others = kept[1..].iter().map(|(tuple, count)| ((tuple.destination, tuple.source), *count)).collect();
         omitted
     }
 

@@ -85,8 +85,8 @@ impl Drained {
     /// Whether the losses since `before` matter. A busy kernel always skips a few runs. They matter if they exceed 1 % of all.
     pub(super) fn has_lost_since(&self, before: &Drained) -> bool {
         let since = |counter: fn(&Drained) -> u64| counter(self).saturating_sub(counter(before));
-        let skipped = since(|it| it.skipped);
-        since(|it| it.losses) > skipped || skipped > since(|it| it.events).div_ceil(100)
+        let skipped = since(|counts| counts.skipped);
+        since(|counts| counts.losses) > skipped || skipped > since(|counts| counts.events).div_ceil(100)
     }
 }
 

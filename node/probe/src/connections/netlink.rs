@@ -210,7 +210,8 @@ impl NetlinkSocket {
             let descriptor = self.socket.as_raw_fd();
             match recvmsg::<NetlinkAddr>(descriptor, &mut parts, Some(&mut control), MsgFlags::empty()) {
                 Ok(received) if received.address.is_none_or(|sender| sender.pid() == 0) => {
-                    let nsid = received.cmsgs().ok().and_then(|mut controls| controls.find_map(|it| nsid(&it)));
+                    let nsid =
+                        received.cmsgs().ok().and_then(|mut controls| controls.find_map(|control| nsid(&control)));
                     break (received.bytes, nsid);
                 }
                 Ok(_) | Err(nix::Error::EINTR) => {}

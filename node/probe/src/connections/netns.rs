@@ -466,7 +466,7 @@ impl NetnsScanner {
         let interval = self.tcp_info_schedule.count(netns, now);
         let is_calm = self.focus.is_calm(netns);
         let includes_closed = self.includes_closed;
-        let counters = counters.map(|it| if includes_closed { it } else { it.without_closed() });
+        let counters = counters.map(|counters| if includes_closed { counters } else { counters.without_closed() });
         let here = NetnsReadContext {
             proc_root: &self.proc_root,
             counters,

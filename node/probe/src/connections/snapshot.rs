@@ -76,13 +76,14 @@ impl NetnsClassifiers {
         let tcp = pair.tcp.classify(&scan.listeners, &scan.connections, &scan.ephemeral, &tracked);
         let udp = pair.udp.classify(&as_listening(&servers), &connected, &scan.ephemeral, &tracked);
         // Conntrack may list the flow of a UDP socket without a direction later. Then the flow needs the socket's process.
-        let undirected = connected.iter().zip(&udp).filter(|(_, it)| it.direction.is_none()).map(|(socket, _)| socket);
+        let undirected =
+            connected.iter().zip(&udp).filter(|(_, directed)| directed.direction.is_none()).map(|(socket, _)| socket);
         let unconnected = bound.iter().chain(undirected).map(|socket| (socket.local, owner(socket, owners))).collect();
         let directions = tcp.into_iter().chain(udp);
         let sockets = scan.connections.iter().chain(&connected).zip(directions);
         SocketSnapshot {
             listeners,
-            sockets: sockets.filter_map(|(socket, it)| Some(end(socket, it.direction?, owners))).collect(),
+            sockets: sockets.filter_map(|(socket, directed)| Some(end(socket, directed.direction?, owners))).collect(),
             unconnected,
             is_truncated: scan.is_truncated,
             source: match scan.source {
@@ -122,7 +123,7 @@ fn udp_servers(
     networks: &[InterfaceAddress],
 ) -> Vec<InetSocket> {
     let is_ephemeral = |address: SocketAddr| ephemeral.contains(&address.port());
-    let is_here = |address: IpAddr| address.is_loopback() || networks.iter().any(|it| it.address == address);
+    let is_here = |address: IpAddr| address.is_loopback() || networks.iter().any(|network| network.address == address);
     let bound_ports: HashSet<u16> = bound.iter().map(|socket| socket.local.port()).collect();
     let server_port = |InetSocket { local, remote, .. }: &InetSocket| {
         if bound_ports.contains(&local.port()) {
@@ -211,7 +212,11 @@ mod tests {
                 ports.iter().map(|port| socket(*port, "0.0.0.0:0", SocketState::Bound { v6_only: false })).collect();
             let servers =
                 udp_servers(&bound, &[socket(local, remote, SocketState::Established)], &(32_768..=60_999), &[]);
-            assert_eq!(servers.iter().map(|it| it.local.port()).collect::<Vec<_>>(), want, "{local} to {remote}");
+            assert_eq!(
+                servers.iter().map(|server| server.local.port()).collect::<Vec<_>>(),
+                want,
+                "{local} to {remote}"
+            );
         }
     }
 }

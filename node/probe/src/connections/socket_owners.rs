@@ -220,7 +220,8 @@ impl SocketOwners {
         }
         self.entries.retain(|_, entry| entry.seen == self.scan);
         free_spare_room(&mut self.entries);
-        self.walked_at.retain(|netns, _| namespaces.contains_key(netns) || scans.iter().any(|it| it.netns == *netns));
+        self.walked_at
+            .retain(|netns, _| namespaces.contains_key(netns) || scans.iter().any(|scan| scan.netns == *netns));
         self.unlisted = std::mem::take(&mut walk.others);
         self.unlisted.retain(|socket| !self.entries.contains_key(&socket.inode));
         self.resume_at = walk.stopped_at();

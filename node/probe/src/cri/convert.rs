@@ -86,7 +86,7 @@ impl Pod {
     /// The same pod after its end. The runtime reports neither its sandbox nor its addresses any more.
     pub(super) fn ended(mut self) -> Self {
         self.sandbox =
-            self.sandbox.map(|it| fact::Container { state: ContainerState::Exited(0), init_pid: None, ..it });
+            self.sandbox.map(|sandbox| fact::Container { state: ContainerState::Exited(0), init_pid: None, ..sandbox });
         self
     }
 }

@@ -119,8 +119,10 @@ impl CriRuntime {
 
     fn forget_ended_sandboxes(&mut self, now: Instant) {
         let mut before = std::mem::take(&mut self.ended_at);
-        for (id, (_, pod)) in
-            self.pods.iter_mut().filter(|(_, (_, pod))| pod.sandbox.as_ref().is_some_and(|it| !it.state.is_running()))
+        for (id, (_, pod)) in self
+            .pods
+            .iter_mut()
+            .filter(|(_, (_, pod))| pod.sandbox.as_ref().is_some_and(|sandbox| !sandbox.state.is_running()))
         {
             let ended_at = before.remove(id).unwrap_or(now);
             if now.saturating_duration_since(ended_at) < ENDED_SANDBOX_KEPT {
@@ -133,20 +135,21 @@ impl CriRuntime {
 
     /// Marks the containers that wait for a restart. Kubernetes replaces a container to restart it, so its runtime calls it exited.
     fn mark_restarting(&mut self) {
-        let name = |it: &fact::Container| (pod_uid(it).map(str::to_owned), it.name.clone());
+        let name = |container: &fact::Container| (pod_uid(container).map(str::to_owned), container.name.clone());
         let mut newest = BTreeMap::new();
         for (_, container) in self.containers.values() {
             let attempt = newest.entry(name(container)).or_insert(0);
             *attempt = container.restart_count.max(*attempt);
         }
         let sandboxes = self.pods.values().filter_map(|(_, pod)| pod.sandbox.as_ref());
-        let running: BTreeSet<&str> = sandboxes.filter(|it| it.state.is_running()).filter_map(pod_uid).collect();
+        let running: BTreeSet<&str> =
+            sandboxes.filter(|sandbox| sandbox.state.is_running()).filter_map(pod_uid).collect();
         for (_, container) in self.containers.values_mut() {
             let Some(exit) = container.last_exit.filter(|exit| exit.is_failure() && container.restart_count > 0) else {
                 continue;
             };
             let waits = newest[&name(container)] == container.restart_count
-                && pod_uid(container).is_some_and(|it| running.contains(it));
+                && pod_uid(container).is_some_and(|uid| running.contains(uid));
             container.state = if waits { ContainerState::Restarting } else { ContainerState::Exited(exit.code) };
         }
     }

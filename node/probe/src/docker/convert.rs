@@ -603,7 +603,7 @@ mod tests {
         };
         let [old, same, new] = ["one", "one", "two"].map(with_password);
         assert_eq!(old, same);
-        let [before, after] = [&old, &new].map(|it| it.setting_hashes.clone().expect("inspected"));
+        let [before, after] = [&old, &new].map(|container| container.setting_hashes.clone().expect("inspected"));
         assert!(before.command != after.command && before.variables != after.variables);
         assert_eq!(codec::encode(&Fact::Container(old)), codec::encode(&Fact::Container(new)));
     }

@@ -87,7 +87,9 @@ pub(super) fn action(event: &EventMessage) -> DockerEventAction {
 pub(super) fn run_event(event: &EventMessage) -> Option<(ContainerId, Timestamp, RunEvent)> {
     let kind = match event.action.as_deref().filter(|_| event.typ == Some(EventMessageTypeEnum::CONTAINER))? {
         "start" => RunEvent::Started,
-        "kill" if attribute(event, "signal").is_none_or(|it| !RELOAD_SIGNALS.contains(&it)) => RunEvent::Signalled,
+        "kill" if attribute(event, "signal").is_none_or(|signal| !RELOAD_SIGNALS.contains(&signal)) => {
+            RunEvent::Signalled
+        }
         // podman reports no `kill` for the signals of a stop.
         "stop" => RunEvent::Signalled,
         "oom" => RunEvent::OomKill,

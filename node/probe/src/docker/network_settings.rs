@@ -40,21 +40,24 @@ pub(super) fn names_and_words(response: &ContainerInspectResponse, container: &C
 
 /// Marks the networks in which a variable of one container, such as `SMTP_HOST=mail`, can reach another one. Both need them.
 pub(super) fn add_named_members(facts: &mut BTreeMap<FactKey, Fact>) {
-    let containers = facts.values().filter_map(|fact| if let Fact::Container(it) = fact { Some(it) } else { None });
-    let hashed = containers.clone().filter_map(|it| Some((it, it.setting_hashes.as_deref()?)));
+    let containers =
+        facts.values().filter_map(|fact| if let Fact::Container(container) = fact { Some(container) } else { None });
+    let hashed = containers.clone().filter_map(|container| Some((container, container.setting_hashes.as_deref()?)));
     let mut by_name = HashMap::<u64, Vec<&Container>>::new();
     for (container, hashes) in hashed.clone() {
         hashes.names.iter().for_each(|name| by_name.entry(*name).or_default().push(container));
     }
     let mut needed = Vec::new();
     for (container, hashes) in hashed {
-        let owner =
-            container.network_of().and_then(|of| containers.clone().find(|it| it.id.as_str() == of || it.name == of));
+        let owner = container
+            .network_of()
+            .and_then(|of| containers.clone().find(|other| other.id.as_str() == of || other.name == of));
         let client = owner.unwrap_or(container);
         let words = hashes.words.iter().filter(|word| !hashes.names.contains(word));
         for server in words.filter_map(|word| by_name.get(word)).flatten() {
             let shared = client.networks.keys().filter(|name| server.networks.contains_key(*name));
-            needed.extend(shared.flat_map(|name| [client, server].map(|it| (it.id.clone(), name.clone()))));
+            needed
+                .extend(shared.flat_map(|name| [client, server].map(|container| (container.id.clone(), name.clone()))));
         }
     }
     for (id, network) in needed {
@@ -86,7 +89,7 @@ fn hashes<'a>(words: impl Iterator<Item = &'a str>) -> Vec<u64> {
 fn has_dynamic_port(config: &HostConfig) -> bool {
     let mut bindings = config.port_bindings.iter().flat_map(HashMap::values).flatten().flatten();
     let is_fixed = |port: &String| port.parse::<u16>().is_ok_and(|port| port > 0);
-    config.publish_all_ports == Some(true) || !bindings.all(|it| it.host_port.as_ref().is_some_and(is_fixed))
+    config.publish_all_ports == Some(true) || !bindings.all(|binding| binding.host_port.as_ref().is_some_and(is_fixed))
 }
 
 fn has_settings(endpoint: &EndpointSettings, container: &Container) -> bool {
@@ -158,10 +161,11 @@ mod tests {
             container("mail", "n2", "A=b", json!({ "n2": { "Aliases": ["smtp"] } })),
             container("vpn", "n1", "RELAY=smtp", json!({ "n1": {}, "n2": {}, "n4": {} })),
         ];
-        let mut facts = containers.map(|it| (FactKey::Container(it.id.clone()), Fact::Container(it))).into();
+        let mut facts =
+            containers.map(|container| (FactKey::Container(container.id.clone()), Fact::Container(container))).into();
         add_named_members(&mut facts);
         let configured = facts.into_values().map(|fact| match fact {
-            Fact::Container(it) => Vec::from_iter(it.network_settings.unwrap().configured).join(" "),
+            Fact::Container(container) => Vec::from_iter(container.network_settings.unwrap().configured).join(" "),
             other => panic!("{other:?}"),
         });
         assert_eq!(Vec::from_iter(configured), ["", "n1", "n2", "n1 n2"]);

@@ -160,7 +160,8 @@ impl StreamMeters {
 /// The sum of all interfaces. The daemon leaves out loopback.
 fn network(sample: &ContainerStatsResponse) -> Option<IoCounters> {
     let interfaces = sample.networks.as_ref()?.values();
-    let counters = interfaces.filter_map(|it| Some(IoCounters { input: it.rx_bytes?, output: it.tx_bytes? }));
+    let counters =
+        interfaces.filter_map(|interface| Some(IoCounters { input: interface.rx_bytes?, output: interface.tx_bytes? }));
     counters.reduce(|sum, counters| sum + counters)
 }
 

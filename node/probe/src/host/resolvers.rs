@@ -35,6 +35,6 @@ mod tests {
     fn a_local_cache_and_comments_are_no_servers() {
         let text =
             "#nameserver 192.0.2.9\nnameserver 127.0.0.53\nnameserver\t192.0.2.1 # first\nnameserver 2001:db8::1";
-        assert_eq!(parse(text).map(|it| it.to_string()).collect::<Vec<_>>(), ["192.0.2.1", "2001:db8::1"]);
+        assert_eq!(parse(text).map(|address| address.to_string()).collect::<Vec<_>>(), ["192.0.2.1", "2001:db8::1"]);
     }
 }

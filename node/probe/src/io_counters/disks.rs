@@ -152,7 +152,7 @@ mod tests {
         ];
         let (_sysfs, mut layers) = stacked();
         for (case, text, want) in cases {
-            assert_eq!(layers.total(parse_io_stat(text)).map(|it| (it.input, it.output)), want, "{case}");
+            assert_eq!(layers.total(parse_io_stat(text)).map(|total| (total.input, total.output)), want, "{case}");
         }
     }
 

@@ -141,7 +141,8 @@ mod tests {
             ("nothing", Vec::new(), None),
         ];
         for (what, packet, want) in cases {
-            let got = Datagram::in_packet(&packet).map(|it| (format!("{} {}", it.from, it.to), it.payload));
+            let got = Datagram::in_packet(&packet)
+                .map(|datagram| (format!("{} {}", datagram.from, datagram.to), datagram.payload));
             assert_eq!(got, want.map(|(way, payload)| (way.to_owned(), payload.as_bytes())), "{what}");
         }
     }

@@ -54,7 +54,9 @@ impl<'a> DnsMessage<'a> {
     /// Parses the messages in `packet`, which begins with its IP header.
     pub(super) fn in_packet(packet: &'a [u8]) -> impl Iterator<Item = Self> {
         let datagram = Datagram::in_packet(packet).into_iter();
-        datagram.flat_map(|it| it.messages().filter_map(move |message| Self::parse(it.from, it.to, message)))
+        datagram.flat_map(|datagram| {
+            datagram.messages().filter_map(move |message| Self::parse(datagram.from, datagram.to, message))
+        })
     }
 
     /// `None` if the message is not from or to a DNS server, does not concern addresses, or is invalid.
@@ -250,12 +252,12 @@ mod tests {
         };
         let cases = [
             ("good", good.clone(), true),
-            ("a query", changed(|it| it.metadata.message_type = MessageType::Query), false),
-            ("an update", changed(|it| it.metadata.op_code = OpCode::Update), false),
-            ("no such name", changed(|it| it.metadata.response_code = ResponseCode::NXDomain), false),
-            ("no question", changed(|it| it.queries.clear()), false),
-            ("two questions", changed(|it| it.queries.extend(it.queries.clone())), false),
-            ("cut short", changed(|it| it.metadata.truncation = true), true),
+            ("a query", changed(|message| message.metadata.message_type = MessageType::Query), false),
+            ("an update", changed(|message| message.metadata.op_code = OpCode::Update), false),
+            ("no such name", changed(|message| message.metadata.response_code = ResponseCode::NXDomain), false),
+            ("no question", changed(|message| message.queries.clear()), false),
+            ("two questions", changed(|message| message.queries.extend(message.queries.clone())), false),
+            ("cut short", changed(|message| message.metadata.truncation = true), true),
         ];
         for (what, message, want) in cases {
             assert_eq!(read(&message).is_some(), want, "{what}");

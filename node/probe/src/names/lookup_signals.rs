@@ -105,7 +105,8 @@ impl LookupSignals {
         let is_ignored = |netns: Netns, name: &str| {
             let is_own_name = stems(name).any(|stem| self.config.own_names.iter().any(|own| own == stem));
             // A DNS server in a container asks for its clients.
-            let is_server = Some(netns) != host && self.namespaces.get(&netns).is_some_and(|it| it.is_server);
+            let is_server =
+                Some(netns) != host && self.namespaces.get(&netns).is_some_and(|namespace| namespace.is_server);
             is_server || is_own_name && Some(netns) == netns::own_netns()
         };
         let search_list = |netns| {
@@ -125,7 +126,7 @@ impl LookupSignals {
         let changed = shared.with(|known| (known.namespaces != self.namespaces).then(|| known.namespaces.clone()));
         let Some(namespaces) = changed else { return };
         self.sockets.retain(|netns, socket| socket.is_some() && namespaces.contains_key(netns));
-        for (netns, namespace) in namespaces.iter().filter(|(_, it)| it.has_embedded_resolver) {
+        for (netns, namespace) in namespaces.iter().filter(|(_, namespace)| namespace.has_embedded_resolver) {
             self.sockets.entry(*netns).or_insert_with(|| {
                 let (socket, cpu_time) =
                     netns::run_in_netns(&self.config.proc_root, *netns, namespace.process.pid, ResolverSockets::open)
@@ -142,7 +143,7 @@ impl LookupSignals {
         self.askers.take_if(|(_, at)| now.saturating_duration_since(*at) >= ASKERS_KEPT);
         let (askers, _) = self.askers.get_or_insert_with(|| {
             let processes: NetnsProcesses =
-                self.namespaces.iter().map(|(netns, it)| (*netns, vec![it.process])).collect();
+                self.namespaces.iter().map(|(netns, namespace)| (*netns, vec![namespace.process])).collect();
             let (askers, cpu_time) = AskerNamespaces::read(&self.config.proc_root, self.config.netns_pid, &processes);
             self.config.received.0.spend(cpu_time);
             (askers, now)

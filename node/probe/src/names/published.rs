@@ -65,7 +65,8 @@ impl PublishedNames {
             });
             differs |= names.received.len() != before;
             for netns in clients.iter().copied() {
-                let has_own_name = || names.received.keys().any(|&(it, asker)| it == netns && is_own(it, asker));
+                let has_own_name =
+                    || names.received.keys().any(|&(other, asker)| other == netns && is_own(other, asker));
                 // Docker relays the questions of a container to a resolver on the host's loopback interface. So a namespace whose
                 // questions are never seen gets the names from there.
                 let relayed = (!asks_itself(netns) && !has_own_name()).then_some(&Asker::LOOPBACK);
@@ -213,11 +214,11 @@ mod tests {
 
     /// Published names as `name@receivers`.
     fn told(published: &PublishedNames) -> String {
-        let text = |it: RemoteName| {
+        let text = |remote: RemoteName| {
             let receivers =
-                it.receivers.iter().map(|all| all.iter().map(|netns| netns.0.to_string()).collect::<String>());
-            let names = it.names.iter().zip(receivers).map(|(name, receivers)| format!("{name}@{receivers}"));
-            names.chain(it.reverse).collect::<Vec<_>>().join(" ")
+                remote.receivers.iter().map(|all| all.iter().map(|netns| netns.0.to_string()).collect::<String>());
+            let names = remote.names.iter().zip(receivers).map(|(name, receivers)| format!("{name}@{receivers}"));
+            names.chain(remote.reverse).collect::<Vec<_>>().join(" ")
         };
         published.names().0.into_iter().map(text).collect::<Vec<_>>().join(", ")
     }

@@ -87,7 +87,7 @@ impl Kubernetes {
         let mut reasons: Vec<String> =
             [pods].into_iter().chain(&self.cluster_watches).filter_map(Watch::problem).collect();
         reasons.dedup();
-        let has_pods = host.containers.values().any(|it| is_sandbox(it) && it.state.is_running());
+        let has_pods = host.containers.values().any(|container| is_sandbox(container) && container.state.is_running());
         if has_pods && pods.state() == ResourceState::Current && pods.is_empty() {
             reasons.push(format!(
                 "the API server has no pod on the node {}: give the name of this node with --hostname",
@@ -130,7 +130,8 @@ impl Orchestrator for Kubernetes {
         let watches = &self.cluster_watches;
         let is_complete = is_watcher && watches.iter().all(Watch::has_result);
         let has_changed = || {
-            watches.iter().filter(|it| it.take_changed()).count() > 0 || self.objects_due.is_some_and(|due| due <= now)
+            watches.iter().filter(|watch| watch.take_changed()).count() > 0
+                || self.objects_due.is_some_and(|due| due <= now)
         };
         let objects = (is_complete && has_changed()).then(|| {
             let (objects, due) = watch::objects(watches, now);

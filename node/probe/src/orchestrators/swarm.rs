@@ -110,7 +110,7 @@ impl Orchestrator for Swarm {
 
     async fn round(&mut self, host: &HostGraph, is_watcher: bool, now: Timestamp) -> Report {
         // Each node of a Swarm has this bridge, so other hosts get no requests.
-        let may_be_node = host.host.networks.iter().any(|it| it.interface == "docker_gwbridge");
+        let may_be_node = host.host.networks.iter().any(|network| network.interface == "docker_gwbridge");
         if (may_be_node || self.member.is_some()) && is_due(&mut self.role_read_at, ROLE_INTERVAL) {
             let failure = self.read_role().await.err();
             // A watcher works again only when it has read the services.
@@ -162,8 +162,8 @@ fn service(cluster: &ClusterId, json: &Value) -> Object {
 
 /// The error of the newest task that has one. A task whose program has failed is left to the judge of its host.
 fn why_lacking(tasks: &Value) -> Option<(TroubleKind, &str)> {
-    let failed = items(tasks).iter().filter(|it| !text(&it["Status"]["Err"]).is_empty());
-    let task = failed.max_by_key(|it| super::time(&it["Status"]["Timestamp"]))?;
+    let failed = items(tasks).iter().filter(|task| !text(&task["Status"]["Err"]).is_empty());
+    let task = failed.max_by_key(|task| super::time(&task["Status"]["Timestamp"]))?;
     match (text(&task["Status"]["State"]), text(&task["Status"]["Err"])) {
         ("pending", error) => Some((TroubleKind::Unschedulable, error)),
         (_, error) if error.starts_with("No such image") => {
@@ -189,10 +189,10 @@ mod tests {
         let described = |json: &Value| {
             let Object { namespace, name, kind, trouble, .. } = service(&ClusterId::new("swarm-a").unwrap(), json);
             let ObjectKind::Workload { desired, ready, .. } = kind else { panic!("{kind:?}") };
-            let own = items(&tasks).iter().filter(|it| it["ServiceID"] == json["ID"]).cloned().collect();
+            let own = items(&tasks).iter().filter(|task| task["ServiceID"] == json["ID"]).cloned().collect();
             format!(
                 "{namespace}/{name}: {ready} of {desired:?}, {:?}, {:?}",
-                trouble.map(|it| it.kind),
+                trouble.map(|trouble| trouble.kind),
                 why_lacking(&own)
             )
         };

@@ -56,7 +56,8 @@ impl ContainerIo {
 
     /// Whether the counters should be read now.
     pub(super) fn is_due(&self) -> bool {
-        let has_transferred = self.rates().iter().flat_map(|it| [it.input, it.output]).any(|rate| u64::from(rate) > 0);
+        let has_transferred =
+            self.rates().iter().flat_map(|rates| [rates.input, rates.output]).any(|rate| u64::from(rate) > 0);
         let interval = if self.has_run || has_transferred { BUSY_MEASUREMENTS } else { IDLE_MEASUREMENTS };
         // The first rates need two readings.
         self.readings < 2 || self.waited >= interval

@@ -310,7 +310,7 @@ impl ProcessScanner {
     fn is_idle(&self, pid: u32, cpu_clock: Option<CpuClockReading>) -> bool {
         let has_parent = |parent: u32| {
             // The pids are visited in ascending order, so a parent with a lower pid is already marked if it still runs.
-            parent == 0 || self.known.get(&parent).is_some_and(|it| parent > pid || it.seen == self.scans)
+            parent == 0 || self.known.get(&parent).is_some_and(|known| parent > pid || known.seen == self.scans)
         };
         self.known.get(&pid).is_some_and(|known| {
             has_parent(known.fact.parent) && known.cpu_clock.is_some() && known.cpu_clock == cpu_clock

@@ -45,7 +45,7 @@ impl<'a> Owners<'a> {
         let is_public = !(key.remote.is_loopback() || is_private(key.remote));
         let mut fitting = match with(Some(key.remote)) {
             Some(exact) => exact.clone(),
-            None => with(None)?.iter().copied().filter(|it| is_aggregate(it.key.remote) == is_public).collect(),
+            None => with(None)?.iter().copied().filter(|flow| is_aggregate(flow.key.remote) == is_public).collect(),
         };
         if fitting.iter().any(|flow| flow.open) {
             fitting.retain(|flow| flow.open);
@@ -64,7 +64,8 @@ impl<'a> Owners<'a> {
     pub(super) fn server(&self, key: &RequestKey) -> Option<FlowOwner> {
         let wanted = (key.netns, key.protocol.transport(), key.port);
         let listeners = self.graph.listeners.values().filter(|_| key.direction == Direction::Incoming);
-        let fitting = listeners.filter(|it| (it.key.netns, it.key.protocol, it.key.port) == wanted);
+        let fitting =
+            listeners.filter(|listener| (listener.key.netns, listener.key.protocol, listener.key.port) == wanted);
         let mut owners = fitting.filter_map(|listener| listener.owners.first().copied()).map(FlowOwner::Process);
         let first = owners.next()?;
         owners.all(|other| self.program(other) == self.program(first)).then_some(first)
@@ -72,7 +73,7 @@ impl<'a> Owners<'a> {
 
     /// The ID of the container, or else the name of the program.
     fn program(&self, owner: FlowOwner) -> Option<&'a str> {
-        self.process(owner).map(|it| it.container.as_ref().map_or(it.name.as_str(), ContainerId::as_str))
+        self.process(owner).map(|process| process.container.as_ref().map_or(process.name.as_str(), ContainerId::as_str))
     }
 
     pub(super) fn container(&self, owner: FlowOwner) -> Option<&'a ContainerId> {

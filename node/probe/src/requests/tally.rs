@@ -81,7 +81,7 @@ impl Tally {
             }
             // The links of the mesh are multiplexed.
             if protocol == RequestProtocol::Other
-                && flow.and_then(|it| owners.process(it.key.owner)).is_some_and(Process::is_peer)
+                && flow.and_then(|flow| owners.process(flow.key.owner)).is_some_and(Process::is_peer)
             {
                 continue;
             }

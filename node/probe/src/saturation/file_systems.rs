@@ -45,8 +45,10 @@ impl FileSystems {
     pub(super) fn measure(&mut self, mut due: Vec<FileSystem>, round: &mut Round<'_>) -> Duration {
         self.blocked.retain(|_, blocked| !blocked.thread.is_finished());
         let is_full = self.blocked.len() >= BLOCKED_MAX;
-        due.retain(|it| !(self.blocked.contains_key(&it.mount.device) || is_full && it.mount.is_remote()));
-        let mounts: Vec<Mount> = due.iter().map(|it| it.mount.clone()).collect();
+        due.retain(|file_system| {
+            !(self.blocked.contains_key(&file_system.mount.device) || is_full && file_system.mount.is_remote())
+        });
+        let mounts: Vec<Mount> = due.iter().map(|file_system| file_system.mount.clone()).collect();
         let stat = self.stat;
         let (results, received) = mpsc::channel();
         let (end, ended) = mpsc::channel();

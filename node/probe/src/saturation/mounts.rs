@@ -72,17 +72,22 @@ impl Mounts {
             Holder::Container(id) => round.is_due(Some(id)),
             Holder::Host | Holder::Process(_) => round.is_due(None),
         };
-        self.file_systems.iter().filter(|it| it.holders.iter().any(is_due)).cloned().collect()
+        self.file_systems.iter().filter(|file_system| file_system.holders.iter().any(is_due)).cloned().collect()
     }
 
     fn find(&mut self, proc_root: &Path, round: &Round<'_>) {
         let mut before = std::mem::take(&mut self.of_containers);
         let mut users: BTreeMap<Device, Vec<(&Container, Mount)>> = BTreeMap::new();
-        for container in round.graph.containers.values().filter(|it| it.state.is_running() && !it.id.is_service()) {
+        for container in round
+            .graph
+            .containers
+            .values()
+            .filter(|container| container.state.is_running() && !container.id.is_service())
+        {
             let Some(pid) = container.init_pid else { continue };
             let key = (container.id.clone(), pid, container.mounts.len());
             let mounts = before.remove(&key).filter(|_| !round.is_refresh()).unwrap_or_else(|| {
-                read(&proc_root.join(pid.to_string())).into_iter().filter(|it| is_own(container, it)).collect()
+                read(&proc_root.join(pid.to_string())).into_iter().filter(|mounts| is_own(container, mounts)).collect()
             });
             for mount in &mounts {
                 users.entry(mount.device).or_default().push((&**container, mount.clone()));
@@ -108,7 +113,7 @@ impl Mounts {
             users.values().filter_map(|all| Some(FileSystem { mount: all.first()?.1.clone(), holders: holders(all) }));
         self.file_systems.extend(others);
         self.file_systems.truncate(FILE_SYSTEMS_MAX);
-        self.file_systems.sort_by_key(|it| it.mount.is_remote());
+        self.file_systems.sort_by_key(|file_system| file_system.mount.is_remote());
     }
 }
 
@@ -123,7 +128,9 @@ fn belongs_to_host(of_host: &Mount, users: &[(&Container, Mount)]) -> bool {
 fn holders(users: &[(&Container, Mount)]) -> Vec<(Holder, String)> {
     let mut holders: Vec<_> = users
         .iter()
-        .map(|(it, mount)| (Holder::Container(it.id.clone()), volume(it, mount).unwrap_or(&mount.point).to_owned()))
+        .map(|(container, mount)| {
+            (Holder::Container(container.id.clone()), volume(container, mount).unwrap_or(&mount.point).to_owned())
+        })
         .collect();
     holders.dedup_by(|next, first| next.0 == first.0);
     holders
@@ -131,7 +138,8 @@ fn holders(users: &[(&Container, Mount)]) -> Vec<(Holder, String)> {
 
 /// The name of the volume. `None` for other mounts, and for an anonymous volume, whose name is a hash.
 fn volume<'a>(container: &'a Container, mount: &Mount) -> Option<&'a str> {
-    let reported = container.mounts.iter().find(|it| it.target == mount.point && it.kind == "volume")?;
+    let reported =
+        container.mounts.iter().find(|reported| reported.target == mount.point && reported.kind == "volume")?;
     Some(reported.source.as_str()).filter(|name| !matches!(name.len(), 0 | 64))
 }
 

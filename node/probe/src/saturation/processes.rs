@@ -47,7 +47,8 @@ impl Processes {
             if !(is_server || container.is_some()) || !round.is_due(container) {
                 continue;
             }
-            let is_main = is_server || graph.container_of(process).is_some_and(|it| it.init_pid == Some(id.pid));
+            let is_main =
+                is_server || graph.container_of(process).is_some_and(|container| container.init_pid == Some(id.pid));
             let reading = self.known.entry(id).or_default();
             reading.update(procfs, process, is_main, round.is_refresh());
             if let Some(max) = process.open_files_max.filter(|max| *max > 0) {
@@ -76,6 +77,7 @@ impl Reading {
         let mut buffer = [0; ProcessStat::BYTES_MAX];
         let stat = if is_main { procfs.read(pid, "stat", &mut buffer).ok() } else { None };
         // A debugger causes the state `t`.
-        self.is_stopped = stat.and_then(ProcessStat::parse).is_some_and(|it| it.state == b'T' && it.start == start);
+        self.is_stopped =
+            stat.and_then(ProcessStat::parse).is_some_and(|stat| stat.state == b'T' && stat.start == start);
     }
 }

@@ -35,7 +35,7 @@ impl Bench {
     /// `mounts` has the kind, the source and the target of each.
     fn add_container(&mut self, id: &str, pid: u32, mounts: &[[&str; 3]]) -> ContainerId {
         let id = ContainerId::new(id).unwrap();
-        let mounts = mounts.iter().map(|it| it.map(str::to_owned));
+        let mounts = mounts.iter().map(|mount| mount.map(str::to_owned));
         let container = Container {
             name: id.to_string(),
             state: ContainerState::Running,
@@ -201,7 +201,8 @@ fn a_stopped_main_process_and_its_open_files_are_reported() {
     let mut child = Command::new("cat").stdin(Stdio::piped()).spawn().unwrap();
     let pid = Pid::from_child(&child);
     let container = bench.add_container("a", child.id(), &[]);
-    let id = bench.add_process(child.id(), |it| (it.container, it.open_files_max) = (Some(container), Some(3)));
+    let id = bench
+        .add_process(child.id(), |process| (process.container, process.open_files_max) = (Some(container), Some(3)));
     let files = Signal::Usage {
         holder: Holder::Process(id),
         limit: Limit::OpenFiles,
@@ -229,7 +230,7 @@ fn a_full_accept_queue_is_reported() {
     rustix::net::listen(&server, 2).unwrap();
     let address = server.local_addr().unwrap();
     let netns = crate::connections::netns::of(Path::new("/proc"), std::process::id()).unwrap();
-    let owner = bench.add_process(std::process::id(), |it| it.netns = Some(netns));
+    let owner = bench.add_process(std::process::id(), |process| process.netns = Some(netns));
     let key = ListenerKey { netns, protocol: Protocol::Tcp, address: address.ip(), port: address.port() };
     bench.graph.listeners.insert((key, Listener { key, v6_only: false, owners: vec![owner] }.into()));
     let _clients = [(); 3].map(|()| TcpStream::connect(address).unwrap());

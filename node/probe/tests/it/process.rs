@@ -63,14 +63,17 @@ fn later(now: ClockReading, by: Duration) -> ClockReading {
 fn processes(scanned: &ProcessScanResult) -> BTreeMap<u32, Process> {
     let facts = scanned.facts.iter().flatten();
     facts
-        .filter_map(|(_, fact)| if let Fact::Process(it) = fact { Some((it.id.pid, it.clone())) } else { None })
+        .filter_map(
+            |(_, fact)| if let Fact::Process(process) = fact { Some((process.id.pid, process.clone())) } else { None },
+        )
         .collect()
 }
 
 fn containers(scanned: &ProcessScanResult) -> BTreeMap<String, Container> {
     let facts = scanned.facts.iter().flatten();
-    let containers = facts.filter_map(|(_, fact)| if let Fact::Container(it) = fact { Some(it.clone()) } else { None });
-    containers.map(|it| (it.id.to_string(), it)).collect()
+    let containers = facts
+        .filter_map(|(_, fact)| if let Fact::Container(container) = fact { Some(container.clone()) } else { None });
+    containers.map(|container| (container.id.to_string(), container)).collect()
 }
 
 #[test]
@@ -79,9 +82,9 @@ fn recorded_processes_have_their_names_users_and_containers() {
     let got = processes(&scanned);
     let rows: Vec<_> = got
         .values()
-        .map(|it| {
-            let container = it.container.as_ref().map(|id| if id.is_service() { "service" } else { id.short() });
-            (it.id.pid, it.name.as_str(), it.parent, it.user.as_str(), container)
+        .map(|process| {
+            let container = process.container.as_ref().map(|id| if id.is_service() { "service" } else { id.short() });
+            (process.id.pid, process.name.as_str(), process.parent, process.user.as_str(), container)
         })
         .collect();
     let web = Some(&WEB[..12]);
@@ -139,7 +142,10 @@ fn containers_are_found_and_measured_by_their_cgroups() {
     let mut found = containers(&scanned);
     let (_, service) = found.pop_last().expect("the id of a service comes after all digits");
     assert_eq!((service.name.as_str(), service.runtime.as_str()), ("ssh.service", "systemd"));
-    let rows: Vec<_> = found.values().map(|it| (it.id.as_str(), it.runtime.as_str(), it.init_pid, it.state)).collect();
+    let rows: Vec<_> = found
+        .values()
+        .map(|container| (container.id.as_str(), container.runtime.as_str(), container.init_pid, container.state))
+        .collect();
     let running = ContainerState::Running;
     let want = [
         (WEB, "docker", Some(2000), running),
@@ -543,7 +549,7 @@ fn a_thread_pool_that_grows_and_shrinks_is_reported_once_a_minute() {
     let mut beat = |threads: &str| {
         tree.edit("3100/stat", " 20 0 42 0 ", &format!(" 20 0 {threads} 0 "));
         now = later(now, BEAT);
-        let told = processes(&scan.scan_once(now, &none())).get(&3100).map(|it| it.threads);
+        let told = processes(&scan.scan_once(now, &none())).get(&3100).map(|process| process.threads);
         tree.edit("3100/stat", &format!(" 20 0 {threads} 0 "), " 20 0 42 0 ");
         told
     };
@@ -636,7 +642,7 @@ async fn the_probe_reports_its_scans_and_scans_early_when_a_container_starts() {
     let update = timeout(Duration::from_secs(60), hub.recv()).await.expect("an early scan");
     let Some(ProbeUpdate::Facts(_, facts)) = update else { panic!("{update:?}") };
     let key = FactKey::Process(ProcessId { pid: 4001, start: 40900 });
-    assert!(matches!(&facts[&key], Fact::Process(it) if it.container == Some(id("started"))));
+    assert!(matches!(&facts[&key], Fact::Process(process) if process.container == Some(id("started"))));
     stop.cancel();
     probe.await.expect("no panic");
 }
@@ -752,7 +758,10 @@ fn a_scan_finds_this_process() {
     let found = std::iter::repeat(()).take_while(|()| Instant::now() < deadline).find_map(|()| {
         let scanned = scan.scan_once(later(now, BEAT * 16), &none());
         // During an exec, a program already has its name but no arguments yet.
-        processes(&scanned).get(&pid).filter(|it| it.name == "sleep" && !it.command_line.is_empty()).cloned()
+        processes(&scanned)
+            .get(&pid)
+            .filter(|process| process.name == "sleep" && !process.command_line.is_empty())
+            .cloned()
     });
     child.kill().expect("ended");
     // The scans skip a sleeping process. They must still notice its end, even before its parent has read the exit status.

@@ -204,8 +204,9 @@ impl DemandState {
         let mut ranked: Vec<_> = others
             .map(|(host, entry)| {
                 let attention = self.attention.get(host);
-                let hosts_on_screen = attention.map_or(usize::MAX, |it| it.hosts_on_screen);
-                let opened = attention.filter(|it| it.hosts_on_screen == 0).map(|it| it.until);
+                let hosts_on_screen = attention.map_or(usize::MAX, |attention| attention.hosts_on_screen);
+                let opened =
+                    attention.filter(|attention| attention.hosts_on_screen == 0).map(|attention| attention.until);
                 let has_stream = self.tasks.get(host).is_some_and(|task| task.extent == Extent::All);
                 let size = (entry.graph.containers.len(), entry.graph.processes.len());
                 (hosts_on_screen, opened, Reverse((has_stream, size)), host)

@@ -57,14 +57,16 @@ async fn read_response(tables: &Tables, query: &Query) -> Result<Vec<u8>, TableE
     // SQLite stores signed numbers.
     let end = |until: Option<Timestamp>| until.unwrap_or(Timestamp(i64::MAX.unsigned_abs()));
     let read = move |table: &Relations| match history_query {
-        HistoryQuery::Changes { since, until } => table.changes(since, end(until), rows).map(|it| encode(it, rows)),
-        HistoryQuery::NewOutside { since, until } => {
-            table.new_outside(since, end(until), rows).map(|it| encode(it, rows))
+        HistoryQuery::Changes { since, until } => {
+            table.changes(since, end(until), rows).map(|response| encode(response, rows))
         }
-        HistoryQuery::Missing => table.missing(now(), &cluster, rows).map(|it| encode(it, rows)),
-        HistoryQuery::Ports { since } => table.ports(since, &cluster, rows).map(|it| encode(it, rows)),
-        HistoryQuery::Unused { since } => table.unused(since, &cluster, rows).map(|it| encode(it, rows)),
-        HistoryQuery::Relations { since } => table.relations(since, now(), rows).map(|it| encode(it, rows)),
+        HistoryQuery::NewOutside { since, until } => {
+            table.new_outside(since, end(until), rows).map(|response| encode(response, rows))
+        }
+        HistoryQuery::Missing => table.missing(now(), &cluster, rows).map(|response| encode(response, rows)),
+        HistoryQuery::Ports { since } => table.ports(since, &cluster, rows).map(|response| encode(response, rows)),
+        HistoryQuery::Unused { since } => table.unused(since, &cluster, rows).map(|response| encode(response, rows)),
+        HistoryQuery::Relations { since } => table.relations(since, now(), rows).map(|response| encode(response, rows)),
     };
     with_table(tables, read).await
 }

@@ -24,7 +24,7 @@ fn run(key: &Keypair, name: u8, age: u64) -> (Hub, Time) {
 
 /// Connects two hubs until they have nothing to send.
 fn visit(mut hubs: [&mut (Hub, Time); 2]) {
-    let ids = hubs.each_ref().map(|it| it.0.mesh.origin().peer);
+    let ids = hubs.each_ref().map(|hub| hub.0.mesh.origin().peer);
     let address = ([192, 0, 2, 1], 4030).into();
     for (side, (hub, now)) in hubs.iter_mut().enumerate() {
         hub.mesh.handle(*now, Input::Up { peer: ids[1 - side], address, dialed: side == 0 });
@@ -62,7 +62,7 @@ fn outcome(runs: &[(u64, u64)]) -> (Vec<&'static str>, u8) {
         if !hub.copied_key.needs_new_key && *now >= hub.copied_key.paused_until {
             // Makes the versions of the runs differ.
             let noise =
-                (0..number).map(|it| (EntryKey::new(&[b'n'; 9][it..]).unwrap(), Some(format!("{now:?}").into())));
+                (0..number).map(|start| (EntryKey::new(&[b'n'; 9][start..]).unwrap(), Some(format!("{now:?}").into())));
             hub.mesh.publish(*now, noise).unwrap();
             visit([&mut hubs[number], &mut third]);
             hubs.iter_mut().for_each(|(_, now)| *now += Duration::from_secs(1));

@@ -182,7 +182,8 @@ async fn invitations_are_revoked_limited_and_dropped(database: &Database) {
     }
     assert_eq!(accounts.list().await.unwrap()[0].revoked_tokens, [(id, login.expires)]);
     let invitations = accounts.report("acme").await.unwrap().invitations;
-    let notes: Vec<_> = invitations.iter().map(|it| (it.note.as_str(), it.revoked.is_some())).collect();
+    let notes: Vec<_> =
+        invitations.iter().map(|invitation| (invitation.note.as_str(), invitation.revoked.is_some())).collect();
     assert_eq!(notes, [("Zoë's phone", true)]);
 
     let row = |id| format!("('{}', '{id:016x}', '', 0, {}, 0)", acme.id, login.expires.as_second());

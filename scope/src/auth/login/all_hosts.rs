@@ -88,11 +88,12 @@ impl<T> HostResults<T> {
     /// Fails if a live host has not responded, or if this peer is cut off from its mesh.
     pub(super) fn check(&self) -> Result<()> {
         let mesh = &self.mesh;
-        let is_known =
-            |address| mesh.mesh.listen.contains(address) || mesh.peers.iter().any(|it| it.addresses.contains(address));
+        let is_known = |address| {
+            mesh.mesh.listen.contains(address) || mesh.peers.iter().any(|peer| peer.addresses.contains(address))
+        };
         // Most networks do not have the usual name of the mesh.
-        let is_unresolved = |it: &DiscoveryNameReport| {
-            it.addresses.is_empty() && !it.name.starts_with(&MeshName::default().to_string())
+        let is_unresolved = |report: &DiscoveryNameReport| {
+            report.addresses.is_empty() && !report.name.starts_with(&MeshName::default().to_string())
         };
         let seeks_others =
             mesh.discovery.iter().any(|name| is_unresolved(name) || !name.addresses.iter().all(is_known));

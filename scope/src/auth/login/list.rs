@@ -44,10 +44,11 @@ fn print<'a>(hosts: impl IntoIterator<Item = (String, &'a Vec<KnownToken>)>) -> 
     // Hosts that disagree about a token get separate rows, so one host cannot hide what another one knows.
     let mut merged = BTreeMap::<_, (Option<Timestamp>, Vec<String>)>::new();
     for (host, tokens) in hosts {
-        for it in tokens {
-            let (last_used, hosts) =
-                merged.entry((it.id, &it.person, it.role, it.by_operator, it.expires, it.is_revoked)).or_default();
-            *last_used = it.last_used.max(*last_used);
+        for token in tokens {
+            let (last_used, hosts) = merged
+                .entry((token.id, &token.person, token.role, token.by_operator, token.expires, token.is_revoked))
+                .or_default();
+            *last_used = token.last_used.max(*last_used);
             hosts.push(host.clone());
         }
     }

@@ -132,7 +132,9 @@ impl Source {
             None => Some(Ok(())),
         };
         if end.is_some() {
-            [OutputChannel::Stdout, OutputChannel::Stderr].into_iter().for_each(|it| self.end_line(it, options));
+            [OutputChannel::Stdout, OutputChannel::Stderr]
+                .into_iter()
+                .for_each(|channel| self.end_line(channel, options));
             self.end = end;
         }
     }

@@ -260,7 +260,7 @@ pub(crate) async fn container_of(pid: i32) -> Option<(ContainerDaemon, FoundCont
         let Ok(daemon) = ContainerDaemon::at(Path::new(socket)) else { continue };
         // A daemon also finds a container whose name is the wanted ID. So the ID is compared.
         let found = timeout(SEARCH_TIMEOUT, daemon.find(id.as_str())).await.ok().and_then(Result::ok).flatten();
-        if let Some(container) = found.filter(|it| it.id == id.as_str()) {
+        if let Some(container) = found.filter(|container| container.id == id.as_str()) {
             return is_first(&container).then_some((daemon, container));
         }
     }

@@ -8,7 +8,12 @@ use super::printable_text;
 /// Each file with its name. `None` if the peer does not write it.
 fn files(history: &Overview) -> [(&'static str, Option<FileState>); 2] {
     let Overview { bytes, bytes_max, relations, recording } = history.clone();
-    let map = recording.map(|it| FileState { known_since: it.from, bytes, bytes_max, problem: it.problem });
+    let map = recording.map(|recording| FileState {
+        known_since: recording.from,
+        bytes,
+        bytes_max,
+        problem: recording.problem,
+    });
     [("map", map), ("relations", relations)]
 }
 

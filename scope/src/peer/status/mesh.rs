@@ -89,7 +89,9 @@ pub(crate) fn mesh_address(peer: &PeerReport) -> Option<SocketAddr> {
     // Only the address of the connection has the zone that a link-local address needs.
     let mut address = link.address;
     if link.direction == LinkDirection::Incoming {
-        let Some(published) = peer.addresses.iter().find(|it| it.ip() == address.ip()) else { return first };
+        let Some(published) = peer.addresses.iter().find(|published| published.ip() == address.ip()) else {
+            return first;
+        };
         address.set_port(published.port());
     }
     Some(address)

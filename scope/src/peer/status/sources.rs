@@ -37,8 +37,10 @@ fn listed<'a>(probe: &'a Probe, own: &str) -> impl Iterator<Item = &'a ProbeSour
 
 /// One line for the container runtimes that the host does not have. `None` if another one works.
 fn absent_runtimes(Probe { sources, .. }: &Probe) -> Option<String> {
-    let absent = Vec::from_iter(sources.iter().filter(|it| it.status().is_absent()).map(|it| printable_name(&it.name)));
-    let has_runtime = sources.iter().any(|it| it.status().is_working_runtime(&it.name));
+    let absent = Vec::from_iter(
+        sources.iter().filter(|source| source.status().is_absent()).map(|source| printable_name(&source.name)),
+    );
+    let has_runtime = sources.iter().any(|source| source.status().is_working_runtime(&source.name));
     (!absent.is_empty() && !has_runtime).then(|| format!("  not found: {}", absent.join(", ")))
 }
 

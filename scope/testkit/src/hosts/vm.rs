@@ -145,7 +145,9 @@ impl Vm {
         wait_for("the requests", VM_BOUND, || {
             let edges = self.json(&format!("/api/topology/{topology}/edges"))?;
             let mut all = edges["edges"].as_array().into_iter().flatten().map(|edge| &edge["requests"]);
-            ensure(all.any(|it| it["total"].as_u64() >= Some(3) && it["p95Micros"].is_u64()), || edges.to_string())
+            ensure(all.any(|requests| requests["total"].as_u64() >= Some(3) && requests["p95Micros"].is_u64()), || {
+                edges.to_string()
+            })
         });
     }
 

@@ -48,8 +48,11 @@ impl IdentityProvider {
                 .header("cookie", Vec::from_iter(cookies.values().map(String::as_str)).join("; "));
             let response = client.send_with_body(request, &form.unwrap_or_default()).await;
             assert_eq!(response.status, 303, "{path}: {}", response.body);
-            let pairs =
-                response.headers.get_all(SET_COOKIE).iter().filter_map(|it| it.to_str().ok()?.split(';').next());
+            let pairs = response
+                .headers
+                .get_all(SET_COOKIE)
+                .iter()
+                .filter_map(|cookie| cookie.to_str().ok()?.split(';').next());
             cookies.extend(pairs.filter_map(|pair| Some((pair.split_once('=')?.0.to_owned(), pair.to_owned()))));
             response.header("location").clone_into(&mut location);
         }

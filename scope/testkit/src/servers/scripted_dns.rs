@@ -40,7 +40,7 @@ pub fn serve(port: u16, script: impl Fn(&str) -> Option<Reply> + Send + Sync + '
             let udp = udp.clone();
             let script = script.clone();
             thread::spawn(move || {
-                answer(&buffer[..length], &*script, UDP_BYTES_MAX).map(|it| udp.send_to(&it, client))
+                answer(&buffer[..length], &*script, UDP_BYTES_MAX).map(|response| udp.send_to(&response, client))
             });
         }
     });

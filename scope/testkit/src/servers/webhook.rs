@@ -15,7 +15,8 @@ pub fn start(address: impl Into<SocketAddr>, secret: &str) -> (String, Receiver<
     let request_line = format!("POST /{secret} HTTP/1.1");
     thread::spawn(move || {
         for mut client in listener.incoming().flatten().map(BufReader::new) {
-            let head: Vec<_> = (&mut client).lines().map_while(Result::ok).take_while(|it| !it.is_empty()).collect();
+            let head: Vec<_> =
+                (&mut client).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
             assert_eq!(head[0], request_line);
             let length = head.iter().find_map(|line| line.strip_prefix("Content-Length: ")?.parse().ok());
             let document = serde_json::from_reader((&mut client).take(length.expect("a length"))).expect("JSON");

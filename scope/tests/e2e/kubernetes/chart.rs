@@ -43,7 +43,7 @@ fn the_chart_creates_a_closed_mesh_that_shows_all_edges() {
     let api = api.with_token(Some(login("--role view --token")));
     wait_shop(&api);
     for node in ["alpha", "beta"] {
-        assert_eq!(api.source_of(node, "kubernetes").map(|it| it["state"].clone()), Ok("ok".into()), "{node}");
+        assert_eq!(api.source_of(node, "kubernetes").map(|source| source["state"].clone()), Ok("ok".into()), "{node}");
     }
 
     let links = login("");

@@ -64,13 +64,14 @@ fn each_broken_workload_is_one_problem_with_its_cause() {
     ];
     wait_for("the problems", CLUSTER_BOUND, || {
         let found = problems(&api)?;
-        let is_found = |(subject, text): &(&str, &str)| found.get(*subject).is_some_and(|it| it.contains(text));
+        let is_found =
+            |(subject, text): &(&str, &str)| found.get(*subject).is_some_and(|summary| summary.contains(text));
         ensure(found.len() == wanted.len() && wanted.iter().all(is_found), || format!("{found:#?}"))
     });
     let host = cluster
         .control_plane
         .kubectl("--namespace shop get pods --selector app=crashing --output jsonpath={..nodeName}");
-    let node = cluster.nodes.iter().find(|it| it.namespaces().name() == host).expect("the node of the pod");
+    let node = cluster.nodes.iter().find(|node| node.namespaces().name() == host).expect("the node of the pod");
     assert_eq!(succeed(peer::command(node, "logs").args(["shop/crashing", "-c", "main", "--previous"])), "no settings");
 
     cluster
@@ -81,9 +82,10 @@ fn each_broken_workload_is_one_problem_with_its_cause() {
     cluster.kill_kubelet();
     wait_for("the problem of the node", CLUSTER_BOUND, || {
         let found = problems(&api)?;
-        ensure(found.len() == 1 && found.get("beta").is_some_and(|it| it.contains("is not ready as a node")), || {
-            format!("{found:#?}")
-        })
+        ensure(
+            found.len() == 1 && found.get("beta").is_some_and(|summary| summary.contains("is not ready as a node")),
+            || format!("{found:#?}"),
+        )
     });
 }
 
@@ -125,6 +127,6 @@ fn problems(api: &Api) -> Result<BTreeMap<String, String>, String> {
         .as_array()
         .into_iter()
         .flatten()
-        .map(|it| (text(&it["subject"]), text(&it["summary"])))
+        .map(|problem| (text(&problem["subject"]), text(&problem["summary"])))
         .collect())
 }

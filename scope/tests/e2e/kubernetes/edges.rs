@@ -70,7 +70,7 @@ fn without_ebpf_the_edges_between_pods_are_right() {
     let peers = launch(&cluster, &["--no-ebpf"]);
     deploy_shop(&cluster);
     // Nothing shows which pod in the network of a node has opened a short connection.
-    let labels = Vec::from_iter(SHOP.into_iter().filter(|it| *it != "agent"));
+    let labels = Vec::from_iter(SHOP.into_iter().filter(|name| *name != "agent"));
     let wanted = Vec::from_iter(SHOP_EDGES.into_iter().filter(|(from, to)| from != to && *from != "agent"));
     wait_for("the edges", CLUSTER_BOUND, || {
         let view = peers[0].api().view(WORKLOADS)?;

@@ -59,7 +59,7 @@ impl Members {
 fn wait_without_gap(api: &Api, mut is_reached: impl FnMut() -> Result<(), String>) {
     wait_for("the objects", CLUSTER_BOUND, || {
         for view in ["workloads", "services"] {
-            api.view(view).and_then(|it| it.has(&["web"])).expect("no object vanishes");
+            api.view(view).and_then(|view| view.has(&["web"])).expect("no object vanishes");
         }
         is_reached()
     });
@@ -73,8 +73,9 @@ fn flags(kubeconfig: &str) -> Vec<&str> {
 #[track_caller]
 fn wait_watcher(api: &Api, hosts: &[&str]) -> usize {
     wait_for("one watcher", CLUSTER_BOUND, || {
-        let is_watcher =
-            |index: &usize| api.source_of(hosts[*index], "kubernetes").is_ok_and(|it| it["mode"] == "whole cluster");
+        let is_watcher = |index: &usize| {
+            api.source_of(hosts[*index], "kubernetes").is_ok_and(|source| source["mode"] == "whole cluster")
+        };
         match Vec::from_iter((0..hosts.len()).filter(is_watcher))[..] {
             [one] => Ok(one),
             ref all => Err(format!("{all:?}")),
@@ -135,7 +136,9 @@ fn two_clusters_with_equal_names_stay_apart() {
     let clusters = [Members::start(&lab, &["alpha"]), Members::start(&lab, &["beta"])];
     clusters[1].scale(2);
     let seed = clusters[0].hosts[0].address().to_string();
-    let peers = clusters.each_ref().map(|it| Mesh::launch_on(&it.hosts, &[&flags(KUBECONFIG)[..], &[&seed]].concat()));
+    let peers = clusters
+        .each_ref()
+        .map(|cluster| Mesh::launch_on(&cluster.hosts, &[&flags(KUBECONFIG)[..], &[&seed]].concat()));
     wait_for("both Deployments", CLUSTER_BOUND, || {
         let view = peers[0][0].api().view("workloads")?;
         let mut states = Vec::from_iter(view.nodes.values().map(|node| node["labelMinor"].to_string()));

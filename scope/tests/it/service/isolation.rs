@@ -75,7 +75,7 @@ fn check_random_attempts(postgres: Option<Postgres>) {
 async fn check_problems(service: &Service, [one, two]: &[Twin; 2]) {
     for (own, other) in [(one, two), (two, one)] {
         let first =
-            wait_for("a notification", async || own.notifications.try_recv().map_err(|it| it.to_string())).await;
+            wait_for("a notification", async || own.notifications.try_recv().map_err(|error| error.to_string())).await;
         assert_shows_only(&first.to_string(), own, other);
         let stored = async || {
             let stored = service.accounts.problems(own.tenant.token.tenant).await.expect("the database works");

@@ -26,7 +26,7 @@ impl Database {
     /// Also if the file exists.
     pub(crate) fn create_portable(path: &Path, schema: &'static Schema) -> Result<PortableFile, DatabaseError> {
         let error = |cause| DatabaseError { path: path.into(), cause };
-        OpenOptions::new().write(true).create_new(true).mode(0o600).open(path).map_err(|it| error(it.into()))?;
+        OpenOptions::new().write(true).create_new(true).mode(0o600).open(path).map_err(|cause| error(cause.into()))?;
         let connection = create_tables(path, schema).inspect_err(|_| _ = fs::remove_file(path)).map_err(error)?;
         Ok(PortableFile { path: path.into(), connection })
     }
@@ -86,7 +86,10 @@ impl PortableFile {
         &mut self,
         change: impl FnOnce(&Connection) -> rusqlite::Result<()>,
     ) -> Result<(), DatabaseError> {
-        let written = self.connection.transaction().and_then(|it| change(&it).and_then(|()| it.commit()));
+        let written = self
+            .connection
+            .transaction()
+            .and_then(|transaction| change(&transaction).and_then(|()| transaction.commit()));
         written.map_err(|error| DatabaseError { path: self.path.clone(), cause: error.into() })
     }
 }

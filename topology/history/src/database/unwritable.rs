@@ -51,7 +51,7 @@ mod tests {
     fn all_rows_are_read_with_and_without_a_log_and_no_file_changes() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("odd ?#%41 name");
-        let files = || [path.clone(), with_suffix(&path, "-wal")].map(|it| std::fs::read(it).ok());
+        let files = || [path.clone(), with_suffix(&path, "-wal")].map(|file| std::fs::read(file).ok());
         for (rows, keeps_log) in [(1, false), (2, true)] {
             let mut database = Database::new(path.clone(), BYTES_MIN, &SCHEMA);
             add(&mut database, 1);

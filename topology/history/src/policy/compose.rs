@@ -144,7 +144,8 @@ impl<'a> ObservedHost<'a> {
     /// Why a workload was not observed for the whole period. A relation in almost all hours shows that earlier containers have run.
     fn late_start(&self, end: &End) -> Option<String> {
         let Evidence { since, until, .. } = *self.evidence;
-        let Some(started_at) = self.workloads.0.get(end)?.running().filter_map(|it| it.started_at).min() else {
+        let Some(started_at) = self.workloads.0.get(end)?.running().filter_map(|container| container.started_at).min()
+        else {
             return Some(format!("{end} does not run"));
         };
         let hours = until.0.saturating_sub(since.0) / HOUR_MS;
@@ -159,7 +160,7 @@ impl<'a> ObservedHost<'a> {
         text.line("---");
         text.comment("", &format!("Project {name} on {}", self.graph.name()));
         let first = |service: &End| self.workloads.0[service].first();
-        if let Some(files) = services.iter().find_map(|it| first(it).labels.get(labels::COMPOSE_FILES)) {
+        if let Some(files) = services.iter().find_map(|service| first(service).labels.get(labels::COMPOSE_FILES)) {
             text.comment("", &format!("Its files: {files}"));
             if let Some(earlier) =
                 files.split([',', '/']).find(|name| name.starts_with("policy") && name.ends_with("ml"))
@@ -172,10 +173,11 @@ impl<'a> ObservedHost<'a> {
         let mut settings = PolicyText::default();
         for service in services {
             let mut advice = Advice::default();
-            let mut settings_of_replicas = self.workloads.0[service].running().flat_map(|it| &it.network_settings);
+            let mut settings_of_replicas =
+                self.workloads.0[service].running().flat_map(|container| &container.network_settings);
             match &first(service).network_settings {
                 None => advice.doubts.push("all: its host does not report its settings; upgrade scope there".into()),
-                Some(_) if settings_of_replicas.any(|it| it.has_manual_network) => {
+                Some(_) if settings_of_replicas.any(|settings| settings.has_manual_network) => {
                     advice.doubts.push("all: a new container would lose a network of `docker network connect`".into());
                 }
                 Some(_) => {
@@ -200,8 +202,11 @@ impl<'a> ObservedHost<'a> {
 
 /// A name in YAML. Compose allows only letters, digits and `._-` in names, so other characters are replaced.
 fn scalar(name: &str) -> String {
-    let name: String =
-        name.chars().map(|it| if it.is_ascii_alphanumeric() || "._-".contains(it) { it } else { '_' }).collect();
-    let is_text = name.starts_with(|it: char| it.is_ascii_alphabetic()) && !YAML_WORDS.contains(&&*name.to_lowercase());
+    let name: String = name
+        .chars()
+        .map(|character| if character.is_ascii_alphanumeric() || "._-".contains(character) { character } else { '_' })
+        .collect();
+    let is_text = name.starts_with(|character: char| character.is_ascii_alphabetic())
+        && !YAML_WORDS.contains(&&*name.to_lowercase());
     if is_text { name } else { format!("\"{name}\"") }
 }

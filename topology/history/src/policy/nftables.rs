@@ -259,7 +259,7 @@ impl Family {
     /// The addresses of this family, with commas. `None` if there are none.
     fn list(&self, addresses: &BTreeSet<IpAddr>) -> Option<String> {
         let own: Vec<String> =
-            addresses.iter().filter(|it| it.is_ipv4() == self.is_v4).map(IpAddr::to_string).collect();
+            addresses.iter().filter(|address| address.is_ipv4() == self.is_v4).map(IpAddr::to_string).collect();
         (!own.is_empty()).then(|| own.join(", "))
     }
 }

@@ -141,7 +141,7 @@ fn a_name_cannot_add_lines_to_a_policy() {
     let [client, server] = [evil, "true"].map(|name| End { project: evil.into(), ..here(name) });
     let policies = policies(&cluster, vec![seen(client, server, 80, &[])], &[evil]);
     for line in policies.iter().flat_map(|policy| policy.split('\n')) {
-        assert!(line.chars().all(|it| matches!(it, '\t' | ' '..='~')), "{line:?}");
+        assert!(line.chars().all(|character| matches!(character, '\t' | ' '..='~')), "{line:?}");
         assert!(line.trim_start().starts_with('#') || !line.contains("flush ruleset"), "{line:?}");
     }
     assert!(policies[0].contains("\n  \"true\":\n"), "{}", policies[0]);

@@ -55,12 +55,15 @@ impl PolicyText {
 
 /// Replaces everything except printable ASCII. YAML knows more line breaks than `\n`.
 fn printable(text: &str) -> String {
-    text.chars().take(COMMENT_CHARS_MAX).map(|it| if matches!(it, ' '..='~') { it } else { '?' }).collect()
+    text.chars()
+        .take(COMMENT_CHARS_MAX)
+        .map(|character| if matches!(character, ' '..='~') { character } else { '?' })
+        .collect()
 }
 
 /// Replaces everything except the characters of identifiers.
 pub(super) fn identifier(text: &str) -> String {
-    text.chars().map(|it| if it.is_ascii_alphanumeric() { it } else { '_' }).collect()
+    text.chars().map(|character| if character.is_ascii_alphanumeric() { character } else { '_' }).collect()
 }
 
 /// A relation, and how often it was seen. Ends on other hosts than `host` have the name of their host.

@@ -37,7 +37,11 @@ pub(super) struct Workloads<'a>(pub(super) BTreeMap<End, Workload<'a>>);
 impl<'a> Workloads<'a> {
     pub(super) fn of(graph: &'a HostGraph) -> Self {
         let is_of_host = |address: &IpAddr| graph.host.networks.iter().any(|own| own.address == *address);
-        let stopped = graph.containers.values().filter(|it| !it.state.is_running()).map(|it| (&**it, &**it));
+        let stopped = graph
+            .containers
+            .values()
+            .filter(|container| !container.state.is_running())
+            .map(|container| (&**container, &**container));
         let mut workloads = BTreeMap::new();
         for (container, owner) in graph.namespace_owners().into_iter().chain(stopped) {
             let has_networks = !(owner.is_in_host_network() || owner.id.is_service());
@@ -48,7 +52,7 @@ impl<'a> Workloads<'a> {
             });
             workload.containers.push(container);
             if container.state.is_running() {
-                workload.addresses.extend(container.networks.values().flatten().filter(|it| !is_of_host(it)));
+                workload.addresses.extend(container.networks.values().flatten().filter(|address| !is_of_host(address)));
             }
         }
         Self(workloads)

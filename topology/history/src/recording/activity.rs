@@ -93,7 +93,10 @@ impl Recording {
             if direction == Direction::Earlier {
                 periods.reverse();
             }
-            periods.iter().find_map(|it| first_change(connection, it, direction, level(kind)).transpose()).transpose()
+            periods
+                .iter()
+                .find_map(|period| first_change(connection, period, direction, level(kind)).transpose())
+                .transpose()
         };
         // Pending changes must be written only if they can be the result, or a part of its moment.
         let mut store = self.store();
@@ -157,8 +160,9 @@ impl MinuteWriter {
             self.flush(run);
             *self = Self::default();
         }
-        let continues =
-            |it: &&mut ChangeMoment| it.is_filling == is_filling && (is_filling || now - it.first < MOMENT_MS);
+        let continues = |moment: &&mut ChangeMoment| {
+            moment.is_filling == is_filling && (is_filling || now - moment.first < MOMENT_MS)
+        };
         match self.moments.last_mut().filter(continues) {
             Some(moment) => (moment.last, moment.levels) = (now, moment.levels | change.levels),
             None => self.moments.push(ChangeMoment { first: now, last: now, levels: change.levels, is_filling }),

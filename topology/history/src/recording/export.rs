@@ -93,7 +93,9 @@ impl Recording {
         needed.into_iter().try_for_each(|rows| self.copy_rows(rows, redaction, file))?;
         // A deletion keeps the rows that later moments need. So the copy is complete from the current beginning of the run.
         let sql = "SELECT max(first, ?1) FROM runs WHERE start = ?2 AND first <= ?3";
-        let find = |it: &Connection| it.query_row(sql, [run.first, run.start, run.last], |row| row.get(0)).optional();
+        let find = |connection: &Connection| {
+            connection.query_row(sql, [run.first, run.start, run.last], |row| row.get(0)).optional()
+        };
         let Some::<Position>(first) = self.store().database.read(find)? else { return Ok(false) };
         let values = (run.start, run.started_at.0.cast_signed(), run.own.as_str(), first, run.last);
         file.write(|connection| connection.execute("INSERT INTO runs VALUES (?, ?, ?, ?, ?)", values).map(drop))?;

@@ -59,7 +59,12 @@ impl HostSource {
                 }
             }
         }
-        changes.list.into_iter().filter(|it| it.old != Some(it.new)).map(|it| (it.key, it.new)).collect()
+        changes
+            .list
+            .into_iter()
+            .filter(|change| change.old != Some(change.new))
+            .map(|change| (change.key, change.new))
+            .collect()
     }
 }
 

@@ -120,7 +120,7 @@ impl ChangeDetector {
             let Some(client) = ids.client(&edge.client) else { continue };
             let servers = std::iter::once(&edge.server)
                 .chain(&edge.servers)
-                .filter_map(|it| ids.server(it, edge.flow.port, Dialled::Unknown));
+                .filter_map(|server| ids.server(server, edge.flow.port, Dialled::Unknown));
             drawn.extend(servers.map(|server| (level(kind), self.hasher.hash_one((kind, &client, server)))));
         }
         drawn

@@ -60,7 +60,7 @@ impl MetricTable {
         let at = read_difference(reader, base.at)?;
         let removed = reader.0.split_off(..base.keys.len())?;
         let mut keys: Vec<u64> =
-            base.keys.iter().zip(removed).filter(|(_, it)| **it == 0).map(|(key, _)| *key).collect();
+            base.keys.iter().zip(removed).filter(|(_, is_removed)| **is_removed == 0).map(|(key, _)| *key).collect();
         let mut last = 0;
         for _ in 0..reader.number()? {
             last = read_difference(reader, last)?;

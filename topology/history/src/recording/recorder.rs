@@ -153,7 +153,7 @@ impl Recorder {
         let now = self.progress();
         let log_bytes_max = REPLAYED_BYTES.min(self.bytes_max / 2).max(all_snapshots);
         for (stay, (_, host)) in self.stays.values_mut().zip(self.cluster.hosts()) {
-            if let Some(snapshots) = stay.snapshots.as_mut().filter(|it| it.is_due(now, log_bytes_max)) {
+            if let Some(snapshots) = stay.snapshots.as_mut().filter(|snapshots| snapshots.is_due(now, log_bytes_max)) {
                 self.run.push(snapshots.take(host, now));
             }
         }
@@ -183,7 +183,8 @@ impl Recorder {
         let now = self.progress();
         let mut used = self.host_bytes();
         let hosts = self.stays.values_mut().zip(cluster.hosts());
-        let mut due: Vec<_> = hosts.filter(|(it, _)| it.snapshots.is_none() && it.admission_at <= now.offset).collect();
+        let mut due: Vec<_> =
+            hosts.filter(|(stay, _)| stay.snapshots.is_none() && stay.admission_at <= now.offset).collect();
         due.sort_by_key(|(_, (peer, _))| **peer != self.run.own);
         for (stay, (peer, host)) in due {
             stay.admission_at = now.offset + ADMISSION_INTERVAL_MS;

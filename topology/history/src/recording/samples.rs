@@ -45,7 +45,8 @@ impl Sample {
     /// `others` are the other hosts with the numbers of their stays.
     pub(super) fn of<'a>(own: Option<&HostEntry>, others: impl Iterator<Item = (i64, &'a HostEntry)>) -> Self {
         let (containers, processes, flows) = own.map(|own| own.metrics.newest()).unwrap_or_default();
-        let summary = |host: &HostEntry| host.summary.map(|it| MetricSummary { at: host.clock.ours(it.at), ..it });
+        let summary =
+            |host: &HostEntry| host.summary.map(|summary| MetricSummary { at: host.clock.ours(summary.at), ..summary });
         let host = own.and_then(|own| own.metrics.host().next_back());
         Self {
             host: summary_table(host.map(|host| (0, host.summary())).into_iter()),
@@ -94,7 +95,7 @@ impl Sample {
         let plain = Unpacker::new(SAMPLE_BYTES_MAX).unpack(packed)?;
         let mut reader = Reader(&plain);
         let [host, containers, processes, flows, summaries] =
-            base.tables().map(|it| MetricTable::decode(it, &mut reader));
+            base.tables().map(|table| MetricTable::decode(table, &mut reader));
         Some(Self { host: host?, containers: containers?, processes: processes?, flows: flows?, summaries: summaries? })
     }
 }
@@ -177,8 +178,9 @@ impl SampleReader {
 }
 
 fn summary_table(summaries: impl Iterator<Item = (u64, MetricSummary)>) -> MetricTable {
-    let (keys, rows): (Vec<_>, Vec<_>) =
-        summaries.map(|(key, it)| (key, [it.at.0, it.cpu.into(), it.memory_kib, it.load1.into()])).unzip();
+    let (keys, rows): (Vec<_>, Vec<_>) = summaries
+        .map(|(key, summary)| (key, [summary.at.0, summary.cpu.into(), summary.memory_kib, summary.load1.into()]))
+        .unzip();
     MetricTable::new(0, &keys, &[0, 1, 2, 3].map(|column| rows.iter().map(|row| row[column]).collect()))
 }
 
@@ -236,9 +238,11 @@ const REQUEST_COLUMN: usize = 8;
 fn request_row(sample: &RequestSample) -> [u64; 6] {
     let figures = sample.figures();
     let rates = sample.rates();
-    let protocol = RequestProtocol::ALL.iter().position(|it| *it == sample.protocol).map_or(0, |at| at as u64 + 1);
-    let [p50, p99] = [figures.p50_micros, figures.p99_micros].map(|it| it.map(ByteRate::new).unwrap_or_default());
-    let [rate, errors, p50, p95, p99] = [rates.rate, rates.errors, p50, rates.latency, p99].map(|it| it.0.into());
+    let protocol =
+        RequestProtocol::ALL.iter().position(|protocol| *protocol == sample.protocol).map_or(0, |at| at as u64 + 1);
+    let [p50, p99] =
+        [figures.p50_micros, figures.p99_micros].map(|micros| micros.map(ByteRate::new).unwrap_or_default());
+    let [rate, errors, p50, p95, p99] = [rates.rate, rates.errors, p50, rates.latency, p99].map(|rate| rate.0.into());
     [protocol, rate, errors, p50, p95, p99]
 }
 
@@ -265,9 +269,11 @@ fn counter_column(counter: usize) -> usize {
 }
 
 fn flow_table(block: &FlowMetrics) -> MetricTable {
-    let mut columns = [&block.open, &block.ended, &block.opened, &block.rtt, &block.idle].map(|it| widen(it)).to_vec();
+    let mut columns =
+        [&block.open, &block.ended, &block.opened, &block.rtt, &block.idle].map(|column| widen(column)).to_vec();
     columns.extend([block.sent.clone(), block.received.clone()]);
-    let rows: HashMap<u32, [u64; 6]> = block.requests.iter().map(|(serial, it)| (*serial, request_row(it))).collect();
+    let rows: HashMap<u32, [u64; 6]> =
+        block.requests.iter().map(|(serial, requests)| (*serial, request_row(requests))).collect();
     let serials = if rows.is_empty() { &[][..] } else { &block.serials };
     columns.extend((0..6).map(|at| serials.iter().map(|serial| rows.get(serial).map_or(0, |row| row[at])).collect()));
     block.counters().values().enumerate().for_each(|(at, values)| columns.insert(counter_column(at), widen(values)));
@@ -343,6 +349,6 @@ mod tests {
             (found.protocol, found.rate, found.error_percent),
             (RequestProtocol::Redis, Some(40_000.0), Some(1.0))
         );
-        assert!(found.p95_micros.is_some_and(|it| it.abs_diff(90_000) < 9000), "{found:?}");
+        assert!(found.p95_micros.is_some_and(|micros| micros.abs_diff(90_000) < 9000), "{found:?}");
     }
 }

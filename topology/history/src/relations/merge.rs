@@ -42,7 +42,8 @@ fn merge<Row>(rows: Vec<Row>, relation_of: impl Fn(&mut Row) -> Option<&mut Seen
     let mut positions: BTreeMap<RelationKey, usize> = BTreeMap::new();
     for mut row in rows {
         let end = merged.len();
-        let position = relation_of(&mut row).map_or(end, |it| *positions.entry(it.key.clone()).or_insert(end));
+        let position =
+            relation_of(&mut row).map_or(end, |relation| *positions.entry(relation.key.clone()).or_insert(end));
         let Some(kept) = merged.get_mut(position) else {
             merged.push(row);
             continue;

@@ -87,9 +87,14 @@ fn found<'a>(graph: &'a HostGraph, port: HostPort<'a>) -> FoundPort<'a> {
         (None, None) => End::of_host(graph.name()),
     };
     let is_forwarder = process.is_some_and(|process| FORWARDERS.iter().any(|name| process.name.starts_with(name)));
-    let lacks_container = container.map_or(process.is_some_and(|it| it.container.is_some()), |it| !is_described(it));
+    let lacks_container = container
+        .map_or(process.is_some_and(|process| process.container.is_some()), |container| !is_described(container));
     let lacks_process = process.is_none()
-        && if is_in_host_network { listener.is_some_and(|it| !it.owners.is_empty()) } else { container.is_none() };
+        && if is_in_host_network {
+            listener.is_some_and(|listener| !listener.owners.is_empty())
+        } else {
+            container.is_none()
+        };
     let row = OpenPort {
         owner,
         program: process.map(|process| process.name.clone()).unwrap_or_default(),

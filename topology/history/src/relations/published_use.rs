@@ -34,8 +34,10 @@ impl PublishedUse {
 
     /// Why a published port can be needed although it has no known clients, as text for people.
     pub(crate) fn doubt(container: &Container, protocol: Protocol, port: u16) -> Option<&'static str> {
-        let published = container.ports.iter().filter(|it| it.published.is_some());
-        let has = |protocol, port| published.clone().any(|it| (it.protocol, it.container_port) == (protocol, port));
+        let published = container.ports.iter().filter(|port| port.published.is_some());
+        let has = |protocol, port| {
+            published.clone().any(|mapping| (mapping.protocol, mapping.container_port) == (protocol, port))
+        };
         let is_range = |first: u16| (0..RANGE_MIN).all(|offset| has(protocol, first.saturating_add(offset)));
         if container.user.is_some() {
             Some("a rootless runtime hides the addresses of clients")

@@ -171,8 +171,12 @@ impl Queries<'_> {
         let ports: Vec<OpenPort> = servers.map(|port| port.row).collect();
         let owners = graph.namespace_owners();
         // Other containers need its network namespace.
-        let shared: BTreeSet<_> = owners.iter().filter(|(it, owner)| it.id != owner.id).map(|(_, it)| &it.id).collect();
-        let running = owners.iter().map(|(it, _)| *it).filter(|it| is_tracked(it) && !shared.contains(&it.id));
+        let shared: BTreeSet<_> =
+            owners.iter().filter(|(container, owner)| container.id != owner.id).map(|(_, owner)| &owner.id).collect();
+        let running = owners
+            .iter()
+            .map(|(container, _)| *container)
+            .filter(|container| is_tracked(container) && !shared.contains(&container.id));
         let mut uncertain = Vec::new();
         let unused = running.filter_map(|container| {
             let subject = End::of_container(graph.name(), container);
@@ -220,7 +224,7 @@ impl Queries<'_> {
             let rows = Row::select(self.file, &format!("{condition} ORDER BY last_hour DESC LIMIT {limit}"), values)?;
             omitted += Row::count(self.file, condition, values)?.saturating_sub(rows.len() as u64);
             let rows = rows.into_iter().filter(|row| !row.key.relation.client.is_several_clients());
-            relations.extend(rows.map(|row| self.seen(row, &serials)).filter(|it| it.last_seen >= since));
+            relations.extend(rows.map(|row| self.seen(row, &serials)).filter(|relation| relation.last_seen >= since));
             relations = merge_relations(relations);
         }
         let mut response = self.response(relations, omitted, deleted_until(self.file, true)?);

@@ -185,8 +185,9 @@ impl Row {
         let name: String = row.get(3)?;
         let number: i64 = row.get(6)?;
         let (client, server) = if is_incoming { (end(5)?, end(1)?) } else { (end(1)?, end(5)?) };
-        let protocol =
-            [Protocol::Tcp, Protocol::Udp, Protocol::Sctp, Protocol::Unix].into_iter().find(|it| it.as_str() == name);
+        let protocol = [Protocol::Tcp, Protocol::Udp, Protocol::Sctp, Protocol::Unix]
+            .into_iter()
+            .find(|protocol| protocol.as_str() == name);
         let port = row.get(4).map_err(|_| damaged())?;
         let relation = RelationKey { client, server, protocol: protocol.unwrap_or(Protocol::Other), port };
         let class = Class::ALL.into_iter().find(|class| *class as i64 == number).ok_or_else(damaged)?;

@@ -103,7 +103,8 @@ impl Relations {
         let mut table = self.lock();
         table.held = Some((cluster.clone(), held));
         table.now = now;
-        table.graph = cluster.host(&self.own).map(|host| host.graph.clone()).filter(|it| !it.host.name.is_empty());
+        table.graph =
+            cluster.host(&self.own).map(|host| host.graph.clone()).filter(|graph| !graph.host.name.is_empty());
         if table.read_failure.is_none() {
             // A commit tries again, and returns the error.
             let _ = table.load();

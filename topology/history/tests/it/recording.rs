@@ -175,19 +175,19 @@ fn facts(graph: &HostGraph) -> Vec<Fact> {
     } = graph;
     let mut facts =
         vec![Fact::Host((**host).clone()), Fact::Services((**services).clone()), Fact::Status((**status).clone())];
-    facts.extend(containers.values().map(|it| Fact::Container((**it).clone())));
-    facts.extend(members.values().map(|it| Fact::Member((**it).clone())));
-    facts.extend(pods.values().map(|it| Fact::Pod((**it).clone())));
-    facts.extend(objects.values().map(|it| Fact::Object((**it).clone())));
-    facts.extend(complete_sets.values().map(|it| Fact::CompleteSet((**it).clone())));
-    facts.extend(images.values().map(|it| Fact::Image((**it).clone())));
-    facts.extend(processes.values().map(|it| Fact::Process((**it).clone())));
-    facts.extend(listeners.values().map(|it| Fact::Listener((**it).clone())));
-    facts.extend(unix_listeners.values().map(|it| Fact::UnixListener((**it).clone())));
-    facts.extend(silences.values().map(|it| Fact::Silence((**it).clone())));
-    facts.extend(symptoms.values().map(|it| Fact::Symptom((**it).clone())));
+    facts.extend(containers.values().map(|container| Fact::Container((**container).clone())));
+    facts.extend(members.values().map(|member| Fact::Member((**member).clone())));
+    facts.extend(pods.values().map(|pod| Fact::Pod((**pod).clone())));
+    facts.extend(objects.values().map(|object| Fact::Object((**object).clone())));
+    facts.extend(complete_sets.values().map(|set| Fact::CompleteSet((**set).clone())));
+    facts.extend(images.values().map(|image| Fact::Image((**image).clone())));
+    facts.extend(processes.values().map(|process| Fact::Process((**process).clone())));
+    facts.extend(listeners.values().map(|listener| Fact::Listener((**listener).clone())));
+    facts.extend(unix_listeners.values().map(|listener| Fact::UnixListener((**listener).clone())));
+    facts.extend(silences.values().map(|silence| Fact::Silence((**silence).clone())));
+    facts.extend(symptoms.values().map(|symptom| Fact::Symptom((**symptom).clone())));
     facts.extend(flows.values().cloned().map(Fact::Flow));
-    facts.extend(namespaces.values().map(|it| Fact::Namespace((**it).clone())));
-    facts.extend(names.values().map(|it| Fact::RemoteName((**it).clone())));
+    facts.extend(namespaces.values().map(|namespace| Fact::Namespace((**namespace).clone())));
+    facts.extend(names.values().map(|name| Fact::RemoteName((**name).clone())));
     facts
 }

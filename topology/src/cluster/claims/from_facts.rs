@@ -34,7 +34,9 @@ impl AddressClaims {
         let mut claims = Self { netns: graph.host.netns, cluster: graph.kubernetes().cloned(), ..Self::default() };
         let own_namespace = graph.host.netns.and_then(|netns| graph.namespaces.get(&netns));
         let further = own_namespace.into_iter().flat_map(|namespace| &namespace.networks);
-        for network in graph.host.networks.iter().chain(further.filter(|it| !address::is_link_scoped(it.address))) {
+        for network in
+            graph.host.networks.iter().chain(further.filter(|network| !address::is_link_scoped(network.address)))
+        {
             claims.take_host_address(network);
         }
         claims.local.clone_from(&claims.networks);
@@ -44,7 +46,7 @@ impl AddressClaims {
         let pods = graph.pod_replicas();
         pods.values().for_each(|pod| claims.take_pod(graph, pod));
         claims.take_proxies(graph);
-        for namespace in graph.namespaces.values().filter(|it| Some(it.netns) != graph.host.netns) {
+        for namespace in graph.namespaces.values().filter(|namespace| Some(namespace.netns) != graph.host.netns) {
             claims.take_namespace(namespace);
         }
         pods.values().for_each(|pod| claims.take_ended_pod(pod));
@@ -147,7 +149,11 @@ impl AddressClaims {
 
     fn take_containers(&mut self, graph: &HostGraph) {
         self.init_pids.extend(graph.containers.values().filter_map(|container| container.init_pid));
-        for container in graph.containers.values().filter(|it| it.state.is_running() && !it.is_in_host_network()) {
+        for container in graph
+            .containers
+            .values()
+            .filter(|container| container.state.is_running() && !container.is_in_host_network())
+        {
             let netns = container.init_pid.and_then(|pid| graph.process(pid)).and_then(|process| process.netns);
             let is_alone = netns.is_none_or(|netns| self.namespace_owners.get(&netns) == Some(&container.id));
             let home = AddressTarget { container: is_alone.then(|| container.id.clone()), netns };
@@ -193,7 +199,7 @@ impl AddressClaims {
     /// Reads published ports from the command lines of docker-proxies. Ports that Docker reported take precedence, because
     /// they come first in the list.
     fn take_proxies(&mut self, graph: &HostGraph) {
-        for process in graph.processes.values().filter(|it| endpoint::is_docker_proxy(it, graph.host.netns)) {
+        for process in graph.processes.values().filter(|process| endpoint::is_docker_proxy(process, graph.host.netns)) {
             self.proxies.insert(process.id);
             self.published.extend(published_ports::of_proxy(process));
         }
@@ -232,8 +238,9 @@ impl AddressClaims {
     }
 
     fn translation_of(&self, flow: &Flow) -> FlowTranslation {
-        let of_no_interface =
-            |address: IpAddr| Some(address.to_canonical()).filter(|it| !it.is_loopback() && !self.has(*it));
+        let of_no_interface = |address: IpAddr| {
+            Some(address.to_canonical()).filter(|address| !address.is_loopback() && !self.has(*address))
+        };
         let mut translation =
             FlowTranslation { masquerade: flow.masquerade.and_then(of_no_interface), ..FlowTranslation::default() };
         match (flow.key.direction, flow.key.owner) {
@@ -252,10 +259,16 @@ impl AddressClaims {
 /// Whether two versions of a container certainly lead to the same claims. The containers of a pod also depend on each other.
 fn have_same_claims(versions: [Option<&(ContainerId, Arc<Container>)>; 2]) -> bool {
     let [Some((_, old)), Some((_, new))] = versions else { return false };
-    let [old, new] = [old, new].map(|it| {
-        pod_uid(it)
-            .is_none()
-            .then(|| (it.state.is_running(), it.is_in_host_network(), it.init_pid, &it.networks, &it.ports))
+    let [old, new] = [old, new].map(|container| {
+        pod_uid(container).is_none().then(|| {
+            (
+                container.state.is_running(),
+                container.is_in_host_network(),
+                container.init_pid,
+                &container.networks,
+                &container.ports,
+            )
+        })
     });
     old.is_some() && old == new
 }

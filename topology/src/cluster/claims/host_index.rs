@@ -52,7 +52,8 @@ impl HostIndex {
     /// Turns the index of `old` into that of `new`, and calls `changed` for the ports that have changed.
     pub(crate) fn update(&mut self, old: &HostGraph, new: &HostGraph, changed: &mut impl FnMut(Input<'_>)) {
         for processes in new.processes.differences(&old.processes) {
-            let [old, new] = processes.map(|entry| entry.and_then(|(id, it)| Some((it.container.clone()?, *id))));
+            let [old, new] =
+                processes.map(|entry| entry.and_then(|(id, process)| Some((process.container.clone()?, *id))));
             old.into_iter().for_each(|key| _ = self.processes.remove(&key));
             new.into_iter().for_each(|key| self.processes.insert((key, ())));
         }

@@ -54,7 +54,10 @@ impl HostLookup<'_> {
         to: IpAddr,
         from: &ClientAddressFilter<'_>,
     ) -> Option<Endpoint> {
-        let mut holders = self.accepted(door).filter(|it| from(it.remote())).filter_map(|it| self.owner(it.key.owner));
+        let mut holders = self
+            .accepted(door)
+            .filter(|incoming| from(incoming.remote()))
+            .filter_map(|incoming| self.owner(incoming.key.owner));
         if let Some(first) = holders.next()
             && holders.all(|holder| holder == first)
         {
@@ -104,9 +107,11 @@ impl HostLookup<'_> {
         from: &ClientAddressFilter<'_>,
     ) -> impl Iterator<Item = (IpAddr, Holder)> {
         netns.map(|netns| (netns, protocol, port)).into_iter().flat_map(move |door| {
-            let accepted = self.accepted(door).filter(|it| from(it.remote()));
+            let accepted = self.accepted(door).filter(|incoming| from(incoming.remote()));
             let listening = LazyCell::new(move || self.listening(door));
-            accepted.filter_map(move |it| Some((it.remote(), self.holder(&self.owner(it.key.owner)?, &listening))))
+            accepted.filter_map(move |incoming| {
+                Some((incoming.remote(), self.holder(&self.owner(incoming.key.owner)?, &listening)))
+            })
         })
     }
 
@@ -124,8 +129,8 @@ impl HostLookup<'_> {
             return Holder::Unknown;
         }
         let Endpoint::Process { process, .. } = endpoint else { return Holder::Other };
-        let mut lineage = std::iter::successors(Some(process), |it| self.parent_of(it)).take(GENERATIONS_MAX);
-        if lineage.any(|it| listening.contains(&it.id)) { Holder::Server } else { Holder::Other }
+        let mut lineage = std::iter::successors(Some(process), |process| self.parent_of(process)).take(GENERATIONS_MAX);
+        if lineage.any(|process| listening.contains(&process.id)) { Holder::Server } else { Holder::Other }
     }
 
     /// The server behind `to:port`, where `to` is an address of this host or of one of its namespaces.
@@ -154,8 +159,9 @@ impl HostLookup<'_> {
             return Some(ResolvedServer { endpoint, netns: Some(netns), port });
         }
         let netns = self.claims.netns?;
-        let endpoint =
-            self.server_at_port((netns, protocol, port), to, from).filter(|it| !self.claims.is_docker_proxy(it))?;
+        let endpoint = self
+            .server_at_port((netns, protocol, port), to, from)
+            .filter(|server| !self.claims.is_docker_proxy(server))?;
         Some(ResolvedServer { endpoint, netns: Some(netns), port })
     }
 
@@ -167,7 +173,9 @@ impl HostLookup<'_> {
         from: &ClientAddressFilter<'_>,
     ) -> impl Iterator<Item = SocketAddr> {
         let all = self.incoming(protocol, dialled.port());
-        all.filter_map(move |it| it.forwarded_to().filter(|_| it.came_via(dialled) && from(it.remote())))
+        all.filter_map(move |incoming| {
+            incoming.forwarded_to().filter(|_| incoming.came_via(dialled) && from(incoming.remote()))
+        })
     }
 
     fn behind_home(
@@ -192,10 +200,13 @@ impl HostLookup<'_> {
         dialled: SocketAddr,
         from: &ClientAddressFilter<'_>,
     ) -> Option<(Netns, u16)> {
-        let all =
-            self.incoming(protocol, dialled.port()).filter(|it| it.came_via(dialled) && it.forwarded_to().is_none());
-        let is_known = all.clone().any(|it| from(it.remote()));
-        let mut places = all.filter(|it| !is_known || from(it.remote())).map(|it| (it.netns, it.key.port));
+        let all = self
+            .incoming(protocol, dialled.port())
+            .filter(|incoming| incoming.came_via(dialled) && incoming.forwarded_to().is_none());
+        let is_known = all.clone().any(|incoming| from(incoming.remote()));
+        let mut places = all
+            .filter(|incoming| !is_known || from(incoming.remote()))
+            .map(|incoming| (incoming.netns, incoming.key.port));
         let first = places.next()?;
         places.all(|place| place == first).then_some(first)
     }
@@ -214,15 +225,17 @@ impl HostLookup<'_> {
         let port = flow.key.port;
         let names = |named: u16| named == port || flow.via.is_some_and(|via| via.port() == named);
         // Without address translation, a connection to an address of the host ends in the host's own namespace.
-        let is_dialled = |it: &IncomingFlow<'_>| {
-            it.came_via((to, port).into()) || it.via.is_none() && self.claims.is_host_netns(it.netns)
+        let is_dialled = |incoming: &IncomingFlow<'_>| {
+            incoming.came_via((to, port).into()) || incoming.via.is_none() && self.claims.is_host_netns(incoming.netns)
         };
         match place {
             _ if to.is_loopback() => Box::default(),
             Some(ResolvedServer { endpoint: Endpoint::Process { .. }, .. }) => Box::default(),
             Some(ResolvedServer { netns: Some(netns), port: inside, .. }) => {
                 let accepted = self.accepted((*netns, protocol, *inside));
-                self.owners(accepted.filter(|it| it.via.is_none_or(|via| names(via.port()))), from, |_| true)
+                self.owners(accepted.filter(|incoming| incoming.via.is_none_or(|via| names(via.port()))), from, |_| {
+                    true
+                })
             }
             Some(ResolvedServer { endpoint, port, .. }) => {
                 self.owners(self.incoming(protocol, *port), from, |owner| owner.container() == endpoint.container())
@@ -238,8 +251,8 @@ impl HostLookup<'_> {
         is_meant: impl Fn(&Endpoint) -> bool,
     ) -> Box<[Endpoint]> {
         let mut owners = Vec::new();
-        let of_client = flows.filter(|it| !it.remote().is_loopback() && from(it.remote()));
-        for owner in of_client.filter_map(|it| self.owner(it.key.owner)) {
+        let of_client = flows.filter(|incoming| !incoming.remote().is_loopback() && from(incoming.remote()));
+        for owner in of_client.filter_map(|incoming| self.owner(incoming.key.owner)) {
             if is_meant(&owner) && !owners.contains(&owner) && !self.claims.is_docker_proxy(&owner) {
                 owners.push(owner);
             }

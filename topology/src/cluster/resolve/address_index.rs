@@ -89,7 +89,8 @@ impl AddressIndex {
 
     /// Addresses in these claims that another host has too.
     pub(crate) fn contested(&self, claims: &AddressClaims) -> Vec<IpAddr> {
-        let several = |map: &AddressHolders, address: &IpAddr| map.get(address).is_some_and(|it| it.len() > 1);
+        let several =
+            |map: &AddressHolders, address: &IpAddr| map.get(address).is_some_and(|holders| holders.len() > 1);
         let ranks = [&self.told, &self.inside, &self.doubtful];
         let addresses = claims.all_addresses().filter(|address| ranks.iter().any(|rank| several(rank, address)));
         let masks = claims.masquerade_addresses.iter().copied().filter(|address| several(&self.masked, address));
@@ -203,7 +204,7 @@ impl NetworkCounts {
     /// The smallest network that contains an address.
     fn of(&self, address: IpAddr) -> Option<IpNetwork> {
         let shapes = self.shapes.keys().rev().filter(|(is_v4, _)| *is_v4 == address.is_ipv4());
-        shapes.map(|it| address::network(address, it.1)).find(|net| self.counts.contains_key(net))
+        shapes.map(|shape| address::network(address, shape.1)).find(|net| self.counts.contains_key(net))
     }
 }
 
@@ -231,7 +232,7 @@ fn replace<K: Copy + Eq + Hash>(
     }
     for key in went {
         let Some(peers) = map.get_mut(&key) else { continue };
-        peers.retain(|it| it != peer);
+        peers.retain(|other| other != peer);
         if peers.is_empty() {
             map.remove(&key);
         }

@@ -30,7 +30,7 @@ pub(super) fn may_be_older(flow: &Flow, host: &HostId, remote: &Endpoint) -> boo
     let is_sending = flow.open && (flow.key.protocol, flow.key.direction) == (Protocol::Udp, Direction::Outgoing);
     let Some(remote_host) = remote.peer().filter(|_| !is_sending) else { return false };
     // A short job connects before the runtime has noted its start, and only the flow of its server remains.
-    let container = remote.container().filter(|it| remote_host == host && !is_ended_pod(it));
+    let container = remote.container().filter(|container| remote_host == host && !is_ended_pod(container));
     let started_at = container.and_then(|container| container.started_at);
     flow.remote_has_left || started_at.is_some_and(|started_at| flow.first_seen.0 > 0 && started_at > flow.first_seen)
 }
@@ -80,12 +80,13 @@ fn endpoints_that_left<'a>(before: &'a EdgeMap, host: &HostEntry, cluster: &Clus
             // An edge also disappears for a moment when the local process ends, and when it begins to need a confirmation.
             None => {
                 let confirming = host.confirming_edges.get(&flow.key);
-                host.owner_of(flow).is_some() && !confirming.is_some_and(|it| has_returned(old, it.remote_endpoint()))
+                host.owner_of(flow).is_some()
+                    && !confirming.is_some_and(|edge| has_returned(old, edge.remote_endpoint()))
             }
             Some(new) => {
                 let server_host = || cluster.host(new.server.peer()?);
                 !includes(old, new.remote_endpoint())
-                    && !server_host().is_some_and(|it| is_handed_over(flow, old, new, &host.claims, it))
+                    && !server_host().is_some_and(|server| is_handed_over(flow, old, new, &host.claims, server))
             }
         };
         has_left.then_some((flow.serial, old))

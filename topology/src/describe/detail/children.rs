@@ -66,7 +66,8 @@ pub(super) fn of(cluster: &Cluster, kind: ViewKind, parent: &Node, now: Timestam
     let images = members.images.into_iter().map(image).collect();
     let group = |id, label, topology_id, columns: &[TableColumn], nodes: Vec<Node>| {
         let nodes = summaries(&nodes, cluster, now);
-        let is_used = |column: &&TableColumn| nodes.iter().flat_map(|it| &it.metrics).any(|it| it.id == column.id);
+        let is_used =
+            |column: &&TableColumn| nodes.iter().flat_map(|node| &node.metrics).any(|metric| metric.id == column.id);
         let columns = columns.iter().chain(OF_REQUESTS.iter().filter(is_used)).copied().collect();
         ChildTable { id, label, nodes, topology_id, columns }
     };
@@ -143,11 +144,10 @@ fn replicas(cluster: &Cluster, id: &NodeId) -> Vec<Node> {
     let Some(own) = cluster.hosts().find_map(own) else { return Vec::new() };
     let mut found = Vec::new();
     for (peer, entry) in cluster.hosts() {
-        for container in entry
-            .graph
-            .containers
-            .values()
-            .filter(|it| it.state.is_running() && !is_sandbox(it) && name(entry, it) == own)
+        for container in
+            entry.graph.containers.values().filter(|container| {
+                container.state.is_running() && !is_sandbox(container) && name(entry, container) == own
+            })
         {
             let peer = peer.clone();
             let host = entry.graph.host.clone();

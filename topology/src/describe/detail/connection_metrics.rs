@@ -219,8 +219,8 @@ impl<'a> FlowIndex<'a> {
 
     /// The Kubernetes Service that the client has dialled: `shop/web:80`.
     pub(super) fn service(&self, relation: &Relation) -> Option<String> {
-        let server = ReplicaNames::of(relation.server.container().filter(|it| it.owner.is_some())?);
-        let mut dialled = self.of(relation).filter_map(|it| it.flow.via);
+        let server = ReplicaNames::of(relation.server.container().filter(|container| container.owner.is_some())?);
+        let mut dialled = self.of(relation).filter_map(|edge| edge.flow.via);
         // A Service without a selector does not name its pods.
         let at = |via| {
             self.1.service_in_front(&server, via).or_else(|| self.1.get(server.cluster?.as_str())?.service_at(via))
@@ -285,8 +285,9 @@ impl TrafficAggregate {
             let entry = account.entry;
             let flow = account.flow;
             self.is_open |= flow.open && entry.life.is_live();
-            self.life =
-                Some(self.life.map_or(entry.life, |life| std::cmp::max_by_key(life, entry.life, |it| it.precedence())));
+            self.life = Some(
+                self.life.map_or(entry.life, |life| std::cmp::max_by_key(life, entry.life, |life| life.precedence())),
+            );
             self.seen_by |= flow.evidence;
             self.first_seen = known(self.first_seen, first_seen(entry, flow), Ord::min);
             self.last_seen = self.last_seen.max(last_seen(entry, flow));

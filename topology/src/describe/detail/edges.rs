@@ -63,14 +63,19 @@ impl ViewEdges {
         let relations = cluster.relations();
         let tellers = FlowIndex::new(cluster, &relations);
         let ids = Projection::new(drawn.kind(), cluster);
-        let mut sorted: Vec<_> = relations.iter().filter_map(|it| Some((ids.ends(it)?, it))).collect();
+        let mut sorted: Vec<_> =
+            relations.iter().filter_map(|relation| Some((ids.ends(relation)?, relation))).collect();
         sorted.sort_by(|(a, _), (b, _)| a.cmp(b));
         let measure = |of_edge: &[((NodeId, NodeId), &Relation)]| {
             let ((source, target), _) =
                 of_edge.first().filter(|((source, target), _)| drawn.has_edge(source, target))?;
             let mut tally = TrafficAggregate::default();
             of_edge.iter().for_each(|(_, relation)| tally.take(relation, &tellers));
-            let ports = of_edge.iter().filter(|(_, it)| it.protocol != Protocol::Unix).map(|(_, it)| it.port).collect();
+            let ports = of_edge
+                .iter()
+                .filter(|(_, relation)| relation.protocol != Protocol::Unix)
+                .map(|(_, relation)| relation.port)
+                .collect();
             let service = of_edge.iter().filter_map(|(_, relation)| tellers.service(relation)).min();
             Some(EdgeMetrics { service, ..EdgeMetrics::of((source.clone(), target.clone()), &tally, ports) })
         };

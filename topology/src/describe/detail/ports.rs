@@ -69,7 +69,7 @@ fn may_have(graph: &HostGraph, ids: Projection<'_>, id: &NodeId) -> bool {
     let peer = &graph.peer;
     matches!(id, NodeId::Host(host) if host == peer)
         || graph.containers.values().any(|container| ids.has_container(id, peer, container))
-        || graph.listening_processes().any(|(_, it, container)| ids.has_process(id, peer, it, container))
+        || graph.listening_processes().any(|(_, process, container)| ids.has_process(id, peer, process, container))
 }
 
 /// The processes of a node that hold a port. `None` if the port does not belong to the node.
@@ -82,7 +82,9 @@ fn holders<'a>(
     let mut processes: Vec<&Process> = port.processes(graph).collect();
     let belongs = match id {
         NodeId::Host(_) => (port.is_in_host_network && !port.is_forwarder) || !port.published.is_empty(),
-        _ if processes.is_empty() => port.container.is_some_and(|it| ids.has_container(id, &graph.peer, it)),
+        _ if processes.is_empty() => {
+            port.container.is_some_and(|container| ids.has_container(id, &graph.peer, container))
+        }
         _ => {
             let container = |process| graph.container_of(process).map(AsRef::as_ref);
             processes.retain(|process| ids.has_process(id, &graph.peer, process, container(process)));

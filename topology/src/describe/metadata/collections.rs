@@ -13,11 +13,11 @@ use crate::view::node::NodeId;
 
 /// The state in a few words: `CrashLoopBackOff`, `2 of 3 ready` or `no endpoints`.
 pub(crate) fn state(id: &NodeId, collection: &Collection) -> String {
-    let service = collection.object.as_ref().and_then(|it| it.object.service());
+    let service = collection.object.as_ref().and_then(|watched| watched.object.service());
     let is_job = collection
         .object
         .as_ref()
-        .is_some_and(|it| matches!(it.object.kind, ObjectKind::Workload { desired: None, .. }));
+        .is_some_and(|watched| matches!(watched.object.kind, ObjectKind::Workload { desired: None, .. }));
     match (id, collection.replicas.first(), service) {
         (NodeId::Pod(_), Some(pod), _) if pod.status() == "Running" && !pod.is_ready() => {
             "Running, not ready".to_owned()
@@ -39,10 +39,11 @@ pub(crate) fn state(id: &NodeId, collection: &Collection) -> String {
 }
 
 pub(super) fn rows(id: &NodeId, collection: &Collection, objects: &ObjectSets) -> Vec<MetadataRow> {
-    let containers = || collection.replicas.iter().filter(|it| it.is_active()).flat_map(|it| &it.containers);
-    let images: BTreeSet<&str> = containers().map(|it| it.image.as_str()).collect();
-    let restarts: u64 = containers().fold(0, |sum, it| sum.saturating_add(it.restart_count));
-    let trouble = collection.troubles().next().map(|it| format!("{}: {}", it.kind.words(), it.detail));
+    let containers =
+        || collection.replicas.iter().filter(|replica| replica.is_active()).flat_map(|replica| &replica.containers);
+    let images: BTreeSet<&str> = containers().map(|container| container.image.as_str()).collect();
+    let restarts: u64 = containers().fold(0, |sum, container| sum.saturating_add(container.restart_count));
+    let trouble = collection.troubles().next().map(|trouble| format!("{}: {}", trouble.kind.words(), trouble.detail));
     let mut rows = vec![
         row("state", "State", state(id, collection), 1.0, TEXT),
         row("trouble", "Trouble", trouble.unwrap_or_default(), 1.5, TEXT),
@@ -67,8 +68,8 @@ pub(super) fn rows(id: &NodeId, collection: &Collection, objects: &ObjectSets) -
 }
 
 fn of_pod(pod: &Replica, objects: &ObjectSets) -> Vec<MetadataRow> {
-    let addresses = pod.sandbox.iter().flat_map(|it| it.networks.values().flatten());
-    let services = objects.services_of(&pod.names()).iter().map(|it| &it.name);
+    let addresses = pod.sandbox.iter().flat_map(|sandbox| sandbox.networks.values().flatten());
+    let services = objects.services_of(&pod.names()).iter().map(|service| &service.name);
     let mut rows = vec![
         row("docker_container_ips", "IPs", join(addresses), 4.0, "ip"),
         row("services", "Services", join(services), 4.5, TEXT),
@@ -112,7 +113,7 @@ fn stale_row(since: Option<Timestamp>) -> Option<MetadataRow> {
 
 /// `80->8080/tcp`, or `80:30080->8080/tcp` with a NodePort.
 fn port(UsedService { port, .. }: UsedService<'_>) -> String {
-    let part = |prefix: &str, number: Option<u16>| number.map(|it| format!("{prefix}{it}")).unwrap_or_default();
+    let part = |prefix: &str, number: Option<u16>| number.map(|number| format!("{prefix}{number}")).unwrap_or_default();
     format!("{}{}{}/{}", port.port, part(":", port.node_port), part("->", port.target), port.protocol.as_str())
 }
 

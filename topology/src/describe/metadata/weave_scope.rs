@@ -84,16 +84,17 @@ fn ports(container: &Container, host: &Host) -> String {
     let is_listed = |net: &&InterfaceAddress| net.address.is_ipv4() && !net.interface.starts_with("docker");
     let networks: Vec<_> = host.networks.iter().filter(is_listed).take(PORT_ADDRESSES_MAX + 1).collect();
     let mut texts = BTreeSet::new();
-    for it in &container.ports {
-        match it.published {
+    for mapping in &container.ports {
+        match mapping.published {
             Some(SocketAddr::V4(all))
                 if all.ip().is_unspecified() && (1..=PORT_ADDRESSES_MAX).contains(&networks.len()) =>
             {
-                let at = |net: &&InterfaceAddress| Port { published: Some((net.address, all.port()).into()), ..*it };
+                let at =
+                    |net: &&InterfaceAddress| Port { published: Some((net.address, all.port()).into()), ..*mapping };
                 texts.extend(networks.iter().map(|net| port(&at(net))));
             }
             // Weave Scope writes IPv6 addresses without brackets.
-            _ => texts.extend([port(it).replace(['[', ']'], "")]),
+            _ => texts.extend([port(mapping).replace(['[', ']'], "")]),
         }
     }
     join(texts)

@@ -24,9 +24,11 @@ pub(super) fn urls(labels: &BTreeMap<String, String>) -> impl Iterator<Item = Ur
     let sites = sites.filter(|(_, addresses)| !addresses.contains(['(', '{']));
     sites.take(URLS_MAX).flat_map(|(site, addresses)| {
         let below = labels_below(labels, "caddy");
-        let routes =
-            routes(&below.filter_map(|(it, value)| Some((it.strip_prefix(site)?.strip_prefix('.')?, value))).collect());
-        entries(addresses).flat_map(move |address| routes.clone().into_iter().filter_map(move |it| url(address, it)))
+        let routes = routes(
+            &below.filter_map(|(key, value)| Some((key.strip_prefix(site)?.strip_prefix('.')?, value))).collect(),
+        );
+        entries(addresses)
+            .flat_map(move |address| routes.clone().into_iter().filter_map(move |route| url(address, route)))
     })
 }
 
@@ -61,7 +63,7 @@ fn routes<'a>(site: &Directives<'a>) -> Vec<Route<'a>> {
 /// The routes of the first argument of a directive. Conditions other than hosts and paths count as fulfilled.
 fn of_matcher<'a>(site: &Directives<'a>, matcher: &'a str) -> Vec<Route<'a>> {
     if !matcher.starts_with('@') {
-        return vec![Route { host: None, path: Some(matcher).filter(|it| it.starts_with('/')) }];
+        return vec![Route { host: None, path: Some(matcher).filter(|path| path.starts_with('/')) }];
     }
     let mut hosts = Vec::new();
     let mut paths = Vec::new();
@@ -79,7 +81,7 @@ fn of_matcher<'a>(site: &Directives<'a>, matcher: &'a str) -> Vec<Route<'a>> {
             _ => {}
         }
     }
-    let [hosts, paths] = [hosts, paths].map(|it| if it.is_empty() { vec![Route::default()] } else { it });
+    let [hosts, paths] = [hosts, paths].map(|routes| if routes.is_empty() { vec![Route::default()] } else { routes });
     // The labels of another container can define the matcher.
     if is_defined { both(&hosts, &paths) } else { Vec::new() }
 }
@@ -99,7 +101,7 @@ fn url(address: &str, route: Route<'_>) -> Option<Url> {
     };
     let host = route.host.unwrap_or(site);
     let is_in_wildcard =
-        site.strip_prefix("*.").is_some_and(|domain| host.split_once('.').is_some_and(|it| it.1 == domain));
+        site.strip_prefix("*.").is_some_and(|domain| host.split_once('.').is_some_and(|parts| parts.1 == domain));
     let path = route.path.unwrap_or(path);
     let url = Url::new(is_https, &format!("{host}{port}"), path.strip_suffix('*').unwrap_or(path));
     url.filter(|_| site.is_empty() || is_in_wildcard || site.eq_ignore_ascii_case(host))

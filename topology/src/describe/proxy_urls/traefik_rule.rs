@@ -69,7 +69,7 @@ impl<'a> Parser<'a> {
 
     /// ``Name(`a`, "b")``
     fn matcher(&mut self) -> Option<Vec<Route<'a>>> {
-        let name = self.until('(').map(str::trim).filter(|name| name.bytes().all(|it| it.is_ascii_alphabetic()))?;
+        let name = self.until('(').map(str::trim).filter(|name| name.bytes().all(|byte| byte.is_ascii_alphabetic()))?;
         let mut values = vec![self.quoted()?];
         while self.take(",") {
             values.push(self.quoted()?);

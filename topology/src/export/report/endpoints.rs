@@ -54,7 +54,7 @@ impl Links {
         let ids = |own: &[FlowRef], shared: &[FlowRef]| -> Vec<String> {
             own.iter()
                 .chain(shared)
-                .filter_map(|it| Some(flow_id(&it.peer, **keys.get(&(&it.peer, it.serial))?)))
+                .filter_map(|flow| Some(flow_id(&flow.peer, **keys.get(&(&flow.peer, flow.serial))?)))
                 .collect()
         };
         let mut links = Self::default();

@@ -113,7 +113,11 @@ mod tests {
             }
         }
         let measured = clock.measurement();
-        (round_trips, measured.map_or(0, |it| it.offset().ahead_ms), measured.is_some_and(ClockMeasurement::is_wrong))
+        (
+            round_trips,
+            measured.map_or(0, |measured| measured.offset().ahead_ms),
+            measured.is_some_and(ClockMeasurement::is_wrong),
+        )
     }
 
     #[test]

@@ -56,8 +56,8 @@ impl Symptom {
                 ]);
                 texts.extend(&mut edge.lost);
             }
-            SymptomKind::Degraded(it) => {
-                texts.extend(it.server.iter_mut().map(|it| &mut it.name).chain([&mut it.client]));
+            SymptomKind::Degraded(degraded) => {
+                texts.extend(degraded.server.iter_mut().map(|server| &mut server.name).chain([&mut degraded.client]));
             }
             SymptomKind::Exhausted { object, .. } => texts.push(object),
             _ => {}
@@ -247,11 +247,15 @@ impl Party {
         let host = hosts.find(|host| {
             let ip = address.ip();
             let is_own = host.peer == asker.peer;
-            host.host.networks.iter().any(|it| it.address == ip && (is_own || it.local_bridge().is_none()))
+            host.host
+                .networks
+                .iter()
+                .any(|network| network.address == ip && (is_own || network.local_bridge().is_none()))
                 || (is_own && ip.is_loopback())
         })?;
-        let publishes =
-            |it: &&Container| it.ports.iter().any(|port| port.published.is_some_and(|at| at.port() == address.port()));
+        let publishes = |container: &&Container| {
+            container.ports.iter().any(|port| port.published.is_some_and(|at| at.port() == address.port()))
+        };
         let container = host.containers.values().map(AsRef::as_ref).find(publishes);
         Some(container.map_or_else(|| Self::of_host(host), |container| Self::of_container(host, container)))
     }

@@ -39,10 +39,13 @@ impl HostGraph {
     /// Each running container, with the owner of its network namespace. Most containers are their own owners.
     #[must_use]
     pub fn namespace_owners<'a>(&'a self) -> Vec<(&'a Container, &'a Container)> {
-        let running = || self.containers.values().map(|it| &**it).filter(|it| it.state.is_running());
+        let running =
+            || self.containers.values().map(|container| &**container).filter(|container| container.state.is_running());
         let key = |container: &'a Container, name: &'a str| (container.runtime.as_str(), container.user, name);
         // Older versions of Docker name the owner as the user did.
-        let names = running().flat_map(|it| [it.name.as_str(), it.id.as_str()].map(|name| (key(it, name), it)));
+        let names = running().flat_map(|container| {
+            [container.name.as_str(), container.id.as_str()].map(|name| (key(container, name), container))
+        });
         let known: HashMap<_, _> = names.collect();
         let next_owner = |&container: &&'a Container| {
             let owner = *known.get(&key(container, container.network_of()?))?;
@@ -50,8 +53,9 @@ impl HostGraph {
             let namespaces = self.netns_of(container).zip(self.netns_of(owner));
             namespaces.is_none_or(|(one, other)| one == other).then_some(owner)
         };
-        let owner = |it| std::iter::successors(Some(it), next_owner).take(CHAIN_MAX).last().unwrap_or(it);
-        running().map(|it| (it, owner(it))).collect()
+        let owner =
+            |container| std::iter::successors(Some(container), next_owner).take(CHAIN_MAX).last().unwrap_or(container);
+        running().map(|container| (container, owner(container))).collect()
     }
 
     /// The kind of the network in which a namespace has this address.
@@ -68,12 +72,20 @@ impl HostGraph {
     /// The addresses of the host and of its namespaces whose networks are known to contain other machines.
     pub(crate) fn lan_addresses(&self) -> impl Iterator<Item = &InterfaceAddress> {
         let of_namespaces = self.namespaces.values().flat_map(|namespace| &namespace.networks);
-        self.host.networks.iter().filter(|it| is_uplink(it)).chain(of_namespaces.filter(|it| it.is_subinterface))
+        self.host
+            .networks
+            .iter()
+            .filter(|interface| is_uplink(interface))
+            .chain(of_namespaces.filter(|interface| interface.is_subinterface))
     }
 
     /// The host's own address in the smallest network that contains `address`.
     fn interface_towards(&self, address: IpAddr) -> Option<&InterfaceAddress> {
-        self.host.networks.iter().filter(|it| it.contains(address)).max_by_key(|it| it.prefix)
+        self.host
+            .networks
+            .iter()
+            .filter(|interface| interface.contains(address))
+            .max_by_key(|interface| interface.prefix)
     }
 }
 

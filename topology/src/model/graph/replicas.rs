@@ -56,8 +56,12 @@ impl Replica {
     /// If it has neither a container nor the object of a pod.
     #[must_use]
     pub fn names(&self) -> ReplicaNames<'_> {
-        let of_object = || self.object.as_deref().and_then(|it| Some(ReplicaNames::of_pod(it, it.pod()?)));
-        self.all_containers().next().map(|it| ReplicaNames::of(it)).or_else(of_object).expect("a replica is not empty")
+        let of_object = || self.object.as_deref().and_then(|object| Some(ReplicaNames::of_pod(object, object.pod()?)));
+        self.all_containers()
+            .next()
+            .map(|container| ReplicaNames::of(container))
+            .or_else(of_object)
+            .expect("a replica is not empty")
     }
 
     /// Its containers and its sandbox.
@@ -80,14 +84,16 @@ impl Replica {
     /// Whether it runs, or should run.
     #[must_use]
     pub fn is_active(&self) -> bool {
-        self.all_containers().any(|it| it.state.is_running()) || self.pod().is_some_and(|pod| !pod.has_ended)
+        self.all_containers().any(|container| container.state.is_running())
+            || self.pod().is_some_and(|pod| !pod.has_ended)
     }
 
     /// Whether it can serve clients. Only the API server knows the result of a readiness probe.
     #[must_use]
     pub fn is_ready(&self) -> bool {
-        let works = |it: &Arc<Container>| {
-            it.state == ContainerState::Running && it.health.is_none_or(|health| health == ContainerHealth::Healthy)
+        let works = |container: &Arc<Container>| {
+            container.state == ContainerState::Running
+                && container.health.is_none_or(|health| health == ContainerHealth::Healthy)
         };
         let by_runtime = || self.unfinished().next().is_some() && self.unfinished().all(works);
         self.pod().map_or_else(by_runtime, |pod| pod.is_ready && (self.stale_since.is_none() || by_runtime()))
@@ -96,7 +102,7 @@ impl Replica {
     /// The state of a pod, in the words of kubectl.
     #[must_use]
     pub fn status(&self) -> &str {
-        let has = |is_wanted: fn(ContainerState) -> bool| self.unfinished().any(|it| is_wanted(it.state));
+        let has = |is_wanted: fn(ContainerState) -> bool| self.unfinished().any(|container| is_wanted(container.state));
         match self.pod().filter(|_| self.stale_since.is_none() || self.containers.is_empty()) {
             Some(pod) => &pod.status,
             None if has(|state| state == ContainerState::Restarting) => "CrashLoopBackOff",
@@ -113,19 +119,20 @@ impl Replica {
         let mut unfinished = self.unfinished();
         match (unfinished.next(), unfinished.next()) {
             (Some(only), None) => Some(only),
-            (None, _) => self.containers.iter().max_by_key(|it| it.created_at).or(self.sandbox.as_ref()),
+            (None, _) => self.containers.iter().max_by_key(|container| container.created_at).or(self.sandbox.as_ref()),
             _ => self.sandbox.as_ref(),
         }
     }
 
     /// Leaves out init containers and jobs that have succeeded.
     fn unfinished(&self) -> impl Iterator<Item = &Arc<Container>> {
-        self.containers.iter().filter(|it| it.state != ContainerState::Exited(0))
+        self.containers.iter().filter(|container| container.state != ContainerState::Exited(0))
     }
 
     fn add(&mut self, container: &Arc<Container>) {
-        let has_same_name =
-            |it: &Arc<Container>| it.labels.get(labels::POD_CONTAINER) == container.labels.get(labels::POD_CONTAINER);
+        let has_same_name = |other: &Arc<Container>| {
+            other.labels.get(labels::POD_CONTAINER) == container.labels.get(labels::POD_CONTAINER)
+        };
         let known = match is_sandbox(container) {
             true => self.sandbox.get_or_insert_with(|| container.clone()),
             false => match self.containers.iter().position(has_same_name) {
@@ -153,7 +160,7 @@ impl HostGraph {
             if let Some(status) = object.pod() {
                 let pod = pods.entry(&status.uid).or_insert_with(|| self.empty_replica());
                 pod.object = Some(object.clone());
-                pod.stale_since = self.members.get(&object.cluster).and_then(|it| it.stale_since);
+                pod.stale_since = self.members.get(&object.cluster).and_then(|member| member.stale_since);
             }
         }
         pods
@@ -161,8 +168,9 @@ impl HostGraph {
 
     /// The containers outside of pods, without the services of systemd.
     pub fn single_replicas(&self) -> impl Iterator<Item = Replica> {
-        let single = self.containers.values().filter(|it| pod_uid(it).is_none() && !it.id.is_service());
-        single.map(|it| Replica { containers: vec![it.clone()], ..self.empty_replica() })
+        let single =
+            self.containers.values().filter(|container| pod_uid(container).is_none() && !container.id.is_service());
+        single.map(|container| Replica { containers: vec![container.clone()], ..self.empty_replica() })
     }
 
     fn empty_replica(&self) -> Replica {

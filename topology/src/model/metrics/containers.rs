@@ -86,16 +86,16 @@ impl ContainerMetrics {
         Self {
             at,
             containers: rows.iter().map(|(prefix, _)| *prefix).collect(),
-            cpu: column(&rows, |it| it.cpu),
-            memory_kib: column(&rows, |it| it.memory_kib),
-            memory_max_kib: column(&rows, |it| it.memory_max_kib),
-            network_received: column(&rows, |it| it.network.input),
-            network_sent: column(&rows, |it| it.network.output),
-            disk_read: column(&rows, |it| it.disk.input),
-            disk_written: column(&rows, |it| it.disk.output),
-            request_rate: column(&rows, |it| it.requests.rate),
-            request_errors: column(&rows, |it| it.requests.errors),
-            request_latency: column(&rows, |it| it.requests.latency),
+            cpu: column(&rows, |sample| sample.cpu),
+            memory_kib: column(&rows, |sample| sample.memory_kib),
+            memory_max_kib: column(&rows, |sample| sample.memory_max_kib),
+            network_received: column(&rows, |sample| sample.network.input),
+            network_sent: column(&rows, |sample| sample.network.output),
+            disk_read: column(&rows, |sample| sample.disk.input),
+            disk_written: column(&rows, |sample| sample.disk.output),
+            request_rate: column(&rows, |sample| sample.requests.rate),
+            request_errors: column(&rows, |sample| sample.requests.errors),
+            request_latency: column(&rows, |sample| sample.requests.latency),
         }
     }
 

@@ -97,13 +97,14 @@ impl Histogram {
 
     /// A histogram with these numbers of durations, in microseconds.
     pub fn of(durations: impl IntoIterator<Item = (u64, u32)>) -> Self {
-        let bucket = |micros| (1..Self::BUCKETS as u8).take_while(|it| Self::start(*it) <= micros).count() as u8;
+        let bucket =
+            |micros| (1..Self::BUCKETS as u8).take_while(|bucket| Self::start(*bucket) <= micros).count() as u8;
         Vec::from_iter(durations.into_iter().map(|(micros, count)| (bucket(micros), count))).into()
     }
 
     /// The shortest duration in a bucket, in microseconds.
     fn start(bucket: u8) -> u64 {
-        bucket.checked_sub(1).map_or(0, |it| (64 + 16 * u64::from(it % 4)) << (it / 4))
+        bucket.checked_sub(1).map_or(0, |step| (64 + 16 * u64::from(step % 4)) << (step / 4))
     }
 
     /// Number of durations.
@@ -206,9 +207,9 @@ pub struct RequestSample {
 type Encoded = (RequestProtocol, [u32; 5], Histogram, u64, [u64; 3], bool);
 
 impl From<RequestSample> for Encoded {
-    fn from(RequestSample { protocol, recent: it, rate, totals, is_sampled }: RequestSample) -> Self {
-        let counts = [it.responses, it.checked, it.server_errors, it.client_errors, it.unanswered];
-        (protocol, counts, it.latency, rate, totals, is_sampled)
+    fn from(RequestSample { protocol, recent, rate, totals, is_sampled }: RequestSample) -> Self {
+        let counts = [recent.responses, recent.checked, recent.server_errors, recent.client_errors, recent.unanswered];
+        (protocol, counts, recent.latency, rate, totals, is_sampled)
     }
 }
 
@@ -224,11 +225,11 @@ impl RequestSample {
     /// Limits the rows of a block to about 100 KB in their encoding, so that the block fits into a message. Returns whether it has
     /// removed rows.
     pub fn keep_busiest(rows: &mut Vec<(u32, Self)>) -> bool {
-        let bytes = |(_, it): &(u32, Self)| 40 + 5 * it.recent.latency.0.len();
+        let bytes = |(_, sample): &(u32, Self)| 40 + 5 * sample.recent.latency.0.len();
         let mut room = Some(100_000_usize);
         let is_full = Some(rows.iter().map(bytes).sum()) > room;
         if is_full {
-            rows.sort_by_key(|(_, it)| std::cmp::Reverse(it.rate));
+            rows.sort_by_key(|(_, sample)| std::cmp::Reverse(sample.rate));
             rows.retain(|row| {
                 room = room.and_then(|room| room.checked_sub(bytes(row)));
                 room.is_some()

@@ -139,7 +139,8 @@ mod tests {
             ..ProcessMetrics::default()
         };
         let history = MetricHistory::of_top(&TopMetrics { processes, ..TopMetrics::default() });
-        let cpu: Vec<_> = (0..100).flat_map(|pid| history.process(pid, |block| &block.cpu)).map(|it| it.1).collect();
+        let cpu: Vec<_> =
+            (0..100).flat_map(|pid| history.process(pid, |block| &block.cpu)).map(|sample| sample.1).collect();
         assert_eq!(cpu, (0..32).chain(68..100).collect::<Vec<_>>());
         assert_eq!(history.omitted_process_max(|block| &block.cpu), Some(68));
         assert_eq!(history.omitted_container_max(|block| &block.cpu), None);

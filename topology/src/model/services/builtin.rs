@@ -308,7 +308,8 @@ mod tests {
         ];
         for (name, want) in cases {
             let found = find(name);
-            let got = found.as_deref().map(|it| (&*it.name, it.icon.as_deref(), it.group.as_deref()));
+            let got =
+                found.as_deref().map(|service| (&*service.name, service.icon.as_deref(), service.group.as_deref()));
             let want = want.map(|(name, icon, group)| (name, Some(icon), Some(group)));
             assert_eq!(got, want, "{name}");
         }

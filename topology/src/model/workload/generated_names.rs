@@ -25,7 +25,7 @@ pub(super) fn is_generated(name: &str) -> bool {
     let is_of_runtime = name.split_once('_').is_some_and(|(adjective, surname)| {
         // The runtime appends a digit if the name is taken.
         let surname = surname.strip_suffix(|last: char| last.is_ascii_digit()).unwrap_or(surname);
-        surname.bytes().all(|byte| byte.is_ascii_lowercase()) && ADJECTIVES.split(' ').any(|it| it == adjective)
+        surname.bytes().all(|byte| byte.is_ascii_lowercase()) && ADJECTIVES.split(' ').any(|known| known == adjective)
     });
     is_of_runtime || name.split(['-', '_', '.']).any(is_id)
 }

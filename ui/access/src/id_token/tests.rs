@@ -41,8 +41,8 @@ fn host(name: &str) -> TokenVerifier {
     let key = json!({ "kty": "OKP", "crv": "Ed25519", "kid": "1", "x": base64(*provider_key(1).pk) });
     provider.set_keys(serde_json::from_value(json!({ "keys": [key] })).unwrap());
     assert_eq!([1, 2].map(|key| provider.has_key_of(&token(key, &json!({})))), [true, false]);
-    let roles =
-        [(Role::Logs, "alice@example.org"), (Role::Exec, "group:ops")].map(|(role, it)| (role, it.parse().unwrap()));
+    let roles = [(Role::Logs, "alice@example.org"), (Role::Exec, "group:ops")]
+        .map(|(role, grantee)| (role, grantee.parse().unwrap()));
     TokenVerifier::new(&host_key(name), None, vec![name.to_owned()])
         .unwrap()
         .with_provider(Arc::new(provider), roles.into())
@@ -75,7 +75,7 @@ fn the_host_that_acts_checks_each_claim_and_its_own_roles() {
     ];
     for (changes, want) in cases {
         let verified = host("b").verify(&proof(token(1, &changes), BROWSER, "b"), NOW);
-        assert_eq!(verified.map(|it| it.claims.role), want, "{changes}");
+        assert_eq!(verified.map(|verified| verified.claims.role), want, "{changes}");
     }
 }
 

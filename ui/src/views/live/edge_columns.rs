@@ -25,7 +25,7 @@ impl StreamedEdges {
         let mut differs = false;
         let numbered = |edge: EdgeMetrics| {
             let [sent, received] = [edge.sent, edge.received].map(|bytes| bytes.map(rounded_bytes));
-            let requests = edge.requests.as_deref().map(|it| Box::new(rounded_requests(it)));
+            let requests = edge.requests.as_deref().map(|requests| Box::new(rounded_requests(requests)));
             let edge = EdgeMetrics { sent, received, requests, ..edge };
             let ends = (&edge.source, &edge.target);
             let known = self.edges.binary_search_by(|(known, _)| (&known.source, &known.target).cmp(&ends)).ok();
@@ -95,7 +95,7 @@ impl EdgeColumns {
         self.open.push(edge.open);
         self.sent.push(edge.sent);
         self.received.push(edge.received);
-        self.request_rate.push(edge.requests.as_ref().and_then(|it| it.rate));
+        self.request_rate.push(edge.requests.as_ref().and_then(|requests| requests.rate));
         self.confirmed.push(edge.confirmed);
         self.fading.push(edge.fading);
         self.stale.push(edge.stale);

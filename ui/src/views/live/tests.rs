@@ -114,7 +114,7 @@ impl Scene {
             version: 0,
         };
         let text = self.metrics.text(&now);
-        text.lines().find_map(|it| it.strip_prefix(line)).and_then(|value| value.trim().parse().ok())
+        text.lines().find_map(|metric| metric.strip_prefix(line)).and_then(|value| value.trim().parse().ok())
     }
 }
 

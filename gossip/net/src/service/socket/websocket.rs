@@ -34,7 +34,7 @@ const EMPTY_MESSAGES_MAX: usize = 32;
 pub fn websocket_accept(headers: &HeaderMap) -> Option<HeaderValue> {
     let has = |name, word: &str| {
         let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
-        values.flat_map(|value| value.split(',')).any(|it| it.trim().eq_ignore_ascii_case(word))
+        values.flat_map(|value| value.split(',')).any(|token| token.trim().eq_ignore_ascii_case(word))
     };
     let is_upgrade = has(CONNECTION, "upgrade") && has(UPGRADE, "websocket") && has(SEC_WEBSOCKET_VERSION, "13");
     let key = headers.get(SEC_WEBSOCKET_KEY).filter(|_| is_upgrade)?;
@@ -125,7 +125,8 @@ mod tests {
             (SEC_WEBSOCKET_VERSION, "13"),
             (SEC_WEBSOCKET_KEY, "dGhlIHNhbXBsZSBub25jZQ=="),
         ];
-        let headers: HeaderMap = request.into_iter().map(|(name, it)| (name, HeaderValue::from_static(it))).collect();
+        let headers: HeaderMap =
+            request.into_iter().map(|(name, value)| (name, HeaderValue::from_static(value))).collect();
         assert_eq!(websocket_accept(&headers).unwrap(), "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=");
         for name in headers.keys() {
             let mut incomplete = headers.clone();

@@ -18,7 +18,10 @@ pub(super) fn judge(config: &TenantNetworkConfig, table: &LinkTable, new: &Conne
     if let Some(old) = table.connection(new.peer).filter(|old| !new.hello.is_check && keeps_key(old, new)) {
         return Err(Refusal::SameKey { other: old.hello.run.age(), address: old.address });
     }
-    let others = table.connections().filter(|it| it.hello.role == new.hello.role && it.peer != new.peer).count();
+    let others = table
+        .connections()
+        .filter(|connection| connection.hello.role == new.hello.role && connection.peer != new.peer)
+        .count();
     let TenantNetworkConfig { hosts_max, viewers_max, .. } = *config;
     match new.hello.role {
         UplinkRole::Publisher if others >= hosts_max => Err(Refusal::Text(format!(

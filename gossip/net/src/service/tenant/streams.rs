@@ -55,7 +55,7 @@ impl Tenant {
     }
 
     fn host(&self, peer: PeerId) -> Option<Arc<Connection>> {
-        self.links.table().connection(peer).filter(|it| it.hello.role == UplinkRole::Publisher).cloned()
+        self.links.table().connection(peer).filter(|connection| connection.hello.role == UplinkRole::Publisher).cloned()
     }
 }
 

@@ -42,7 +42,7 @@ pub(super) async fn upgrade(
         .map_err(no_http)?;
     let response = http1::send(socket, request).await.map_err(no_http)?;
     let is_accepted =
-        response.headers().get(SEC_WEBSOCKET_ACCEPT).is_some_and(|it| *it == derive_accept_key(key.as_bytes()));
+        response.headers().get(SEC_WEBSOCKET_ACCEPT).is_some_and(|accept| *accept == derive_accept_key(key.as_bytes()));
     if response.status() != StatusCode::SWITCHING_PROTOCOLS || !is_accepted {
         return Err(refusal(response).await);
     }

@@ -43,14 +43,14 @@ impl Driver {
             }
             SwarmEvent::NewListenAddr { listener_id, address } => {
                 let Some(address) = socket_address(&address) else { return };
-                if let Some(listener) = self.listeners.iter_mut().find(|it| it.id == listener_id) {
+                if let Some(listener) = self.listeners.iter_mut().find(|listener| listener.id == listener_id) {
                     listener.address.set_port(address.port());
                 }
                 self.addresses.send_modify(|addresses| learn(addresses, address));
             }
             SwarmEvent::ExpiredListenAddr { address, .. } => {
                 let Some(address) = socket_address(&address) else { return };
-                self.addresses.send_modify(|addresses| addresses.retain(|it| *it != address));
+                self.addresses.send_modify(|addresses| addresses.retain(|other| *other != address));
             }
             SwarmEvent::ListenerClosed { listener_id, reason: Err(error), .. }
             | SwarmEvent::ListenerError { listener_id, error } => self.on_listener_error(listener_id, &error),
@@ -205,7 +205,7 @@ impl Driver {
 
     /// Reports a peer that has the right secret, but another version of the protocol.
     fn on_other_version(&mut self, peer: PeerId, id: ConnectionId, agent: &str) {
-        let connection = self.neighbours.get_mut(&peer).and_then(|it| it.connection(id));
+        let connection = self.neighbours.get_mut(&peer).and_then(|neighbour| neighbour.connection(id));
         let Some(&mut NeighbourConnection { address, .. }) = connection else { return };
         if self.complaints.is_due(address.ip(), Instant::now()) {
             let agent: String = agent.chars().take(AGENT_CHARACTERS_MAX).collect();
@@ -215,7 +215,7 @@ impl Driver {
     }
 
     fn on_listener_error(&mut self, id: ListenerId, error: &std::io::Error) {
-        let Some(listener) = self.listeners.iter().find(|it| it.id == id) else { return };
+        let Some(listener) = self.listeners.iter().find(|listener| listener.id == id) else { return };
         if self.complaints.is_due(listener.address.ip(), Instant::now()) {
             warn!(address = %listener.address, %error, "cannot accept connections on this address (--mesh-addr)");
         }

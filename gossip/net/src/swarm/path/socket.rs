@@ -64,7 +64,7 @@ impl MeshSocket {
     }
 
     pub(super) fn segment_bytes_max(&self) -> Option<u16> {
-        self.limit.map(|it| it.segment_bytes_max)
+        self.limit.map(|limit| limit.segment_bytes_max)
     }
 
     /// Limits the segments that this side sends.

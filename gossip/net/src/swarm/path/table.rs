@@ -48,16 +48,16 @@ struct Entry {
 impl PathTable {
     /// The paths that lose large packets. The first one has waited longest for a check.
     pub(super) fn confirmed(&self) -> Vec<LimitedPath> {
-        self.entries.iter().filter(|it| it.is_confirmed).map(|it| it.path).collect()
+        self.entries.iter().filter(|entry| entry.is_confirmed).map(|entry| entry.path).collect()
     }
 
     pub(super) fn next_suspected(&self) -> Option<LimitedPath> {
-        self.entries.iter().find(|it| !it.is_confirmed).map(|it| it.path)
+        self.entries.iter().find(|entry| !entry.is_confirmed).map(|entry| entry.path)
     }
 
     /// The limit with which a new connection to `host` begins.
     pub(super) fn segment_bytes_max(&self, host: IpAddr) -> Option<u16> {
-        let entry = self.entries.iter().find(|it| it.is_confirmed && it.path.address.ip() == host)?;
+        let entry = self.entries.iter().find(|entry| entry.is_confirmed && entry.path.address.ip() == host)?;
         Some(entry.path.segment_bytes_max)
     }
 
@@ -113,7 +113,7 @@ impl PathTable {
     }
 
     fn position(&self, host: IpAddr) -> Option<usize> {
-        self.entries.iter().position(|it| it.path.address.ip() == host)
+        self.entries.iter().position(|entry| entry.path.address.ip() == host)
     }
 }
 

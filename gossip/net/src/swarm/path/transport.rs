@@ -40,7 +40,7 @@ impl Transport for PathTransport {
     }
 
     fn dial(&mut self, address: Multiaddr, _: DialOpts) -> Result<Self::Dial, TransportError<io::Error>> {
-        let valid = socket_address(&address).filter(|it| it.port() != 0 && !it.ip().is_unspecified());
+        let valid = socket_address(&address).filter(|address| address.port() != 0 && !address.ip().is_unspecified());
         let address = valid.ok_or(TransportError::MultiaddrNotSupported(address))?;
         let paths = self.paths.clone();
         Ok(in_time(async move { paths.test(paths.connect(address).await?, address).await }).boxed())

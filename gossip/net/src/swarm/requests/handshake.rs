@@ -68,7 +68,7 @@ pub(super) async fn respond(
         let [byte] = read(&mut socket).await?;
         let purpose = [Purpose::Request, Purpose::DialBack, Purpose::Check]
             .into_iter()
-            .find(|it| *it as u8 == byte & !WITH_OFFER);
+            .find(|purpose| *purpose as u8 == byte & !WITH_OFFER);
         let purpose = purpose.ok_or(DialError::NotScope)?;
         let offer = if byte & WITH_OFFER == 0 { None } else { Some(u16::from_be_bytes(read(&mut socket).await?)) };
         let is_accepted = offer.map(|offer| noise.offer() == Some(offer));

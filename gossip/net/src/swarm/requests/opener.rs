@@ -211,12 +211,15 @@ impl OpenerState {
             connection.opener.clone()
         };
         let mut connections = self.connections();
-        connections.retain(|_, it| !it.opener.is_closed());
+        connections.retain(|_, connection| !connection.opener.is_closed());
         if let Some(connection) = connections.get_mut(&peer) {
             return Ok((join(connection), false));
         }
         if connections.len() >= CONNECTIONS_MAX {
-            let unused = connections.iter().filter(|(_, it)| it.opener.is_idle()).min_by_key(|(_, it)| it.used_at);
+            let unused = connections
+                .iter()
+                .filter(|(_, connection)| connection.opener.is_idle())
+                .min_by_key(|(_, connection)| connection.used_at);
             let unused = unused.map(|(peer, _)| *peer).ok_or(StreamRefusal::Busy)?;
             connections.remove(&unused);
         }
@@ -287,7 +290,7 @@ impl OpenerState {
     /// Forgets a connection that accepts no more streams. Its open streams continue.
     fn forget(&self, peer: PeerId, opener: &StreamOpener) {
         let mut connections = self.connections();
-        if connections.get(&peer).is_some_and(|it| it.opener.is_same(opener)) {
+        if connections.get(&peer).is_some_and(|connection| connection.opener.is_same(opener)) {
             connections.remove(&peer);
         }
     }

@@ -35,7 +35,8 @@ impl MeshNoise {
     pub(in crate::swarm) fn select(self, is_offer_accepted: bool) -> noise::Config {
         let secret =
             self.secret.as_ref().map(|newest| newest.previous().filter(|_| !is_offer_accepted).unwrap_or(newest));
-        self.config.with_prologue(secret.map_or_else(|| OPEN_PROLOGUE.to_vec(), |it| it.noise_prologue().to_vec()))
+        self.config
+            .with_prologue(secret.map_or_else(|| OPEN_PROLOGUE.to_vec(), |secret| secret.noise_prologue().to_vec()))
     }
 }
 

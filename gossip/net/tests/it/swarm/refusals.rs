@@ -53,7 +53,7 @@ async fn peers_connect_if_they_share_one_generation_of_the_secret() {
     let mut secrets = vec![ClusterSecret::generate().unwrap()];
     (0..2).for_each(|old| secrets.push(next(&secrets[old])));
     let start = async |generations: &[usize]| {
-        let text: String = generations.iter().map(|&it| secrets[it].reveal() + "\n").collect();
+        let text: String = generations.iter().map(|&generation| secrets[generation].reveal() + "\n").collect();
         SwarmPeer::with(Config { secret: Some(text.parse().unwrap()), ..config() }).await
     };
     for steps in [[&[0][..], &[0, 1], &[1]], [&[1], &[1, 2], &[2]]] {
@@ -211,7 +211,8 @@ async fn the_error_contains_the_address_that_cannot_be_listened_on() {
 
 #[tokio::test]
 async fn a_peer_can_listen_on_one_port_of_both_ip_versions() {
-    let any = |port| [format!("0.0.0.0:{port}"), format!("[::]:{port}")].map(|it| it.parse().unwrap()).to_vec();
+    let any =
+        |port| [format!("0.0.0.0:{port}"), format!("[::]:{port}")].map(|address| address.parse().unwrap()).to_vec();
     let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     let both = SwarmPeer::with(Config { listen: any(free), ..config() }).await;
     assert!(both.swarm.listens.contains(&any(free)[0]), "{:?}", both.swarm.listens);
@@ -219,7 +220,7 @@ async fn a_peer_can_listen_on_one_port_of_both_ip_versions() {
     let loopback = SocketAddr::from(([127, 0, 0, 1], free));
     super::harness::within("the peer's own addresses", ours.wait_for(|them| them.contains(&loopback))).await.unwrap();
     let mut other = SwarmPeer::new().await;
-    for address in both.swarm.listens.iter().map(|it| SocketAddr::new(loopback_of(it), free)).take(1) {
+    for address in both.swarm.listens.iter().map(|listen| SocketAddr::new(loopback_of(listen), free)).take(1) {
         other.dial(address).await;
         assert_eq!(other.up().await, (both.id(), true));
     }

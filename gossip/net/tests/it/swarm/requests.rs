@@ -203,7 +203,7 @@ async fn silent_addresses_lead_to_an_error_within_ten_seconds() {
     for _ in 0..20 {
         silent.push(TcpListener::bind("127.0.0.1:0").await.unwrap()); // the kernel connects, but nobody responds
     }
-    let addresses: Vec<_> = silent.iter().map(|it| it.local_addr().unwrap()).collect();
+    let addresses: Vec<_> = silent.iter().map(|listener| listener.local_addr().unwrap()).collect();
     let somebody = PeerId::try_from(Keypair::generate_ed25519().public()).unwrap();
     let start = tokio::time::Instant::now();
     let error = a.swarm.requests.open(somebody, addresses.clone()).await.unwrap_err();

@@ -23,7 +23,7 @@ async fn a_new_run_gets_the_link_of_an_earlier_run_that_has_not_closed_it() {
     let patient = || Config { silence_max: Duration::from_secs(3600), ..config() };
     // The peer with the smaller id picks the connection.
     let mut settings = [patient(), patient()];
-    settings.sort_by_key(|it| gossip::PeerId::try_from(it.keypair.public()).unwrap());
+    settings.sort_by_key(|setting| gossip::PeerId::try_from(setting.keypair.public()).unwrap());
     for (stays, returns) in [(0, 1), (1, 0)] {
         let mut peer = SwarmPeer::with(settings[stays].clone()).await;
         let mut earlier = SwarmPeer::with(settings[returns].clone()).await;

@@ -62,7 +62,7 @@ impl Answers {
     pub(super) fn resolved(&self) -> Option<ResolvedAddresses> {
         let received = self.received.lock();
         let server = received.first()?.server;
-        let ttl = received.iter().map(|it| it.valid_until).min()?.saturating_duration_since(Instant::now());
+        let ttl = received.iter().map(|answer| answer.valid_until).min()?.saturating_duration_since(Instant::now());
         let all = || received.iter().flat_map(|answer| answer.hosts.iter().map(|host| (*host, answer.port)));
         let with_port: BTreeSet<IpAddr> = all().filter_map(|(host, port)| port.map(|_| host)).collect();
         let addresses: BTreeSet<SocketAddr> = all()

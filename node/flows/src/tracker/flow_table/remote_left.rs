@@ -55,8 +55,9 @@ impl FlowTable {
     /// begins with an old connection gets the mark too. Without the mark, the connection would be left out.
     pub(super) fn pass_on_mark(&mut self, from: &FlowKey, to: &FlowKey) {
         let is_old = from.protocol == Protocol::Tcp && self.has_only_old_connections(from);
-        let marked_at = self.flows.get(from).filter(|_| is_old).map(|it| it.marked_at);
-        if let Some((marked_at, entry)) = marked_at.zip(self.flows.get_mut(to).filter(|it| it.total().count == 0)) {
+        let marked_at = self.flows.get(from).filter(|_| is_old).map(|entry| entry.marked_at);
+        if let Some((marked_at, entry)) = marked_at.zip(self.flows.get_mut(to).filter(|entry| entry.total().count == 0))
+        {
             (entry.flow.remote_has_left, entry.marked_at) = (true, marked_at);
             self.has_changed = true;
         }

@@ -173,7 +173,8 @@ impl FlowTable {
             let is_of_large_port = ports.get(&entry.port()).is_some_and(|port| port.aggregated > SMALL_PORT_MAX);
             entry.is_internet && entry.idle(now) >= RATE_INTERVAL && is_of_large_port
         };
-        let mut times: Vec<Instant> = self.aggregated.values().filter(|it| can_go(it)).map(|it| it.active_at).collect();
+        let mut times: Vec<Instant> =
+            self.aggregated.values().filter(|entry| can_go(entry)).map(|entry| entry.active_at).collect();
         let Some(last) = too_many.min(times.len()).checked_sub(1) else { return };
         let until = *times.select_nth_unstable(last).1;
         self.aggregated.retain(|_, entry| entry.active_at > until || !can_go(entry));
@@ -185,7 +186,8 @@ impl FlowTable {
         let is_published = |entry: &FlowEntry| {
             !entry.is_internet || ports.get(&entry.port()).is_none_or(|port| port.is_named(entry.flow.key.remote))
         };
-        let replaced: Vec<FlowEntry> = self.flows.extract_if(|_, it| !is_published(it)).map(|(_, it)| it).collect();
+        let replaced: Vec<FlowEntry> =
+            self.flows.extract_if(|_, entry| !is_published(entry)).map(|(_, entry)| entry).collect();
         let room = FLOWS_MAX.saturating_sub(self.flows.len());
         let named = self.aggregated.values().filter(|entry| is_published(entry)).map(|entry| entry.flow.key);
         for key in named.take(room).collect::<Vec<_>>() {

@@ -43,7 +43,7 @@ impl World {
     /// The lines of [`World::flows`] that contain `text`, without rates.
     fn lines(&mut self, text: &str) -> Vec<String> {
         let without_rates =
-            |line: &str| line.split(' ').filter(|it| !it.ends_with("B/s")).collect::<Vec<_>>().join(" ");
+            |line: &str| line.split(' ').filter(|word| !word.ends_with("B/s")).collect::<Vec<_>>().join(" ");
         self.flows().lines().filter(|line| line.contains(text)).map(without_rates).collect()
     }
 

@@ -21,13 +21,16 @@ fn usage(world: &mut World) -> Vec<String> {
         let name = format!("{owner} {} {}", usage.program.as_deref().unwrap_or("-"), usage.key.remote);
         totals.entry(name).or_insert_with(|| FlowUsage::new(usage.key, usage.netns)).add(usage);
     }
-    totals.iter().map(|(name, it)| format!("{name}: {} {} {}", it.connections, it.sent, it.received)).collect()
+    totals
+        .iter()
+        .map(|(name, total)| format!("{name}: {} {} {}", total.connections, total.sent, total.received))
+        .collect()
 }
 
 #[test]
 fn a_connection_is_either_held_or_reported() {
     let mut world = started(EndSource::Ebpf);
-    let connections = |usage: &[FlowUsage]| usage.iter().map(|it| it.connections).sum::<u64>();
+    let connections = |usage: &[FlowUsage]| usage.iter().map(|usage| usage.connections).sum::<u64>();
     let held = |world: &mut World| world.tracker.held_usage_if_changed(|_| None).map(|held| connections(&held));
     world.round(1.0, &[], vec![ended(WEB, &[7], "172.17.0.2:0 > 10.9.9.1:80", 3)]);
     assert_eq!((held(&mut world), connections(&world.usage)), (Some(3), 0));

@@ -80,8 +80,8 @@ impl Balancers {
 
 fn mounts(directory: &Path) -> BTreeMap<Netns, PathBuf> {
     let files = fs::read_dir(directory).into_iter().flatten().flatten();
-    let balancers =
-        files.filter(|file| file.file_name().to_str().is_some_and(|it| it == "ingress_sbox" || it.starts_with("lb_")));
+    let balancers = files
+        .filter(|file| file.file_name().to_str().is_some_and(|name| name == "ingress_sbox" || name.starts_with("lb_")));
     balancers.filter_map(|file| Some((Netns(fs::metadata(file.path()).ok()?.ino()), file.path()))).collect()
 }
 
@@ -100,7 +100,7 @@ impl ChainedTables<'_> {
         remote: SocketAddr,
     ) -> Option<AddressTranslation> {
         let first = self.host.outgoing(protocol, local, remote);
-        let (source, destination) = first.map_or((local, remote), |it| (it.source, it.destination));
+        let (source, destination) = first.map_or((local, remote), |tuple| (tuple.source, tuple.destination));
         self.balancers.iter().find_map(|table| table.outgoing(protocol, source, destination)).or(first)
     }
 
@@ -112,7 +112,7 @@ impl ChainedTables<'_> {
         remote: SocketAddr,
     ) -> Option<AddressTranslation> {
         let last = self.balancers.iter().find_map(|table| table.incoming(protocol, local, remote));
-        let (destination, source) = last.map_or((local, remote), |it| (it.destination, it.source));
+        let (destination, source) = last.map_or((local, remote), |tuple| (tuple.destination, tuple.source));
         self.host.incoming(protocol, destination, source).or(last)
     }
 

@@ -156,7 +156,9 @@ impl RequestCounter {
 
     /// What the rows have gained since the last call. The programs go on counting, so only a row that has gained nothing is removed.
     pub fn take_rows(&mut self) -> Vec<RequestRow> {
-        Vec::from_iter(self.visitors.keys().map_while(Result::ok)).iter().for_each(|it| drop(self.visitors.remove(it)));
+        Vec::from_iter(self.visitors.keys().map_while(Result::ok))
+            .iter()
+            .for_each(|key| drop(self.visitors.remove(key)));
         let before = std::mem::take(&mut self.read);
         let mut rows = Vec::new();
         for (key, words) in Vec::from_iter(self.rows.iter().flatten()) {

@@ -76,7 +76,8 @@ fn wait<'a>(
 ) -> Result<bool, Errno> {
     let timeout = timeout.and_then(|timeout| Timespec::try_from(timeout).ok());
     let descriptors = [stop.as_fd()].into_iter().chain(readable);
-    let mut waiting: Vec<_> = descriptors.map(|it| PollFd::from_borrowed_fd(it, PollFlags::IN)).collect();
+    let mut waiting: Vec<_> =
+        descriptors.map(|descriptor| PollFd::from_borrowed_fd(descriptor, PollFlags::IN)).collect();
     loop {
         match poll(&mut waiting, timeout.as_ref()) {
             Ok(_) => return Ok(!waiting[0].revents().is_empty()),

@@ -122,7 +122,9 @@ impl NetnsAddresses {
         } else {
             self.backoff.succeeded(now);
         }
-        let is_wide = |it: &&InterfaceAddress| it.is_on_loopback() && it.address.is_ipv4() && it.prefix < 32;
+        let is_wide = |interface: &&InterfaceAddress| {
+            interface.is_on_loopback() && interface.address.is_ipv4() && interface.prefix < 32
+        };
         self.loopback_networks = read.listed.iter().filter(is_wide).cloned().collect();
         self.is_cut = read.omitted.iter().any(|network| !networks::is_v6_link_local(network.address));
         self.read = read;

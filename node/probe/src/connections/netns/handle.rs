@@ -68,7 +68,8 @@ impl HeldSocket {
     /// The namespaces of the holder's threads. The socket is often in one of them.
     pub(super) fn namespaces_of_threads(self, proc_root: &Path) -> impl Iterator<Item = (Netns, NetnsHandle)> {
         let threads = fs::read_dir(proc_root.join(format!("{}/task", self.process.pid)));
-        let files = threads.into_iter().flatten().flatten().take(THREADS_MAX).map(|it| it.path().join("ns/net"));
+        let files =
+            threads.into_iter().flatten().flatten().take(THREADS_MAX).map(|thread| thread.path().join("ns/net"));
         files.filter_map(|file| Some((Netns(fs::metadata(&file).ok()?.ino()), NetnsHandle::File(file))))
     }
 
@@ -82,7 +83,7 @@ impl HeldSocket {
         let link = PathBuf::from(format!("socket:[{}]", self.inode));
         let of = |thread: u32| {
             Some(proc_root.join(format!("{thread}/fd/{}", self.fd)))
-                .filter(|path| fs::read_link(path).is_ok_and(|it| it == link))
+                .filter(|path| fs::read_link(path).is_ok_and(|target| target == link))
         };
         of(self.process.pid).or_else(|| of(living_thread(proc_root, self.process.pid)?))
     }

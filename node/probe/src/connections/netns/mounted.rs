@@ -49,7 +49,8 @@ impl MountedNamespaces {
             return false;
         }
         self.checked_at = Some(now);
-        let version = fs::metadata(&self.directory).ok().and_then(|it| Some((it.modified().ok()?, it.len())));
+        let version =
+            fs::metadata(&self.directory).ok().and_then(|metadata| Some((metadata.modified().ok()?, metadata.len())));
         if version == self.version && (version.is_some() || self.mounts.is_empty()) {
             return false;
         }

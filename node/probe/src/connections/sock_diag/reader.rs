@@ -44,8 +44,10 @@ pub fn refresh(connections: &mut [InetSocket]) -> Result<usize, NetlinkError> {
 /// The kernel reads the state of a socket before its counters. If a server closes in between, its acknowledged FIN looks like
 /// a SYN. A socket never returns to an earlier state. So the same state in a later reading proves that this has not happened.
 pub fn confirm_clients(connections: &mut [InetSocket], is_doubtful: impl Fn(&InetSocket) -> bool) {
-    let mut doubtful: Vec<_> =
-        connections.iter_mut().filter(|it| it.direction == Some(Direction::Outgoing) && is_doubtful(it)).collect();
+    let mut doubtful: Vec<_> = connections
+        .iter_mut()
+        .filter(|connection| connection.direction == Some(Direction::Outgoing) && is_doubtful(connection))
+        .collect();
     doubtful.iter_mut().for_each(|socket| socket.direction = None);
     // After an error, the remaining sockets have no direction.
     let _ = look_up_each(doubtful, |asked, found| {

@@ -100,8 +100,8 @@ fn a_dump_can_include_byte_counts() {
     ];
     for (local, remote, want) in cases {
         let got = figures(local, remote);
-        assert_eq!(got.map(|it| (it.sent, it.received)), want, "{local} {remote}");
-        assert!(got.is_none_or(|it| it.rtt_micros > 0 && it.counters.retransmits == 0), "{got:?}");
+        assert_eq!(got.map(|figures| (figures.sent, figures.received)), want, "{local} {remote}");
+        assert!(got.is_none_or(|figures| figures.rtt_micros > 0 && figures.counters.retransmits == 0), "{got:?}");
     }
     assert!(without.iter().all(|socket| socket.figures.is_none()));
 }
@@ -146,7 +146,7 @@ fn a_recorded_dump_of_udp_sockets_is_parsed() {
 fn recorded_responses_to_look_ups_are_parsed() {
     let mut responses = Vec::new();
     parse_responses(LOOK_UPS, |number, found| {
-        responses.push((number, found.map(|it| (it.local, it.remote, it.figures))));
+        responses.push((number, found.map(|socket| (socket.local, socket.remote, socket.figures))));
     })
     .unwrap();
     let [(7, Some((local, remote, Some(figures)))), (8, None), (9, Some((listener, nobody, _)))] = responses[..] else {

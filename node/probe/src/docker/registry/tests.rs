@@ -309,7 +309,10 @@ fn a_container_that_is_removed_at_its_exit_shows_this_exit_for_a_moment() {
     let now = now + 5 * EXIT_KEPT;
     registry.forget_removed(now);
     let facts: Vec<Fact> = registry.take_facts().into_values().collect();
-    assert!(matches!(&facts[..], [Fact::Container(it)] if it.name == "job" && it.last_exit.is_some()), "{facts:?}");
+    assert!(
+        matches!(&facts[..], [Fact::Container(container)] if container.name == "job" && container.last_exit.is_some()),
+        "{facts:?}"
+    );
     registry.note_published(now);
     registry.forget_removed(now + EXIT_KEPT);
     assert!(registry.is_changed() && registry.take_facts().is_empty());

@@ -169,7 +169,7 @@ impl From<kube::Error> for Failure {
             kube::Error::Auth(_) => Self { code: None, text: BAD_CREDENTIALS.to_owned() },
             _ => Self {
                 code: None,
-                text: std::iter::successors(Some(first), |it| it.source()).last().unwrap_or(first).to_string(),
+                text: std::iter::successors(Some(first), |error| error.source()).last().unwrap_or(first).to_string(),
             },
         }
     }

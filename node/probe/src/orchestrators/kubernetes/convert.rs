@@ -52,8 +52,8 @@ pub(super) fn objects<'a>(
 ) -> (Vec<Object>, Option<Timestamp>) {
     let mut slices = BTreeMap::<(&str, &str), Vec<&Endpoints>>::new();
     for entry in entries.clone() {
-        if let Entry::Endpoints(it) = entry {
-            slices.entry((&it.service.0, &it.service.1)).or_default().push(it);
+        if let Entry::Endpoints(slice) = entry {
+            slices.entry((&slice.service.0, &slice.service.1)).or_default().push(slice);
         }
     }
     let mut objects = Vec::new();
@@ -81,12 +81,13 @@ pub(super) fn objects<'a>(
 
 fn add_endpoints(spec: &mut ServiceSpec, slices: &[&Endpoints]) {
     // With two address families, each pod is in two slices.
-    let ready = |is_ipv6| slices.iter().filter(|it| it.is_ipv6 == is_ipv6).map(|it| it.ready).sum::<u32>();
+    let ready = |is_ipv6| slices.iter().filter(|slice| slice.is_ipv6 == is_ipv6).map(|slice| slice.ready).sum::<u32>();
     spec.ready = Some(ready(false).max(ready(true)));
-    spec.backends = slices.iter().flat_map(|it| &it.backends).collect::<BTreeSet<_>>().into_iter().cloned().collect();
+    spec.backends =
+        slices.iter().flat_map(|slice| &slice.backends).collect::<BTreeSet<_>>().into_iter().cloned().collect();
     // A named port can have another number in each pod.
     for port in std::mem::take(&mut spec.ports) {
-        let targets = BTreeSet::from_iter(slices.iter().filter_map(|it| it.ports.get(&port.name).copied()));
+        let targets = BTreeSet::from_iter(slices.iter().filter_map(|slice| slice.ports.get(&port.name).copied()));
         spec.ports.extend(targets.iter().map(|target| ServicePort { target: Some(*target), ..port.clone() }));
         spec.ports.extend(targets.is_empty().then_some(port));
     }
@@ -98,12 +99,12 @@ pub(super) fn entry(
     kind: ObjectKind,
     finding: Option<Finding<'_>>,
 ) -> Option<Entry> {
-    let shown = finding
-        .as_ref()
-        .map_or(Timestamp(0)..Timestamp(0), |it| after(it.since, it.hold_s)..it.until.unwrap_or(Timestamp(u64::MAX)));
+    let shown = finding.as_ref().map_or(Timestamp(0)..Timestamp(0), |finding| {
+        after(finding.since, finding.hold_s)..finding.until.unwrap_or(Timestamp(u64::MAX))
+    });
     let namespace = text(&json["metadata"]["namespace"]).to_owned();
     let name = json["metadata"]["name"].as_str()?.to_owned();
-    let trouble = finding.map(|it| trouble(it.kind, it.detail, it.since));
+    let trouble = finding.map(|finding| trouble(finding.kind, finding.detail, finding.since));
     Some(Entry::Object(Object { cluster: cluster.clone(), namespace, name, kind, trouble }, shown))
 }
 
@@ -113,7 +114,7 @@ pub(super) fn after(time: Timestamp, seconds: u64) -> Timestamp {
 
 /// The condition of this type, or `null`.
 pub(super) fn condition<'a>(json: &'a Value, kind: &str) -> &'a Value {
-    items(&json["status"]["conditions"]).iter().find(|it| it["type"] == kind).unwrap_or(&Value::Null)
+    items(&json["status"]["conditions"]).iter().find(|condition| condition["type"] == kind).unwrap_or(&Value::Null)
 }
 
 /// A finding that a condition describes.
@@ -165,35 +166,36 @@ pub(super) fn cron_job(cluster: &ClusterId, json: &Value) -> Option<Entry> {
 
 /// Only a node with a trouble is kept. A cordoned node is under maintenance.
 pub(super) fn node(cluster: &ClusterId, json: &Value) -> Option<Entry> {
-    let ready =
-        Some(condition(json, "Ready")).filter(|it| it["status"] != "True" && json["spec"]["unschedulable"] != true)?;
+    let ready = Some(condition(json, "Ready"))
+        .filter(|condition| condition["status"] != "True" && json["spec"]["unschedulable"] != true)?;
     entry(cluster, json, ObjectKind::Node, Some(finding(TroubleKind::NodeNotReady, ready, NODE_HOLD_S)?))
 }
 
 pub(super) fn service(cluster: &ClusterId, json: &Value) -> Option<Entry> {
     let spec = &json["spec"];
-    let port = |it: &Value| {
-        let protocol = match text(&it["protocol"]) {
+    let port = |port: &Value| {
+        let protocol = match text(&port["protocol"]) {
             "UDP" => Protocol::Udp,
             "SCTP" => Protocol::Sctp,
             _ => Protocol::Tcp,
         };
-        let target = number(&it["targetPort"]);
-        let node_port = number(&it["nodePort"]);
+        let target = number(&port["targetPort"]);
+        let node_port = number(&port["nodePort"]);
         Some(ServicePort {
-            name: text(&it["name"]).to_owned(),
+            name: text(&port["name"]).to_owned(),
             protocol,
-            port: number(&it["port"])?,
+            port: number(&port["port"])?,
             target,
             node_port,
         })
     };
-    let balancers =
-        items(&json["status"]["loadBalancer"]["ingress"]).iter().flat_map(|it| [&it["ip"], &it["hostname"]]);
+    let balancers = items(&json["status"]["loadBalancer"]["ingress"])
+        .iter()
+        .flat_map(|ingress| [&ingress["ip"], &ingress["hostname"]]);
     let external = balancers.chain(items(&spec["externalIPs"])).chain([&spec["externalName"]]);
     let spec = ServiceSpec {
         kind: if spec["clusterIP"] == "None" { "Headless" } else { text(&spec["type"]) }.to_owned(),
-        addresses: items(&spec["clusterIPs"]).iter().filter_map(|it| text(it).parse().ok()).collect(),
+        addresses: items(&spec["clusterIPs"]).iter().filter_map(|address| text(address).parse().ok()).collect(),
         external: external.filter_map(Value::as_str).map(str::to_owned).collect(),
         ports: items(&spec["ports"]).iter().filter_map(port).collect(),
         ready: None,
@@ -205,7 +207,7 @@ pub(super) fn service(cluster: &ClusterId, json: &Value) -> Option<Entry> {
 pub(super) fn endpoint_slice(_: &ClusterId, json: &Value) -> Option<Entry> {
     let metadata = &json["metadata"];
     let endpoints = items(&json["endpoints"]);
-    let pods = endpoints.iter().map(|it| &it["targetRef"]).filter(|it| it["kind"] == "Pod");
+    let pods = endpoints.iter().map(|endpoint| &endpoint["targetRef"]).filter(|target| target["kind"] == "Pod");
     Some(Entry::Endpoints(Endpoints {
         service: (
             text(&metadata["namespace"]).to_owned(),
@@ -213,11 +215,11 @@ pub(super) fn endpoint_slice(_: &ClusterId, json: &Value) -> Option<Entry> {
         ),
         is_ipv6: json["addressType"] == "IPv6",
         // A missing condition means ready.
-        ready: endpoints.iter().filter(|it| it["conditions"]["ready"] != false).count().try_into().ok()?,
+        ready: endpoints.iter().filter(|endpoint| endpoint["conditions"]["ready"] != false).count().try_into().ok()?,
         backends: pods.map(|pod| stable_pod_name(text(&pod["name"])).to_owned()).collect(),
         ports: items(&json["ports"])
             .iter()
-            .filter_map(|it| Some((text(&it["name"]).to_owned(), number(&it["port"])?)))
+            .filter_map(|port| Some((text(&port["name"]).to_owned(), number(&port["port"])?)))
             .collect(),
     }))
 }
@@ -233,7 +235,7 @@ pub(super) fn ingress(cluster: &ClusterId, json: &Value) -> Option<Entry> {
         Vec::from_iter(
             items(&rule["http"]["paths"])
                 .iter()
-                .filter_map(|it| route(&rule["host"], text(&it["path"]), &it["backend"])),
+                .filter_map(|path| route(&rule["host"], text(&path["path"]), &path["backend"])),
         )
     };
     let routes = items(&json["spec"]["rules"]).iter().flat_map(of_rule).chain(route(

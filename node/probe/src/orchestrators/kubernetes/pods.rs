@@ -36,7 +36,7 @@ pub(super) fn pod(cluster: &ClusterId, json: &Value) -> Option<Entry> {
 /// The name of the controller of a pod. A `ReplicaSet` stands for its Deployment, and a scheduled Job for its `CronJob`.
 fn workload(metadata: &Value) -> &str {
     let name = text(&metadata["name"]);
-    let Some(owner) = items(&metadata["ownerReferences"]).iter().find(|it| it["controller"] == true) else {
+    let Some(owner) = items(&metadata["ownerReferences"]).iter().find(|owner| owner["controller"] == true) else {
         return name;
     };
     let owner_name = text(&owner["name"]);
@@ -48,7 +48,7 @@ fn workload(metadata: &Value) -> &str {
         }
         "Job" => cron_job_of(owner_name).unwrap_or(owner_name),
         // A static pod.
-        "Node" => name.strip_suffix(owner_name).and_then(|it| it.strip_suffix('-')).unwrap_or(name),
+        "Node" => name.strip_suffix(owner_name).and_then(|rest| rest.strip_suffix('-')).unwrap_or(name),
         _ => owner_name,
     }
 }
@@ -63,15 +63,18 @@ fn has_ended(json: &Value) -> bool {
 
 /// The states of the containers that do not run and have not succeeded. An init container comes first, and has `true`.
 fn held_up(json: &Value) -> impl Iterator<Item = (bool, &Value)> {
-    let of = |field, is_init| items(&json["status"][field]).iter().map(move |it| (is_init, it));
+    let of = |field, is_init| items(&json["status"][field]).iter().map(move |container| (is_init, container));
     let all = of("initContainerStatuses", true).chain(of("containerStatuses", false));
-    all.filter(|(_, it)| it["state"]["running"].is_null() && it["state"]["terminated"]["exitCode"] != 0)
+    all.filter(|(_, container)| {
+        container["state"]["running"].is_null() && container["state"]["terminated"]["exitCode"] != 0
+    })
 }
 
 /// The column STATUS of `kubectl get pods`.
 fn status(json: &Value) -> String {
-    let of_container = held_up(json).find_map(|(is_init, it)| {
-        let reason = it["state"]["waiting"]["reason"].as_str().or(it["state"]["terminated"]["reason"].as_str())?;
+    let of_container = held_up(json).find_map(|(is_init, container)| {
+        let reason =
+            container["state"]["waiting"]["reason"].as_str().or(container["state"]["terminated"]["reason"].as_str())?;
         Some(if is_init && reason != "PodInitializing" { format!("Init:{reason}") } else { reason.to_owned() })
     });
     match (text(&json["status"]["phase"]), json["status"]["reason"].as_str()) {
@@ -88,8 +91,10 @@ fn what_is_wrong(json: &Value) -> Option<Finding<'_>> {
     if is_deleted(json) {
         None
     } else if status["reason"] == "Evicted" {
-        let changes =
-            items(&status["conditions"]).iter().map(|it| &it["lastTransitionTime"]).chain([&status["startTime"]]);
+        let changes = items(&status["conditions"])
+            .iter()
+            .map(|condition| &condition["lastTransitionTime"])
+            .chain([&status["startTime"]]);
         let since = changes.filter_map(time).max()?;
         let detail = text(&status["message"]);
         Some(Finding {
@@ -125,8 +130,9 @@ fn ending_without_error(json: &Value) -> Option<Finding<'_>> {
                 .is_some_and(|(from, to)| from.seconds_until(to) < SHORT_S)
     };
     let mut containers = items(&json["status"]["containerStatuses"]).iter();
-    let container =
-        containers.find(|it| it["restartCount"].as_u64() >= Some(3) && has_ended_at_once(&it["lastState"]))?;
+    let container = containers.find(|container| {
+        container["restartCount"].as_u64() >= Some(3) && has_ended_at_once(&container["lastState"])
+    })?;
     Some(Finding {
         kind: TroubleKind::NotStarting,
         detail: "its program ends again and again with exit code 0",
@@ -161,16 +167,18 @@ fn not_starting(json: &Value) -> Option<Finding<'_>> {
 fn not_ready(json: &Value) -> Option<Finding<'_>> {
     let found = finding(
         TroubleKind::NotReady,
-        Some(condition(json, "Ready")).filter(|it| it["status"] == "False")?,
+        Some(condition(json, "Ready")).filter(|condition| condition["status"] == "False")?,
         SLOW_HOLD_S,
     )?;
     let mut since = found.since;
     // A sidecar is an init container that keeps running.
     let all =
         |part: &str, fields: [&'static str; 2]| fields.map(|field| items(&json[part][field])).into_iter().flatten();
-    for container in all("status", ["containerStatuses", "initContainerStatuses"]).filter(|it| it["ready"] != true) {
+    for container in
+        all("status", ["containerStatuses", "initContainerStatuses"]).filter(|container| container["ready"] != true)
+    {
         let started = time(&container["state"]["running"]["startedAt"]).filter(|_| container["started"] != false)?;
-        let spec = all("spec", ["containers", "initContainers"]).find(|it| it["name"] == container["name"])?;
+        let spec = all("spec", ["containers", "initContainers"]).find(|spec| spec["name"] == container["name"])?;
         let delay_s: u32 = number(&spec["readinessProbe"]["initialDelaySeconds"]).unwrap_or(0);
         since = since.max(after(started, delay_s.into()));
     }

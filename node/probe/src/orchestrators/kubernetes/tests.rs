@@ -13,7 +13,10 @@ fn recorded() -> Vec<Value> {
 }
 
 fn find(kind: &str, name: &str) -> Value {
-    recorded().into_iter().find(|it| it["kind"] == kind && text(&it["metadata"]["name"]).starts_with(name)).unwrap()
+    recorded()
+        .into_iter()
+        .find(|object| object["kind"] == kind && text(&object["metadata"]["name"]).starts_with(name))
+        .unwrap()
 }
 
 /// Some seconds after the creation of an object.
@@ -49,13 +52,16 @@ fn described(object: &Object) -> String {
             format!("{controller} {}, {ready} of {desired:?}", object.name)
         }
         ObjectKind::Service(spec) => {
-            let ports = Vec::from_iter(spec.ports.iter().map(|it| (it.port, it.target.unwrap(), it.node_port)));
+            let ports = Vec::from_iter(spec.ports.iter().map(|port| (port.port, port.target.unwrap(), port.node_port)));
             format!("{} {}, {ports:?} to {:?} of {:?}", spec.kind, object.name, spec.ready.unwrap(), spec.backends)
         }
         ObjectKind::Ingress(routes) => format!("Ingress {} to {}:{}", routes[0].url, routes[0].service, routes[0].port),
         ObjectKind::Node => format!("node {}", object.name),
     };
-    object.trouble.iter().fold(fields, |fields, it| format!("{fields}; {}: {}", it.kind.words(), it.detail))
+    object
+        .trouble
+        .iter()
+        .fold(fields, |fields, trouble| format!("{fields}; {}: {}", trouble.kind.words(), trouble.detail))
 }
 
 #[test]
@@ -124,7 +130,7 @@ fn planned_states_are_no_trouble() {
 fn any_field_may_be_missing() {
     for json in recorded() {
         for (part, fields) in json.as_object().unwrap() {
-            for field in fields.as_object().into_iter().flat_map(|it| it.keys()) {
+            for field in fields.as_object().into_iter().flat_map(|object| object.keys()) {
                 let mut without = json.clone();
                 without[part][field] = Value::Null;
                 let count = |json: &Value| converted(std::slice::from_ref(json), Timestamp(0)).0.len();
@@ -166,6 +172,6 @@ fn a_named_port_has_each_number_of_its_pods() {
     let mut new = old.clone();
     new["ports"] = json!([{ "name": "pods", "port": 9090 }]);
     let objects = converted(&[service, old, new], Timestamp(0)).0;
-    let ports = objects[0].service().unwrap().ports.iter().filter(|it| it.node_port == Some(21080));
-    assert_eq!(Vec::from_iter(ports.map(|it| it.target)), [Some(8081), Some(9090)]);
+    let ports = objects[0].service().unwrap().ports.iter().filter(|port| port.node_port == Some(21080));
+    assert_eq!(Vec::from_iter(ports.map(|port| port.target)), [Some(8081), Some(9090)]);
 }

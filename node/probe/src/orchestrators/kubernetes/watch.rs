@@ -219,7 +219,7 @@ impl Follower {
                 self.put(&mut entries, object);
             }
             params.continue_token =
-                page["metadata"]["continue"].as_str().filter(|it| !it.is_empty()).map(str::to_owned);
+                page["metadata"]["continue"].as_str().filter(|token| !token.is_empty()).map(str::to_owned);
             if params.continue_token.is_none() {
                 self.version = Some(version_of(&page));
                 *self.copy.lock() =

@@ -291,7 +291,7 @@ fn failed_attempts_are_counted_and_successes_only_after_a_failure() {
         (1000..4000).for_each(refuse);
         // The attempts count for an ancestor while this process is young. This can end during the scan.
         let (own, inherited): (Vec<_>, Vec<_>) =
-            take().partition(|row| row.task.as_ref().is_some_and(|it| it.id == us()));
+            take().partition(|row| row.task.as_ref().is_some_and(|task| task.id == us()));
         assert_eq!(own.len().max(inherited.len()), 64, "a port scan has a limit");
     });
 }

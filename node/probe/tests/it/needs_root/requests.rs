@@ -96,7 +96,7 @@ fn both_ends_count_the_same_requests() {
         (&[b">hello", b"<world", b">bye"], "Other 1 0 0 0 1"),
     ];
     for (address, (messages, want)) in
-        ["127.0.0.1:0", "[::1]:0"].into_iter().flat_map(|it| cases.map(|case| (it, case)))
+        ["127.0.0.1:0", "[::1]:0"].into_iter().flat_map(|address| cases.map(|case| (address, case)))
     {
         let listener = TcpListener::bind(address).expect("a port");
         let address = listener.local_addr().expect("an address");
@@ -108,11 +108,11 @@ fn both_ends_count_the_same_requests() {
         let rows =
             counter.take_rows().into_iter().filter(|row| (row.key.netns, row.key.port) == (netns, address.port()));
         let lines = rows.map(|row| {
-            let it = &row.counts;
+            let counts = &row.counts;
             let timed = row.counts.latency.count();
             format!(
                 "{:?} {} {} {} {} {timed}",
-                row.key.protocol, it.responses, it.client_errors, it.server_errors, it.unanswered
+                row.key.protocol, counts.responses, counts.client_errors, counts.server_errors, counts.unanswered
             )
         });
         assert_eq!(Vec::from_iter(lines), [want; 2], "{address}");
@@ -158,7 +158,8 @@ fn dns_responses_are_paired_with_their_queries() {
     for row in rows.iter().filter(|row| row.key.netns == netns) {
         sums[usize::from(row.key.direction == Direction::Incoming)].add(&row.counts);
     }
-    let found = sums.map(|it| (it.responses, it.client_errors, it.server_errors, it.unanswered, it.latency.count()));
+    let found =
+        sums.map(|sum| (sum.responses, sum.client_errors, sum.server_errors, sum.unanswered, sum.latency.count()));
     assert_eq!(found, [(6, 2, 2, 2, 6), (6, 2, 2, 0, 6)]);
 }
 
@@ -176,6 +177,6 @@ fn the_latency_is_between_the_time_of_the_server_and_that_of_the_client() {
         let range = work.mul_f64(0.875)..=began.elapsed().mul_f64(1.125);
         let rows = counter.take_rows().into_iter().filter(|row| row.key.netns == netns);
         let found = Vec::from_iter(rows.filter_map(|row| row.counts.latency.percentile(50)).map(Duration::from_micros));
-        assert!(found.len() == 2 && found.iter().all(|it| range.contains(it)), "{found:?} for {range:?}");
+        assert!(found.len() == 2 && found.iter().all(|latency| range.contains(latency)), "{found:?} for {range:?}");
     }
 }

@@ -76,11 +76,14 @@ impl<'a> Service<'a> {
         let container = host.workloads.0[end].first();
         let interfaces = host.graph.addresses_in(host.graph.netns_of(container));
         let network = |(name, addresses): (&'a String, &Vec<_>)| {
-            let members =
-                host.workloads.0.iter().filter(|(other, it)| *other != end && it.first().networks.contains_key(name));
+            let members = host
+                .workloads
+                .0
+                .iter()
+                .filter(|(other, workload)| *other != end && workload.first().networks.contains_key(name));
             Network {
                 name,
-                addresses: interfaces.iter().filter(|it| addresses.contains(&it.address)).collect(),
+                addresses: interfaces.iter().filter(|interface| addresses.contains(&interface.address)).collect(),
                 members: members.map(|(other, _)| other).collect(),
             }
         };
@@ -132,7 +135,7 @@ impl<'a> Service<'a> {
 
     fn doubt_by_settings(&self, network: &Network<'a>) -> Option<String> {
         let references = &self.host.references;
-        if self.container.network_settings.as_ref().is_some_and(|it| it.configured.contains(network.name)) {
+        if self.container.network_settings.as_ref().is_some_and(|settings| settings.configured.contains(network.name)) {
             return Some(
                 "a fixed address, an alias, a link, an option or a variable refers to it or to a member".to_owned(),
             );

@@ -82,7 +82,7 @@ fn doubt(host: &ObservedHost<'_>, end: &End, (port, protocol): (u16, Protocol)) 
     let why = match PublishedUse::doubt(first, protocol, port) {
         Some(why) => why,
         None if first.omitted.ports > 0 => "scope does not know all of its ports",
-        None if first.network_settings.as_ref().is_some_and(|it| it.has_dynamic_port) => {
+        None if first.network_settings.as_ref().is_some_and(|settings| settings.has_dynamic_port) => {
             "the daemon chooses a port of the host, and a new list of ports would fix it"
         }
         None if workload.running().any(|replica| replica.ports != first.ports) => "its replicas have different ports",

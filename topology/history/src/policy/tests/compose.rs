@@ -77,38 +77,42 @@ fn program() -> End {
 fn a_service_leaves_only_networks_that_no_relation_needs() {
     let cases: [(&str, Change, &[&str]); 10] = [
         ("no traffic: the last network stays", |_| {}, &["back"]),
-        ("a client in front", |it| _ = it.connect(here("shop/proxy"), here("shop/web")), &["back"]),
-        ("a server in back", |it| _ = it.connect(here("shop/web"), here("shop/db")), &["front"]),
-        ("its one-off container", |it| _ = it.connect(here("shop/web:run"), here("shop/db")), &["front"]),
+        ("a client in front", |stack| _ = stack.connect(here("shop/proxy"), here("shop/web")), &["back"]),
+        ("a server in back", |stack| _ = stack.connect(here("shop/web"), here("shop/db")), &["front"]),
+        ("its one-off container", |stack| _ = stack.connect(here("shop/web:run"), here("shop/db")), &["front"]),
         (
             "by name and by published port",
-            |it| it.connect(here("shop/web"), here("shop/db")).published_port = Some(81),
+            |stack| stack.connect(here("shop/web"), here("shop/db")).published_port = Some(81),
             &[],
         ),
-        ("a Unix socket", |it| it.connect(here("shop/web"), here("shop/db")).key.protocol = Protocol::Unix, &["back"]),
-        ("its replicas", |it| _ = it.connect(here("shop/web"), here("shop/web")), &[]),
+        (
+            "a Unix socket",
+            |stack| stack.connect(here("shop/web"), here("shop/db")).key.protocol = Protocol::Unix,
+            &["back"],
+        ),
+        ("its replicas", |stack| _ = stack.connect(here("shop/web"), here("shop/web")), &[]),
         (
             "a server in back, and the Internet",
-            |it| {
-                it.connect(here("shop/web"), here("shop/db"));
-                it.connect(here("shop/web"), outside());
+            |stack| {
+                stack.connect(here("shop/web"), here("shop/db"));
+                stack.connect(here("shop/web"), outside());
             },
             &[],
         ),
         (
             "a server in back, and a published port",
-            |it| {
-                it.connect(here("shop/web"), here("shop/db"));
-                it.web = published(it.web.clone(), "127.0.0.1:81", 80);
+            |stack| {
+                stack.connect(here("shop/web"), here("shop/db"));
+                stack.web = published(stack.web.clone(), "127.0.0.1:81", 80);
             },
             &[],
         ),
         (
             "a container in its namespace",
-            |it| {
+            |stack| {
                 let guest = Container { networks: [].into(), ..service("shop", "guest", 5) };
-                it.facts.push(Fact::Container(Container { network_mode: "container:shop-web-1".into(), ..guest }));
-                it.connect(here("shop/guest"), here("shop/db"));
+                stack.facts.push(Fact::Container(Container { network_mode: "container:shop-web-1".into(), ..guest }));
+                stack.connect(here("shop/guest"), here("shop/db"));
             },
             &["front"],
         ),
@@ -124,35 +128,35 @@ fn a_service_leaves_only_networks_that_no_relation_needs() {
 
 #[test]
 fn a_network_without_traffic_stays_if_it_can_be_needed() {
-    let udp: Change = |it| {
+    let udp: Change = |stack| {
         let key = ListenerKey { netns: Netns(2), protocol: Protocol::Udp, address: [0, 0, 0, 0].into(), port: 8125 };
-        it.facts.push(Fact::Listener(Listener { key, v6_only: false, owners: vec![WEB] }));
+        stack.facts.push(Fact::Listener(Listener { key, v6_only: false, owners: vec![WEB] }));
     };
-    let traefik: Change = |it| {
-        it.label("traefik.enable", "true");
-        it.db.image = "library/traefik:3".into();
+    let traefik: Change = |stack| {
+        stack.label("traefik.enable", "true");
+        stack.db.image = "library/traefik:3".into();
     };
-    let long_pause: Change = |it| {
-        it.db.started_at = Some(Timestamp(SINCE.0 + 1000));
-        it.connect(here("shop/db"), outside());
+    let long_pause: Change = |stack| {
+        stack.db.started_at = Some(Timestamp(SINCE.0 + 1000));
+        stack.connect(here("shop/db"), outside());
     };
     let cases: [(Change, &str); 13] = [
-        (|it| _ = it.settings().configured.insert("shop_back".into()), "a fixed address, an alias"),
-        (|it| it.db.state = ContainerState::Exited(0), "shop/db does not run"),
+        (|stack| _ = stack.settings().configured.insert("shop_back".into()), "a fixed address, an alias"),
+        (|stack| stack.db.state = ContainerState::Exited(0), "shop/db does not run"),
         (long_pause, "shop/db has run only since"),
-        (|it| it.label("traefik.docker.network", "shop_back"), "a label or the command of shop/web refers"),
-        (|it| it.proxy.command = "x --network=shop_back".into(), "a label or the command of shop/proxy refers"),
+        (|stack| stack.label("traefik.docker.network", "shop_back"), "a label or the command of shop/web refers"),
+        (|stack| stack.proxy.command = "x --network=shop_back".into(), "a label or the command of shop/proxy refers"),
         (
-            |it| it.label("com.docker.compose.depends_on", "db:service_started:false"),
+            |stack| stack.label("com.docker.compose.depends_on", "db:service_started:false"),
             "the settings of shop/web name shop/db",
         ),
-        (|it| it.db.command = "wget http://web:80/".into(), "the settings of shop/db name shop/web"),
+        (|stack| stack.db.command = "wget http://web:80/".into(), "the settings of shop/db name shop/web"),
         (traefik, "the settings of shop/web name shop/db"),
-        (|it| it.interfaces[1].is_subinterface = true, "it is not known to be a bridge"),
-        (|it| _ = it.connect(End::unknown_client("alpha"), here("shop/web")), "it is unknown which network"),
-        (|it| _ = it.connect(program(), here("shop/web")), "it is unknown which network"),
+        (|stack| stack.interfaces[1].is_subinterface = true, "it is not known to be a bridge"),
+        (|stack| _ = stack.connect(End::unknown_client("alpha"), here("shop/web")), "it is unknown which network"),
+        (|stack| _ = stack.connect(program(), here("shop/web")), "it is unknown which network"),
         (udp, "shop/web listens on UDP"),
-        (|it| it.db.started_at = Some(Timestamp(SINCE.0 + 1000)), "shop/db has run only since"),
+        (|stack| stack.db.started_at = Some(Timestamp(SINCE.0 + 1000)), "shop/db has run only since"),
     ];
     for (change, why) in cases {
         let mut stack = Stack::new();
@@ -166,26 +170,30 @@ fn a_network_without_traffic_stays_if_it_can_be_needed() {
 
 #[test]
 fn a_port_is_published_only_where_its_clients_need_it() {
-    let over_loopback: Change = |it| {
-        let seen = it.connect(program(), here("shop/web"));
+    let over_loopback: Change = |stack| {
+        let seen = stack.connect(program(), here("shop/web"));
         (seen.published_port, seen.addresses) = (Some(8080), vec![[127, 0, 1, 1].into()]);
     };
     let cases: [(&str, Change, Option<&str>); 15] = [
-        ("a range", |it| [78, 79].into_iter().for_each(|port| it.publish(port, Protocol::Tcp)), None),
-        ("the same port for UDP", |it| it.publish(80, Protocol::Udp), None),
-        ("a dynamic port", |it| it.settings().has_dynamic_port = true, None),
-        ("a manual network", |it| it.settings().has_manual_network = true, None),
-        ("an old peer", |it| it.web.network_settings = None, None),
+        ("a range", |stack| [78, 79].into_iter().for_each(|port| stack.publish(port, Protocol::Tcp)), None),
+        ("the same port for UDP", |stack| stack.publish(80, Protocol::Udp), None),
+        ("a dynamic port", |stack| stack.settings().has_dynamic_port = true, None),
+        ("a manual network", |stack| stack.settings().has_manual_network = true, None),
+        ("an old peer", |stack| stack.web.network_settings = None, None),
         ("no client", |_| {}, Some("")),
-        ("a container by name", |it| _ = it.connect(here("shop/proxy"), here("shop/web")), Some("")),
+        ("a container by name", |stack| _ = stack.connect(here("shop/proxy"), here("shop/web")), Some("")),
         ("the host over loopback", over_loopback, Some(r#""127.0.0.1:8080:80/tcp", "127.0.1.1:8080:80/tcp""#)),
-        ("the host at its address", |it| it.connect(program(), here("shop/web")).published_port = Some(8080), None),
-        ("a container", |it| it.connect(here("shop/proxy"), here("shop/web")).published_port = Some(8080), None),
-        ("another machine", |it| _ = it.connect(outside(), here("shop/web")), None),
-        ("many ports", |it| it.connect(End::other_addresses(), here("shop/web")).key.port = 0, None),
-        ("an unknown client", |it| _ = it.connect(End::unknown_client("alpha"), here("shop/web")), None),
-        ("UDP", |it| it.web.ports[0].protocol = Protocol::Udp, None),
-        ("a rootless runtime", |it| it.web.user = Some(1000), None),
+        (
+            "the host at its address",
+            |stack| stack.connect(program(), here("shop/web")).published_port = Some(8080),
+            None,
+        ),
+        ("a container", |stack| stack.connect(here("shop/proxy"), here("shop/web")).published_port = Some(8080), None),
+        ("another machine", |stack| _ = stack.connect(outside(), here("shop/web")), None),
+        ("many ports", |stack| stack.connect(End::other_addresses(), here("shop/web")).key.port = 0, None),
+        ("an unknown client", |stack| _ = stack.connect(End::unknown_client("alpha"), here("shop/web")), None),
+        ("UDP", |stack| stack.web.ports[0].protocol = Protocol::Udp, None),
+        ("a rootless runtime", |stack| stack.web.user = Some(1000), None),
     ];
     for (what, change, want) in cases {
         let mut stack = Stack::new();

@@ -81,9 +81,10 @@ impl KnownContainers {
         let mut comparer = Comparer { containers: self, comparison, log };
         // Containers that do not run come first. So an end sees a waiting successor, and a start sees an ended predecessor.
         let mut present: Vec<&Container> =
-            graph.containers.values().map(|it| &**it).filter(|it| is_tracked(it)).collect();
+            graph.containers.values().map(|container| &**container).filter(|container| is_tracked(container)).collect();
         present.sort_by_key(|container| (container.state != ContainerState::Created, container.created_at));
-        let (running, others): (Vec<_>, Vec<_>) = present.into_iter().partition(|it| it.state.is_running());
+        let (running, others): (Vec<_>, Vec<_>) =
+            present.into_iter().partition(|container| container.state.is_running());
         others.into_iter().for_each(|container| comparer.compare_present(container));
         let absent = comparer.containers.known.keys().filter(|id| !graph.containers.contains_key(*id));
         absent.cloned().collect::<Vec<_>>().iter().for_each(|id| comparer.compare_absent(id));
@@ -93,7 +94,7 @@ impl KnownContainers {
     /// The stable names of the containers that run now.
     pub(super) fn running_subjects(&self, graph: &HostGraph) -> BTreeSet<End> {
         let running =
-            self.known.iter().filter(|(id, it)| it.phase == Phase::Running && graph.containers.contains_key(*id));
+            self.known.iter().filter(|(id, known)| known.phase == Phase::Running && graph.containers.contains_key(*id));
         running.map(|(_, container)| container.subject.clone()).collect()
     }
 
@@ -104,7 +105,7 @@ impl KnownContainers {
 
     /// Whether the facts lack the description of a container with this stable name, because its runtime does not respond.
     pub(super) fn is_undescribed(&self, subject: &End, graph: &HostGraph) -> bool {
-        let mut of_subject = self.known.iter().filter(|(_, it)| it.subject == *subject);
+        let mut of_subject = self.known.iter().filter(|(_, known)| known.subject == *subject);
         of_subject.any(|(id, _)| !graph.containers.get(id).is_some_and(|container| is_tracked(container)))
     }
 }
@@ -158,8 +159,8 @@ impl Comparer<'_> {
         let has_restarted = new.has_started_since(old) || (runs && !ran && !is_same_run);
         // Files of older versions have no exits.
         let could_exit = !old.has_exited && (ran || self.containers.seen.contains(id));
-        let has_new_exit =
-            (new.has_exited && could_exit) || (has_restarted && new.exit.map(|it| it.at) != old.exit.map(|it| it.at));
+        let has_new_exit = (new.has_exited && could_exit)
+            || (has_restarted && new.exit.map(|exit| exit.at) != old.exit.map(|exit| exit.at));
         let has_new_cause = old.exit.zip(new.exit).is_some_and(|(old, new)| old.at == new.at && old.cause != new.cause);
         if has_new_exit {
             self.crash(id, new);
@@ -276,7 +277,7 @@ impl Comparer<'_> {
         let was_running = self.take_step(|step| step.id == *id && !step.is_start).is_none();
         let started_before = self.containers.steps.iter().position(|step| step.id == *id).map_or(0, |index| index + 1);
         let later_starts = self.containers.steps.iter().skip(started_before).filter(|step| step.is_start);
-        let runs = |id: &ContainerId| self.containers.known.get(id).is_some_and(|it| it.phase == Phase::Running);
+        let runs = |id: &ContainerId| self.containers.known.get(id).is_some_and(|known| known.phase == Phase::Running);
         let successor =
             later_starts.filter(|step| was_running && runs(&step.id)).find(|step| step.container.can_replace(old));
         if let Some(successor) = successor.map(|step| step.id.clone())
@@ -363,7 +364,7 @@ impl Comparer<'_> {
 
     fn is_only_user_of_image(&self, id: &ContainerId, container: &KnownContainer) -> bool {
         let mut others =
-            self.containers.known.iter().filter(|(other, it)| *other != id && it.phase != Phase::NotStarted);
+            self.containers.known.iter().filter(|(other, known)| *other != id && known.phase != Phase::NotStarted);
         !container.image.is_empty() && !others.any(|(_, other)| other.has_same_image(container))
     }
 

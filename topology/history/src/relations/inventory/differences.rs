@@ -24,9 +24,9 @@ pub(super) fn of_successor(old: &KnownContainer, new: &KnownContainer) -> String
     let command = hashes.map(|(old, new)| if old.command == new.command { "" } else { "command changed" }.to_owned());
     let compared = [
         ("command", command),
-        ("variables", of_table("variables", |it| &it.variables)),
+        ("variables", of_table("variables", |hashes| &hashes.variables)),
         ("limits", (old.limits.is_some() && new.limits.is_some()).then(|| of_limits(old, new))),
-        ("mounts", of_table("mounts", |it| &it.mounts)),
+        ("mounts", of_table("mounts", |hashes| &hashes.mounts)),
     ];
     let unknown = listed("not compared", compared.iter().filter(|(_, text)| text.is_none()).map(|(what, _)| *what));
     let known = compared.into_iter().filter_map(|(_, text)| text);

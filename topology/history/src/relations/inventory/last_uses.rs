@@ -50,8 +50,8 @@ impl LastUses {
         }
         let update = |time: &mut Option<Timestamp>| *time = Some(time.map_or(at, |old| latest(old, at)));
         // After a crash, the journal restores these times.
-        self.known.get_deferred(&relation.server).into_iter().for_each(|it| update(&mut it.incoming));
-        self.known.get_deferred(&relation.client).into_iter().for_each(|it| update(&mut it.outgoing));
+        self.known.get_deferred(&relation.server).into_iter().for_each(|uses| update(&mut uses.incoming));
+        self.known.get_deferred(&relation.client).into_iter().for_each(|uses| update(&mut uses.outgoing));
     }
 
     pub(super) fn set_running(&mut self, running: BTreeSet<End>, time: Time) {

@@ -119,7 +119,7 @@ impl KnownPorts {
         let is_adopting = containers.adopted_at.is_some_and(|at| comparison.time.since(at) < BASELINE_DURATION);
         let time = comparison.time;
         let mut earlier = std::mem::take(&mut self.candidates);
-        for (key, current) in current.into_iter().filter(|(_, it)| it.is_owner_known) {
+        for (key, current) in current.into_iter().filter(|(_, port)| port.is_owner_known) {
             if !self.known.contains_key(&key) && self.known.len() < PORTS_MAX {
                 let has_old_owner = comparison.is_before_first_start(current.owner_since).unwrap_or(true);
                 let is_new = !(has_old_owner && (comparison.is_baseline || is_adopting));
@@ -198,7 +198,8 @@ fn current_ports(comparison: Comparison<'_>) -> BTreeMap<PortKey, CurrentPort> {
         let key = PortKey::of(&found);
         let may_be_client = found.may_be_client();
         let FoundPort { row, process, container, is_owner_known, .. } = found;
-        let started_at = process.map(|it| Timestamp(booted_at.0.saturating_add(it.id.start.saturating_mul(TICK_MS))));
+        let started_at =
+            process.map(|process| Timestamp(booted_at.0.saturating_add(process.id.start.saturating_mul(TICK_MS))));
         let created_at = container.map(|container| container.created_at).filter(|at| at.0 > 0);
         let published = row.published.iter().map(std::net::SocketAddr::port).collect();
         let port = KnownPort { owner: row.owner, reachable: row.reachable, published };

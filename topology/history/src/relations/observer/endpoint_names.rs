@@ -51,7 +51,7 @@ impl<'a> EndpointNames<'a> {
     pub(super) fn of_namespace(&mut self, own: &HostGraph, netns: Netns) -> Option<Arc<End>> {
         let find = || {
             let processes = own.processes.values().filter(|process| process.netns == Some(netns));
-            let mut ends = processes.map(|it| own.container_of(it).map(|_| End::of_process(own, it)));
+            let mut ends = processes.map(|process| own.container_of(process).map(|_| End::of_process(own, process)));
             let first = ends.next()??;
             ends.all(|end| end.as_ref() == Some(&first)).then(|| Arc::new(first))
         };
@@ -80,7 +80,8 @@ pub(super) fn is_starting(endpoint: &Endpoint) -> bool {
 /// The program that listens on a port. `None` if there are several, on different addresses.
 fn listening_program(graph: &HostGraph, (netns, protocol, port): ServerPort) -> Option<End> {
     let listeners = graph.listeners.with_prefix((netns, protocol), |key| (key.netns, key.protocol));
-    let mut ends = listeners.filter(|(key, _)| key.port == port).filter_map(|(_, it)| End::of_listener(graph, it));
+    let mut ends =
+        listeners.filter(|(key, _)| key.port == port).filter_map(|(_, listener)| End::of_listener(graph, listener));
     let end = ends.next().filter(|end| end.kind == EndKind::Program)?;
     ends.all(|other| other == end).then_some(end)
 }

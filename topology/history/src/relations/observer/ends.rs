@@ -393,7 +393,8 @@ fn published_port(usage: &FlowUsage, known: &KnownFlow) -> Option<u16> {
     let (server, is_translated) = match usage.key.direction {
         Direction::Outgoing => {
             let server = known.remote.as_ref()?.container()?;
-            let is_direct = server.networks.values().flatten().any(|it| *it == usage.key.remote.to_canonical());
+            let is_direct =
+                server.networks.values().flatten().any(|address| *address == usage.key.remote.to_canonical());
             (server, !is_direct && netns != Some(usage.netns))
         }
         Direction::Incoming => (known.local.as_ref()?.container()?, netns != Some(usage.netns)),

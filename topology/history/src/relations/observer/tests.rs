@@ -37,7 +37,10 @@ fn a_connection_to_a_new_container_waits_for_its_facts() {
     world.container("a", service("db", 20, "172.17.1.3"));
     world.now.0 += 2000;
     let sightings = world.sightings(Vec::new());
-    let seen: Vec<_> = sightings.iter().map(|it| (it.key.server.name.as_str(), it.connections, it.at)).collect();
+    let seen: Vec<_> = sightings
+        .iter()
+        .map(|sighting| (sighting.key.server.name.as_str(), sighting.connections, sighting.at))
+        .collect();
     assert_eq!(seen, [("db", 2, first_seen)]);
 }
 
@@ -128,7 +131,10 @@ fn a_short_process_is_an_end_on_the_host_and_a_program_in_a_container() {
     let curl = |actor| FlowUsage { program: Some("curl".into()), ..world.connect(actor, "172.17.1.3:80") };
     let usage = [shell, shell.unknown(), web.unknown()].map(curl).into();
     let sightings = world.sightings(usage);
-    let seen: Vec<_> = sightings.iter().map(|it| (&*it.key.client.name, &*it.program, it.connections)).collect();
+    let seen: Vec<_> = sightings
+        .iter()
+        .map(|sighting| (&*sighting.key.client.name, &*sighting.program, sighting.connections))
+        .collect();
     assert_eq!(seen, [("web", "curl", 1), ("curl", "curl", 2)]);
 }
 

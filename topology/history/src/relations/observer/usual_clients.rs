@@ -67,11 +67,13 @@ impl UsualClients {
     /// The usual clients of an incoming relation that have or recently had `address`. `host` is the name of this host.
     pub(super) fn at(&self, address: IpAddr, relation: &LocalRelation, host: &str) -> Vec<Arc<End>> {
         let containers = self.containers.values().chain(self.former.iter().map(|(_, container)| container));
-        let owners = containers.filter(|container| container.networks.values().flatten().any(|it| *it == address));
+        let owners =
+            containers.filter(|container| container.networks.values().flatten().any(|other| *other == address));
         let is_usual = |client: &Arc<End>| {
             self.relations.contains_key(&(client.clone(), relation.local.clone(), relation.protocol, relation.port))
         };
-        let mut clients: Vec<_> = owners.map(|it| Arc::new(End::of_container(host, it))).filter(is_usual).collect();
+        let mut clients: Vec<_> =
+            owners.map(|container| Arc::new(End::of_container(host, container))).filter(is_usual).collect();
         clients.sort_unstable();
         clients.dedup();
         clients

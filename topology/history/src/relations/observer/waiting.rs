@@ -56,7 +56,8 @@ type WaitingKey = (FlowKey, Option<Arc<str>>, Option<Arc<End>>);
 
 impl Waiting {
     pub(super) fn has_room_for(&self, usage: &FlowUsage) -> bool {
-        self.flows.len() < WAITING_MAX && self.per_namespace.get(&usage.netns).is_none_or(|it| *it < PER_NAMESPACE_MAX)
+        self.flows.len() < WAITING_MAX
+            && self.per_namespace.get(&usage.netns).is_none_or(|count| *count < PER_NAMESPACE_MAX)
     }
 
     pub(super) fn add(&mut self, waiting: WaitingUsage) {

@@ -50,8 +50,8 @@ fn query_all(recording: Recording) -> String {
     let all = (Timestamp(0), Timestamp(u64::MAX));
     let _ = (recording.status(), recording.activity(all.0, all.1, Duration::ZERO));
     let _ = ["a", "b"].map(|host| recording.metrics(&id(host), &Measured::Host, all.0, all.1));
-    let _ =
-        [Direction::Earlier, Direction::Later].map(|it| recording.nearest_change(minute(18), it, ViewKind::Containers));
+    let _ = [Direction::Earlier, Direction::Later]
+        .map(|direction| recording.nearest_change(minute(18), direction, ViewKind::Containers));
     let directory = tempfile::tempdir().unwrap();
     let _ = recording.export(all.0, all.1, Redaction::default(), &directory.path().join("copy"));
     let mut replay = Replay::new(recording);
@@ -78,11 +78,12 @@ fn an_export_has_the_moments_of_its_period_and_no_others() {
         assert!(got.cluster.host(&id("late")).is_none());
         if got.is_recorded {
             assert_eq!(recorded_hosts(&got.cluster), recorded_hosts(&want.cluster), "minute {number}");
-            let [got, want] = [got, want].map(|it| format!("{:?}", it.cluster.host(&id("a")).unwrap().metrics));
+            let [got, want] = [got, want].map(|moment| format!("{:?}", moment.cluster.host(&id("a")).unwrap().metrics));
             assert_eq!(got, want, "minute {number}");
         }
     }
-    let [got, want] = [&file, &peer.recording].map(|it| it.activity(minute(17), minute(28), Duration::ZERO).unwrap());
+    let [got, want] =
+        [&file, &peer.recording].map(|recording| recording.activity(minute(17), minute(28), Duration::ZERO).unwrap());
     assert_eq!(got, want);
 
     file.observe(peer.now, &Cluster::default());
@@ -184,7 +185,9 @@ fn absurd_numbers_in_a_file_cause_no_panic() {
         ("samples", "position base"),
         ("minutes", "position changes levels"),
     ];
-    for (table, column) in tables.iter().flat_map(|(table, columns)| columns.split(' ').map(move |it| (table, it))) {
+    for (table, column) in
+        tables.iter().flat_map(|(table, columns)| columns.split(' ').map(move |column| (table, column)))
+    {
         for value in [i64::MIN, i64::MAX] {
             fs::write(&path, &original).unwrap();
             edit(&path, &format!("PRAGMA synchronous = OFF; UPDATE OR IGNORE {table} SET {column} = {value}"));

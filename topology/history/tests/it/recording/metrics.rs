@@ -62,7 +62,7 @@ fn charts_have_the_values_of_their_period() {
         let series = peer.recording.metrics(&id(host), &of, time_of(20), time_of(22)).unwrap();
         let number = |at: Timestamp| (at.0 - time_of(0).0) / (15 * SECOND);
         let text = |samples: &[(Timestamp, f64)]| {
-            samples.iter().map(|it| format!(" {}={}", number(it.0), it.1)).collect::<String>()
+            samples.iter().map(|sample| format!(" {}={}", number(sample.0), sample.1)).collect::<String>()
         };
         series.iter().map(|series| series.id.to_owned() + &text(&series.samples)).collect::<Vec<_>>()
     };

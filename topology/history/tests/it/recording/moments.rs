@@ -15,8 +15,8 @@ fn a_moment_shows_each_host_as_it_was() {
     step(&|peer| peer.put("b", [container("web")]), "host-a() host-b(web) host-c unknown()");
     step(&|peer| peer.add_host("c"), "host-a() host-b(web) host-c()");
     let gone = HostLiveness::Gone { since: START };
-    step(&|peer| peer.change(|it| it.set_life(&id("b"), gone)), "host-a() host-b gone(web) host-c()");
-    step(&|peer| peer.change(|it| it.forget(&id("b"))), "host-a() host-c()");
+    step(&|peer| peer.change(|writer| writer.set_life(&id("b"), gone)), "host-a() host-b gone(web) host-c()");
+    step(&|peer| peer.change(|writer| writer.forget(&id("b"))), "host-a() host-c()");
     step(&|peer| peer.add_host("b"), "host-a() host-b() host-c()");
 
     let mut replay = Replay::new(peer.recording.clone());

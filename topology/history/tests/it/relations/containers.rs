@@ -10,7 +10,8 @@ const NOTHING: [&str; 0] = [];
 /// Starts a container that was created before the first start of the peer.
 fn run_old(peer: &mut Peer, name: &str, image: &str) -> Program {
     let yesterday = Timestamp(START.0 - DAY);
-    let program = peer.run_with(name, image, |it| (it.created_at, it.started_at) = (yesterday, Some(yesterday)));
+    let program = peer
+        .run_with(name, image, |container| (container.created_at, container.started_at) = (yesterday, Some(yesterday)));
     peer.listen(&program, "0.0.0.0:80");
     program
 }
@@ -64,14 +65,14 @@ fn a_replacement_is_one_change_in_any_order_of_its_steps() {
             for step in order.split(' ') {
                 match step {
                     "create" => {
-                        new = peer.run_with(name, "a:2", |it| {
-                            (it.name, it.state, it.started_at) =
+                        new = peer.run_with(name, "a:2", |container| {
+                            (container.name, container.state, container.started_at) =
                                 (format!("0123456789ab_{name}"), ContainerState::Created, None);
                         });
                     }
                     "stop" => peer.stop(&mut old),
                     "delete" => peer.delete(&old),
-                    "rename" => peer.change(&mut new, |it| it.name = name.into()),
+                    "rename" => peer.change(&mut new, |container| container.name = name.into()),
                     _ => peer.start(&mut new),
                 }
                 peer.pass(SECOND / 2);
@@ -88,11 +89,12 @@ fn a_replacement_is_one_change_in_any_order_of_its_steps() {
 #[test]
 fn a_late_successor_takes_back_the_removal_that_streams_have_seen() {
     let mut peer = Peer::started();
-    let old = peer.run_with("web", "a:latest", |it| it.image_id = Some(topology::ImageId::new("11").unwrap()));
+    let old =
+        peer.run_with("web", "a:latest", |container| container.image_id = Some(topology::ImageId::new("11").unwrap()));
     let changes = peer.changes_of(|peer| {
         peer.delete(&old);
         peer.pass(MINUTE);
-        peer.run_with("web", "a:latest", |it| it.image_id = Some(topology::ImageId::new("22").unwrap()));
+        peer.run_with("web", "a:latest", |container| container.image_id = Some(topology::ImageId::new("22").unwrap()));
     });
     assert_eq!(changes, ["ContainerReplaced web: image a:latest, id 11 → 22"]);
     assert!(peer.streamed(0).contains(&"ContainerGone web".to_owned()));
@@ -133,7 +135,7 @@ fn a_restart_of_the_peer_reports_only_what_has_changed_in_its_downtime() {
     peer.set_docker(SourceState::Ok);
     let [mut same, replaced, mut restarted, removed] =
         ["same", "replaced", "restarted", "removed"].map(|name| run_old(&mut peer, name, "a:1"));
-    peer.change(&mut same, |it| publish(it, "0.0.0.0:8080", 80));
+    peer.change(&mut same, |container| publish(container, "0.0.0.0:8080", 80));
     let quiet = peer.changes_of(|peer| {
         peer.restart(HOUR);
         peer.receive_facts_slowly();
@@ -167,7 +169,7 @@ fn containers_are_not_gone_while_docker_does_not_respond() {
     let [web, mut job] = ["web", "job"].map(|name| run_old(&mut peer, name, "a:1"));
     peer.stop(&mut job);
     let response = |peer: &mut Peer| {
-        [&web, &job].iter().for_each(|it| peer.put(Fact::Container(it.container.clone().unwrap())));
+        [&web, &job].iter().for_each(|program| peer.put(Fact::Container(program.container.clone().unwrap())));
         peer.set_docker(SourceState::Ok);
     };
     let after_start = peer.changes_of(|peer| {
@@ -183,7 +185,7 @@ fn containers_are_not_gone_while_docker_does_not_respond() {
 
     let short_outage = peer.changes_of(|peer| {
         peer.set_docker(SourceState::Off);
-        [&web, &job].iter().for_each(|it| peer.remove(&it.container_key()));
+        [&web, &job].iter().for_each(|program| peer.remove(&program.container_key()));
         peer.pass(MINUTE);
         response(peer);
     });
@@ -202,7 +204,7 @@ fn times_that_move_with_the_clock_are_no_restart() {
     let mut web = peer.run("web", "a:1");
     let changes = peer.changes_of(|peer| {
         peer.now.0 += DAY;
-        peer.change(&mut web, |it| it.started_at = it.started_at.map(|at| Timestamp(at.0 + DAY)));
+        peer.change(&mut web, |container| container.started_at = container.started_at.map(|at| Timestamp(at.0 + DAY)));
     });
     assert_eq!(changes, NOTHING);
 }

@@ -22,8 +22,9 @@ fn act(peer: &mut Peer, db: &mut Program, steps: &str) {
             peer.now.0 += 1;
             let at = peer.now;
             let exit = |code, cause| {
-                move |it: &mut Container| {
-                    (it.state, it.last_exit) = (ContainerState::Exited(code), Some(ContainerExit { at, code, cause }));
+                move |container: &mut Container| {
+                    (container.state, container.last_exit) =
+                        (ContainerState::Exited(code), Some(ContainerExit { at, code, cause }));
                 }
             };
             match part {
@@ -31,18 +32,20 @@ fn act(peer: &mut Peer, db: &mut Program, steps: &str) {
                 "killed" => peer.change(db, exit(137, ExitCause::Unknown)),
                 "oom" => peer.change(db, exit(137, ExitCause::OutOfMemory)),
                 "stop" => peer.change(db, exit(0, ExitCause::Requested)),
-                "blame" => peer.change(db, |it| it.last_exit.as_mut().unwrap().cause = ExitCause::OutOfMemory),
-                "backoff" => peer.change(db, |it| it.state = ContainerState::Restarting),
-                "oom-kill" => peer.change(db, |it| it.oom_kill_at = Some(at)),
-                "starting" => peer.change(db, |it| it.health = Some(ContainerHealth::Starting)),
-                "healthy" => peer.change(db, |it| it.health = Some(ContainerHealth::Healthy)),
-                "unhealthy" => peer.change(db, |it| it.health = Some(ContainerHealth::Unhealthy)),
-                "update" => peer.change(db, |it| limit_memory(it, 64)),
-                "connect" => peer.change(db, |it| drop(it.networks.insert("back".into(), Vec::new()))),
-                "disconnect" => peer.change(db, |it| drop(it.networks.remove("net"))),
+                "blame" => {
+                    peer.change(db, |container| container.last_exit.as_mut().unwrap().cause = ExitCause::OutOfMemory);
+                }
+                "backoff" => peer.change(db, |container| container.state = ContainerState::Restarting),
+                "oom-kill" => peer.change(db, |container| container.oom_kill_at = Some(at)),
+                "starting" => peer.change(db, |container| container.health = Some(ContainerHealth::Starting)),
+                "healthy" => peer.change(db, |container| container.health = Some(ContainerHealth::Healthy)),
+                "unhealthy" => peer.change(db, |container| container.health = Some(ContainerHealth::Unhealthy)),
+                "update" => peer.change(db, |container| limit_memory(container, 64)),
+                "connect" => peer.change(db, |container| drop(container.networks.insert("back".into(), Vec::new()))),
+                "disconnect" => peer.change(db, |container| drop(container.networks.remove("net"))),
                 "start" => peer.start(db),
                 "remove" => peer.delete(db),
-                "run" => *db = peer.run_with("db", "a:1", |it| limit_memory(it, 48)),
+                "run" => *db = peer.run_with("db", "a:1", |container| limit_memory(container, 48)),
                 "downtime" => peer.restart(HOUR),
                 _ => panic!("unknown step {part}"),
             }
@@ -79,7 +82,7 @@ fn each_incident_has_one_change_that_keeps_its_cause() {
     ];
     for (steps, want) in cases {
         let mut peer = Peer::started();
-        let mut db = peer.run_with("db", "a:1", |it| limit_memory(it, 48));
+        let mut db = peer.run_with("db", "a:1", |container| limit_memory(container, 48));
         assert_eq!(peer.changes_of(|peer| act(peer, &mut db, steps)), want, "{steps}");
     }
 }
@@ -87,7 +90,7 @@ fn each_incident_has_one_change_that_keeps_its_cause() {
 #[test]
 fn many_changes_of_one_kind_hide_no_other_cause() {
     let mut peer = Peer::started();
-    let mut db = peer.run_with("db", "a:1", |it| limit_memory(it, 48));
+    let mut db = peer.run_with("db", "a:1", |container| limit_memory(container, 48));
     let crashes = "crash+start ".repeat(20);
     let changes = peer.changes_of(|peer| act(peer, &mut db, &format!("{crashes}oom+start {crashes}crash")));
     assert!(changes.len() < 20 && changes.contains(&OOM.to_owned()), "{changes:#?}");
@@ -108,14 +111,14 @@ fn many_changes_of_one_kind_hide_no_other_cause() {
 #[test]
 fn a_replacement_says_what_differs() {
     let mut peer = Peer::started();
-    let old = peer.run_with("db", "a:1", |it| {
-        it.setting_hashes = Some(hashes(1, &[("A", 1), ("B", 1), ("C", 1)], &[("/data", 1)]));
+    let old = peer.run_with("db", "a:1", |container| {
+        container.setting_hashes = Some(hashes(1, &[("A", 1), ("B", 1), ("C", 1)], &[("/data", 1)]));
     });
     let changes = peer.changes_of(|peer| {
         peer.delete(&old);
-        peer.run_with("db", "a:1", |it| {
-            it.setting_hashes = Some(hashes(2, &[("A", 1), ("B", 2), ("D", 1)], &[("/data", 2)]));
-            limit_memory(it, 48);
+        peer.run_with("db", "a:1", |container| {
+            container.setting_hashes = Some(hashes(2, &[("A", 1), ("B", 2), ("D", 1)], &[("/data", 2)]));
+            limit_memory(container, 48);
         });
     });
     let want = "ContainerReplaced db: same image a:1; command changed; variables changed: B; variables added: D; \

@@ -118,6 +118,6 @@ fn a_file_that_deletes_changes_says_since_when_it_is_complete() {
     let response = peer.table.changes(START, peer.now, ROWS_MAX).unwrap();
     assert!(response.known_since > START && response.known_since < peer.now);
     let created =
-        peer.changes_since(response.known_since).iter().filter(|it| it.starts_with("ContainerCreated")).count();
+        peer.changes_since(response.known_since).iter().filter(|change| change.starts_with("ContainerCreated")).count();
     assert_eq!(created as u64, (peer.now.0 - response.known_since.0) / (5 * MINUTE));
 }

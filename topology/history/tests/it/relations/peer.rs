@@ -172,7 +172,9 @@ impl Peer {
         self.put(Fact::Process(program.process.clone()));
         let now = Some(self.now);
         let pid = Some(self.last_number);
-        self.change(program, |it| (it.state, it.started_at, it.init_pid) = (ContainerState::Running, now, pid));
+        self.change(program, |container| {
+            (container.state, container.started_at, container.init_pid) = (ContainerState::Running, now, pid);
+        });
     }
 
     /// Removes a container with its process and its ports.

@@ -13,9 +13,10 @@ pub(super) fn ports(peer: &mut Peer, since: Timestamp) -> Vec<OpenPort> {
 #[test]
 fn each_port_has_one_row_with_its_owner_and_its_reach() {
     let mut peer = Peer::started();
-    let web =
-        peer.run_with("web", "nginx:1", |it| ["0.0.0.0:8080", "[::]:8080"].iter().for_each(|at| publish(it, at, 80)));
-    peer.run_with("admin", "app:1", |it| publish(it, "127.0.0.1:9000", 90));
+    let web = peer.run_with("web", "nginx:1", |container| {
+        ["0.0.0.0:8080", "[::]:8080"].iter().for_each(|at| publish(container, at, 80));
+    });
+    peer.run_with("admin", "app:1", |container| publish(container, "127.0.0.1:9000", 90));
     let [proxy, redis, exporter, dig] = ["docker-proxy", "redis", "exporter", "dig"].map(|name| peer.spawn(name));
     for at in ["0.0.0.0:80", "[::]:80", "127.0.0.1:81", "0.0.0.0:53/udp", "127.0.0.11:34567"] {
         peer.listen(&web, at);
@@ -27,8 +28,11 @@ fn each_port_has_one_row_with_its_owner_and_its_reach() {
     peer.listen(&dig, "0.0.0.0:45678/udp");
     peer.pass(MINUTE);
 
-    let text = |it: &OpenPort| {
-        format!("{} {} {} {:?} {:?} {:?}", it.owner, it.program, it.port, it.addresses, it.published, it.reachable)
+    let text = |port: &OpenPort| {
+        format!(
+            "{} {} {} {:?} {:?} {:?}",
+            port.owner, port.program, port.port, port.addresses, port.published, port.reachable
+        )
     };
     let want = [
         "web nginx 80 [0.0.0.0, ::] [0.0.0.0:8080, [::]:8080] Network",
@@ -110,7 +114,7 @@ fn a_port_of_the_kernel_says_that_its_clients_are_unknown() {
 fn a_port_is_published_needlessly_only_if_all_clients_of_the_period_are_known_to_connect_directly() {
     let mut peer = Peer::started();
     let run = |peer: &mut Peer, name, port: u16| {
-        let server = peer.run_with(name, "app:1", |it| publish(it, &format!("0.0.0.0:{port}"), 80));
+        let server = peer.run_with(name, "app:1", |container| publish(container, &format!("0.0.0.0:{port}"), 80));
         peer.listen(&server, "0.0.0.0:80");
         server
     };

@@ -148,7 +148,7 @@ fn a_container_is_unused_if_its_name_has_run_for_the_whole_period_without_a_clie
     let rows = peer.table.unused(Timestamp(peer.now.0 - DAY), &peer.writer.cluster(), ROWS_MAX).unwrap().rows;
     let rows: Vec<_> = rows
         .iter()
-        .map(|it| (&*it.name, it.last_used, it.listens, it.last_outgoing.is_some(), it.memory_bytes))
+        .map(|row| (&*row.name, row.last_used, row.listens, row.last_outgoing.is_some(), row.memory_bytes))
         .collect();
     assert_eq!(rows, [("idle", Some(last_used), true, false, Some(2 << 20)), ("worker", None, false, true, None)]);
 
@@ -251,7 +251,7 @@ fn clients_that_share_an_address_have_no_common_relation() {
             peer.flow(program, direction, [127, 0, 0, 1].into(), 5432);
         }
     });
-    assert_eq!((changes.len(), changes.iter().all(|it| it.ends_with("-> db:5432"))), (2, true), "{changes:?}");
+    assert_eq!((changes.len(), changes.iter().all(|change| change.ends_with("-> db:5432"))), (2, true), "{changes:?}");
     assert_eq!(peer.relations(), ["backup -> db:5432 1", "web -> db:5432 1"]);
 }
 
@@ -259,7 +259,7 @@ fn clients_that_share_an_address_have_no_common_relation() {
 fn a_container_whose_network_namespace_others_use_is_not_unused() {
     let mut peer = Peer::started();
     let vpn = peer.run("vpn", "vpn:1");
-    let mut app = peer.run_with("app", "app:1", |it| it.network_mode = "container:vpn".into());
+    let mut app = peer.run_with("app", "app:1", |container| container.network_mode = "container:vpn".into());
     app.process.netns = vpn.process.netns;
     peer.put(topology::model::fact::Fact::Process(app.process.clone()));
     peer.pass(2 * HOUR);

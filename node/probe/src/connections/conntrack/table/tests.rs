@@ -45,34 +45,35 @@ fn both_ends_find_the_real_address_of_the_other_end() {
     ];
     for protocol in [Protocol::Tcp, Protocol::Udp, Protocol::Sctp] {
         for ((client, named), (server, appears)) in cases {
-            let it = entry(tuple(protocol, client, named), tuple(protocol, server, appears));
-            let table = table(&[ConntrackChange::Seen(it)], Instant::now());
+            let entry = entry(tuple(protocol, client, named), tuple(protocol, server, appears));
+            let table = table(&[ConntrackChange::Seen(entry)], Instant::now());
             let [client, named, server, appears] = [client, named, server, appears].map(|text| text.parse().unwrap());
             let there = AddressTranslation { source: appears, destination: server };
             let back = AddressTranslation { source: client, destination: named };
-            assert_eq!(table.outgoing(protocol, client, named), Some(there), "{it:?}");
-            assert_eq!(table.incoming(protocol, server, appears), Some(back), "{it:?}");
-            assert_eq!(table.incoming(protocol, client, named), None, "{it:?}");
-            assert_eq!(table.outgoing(protocol, server, appears), None, "{it:?}");
+            assert_eq!(table.outgoing(protocol, client, named), Some(there), "{entry:?}");
+            assert_eq!(table.incoming(protocol, server, appears), Some(back), "{entry:?}");
+            assert_eq!(table.incoming(protocol, client, named), None, "{entry:?}");
+            assert_eq!(table.outgoing(protocol, server, appears), None, "{entry:?}");
         }
     }
 }
 
 #[test]
 fn an_untranslated_entry_has_no_translation() {
-    let it = plain(Protocol::Udp, 40008);
-    let table = table(&[ConntrackChange::Seen(it)], Instant::now());
+    let entry = plain(Protocol::Udp, 40008);
+    let table = table(&[ConntrackChange::Seen(entry)], Instant::now());
     assert_eq!(table.len(), 1);
-    assert_eq!(table.outgoing(Protocol::Udp, it.original.source, it.original.destination), None);
-    assert_eq!(table.incoming(Protocol::Udp, it.reply.source, it.reply.destination), None);
+    assert_eq!(table.outgoing(Protocol::Udp, entry.original.source, entry.original.destination), None);
+    assert_eq!(table.incoming(Protocol::Udp, entry.reply.source, entry.reply.destination), None);
 }
 
 #[test]
 fn a_translation_can_be_looked_up_for_30_seconds_after_its_end() {
     let now = Instant::now();
-    let it = published(Protocol::Tcp);
-    let mut table = table(&[ConntrackChange::Seen(it), ConntrackChange::Gone(it)], now);
-    let outgoing = |table: &ConntrackTable| table.outgoing(Protocol::Tcp, it.original.source, it.original.destination);
+    let entry = published(Protocol::Tcp);
+    let mut table = table(&[ConntrackChange::Seen(entry), ConntrackChange::Gone(entry)], now);
+    let outgoing =
+        |table: &ConntrackTable| table.outgoing(Protocol::Tcp, entry.original.source, entry.original.destination);
     let other = ConntrackChange::Seen(plain(Protocol::Udp, 1)); // any change makes the table remove expired entries
     for (later, want) in [(0, true), (29, true), (30, false)] {
         table.apply(other, now + Duration::from_secs(later));
@@ -126,12 +127,12 @@ fn tcp_without_translation_is_not_kept() {
         (published(Protocol::Tcp), true),
         (ConntrackEntry { replied: false, assured: false, ..published(Protocol::Tcp) }, true),
     ];
-    for (it, want) in cases {
+    for (entry, want) in cases {
         let now = Instant::now();
-        let mut table = table(&[ConntrackChange::Seen(it)], now);
-        assert_eq!(table.len(), usize::from(want), "{it:?}");
-        table.apply(ConntrackChange::Gone(it), now);
-        assert!(table.is_empty(), "{it:?}");
+        let mut table = table(&[ConntrackChange::Seen(entry)], now);
+        assert_eq!(table.len(), usize::from(want), "{entry:?}");
+        table.apply(ConntrackChange::Gone(entry), now);
+        assert!(table.is_empty(), "{entry:?}");
     }
 }
 
@@ -159,10 +160,10 @@ fn a_complete_dump_removes_missing_entries_and_a_truncated_one_does_not() {
 
 /// The connection of the `n`th client to a published port.
 fn nth(protocol: Protocol, n: usize) -> ConntrackEntry {
-    let mut it = published(protocol);
-    it.original.source = SocketAddr::from(([10, 9, 0, (n >> 16) as u8], n as u16));
-    it.reply.destination = it.original.source;
-    it
+    let mut entry = published(protocol);
+    entry.original.source = SocketAddr::from(([10, 9, 0, (n >> 16) as u8], n as u16));
+    entry.reply.destination = entry.original.source;
+    entry
 }
 
 #[test]
@@ -185,14 +186,14 @@ fn a_full_table_drops_entries_in_the_documented_order() {
     }
     table.apply(ConntrackChange::Seen(later_udp), now);
     table.apply(ConntrackChange::Seen(closed), now);
-    let is_known = |table: &ConntrackTable, it: &ConntrackEntry| {
-        table.outgoing(it.original.protocol, it.original.source, it.original.destination).is_some()
+    let is_known = |table: &ConntrackTable, entry: &ConntrackEntry| {
+        table.outgoing(entry.original.protocol, entry.original.source, entry.original.destination).is_some()
     };
     // The entries in the order in which they are dropped, with the number of current entries dropped by then.
     let in_turn = [(gone, 0), (closed, 1), (udp, 2), (later_udp, 3), (tcp(0), 4), (tcp(5), 5)];
     for (turn, (_, forgotten)) in in_turn.iter().enumerate() {
         table.apply(ConntrackChange::Seen(tcp(ENTRIES_MAX + turn)), now);
-        let known = in_turn.map(|(it, _)| is_known(&table, &it));
+        let known = in_turn.map(|(entry, _)| is_known(&table, &entry));
         assert_eq!(known, std::array::from_fn(|other| other > turn), "turn {turn}");
         assert_eq!((table.forgotten(), is_known(&table, &tcp(6))), (*forgotten, true), "turn {turn}");
     }
@@ -204,9 +205,9 @@ fn lingering_entries_count_towards_the_limit() {
     let now = Instant::now();
     let mut table = ConntrackTable::default();
     for n in 0..ENTRIES_MAX + 100 {
-        let it = nth(Protocol::Tcp, n);
-        table.apply(ConntrackChange::Seen(it), now);
-        table.apply(ConntrackChange::Gone(it), now);
+        let entry = nth(Protocol::Tcp, n);
+        table.apply(ConntrackChange::Seen(entry), now);
+        table.apply(ConntrackChange::Gone(entry), now);
     }
     assert!(table.is_empty());
     assert_eq!((table.flows.held(), table.forgotten()), (ENTRIES_MAX, 0));
@@ -214,19 +215,19 @@ fn lingering_entries_count_towards_the_limit() {
 
 fn any_change() -> impl Strategy<Value = ConntrackChange> {
     (any_entry(), any::<bool>())
-        .prop_map(|(it, gone)| if gone { ConntrackChange::Gone(it) } else { ConntrackChange::Seen(it) })
+        .prop_map(|(entry, gone)| if gone { ConntrackChange::Gone(entry) } else { ConntrackChange::Seen(entry) })
 }
 
 /// Entries with few different addresses, so that many entries have the same addresses.
 fn any_entry() -> impl Strategy<Value = ConntrackEntry> {
     let protocol = prop_oneof![Just(Protocol::Tcp), Just(Protocol::Udp)];
     (protocol, 0..4_u16, 0..3_u8, 0..2_u16, any::<[bool; 3]>()).prop_map(|(protocol, port, server, zone, flags)| {
-        let mut it = plain(protocol, port);
+        let mut entry = plain(protocol, port);
         if server > 0 {
-            it.reply.source = SocketAddr::from(([10, 42, 0, server], 80));
+            entry.reply.source = SocketAddr::from(([10, 42, 0, server], 80));
         }
         let [replied, assured, closed] = flags;
-        ConntrackEntry { zone, replied, assured, closed, ..it }
+        ConntrackEntry { zone, replied, assured, closed, ..entry }
     })
 }
 
@@ -243,22 +244,22 @@ proptest! {
         let now = Instant::now();
         let mut dump = dump;
         let mut keys = BTreeSet::new();
-        dump.retain(|it| it.is_of_interest() && keys.insert((it.original, it.zone)));
+        dump.retain(|entry| entry.is_of_interest() && keys.insert((entry.original, entry.zone)));
         let mut from_events = table(&changes, now);
         from_events.resync(&dump, DumpExtent::Whole, now);
         prop_assert_eq!(lines(from_events.entries().copied()), lines(dump.iter().copied()));
-        for it in dump.iter().filter(|it| it.is_translated()) {
-            let ConntrackTuple { protocol, source, destination } = it.original;
+        for entry in dump.iter().filter(|entry| entry.is_translated()) {
+            let ConntrackTuple { protocol, source, destination } = entry.original;
             let found = from_events.outgoing(protocol, source, destination);
-            let ends = |other: &&ConntrackEntry| other.original == it.original && other.is_translated();
+            let ends = |other: &&ConntrackEntry| other.original == entry.original && other.is_translated();
             prop_assert!(dump.iter().filter(ends).any(|other| Some(other.reply.source) == found.map(|to| to.destination)));
         }
         let much_later = now + LINGER;
         from_events.resync(&[], DumpExtent::Whole, much_later);
         from_events.resync(&[], DumpExtent::Whole, much_later + LINGER);
         prop_assert!(from_events.is_empty());
-        for it in &dump {
-            let ConntrackTuple { protocol, source, destination } = it.original;
+        for entry in &dump {
+            let ConntrackTuple { protocol, source, destination } = entry.original;
             prop_assert_eq!(from_events.outgoing(protocol, source, destination), None);
         }
     }

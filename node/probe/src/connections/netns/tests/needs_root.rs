@@ -526,8 +526,9 @@ fn a_server_that_closes_first_never_counts_as_a_client() {
         let traffic = scope.spawn(connect_often);
         while !traffic.is_finished() {
             let scan = scanner.scan(&NetnsProcesses::new(), Instant::now()).namespaces.remove(0);
-            let is_reversed = |it: &DirectedConnection| {
-                it.direction == Some(if it.local.port() == 80 { Direction::Outgoing } else { Direction::Incoming })
+            let is_reversed = |connection: &DirectedConnection| {
+                connection.direction
+                    == Some(if connection.local.port() == 80 { Direction::Outgoing } else { Direction::Incoming })
             };
             let connections = classifier.classify(&scan.listeners, &scan.connections, &scan.ephemeral, |_| None);
             reversed.extend(connections.into_iter().filter(is_reversed));

@@ -117,7 +117,7 @@ fn the_clients_of_a_public_server_do_not_push_out_its_other_relations() {
     let aggregate = world.accept(web, 443, "100::");
     let sightings = world.sightings(aggregated(&aggregate, 10_000));
     assert_eq!(sightings.len(), CLIENTS_MAX + 1);
-    assert_eq!(sightings.iter().map(|it| it.connections).sum::<u64>(), 10_000);
+    assert_eq!(sightings.iter().map(|sighting| sighting.connections).sum::<u64>(), 10_000);
 
     world.container("a", service("monitor", 20, "172.17.1.3"));
     let late = world.accept(web, 443, "203.0.113.1");
@@ -136,9 +136,9 @@ fn a_port_scan_has_a_limited_number_of_relations() {
     world.sightings(usage);
     world.now.0 += 60_000;
     let sightings = world.sightings(Vec::new());
-    let relations: BTreeSet<_> = sightings.iter().map(|it| &it.key).collect();
+    let relations: BTreeSet<_> = sightings.iter().map(|sighting| &sighting.key).collect();
     assert_eq!(relations.len(), SERVERS_MAX + OTHER_PORTS_MAX + 1);
-    assert_eq!(sightings.iter().map(|it| it.connections).sum::<u64>(), 1200);
+    assert_eq!(sightings.iter().map(|sighting| sighting.connections).sum::<u64>(), 1200);
 }
 
 #[test]
