@@ -159,6 +159,7 @@ use neighbours::Neighbours;
 use replication::Replication;
 use roles::Counterpart;
 use state::context::Context;
+use state::neighbour_link::LinkInitiator;
 use state::peer_index::{LOCAL_PEER, PeerIndex};
 use trees::Trees;
 
@@ -361,10 +362,13 @@ impl Mesh {
         self.cx.now = now;
         let role = self.cx.role;
         match input {
-            Input::Up { peer, address, dialed } => self.on_link_up(peer, role.counterpart(), address, dialed),
+            Input::Up { peer, address, dialed } => {
+                let initiator = if dialed { LinkInitiator::Local } else { LinkInitiator::Remote };
+                self.on_link_up(peer, role.counterpart(), address, initiator);
+            }
             Input::PublisherUp { peer, address } => {
                 let counterpart = if role == Role::Service { Counterpart::Publisher } else { role.counterpart() };
-                self.on_link_up(peer, counterpart, address, false);
+                self.on_link_up(peer, counterpart, address, LinkInitiator::Remote);
             }
             Input::Down { peer } => {
                 if let Some(ix) = self.neighbour(peer) {

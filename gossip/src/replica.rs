@@ -272,7 +272,7 @@ impl Replica {
         signed: Option<&StateHash>,
         limits: ReplicaLimits,
     ) -> Result<ApplyOutcome<'a>, ApplyError> {
-        match self.step_to(interval, signed.is_some())? {
+        match self.step_to(interval, signed)? {
             JoinStep::Keep => Ok(ApplyOutcome::Known),
             JoinStep::Append(changes) => {
                 self.write(interval, changes, signed, limits).map(|()| ApplyOutcome::Changed(changes))
@@ -282,8 +282,8 @@ impl Replica {
         }
     }
 
-    /// Compares an interval with the held state of its peer.
-    fn step_to<'a>(&self, interval: &'a Interval, is_signed: bool) -> Result<JoinStep<'a>, ApplyError> {
+    /// Compares an interval with the held state of its peer. See [`Self::join`] for `signed`.
+    fn step_to<'a>(&self, interval: &'a Interval, signed: Option<&StateHash>) -> Result<JoinStep<'a>, ApplyError> {
         let origin = interval.origin();
         let span = interval.span();
         if !span.is_whole() {
@@ -302,7 +302,7 @@ impl Replica {
                 {
                     return Ok(JoinStep::Patch(writes));
                 }
-                if !(is_signed && interval.is_snapshot()) {
+                if !(signed.is_some() && interval.is_snapshot()) {
                     agrees(held, interval)?;
                 }
                 if !is_newer {

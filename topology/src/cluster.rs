@@ -298,7 +298,8 @@ impl ClusterWriter {
     pub fn set_metrics(&mut self, peer: &HostId, metrics: Arc<MetricHistory>) {
         let Some(entry) = self.cluster.hosts.get_mut(peer) else { return };
         Arc::make_mut(entry).metrics = metrics;
-        self.changed(peer, false);
+        // Metrics affect no claims, edges or views, so the host keeps its version.
+        self.cluster.version += 1;
     }
 
     /// Sets whether a host still reports. The facts of a silent host stay, and views mark its nodes as stale. If several
@@ -355,7 +356,7 @@ impl ClusterWriter {
     }
 
     /// Updates versions after a change of a host's entry. `differs` is false if no change can affect claims, edges or
-    /// views, for example if only metrics changed.
+    /// views.
     fn changed(&mut self, peer: &HostId, differs: bool) {
         self.cluster.version += 1;
         let Some(entry) = self.cluster.hosts.get_mut(peer).filter(|_| differs) else { return };

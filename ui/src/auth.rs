@@ -134,7 +134,7 @@ impl Auth {
             if is_too_late(verified.claims.expires) {
                 return Err(AccessError::TooLong);
             }
-            self.known.note(&verified.claims, verified.authority != Authority::Host, Some(now));
+            self.known.note(&verified.claims, verified.authority, Some(now));
         }
         Ok(verified)
     }

@@ -201,7 +201,7 @@ impl ReplicationMonitor {
     }
 
     /// Starts or stops the measurement of publications.
-    pub(crate) fn measure(&mut self, on: bool) {
+    pub(crate) fn set_measuring(&mut self, on: bool) {
         self.measuring = on;
     }
 

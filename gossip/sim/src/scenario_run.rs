@@ -150,10 +150,10 @@ impl ScenarioRun {
 
     /// Measures the traffic and the delays of publications while `during` runs.
     fn measure(&mut self, during: impl FnOnce(&mut ScenarioRun)) -> (PropagationStats, TrafficUsage) {
-        self.world.ledger.measure(true);
+        self.world.ledger.set_measuring(true);
         let before: TrafficSnapshot = self.world.read_meters();
         during(self);
-        self.world.ledger.measure(false);
+        self.world.ledger.set_measuring(false);
         let usage = self.world.used_since(&before);
         self.world.run_for(3 * SECOND);
         (self.world.ledger.take_spread(), usage)

@@ -6,7 +6,7 @@ use limits::network;
 
 use super::eviction::{Droppable, Eviction, PeerSource, Room};
 use super::roles::Counterpart;
-use super::state::neighbour_link::{AnnouncedPeer, HandleTarget, NeighbourLink};
+use super::state::neighbour_link::{AnnouncedPeer, HandleTarget, LinkInitiator, NeighbourLink};
 use super::state::peer_index::{LOCAL_PEER, PeerIndex};
 use super::state::peer_table::PeerEntry;
 use super::trees::Delivery;
@@ -19,7 +19,13 @@ use crate::{OriginId, PeerId};
 const WAITING_ADDED_MAX: usize = 64;
 
 impl Mesh {
-    pub(super) fn on_link_up(&mut self, peer: PeerId, counterpart: Counterpart, address: SocketAddr, dialed: bool) {
+    pub(super) fn on_link_up(
+        &mut self,
+        peer: PeerId,
+        counterpart: Counterpart,
+        address: SocketAddr,
+        initiator: LinkInitiator,
+    ) {
         let source = PeerSource::Connected(network(address.ip()));
         let Some(ix) = self.row(peer, self.cx.now, source) else {
             self.cx.outputs.push_back(Output::Disconnect { peer, why: DisconnectReason::Unwanted });
@@ -35,7 +41,7 @@ impl Mesh {
             return;
         }
         self.cx.peers[ix].learned_from = source.host();
-        self.neighbours.on_link_up(&mut self.cx, ix, address, dialed);
+        self.neighbours.on_link_up(&mut self.cx, ix, address, initiator);
         self.on_link_down(ix);
         self.trees.allow_own_request();
         if counterpart == Counterpart::Viewer {
@@ -47,7 +53,7 @@ impl Mesh {
             // of a sleeping machine may stand still.
             self.new_chain();
         }
-        let mut link = NeighbourLink::new(ix, counterpart, address, dialed, self.cx.now);
+        let mut link = NeighbourLink::new(ix, counterpart, address, initiator, self.cx.now);
         link.control.push(Message::Hello { origin: self.origin(), keep: true });
         // Announce the versions of all held origins. Together, these announcements are the digest of this peer.
         for ix in self.cx.peers.all() {

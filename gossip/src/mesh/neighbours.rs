@@ -14,7 +14,7 @@ use rand::RngExt as _;
 use rand::seq::IteratorRandom as _;
 
 use super::state::context::Context;
-use super::state::neighbour_link::NeighbourLink;
+use super::state::neighbour_link::{LinkInitiator, NeighbourLink};
 use super::state::peer_index::{LOCAL_PEER, PeerIndex, Rows};
 use super::state::timers::Timer;
 use super::{Output, PeerLiveness, Time};
@@ -148,10 +148,16 @@ impl Neighbours {
         self.dialler.is_banned(now, ix)
     }
 
-    pub(super) fn on_link_up(&mut self, cx: &mut Context, ix: PeerIndex, address: SocketAddr, dialed: bool) {
-        self.dialler.on_link_up(cx.now, ix, address, dialed);
+    pub(super) fn on_link_up(
+        &mut self,
+        cx: &mut Context,
+        ix: PeerIndex,
+        address: SocketAddr,
+        initiator: LinkInitiator,
+    ) {
+        self.dialler.on_link_up(cx.now, ix, address, initiator);
         self.hints.on_link_up(cx.now, ix, address);
-        if dialed {
+        if initiator == LinkInitiator::Local {
             self.churn.on_link(cx);
         }
         self.choose_again(cx);

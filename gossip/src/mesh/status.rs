@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::liveness::PeerLiveness;
 use super::roles::Counterpart;
+use super::state::neighbour_link::LinkInitiator;
 use super::state::peer_index::{LOCAL_PEER, PeerIndex};
 use super::{Mesh, ProtocolViolation, ReachedLimit, Role, Time};
 use crate::{OriginId, Version};
@@ -154,7 +155,7 @@ impl Mesh {
                 addresses: peer.roster.as_ref().map(|roster| roster.addresses.clone()).unwrap_or_default(),
                 link: self.cx.links.get(&ix).map(|link| LinkStatus {
                     address: link.address,
-                    dialed: link.dialed,
+                    dialed: link.initiator == LinkInitiator::Local,
                     age: now.saturating_sub(link.since),
                     rtt: link.rtt,
                     bytes_in: link.bytes_in,

@@ -16,7 +16,7 @@ impl CmRDT for Replica {
     /// # Errors
     /// [`ApplyError::Gap`], [`ApplyError::Incomplete`] or [`ApplyError::Equivocation`].
     fn validate_op(&self, interval: &Interval) -> Result<(), ApplyError> {
-        self.step_to(interval, false).map(drop)
+        self.step_to(interval, None).map(drop)
     }
 
     /// An interval that fails [`CmRDT::validate_op`] leaves the replica unchanged.

@@ -17,6 +17,13 @@ use crate::mesh::{World, peer_of};
 
 const SECOND: Duration = Duration::from_secs(1);
 
+/// Whether a message completes its version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Extent {
+    Whole,
+    Part,
+}
+
 /// A malicious peer. It is the neighbour of one real peer.
 struct Stranger {
     id: PeerId,
@@ -60,9 +67,9 @@ impl Stranger {
         (handle, head): (OriginHandle, SignedStateHash),
         since: Version,
         changes: &[EntryChange],
-        is_whole: bool,
+        extent: Extent,
     ) -> usize {
-        let until = if is_whole { head.version } else { changes.last().unwrap().version };
+        let until = if extent == Extent::Whole { head.version } else { changes.last().unwrap().version };
         let span = VersionRange { since, until, complete_at: head.version };
         let payload = wire::encode_payload(changes);
         let bytes = payload.len();
@@ -70,21 +77,22 @@ impl Stranger {
         bytes
     }
 
-    /// Announces an invented peer and sends its facts. If `is_whole` is false, the last fact is missing. Returns the length
+    /// Announces an invented peer and sends its facts. With [`Extent::Part`], the last fact is missing. Returns the length
     /// of the encoded and compressed facts.
-    fn invent(&mut self, world: &mut World, values: Vec<Vec<u8>>, is_whole: bool) -> usize {
+    fn invent(&mut self, world: &mut World, values: Vec<Vec<u8>>, extent: Extent) -> usize {
         let mut origin = InventedOrigin::new();
         let (head, interval) = origin.publish(values);
         let handle = self.announce(world, interval.origin(), head.version);
-        let sent = if is_whole { interval.changes() } else { interval.changes().split_last().unwrap().1 };
-        self.push(world, (handle, head), Version::ZERO, sent, is_whole)
+        let sent =
+            if extent == Extent::Whole { interval.changes() } else { interval.changes().split_last().unwrap().1 };
+        self.push(world, (handle, head), Version::ZERO, sent, extent)
     }
 
     /// Sends data that takes much memory until the limit is reached.
     fn use_up_memory_budget(&mut self, world: &mut World) {
         let limit = ReachedLimit::LargeData { host: [192, 0, 2, self.host].into() };
         while !reached(world, self.neighbour).contains(&limit) {
-            self.invent(world, expanding(), true);
+            self.invent(world, expanding(), Extent::Whole);
         }
     }
 }
@@ -156,7 +164,7 @@ fn invented_peers_do_not_hide_new_hosts() {
     let mut world = World::with_limits(3, limits(80));
     let mut stranger = Stranger::connect(&mut world, 0, 1);
     for _ in 0..100 {
-        stranger.invent(&mut world, vec![vec![1]], true);
+        stranger.invent(&mut world, vec![vec![1]], Extent::Whole);
     }
     assert_eq!(known(&world, 0), 2 + 1 + 80 / 4, "two hosts, the stranger, and a fourth of the table");
     assert_eq!(reached(&world, 0), [ReachedLimit::AnnouncedPeers { host: [192, 0, 2, 1].into() }]);
@@ -176,7 +184,7 @@ fn a_full_table_still_has_room_for_hosts_that_connect() {
     for host in 1..=6 {
         let mut stranger = Stranger::connect(&mut world, 0, host);
         for _ in 0..12 {
-            stranger.invent(&mut world, vec![vec![1]], true);
+            stranger.invent(&mut world, vec![vec![1]], Extent::Whole);
         }
     }
     assert_eq!(known(&world, 0), 39);
@@ -197,7 +205,7 @@ fn invented_peers_do_not_separate_the_real_ones() {
     let mut world = World::with_limits(5, limits(800));
     let mut stranger = Stranger::connect(&mut world, 0, 1);
     for _ in 0..200 {
-        stranger.invent(&mut world, vec![vec![1]], true);
+        stranger.invent(&mut world, vec![vec![1]], Extent::Whole);
     }
     world.pass(4 * SECOND);
     for from in 0..5 {
@@ -216,8 +224,8 @@ fn a_host_with_many_keys_does_not_separate_the_real_peers() {
     let mut world = World::with_limits(5, limits(800));
     for _ in 0..100 {
         let mut stranger = Stranger::connect(&mut world, 0, 1);
-        stranger.invent(&mut world, vec![vec![1]], true);
-        stranger.invent(&mut world, vec![vec![1]], true);
+        stranger.invent(&mut world, vec![vec![1]], Extent::Whole);
+        stranger.invent(&mut world, vec![vec![1]], Extent::Whole);
     }
     world.pass(4 * SECOND);
     for other in 1..5 {
@@ -235,7 +243,7 @@ fn a_few_bytes_do_not_take_much_memory() {
     let mut stranger = Stranger::connect(&mut world, 0, 1);
     let mut sent = 0;
     for _ in 0..40 {
-        sent += stranger.invent(&mut world, vec![vec![0; 250_000]; 8], true);
+        sent += stranger.invent(&mut world, vec![vec![0; 250_000]; 8], Extent::Whole);
     }
     assert!(sent < 100_000, "{sent} bytes take 80 MB after decompression");
     world.pass(SECOND);
@@ -292,24 +300,24 @@ fn strangers_cannot_use_up_the_memory_for_the_facts_of_others() {
     let all_is_full = |number| ReachedLimit::Memory { host: host(number), bytes_max: 4 * MB };
     // Columns: number of hosts from which strangers connect; the limits that they reach.
     for (hosts, want) in [(1, vec![one_is_full(1)]), (2, vec![all_is_full(1), one_is_full(1)])] {
-        for is_whole in [true, false] {
+        for extent in [Extent::Whole, Extent::Part] {
             let mut world = World::with_limits(2, ReplicaLimits { bytes_max: 4 * MB, ..ReplicaLimits::default() });
             for host in 1..=hosts {
                 let mut stranger = Stranger::connect(&mut world, 0, host);
                 for seed in 0..20 {
-                    stranger.invent(&mut world, vec![noise(200_000, seed), noise(200_000, seed + 100)], is_whole);
+                    stranger.invent(&mut world, vec![noise(200_000, seed), noise(200_000, seed + 100)], extent);
                 }
             }
             // If two strangers have equal shares, either of them may be reported as the largest.
             let mut reached = reached(&world, 0);
             reached.retain(|limit| *limit != all_is_full(2));
-            assert_eq!(reached, want, "{hosts} hosts, whole: {is_whole}");
+            assert_eq!(reached, want, "{hosts} hosts, {extent:?}");
 
             for number in 0..9 {
                 world.publish(1, &format!("key/{number}"), &noise(100_000, number));
             }
             world.pass(SECOND);
-            assert!(world.held(0, 1, "key/8").is_some(), "{hosts} hosts, whole: {is_whole}");
+            assert!(world.held(0, 1, "key/8").is_some(), "{hosts} hosts, {extent:?}");
         }
     }
 }
@@ -346,7 +354,7 @@ fn a_stranger_cannot_hide_the_facts_of_a_real_host() {
         let handle = stranger.announce(&mut world, origin, head.version);
         let mut since = Version::ZERO;
         for part in changes.chunks(if in_parts { 4 } else { changes.len() }) {
-            stranger.push(&mut world, (handle, head), since, part, !in_parts);
+            stranger.push(&mut world, (handle, head), since, part, if in_parts { Extent::Part } else { Extent::Whole });
             since = part.last().unwrap().version;
         }
         assert_eq!(world.held(0, 2, "a"), None, "{case}");
@@ -370,14 +378,14 @@ fn an_origin_that_exceeds_a_limit_is_not_requested_again_for_ten_seconds() {
         let mut origin = InventedOrigin::new();
         let (head, interval) = origin.publish(vec![vec![1]]);
         let handle = stranger.announce(&mut world, interval.origin(), head.version);
-        stranger.push(&mut world, (handle, head), Version::ZERO, interval.changes(), true);
+        stranger.push(&mut world, (handle, head), Version::ZERO, interval.changes(), Extent::Whole);
         assert!(world.peers[0].mesh.replica().origin(interval.origin().peer).is_some(), "{case}");
 
         let mut requests = Vec::new();
         for values in [newest, vec![vec![2]], vec![vec![3]]] {
             let since = origin.local.version();
             let (head, interval) = origin.publish(values);
-            stranger.push(&mut world, (handle, head), since, interval.changes(), true);
+            stranger.push(&mut world, (handle, head), since, interval.changes(), Extent::Whole);
             stranger.send(&mut world, &[Message::Have { handle, version: head.version }]);
             requests.push(count_requests(&world, interval.origin()));
             world.pass(4 * SECOND);

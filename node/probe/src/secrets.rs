@@ -205,7 +205,7 @@ impl<'a> Scanner<'a> {
         };
         let login = self.slice(start..end);
         let (user, password) = login.split_once(':').unwrap_or((login, ""));
-        let is_user_secret = tokens::secret_in(user, false).is_some();
+        let is_user_secret = tokens::secret_in(user).is_some();
         if password.is_empty() || password == "x-oauth-basic" || is_user_secret {
             return (is_user_secret || scheme.ends_with("http") || scheme.ends_with("https")).then_some(start..end);
         }
@@ -284,7 +284,8 @@ impl<'a> Scanner<'a> {
         if let Some(path) = tokens::hook_path(word) {
             return Some(start + path..self.chunk(start).end);
         }
-        let secret = tokens::secret_in(word, self.public.contains(&start))?;
+        let is_public = self.public.contains(&start);
+        let secret = if is_public { tokens::formatted_secret_in(word)? } else { tokens::secret_in(word)? };
         Some(start + secret..self.end(end, |byte| byte != b'=')) // Base64 may end with `=`.
     }
 

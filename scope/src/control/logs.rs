@@ -72,11 +72,12 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<()> {
             first: containers[0].clone(),
             merge: LogMerge::new(options, is_merged),
             query: query(args, options.has_times),
+            follow: args.follow,
             known: VecDeque::new(),
             failure: None,
         };
-        reader.open(containers, args.tail, args.follow).await;
-        reader.print(args.follow).await
+        reader.open(containers, args.tail).await;
+        reader.print().await
     });
     match printed {
         // The reader has seen enough, as in `scope logs web | head`.
@@ -103,6 +104,8 @@ struct LogReader {
     first: NamedContainer,
     merge: LogMerge,
     query: Vec<String>,
+    /// Whether to wait for new lines, successors and new replicas.
+    follow: bool,
     /// The containers whose logs were requested.
     known: VecDeque<ContainerId>,
     /// Why the output is incomplete.
@@ -111,13 +114,13 @@ struct LogReader {
 
 impl LogReader {
     /// Prints the merged logs. The writes block, which slows down the hosts if the reader of the output is slow.
-    async fn print(mut self, follow: bool) -> Result<()> {
+    async fn print(mut self) -> Result<()> {
         let mut stdout = LogOutput::new(io::stdout());
         let mut stderr = LogOutput::new(io::stderr());
         let mut next_search = Instant::now() + SEARCH_INTERVAL;
         let mut last_end = Instant::now();
         loop {
-            if follow && Instant::now() >= next_search {
+            if self.follow && Instant::now() >= next_search {
                 self.search().await?;
                 next_search = Instant::now() + SEARCH_INTERVAL;
             }
@@ -127,7 +130,7 @@ impl LogReader {
                     stdout.to.flush().context("cannot print the logs")?;
                     tokio::select! {
                         event = self.merge.next() => event,
-                        () = sleep_until(next_search), if follow => continue,
+                        () = sleep_until(next_search), if self.follow => continue,
                     }
                 }
             };
@@ -140,14 +143,14 @@ impl LogReader {
                     match end {
                         Err(error) => self
                             .fail(&name, anyhow!("the logs end too early, because the connection was lost: {error}")),
-                        Ok(()) if follow && self.merge.ids().len() == 0 => {
+                        Ok(()) if self.follow && self.merge.ids().len() == 0 => {
                             note(&format!("the log of {name} has ended; waiting for a successor"));
                         }
                         Ok(()) => {}
                     }
                     stdout.to.flush()
                 }
-                None if !follow || self.failure.is_some() => return self.failure.map_or(Ok(()), Err),
+                None if !self.follow || self.failure.is_some() => return self.failure.map_or(Ok(()), Err),
                 None if self.first.workload.is_none() && last_end.elapsed() > SUCCESSOR_DEADLINE => {
                     note(&format!("{} has no successor", self.name));
                     return Ok(());
@@ -176,13 +179,13 @@ impl LogReader {
         containers.retain(|container| {
             !self.known.contains(&container.id) && self.merge.ids().all(|id| id != container.id.as_str())
         });
-        self.open(containers, None, true).await;
+        self.open(containers, None).await;
         Ok(())
     }
 
-    async fn open(&mut self, mut containers: Vec<NamedContainer>, tail: Option<u32>, follow: bool) {
+    async fn open(&mut self, mut containers: Vec<NamedContainer>, tail: Option<u32>) {
         // Compose gives a container its name only just before the start.
-        containers.retain(|container| !follow || container.state != "created");
+        containers.retain(|container| !self.follow || container.state != "created");
         let room = LOGS_MAX.saturating_sub(self.merge.ids().len());
         let bodies = join_all(containers.iter().take(room).map(|container| self.request(container, tail))).await;
         let too_many = std::iter::repeat_with(|| Err(anyhow!("scope reads at most {LOGS_MAX} logs at once")));
@@ -190,7 +193,7 @@ impl LogReader {
             self.merge.has_prefixes |= container.place != self.first.place;
             match body {
                 Ok(body) => self.merge.add(container.id.to_string(), label(&container), body),
-                Err(error) if follow && is_missing(&error) => note(&format!("{} was removed", label(&container))),
+                Err(error) if self.follow && is_missing(&error) => note(&format!("{} was removed", label(&container))),
                 Err(error) => self.fail(&label(&container), self.requests.explain(container.host.as_str(), error)),
             }
             if self.known.len() == KNOWN_MAX {

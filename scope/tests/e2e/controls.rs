@@ -37,7 +37,7 @@ fn a_shell_in_a_container_has_a_terminal() {
     on_docker_host!(async {
         let controls = host_controls();
         let id = start("shell", &[], &["sleep", "100000"]);
-        let Terminal { mut input, mut output, mut session } = exec(&controls, &id, &[], true).await.unwrap();
+        let Terminal { mut input, mut output, mut session } = exec(&controls, &id, &[], Tty::On).await.unwrap();
         // The output of a terminal has no frames. A client that expects frames would take these bytes for the header of
         // a frame of 4 GiB, and wait for the rest.
         let binary = "busybox printf '\\001\\0\\0\\0\\377\\377\\377\\377'";
@@ -61,7 +61,7 @@ fn a_command_without_a_terminal_has_separate_outputs_and_an_end_of_its_input() {
         let controls = host_controls();
         let id = start("shell", &[], &["sleep", "100000"]);
         let command = ["sh", "-c", "cat; echo problem >&2; exit 4"];
-        let Terminal { mut input, output, mut session } = exec(&controls, &id, &command, false).await.unwrap();
+        let Terminal { mut input, output, mut session } = exec(&controls, &id, &command, Tty::Off).await.unwrap();
         let text = "a line\n".repeat(30_000);
         let write = async {
             input.write_all(text.as_bytes()).await.unwrap();
@@ -73,7 +73,7 @@ fn a_command_without_a_terminal_has_separate_outputs_and_an_end_of_its_input() {
         assert_eq!(timeout(PATIENCE, session.exit_code()).await.unwrap(), Ok(Some(4)));
         check_exec_options(&controls, &id).await;
 
-        let Terminal { output, mut session, .. } = exec(&controls, &id, &["missing"], false).await.unwrap();
+        let Terminal { output, mut session, .. } = exec(&controls, &id, &["missing"], Tty::Off).await.unwrap();
         let (printed, _) = read_all(output).await;
         assert!(printed.contains("missing"), "{printed:?}");
         assert!(matches!(timeout(PATIENCE, session.exit_code()).await.unwrap(), Ok(Some(126 | 127))));
@@ -91,7 +91,7 @@ fn no_process_of_a_terminal_survives_the_end_of_its_stream() {
             wait_until("both processes", PATIENCE, async || running() == 2).await;
             terminal
         };
-        for tty in [true, false] {
+        for tty in [Tty::On, Tty::Off] {
             drop(start(tty).await);
             wait_until_ended("after the terminal was dropped").await;
 
@@ -105,14 +105,14 @@ fn no_process_of_a_terminal_survives_the_end_of_its_stream() {
         let impatient = controls_with(&state_dir);
         for milliseconds in (0..200).step_by(20) {
             let command = ["sh", "-c", STUBBORN];
-            let _ = timeout(Duration::from_millis(milliseconds), exec(&impatient, &id, &command, true)).await;
+            let _ = timeout(Duration::from_millis(milliseconds), exec(&impatient, &id, &command, Tty::On)).await;
         }
         timeout(PATIENCE, impatient.end_sessions()).await.unwrap();
         // A slow Docker may start the last command only now. The next run of the peer ends it.
         let _peer = controls_with(&state_dir);
         wait_until_ended("after the requests were cancelled").await;
 
-        let Terminal { output, .. } = start(true).await;
+        let Terminal { output, .. } = start(Tty::On).await;
         let docker = fs::read_to_string("/run/docker.pid").unwrap();
         run("kill", &["-KILL", docker.trim()]);
         read_all(output).await;
@@ -130,7 +130,7 @@ fn commands_of_a_killed_peer_end_when_it_starts_again() {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
             runtime.block_on(async {
                 let command = ["sh", "-c", STUBBORN];
-                let mut terminal = exec(&controls_with(&state_dir), &id, &command, true).await.unwrap();
+                let mut terminal = exec(&controls_with(&state_dir), &id, &command, Tty::On).await.unwrap();
                 read_until(&mut terminal.output, "started").await;
                 wait_until("both processes", PATIENCE, async || running() == 2).await;
             });
@@ -151,7 +151,7 @@ fn a_stuck_docker_delays_the_end_of_a_peer_by_less_than_two_seconds_and_no_comma
             let state_dir = state_dir();
             let controls = controls_with(&state_dir);
             let command = ["sh", "-c", STUBBORN];
-            let _terminal = timeout(Duration::from_millis(milliseconds), exec(&controls, &id, &command, true)).await;
+            let _terminal = timeout(Duration::from_millis(milliseconds), exec(&controls, &id, &command, Tty::On)).await;
             run("kill", &["-STOP", docker.trim()]);
             let stopped = timeout(Duration::from_secs(2), controls.end_sessions()).await;
             run("kill", &["-CONT", docker.trim()]);
@@ -176,7 +176,7 @@ fn all_terminals_end_when_the_peer_stops() {
         let id = start("shell", &[], &["sleep", "100000"]);
         let mut terminals = Vec::new();
         let refused = loop {
-            match exec(&controls, &id, &["sh", "-c", STUBBORN], true).await {
+            match exec(&controls, &id, &["sh", "-c", STUBBORN], Tty::On).await {
                 Ok(terminal) => terminals.push(terminal),
                 Err(error) => break error,
             }
@@ -188,7 +188,7 @@ fn all_terminals_end_when_the_peer_stops() {
         }
         timeout(PATIENCE, controls.end_sessions()).await.unwrap();
         assert_eq!(running(), 0);
-        let refused = exec(&controls, &id, &[], true).await.map(drop);
+        let refused = exec(&controls, &id, &[], Tty::On).await.map(drop);
         assert!(matches!(refused, Err(ControlError::Unavailable(_))), "{refused:?}");
     });
 }
@@ -198,7 +198,7 @@ fn the_main_process_of_a_container_can_be_used_like_a_terminal() {
     on_docker_host!(async {
         let controls = host_controls();
         let id = start("main", &["--interactive", "--tty"], &["sh"]);
-        let attach = || controls.terminal(request(TerminalTarget::Attach(id.clone()), true), Ok(()));
+        let attach = || controls.terminal(request(TerminalTarget::Attach(id.clone()), Tty::On), Ok(()));
         let Terminal { mut input, mut output, session } = attach().await.unwrap();
         input.write_all(b"echo $((40 + 2)); busybox stty size\n").await.unwrap();
         let text = read_until(&mut output, "17 91").await;
@@ -218,12 +218,12 @@ fn the_main_process_of_a_container_can_be_used_like_a_terminal() {
 #[test]
 fn followed_logs_are_complete_across_rotations_and_restarts() {
     on_docker_host!(async {
-        for tty in [false, true] {
+        for tty in [Tty::Off, Tty::On] {
             let options =
                 ["--interactive", "--stop-timeout=1", "--log-opt=max-size=20k", "--log-opt=max-file=3", "--tty"];
-            let options = if tty { &options[..] } else { &options[..4] };
+            let options = if tty == Tty::On { &options[..] } else { &options[..4] };
             // Without echo, the terminal prints each line once.
-            let id = start(&format!("log-{tty}"), options, &["sh", "-c", "busybox stty -echo; echo ready; cat"]);
+            let id = start(&format!("log-{tty:?}"), options, &["sh", "-c", "busybox stty -echo; echo ready; cat"]);
             let controls = host_controls();
             let follow = LogOptions { follow: true, ..LogOptions::default() };
             let mut logs = controls.logs(&id, follow).await.unwrap();
@@ -329,7 +329,7 @@ fn attaching_and_signals_need_access_to_the_host_if_the_container_reaches_the_st
             let process = controls.process(pid).await.unwrap();
             assert_eq!(process.controls_host.is_some(), reaches, "{process:?}");
             assert_eq!(controls.container(&id).await.unwrap().controls_host, process.controls_host);
-            let attached = controls.terminal(request(TerminalTarget::Attach(id), false), no_access()).await;
+            let attached = controls.terminal(request(TerminalTarget::Attach(id), Tty::Off), no_access()).await;
             assert_eq!(attached.is_err(), reaches);
             assert_eq!(controls.signal(process.id, Signal(18), no_access()).await.is_err(), reaches);
             controls.signal(process.id, Signal(18), Ok(())).await.unwrap();
@@ -373,7 +373,14 @@ fn run(program: &str, arguments: &[&str]) -> String {
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
-pub(crate) async fn exec(controls: &Controls, id: &str, command: &[&str], tty: bool) -> Result<Terminal, ControlError> {
+/// Whether a command gets a terminal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tty {
+    On,
+    Off,
+}
+
+pub(crate) async fn exec(controls: &Controls, id: &str, command: &[&str], tty: Tty) -> Result<Terminal, ControlError> {
     let command = command.iter().map(|argument| (*argument).to_owned()).collect();
     controls
         .terminal(
@@ -390,12 +397,12 @@ pub(crate) async fn check_exec_options(controls: &Controls, id: &str) {
     let command =
         ["/bin/sh", "-c", "echo $(busybox id -u):$(busybox id -g) $(pwd) $PATH $NEW"].map(String::from).into();
     let target = TerminalTarget::Exec { container: id.to_owned(), command, options };
-    let terminal = controls.terminal(request(target, false), Ok(())).await.unwrap();
+    let terminal = controls.terminal(request(target, Tty::Off), Ok(())).await.unwrap();
     assert_eq!(read_all(terminal.output).await, ("12:34 /proc /x:/bin a=b\n".to_owned(), String::new()));
 }
 
-fn request(target: TerminalTarget, tty: bool) -> TerminalRequest {
-    TerminalRequest { target, tty, size: SIZE }
+fn request(target: TerminalTarget, tty: Tty) -> TerminalRequest {
+    TerminalRequest { target, tty: tty == Tty::On, size: SIZE }
 }
 
 /// Reads output until it contains `wanted`.

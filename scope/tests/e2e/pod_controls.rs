@@ -26,7 +26,7 @@ use ui::control::{
 };
 
 use crate::controls::{
-    PATIENCE, STUBBORN, check_exec_options, exec, read_all, read_until, running, state_dir, wait_until,
+    PATIENCE, STUBBORN, Tty, check_exec_options, exec, read_all, read_until, running, state_dir, wait_until,
     wait_until_ended,
 };
 
@@ -88,7 +88,7 @@ fn a_container_of_a_pod_that_reaches_the_state_directory_controls_the_host() {
 fn a_shell_in_a_container_of_a_pod_has_a_terminal() {
     on_host!(pod(&["sleep", "100000"]), async {
         let (controls, id) = controls().await;
-        let Terminal { mut input, mut output, mut session } = exec(&controls, &id, &[], true).await.unwrap();
+        let Terminal { mut input, mut output, mut session } = exec(&controls, &id, &[], Tty::On).await.unwrap();
         input.write_all(b"until busybox stty size | busybox grep '17 91'; do :; done\n").await.unwrap();
         read_until(&mut output, "\n17 91").await;
         session.resize(TerminalSize { columns: 40, rows: 9 }).await.unwrap();
@@ -106,7 +106,7 @@ fn a_command_in_a_pod_has_separate_outputs_and_an_end_of_its_input() {
     on_host!(pod(&["sleep", "100000"]), async {
         let (controls, id) = controls().await;
         let command = ["sh", "-c", "cat; echo problem >&2; exit 4"];
-        let Terminal { mut input, output, mut session } = exec(&controls, &id, &command, false).await.unwrap();
+        let Terminal { mut input, output, mut session } = exec(&controls, &id, &command, Tty::Off).await.unwrap();
         let text = "a line\n".repeat(30_000);
         let write = async {
             input.write_all(text.as_bytes()).await.unwrap();
@@ -118,7 +118,7 @@ fn a_command_in_a_pod_has_separate_outputs_and_an_end_of_its_input() {
         assert_eq!(timeout(PATIENCE, session.exit_code()).await.unwrap(), Ok(Some(4)));
         check_exec_options(&controls, &id).await;
 
-        let refused = exec(&controls, &id, &["missing"], false).await.map(drop);
+        let refused = exec(&controls, &id, &["missing"], Tty::Off).await.map(drop);
         assert!(matches!(&refused, Err(ControlError::Failed(reason)) if reason.contains("missing")), "{refused:?}");
     });
 }
@@ -127,7 +127,7 @@ fn a_command_in_a_pod_has_separate_outputs_and_an_end_of_its_input() {
 fn no_process_in_a_pod_survives_the_end_of_its_terminal() {
     on_host!(pod(&["sleep", "100000"]), async {
         let (controls, id) = controls().await;
-        for tty in [true, false] {
+        for tty in [Tty::On, Tty::Off] {
             let mut terminal = exec(&controls, &id, &["sh", "-c", STUBBORN], tty).await.unwrap();
             read_until(&mut terminal.output, "started").await;
             wait_until("both processes", PATIENCE, async || running() == 2).await;
@@ -139,7 +139,7 @@ fn no_process_in_a_pod_survives_the_end_of_its_terminal() {
         let (impatient, _) = controls_with(&state_dir).await;
         for milliseconds in (0..200).step_by(20) {
             let command = ["sh", "-c", STUBBORN];
-            let _ = timeout(Duration::from_millis(milliseconds), exec(&impatient, &id, &command, true)).await;
+            let _ = timeout(Duration::from_millis(milliseconds), exec(&impatient, &id, &command, Tty::On)).await;
         }
         timeout(PATIENCE, impatient.end_sessions()).await.unwrap();
         // A slow containerd may start the last command only now. The next run of the peer ends it.
@@ -156,7 +156,7 @@ fn containerd_forgets_a_command_that_it_never_started() {
         // The shim is the program of containerd that starts commands in the container.
         let shim = parent_of("sleep\x00100000\0");
         kill_process(shim, Signal::STOP).unwrap();
-        let refused = exec(&controls, &id, &["true"], false).await.map(drop);
+        let refused = exec(&controls, &id, &["true"], Tty::Off).await.map(drop);
         assert!(matches!(refused, Err(ControlError::Unavailable(_))), "{refused:?}");
         let sessions: Value = serde_json::from_slice(&fs::read(state_dir.join("terminals.json")).unwrap()).unwrap();
         let mark = sessions["sessions"].as_object().unwrap().keys().next().unwrap();
@@ -207,7 +207,7 @@ fn a_container_of_a_pod_has_logs_and_can_be_stopped() {
         let refusals = [
             controls.change(&id, ContainerChange::Restart).await,
             controls.terminal(attach, Ok(())).await.map(drop),
-            exec(&controls, &id, &[], true).await.map(drop),
+            exec(&controls, &id, &[], Tty::On).await.map(drop),
         ];
         for refused in refusals {
             assert!(matches!(refused, Err(ControlError::NotPossible(_))), "{refused:?}");

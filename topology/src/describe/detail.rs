@@ -131,13 +131,13 @@ pub struct TableCell {
     pub value: String,
 }
 
-pub(super) const fn column(
-    id: &'static str,
-    label: &'static str,
-    default_sort: bool,
-    data_type: &'static str,
-) -> TableColumn {
-    TableColumn { id, label, default_sort, data_type }
+pub(super) const fn column(id: &'static str, label: &'static str, data_type: &'static str) -> TableColumn {
+    TableColumn { id, label, default_sort: false, data_type }
+}
+
+/// The column by which a table is initially sorted.
+pub(super) const fn sort_column(id: &'static str, label: &'static str, data_type: &'static str) -> TableColumn {
+    TableColumn { id, label, default_sort: true, data_type }
 }
 
 impl Detail {

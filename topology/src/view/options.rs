@@ -170,7 +170,7 @@ impl ViewOptions {
                 && (is_system_namespace(&object.namespace)
                     || (&*object.namespace, &*object.name) == ("default", "kubernetes"))
         };
-        self.show_role(is_of_system, || object.trouble.is_some()) && self.show_state(true)
+        self.show_role(is_of_system, || object.trouble.is_some()) && self.stopped != ContainerStateFilter::Stopped
     }
 
     fn show_role(self, is_system: impl Fn() -> bool, has_problem: impl Fn() -> bool) -> bool {

@@ -104,7 +104,7 @@ impl AuditLog {
     /// Writes the combined lines whose minute is over.
     pub(crate) fn sweep(&self) {
         let mut files = self.0.lock();
-        for line in files.repetitions.end(false) {
+        for line in files.repetitions.end_expired() {
             files.write(&line);
         }
     }
@@ -141,7 +141,7 @@ impl AuditFiles {
 
 impl Drop for AuditFiles {
     fn drop(&mut self) {
-        for line in self.repetitions.end(true) {
+        for line in self.repetitions.end_all() {
             self.write(&line);
         }
     }

@@ -112,7 +112,7 @@ pub(crate) async fn create(
     let claims = TokenClaims { person, ..TokenClaims::new(Auth::new_id(), role, expires) };
     AuditedAction::new(&auth, &caller, "create login", &format!("{} with the level {role}{owner}", claims.id))?
         .end(Ok(()));
-    auth.known.note(&claims, false, None);
+    auth.known.note(&claims, Authority::Host, None);
     Ok(Json(LoginLink {
         id: claims.id,
         role,

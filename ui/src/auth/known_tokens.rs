@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use access::{AccessTokenId, TokenClaims};
+use access::{AccessTokenId, Authority, TokenClaims};
 use api::auth::KnownToken;
 use jiff::Timestamp;
 use parking_lot::Mutex;
@@ -43,9 +43,10 @@ impl KnownTokens {
     }
 
     /// Adds a token, or notes its use. Writes the file in the background, for each token at most once an hour.
-    pub(crate) fn note(&self, claims: &TokenClaims, by_operator: bool, last_used: Option<Timestamp>) {
+    pub(crate) fn note(&self, claims: &TokenClaims, authority: Authority, last_used: Option<Timestamp>) {
         let TokenClaims { id, role, expires, .. } = claims;
         let person = claims.person.clone();
+        let by_operator = authority != Authority::Host;
         let mut entries = self.entries.lock();
         // A proof can have a lower role than its token.
         let role = entries.get(id).map_or(*role, |known| known.role.max(*role));

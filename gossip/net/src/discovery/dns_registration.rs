@@ -151,7 +151,8 @@ impl<'a> Registrar<'a> {
         self.published.extend(&local);
         let kept = local.union(&view.live).copied().collect();
         let written = self.write(&local, &former, &kept).await;
-        self.publish_at = Instant::now() + self.wait(written.is_ok());
+        let wait = if written.is_ok() { self.wait_after_success() } else { self.wait_after_failure() };
+        self.publish_at = Instant::now() + wait;
         match written {
             Ok(server) => {
                 let addresses: Vec<SocketAddr> = local.iter().copied().collect();
@@ -184,7 +185,7 @@ impl<'a> Registrar<'a> {
             // update logs a warning.
             Err(error) => {
                 debug!(?gone, %error, "records of dead peers not removed from DNS");
-                self.prune_at = Some(Instant::now() + self.wait(false));
+                self.prune_at = Some(Instant::now() + self.wait_after_failure());
             }
         }
     }
@@ -268,11 +269,12 @@ impl<'a> Registrar<'a> {
         Ok((connection, zone))
     }
 
-    fn wait(&mut self, succeeded: bool) -> Duration {
-        if succeeded {
-            self.failures = 0;
-            return REFRESH_EVERY;
-        }
+    fn wait_after_success(&mut self) -> Duration {
+        self.failures = 0;
+        REFRESH_EVERY
+    }
+
+    fn wait_after_failure(&mut self) -> Duration {
         self.failures = self.failures.saturating_add(1);
         lookup_schedule::after_failure(self.failures, rand::random())
     }

@@ -9,6 +9,7 @@ use limits::backoff;
 use rand::RngExt as _;
 use rand::rngs::ChaCha8Rng;
 
+use crate::mesh::state::neighbour_link::LinkInitiator;
 use crate::mesh::state::peer_index::PeerIndex;
 use crate::mesh::{PeerLiveness, Time};
 
@@ -154,14 +155,14 @@ impl Dialler {
         self.peer(ix).attempts.fail(now, rng, |failures| backoff::delay(failures, BACKOFF_MIN, longest));
     }
 
-    /// A link to the peer is open. `dialed` says whether this side dialled `address`.
-    pub(super) fn on_link_up(&mut self, now: Time, ix: PeerIndex, address: SocketAddr, dialed: bool) {
+    /// A link to the peer is open. If this side is the initiator, it has dialled `address`.
+    pub(super) fn on_link_up(&mut self, now: Time, ix: PeerIndex, address: SocketAddr, initiator: LinkInitiator) {
         let peer = self.peer(ix);
         peer.attempts.under_way_until = None;
         peer.attempts.next = now + BACKOFF_MIN;
         peer.was_reached = true;
         peer.missing_since = None;
-        peer.good = dialed.then_some(address).or(peer.good);
+        peer.good = (initiator == LinkInitiator::Local).then_some(address).or(peer.good);
     }
 
     /// The peer has sent its hello, so its link works.
@@ -193,7 +194,7 @@ mod tests {
     fn the_address_that_worked_is_dialled_first_and_a_banned_peer_is_not_dialled() {
         let mut dialler = Dialler::default();
         let published = [address(1), address(2)];
-        dialler.on_link_up(Time::ZERO, PEER, address(2), true);
+        dialler.on_link_up(Time::ZERO, PEER, address(2), LinkInitiator::Local);
         dialler.ban(Time::ZERO, PEER);
         assert_eq!(dialler.start_dial(BAN / 2, PEER, &published), None);
         assert_eq!(dialler.start_dial(BAN, PEER, &published), Some(vec![address(2), address(1)]));

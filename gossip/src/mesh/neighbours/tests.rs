@@ -97,7 +97,7 @@ fn a_peer_that_all_others_keep_makes_room_for_new_ones() {
 fn after_churn(links: u8) -> (Context, Neighbours) {
     let mut cx = Context::for_test(39, links);
     let mut neighbours = neighbours(&mut cx);
-    (0..40).for_each(|_| neighbours.on_link_up(&mut cx, PeerIndex(1), address(1), true));
+    (0..40).for_each(|_| neighbours.on_link_up(&mut cx, PeerIndex(1), address(1), LinkInitiator::Local));
     neighbours.churn.on_dial(cx.now);
     (cx, neighbours)
 }

@@ -91,7 +91,16 @@ impl Context {
             peer.is_proven = true;
             let ix = cx.peers.add(peer);
             if number <= linked {
-                cx.links.insert(ix, NeighbourLink::new(ix, Role::Member.counterpart(), address, true, cx.now));
+                cx.links.insert(
+                    ix,
+                    NeighbourLink::new(
+                        ix,
+                        Role::Member.counterpart(),
+                        address,
+                        super::neighbour_link::LinkInitiator::Local,
+                        cx.now,
+                    ),
+                );
                 cx.link(ix).greeted = Some(crate::Epoch(1));
             }
         }

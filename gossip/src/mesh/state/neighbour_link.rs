@@ -36,6 +36,13 @@ const USELESS_MAX: u32 = 20_000;
 /// Maximum number of control messages that wait for a neighbour: a few for each possible origin.
 const CONTROL_MAX: usize = 16 * 1024;
 
+/// The side that has dialled a link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::mesh) enum LinkInitiator {
+    Local,
+    Remote,
+}
+
 /// The link to a neighbour.
 #[derive(Debug)]
 pub(in crate::mesh) struct NeighbourLink {
@@ -43,7 +50,7 @@ pub(in crate::mesh) struct NeighbourLink {
     pub(in crate::mesh) address: SocketAddr,
     /// The [`network`] of the address. Limits apply to all neighbours in this network together.
     pub(in crate::mesh) host: IpAddr,
-    pub(in crate::mesh) dialed: bool,
+    pub(in crate::mesh) initiator: LinkInitiator,
     pub(in crate::mesh) since: Time,
     /// Run of the neighbour. `None` until its hello arrives.
     pub(in crate::mesh) greeted: Option<Epoch>,
@@ -156,7 +163,7 @@ impl NeighbourLink {
         to: PeerIndex,
         counterpart: Counterpart,
         address: SocketAddr,
-        dialed: bool,
+        initiator: LinkInitiator,
         now: Time,
     ) -> NeighbourLink {
         let first_row = if counterpart == Counterpart::Publisher { to } else { LOCAL_PEER };
@@ -164,7 +171,7 @@ impl NeighbourLink {
             counterpart,
             address,
             host: network(address.ip()),
-            dialed,
+            initiator,
             since: now,
             greeted: None,
             keep_ours: true,

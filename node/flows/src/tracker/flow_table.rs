@@ -56,6 +56,15 @@ pub(super) fn relation(netns: Netns, key: &FlowKey) -> OwnerlessFlowKey {
     (netns, key.direction, key.protocol, key.remote, key.port)
 }
 
+/// Whether the traffic that a connection has had so far counts for the rates of its flow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum TrafficSoFar {
+    /// It counts.
+    New,
+    /// It is older than the last computation of the rates, or it was counted in another flow before.
+    Old,
+}
+
 /// A connection as its flow counts it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CountedConnection {
@@ -289,8 +298,8 @@ impl FlowTable {
     }
 
     /// Counts a new connection, and adds its usage. See [`Self::count`] for the arguments.
-    pub(super) fn add(&mut self, connection: &CountedConnection, is_new: bool, read_at: Option<Instant>) {
-        self.count(connection, is_new, read_at);
+    pub(super) fn add(&mut self, connection: &CountedConnection, traffic: TrafficSoFar, read_at: Option<Instant>) {
+        self.count(connection, traffic, read_at);
         // The previous run of this peer can have reported the connections and bytes that the first round finds.
         let is_first_round = self.rated_at.is_none();
         if is_first_round {
@@ -306,15 +315,13 @@ impl FlowTable {
         self.leave_out(connection);
     }
 
-    /// Counts a connection in its flow, without usage. `read_at` is when its byte counts were read, `None` if they are not new. `is_new` says whether
-    /// its traffic so far counts for the rates. This traffic must not count if it is older than the last computation of the
-    /// rates, or if it was counted in another flow before.
-    pub(super) fn count(&mut self, connection: &CountedConnection, is_new: bool, read_at: Option<Instant>) {
+    /// Counts a connection in its flow, without usage. `read_at` is when its byte counts were read, `None` if they are not new.
+    pub(super) fn count(&mut self, connection: &CountedConnection, traffic: TrafficSoFar, read_at: Option<Instant>) {
         let totals = connection.totals();
         self.had_activity |= self.update(&connection.flow, |entry| {
             let counting = entry.counting(connection);
             *counting = counting.plus(totals);
-            if !is_new {
+            if traffic == TrafficSoFar::Old {
                 entry.rated = entry.rated.plus(totals.without_count());
             }
             entry.set_rtt(connection.info.rtt_micros);
@@ -347,7 +354,7 @@ impl FlowTable {
             self.pass_on_mark(&before.flow, &after.flow);
             let reported = self.withdraw_usage(before);
             self.leave_out(before);
-            self.count(after, false, read_at);
+            self.count(after, TrafficSoFar::Old, read_at);
             self.add_usage(after, after.totals().minus(reported));
             self.note_open(after);
             return;

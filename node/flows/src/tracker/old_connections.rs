@@ -11,7 +11,7 @@ use topology::Netns;
 use topology::model::fact::{Evidence, Protocol};
 
 use super::Tracker;
-use super::flow_table::FlowTable;
+use super::flow_table::{FlowTable, TrafficSoFar};
 use super::namespace::{END_REPORT_WAIT, ListedConnection, NamespaceSockets, SocketKey};
 use super::open::ScannedNamespace;
 use crate::translation::RemoteEnd;
@@ -156,7 +156,7 @@ fn count_again(
     let ListedConnection { counted, local, remote, translation, .. } = *connection;
     let remote_end = RemoteEnd::new(counted.flow.direction, local, remote, translation);
     if flows.observe(counted.flow, netns, &remote_end, Evidence::default(), now) {
-        flows.count(&counted, false, None);
+        flows.count(&counted, TrafficSoFar::Old, None);
         sockets.connections.insert(key, *connection);
     }
 }

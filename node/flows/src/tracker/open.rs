@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use topology::Netns;
 use topology::model::fact::{Direction, Evidence, FlowKey, FlowOwner, Protocol};
 
-use super::flow_table::{CountedConnection, OwnerlessFlowKey};
+use super::flow_table::{CountedConnection, OwnerlessFlowKey, TrafficSoFar};
 use super::namespace::{ListedConnection, NamespaceSockets, SocketKey};
 use super::{Tracker, flow_key, likely_flow};
 use crate::translation::RemoteEnd;
@@ -132,7 +132,8 @@ impl Tracker {
             Some(previous) => self.flows.replace(&previous.counted, &counted, read_at),
             None => {
                 self.flows.note_new_connection(&flow, now);
-                self.flows.add(&counted, namespace.had_all, read_at);
+                let traffic = if namespace.had_all { TrafficSoFar::New } else { TrafficSoFar::Old };
+                self.flows.add(&counted, traffic, read_at);
             }
         }
         Some(ListedConnection {

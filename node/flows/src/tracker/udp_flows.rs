@@ -7,7 +7,7 @@ use topology::Netns;
 use topology::model::fact::{Direction, Evidence, FlowKey, FlowOwner, Process, Protocol};
 
 use super::ancestry::running_ancestor;
-use super::flow_table::CountedConnection;
+use super::flow_table::{CountedConnection, TrafficSoFar};
 use super::open::translation;
 use super::{Tracker, flow_key};
 use crate::translation::RemoteEnd;
@@ -113,7 +113,7 @@ impl Tracker {
             Some(previous) => self.flows.replace(previous, &counted, None),
             None => {
                 self.flows.note_new_connection(&flow, round.now);
-                self.flows.add(&counted, true, None);
+                self.flows.add(&counted, TrafficSoFar::New, None);
             }
         }
         Some(counted)

@@ -63,6 +63,21 @@ pub(super) enum InspectOutcome<T> {
     Failed,
 }
 
+/// The containers that are inspected after a list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum InspectScope {
+    All,
+    NewAndChanged,
+}
+
+/// The reason for an inspection. It decides which limits of concurrent requests apply.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum InspectCause {
+    Event,
+    List,
+    Retry,
+}
+
 /// Priority of a request, highest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum InspectPriority {
@@ -80,8 +95,7 @@ enum InspectState {
     Queued(InspectPriority, u64),
     /// The request is under way. `again` means that the container must be inspected once more after the response.
     Asked {
-        background: bool,
-        retry: bool,
+        cause: InspectCause,
         again: bool,
     },
     /// Time of the retry, and a value of [`ContainerRegistry::step`] that makes the entry in the queue unique.
@@ -244,11 +258,11 @@ impl ContainerRegistry {
     }
 
     /// Applies a list of all containers that was requested after [`Self::list_mark`] returned `mark`. Containers that are
-    /// not in the list are removed, unless an event named them after `mark`. If `all` is true, every container is inspected.
-    /// Otherwise, only new and changed containers are inspected. Containers that wait for a retry continue to wait.
-    pub(super) fn listed(&mut self, mark: u64, mut listed: Vec<Container>, all: bool) {
+    /// not in the list are removed, unless an event named them after `mark`. Containers that wait for a retry
+    /// continue to wait, whatever the `scope`.
+    pub(super) fn listed(&mut self, mark: u64, mut listed: Vec<Container>, scope: InspectScope) {
         // Send the facts even if they are the same as before, because the hub may still have the facts of an earlier registry.
-        self.is_changed |= all;
+        self.is_changed |= scope == InspectScope::All;
         listed.sort_by_key(|container| !container.state.is_running()); // if there are too many, keep running ones
         self.unshown = listed.len().saturating_sub(self.containers_max);
         listed.truncate(self.containers_max);
@@ -259,7 +273,7 @@ impl ContainerRegistry {
         let gone: Vec<ContainerId> = self.containers.iter().filter_map(is_gone).collect();
         gone.iter().for_each(|id| self.remove(id));
         for container in listed {
-            self.list_one(container, all);
+            self.list_one(container, scope);
         }
     }
 
@@ -267,10 +281,10 @@ impl ContainerRegistry {
     pub(super) fn container_responded(&mut self, id: &ContainerId, outcome: InspectOutcome<Container>, now: Instant) {
         self.asked.all = self.asked.all.saturating_sub(1);
         let Some(entry) = self.containers.get_mut(id) else { return };
-        let InspectState::Asked { background, retry, again } = entry.progress else { return };
+        let InspectState::Asked { cause, again } = entry.progress else { return };
         entry.progress = InspectState::Idle;
-        self.asked.background -= usize::from(background);
-        self.asked.retries -= usize::from(retry);
+        self.asked.background -= usize::from(cause != InspectCause::Event);
+        self.asked.retries -= usize::from(cause == InspectCause::Retry);
         entry.is_refused = matches!(outcome, InspectOutcome::Refused);
         self.containers_refused = entry.is_refused;
         // The description may be outdated after `Refused` and `Failed`, so the next list replaces it.
@@ -338,7 +352,7 @@ impl ContainerRegistry {
         }
         let is_event = self.queue.first_key_value().is_some_and(|((turn, _), _)| *turn == InspectPriority::Event);
         if is_event {
-            return self.ask_queued(false);
+            return self.ask_queued(InspectCause::Event);
         }
         if let Some(id) = self.images_due.pop_first() {
             self.asked.all += 1;
@@ -347,7 +361,7 @@ impl ContainerRegistry {
         if self.asked.background >= BACKGROUND_MAX || self.is_resting(now) {
             return None;
         }
-        self.ask_queued(true).or_else(|| self.ask_waiting(now))
+        self.ask_queued(InspectCause::List).or_else(|| self.ask_waiting(now))
     }
 
     /// Pauses background requests until `until`.
@@ -464,9 +478,9 @@ impl ContainerRegistry {
         self.queue.insert((turn, self.step), id.clone());
     }
 
-    fn ask_queued(&mut self, background: bool) -> Option<InspectRequest> {
+    fn ask_queued(&mut self, cause: InspectCause) -> Option<InspectRequest> {
         let (_, id) = self.queue.pop_first()?;
-        Some(self.ask(id, background, false))
+        Some(self.ask(id, cause))
     }
 
     fn ask_waiting(&mut self, now: Instant) -> Option<InspectRequest> {
@@ -474,19 +488,19 @@ impl ContainerRegistry {
         let (_, id) = self.waiting.first_key_value().filter(|_| is_due)?;
         let id = id.clone();
         self.waiting.pop_first();
-        Some(self.ask(id, true, true))
+        Some(self.ask(id, InspectCause::Retry))
     }
 
-    fn ask(&mut self, id: ContainerId, background: bool, retry: bool) -> InspectRequest {
+    fn ask(&mut self, id: ContainerId, cause: InspectCause) -> InspectRequest {
         self.asked.all += 1;
-        self.asked.background += usize::from(background);
-        self.asked.retries += usize::from(retry);
+        self.asked.background += usize::from(cause != InspectCause::Event);
+        self.asked.retries += usize::from(cause == InspectCause::Retry);
         let entry = self.containers.get_mut(&id).expect("the queues hold only known containers: `remove` cleans them");
-        entry.progress = InspectState::Asked { background, retry, again: false };
+        entry.progress = InspectState::Asked { cause, again: false };
         InspectRequest::Container(id)
     }
 
-    fn list_one(&mut self, mut listed: Container, all: bool) {
+    fn list_one(&mut self, mut listed: Container, scope: InspectScope) {
         let entry = self.containers.entry(listed.id.clone()).or_insert_with(|| ContainerRecord::new(0));
         let is_known = entry.is_inspected && entry.container.as_ref().is_some_and(|known| is_same(known, &listed));
         let id = listed.id.clone();
@@ -504,7 +518,7 @@ impl ContainerRegistry {
         }
         // Do not queue a container that waits for its retry after a failed inspection.
         let must_wait = entry.is_refused || matches!(entry.progress, InspectState::Waiting(..));
-        if (all || !is_known) && !must_wait {
+        if (scope == InspectScope::All || !is_known) && !must_wait {
             self.enqueue(&id, InspectPriority::List);
         }
         self.want_image(image);
@@ -541,10 +555,10 @@ impl ContainerRegistry {
         match entry.progress {
             InspectState::Queued(turn, step) => drop(self.queue.remove(&(turn, step))),
             InspectState::Waiting(due, step) => drop(self.waiting.remove(&(due, step))),
-            InspectState::Asked { background, retry, .. } => {
+            InspectState::Asked { cause, .. } => {
                 // The request is still under way. `container_responded` subtracts it from `asked.all`.
-                self.asked.background -= usize::from(background);
-                self.asked.retries -= usize::from(retry);
+                self.asked.background -= usize::from(cause != InspectCause::Event);
+                self.asked.retries -= usize::from(cause == InspectCause::Retry);
             }
             InspectState::Idle => {}
         }

@@ -25,7 +25,7 @@ use super::endpoint::{DaemonFailure, DockerDaemon};
 use super::event::{self, DockerEventAction};
 use super::event_feed::{EventFeed, FeedProblem, FeedUpdate};
 use super::publisher::HubClosed;
-use super::registry::{InspectOutcome, InspectRequest, MissingContainers};
+use super::registry::{InspectOutcome, InspectRequest, InspectScope, MissingContainers};
 use super::stats::DockerStatsStreams;
 use super::{DockerProbe, LONG_TIMEOUTS, ShownVariables, convert, is_alive};
 use crate::schedule::thread_cpu_time;
@@ -227,8 +227,9 @@ impl<'a> DaemonSession<'a> {
         self.list_at = now + if has_events { timing.list_every } else { timing.poll_every };
         let list = list.iter().filter_map(|row| convert::listed_container(row, runtime)).collect();
         // A list does not show all changes. Without events, only an inspection does.
-        let all = self.listed_at.is_none() || (is_refresh && !has_events);
-        self.probe.registry.listed(mark, list, all);
+        let needs_all = self.listed_at.is_none() || (is_refresh && !has_events);
+        let scope = if needs_all { InspectScope::All } else { InspectScope::NewAndChanged };
+        self.probe.registry.listed(mark, list, scope);
         if !has_events {
             self.inspect_restarted();
         }

@@ -103,8 +103,13 @@ static FORMATS_BY_FIRST_BYTE: LazyLock<Vec<Vec<(&str, Body)>>> = LazyLock::new(|
 });
 
 /// Start of the secret part of a word; `None` if the word is no token. The prefix stays visible, because it says what
-/// the token is for. If `public` is true, a word that only looks random does not count as a secret.
-pub(super) fn secret_in(word: &str, public: bool) -> Option<usize> {
+/// the token is for.
+pub(super) fn secret_in(word: &str) -> Option<usize> {
+    formatted_secret_in(word).or_else(|| (word.len() >= ALPHANUMERIC_BYTES_MIN && is_random(word)).then_some(0))
+}
+
+/// Like [`secret_in`], but only for the known formats of tokens. A word that only looks random does not count.
+pub(super) fn formatted_secret_in(word: &str) -> Option<usize> {
     if word.len() < ALPHANUMERIC_BYTES_MIN {
         return None;
     }
@@ -112,7 +117,7 @@ pub(super) fn secret_in(word: &str, public: bool) -> Option<usize> {
     let path = if word.starts_with("//") { word } else { "" };
     let mut starts = std::iter::once(0).chain(path.match_indices('/').map(|(slash, _)| slash + 1));
     let in_format = starts.find_map(|start| Some(start + prefix_length(&word[start..])?));
-    in_format.or_else(|| mesh_secret(word)).or_else(|| (!public && is_random(word)).then_some(0))
+    in_format.or_else(|| mesh_secret(word))
 }
 
 /// The length of the prefix, if the word is a token in a known format.

@@ -42,12 +42,18 @@ pub(super) struct LogPosition {
     messages: usize,
 }
 
+/// The form of a log.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct LogFormat {
+    pub(super) has_terminal: bool,
+    /// Whether the lines keep their timestamps.
+    pub(super) timestamps: bool,
+}
+
 /// Removes timestamps, and messages that Docker has sent before.
 #[derive(Debug)]
 pub(super) struct LogText {
-    has_terminal: bool,
-    /// Whether the lines keep their timestamps.
-    timestamps: bool,
+    format: LogFormat,
     /// Whether the current response can contain a message twice.
     pub(super) may_repeat: bool,
     /// The positions of standard output and of standard error.
@@ -88,10 +94,9 @@ enum Part {
 }
 
 impl LogText {
-    pub(super) fn new(has_terminal: bool, timestamps: bool) -> Self {
+    pub(super) fn new(format: LogFormat) -> Self {
         Self {
-            has_terminal,
-            timestamps,
+            format,
             may_repeat: false,
             positions: Default::default(),
             known: Default::default(),
@@ -109,7 +114,7 @@ impl LogText {
 
     /// For a log that Docker sends without timestamps. Such a log cannot be resumed.
     pub(super) fn plain() -> Self {
-        Self { part: Part::Plain, ..Self::new(false, false) }
+        Self { part: Part::Plain, ..Self::new(LogFormat::default()) }
     }
 
     /// The positions of the last messages that were read.
@@ -143,12 +148,14 @@ impl LogText {
         }
     }
 
-    /// The next piece of output. The last piece may still grow, so it is returned only if it is full, or if `is_last` is true.
-    pub(super) fn pop(&mut self, is_last: bool) -> Option<Output> {
-        let is_complete = self.output.front().is_some_and(|(_, text)| text.len() >= PIECE_BYTES_MAX);
-        if !is_last && !is_complete && self.output.len() < 2 {
-            return None;
-        }
+    /// The next piece of output. The last piece may still grow, so it is returned only if it is full.
+    pub(super) fn pop_complete(&mut self) -> Option<Output> {
+        let is_full = self.output.front().is_some_and(|(_, text)| text.len() >= PIECE_BYTES_MAX);
+        if is_full || self.output.len() >= 2 { self.pop() } else { None }
+    }
+
+    /// The next piece of output, even if it could still grow.
+    pub(super) fn pop(&mut self) -> Option<Output> {
         let (channel, text) = self.output.pop_front()?;
         Some(Output { channel, bytes: text.freeze() })
     }
@@ -206,7 +213,7 @@ impl LogText {
                 position.messages = 0;
             }
             position.messages += 1;
-            if self.timestamps && self.at_line_start[channel] {
+            if self.format.timestamps && self.at_line_start[channel] {
                 let time = std::mem::take(&mut self.time);
                 self.write(&time);
                 self.write(b" ");
@@ -249,7 +256,7 @@ impl LogText {
     }
 
     fn push_text(&mut self, input: &mut Bytes, mut length: usize, is_known: bool) {
-        let end = if self.has_terminal { self.end_in_terminal(input, &mut length) } else { None };
+        let end = if self.format.has_terminal { self.end_in_terminal(input, &mut length) } else { None };
         let text = input.split_to(end.unwrap_or(input.len()));
         if !is_known {
             self.write(&text);
@@ -310,7 +317,7 @@ mod tests {
     /// All output, with adjacent pieces of the same channel joined.
     fn output(log: &mut LogText) -> Vec<(OutputChannel, String)> {
         let mut output: Vec<(OutputChannel, String)> = Vec::new();
-        while let Some(Output { channel, bytes }) = log.pop(true) {
+        while let Some(Output { channel, bytes }) = log.pop() {
             assert!((1..=PIECE_BYTES_MAX).contains(&bytes.len()));
             let text = String::from_utf8(bytes.to_vec()).unwrap();
             match output.last_mut() {
@@ -342,7 +349,7 @@ mod tests {
                 })
             });
             for size in 1..50 {
-                let mut log = LogText::new(false, timestamps);
+                let mut log = LogText::new(LogFormat { has_terminal: false, timestamps });
                 for OutputPiece { channel, bytes, .. } in &messages {
                     for (index, part) in bytes.chunks(size).enumerate() {
                         let bytes = Bytes::copy_from_slice(part);
@@ -363,7 +370,7 @@ mod tests {
         let long = "x".repeat(MESSAGE_BYTES_MAX);
         let stream = format!("{time}a\r\n{time}2026 is\r\n{time}{long}{time}{long}{time}end\r\n{time}\r\n");
         for size in [1, 7, 1000, stream.len()] {
-            let mut log = LogText::new(true, false);
+            let mut log = LogText::new(LogFormat { has_terminal: true, timestamps: false });
             for part in stream.as_bytes().chunks(size) {
                 let bytes = Bytes::copy_from_slice(part);
                 log.push(OutputPiece { channel: Stdout, bytes, begins_frame: false });
@@ -376,7 +383,7 @@ mod tests {
     fn a_resumed_log_continues_without_gap_and_without_repetition() {
         let messages = [(1, "a\n"), (2, "b\n"), (2, "c\n"), (2, "d\n"), (3, "e\n")];
         for read in 0..=messages.len() {
-            let mut log = LogText::new(false, false);
+            let mut log = LogText::new(LogFormat::default());
             for (second, text) in &messages[..read] {
                 log.push(message(Stdout, *second, text));
             }
@@ -396,7 +403,7 @@ mod tests {
             let bytes = format!("2026-12-01T12:00:00.{nanoseconds:09}Z {text}").into();
             OutputPiece { channel, bytes, begins_frame: true }
         };
-        let mut log = LogText { may_repeat: true, ..LogText::new(false, false) };
+        let mut log = LogText { may_repeat: true, ..LogText::new(LogFormat::default()) };
         // Columns: channel; time; text. Standard output and standard error can be a little out of order.
         let messages = [
             (Stdout, 10, "a\n"),
@@ -430,7 +437,7 @@ mod tests {
             log.push(OutputPiece { channel, bytes: format!("{} {text}", time(at)).into(), begins_frame: true });
         };
         for read in 0..=messages.len() {
-            let mut log = LogText { may_repeat: true, ..LogText::new(false, false) };
+            let mut log = LogText { may_repeat: true, ..LogText::new(LogFormat::default()) };
             messages[..read].iter().for_each(|message| push(&mut log, message));
             let since = log.resume().to_owned();
             messages.iter().skip_while(|(_, at, _)| time(*at) < since).for_each(|message| push(&mut log, message));
@@ -443,7 +450,7 @@ mod tests {
     fn the_long_line_of_a_terminal_can_be_split_within_a_character() {
         let time = "2026-12-01T12:00:01.000000000Z ";
         let text = "1".repeat(MESSAGE_BYTES_MAX - 1);
-        let mut log = LogText::new(true, false);
+        let mut log = LogText::new(LogFormat { has_terminal: true, timestamps: false });
         let bytes = format!("{time}{text}\u{fffd}{time}\u{fffd}{text}{time}end\r\n").into();
         log.push(OutputPiece { channel: Stdout, bytes, begins_frame: false });
         assert!(output(&mut log) == [(Stdout, format!("{text}\u{fffd}\u{fffd}{text}end\r\n"))]);
@@ -452,7 +459,7 @@ mod tests {
     #[test]
     fn an_error_that_docker_repeats_in_each_response_is_shown_once() {
         let error = || OutputPiece { channel: Stderr, bytes: "Error grabbing logs\n".into(), begins_frame: true };
-        let mut log = LogText::new(false, false);
+        let mut log = LogText::new(LogFormat::default());
         for response in [&[(1, "a\n"), (2, "b\n")][..], &[(2, "b\n")], &[(2, "b\n")], &[(2, "b\n"), (3, "c\n")]] {
             for (second, text) in response {
                 log.push(message(Stdout, *second, text));
@@ -476,14 +483,14 @@ mod tests {
 
     #[test]
     fn long_output_is_split_and_short_output_is_joined() {
-        let mut log = LogText::new(false, false);
+        let mut log = LogText::new(LogFormat::default());
         log.push(message(Stdout, 1, "a\n"));
-        assert_eq!(log.pop(false), None);
+        assert_eq!(log.pop_complete(), None);
         log.push(message(Stdout, 2, &"x".repeat(2 * PIECE_BYTES_MAX)));
-        assert_eq!(log.pop(false).unwrap().bytes.len(), PIECE_BYTES_MAX);
-        assert_eq!(log.pop(false).unwrap().bytes.len(), PIECE_BYTES_MAX);
-        assert_eq!(log.pop(false), None);
-        assert_eq!(log.pop(true).unwrap().bytes.len(), 2);
+        assert_eq!(log.pop_complete().unwrap().bytes.len(), PIECE_BYTES_MAX);
+        assert_eq!(log.pop_complete().unwrap().bytes.len(), PIECE_BYTES_MAX);
+        assert_eq!(log.pop_complete(), None);
+        assert_eq!(log.pop().unwrap().bytes.len(), 2);
         assert!(log.is_empty());
     }
 }

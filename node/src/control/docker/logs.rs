@@ -19,7 +19,7 @@ use ui::control::{ControlError, ControlFuture, LogOptions, Output, OutputStream}
 
 use super::client::{DockerClient, DockerRequest};
 use super::frames::OutputDecoder;
-use super::log_text::{LogPosition, LogText};
+use super::log_text::{LogFormat, LogPosition, LogText};
 use super::no_such_container;
 
 /// After a stream has ended, the reader waits this long before it checks whether there are new logs.
@@ -68,7 +68,11 @@ pub(super) async fn read(
         last_run: container.last_run(),
         response: Some(response),
         decoder: OutputDecoder::new(is_tty),
-        text: if has_times { LogText::new(is_tty, options.timestamps) } else { LogText::plain() },
+        text: if has_times {
+            LogText::new(LogFormat { has_terminal: is_tty, timestamps: options.timestamps })
+        } else {
+            LogText::plain()
+        },
         is_tty,
         resumed: None,
         empty_responses: 0,
@@ -134,7 +138,7 @@ struct LogReader {
 impl LogReader {
     async fn next(&mut self) -> io::Result<Option<Output>> {
         loop {
-            if let Some(output) = self.text.pop(false) {
+            if let Some(output) = self.text.pop_complete() {
                 return Ok(Some(output));
             }
             let response = match &mut self.response {
@@ -148,7 +152,7 @@ impl LogReader {
                     continue;
                 }
                 None => {
-                    if let Some(output) = self.text.pop(true) {
+                    if let Some(output) = self.text.pop() {
                         return Ok(Some(output));
                     }
                     if !self.follow || !self.resume().await? {
@@ -162,7 +166,7 @@ impl LogReader {
             // Docker sends each line separately. Lines that have already arrived are joined.
             let frame = match response.frame().now_or_never() {
                 Some(frame) => frame,
-                None if !self.text.is_empty() => return Ok(self.text.pop(true)),
+                None if !self.text.is_empty() => return Ok(self.text.pop()),
                 None => response.frame().await,
             };
             match frame.transpose().map_err(io::Error::other)? {
@@ -195,7 +199,9 @@ impl LogReader {
                 continue;
             }
             let since = self.text.resume().parse().unwrap_or(self.since);
-            match request(&self.client, &self.id, true, &format!("timestamps=1&since={}", unix_time(since))).await {
+            match request(&self.client, &self.id, self.follow, &format!("timestamps=1&since={}", unix_time(since)))
+                .await
+            {
                 Ok(response) => self.response = Some(response),
                 Err(error) if is_removed(&error) => continue,
                 Err(error) => return Err(io::Error::other(error)),

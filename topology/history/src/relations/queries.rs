@@ -13,7 +13,7 @@ use super::inventory::is_tracked;
 use super::observer::SETTLED_AFTER;
 use super::open_ports::{FoundPort, open_ports};
 use super::row::{Class, Row, RowKey, encode_end};
-use super::schema::{deleted_until, sql_time};
+use super::schema::{MinorRows, deleted_until, sql_time};
 use super::state::State;
 use super::watch::{MINUTE_MS, hour_of};
 use super::{
@@ -65,7 +65,7 @@ impl Queries<'_> {
                 *relation = key.seen(&self.current(row).usage, &serials);
             }
         }
-        Ok(self.response(merge_changes(changes), omitted, deleted_until(self.file, false)?))
+        Ok(self.response(merge_changes(changes), omitted, deleted_until(self.file, MinorRows::Excluded)?))
     }
 
     pub(super) fn new_outside(&self, since: Timestamp, until: Timestamp) -> Response<Change> {
@@ -91,7 +91,11 @@ impl Queries<'_> {
             Change { at, kind: ChangeKind::RelationNew, subject, detail: String::new(), relation: Some(relation) }
         };
         let omitted = total.saturating_sub(rows.len() as u64);
-        Ok(self.response(rows.into_iter().map(change).collect(), omitted, deleted_until(self.file, true)?))
+        Ok(self.response(
+            rows.into_iter().map(change).collect(),
+            omitted,
+            deleted_until(self.file, MinorRows::Included)?,
+        ))
     }
 
     pub(super) fn missing(&self, now: Timestamp, cluster: &Cluster) -> Response<MissingRelation> {
@@ -125,7 +129,7 @@ impl Queries<'_> {
         let problem = silent_since.and_then(|since| self.state.loss_since(since));
         Ok(HostResponse {
             problem,
-            ..self.response(merge_missing(missing.collect()), 0, deleted_until(self.file, false)?)
+            ..self.response(merge_missing(missing.collect()), 0, deleted_until(self.file, MinorRows::Excluded)?)
         })
     }
 
@@ -134,7 +138,7 @@ impl Queries<'_> {
         found.iter_mut().for_each(|port| port.add_entrances(objects));
         found.sort_by_key(|port| (Reverse(port.row.reachable), port.row.port, port.row.protocol));
         let omitted = found.len().saturating_sub(self.rows_max) as u64;
-        let deleted_until = deleted_until(self.file, true)?;
+        let deleted_until = deleted_until(self.file, MinorRows::Included)?;
         let is_watched = self.known_since(deleted_until).is_some_and(|known_since| known_since <= since)
             && self.state.watch.time().is_some_and(|time| self.gap(since, time.now).is_none())
             && host.is_some_and(|host| host.graph.status.counts_every_end());
@@ -227,7 +231,7 @@ impl Queries<'_> {
             relations.extend(rows.map(|row| self.seen(row, &serials)).filter(|relation| relation.last_seen >= since));
             relations = merge_relations(relations);
         }
-        let mut response = self.response(relations, omitted, deleted_until(self.file, true)?);
+        let mut response = self.response(relations, omitted, deleted_until(self.file, MinorRows::Included)?);
         response.problem = self.gap(since, now).filter(|_| response.known_since <= since);
         Ok(response)
     }

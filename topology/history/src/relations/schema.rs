@@ -81,10 +81,17 @@ fn delete_oldest(transaction: &Transaction<'_>) -> rusqlite::Result<bool> {
     Ok(deleted > 0)
 }
 
-/// The time until which rows may have been deleted. Rows of a minor [`Class`] count only if `with_minor` is set.
-pub(super) fn deleted_until(connection: &Connection, with_minor: bool) -> rusqlite::Result<Timestamp> {
+/// Whether rows of a minor [`Class`] count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum MinorRows {
+    Included,
+    Excluded,
+}
+
+/// The time until which rows may have been deleted.
+pub(super) fn deleted_until(connection: &Connection, minor: MinorRows) -> rusqlite::Result<Timestamp> {
     let mut query = connection.prepare_cached("SELECT coalesce(max(until), 0) FROM deleted WHERE is_minor <= ?")?;
-    query.query_row([with_minor], |row| Ok(Timestamp(row.get::<_, i64>(0)?.max(0).cast_unsigned())))
+    query.query_row([minor == MinorRows::Included], |row| Ok(Timestamp(row.get::<_, i64>(0)?.max(0).cast_unsigned())))
 }
 
 /// A time as SQLite stores it.

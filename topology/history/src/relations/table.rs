@@ -12,7 +12,7 @@ use topology::{Cluster, HostId, Timestamp};
 use super::observer::{Observer, Sighting};
 use super::queries::Queries;
 use super::row::{Class, Row};
-use super::schema::{SCHEMA, deleted_until};
+use super::schema::{MinorRows, SCHEMA, deleted_until};
 use super::state::State;
 use super::watch::hour_of;
 use super::{Change, HostResponse, MissingRelation, OpenPort, RecentChanges, SeenRelation, UnusedContainer};
@@ -143,7 +143,8 @@ impl Relations {
     #[must_use]
     pub fn status(&self) -> RelationsStatus {
         let mut table = self.lock();
-        let known_since = table.read(0, |queries| Ok(queries.known_since(deleted_until(queries.file, false)?)));
+        let known_since =
+            table.read(0, |queries| Ok(queries.known_since(deleted_until(queries.file, MinorRows::Excluded)?)));
         let (known_since, problem) = match known_since {
             Ok(known_since) => (known_since, table.problem()),
             Err(error) => (None, Some(error.to_string())),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{ChildTable, TableColumn, column};
+use super::{ChildTable, TableColumn, column, sort_column};
 use crate::cluster::{Cluster, HostEntry};
 use crate::describe::summary::Summary;
 use crate::model::fact::{Container, Party};
@@ -18,23 +18,23 @@ use crate::view::{Projection, ViewKind};
 const NUMBER: &str = "number";
 
 const OF_CONTAINERS: [TableColumn; 2] =
-    [column("docker_cpu_total_usage", "CPU", true, NUMBER), column("docker_memory_usage", "Memory", false, NUMBER)];
+    [sort_column("docker_cpu_total_usage", "CPU", NUMBER), column("docker_memory_usage", "Memory", NUMBER)];
 
-const OF_PODS: [TableColumn; 2] = [column("state", "State", false, ""), OF_CONTAINERS[0]];
+const OF_PODS: [TableColumn; 2] = [column("state", "State", ""), OF_CONTAINERS[0]];
 /// For the replicas of a server.
 const OF_REQUESTS: [TableColumn; 3] = [
-    column("requests_per_second", "Requests/s", false, NUMBER),
-    column("request_errors_percent", "Errors", false, NUMBER),
-    column("request_latency_seconds", "p95", false, NUMBER),
+    column("requests_per_second", "Requests/s", NUMBER),
+    column("request_errors_percent", "Errors", NUMBER),
+    column("request_latency_seconds", "p95", NUMBER),
 ];
 
 const OF_PROCESSES: [TableColumn; 3] = [
-    column("pid", "PID", false, NUMBER),
-    column("process_cpu_usage_percent", "CPU", true, NUMBER),
-    column("process_memory_usage_bytes", "Memory", false, NUMBER),
+    column("pid", "PID", NUMBER),
+    sort_column("process_cpu_usage_percent", "CPU", NUMBER),
+    column("process_memory_usage_bytes", "Memory", NUMBER),
 ];
 
-const OF_IMAGES: [TableColumn; 1] = [column("container", "# Containers", true, NUMBER)];
+const OF_IMAGES: [TableColumn; 1] = [sort_column("container", "# Containers", NUMBER)];
 
 /// The containers, processes and images of a node.
 #[derive(Default)]

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::connection_metrics::{ConnectionMetrics, FlowIndex, RelationParts, TrafficAggregate};
-use super::{ConnectionRow, ConnectionTable, TableCell, TableColumn, column};
+use super::{ConnectionRow, ConnectionTable, TableCell, TableColumn, column, sort_column};
 use crate::cluster::Cluster;
 use crate::cluster::aggregates::{self, FetchedAddresses};
 use crate::cluster::resolve::Relation;
@@ -24,26 +24,26 @@ pub(super) const ROWS_MAX: usize = 1000;
 /// it. Columns with long values come last, because a panel has room for only the first few columns.
 fn all_columns() -> impl Iterator<Item = TableColumn> {
     let numbers = [
-        column("port", "Port", false, "number"),
-        column("count", "Count", true, "number"),
-        column("open", "Open now", false, "number"),
-        column("protocol", "Protocol", false, ""),
-        column("server_port", "Server's port", false, "number"),
-        column("opened", "Opened", false, "number"),
-        column("sent", "Sent/s", false, "filesize"),
-        column("received", "Received/s", false, "filesize"),
-        column("rtt", "RTT (ms)", false, "number"),
+        column("port", "Port", "number"),
+        sort_column("count", "Count", "number"),
+        column("open", "Open now", "number"),
+        column("protocol", "Protocol", ""),
+        column("server_port", "Server's port", "number"),
+        column("opened", "Opened", "number"),
+        column("sent", "Sent/s", "filesize"),
+        column("received", "Received/s", "filesize"),
+        column("rtt", "RTT (ms)", "number"),
     ];
-    let counters = COUNTERS.values().map(|name| column(name.id, name.label, false, "number"));
+    let counters = COUNTERS.values().map(|name| column(name.id, name.label, "number"));
     let texts = [
-        column("service", "Service", false, ""),
-        column("socket", "Unix socket", false, ""),
-        column("remote", "Remote", false, ""),
-        column("name", "DNS name", false, ""),
-        column("confirmed", "Reported by", false, ""),
-        column("first_seen", "First seen", false, "datetime"),
-        column("last_seen", "Last seen", false, "datetime"),
-        column("seen_by", "Seen by", false, ""),
+        column("service", "Service", ""),
+        column("socket", "Unix socket", ""),
+        column("remote", "Remote", ""),
+        column("name", "DNS name", ""),
+        column("confirmed", "Reported by", ""),
+        column("first_seen", "First seen", "datetime"),
+        column("last_seen", "Last seen", "datetime"),
+        column("seen_by", "Seen by", ""),
     ];
     numbers.into_iter().chain(counters).chain(texts)
 }

@@ -35,7 +35,7 @@ struct SimilarLines {
 impl Repetitions {
     /// Counts a line. Returns the lines to write now.
     pub(super) fn combine(&mut self, line: AuditLine) -> Vec<AuditLine> {
-        let mut lines = self.end(self.0.len() >= KINDS_MAX);
+        let mut lines = if self.0.len() >= KINDS_MAX { self.end_all() } else { self.end_expired() };
         let kind = (line.who.clone(), (!line.has_failed).then(|| (line.action, line.target.clone())));
         let similar = self.0.entry(kind);
         let similar = similar.or_insert_with(|| SimilarLines {
@@ -56,10 +56,18 @@ impl Repetitions {
         lines
     }
 
-    /// Forgets the similar lines whose minute is over, or all lines if `all` is true. Returns one line for each kind of which some lines
-    /// were not written.
-    pub(super) fn end(&mut self, all: bool) -> Vec<AuditLine> {
-        let ended = self.0.extract_if(|_, similar| all || similar.since.elapsed() >= WINDOW);
+    /// Forgets the similar lines whose minute is over. Returns one line for each kind of which some lines were not written.
+    pub(super) fn end_expired(&mut self) -> Vec<AuditLine> {
+        self.end_older_than(WINDOW)
+    }
+
+    /// Like [`Self::end_expired`], but forgets all lines.
+    pub(super) fn end_all(&mut self) -> Vec<AuditLine> {
+        self.end_older_than(Duration::ZERO)
+    }
+
+    fn end_older_than(&mut self, age: Duration) -> Vec<AuditLine> {
+        let ended = self.0.extract_if(|_, similar| similar.since.elapsed() >= age);
         let unwritten = ended.filter(|(_, similar)| similar.number > WRITTEN_MAX);
         unwritten.map(|(_, similar)| AuditLine { times: Some(similar.number - WRITTEN_MAX), ..similar.last }).collect()
     }

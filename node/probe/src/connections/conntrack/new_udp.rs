@@ -84,12 +84,16 @@ mod tests {
     use super::*;
     use crate::connections::conntrack::{ConntrackEntry, ConntrackTuple};
 
-    fn entry(client: u16, client_port: u16, replied: bool) -> ConntrackEntry {
+    fn entry(client: u16, client_port: u16) -> ConntrackEntry {
         let [high, low] = client.to_be_bytes();
         let [source, destination] = [([10, 1, high, low], client_port).into(), ([10, 2, 0, 1], 53).into()];
         let original = ConntrackTuple { protocol: Protocol::Udp, source, destination };
         let reply = original.mirrored();
-        ConntrackEntry { original, reply, zone: 0, replied, assured: false, closed: false, bytes: None }
+        ConntrackEntry { original, reply, zone: 0, replied: true, assured: false, closed: false, bytes: None }
+    }
+
+    fn unreplied(client: u16, client_port: u16) -> ConntrackEntry {
+        ConntrackEntry { replied: false, ..entry(client, client_port) }
     }
 
     #[test]
@@ -99,14 +103,14 @@ mod tests {
         let start = Instant::now();
         let cases = [
             // columns: second, event, whether it is new
-            (0, Seen(entry(1, 40_000, false)), true),
-            (0, Seen(entry(1, 40_000, true)), true),
-            (30, Seen(entry(1, 40_001, false)), false),
-            (30, Seen(entry(1, 40_001, true)), false),
-            (60, Gone(entry(1, 40_001, true)), false),
-            (60, Gone(entry(2, 40_000, true)), false),
-            (104, Seen(entry(1, 40_002, true)), false),
-            (149, Seen(entry(1, 40_003, true)), true),
+            (0, Seen(unreplied(1, 40_000)), true),
+            (0, Seen(entry(1, 40_000)), true),
+            (30, Seen(unreplied(1, 40_001)), false),
+            (30, Seen(entry(1, 40_001)), false),
+            (60, Gone(entry(1, 40_001)), false),
+            (60, Gone(entry(2, 40_000)), false),
+            (104, Seen(entry(1, 40_002)), false),
+            (149, Seen(entry(1, 40_003)), true),
         ];
         for (second, change, want) in cases {
             assert_eq!(relations.observe(&change, start + Duration::from_secs(second)), want, "{second} s, {change:?}");
@@ -121,7 +125,7 @@ mod tests {
         let start = Instant::now();
         let is_new = |client: &u16| {
             let now = start + Duration::from_millis(u64::from(*client) * 5);
-            relations.observe(&ConntrackChange::Seen(entry(*client, 40_000, true)), now)
+            relations.observe(&ConntrackChange::Seen(entry(*client, 40_000)), now)
         };
         assert_eq!((0..8000).filter(is_new).count(), 32 + 10, "the table is full after 20 seconds");
         assert_eq!(relations.last_events.len(), RELATIONS_MAX);

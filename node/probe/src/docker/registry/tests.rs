@@ -30,9 +30,9 @@ fn respond(registry: &mut ContainerRegistry, names: &[&str], now: Instant) {
     }
 }
 
-fn list(registry: &mut ContainerRegistry, containers: Vec<Container>, all: bool) {
+fn list(registry: &mut ContainerRegistry, containers: Vec<Container>, scope: InspectScope) {
     let mark = registry.list_mark();
-    registry.listed(mark, containers, all);
+    registry.listed(mark, containers, scope);
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn events_go_before_the_list_and_have_reserved_slots() {
     let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
     let now = Instant::now();
     let names: Vec<String> = (0..20).map(|n| format!("c{n:02}")).collect();
-    list(&mut registry, running(&names.iter().map(String::as_str).collect::<Vec<_>>()), true);
+    list(&mut registry, running(&names.iter().map(String::as_str).collect::<Vec<_>>()), InspectScope::All);
     assert_eq!(
         requests(&mut registry, now),
         ["c00", "c01", "c02", "c03", "c04", "c05"],
@@ -61,7 +61,7 @@ fn events_go_before_the_list_and_have_reserved_slots() {
 fn containers_that_do_not_respond_wait_longer_each_time() {
     let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
     let start = Instant::now();
-    list(&mut registry, running(&["a", "b", "c"]), true);
+    list(&mut registry, running(&["a", "b", "c"]), InspectScope::All);
     let mut now = start;
     for wait in [5, 10, 20, 40, 60, 60] {
         let asked = requests(&mut registry, now);
@@ -91,7 +91,7 @@ fn containers_that_do_not_respond_wait_longer_each_time() {
 fn at_most_two_retries_run_at_a_time() {
     let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
     let now = Instant::now();
-    list(&mut registry, running(&["a", "b", "c"]), true);
+    list(&mut registry, running(&["a", "b", "c"]), InspectScope::All);
     for name in requests(&mut registry, now) {
         registry.container_responded(&id(&name), InspectOutcome::Failed, now);
     }
@@ -106,7 +106,7 @@ fn at_most_two_retries_run_at_a_time() {
 fn a_due_retry_waits_for_a_free_slot_without_waking_up() {
     let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
     let now = Instant::now();
-    list(&mut registry, running(&["late"]), true);
+    list(&mut registry, running(&["late"]), InspectScope::All);
     assert_eq!(requests(&mut registry, now), ["late"]);
     registry.container_responded(&id("late"), InspectOutcome::Failed, now);
     let names: Vec<String> = (0..REQUESTS_MAX).map(|n| format!("c{n}")).collect();
@@ -123,13 +123,13 @@ fn a_due_retry_waits_for_a_free_slot_without_waking_up() {
 fn a_rest_delays_the_list_but_no_event() {
     let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
     let now = Instant::now();
-    list(&mut registry, running(&["late"]), true);
+    list(&mut registry, running(&["late"]), InspectScope::All);
     assert_eq!(requests(&mut registry, now), ["late"]);
     registry.container_responded(&id("late"), InspectOutcome::Failed, now);
     let end = now + RETRY_MIN * 2;
     registry.rest(end);
     assert_eq!(registry.due_at(), Some(end), "the retry is due earlier, but waits for the end of the rest");
-    list(&mut registry, running(&["late", "a", "b"]), true);
+    list(&mut registry, running(&["late", "a", "b"]), InspectScope::All);
     registry.apply(DockerEventAction::Inspect(id("b")));
     assert_eq!((requests(&mut registry, now), registry.due_at()), (vec!["b".to_owned()], Some(end)));
     assert!(registry.is_resting(now) && !registry.is_resting(end));
@@ -154,11 +154,11 @@ fn a_late_response_does_not_bring_a_removed_container_back() {
 fn a_list_removes_missing_containers_unless_an_event_named_them_since() {
     let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
     let now = Instant::now();
-    list(&mut registry, running(&["a", "b"]), true);
+    list(&mut registry, running(&["a", "b"]), InspectScope::All);
     respond(&mut registry, &["a", "b"], now);
     let mark = registry.list_mark();
     registry.apply(DockerEventAction::Inspect(id("c")));
-    registry.listed(mark, running(&["a"]), false);
+    registry.listed(mark, running(&["a"]), InspectScope::NewAndChanged);
     let _ = requests(&mut registry, now);
     respond(&mut registry, &["c"], now);
     let facts = registry.take_facts();
@@ -170,14 +170,14 @@ fn a_list_removes_missing_containers_unless_an_event_named_them_since() {
 fn after_a_later_list_only_changed_containers_are_inspected() {
     let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
     let now = Instant::now();
-    list(&mut registry, running(&["a", "b"]), true);
+    list(&mut registry, running(&["a", "b"]), InspectScope::All);
     let _ = requests(&mut registry, now);
     respond(&mut registry, &["a", "b"], now);
     assert!(registry.is_changed() && registry.take_facts().len() == 2);
     list(
         &mut registry,
         vec![container("a", ContainerState::Exited(1)), container("b", ContainerState::Running)],
-        false,
+        InspectScope::NewAndChanged,
     );
     assert_eq!(requests(&mut registry, now), ["a"]);
     respond(&mut registry, &["a"], now);
@@ -188,7 +188,7 @@ fn after_a_later_list_only_changed_containers_are_inspected() {
 fn running_containers_are_kept_when_there_are_too_many() {
     let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
     let exited = (0..CONTAINERS_MAX).map(|n| container(&format!("x{n}"), ContainerState::Exited(0)));
-    list(&mut registry, exited.chain(running(&["a", "b"])).collect(), true);
+    list(&mut registry, exited.chain(running(&["a", "b"])).collect(), InspectScope::All);
     assert_eq!(registry.problem(), MissingContainers { unshown: 2, ..MissingContainers::default() });
     assert!(registry.is_running(&id("a")) && registry.is_running(&id("b")));
     registry.apply(DockerEventAction::Inspect(id("one-more")));
@@ -203,7 +203,7 @@ fn images_come_and_go_with_their_containers() {
     let image_id = |text: &str| ImageId::new(text).expect("an id");
     let image = |tag: &str| Image { tags: vec![tag.to_owned()], size_bytes: 1, ..Image::new(image_id("i1")) };
     let made = Container { image_id: Some(image_id("i1")), ..container("a", ContainerState::Running) };
-    list(&mut registry, vec![made.clone()], true);
+    list(&mut registry, vec![made.clone()], InspectScope::All);
     assert_eq!(requests(&mut registry, now), ["image:i1", "a"]);
     registry.image_responded(&image_id("i1"), InspectOutcome::Found(image("t:1")));
     registry.container_responded(&id("a"), InspectOutcome::Found(made), now);
@@ -229,7 +229,7 @@ fn each_container_has_its_first_process_if_it_is_known() {
     let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
     let listed =
         [("run", Running), ("pause", Paused), ("restart", Restarting), ("exit", Exited(0)), ("known", Running)];
-    list(&mut registry, listed.map(|(name, state)| container(name, state)).to_vec(), true);
+    list(&mut registry, listed.map(|(name, state)| container(name, state)).to_vec(), InspectScope::All);
     let now = Instant::now();
     assert_eq!(requests(&mut registry, now).len(), listed.len());
     let found = Container { init_pid: Some(7), ..container("known", Running) };
@@ -250,21 +250,21 @@ fn an_image_that_the_daemon_refuses_is_asked_for_again_only_after_a_while() {
     let now = Instant::now();
     let image = ImageId::new("i1").expect("an id");
     let made = || vec![Container { image_id: Some(image.clone()), ..container("a", ContainerState::Exited(0)) }];
-    list(&mut registry, made(), true);
+    list(&mut registry, made(), InspectScope::All);
     assert_eq!(requests(&mut registry, now), ["image:i1", "a"]);
     registry.image_responded(&image, InspectOutcome::Refused);
     assert!(registry.problem().images_refused);
     registry.container_responded(&id("a"), InspectOutcome::Found(made().remove(0)), now);
-    list(&mut registry, made(), false);
+    list(&mut registry, made(), InspectScope::NewAndChanged);
     assert_eq!(requests(&mut registry, now), [""; 0]);
     registry.retry_refused();
-    list(&mut registry, made(), false);
+    list(&mut registry, made(), InspectScope::NewAndChanged);
     assert_eq!(requests(&mut registry, now), ["image:i1"]);
     let tags = vec!["t:1".to_owned()];
     let found = Image { tags, size_bytes: 1, ..Image::new(image.clone()) };
     registry.image_responded(&image, InspectOutcome::Found(found));
     assert!(!registry.problem().images_refused);
-    list(&mut registry, Vec::new(), false);
+    list(&mut registry, Vec::new(), InspectScope::NewAndChanged);
     assert!(registry.take_facts().is_empty());
 }
 
@@ -279,20 +279,20 @@ fn an_image_that_loses_its_name_without_an_event_is_inspected_again() {
         ..container("a", ContainerState::Running)
     };
     let named = Image { tags: vec!["web:1".to_owned()], size_bytes: 1, ..Image::new(image.clone()) };
-    list(&mut registry, vec![made("web:1")], true);
+    list(&mut registry, vec![made("web:1")], InspectScope::All);
     assert_eq!(requests(&mut registry, now), ["image:i1", "a"]);
     registry.image_responded(&image, InspectOutcome::Found(named));
     registry.container_responded(&id("a"), InspectOutcome::Found(made("web:1")), now);
-    list(&mut registry, vec![made("web:1")], false);
+    list(&mut registry, vec![made("web:1")], InspectScope::NewAndChanged);
     assert!(registry.is_settled(), "nothing has changed");
 
     registry.forget_requests();
-    list(&mut registry, vec![made("web:1")], false);
+    list(&mut registry, vec![made("web:1")], InspectScope::NewAndChanged);
     assert_eq!(requests(&mut registry, now), ["image:i1"], "after a new connection");
-    list(&mut registry, vec![made("sha256:i1")], false);
+    list(&mut registry, vec![made("sha256:i1")], InspectScope::NewAndChanged);
     let named = Image { tags: vec!["web:1".to_owned()], size_bytes: 1, ..Image::new(image.clone()) };
     registry.image_responded(&image, InspectOutcome::Found(named));
-    list(&mut registry, vec![made("sha256:i1")], false);
+    list(&mut registry, vec![made("sha256:i1")], InspectScope::NewAndChanged);
     assert_eq!(requests(&mut registry, now), ["image:i1"], "after a list has shown the id");
     registry.image_responded(&image, InspectOutcome::Gone);
     assert_eq!(registry.take_facts()[&FactKey::Container(id("a"))], Fact::Container(made("i1")));
@@ -302,7 +302,7 @@ fn an_image_that_loses_its_name_without_an_event_is_inspected_again() {
 fn a_container_that_is_removed_at_its_exit_shows_this_exit_for_a_moment() {
     let mut registry = ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX);
     let now = Instant::now();
-    list(&mut registry, running(&["job"]), true);
+    list(&mut registry, running(&["job"]), InspectScope::All);
     registry.take_run_event(&id("job"), Timestamp(2), RunEvent::Died(3), now);
     registry.apply(DockerEventAction::Remove(id("job")));
     // A busy daemon can take seconds for the removal.

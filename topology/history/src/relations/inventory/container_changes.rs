@@ -50,9 +50,15 @@ const SETTLING_DURATION: Duration = Duration::from_secs(30);
 struct Step {
     id: ContainerId,
     container: KnownContainer,
-    is_start: bool,
+    kind: StepKind,
     uptime: Duration,
     changes: Vec<ChangeId>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum StepKind {
+    Start,
+    End,
 }
 
 #[derive(Debug)]
@@ -174,7 +180,7 @@ impl Comparer<'_> {
             self.restart(id, new, if has_new_exit && !new.has_exited { new.exit } else { old.final_exit() });
         } else if runs && !ran {
             // It has only been missing from the facts while its runtime did not respond.
-            self.take_step(|step| step.id == *id && !step.is_start);
+            self.take_step(|step| step.id == *id && step.kind == StepKind::End);
         }
         if !runs && (ran || has_restarted) {
             self.stop(id, new);
@@ -254,12 +260,12 @@ impl Comparer<'_> {
         let delay = if self.has_counterpart(id, new, Phase::Running) { REPLACEMENT_DELAY } else { Duration::ZERO };
         let image = self.is_only_user_of_image(id, new).then(|| self.add_image(ChangeKind::ImageNew, new, at, delay));
         let created = self.add(ChangeKind::ContainerCreated, new, &format!("image {}", new.image), at, delay);
-        self.add_step(id, new, true, [image.flatten(), created]);
+        self.add_step(id, new, StepKind::Start, [image.flatten(), created]);
     }
 
     /// `exit` has ended the previous run.
     fn restart(&mut self, id: &ContainerId, container: &KnownContainer, exit: Option<ContainerExit>) {
-        let is_end = |step: &Step| step.id == *id && !step.is_start;
+        let is_end = |step: &Step| step.id == *id && step.kind == StepKind::End;
         let time = self.comparison.time;
         if exit.is_some_and(|exit| exit.cause != ExitCause::Requested) {
             // The change about this end stays, because it shows when an outage began.
@@ -274,14 +280,15 @@ impl Comparer<'_> {
 
     fn end(&mut self, id: &ContainerId, old: &KnownContainer, kind: ChangeKind, detail: &str) {
         let now = self.comparison.time.now;
-        let was_running = self.take_step(|step| step.id == *id && !step.is_start).is_none();
+        let was_running = self.take_step(|step| step.id == *id && step.kind == StepKind::End).is_none();
         let started_before = self.containers.steps.iter().position(|step| step.id == *id).map_or(0, |index| index + 1);
-        let later_starts = self.containers.steps.iter().skip(started_before).filter(|step| step.is_start);
+        let later_starts =
+            self.containers.steps.iter().skip(started_before).filter(|step| step.kind == StepKind::Start);
         let runs = |id: &ContainerId| self.containers.known.get(id).is_some_and(|known| known.phase == Phase::Running);
         let successor =
             later_starts.filter(|step| was_running && runs(&step.id)).find(|step| step.container.can_replace(old));
         if let Some(successor) = successor.map(|step| step.id.clone())
-            && let Some(step) = self.take_step(|step| step.id == successor && step.is_start)
+            && let Some(step) = self.take_step(|step| step.id == successor && step.kind == StepKind::Start)
         {
             return self.replace(id, old, &step.container, now);
         }
@@ -293,7 +300,7 @@ impl Comparer<'_> {
         let ended = if is_reported { None } else { self.add(kind, old, &detail, now, delay) };
         let is_image_gone = kind == ChangeKind::ContainerGone && self.is_only_user_of_image(id, old);
         let image = is_image_gone.then(|| self.add_image(ChangeKind::ImageGone, old, now, delay));
-        self.add_step(id, old, false, [ended, image.flatten()]);
+        self.add_step(id, old, StepKind::End, [ended, image.flatten()]);
     }
 
     fn replace(&mut self, old_id: &ContainerId, old: &KnownContainer, new: &KnownContainer, at: Timestamp) {
@@ -314,8 +321,10 @@ impl Comparer<'_> {
     /// The container that a new one replaces, if it has already ended. Retracts the changes about its end.
     fn take_predecessor(&mut self, id: &ContainerId, new: &KnownContainer) -> Option<(ContainerId, KnownContainer)> {
         let has_same_place = |old: &KnownContainer| old.place == new.place && new.can_replace(old);
-        let step = self.take_step(|step| !step.is_start && has_same_place(&step.container));
-        if let Some(step) = step.or_else(|| self.take_step(|step| !step.is_start && new.can_replace(&step.container))) {
+        let step = self.take_step(|step| step.kind == StepKind::End && has_same_place(&step.container));
+        if let Some(step) =
+            step.or_else(|| self.take_step(|step| step.kind == StepKind::End && new.can_replace(&step.container)))
+        {
             return Some((step.id, step.container));
         }
         let has_ended = |id: &ContainerId, old: &KnownContainer| match old.phase {
@@ -339,7 +348,7 @@ impl Comparer<'_> {
         &mut self,
         id: &ContainerId,
         container: &KnownContainer,
-        is_start: bool,
+        kind: StepKind,
         changes: [Option<ChangeId>; 2],
     ) {
         if self.containers.steps.len() == STEPS_MAX {
@@ -347,13 +356,7 @@ impl Comparer<'_> {
         }
         let uptime = self.comparison.time.uptime;
         let changes = changes.into_iter().flatten().collect();
-        self.containers.steps.push_back(Step {
-            id: id.clone(),
-            container: container.clone(),
-            is_start,
-            uptime,
-            changes,
-        });
+        self.containers.steps.push_back(Step { id: id.clone(), container: container.clone(), kind, uptime, changes });
     }
 
     /// Whether a container in this phase can be the other one of a replacement.
