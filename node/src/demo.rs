@@ -72,7 +72,7 @@ fn report(mesh: &MeshReport, cluster: &Cluster, now: Timestamp) -> MeshReport {
             addresses: Vec::new(),
             agent: format!("scope/{}", host.graph.host.scope_version),
             life,
-            last_heard: Duration::from_secs(since.seconds_until(now)),
+            silence: Duration::from_secs(since.seconds_until(now)),
             lag: 0,
             clock_ahead_ms: None,
             link: None,

@@ -28,7 +28,7 @@ use probe::signals::{Signal, SignalQueue};
 use probe::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
-use topology::model::fact::{Fact, Party, SourceState, SourceStatus, Symptom, SymptomKind};
+use topology::model::fact::{Fact, SourceState, SourceStatus, Symptom, SymptomEndpoint, SymptomKind};
 use topology::{Cluster, FactKey, HostId, Timestamp};
 
 use conditions::Conditions;
@@ -129,7 +129,7 @@ struct Moment {
 /// A signal that has been bad for long enough.
 #[derive(Debug)]
 struct Verdict {
-    subject: Party,
+    subject: SymptomEndpoint,
     kind: SymptomKind,
     since: Moment,
     /// Identifies it while it lasts.
@@ -244,7 +244,7 @@ impl Judge {
             kind = SymptomKind::Failing(edge.clone());
         }
         let is_recent = |at: Duration| since.uptime.saturating_sub(at) <= RECENT;
-        let change = |party: &Party, old: Option<&String>| {
+        let change = |party: &SymptomEndpoint, old: Option<&String>| {
             let new = self.changes.get(&party.name).filter(|(at, _)| is_recent(*at) && *at <= since.uptime + SUSTAINED);
             new.map(|(_, text)| text).or(old).cloned().unwrap_or_default()
         };

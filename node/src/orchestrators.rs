@@ -42,7 +42,7 @@ const CLUSTER_FILE: &str = "kubernetes-cluster";
 pub(crate) struct OrchestratorTask {
     pub(crate) own: HostId,
     pub(crate) cluster: watch::Receiver<Cluster>,
-    /// The clusters that a hosted service has told this host to watch. `None` in a mesh.
+    /// The clusters that a hosted service has asked this host to watch. `None` in a mesh.
     pub(crate) assigned: Option<watch::Receiver<BTreeSet<ClusterId>>>,
     pub(crate) state_dir: StateDir,
     pub(crate) updates: UpdateSender,

@@ -168,7 +168,7 @@ mod tests {
             addresses: addresses.to_vec(),
             agent: String::new(),
             life: ReportedLiveness::Live,
-            last_heard: Duration::ZERO,
+            silence: Duration::ZERO,
             lag: 0,
             clock_ahead_ms: None,
             link: None,

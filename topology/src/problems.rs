@@ -27,7 +27,7 @@ use utoipa::ToSchema;
 pub use silences::{ActiveSilence, Silences};
 
 use crate::cluster::Cluster;
-use crate::model::fact::{Failure, Party};
+use crate::model::fact::{Failure, SymptomEndpoint};
 use crate::model::id::{HostId, Timestamp};
 use crate::model::rfc3339;
 
@@ -70,7 +70,7 @@ pub struct Problem {
     #[serde(with = "rfc3339::option")]
     pub until: Option<Timestamp>,
     /// The containers or hosts of the subject that have the problem.
-    pub parties: Vec<Party>,
+    pub parties: Vec<SymptomEndpoint>,
     /// The edges that fail because of it.
     pub edges: Vec<ProblemEdge>,
     /// The silence that covers it. Absent if it has none, or has ended.
@@ -126,9 +126,9 @@ pub enum Severity {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 pub struct ProblemEdge {
     /// The client.
-    pub client: Party,
+    pub client: SymptomEndpoint,
     /// The last known owner of the destination.
-    pub server: Party,
+    pub server: SymptomEndpoint,
     /// The address with its port, or the name.
     pub destination: String,
     /// How they fail.

@@ -34,7 +34,7 @@ pub(crate) struct PeerApi {
     /// Other peers that get the metrics of this host.
     pub(crate) metric_readers: FairLimit,
     pub(crate) aggregated_addresses: Arc<AggregatedAddressLists>,
-    /// The clusters that a hosted service has told this host to watch. A peer of a mesh ignores them.
+    /// The clusters that a hosted service has asked this host to watch. A peer of a mesh ignores them.
     pub(crate) assignments: watch::Sender<BTreeSet<ClusterId>>,
 }
 

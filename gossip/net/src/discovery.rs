@@ -110,13 +110,13 @@ pub fn run(
                 dns_registration::run(dns, key, view.clone(), &status, &stop).await;
             }
         };
-        let tell_weave = async {
+        let register_in_weave = async {
             if let Some(dns) = &config.dns
                 && let Some(weave) = &dns.weave
             {
                 weave_dns::run(weave, dns, view.clone(), &status, &stop).await;
             }
         };
-        tokio::join!(look_up, register, tell_weave);
+        tokio::join!(look_up, register, register_in_weave);
     }
 }

@@ -150,13 +150,13 @@ impl ScenarioRun {
 
     /// Measures the traffic and the delays of publications while `during` runs.
     fn measure(&mut self, during: impl FnOnce(&mut ScenarioRun)) -> (PropagationStats, TrafficUsage) {
-        self.world.ledger.set_measuring(true);
+        self.world.monitor.set_measuring(true);
         let before: TrafficSnapshot = self.world.read_meters();
         during(self);
-        self.world.ledger.set_measuring(false);
+        self.world.monitor.set_measuring(false);
         let usage = self.world.used_since(&before);
         self.world.run_for(3 * SECOND);
-        (self.world.ledger.take_spread(), usage)
+        (self.world.monitor.take_spread(), usage)
     }
 
     fn spreading(&mut self, spread: &PropagationStats) {
@@ -258,7 +258,7 @@ impl ScenarioRun {
         let WorkloadFacts { value_bytes, changed, .. } = self.world.settings.facts;
         let published_bits = f64::from(hosts) * f64::from(changed) * value_bytes as f64 * 8.0;
         let every = Duration::from_secs_f64(published_bits / (2.0 * SLOW_LINE as f64));
-        self.world.ledger.leave_out(slow);
+        self.world.monitor.leave_out(slow);
         self.world.narrow(slow, SLOW_LINE);
         self.world.set_pace(PublishSchedule::All(every));
         self.world.run_for(20 * SECOND);
@@ -327,7 +327,7 @@ impl ScenarioRun {
     fn finish(&mut self) {
         self.world.set_pace(PublishSchedule::Idle);
         let settled = self.world.run_until_equal(PATIENCE);
-        let missing = self.world.ledger.missing();
+        let missing = self.world.monitor.missing();
         self.demand(settled.is_some(), || format!("{missing} states are still missing or out of date"));
         // Some hosts may get the last versions of dead hosts only after the next exchange of digests. So the simulation runs
         // a little longer.
@@ -346,7 +346,7 @@ impl ScenarioRun {
     }
 
     fn close(mut self) -> ScenarioOutcome {
-        let (count, cases) = self.world.ledger.violations();
+        let (count, cases) = self.world.monitor.violations();
         if count > 0 {
             self.violations.push(format!("{count} invariants broken"));
             self.violations.extend(cases.iter().cloned());

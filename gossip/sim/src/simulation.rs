@@ -49,7 +49,7 @@ pub(crate) struct Simulation {
     pub(crate) queue: EventQueue,
     pub(crate) hosts: Vec<SimulatedHost>,
     pub(crate) links: Vec<SimulatedLink>,
-    pub(crate) ledger: ReplicationMonitor,
+    pub(crate) monitor: ReplicationMonitor,
     pub(crate) witness: LivenessMonitor,
     pub(crate) workload: Workload,
     secret: [u8; 32],
@@ -72,7 +72,7 @@ impl Simulation {
             now: Time::ZERO,
             queue: EventQueue::default(),
             links: Vec::new(),
-            ledger: ReplicationMonitor::new(hosts.len()),
+            monitor: ReplicationMonitor::new(hosts.len()),
             witness: LivenessMonitor::new(hosts.len()),
             workload: Workload::new(settings.facts, hosts.len()),
             hosts,
@@ -122,9 +122,9 @@ impl Simulation {
     /// `None` if it takes longer than `longest`.
     pub(crate) fn run_until_equal(&mut self, longest: Duration) -> Option<Duration> {
         let live = self.live();
-        self.ledger.set_goal(&live, self.now);
-        self.run_while(self.now + longest, |world| world.ledger.goal_reached_after().is_none());
-        self.ledger.goal_reached_after()
+        self.monitor.set_goal(&live, self.now);
+        self.run_while(self.now + longest, |world| world.monitor.goal_reached_after().is_none());
+        self.monitor.goal_reached_after()
     }
 
     pub(crate) fn run_while(&mut self, end: Time, go_on: impl Fn(&Simulation) -> bool) {
@@ -186,7 +186,7 @@ impl Simulation {
         let origin = origin_id(started.peer, started.epoch);
         let key = Arc::new(SimulatedSignatures::new(self.secret, started.peer));
         started.mesh = Some(Mesh::new(config, origin, key, seed, started.local_time(now)));
-        self.ledger.started(host, now);
+        self.monitor.started(host, now);
         self.perform_outputs(host);
         let by = self.run_of(host);
         self.lookup(by);
@@ -204,7 +204,7 @@ impl Simulation {
         for at in ends {
             self.close(at);
         }
-        self.ledger.stopped(host);
+        self.monitor.stopped(host);
     }
 
     /// Cuts the power of a host. Its connections are not closed, so the other hosts notice the loss only later.
@@ -278,7 +278,7 @@ impl Simulation {
                 None => return self.arm(host),
             }
         }
-        self.ledger.broken(|| format!("host {host} produces outputs without end"));
+        self.monitor.broken(|| format!("host {host} produces outputs without end"));
     }
 
     fn perform(&mut self, host: u32, output: Output) {
@@ -286,7 +286,7 @@ impl Simulation {
             Output::Send { to, frame } => self.send(host, to, frame),
             Output::Changed { interval, held, .. } => {
                 let of = host_of(interval.origin().peer);
-                self.ledger.changed(host, of, &interval, held, self.now);
+                self.monitor.changed(host, of, &interval, held, self.now);
                 self.check_state(host, of);
             }
             Output::Dial { peer, addresses } => self.dial(host, peer, addresses),
@@ -294,11 +294,11 @@ impl Simulation {
             Output::Life { peer, life } => self.life(host, host_of(peer), life),
             Output::Forgotten { peer } => {
                 let of = host_of(peer);
-                self.ledger.forgotten(host, of);
+                self.monitor.forgotten(host, of);
                 self.witness.forgotten(host, of, self.hosts[of as usize].is_live(), self.now);
             }
             Output::Superseded { epoch, .. } => {
-                self.ledger.broken(|| format!("host {host} received its own run {epoch}, which never existed"));
+                self.monitor.broken(|| format!("host {host} received its own run {epoch}, which never existed"));
             }
         }
     }
@@ -326,13 +326,13 @@ impl Simulation {
         if self.hosts.len() > 100 && !self.queue.added().is_multiple_of(64) {
             return;
         }
-        let held = self.ledger.held(at, of);
-        let Some(said) = self.ledger.hash_of(of, held) else { return };
+        let held = self.monitor.held(at, of);
+        let Some(said) = self.monitor.hash_of(of, held) else { return };
         let peer = self.hosts[of as usize].peer;
         let mesh = self.hosts[at as usize].mesh.as_ref();
         let holds = mesh.and_then(|mesh| mesh.replica().origin(peer)).map(gossip::OriginState::state_hash);
         if holds != Some(said) {
-            self.ledger.broken(|| format!("host {at} holds {held:?} of host {of} with a wrong state hash"));
+            self.monitor.broken(|| format!("host {at} holds {held:?} of host {of} with a wrong state hash"));
         }
     }
 
@@ -342,7 +342,7 @@ impl Simulation {
         let now = self.now;
         let written = &self.hosts[host as usize];
         let Some(mesh) = &written.mesh else { return };
-        let before = self.ledger.held(host, host).version();
+        let before = self.monitor.held(host, host).version();
         let position = mesh.replica().position(written.peer);
         if position.version == before {
             return;
@@ -351,11 +351,11 @@ impl Simulation {
         let (ReplicaResponse::Interval(interval), Some(origin)) =
             (mesh.replica().respond(&from, usize::MAX), mesh.replica().origin(written.peer))
         else {
-            return self.ledger.broken(|| format!("host {host} has no interval for what it published"));
+            return self.monitor.broken(|| format!("host {host} has no interval for what it published"));
         };
         let payload = wire::encode_payload(interval.changes());
         let hash = origin.state_hash();
-        self.ledger.published(host, &interval, hash, payload.len(), now);
+        self.monitor.published(host, &interval, hash, payload.len(), now);
     }
 
     /// Compares the replicas of all live hosts. Returns the number of origins that are not the same on all of them.

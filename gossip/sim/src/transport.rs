@@ -109,7 +109,7 @@ impl Simulation {
     pub(crate) fn send(&mut self, from: u32, to: PeerId, frame: Bytes) {
         let host = &mut self.hosts[from as usize];
         let Some(&at) = host.links.get(&host_of(to)) else {
-            self.ledger.broken(|| format!("host {from} sends to {to} without a link"));
+            self.monitor.broken(|| format!("host {from} sends to {to} without a link"));
             return;
         };
         let bytes = frame.len() + FRAME_OVERHEAD_BYTES;
@@ -118,7 +118,7 @@ impl Simulation {
         let unsent = end.unsent_bytes;
         end.unsent_bytes += frame.len();
         if unsent >= mesh::WINDOW_BYTES_MAX {
-            self.ledger.broken(|| format!("host {from} sends despite a full send window: {unsent} bytes unsent"));
+            self.monitor.broken(|| format!("host {from} sends despite a full send window: {unsent} bytes unsent"));
         }
         let left = u32::try_from(frame.len()).expect("a frame is below 4 GB");
         let passed = match &mut host.relay {
@@ -335,7 +335,7 @@ mod tests {
             world.links[at.link as usize].end(at.end).unsent_bytes = unsent;
             let to = world.hosts[1].peer;
             world.send(0, to, Bytes::from_static(b"frame"));
-            assert_eq!(world.ledger.violations().0, want, "{unsent} bytes unsent: {:?}", world.ledger.violations());
+            assert_eq!(world.monitor.violations().0, want, "{unsent} bytes unsent: {:?}", world.monitor.violations());
         }
     }
 }

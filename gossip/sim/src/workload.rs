@@ -106,7 +106,7 @@ impl Simulation {
         if let Some(mesh) = &mut publisher.mesh
             && let Err(refused) = mesh.publish(local, changes)
         {
-            self.ledger.broken(|| format!("host {host} could not publish: {refused}"));
+            self.monitor.broken(|| format!("host {host} could not publish: {refused}"));
         }
         self.perform_outputs(host);
     }

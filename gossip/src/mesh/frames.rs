@@ -158,11 +158,11 @@ impl FrameWriter<'_> {
 
     fn announce(&mut self, ix: PeerIndex, frame: &mut Vec<u8>) {
         let of = self.link.origin_state_mut(ix);
-        let must_tell = std::mem::take(&mut of.must_tell);
+        let must_announce = std::mem::take(&mut of.must_announce);
         let of = *of;
         let peer = &self.peers[ix];
         let version = peer.held_version.version;
-        let is_news = (of.held_version < peer.held_version || must_tell)
+        let is_news = (of.held_version < peer.held_version || must_announce)
             && version > Version::ZERO
             && peer.forgotten_version.is_none();
         // If a peer were announced until it is forgotten, neighbours that have already forgotten it could add it again.
@@ -171,12 +171,12 @@ impl FrameWriter<'_> {
         if !is_news || (counterpart != Counterpart::Publisher && self.liveness.is_half_forgotten(self.now, ix)) {
             return;
         }
-        let is_told = of.named_epoch == Some(peer.held_version.epoch);
+        let is_named = of.named_epoch == Some(peer.held_version.epoch);
         let handle = self.handle_of(ix, frame);
-        if is_told {
+        if is_named {
             self.put(&Message::Have { handle, version }, frame);
         }
-        if self.liveness.is_lost(ix) || (counterpart == Counterpart::Viewer && !is_told) {
+        if self.liveness.is_lost(ix) || (counterpart == Counterpart::Viewer && !is_named) {
             self.put_heartbeat(ix, frame);
         }
     }

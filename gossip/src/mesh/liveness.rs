@@ -117,8 +117,8 @@ impl Liveness {
     }
 
     /// Time of the last sign of life of another peer.
-    pub(super) fn heard_at(&self, ix: PeerIndex) -> Time {
-        self.detector.heard_at(ix)
+    pub(super) fn last_seen(&self, ix: PeerIndex) -> Time {
+        self.detector.last_seen(ix)
     }
 
     /// When a silent peer has probably stopped.
@@ -128,7 +128,7 @@ impl Liveness {
 
     /// Time since the last sign of life of a peer. Zero for the local peer.
     pub(super) fn silence(&self, now: Time, ix: PeerIndex) -> Duration {
-        if ix == LOCAL_PEER { Duration::ZERO } else { now.saturating_sub(self.detector.heard_at(ix)) }
+        if ix == LOCAL_PEER { Duration::ZERO } else { now.saturating_sub(self.detector.last_seen(ix)) }
     }
 
     /// Whether half of the time has passed after which a silent peer is forgotten.
@@ -142,9 +142,9 @@ impl Liveness {
 
     // Events from the other parts of the mesh.
 
-    /// Gives a row to a new peer, whose last sign of life was at `heard_at`.
-    pub(super) fn assign(&mut self, ix: PeerIndex, heard_at: Time) {
-        self.detector.assign(ix, heard_at);
+    /// Gives a row to a new peer, whose last sign of life was at `last_seen`.
+    pub(super) fn assign(&mut self, ix: PeerIndex, last_seen: Time) {
+        self.detector.assign(ix, last_seen);
     }
 
     /// Starts to report the liveness of a peer.

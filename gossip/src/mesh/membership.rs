@@ -130,9 +130,9 @@ impl Mesh {
 
     /// Assigns a row to an announced peer and requests its facts. If a limit is reached, the peer must wait.
     pub(super) fn add_announced_peer(&mut self, via: PeerIndex, handle: OriginHandle, peer: AnnouncedPeer) {
-        let AnnouncedPeer { id, version, heard } = peer;
+        let AnnouncedPeer { id, version, last_seen } = peer;
         let is_new = self.cx.peers.find(id).is_none();
-        if is_new && self.cx.now.saturating_sub(heard) >= self.config.forget_after {
+        if is_new && self.cx.now.saturating_sub(last_seen) >= self.config.forget_after {
             self.cx.link(via).waiting.remove(&handle);
             return;
         }
@@ -142,7 +142,7 @@ impl Mesh {
             self.cx.reached_limits.record(self.cx.now, ReachedLimit::AnnouncedPeers { host });
             None
         } else {
-            self.row(id, heard, PeerSource::Announced(host))
+            self.row(id, last_seen, PeerSource::Announced(host))
         };
         let Some(ix) = row else {
             self.cx.link(via).waiting.insert(handle, peer);
@@ -150,7 +150,7 @@ impl Mesh {
         };
         let handles_max = self.handles_max(via);
         self.cx.link(via).assign_handle(handle, HandleTarget::Row(ix, version.epoch), handles_max);
-        self.cx.peers[ix].last_heard_by_neighbours = self.cx.peers[ix].last_heard_by_neighbours.max(heard);
+        self.cx.peers[ix].last_seen_by_neighbours = self.cx.peers[ix].last_seen_by_neighbours.max(last_seen);
         self.with_trees(|trees, cx| trees.on_neighbour_version(cx, via, ix, version));
     }
 
@@ -173,8 +173,8 @@ impl Mesh {
     }
 
     /// The row of a peer. Adds a row for a new peer. If the table is full, the new peer replaces another peer, or must wait
-    /// (`None`). `heard` is the time of the peer's last sign of life.
-    fn row(&mut self, peer: PeerId, heard: Time, source: PeerSource) -> Option<PeerIndex> {
+    /// (`None`). `last_seen` is the time of the peer's last sign of life.
+    fn row(&mut self, peer: PeerId, last_seen: Time, source: PeerSource) -> Option<PeerIndex> {
         if let Some(ix) = self.cx.peers.find(peer) {
             return Some(ix);
         }
@@ -182,7 +182,7 @@ impl Mesh {
         let is_linked = |ix| self.cx.links.contains_key(&ix);
         let vacant = if self.cx.role == Role::Member { None } else { self.cx.peers.vacant(is_linked) };
         let ix = if vacant.is_some() || self.cx.peers.is_full() {
-            let unused = vacant.or_else(|| self.cx.peers.unused(is_linked, |ix| self.liveness.heard_at(ix)));
+            let unused = vacant.or_else(|| self.cx.peers.unused(is_linked, |ix| self.liveness.last_seen(ix)));
             let ix = unused.or_else(|| self.evict_for_peer(source))?;
             self.trees.release(&mut self.cx, ix);
             self.clear_row_on_links(ix);
@@ -191,7 +191,7 @@ impl Mesh {
         } else {
             self.cx.peers.add(entry)
         };
-        self.liveness.assign(ix, heard);
+        self.liveness.assign(ix, last_seen);
         self.trees.assign(ix);
         self.replication.assign(ix);
         self.neighbours.assign(ix, peer);
@@ -201,8 +201,8 @@ impl Mesh {
     /// Resets the state of a row on all links, so that another peer can use the row.
     pub(super) fn clear_row_on_links(&mut self, ix: PeerIndex) {
         let previous = self.cx.peers[ix].id;
-        let heard_at = self.liveness.heard_at(ix);
-        self.cx.links.carrying_mut(ix).for_each(|(_, link)| link.forget(ix, previous, heard_at));
+        let last_seen = self.liveness.last_seen(ix);
+        self.cx.links.carrying_mut(ix).for_each(|(_, link)| link.forget(ix, previous, last_seen));
     }
 
     /// Records that a peer has proven its existence. If the peer was forgotten, it is known again from now on. `alive`

@@ -253,7 +253,7 @@ impl Replication {
         let link = cx.link(via);
         for ix in held {
             // The neighbour may hold other versions than we have recorded, so announce every version.
-            link.origin_state_mut(ix).must_tell = true;
+            link.origin_state_mut(ix).must_announce = true;
             link.lazy_haves.push(ix);
         }
     }

@@ -57,9 +57,9 @@ impl Mesh {
         match message {
             Message::Hello { origin, keep } => self.on_hello(via, origin, keep)?,
             Message::Name { handle, origin, version, silent_ms } => {
-                let heard = now.saturating_sub(Time::from_millis(silent_ms.into()));
+                let last_seen = now.saturating_sub(Time::from_millis(silent_ms.into()));
                 let version = OriginVersion { epoch: origin.epoch, version };
-                self.on_name(via, handle, AnnouncedPeer { id: origin.peer, version, heard })?;
+                self.on_name(via, handle, AnnouncedPeer { id: origin.peer, version, last_seen })?;
             }
             Message::Keep(keep) => link.keep_theirs = keep,
             Message::KeepAlive { watch } if counterpart == Counterpart::Member => link.keep_alive.is_watched = watch,
@@ -83,7 +83,7 @@ impl Mesh {
                 Some(HandleTarget::Row(ix, epoch)) => self.on_origin_message(via, ix, epoch, message)?,
                 Some(HandleTarget::Refused) => {
                     if let (Message::Have { .. }, Some(waiting)) = (message, link.waiting.get_mut(&handle)) {
-                        waiting.heard = now;
+                        waiting.last_seen = now;
                     }
                 }
             },
@@ -172,7 +172,7 @@ impl Mesh {
             Attempt::Dropped(delivery) => return Ok(delivery),
         }
         self.take_peer_record(ix, &whole.interval);
-        let reported = self.cx.peers[ix].last_heard_by_neighbours;
+        let reported = self.cx.peers[ix].last_seen_by_neighbours;
         self.mark_proven(ix, reported);
         // A requested version may be old, so it does not prove that the peer is alive now.
         let alive = if self.trees.is_asked(via, ix) { reported } else { self.cx.now };
@@ -246,7 +246,7 @@ impl Mesh {
             }
             Evidence::Returned => {
                 // The heartbeat may be old, so use the time that the neighbours have reported.
-                self.mark_proven(ix, self.cx.peers[ix].last_heard_by_neighbours);
+                self.mark_proven(ix, self.cx.peers[ix].last_seen_by_neighbours);
                 self.with_trees(|trees, cx| trees.graft(cx, via, ix));
             }
             Evidence::Forged => self.with_trees(|trees, cx| trees.avoid_parent(cx, via, ix)),

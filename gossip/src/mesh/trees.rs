@@ -170,7 +170,7 @@ impl Trees {
     /// A neighbour announces that it now holds this version of an origin.
     pub(super) fn on_have(&mut self, cx: &mut Context, via: PeerIndex, ix: PeerIndex, at: OriginVersion) {
         if at > cx.peers[ix].held_version {
-            cx.peers[ix].last_heard_by_neighbours = cx.now;
+            cx.peers[ix].last_seen_by_neighbours = cx.now;
         }
         self.on_neighbour_version(cx, via, ix, at);
     }

@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn arguments_that_cannot_be_told_apart_are_masked() {
+    fn arguments_that_cannot_be_distinguished_are_masked() {
         let response = masked_with_variables(json!({ "Cmd": ["echo", "a\0b", "x7y"] }));
         assert_eq!(response, json!({ "Cmd": [MASK, MASK, MASK] }));
     }

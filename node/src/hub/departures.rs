@@ -34,7 +34,7 @@ const COMPARED_MAX: usize = 16;
 /// The peers whose hosts are not on the map.
 #[derive(Debug)]
 pub(super) struct Departures {
-    /// For each peer of the mesh, when this peer has first heard of it.
+    /// For each peer of the mesh, when this peer first learned of it.
     known_since: BTreeMap<PeerId, Time>,
     /// The peers whose entries contain a leave message.
     stopped: BTreeSet<PeerId>,
@@ -91,10 +91,10 @@ impl Departures {
         let mut found = Vec::new();
         for status in silent {
             let peer = status.origin.peer;
-            let heard_at = now.saturating_sub(status.silent);
+            let last_seen = now.saturating_sub(status.silent);
             let reason = if self.stopped.contains(&peer) && mesh.silence(now, peer) >= RETURN_WITHIN {
                 "its peer was stopped"
-            } else if host_fact(peer).is_some_and(|host| live.replaces(host, heard_at)) {
+            } else if host_fact(peer).is_some_and(|host| live.replaces(host, last_seen)) {
                 "a new peer runs on the same machine"
             } else {
                 continue;
@@ -151,12 +151,12 @@ impl<'a> LiveMachines<'a> {
         Self(by_mark)
     }
 
-    /// Whether a live peer is the successor of a silent peer, whose last sign of life was at `heard_at`. Two peers that were alive
+    /// Whether a live peer is the successor of a silent peer, whose last sign of life was at `last_seen`. Two peers that were alive
     /// at the same time are on different machines, even if all marks are equal.
-    fn replaces(&self, old: &'a Host, heard_at: Time) -> bool {
+    fn replaces(&self, old: &'a Host, last_seen: Time) -> bool {
         marks(old).any(|mark| {
             let hosts = self.0.get(&mark).into_iter().flatten();
-            let mut later = hosts.filter(|(_, known_since)| heard_at <= *known_since + OVERLAP_MAX).take(COMPARED_MAX);
+            let mut later = hosts.filter(|(_, known_since)| last_seen <= *known_since + OVERLAP_MAX).take(COMPARED_MAX);
             later.any(|(new, _)| matches!(mark, MachineMark::Kernel(..)) || have_same_addresses(old, new))
         })
     }

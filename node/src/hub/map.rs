@@ -66,7 +66,7 @@ pub(crate) enum Fetched {
 }
 
 impl MeshMap {
-    /// Creates an empty map. `known_since` has the peers that the mesh knows already, each with the time when it has first heard
+    /// Creates an empty map. `known_since` has the peers that the mesh knows already, each with the time when it first learned
     /// of them. [`MeshMap::read_next`] adds their hosts.
     pub(crate) fn new(known_since: BTreeMap<PeerId, Time>) -> (Self, MapChannels) {
         let (metrics, fetched_metrics) = mpsc::channel(FETCHED_MAX);

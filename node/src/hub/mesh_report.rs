@@ -108,7 +108,7 @@ fn row(is_self: bool, peer: &PeerStatus, host_id: &HostId, cluster: &Cluster) ->
             PeerLiveness::Suspect => ReportedLiveness::Suspect,
             PeerLiveness::Gone => ReportedLiveness::Gone,
         },
-        last_heard: peer.silent,
+        silence: peer.silent,
         lag: peer.lag,
         clock_ahead_ms: None, // see `MeshClocks::complete_report`
         link: peer.link.map(link),

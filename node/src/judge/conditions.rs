@@ -10,7 +10,7 @@ use std::time::Duration;
 use probe::signals::{Holder, Signal};
 use topology::model::clock_offset::OFFSET_MAX_MS;
 use topology::model::fact::{
-    Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Limit, Party, SymptomKind,
+    Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Limit, SymptomEndpoint, SymptomKind,
 };
 use topology::model::graph::HostGraph;
 use topology::model::workload::{Orchestrator, Workload, WorkloadKind, pod_uid, service_name};
@@ -53,7 +53,7 @@ enum Topic {
 
 #[derive(Debug)]
 struct Condition {
-    subject: Party,
+    subject: SymptomEndpoint,
     kind: SymptomKind,
     since: Moment,
     bad_at: Duration,
@@ -74,7 +74,7 @@ struct Crashes {
 
 #[derive(Debug, Default)]
 pub(super) struct Conditions {
-    conditions: BTreeMap<(Party, Topic), Condition>,
+    conditions: BTreeMap<(SymptomEndpoint, Topic), Condition>,
     /// By the name of the workload.
     crashes: HashMap<String, Crashes>,
     /// The kills of processes in containers that still run.
@@ -98,7 +98,7 @@ impl Conditions {
             Topic::State(_) => it.bad_at == now.uptime,
             Topic::Limit(..) | Topic::Frozen => now.uptime - it.bad_at <= SAMPLE_GRACE,
         });
-        let verdict = |((_, topic), it): (&(Party, Topic), &mut Condition)| {
+        let verdict = |((_, topic), it): (&(SymptomEndpoint, Topic), &mut Condition)| {
             let hold = if matches!(topic, Topic::Limit(..)) { SUSTAINED } else { STATE_HOLD };
             let serial =
                 (it.bad_at - it.since.uptime >= hold).then(|| *it.serial.get_or_insert_with(|| serials.next()))?;
@@ -108,7 +108,14 @@ impl Conditions {
     }
 
     /// Notes that a signal is bad. `key` identifies the subject while the condition lasts.
-    fn note(&mut self, key: (Party, Topic), subject: Party, kind: SymptomKind, since: Moment, now: Moment) {
+    fn note(
+        &mut self,
+        key: (SymptomEndpoint, Topic),
+        subject: SymptomEndpoint,
+        kind: SymptomKind,
+        since: Moment,
+        now: Moment,
+    ) {
         if self.conditions.len() < CONDITIONS_MAX || self.conditions.contains_key(&key) {
             let serial = self.conditions.get(&key).and_then(|old| old.serial);
             let since = self.conditions.get(&key).map_or(since, |old| old.since);
@@ -158,7 +165,7 @@ impl Conditions {
             if state.is_none() && crash.is_none() {
                 continue;
             }
-            let subject = Party::of_container(graph, container);
+            let subject = SymptomEndpoint::of_container(graph, container);
             let is_down = matches!(state, Some((_, SymptomKind::Crashed(_))));
             if let Some((topic, kind)) = state {
                 self.note((subject.clone(), Topic::State(topic)), subject.clone(), kind, now, now);
@@ -186,24 +193,24 @@ impl Conditions {
         for (subject, _) in looping {
             if let Some((since, exit)) = self.crashes.get(&subject.name).and_then(Crashes::as_loop) {
                 // Kubernetes and Swarm create a new container for each restart.
-                let key = (Party { container: None, ..subject.clone() }, Topic::State("crash loop"));
+                let key = (SymptomEndpoint { container: None, ..subject.clone() }, Topic::State("crash loop"));
                 self.note(key, subject, SymptomKind::CrashLoop(exit), since, now);
             }
         }
     }
 
     fn take_faults(&mut self, faults: HostFaults, graph: &HostGraph, now: Moment) {
-        let key = |topic| (Party::of_host(graph), Topic::State(topic));
+        let key = |topic| (SymptomEndpoint::of_host(graph), Topic::State(topic));
         // A time from before a step of the clock can be days off, so the condition begins again.
         let has_stepped = |Condition { since, .. }: &Condition| {
             let expected = since.at.0.saturating_add((now.uptime - since.uptime).as_millis() as u64);
             expected.abs_diff(now.at.0) > OFFSET_MAX_MS
         };
         if faults.has_wrong_clock && !self.conditions.get(&key("clock")).is_some_and(has_stepped) {
-            self.note(key("clock"), Party::of_host(graph), SymptomKind::WrongClock, now, now);
+            self.note(key("clock"), SymptomEndpoint::of_host(graph), SymptomKind::WrongClock, now, now);
         }
         if faults.loses_large_packets {
-            self.note(key("packets"), Party::of_host(graph), SymptomKind::LargePacketsLost, now, now);
+            self.note(key("packets"), SymptomEndpoint::of_host(graph), SymptomKind::LargePacketsLost, now, now);
         }
     }
 
@@ -219,7 +226,7 @@ impl Conditions {
                 now,
             );
             if let Some((since, _)) = self.kills.get(&container.id).and_then(Crashes::as_loop) {
-                let subject = Party::of_container(graph, container);
+                let subject = SymptomEndpoint::of_container(graph, container);
                 self.note((subject.clone(), Topic::State("kills")), subject, SymptomKind::OomKills, since, now);
             }
         }
@@ -264,10 +271,10 @@ fn has_successor(graph: &HostGraph, container: &Container, exit: ContainerExit) 
     graph.containers.values().any(|other| other.created_at > exit.at && Workload::of(other) == Workload::of(container))
 }
 
-fn party(graph: &HostGraph, holder: &Holder) -> Option<Party> {
+fn party(graph: &HostGraph, holder: &Holder) -> Option<SymptomEndpoint> {
     match holder {
-        Holder::Host => Some(Party::of_host(graph)),
-        Holder::Container(id) => Some(Party::of_container(graph, graph.containers.get(id)?)),
-        Holder::Process(id) => Some(Party::of_process(graph, graph.processes.get(id)?)),
+        Holder::Host => Some(SymptomEndpoint::of_host(graph)),
+        Holder::Container(id) => Some(SymptomEndpoint::of_container(graph, graph.containers.get(id)?)),
+        Holder::Process(id) => Some(SymptomEndpoint::of_process(graph, graph.processes.get(id)?)),
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use probe::signals::{Destination, Signal};
 use topology::cluster::HostEntry;
-use topology::model::fact::{Container, FailingEdge, Failure, FlowOwner, Party, SymptomKind};
+use topology::model::fact::{Container, FailingEdge, Failure, FlowOwner, SymptomEndpoint, SymptomKind};
 use topology::model::graph::HostGraph;
 use topology::model::workload::{Workload, is_sandbox};
 use topology::{Cluster, Netns};
@@ -53,7 +53,7 @@ const DECAY: f64 = 0.9;
 
 #[derive(Debug)]
 struct Streak {
-    client: Party,
+    client: SymptomEndpoint,
     netns: Netns,
     failure: Failure,
     since: Moment,
@@ -151,7 +151,7 @@ impl FailingEdges {
 }
 
 impl Streak {
-    fn new(client: Party, netns: Netns, failure: Failure, count: u64, now: Moment) -> Self {
+    fn new(client: SymptomEndpoint, netns: Netns, failure: Failure, count: u64, now: Moment) -> Self {
         Self {
             client,
             netns,
@@ -167,7 +167,7 @@ impl Streak {
         }
     }
 
-    fn add(&mut self, client: &Party, failure: Option<Failure>, count: u64, now: Duration) {
+    fn add(&mut self, client: &SymptomEndpoint, failure: Option<Failure>, count: u64, now: Duration) {
         self.counts[usize::from(failure.is_none())] += count as f64;
         self.has_succeeded_since = failure.is_none();
         self.first_success = self.first_success.or(failure.is_none().then_some(now));
@@ -193,7 +193,7 @@ impl Streak {
         let silence_max = (3 * self.longest_pause.unwrap_or(FIRST_PAUSE)).clamp(SILENCE[0], SILENCE[1]);
         let [failures, successes] = self.counts;
         self.counts = self.counts.map(|count| count * DECAY);
-        let uses_now = |is_wanted: &dyn Fn(SocketAddr, &Party) -> bool| {
+        let uses_now = |is_wanted: &dyn Fn(SocketAddr, &SymptomEndpoint) -> bool| {
             past.used_by(&self.client.name).any(|(address, server, at)| at == now && is_wanted(address, server))
         };
         let has_other_way = || match destination {
@@ -232,7 +232,7 @@ impl Streak {
             let is_new = |at| host.clock.ours(at).seconds_until(now.at) < silence.as_secs();
             let mut new =
                 host.graph.containers.values().filter(|it| it.state.is_running() && it.started_at.is_some_and(is_new));
-            new.any(|it| Party::of_container(&host.graph, it).name == server.name)
+            new.any(|it| SymptomEndpoint::of_container(&host.graph, it).name == server.name)
         };
         server.host.as_ref().and_then(|host| cluster.host(host)).is_some_and(has_started)
             || (silence > self.longest_pause.unwrap_or_default()
@@ -271,7 +271,7 @@ impl Streak {
     }
 
     /// The present owner of an address that has not worked.
-    fn owner_of(&self, address: SocketAddr, cluster: &Cluster, graph: &HostGraph) -> Party {
+    fn owner_of(&self, address: SocketAddr, cluster: &Cluster, graph: &HostGraph) -> SymptomEndpoint {
         let ip = address.ip();
         if ip.is_loopback() && graph.host.netns != Some(self.netns) {
             return self.client.clone();
@@ -279,38 +279,41 @@ impl Streak {
         if let Some(container) =
             graph.containers.values().find(|it| it.networks.values().flatten().any(|own| *own == ip))
         {
-            return Party::of_container(graph, container);
+            return SymptomEndpoint::of_container(graph, container);
         }
-        Party::at_address_of_host(cluster.hosts().map(|(_, host)| &*host.graph), graph, address)
+        SymptomEndpoint::at_address_of_host(cluster.hosts().map(|(_, host)| &*host.graph), graph, address)
             .unwrap_or_else(|| past_use::outside(&past_use::names_of(graph, ip, self.netns), ip))
     }
 
     /// The container with this name in a network of the client, even if it does not run.
-    fn neighbour_called(&self, name: &str, graph: &HostGraph) -> Party {
+    fn neighbour_called(&self, name: &str, graph: &HostGraph) -> SymptomEndpoint {
         let own = self.client.container.as_ref().and_then(|id| graph.containers.get(id));
         let is_it = |it: &&Container| {
             (it.name == name || Workload::of(it).name == name)
                 && own.is_some_and(|own| own.networks.keys().any(|network| it.networks.contains_key(network)))
         };
         let container = graph.containers.values().map(AsRef::as_ref).find(is_it);
-        container.map_or_else(|| Party::outside(name.to_owned()), |container| Party::of_container(graph, container))
+        container.map_or_else(
+            || SymptomEndpoint::outside(name.to_owned()),
+            |container| SymptomEndpoint::of_container(graph, container),
+        )
     }
 }
 
 /// True for a server outside the cluster too.
-fn has_live_host(server: &Party, cluster: &Cluster) -> bool {
+fn has_live_host(server: &SymptomEndpoint, cluster: &Cluster) -> bool {
     server.host.as_ref().is_none_or(|host| cluster.host(host).is_some_and(|host| host.life.is_live()))
 }
 
 /// The workload of a client. `None` if it is unknown, a peer or a kubelet.
-pub(super) fn party(graph: &HostGraph, client: FlowOwner, netns: Netns) -> Option<Party> {
+pub(super) fn party(graph: &HostGraph, client: FlowOwner, netns: Netns) -> Option<SymptomEndpoint> {
     if let FlowOwner::Process(id) = client
         && let Some(process) = graph.processes.get(&id)
     {
-        return (!process.is_peer() && !process.is_kubelet()).then(|| Party::of_process(graph, process));
+        return (!process.is_peer() && !process.is_kubelet()).then(|| SymptomEndpoint::of_process(graph, process));
     }
     if graph.host.netns == Some(netns) {
-        return Some(Party::of_host(graph));
+        return Some(SymptomEndpoint::of_host(graph));
     }
     let is_of_sandbox = |process| graph.container_of(process).is_some_and(|it| is_sandbox(it));
     let oldest = graph
@@ -318,5 +321,5 @@ pub(super) fn party(graph: &HostGraph, client: FlowOwner, netns: Netns) -> Optio
         .values()
         .filter(|it| it.netns == Some(netns))
         .min_by_key(|it| (is_of_sandbox(it), it.id.start))?;
-    Some(Party::of_process(graph, oldest))
+    Some(SymptomEndpoint::of_process(graph, oldest))
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use topology::cluster::HostEntry;
 use topology::cluster::resolve::Edge;
-use topology::model::fact::{Direction, Flow, Party, Protocol, Symptom};
+use topology::model::fact::{Direction, Flow, Protocol, Symptom, SymptomEndpoint};
 use topology::model::graph::HostGraph;
 use topology::{Cluster, Endpoint, Netns};
 
@@ -25,14 +25,14 @@ const REGULAR: Duration = Duration::from_secs(20);
 /// name of a former owner.
 pub(super) type Dialled = (SocketAddr, Option<String>);
 
-pub(super) fn dialled(graph: &HostGraph, client: &Party, netns: Netns, address: SocketAddr) -> Dialled {
+pub(super) fn dialled(graph: &HostGraph, client: &SymptomEndpoint, netns: Netns, address: SocketAddr) -> Dialled {
     (address, (address.ip().is_loopback() && graph.host.netns != Some(netns)).then(|| client.name.clone()))
 }
 
 /// A destination that has worked.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Known {
-    pub(super) server: Party,
+    pub(super) server: SymptomEndpoint,
     /// The name of the host of the server, or empty.
     pub(super) host_name: String,
     /// The DNS names by which clients have found it.
@@ -158,7 +158,7 @@ impl PastUse {
         if last == self.read.1 { self.now } else { last }
     }
 
-    pub(super) fn last_served(&self, server: &Party) -> Option<Duration> {
+    pub(super) fn last_served(&self, server: &SymptomEndpoint) -> Option<Duration> {
         self.served.get(&server.name).map(|last| self.time(*last))
     }
 
@@ -188,12 +188,12 @@ impl PastUse {
     }
 
     /// The destinations of a client, each with its server and the time of its last use.
-    pub(super) fn used_by(&self, client: &str) -> impl Iterator<Item = (SocketAddr, &Party, Duration)> {
+    pub(super) fn used_by(&self, client: &str) -> impl Iterator<Item = (SocketAddr, &SymptomEndpoint, Duration)> {
         self.uses_of(client).map(|(address, server, used)| (address, server, self.time(used.last)))
     }
 
     /// The containers that a client has used at about `since`, or later.
-    pub(super) fn containers_used_by(&self, client: &str, since: Duration) -> Vec<Party> {
+    pub(super) fn containers_used_by(&self, client: &str, since: Duration) -> Vec<SymptomEndpoint> {
         let used = self
             .used_by(client)
             .filter(|(_, it, at)| it.container.is_some() && !at.is_zero() && *at + REGULAR >= since);
@@ -201,7 +201,7 @@ impl PastUse {
         by_name.into_values().filter(|it| it.name != client).take(Symptom::SERVERS_MAX).cloned().collect()
     }
 
-    fn uses_of(&self, client: &str) -> impl Iterator<Item = (SocketAddr, &Party, Use)> {
+    fn uses_of(&self, client: &str) -> impl Iterator<Item = (SocketAddr, &SymptomEndpoint, Use)> {
         self.destinations
             .iter()
             .filter_map(move |((address, _), it)| Some((*address, &it.server, *it.uses.get(client)?)))
@@ -238,16 +238,16 @@ pub(super) fn names_of(graph: &HostGraph, address: IpAddr, netns: Netns) -> BTre
 }
 
 /// A server outside the cluster, with the first of its names.
-pub(super) fn outside(names: &BTreeSet<String>, address: IpAddr) -> Party {
-    Party::outside(names.first().cloned().unwrap_or_else(|| address.to_string()))
+pub(super) fn outside(names: &BTreeSet<String>, address: IpAddr) -> SymptomEndpoint {
+    SymptomEndpoint::outside(names.first().cloned().unwrap_or_else(|| address.to_string()))
 }
 
-pub(super) fn party(cluster: &Cluster, endpoint: &Endpoint) -> Option<Party> {
+pub(super) fn party(cluster: &Cluster, endpoint: &Endpoint) -> Option<SymptomEndpoint> {
     let graph = &cluster.host(endpoint.peer()?)?.graph;
     Some(match (endpoint.container(), endpoint) {
-        (Some(container), _) => Party::of_container(graph, container),
-        (None, Endpoint::Process { process, .. }) => Party::of_process(graph, process),
-        (None, _) => Party::of_host(graph),
+        (Some(container), _) => SymptomEndpoint::of_container(graph, container),
+        (None, Endpoint::Process { process, .. }) => SymptomEndpoint::of_process(graph, process),
+        (None, _) => SymptomEndpoint::of_host(graph),
     })
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use probe::signals::Signal;
 use topology::cluster::HostEntry;
-use topology::model::fact::{Degradation, Direction, FlowOwner, Party, Process, SymptomKind, Worse};
+use topology::model::fact::{Degradation, Direction, FlowOwner, Process, SymptomEndpoint, SymptomKind, Worse};
 use topology::model::graph::HostGraph;
 use topology::model::metrics::{RequestCounts, RequestProtocol};
 use topology::{Cluster, HostId};
@@ -83,7 +83,7 @@ struct Call {
     never_polls: bool,
     halved_at: Duration,
     used_at: Duration,
-    replicas: BTreeMap<Party, Replica>,
+    replicas: BTreeMap<SymptomEndpoint, Replica>,
 }
 
 /// Requests without trouble, and the time that they cover.
@@ -156,7 +156,8 @@ impl Requests {
         let has_trouble = |call: &Call| call.replicas.values().any(|replica| replica.trouble.is_some());
         let calling = self.calls.iter().filter(|(key, call)| key.direction == Direction::Outgoing && has_trouble(call));
         let effects: HashSet<String> = calling.map(|(key, _)| key.own.clone()).collect();
-        let is_good = |(party, replica): (&Party, &Replica)| replica.trouble.is_none() && !is_gone(party, &host.graph);
+        let is_good =
+            |(party, replica): (&SymptomEndpoint, &Replica)| replica.trouble.is_none() && !is_gone(party, &host.graph);
         let mut verdicts = Vec::new();
         for (key, call) in &mut self.calls {
             let is_server = key.direction == Direction::Incoming;
@@ -170,16 +171,18 @@ impl Requests {
                 let Some(Trouble { since, verdict: Some((serial, finding)), .. }) = replica.trouble else {
                     continue;
                 };
-                let server =
-                    (!is_server).then(|| Party { host: call.other_host.clone(), ..Party::outside(server.clone()) });
-                let is_gross = finding.level == Level::Gross && !call.may_poll;
+                let server = (!is_server).then(|| SymptomEndpoint {
+                    host: call.other_host.clone(),
+                    ..SymptomEndpoint::outside(server.clone())
+                });
+                let is_severe = finding.level == Level::Gross && !call.may_poll;
                 let has_good_replica = is_server && !is_gone(party, &host.graph) && call.replicas.iter().any(is_good);
                 let is_from_start = since.uptime.saturating_sub(replica.began_at) < RECOVERY;
                 let degradation = Degradation {
                     client: client.clone(),
                     server,
                     port: key.port,
-                    is_gross,
+                    is_severe,
                     makes_wait: finding.makes_wait,
                     is_from_start,
                     has_good_replica,
@@ -338,7 +341,7 @@ impl Replica {
     }
 }
 
-fn is_gone(replica: &Party, graph: &HostGraph) -> bool {
+fn is_gone(replica: &SymptomEndpoint, graph: &HostGraph) -> bool {
     replica.container.as_ref().is_some_and(|id| graph.containers.get(id).is_none_or(|it| !it.state.is_running()))
 }
 

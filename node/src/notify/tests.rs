@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use topology::cluster::ClusterWriter;
-use topology::model::fact::{Fact, Host, Party, ProbeStatus};
+use topology::model::fact::{Fact, Host, ProbeStatus, SymptomEndpoint};
 use topology::model::graph::FactChange;
 use topology::problems::{ActiveSilence, Problem};
 use topology::{HostLiveness, Timestamp};
@@ -38,7 +38,7 @@ fn problem(subject: &str, affected: &[&str]) -> Problem {
         affected: affected.iter().copied().map(str::to_owned).collect(),
         since: Timestamp(0),
         until: None,
-        parties: vec![Party { name: subject.to_owned(), host: Some(host("server")), container: None }],
+        parties: vec![SymptomEndpoint { name: subject.to_owned(), host: Some(host("server")), container: None }],
         edges: Vec::new(),
         silence: None,
     }

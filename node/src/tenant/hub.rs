@@ -41,7 +41,7 @@ pub(super) struct TenantHub {
     acceptor: TenantAcceptor,
     assignments: Assignments,
     summary: watch::Sender<TenantSummary>,
-    /// For each peer of the mesh, when this peer has first heard of it. A later map needs this to find replaced hosts.
+    /// For each peer of the mesh, when this peer first learned of it. A later map needs this to find replaced hosts.
     known_since: BTreeMap<PeerId, Time>,
     /// The live peers, and the silent hosts that have not announced a leave.
     present: BTreeSet<PeerId>,

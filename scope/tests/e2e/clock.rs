@@ -112,7 +112,7 @@ fn check_clock(lab: &Lab, ahead: i64) {
         let processes = api.view("processes?unconnected=show").expect("the view");
         assert!(processes.nodes.values().all(|node| stale(node).is_none()), "no process is stale");
         let members = api.members().expect("the peer responds");
-        assert!(members.iter().all(|member| member.life == "live" && member.last_heard < MEET_BOUND), "{members:?}");
+        assert!(members.iter().all(|member| member.life == "live" && member.silence < MEET_BOUND), "{members:?}");
     }
 }
 

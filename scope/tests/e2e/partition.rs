@@ -88,7 +88,7 @@ fn shows_stale(api: &Api, others: &[&str]) -> Result<(), String> {
 fn silence(api: &Api, others: &[&str], time: Duration) -> Result<(), String> {
     others.iter().try_for_each(|host| {
         let member = api.member(host)?;
-        ensure(member.last_heard >= time, || format!("{member:?}"))
+        ensure(member.silence >= time, || format!("{member:?}"))
     })
 }
 

@@ -7,7 +7,7 @@
 //! - outside the cluster: a known service (by DNS name or network), a DNS resolver, an unknown machine in a known or private
 //!   network, or the Internet
 //!
-//! A [aggregate](crate::cluster::aggregates) of flows always leads to the Internet. A flow over a Unix socket leads to the
+//! An [aggregate](crate::cluster::aggregates) of flows always leads to the Internet. A flow over a Unix socket leads to the
 //! process that listens on this socket.
 //!
 //! A server's flow has the address of the client. If the client's host reports the connections too, there are two edges

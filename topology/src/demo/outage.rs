@@ -2,7 +2,7 @@
 
 use super::container::{DemoContainer, address};
 use super::{Demo, DemoHost};
-use crate::model::fact::{ContainerExit, ExitCause, Fact, FailingEdge, Failure, Party, Symptom, SymptomKind};
+use crate::model::fact::{ContainerExit, ExitCause, Fact, FailingEdge, Failure, Symptom, SymptomEndpoint, SymptomKind};
 use crate::model::graph::FactChange;
 use crate::model::id::Timestamp;
 
@@ -27,7 +27,7 @@ impl Demo {
         let failing = SymptomKind::Failing(Box::new(FailingEdge {
             failure: Failure::Unreachable,
             destination: format!("{}:{}", address(KILLED), killed.service.port.unwrap_or_default()),
-            server: party(host, killed),
+            server: endpoint(host, killed),
             server_host: String::new(),
             server_change: String::new(),
             is_host_lost: false,
@@ -41,7 +41,7 @@ impl Demo {
             all().filter(|(_, container)| is_client(container)).map(|(host, client)| (host, client, failing.clone()));
         for (host, container, kind) in clients.chain([(host, killed, SymptomKind::Crashed(exit))]) {
             let serial = container.number;
-            let subject = party(host, container);
+            let subject = endpoint(host, container);
             let symptom = Symptom {
                 serial,
                 subject,
@@ -56,7 +56,7 @@ impl Demo {
     }
 }
 
-fn party(host: &DemoHost, container: &DemoContainer) -> Party {
+fn endpoint(host: &DemoHost, container: &DemoContainer) -> SymptomEndpoint {
     let name = format!("{}/{}", container.project(), container.service.name);
-    Party { name, host: Some(host.peer.clone()), container: Some(container.id()) }
+    SymptomEndpoint { name, host: Some(host.peer.clone()), container: Some(container.id()) }
 }

@@ -28,7 +28,7 @@ pub use object::{
     Trouble, TroubleKind, WatchOffer,
 };
 pub use silence::{Silence, SilenceProof};
-pub use symptom::{Degradation, FailingEdge, Failure, Limit, Party, Symptom, SymptomKind, Worse};
+pub use symptom::{Degradation, FailingEdge, Failure, Limit, Symptom, SymptomEndpoint, SymptomKind, Worse};
 
 /// One fact about a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,6 +1,6 @@
 //! The usage of flows: their connections and bytes since the last report. The history of a host adds these numbers up.
 //!
-//! Usage is not a fact, and never leaves its host. Unlike metrics, it is exact, and it covers the single addresses in a
+//! Usage is not a fact, and never leaves its host. Unlike metrics, it is exact, and it covers the single addresses in an
 //! [aggregate](crate::cluster::aggregates).
 
 use std::net::SocketAddr;

@@ -100,7 +100,7 @@ impl<'a> Workload<'a> {
         Self { kind, project: "", name: name.into() }
     }
 
-    /// Its name as the subject of problems, see [`Party::name`](super::fact::Party::name).
+    /// Its name as the subject of problems, see [`SymptomEndpoint::name`](super::fact::SymptomEndpoint::name).
     pub(crate) fn subject(&self, host_name: &str) -> String {
         let place = match (self.kind, self.project) {
             (WorkloadKind::Orchestrated(Orchestrator::Swarm), "") => WITHOUT_STACK,

@@ -14,7 +14,9 @@ use super::{EFFECT_LATER_MS, HOST_LOST, Problem, ProblemEdge, Severity, cut, lis
 use crate::cluster::claims::Endpoint;
 use crate::cluster::{Cluster, HostEntry};
 use crate::describe::summary::container_label;
-use crate::model::fact::{Container, Degradation, Direction, FailingEdge, Failure, Party, Symptom, SymptomKind, Worse};
+use crate::model::fact::{
+    Container, Degradation, Direction, FailingEdge, Failure, Symptom, SymptomEndpoint, SymptomKind, Worse,
+};
 use crate::model::id::{HostId, Timestamp};
 use crate::model::liveness::HostLiveness;
 use crate::model::workload::{is_sandbox, labels};
@@ -39,7 +41,7 @@ struct Case {
     /// Whether many of its requests are slow or get no response.
     makes_wait: bool,
     evidence: Vec<String>,
-    parties: BTreeSet<Party>,
+    parties: BTreeSet<SymptomEndpoint>,
     edges: BTreeSet<ProblemEdge>,
     /// The names of its clients, and of the subjects whose cases it has absorbed.
     affected: BTreeSet<String>,
@@ -86,7 +88,7 @@ impl<'a> Cases<'a> {
         failing.retain(|(host, symptom, edge)| {
             let Some((rule, subject)) = routes::explain(&host.graph, symptom, edge) else { return true };
             let case = cases.add_between(&subject.name, rule, host, symptom, edge);
-            case.parties.insert(Party { host: Some(host.graph.peer.clone()), ..subject.clone() });
+            case.parties.insert(SymptomEndpoint { host: Some(host.graph.peer.clone()), ..subject.clone() });
             case.note_change(&symptom.subject, &symptom.change);
             false
         });
@@ -112,7 +114,7 @@ impl<'a> Cases<'a> {
 
     pub(super) fn into_problems(self) -> Vec<Problem> {
         // A peer that restarts is a suspect for some seconds.
-        let is_gone = |it: &Party| {
+        let is_gone = |it: &SymptomEndpoint| {
             it.host
                 .as_ref()
                 .and_then(|it| self.cluster.host(it))
@@ -164,21 +166,21 @@ impl<'a> Cases<'a> {
         self.lost.extend(lost.hosts.iter().map(|host| (&host.graph.peer, subject.to_owned())));
         let case = self.add(subject, rules::rule(HOST_LOST, Weight::Lost, false, predicate), lost.since);
         case.note_harm(are_all_gone || lost.have_served(), lost.since);
-        case.parties.extend(lost.hosts.iter().map(|host| Party::of_host(&host.graph)));
+        case.parties.extend(lost.hosts.iter().map(|host| SymptomEndpoint::of_host(&host.graph)));
         case.note(format!("the mesh has lost contact with {}", listed(&names)));
         if is_alone {
             case.note("this host reaches no other one, so it may be cut off itself".to_owned());
         }
     }
 
-    fn is_explained(&self, server: &Party) -> bool {
+    fn is_explained(&self, server: &SymptomEndpoint) -> bool {
         server.host.as_ref().is_some_and(|host| self.lost.contains_key(host))
             || self.cases.get(&server.name).is_some_and(|case| case.critical_since.is_some())
     }
 
     /// Blames the server of requests that have become worse. [`Self::follow_dependencies`] then finds the last such server.
     fn add_degraded(&mut self, host: &HostEntry, symptom: &Symptom, degradation: &Degradation) {
-        let Degradation { client, server, port, is_gross, makes_wait, is_from_start, has_good_replica, worse } =
+        let Degradation { client, server, port, is_severe, makes_wait, is_from_start, has_good_replica, worse } =
             degradation;
         let party = server.clone().unwrap_or_else(|| own_party(host, symptom));
         let (mut rule, since) = (rules::of_symptom(&symptom.kind, None), host.clock.ours(symptom.since));
@@ -199,7 +201,7 @@ impl<'a> Cases<'a> {
         let case = self.add(&party.name, rule, since);
         // A server that does not run has no long polls.
         let is_halted = [rules::FROZEN, rules::PAUSED].contains(&case.best.kind);
-        case.note_harm(*is_gross || *makes_wait && is_halted, since);
+        case.note_harm(*is_severe || *makes_wait && is_halted, since);
         // Older peers do not set the field.
         case.makes_wait |= *makes_wait || matches!(worse, Worse::Latency(..));
         case.note(text);
@@ -263,7 +265,7 @@ impl<'a> Cases<'a> {
     }
 
     /// The host that the client has lost, if the map does not show it as lost: it has left the map, or has just returned.
-    fn departed_host(&self, edge: &FailingEdge) -> Option<(Party, Rule)> {
+    fn departed_host(&self, edge: &FailingEdge) -> Option<(SymptomEndpoint, Rule)> {
         let host = edge
             .server
             .host
@@ -272,13 +274,13 @@ impl<'a> Cases<'a> {
         let predicate =
             if self.cluster.host(&host).is_some() { "is cut off from its clients" } else { "has left the map" };
         let rule = rules::rule(HOST_LOST, Weight::Lost, false, predicate);
-        Some((Party { name: edge.server_host.clone(), host: Some(host), container: None }, rule))
+        Some((SymptomEndpoint { name: edge.server_host.clone(), host: Some(host), container: None }, rule))
     }
 
     /// Blames the server or the client of a failing edge. `troubled` has the subjects with a symptom of their own.
     fn add_failing(&mut self, host: &HostEntry, symptom: &Symptom, edge: &FailingEdge, troubled: &BTreeSet<String>) {
         let container = self.replica_of(&edge.server).map(|it| it.id.clone()).or_else(|| edge.server.container.clone());
-        let server = &Party { container, ..edge.server.clone() };
+        let server = &SymptomEndpoint { container, ..edge.server.clone() };
         let (client, since) = (own_party(host, symptom), host.clock.ours(symptom.since));
         let lost_host = server.host.as_ref().and_then(|host| self.lost.get(host)).cloned();
         let down = self.why_down(server).filter(|_| lost_host.is_none());
@@ -313,15 +315,16 @@ impl<'a> Cases<'a> {
         case.edges.insert(ProblemEdge { client, server, destination, failure: edge.failure });
     }
 
-    fn container_of(&self, party: &Party) -> Option<&'a Container> {
+    fn container_of(&self, party: &SymptomEndpoint) -> Option<&'a Container> {
         self.cluster.host(party.host.as_ref()?)?.graph.containers.get(party.container.as_ref()?).map(AsRef::as_ref)
     }
 
     /// The container of a party, or its successor.
-    fn replica_of(&self, party: &Party) -> Option<&'a Container> {
+    fn replica_of(&self, party: &SymptomEndpoint) -> Option<&'a Container> {
         let graph = &self.cluster.host(party.host.as_ref()?).filter(|_| party.container.is_some())?.graph;
         let replicas = graph.containers.values().filter(|it| {
-            !is_sandbox(it) && objects::qualified(self.cluster, Party::of_container(graph, it)).name == party.name
+            !is_sandbox(it)
+                && objects::qualified(self.cluster, SymptomEndpoint::of_container(graph, it)).name == party.name
         });
         self.container_of(party)
             .filter(|it| !is_sandbox(it))
@@ -329,14 +332,14 @@ impl<'a> Cases<'a> {
     }
 
     /// Whether a server has started well after its failures began.
-    fn has_started_after(&self, server: &Party, since: Timestamp) -> bool {
+    fn has_started_after(&self, server: &SymptomEndpoint, since: Timestamp) -> bool {
         let started =
             || Some(self.cluster.host(server.host.as_ref()?)?.clock.ours(self.replica_of(server)?.started_at?));
         started().is_some_and(|at| at.0 > since.0.saturating_add(REDEPLOYMENT_MS))
     }
 
     /// The rule and the evidence, if the facts show that a server does not run.
-    fn why_down(&self, server: &Party) -> Option<(Rule, String)> {
+    fn why_down(&self, server: &SymptomEndpoint) -> Option<(Rule, String)> {
         let host = self.cluster.host(server.host.as_ref()?).filter(|_| server.container.is_some())?;
         let container = self.replica_of(server);
         let rule = match container {
@@ -367,9 +370,9 @@ impl<'a> Cases<'a> {
                 let Some(case) = subject.and_then(|subject| self.cases.get_mut(subject)) else { continue };
                 let client = match &edge.client {
                     Endpoint::Process { process, .. } if !process.is_kubelet() => {
-                        Party::of_process(&host.graph, process)
+                        SymptomEndpoint::of_process(&host.graph, process)
                     }
-                    Endpoint::Container { container, .. } => Party::of_container(&host.graph, container),
+                    Endpoint::Container { container, .. } => SymptomEndpoint::of_container(&host.graph, container),
                     _ => continue,
                 };
                 case.affected.insert(objects::qualified(self.cluster, client).name);
@@ -415,7 +418,7 @@ impl Case {
         }
     }
 
-    fn note_change(&mut self, subject: &Party, change: &str) {
+    fn note_change(&mut self, subject: &SymptomEndpoint, change: &str) {
         if !change.is_empty() {
             self.note(format!("shortly before, {} was {change}", subject.name));
         }
@@ -468,12 +471,12 @@ impl Case {
 }
 
 /// The subject of a symptom. It is on the host that reports it, whatever the fact says.
-fn own_party(host: &HostEntry, symptom: &Symptom) -> Party {
-    Party { host: Some(host.graph.peer.clone()), ..symptom.subject.clone() }
+fn own_party(host: &HostEntry, symptom: &Symptom) -> SymptomEndpoint {
+    SymptomEndpoint { host: Some(host.graph.peer.clone()), ..symptom.subject.clone() }
 }
 
 /// A finding as evidence. It names the replica.
-fn sentence(host: &HostEntry, party: &Party, container: Option<&Container>, rule: &Rule) -> String {
+fn sentence(host: &HostEntry, party: &SymptomEndpoint, container: Option<&Container>, rule: &Rule) -> String {
     match container {
         Some(container) if let Some(pod) = container.labels.get(labels::POD_NAME) => {
             format!("{}/{pod}/{} {}", host.graph.name(), container_label(container), rule.predicate)
@@ -490,7 +493,7 @@ fn located<'a>(cluster: &Cluster, reporter: &HostEntry, symptom: &'a Symptom) ->
     if let SymptomKind::Failing(edge) = &symptom.kind
         && edge.server.host.is_none()
         && let Ok(address) = edge.destination.parse()
-        && let Some(server) = Party::at_address_of_host(others, &reporter.graph, address)
+        && let Some(server) = SymptomEndpoint::at_address_of_host(others, &reporter.graph, address)
     {
         let kind = SymptomKind::Failing(Box::new(FailingEdge { server, ..(**edge).clone() }));
         return Cow::Owned(Symptom { kind, ..symptom.clone() });

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use super::rules::{Rule, Weight, rule};
-use crate::model::fact::{Container, FailingEdge, Party, Symptom};
+use crate::model::fact::{Container, FailingEdge, Symptom, SymptomEndpoint};
 use crate::model::graph::HostGraph;
 use crate::model::workload::{Orchestrator, Workload, WorkloadKind};
 
@@ -13,11 +13,15 @@ const POD: WorkloadKind = WorkloadKind::Orchestrated(Orchestrator::Kubernetes);
 const CRASH_BEFORE_S: u64 = 30;
 
 /// The rule, and the end of the edge that it describes. `None` if the networks explain nothing.
-pub(super) fn explain<'a>(graph: &HostGraph, symptom: &'a Symptom, edge: &'a FailingEdge) -> Option<(Rule, &'a Party)> {
+pub(super) fn explain<'a>(
+    graph: &HostGraph,
+    symptom: &'a Symptom,
+    edge: &'a FailingEdge,
+) -> Option<(Rule, &'a SymptomEndpoint)> {
     let (client, server) = (&symptom.subject, &edge.server);
-    let running = |party: &Party| -> Vec<&Container> {
+    let running = |party: &SymptomEndpoint| -> Vec<&Container> {
         let all = graph.containers.values().map(AsRef::as_ref).filter(|it| it.state.is_running());
-        all.filter(|it| Party::of_container(graph, it).name == party.name).collect()
+        all.filter(|it| SymptomEndpoint::of_container(graph, it).name == party.name).collect()
     };
     if !edge.has_worked || server.host.as_ref() != Some(&graph.peer) {
         return None;

@@ -100,14 +100,14 @@ pub(super) fn of_empty_service(service: &str) -> Rule {
     rule("no-endpoints", Weight::Sign, MAY_HARM, format!("is called, but the Service {service} has no endpoints"))
 }
 
-fn of_requests(Degradation { worse, is_gross, .. }: &Degradation) -> Rule {
+fn of_requests(Degradation { worse, is_severe, .. }: &Degradation) -> Rule {
     let (kind, predicate) = match *worse {
         Worse::Errors(percent, _) => ("failing", format!("fails {percent} % of requests")),
         Worse::Latency(now, usual) => {
             ("slow", format!("responds slowly: {} instead of {} (p95)", latency(now), latency(usual)))
         }
     };
-    rule(kind, Weight::Sign, *is_gross, predicate)
+    rule(kind, Weight::Sign, *is_severe, predicate)
 }
 
 /// The most important part of [`Symptom::change`](crate::model::fact::Symptom::change), as a sentence without its subject.

@@ -49,7 +49,7 @@ fn node_of_container(kind: ViewKind, peer: &HostId, container: &Container) -> Op
 }
 
 /// The edges that a view must have according to the relations.
-fn told(cluster: &Cluster, kind: ViewKind) -> BTreeSet<Drawn> {
+fn expected_edges(cluster: &Cluster, kind: ViewKind) -> BTreeSet<Drawn> {
     let edges = cluster.relations();
     let edges = edges.iter().filter_map(|relation| {
         let client = node_of(kind, &relation.client, NodeId::InternetIn)?;
@@ -82,17 +82,17 @@ fn shown(cluster: &Cluster, kind: ViewKind) -> BTreeSet<NodeId> {
 pub(crate) fn wrong(cluster: &Cluster) -> Vec<String> {
     let mut wrong = Vec::new();
     for kind in ViewKind::ALL {
-        let told = told(cluster, kind);
+        let expected = expected_edges(cluster, kind);
         let drawn = drawn(&View::of(cluster, kind, ViewOptions::default()));
         let name = |(from, to): &Drawn| format!("{from} -> {to}");
-        wrong.extend(told.difference(&drawn).map(|edge| format!("{kind:?}: {} is missing", name(edge))));
-        wrong.extend(drawn.difference(&told).map(|edge| format!("{kind:?}: {} has no relation", name(edge))));
+        wrong.extend(expected.difference(&drawn).map(|edge| format!("{kind:?}: {} is missing", name(edge))));
+        wrong.extend(drawn.difference(&expected).map(|edge| format!("{kind:?}: {} has no relation", name(edge))));
         let strict =
             ViewOptions { stopped: ContainerStateFilter::Running, hide_uncontained: true, ..ViewOptions::default() };
         let filtered = self::drawn(&View::of(cluster, kind, strict));
         let shown = shown(cluster, kind);
         let is_shown = |id: &NodeId| id.is_outside() || shown.contains(id);
-        let want: BTreeSet<Drawn> = told.into_iter().filter(|(from, to)| is_shown(from) && is_shown(to)).collect();
+        let want: BTreeSet<Drawn> = expected.into_iter().filter(|(from, to)| is_shown(from) && is_shown(to)).collect();
         let differing = want.symmetric_difference(&filtered);
         wrong.extend(differing.map(|edge| format!("{kind:?}, filtered: {} differs", name(edge))));
     }

@@ -31,7 +31,7 @@ pub(crate) const SHOP: &str = "
 
 /// A cluster written as text, with metrics of its flows. A line of `figures` is `HOST SERIAL COLUMN=VALUE …`. The
 /// column `again` is the number of retransmitted segments.
-pub(crate) fn told(text: &str, figures: &str) -> ClusterWriter {
+pub(crate) fn with_metrics(text: &str, figures: &str) -> ClusterWriter {
     let mut writer = ClusterWriter::default();
     write(&mut writer, text);
     let mut blocks: BTreeMap<&str, FlowMetrics> = BTreeMap::new();
@@ -130,7 +130,7 @@ pub(crate) fn connections(cluster: &Cluster, kind: ViewKind, id: &NodeId) -> Str
 
 #[test]
 fn an_edge_has_details_of_all_its_connections() {
-    let mut writer = told(
+    let mut writer = with_metrics(
         SHOP,
         "
         a 1 open=3 opened=120 sent=1200 received=53000 rtt=180 again=2
@@ -236,7 +236,7 @@ fn the_larger_value_of_both_ends_is_taken() {
         ("only the client reports", "a 1 open=4 opened=4", "", "4/4 -/- - -"),
     ];
     for (case, client, server, want) in cases {
-        let cluster = told(SHOP, &format!("{client}\n{server}")).cluster();
+        let cluster = with_metrics(SHOP, &format!("{client}\n{server}")).cluster();
         let edge = edge(&cluster, ViewKind::Containers, &container("client"), &container("web")).expect("an edge");
         assert_eq!((figures(&edge.traffic.figures).as_str(), edge.traffic.confirmed), (want, true), "{case}");
     }
@@ -256,7 +256,7 @@ fn the_clients_number_is_taken_if_its_host_counts_every_connection() {
         ("the client's host saw the flow a moment later", ok, 0, 58, "1/1 -/- - -"),
     ];
     for (case, state, lost, age, want) in cases {
-        let mut writer = told(SHOP, "a 1 open=1 opened=1\na 2 open=1 opened=501");
+        let mut writer = with_metrics(SHOP, "a 1 open=1 opened=1\na 2 open=1 opened=501");
         for (serial, age) in [(1, age), (2, 60)] {
             amend(&mut writer, "a", serial, |flow| flow.first_seen = Timestamp(NOW.0 - 1000 * age));
         }
@@ -283,7 +283,7 @@ fn uncounted_bytes_are_unknown_and_not_zero() {
         ("the bytes of UDP sockets are not counted", Evidence::SOCK_DIAG, Protocol::Udp, "1/1 -/- - -"),
     ];
     for (case, evidence, protocol, want) in cases {
-        let mut writer = told(SHOP, "a 3 open=1 opened=1");
+        let mut writer = with_metrics(SHOP, "a 3 open=1 opened=1");
         amend(&mut writer, "a", 3, |flow| {
             flow.evidence = evidence;
             flow.key.protocol = protocol;
@@ -308,7 +308,7 @@ fn a_server_flow_of_several_clients_counts_once() {
         flow 21 -> 172.17.0.3:80
         flow 30:80 <- 172.17.0.2
     ";
-    let cluster = told(text, "a 1 open=2 opened=5\n a 2 open=3 opened=6\n a 3 open=6 opened=11").cluster();
+    let cluster = with_metrics(text, "a 1 open=2 opened=5\n a 2 open=3 opened=6\n a 3 open=6 opened=11").cluster();
     let whole = edge(&cluster, ViewKind::Containers, &container("client"), &container("web")).expect("an edge");
     let rows: Vec<_> = whole
         .relations
@@ -336,8 +336,8 @@ fn the_larger_value_is_taken_for_each_relation_separately() {
         flow 20 -> 172.17.0.3:5432
         flow 40:5432 <- 172.17.0.1
     ";
-    let figures_told = "a 1 open=1 opened=90\n a 2 open=1 opened=5\n a 3 open=1 opened=2\n a 4 open=1 opened=40";
-    let cluster = told(&text.replace("10.0.0.1/24", "10.0.0.1/24 172.17.0.1/16"), figures_told).cluster();
+    let metrics = "a 1 open=1 opened=90\n a 2 open=1 opened=5\n a 3 open=1 opened=2\n a 4 open=1 opened=40";
+    let cluster = with_metrics(&text.replace("10.0.0.1/24", "10.0.0.1/24 172.17.0.1/16"), metrics).cluster();
     let host = NodeId::Host(peer("a"));
     let whole = edge(&cluster, ViewKind::Hosts, &host, &host).expect("an edge");
     assert_eq!((whole.relations.len(), figures(&whole.traffic.figures).as_str()), (2, "2/130 -/- - -"));
@@ -361,7 +361,7 @@ fn only_relations_that_share_flows_are_grouped() {
         flow 30:80 <- 172.17.0.2
         flow 31:81 <- 172.17.0.2
     ";
-    let cluster = told(
+    let cluster = with_metrics(
         text,
         "
         a 1 open=1 opened=5
@@ -387,7 +387,7 @@ fn an_edge_is_stale_if_all_hosts_that_report_it_are_silent() {
         process 30 nginx listen 80
         flow 30:80 <- 10.0.0.1
     ";
-    let mut writer = told(text, "a 1 open=1\n b 1 open=1");
+    let mut writer = with_metrics(text, "a 1 open=1\n b 1 open=1");
     let [a, b] = ["a", "b"].map(|host| NodeId::Host(peer(host)));
     let suspect = HostLiveness::Suspect { since: NOW };
     let gone = HostLiveness::Gone { since: Timestamp(NOW.0 - 60_000) };
@@ -409,7 +409,7 @@ fn an_edge_is_stale_if_all_hosts_that_report_it_are_silent() {
 
 #[test]
 fn a_table_has_only_columns_with_values() {
-    let mut writer = told(
+    let mut writer = with_metrics(
         SHOP,
         "
         a 1 open=3 opened=120 sent=1200 received=53000 rtt=180 again=2
@@ -482,7 +482,7 @@ fn edges(cluster: &Cluster, kind: ViewKind, query: &str) -> String {
 
 #[test]
 fn a_view_has_metrics_for_exactly_the_edges_it_draws() {
-    let mut writer = told(
+    let mut writer = with_metrics(
         SHOP,
         "
         a 1 open=3 opened=120 sent=1200 received=53000
@@ -516,7 +516,7 @@ fn a_view_has_metrics_for_exactly_the_edges_it_draws() {
 
 #[test]
 fn the_time_when_a_connection_was_last_seen_is_converted_to_our_clock() {
-    let mut writer = told(SHOP, "a 3 opened=9 idle=30");
+    let mut writer = with_metrics(SHOP, "a 3 opened=9 idle=30");
     amend(&mut writer, "a", 3, |flow| (flow.open, flow.first_seen) = (false, Timestamp(NOW.0 - 90_000)));
     amend(&mut writer, "a", 4, |flow| flow.key.remote = [10, 0, 0, 99].into());
     let seen = |writer: &mut ClusterWriter| {
@@ -533,7 +533,7 @@ fn the_time_when_a_connection_was_last_seen_is_converted_to_our_clock() {
 
 #[test]
 fn a_missing_edge_has_no_details() {
-    let cluster = told(SHOP, "").cluster();
+    let cluster = with_metrics(SHOP, "").cluster();
     let client = container("client");
     let web = container("web");
     assert!(edge(&cluster, ViewKind::Containers, &client, &web).is_some());
@@ -554,13 +554,14 @@ fn a_relation_between_two_hosts_is_reported_by_both() {
         process 30 nginx in db listen 80
         flow 30:80 <- 10.0.9.3
     ";
-    let mut writer = told(text, "a 1 open=3 opened=9 sent=100 received=7\n b 1 open=3 opened=8 sent=8 received=90");
+    let mut writer =
+        with_metrics(text, "a 1 open=3 opened=9 sent=100 received=7\n b 1 open=3 opened=8 sent=8 received=90");
     let [shop, db] = [("a", "shop"), ("b", "db")].map(|(host, name)| NodeId::Container(container_id(host, name)));
     let seen = |writer: &mut ClusterWriter| {
         let edge = edge(&writer.cluster(), ViewKind::Containers, &shop, &db).expect("an edge");
         let link = &edge.relations[0];
         let hosts = [&link.client, &link.server].map(|end| end.host.clone().unwrap_or_default());
-        format!("{} {} reported by {}", hosts.join(" -> "), figures(&edge.traffic.figures), link.told_by.join(", "))
+        format!("{} {} reported by {}", hosts.join(" -> "), figures(&edge.traffic.figures), link.reported_by.join(", "))
     };
     assert_eq!(seen(&mut writer), "a -> b 3/9 100/8 - - reported by a, b");
     writer.set_life(&peer("a"), HostLiveness::Suspect { since: NOW });

@@ -354,13 +354,13 @@ fn relation(relation: &Relation) -> String {
     let Relation { client, server, protocol, port, remote, .. } = relation;
     let [client, server] = [client, server].map(endpoint);
     let together = [&*relation.shared_client_flows, &*relation.shared_server_flows].concat();
-    let told = [&relation.client_flows, &relation.server_flows, &together].map(|told| {
+    let flows = [&relation.client_flows, &relation.server_flows, &together].map(|flows| {
         let names =
-            told.iter().map(|told| format!("{}{}", told.peer.as_str().trim_start_matches("peer-"), told.serial));
+            flows.iter().map(|flow| format!("{}{}", flow.peer.as_str().trim_start_matches("peer-"), flow.serial));
         names.collect::<Vec<_>>().join(" ")
     });
     let confirmed = if relation.is_confirmed() { " confirmed" } else { "" };
-    format!("{client} -> {server} {} {port} at {remote} [{}]{confirmed}", protocol.as_str(), told.join("|"))
+    format!("{client} -> {server} {} {port} at {remote} [{}]{confirmed}", protocol.as_str(), flows.join("|"))
 }
 
 fn endpoint(endpoint: &Endpoint) -> String {

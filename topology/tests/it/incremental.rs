@@ -151,10 +151,10 @@ fn network(text: &str) -> InterfaceAddress {
     InterfaceAddress::new("eth0", ip(address), prefix.parse().expect("bits"))
 }
 
-type Told<'a> = (u32, Direction, &'a str, u16, Option<String>, Option<&'a str>);
+type FlowSpec<'a> = (u32, Direction, &'a str, u16, Option<String>, Option<&'a str>);
 
 /// A flow of a synthetic process in a container. Each container has two processes.
-fn flow(serial: u32, (owner, direction, remote, port, via, masquerade): Told<'_>) -> Flow {
+fn flow(serial: u32, (owner, direction, remote, port, via, masquerade): FlowSpec<'_>) -> Flow {
     let key = FlowKey {
         owner: FlowOwner::Process(process(owner)),
         direction,

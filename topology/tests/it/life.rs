@@ -5,7 +5,7 @@ use topology::cluster::ClusterWriter;
 use topology::describe::detail::Detail;
 use topology::describe::summary::Summary;
 use topology::export::report::report;
-use topology::model::fact::{Container, ContainerState, Fact, Host, Party, Symptom, SymptomKind};
+use topology::model::fact::{Container, ContainerState, Fact, Host, Symptom, SymptomEndpoint, SymptomKind};
 use topology::model::graph::FactChange;
 use topology::model::metrics::{ContainerMetrics, HostMetrics, MetricBlock};
 use topology::view::condition;
@@ -226,7 +226,7 @@ fn a_fault_of_a_host_is_a_trouble_of_its_node() {
     let mut writer = ClusterWriter::default();
     write(&mut writer, PAIR);
     let mut view = View::of(&writer.cluster(), ViewKind::Hosts, ViewOptions::default());
-    let subject = Party::outside("b".to_owned());
+    let subject = SymptomEndpoint::outside("b".to_owned());
     let kind = SymptomKind::WrongClock;
     let symptom =
         Symptom { serial: 1, subject, kind, since: NOW, is_in_use: false, change: String::new(), servers: Vec::new() };

@@ -11,12 +11,12 @@ use topology::model::graph::FactChange;
 use topology::model::services::{RulePattern, ServiceRule};
 use topology::{Netns, NodeId, View, ViewKind, ViewOptions};
 
-use crate::edges::{SHOP, connections, know_bucket, told};
+use crate::edges::{SHOP, connections, know_bucket, with_metrics};
 use crate::fixture::{NOW, container_id, draw, peer};
 
 #[test]
 fn a_known_service_is_a_node_of_every_view() {
-    let mut writer = told(SHOP, "a 3 open=1 opened=9");
+    let mut writer = with_metrics(SHOP, "a 3 open=1 opened=9");
     know_bucket(&mut writer);
     let cluster = writer.cluster();
     assert_snapshot!(draw(&cluster, ViewKind::Hosts, ""), @r#"
@@ -60,7 +60,7 @@ fn names_of_one_address_lead_to_a_service_only_if_they_agree() {
         ("198.51.100.5", "a.shop.example a.mail.example", "office"),
     ];
     for (address, names, want) in cases {
-        let mut writer = told(&format!("host a 10.0.0.1/24\nprocess 1 wget\nflow 1 -> {address}:443"), "");
+        let mut writer = with_metrics(&format!("host a 10.0.0.1/24\nprocess 1 wget\nflow 1 -> {address}:443"), "");
         let received = RemoteName {
             address: address.parse().expect("an address"),
             names: names.split(' ').map(str::to_owned).collect(),
@@ -77,7 +77,7 @@ fn names_of_one_address_lead_to_a_service_only_if_they_agree() {
 #[test]
 fn unknown_addresses_of_a_network_are_a_node_of_every_view() {
     let text = "host a 10.0.0.1/24\nprocess 1 wget\nflow 1 -> 10.0.0.9:443\nflow 1 -> 10.0.0.8:443";
-    let cluster = told(text, "a 1 open=1 opened=9\na 2 open=1 opened=2").cluster();
+    let cluster = with_metrics(text, "a 1 open=1 opened=9\na 2 open=1 opened=2").cluster();
     let id = NodeId::Unknown([10, 0, 0, 0].into(), 24);
     for kind in ViewKind::ALL {
         let summary = Detail::of(&cluster, kind, &id, NOW).expect("a node of every view").summary;
@@ -123,7 +123,7 @@ fn only_a_few_valid_dns_names_are_kept_for_an_address() {
 fn a_host_with_many_rules_does_not_displace_the_rules_of_others() {
     let named = |pattern, name: &str| ServiceRule { pattern, name: Some(name.into()), icon: None, group: None };
     for bad in ["(", "x"] {
-        let mut writer = told("host b 10.0.0.2/24\nprocess 1 wget\nflow 1 -> 203.0.113.5:443", "");
+        let mut writer = with_metrics("host b 10.0.0.2/24\nprocess 1 wget\nflow 1 -> 203.0.113.5:443", "");
         let net = RulePattern::Net { address: [203, 0, 113, 0].into(), prefix: 24 };
         writer.apply(&peer("b"), [FactChange::put(Fact::Services(vec![named(net, "Office")]))]);
         let regexes = (0..5000).map(|number| named(RulePattern::Regex(format!("{bad}{number}")), "x"));
@@ -247,7 +247,7 @@ fn ids_are_unique_within_a_view_for_any_names() {
 
 #[test]
 fn a_process_with_the_name_of_a_service_is_a_separate_node() {
-    let mut writer = told(&format!("{SHOP}\nprocess 7 service-Buckets"), "");
+    let mut writer = with_metrics(&format!("{SHOP}\nprocess 7 service-Buckets"), "");
     know_bucket(&mut writer);
     let view = View::of(&writer.cluster(), ViewKind::ProcessesByName, ViewOptions::default());
     let service = NodeId::Service("Buckets".into());
@@ -260,7 +260,7 @@ fn a_process_with_the_name_of_a_service_is_a_separate_node() {
 
 #[test]
 fn a_dns_server_is_named_if_it_is_private_or_the_host_uses_it() {
-    let mut writer = told(
+    let mut writer = with_metrics(
         "host a 10.0.0.1/24
          process 1 app
          flow 1 -> 10.0.0.254:53/udp

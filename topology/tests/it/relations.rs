@@ -719,17 +719,17 @@ fn an_edge_moves_when_the_owner_of_its_address_becomes_known() {
     let mut writer = ClusterWriter::default();
     write(&mut writer, a);
     assert!(relations(&writer.cluster()).starts_with(unknown));
-    for (told, host_is, container_is) in steps {
-        write(&mut writer, told);
+    for (facts, host_is, container_is) in steps {
+        write(&mut writer, facts);
         let cluster = writer.cluster();
         let drawn = relations(&cluster);
         let leads_to = |address: &str| {
             let mut lines = drawn.lines().filter(|line| line.contains(&format!(" at {address} ")));
             let line = lines.next().unwrap_or_default();
-            assert_eq!(lines.next(), None, "{told}: one edge");
+            assert_eq!(lines.next(), None, "{facts}: one edge");
             line.split(" -> ").nth(1).and_then(|server| server.split(" tcp ").next()).unwrap_or_default()
         };
-        assert_eq!((leads_to("10.0.0.2"), leads_to("172.17.0.3")), (host_is, container_is), "{told}");
+        assert_eq!((leads_to("10.0.0.2"), leads_to("172.17.0.3")), (host_is, container_is), "{facts}");
     }
     writer.forget(&peer("b"));
     assert!(relations(&writer.cluster()).starts_with(unknown));
@@ -756,8 +756,8 @@ fn facts_of_one_host_change_the_edges_of_another() {
     ];
     let mut writer = ClusterWriter::default();
     write(&mut writer, a);
-    for (told, port_leads_to, outside_is) in cases {
-        write(&mut writer, &format!("{b}\n{told}"));
+    for (facts, port_leads_to, outside_is) in cases {
+        write(&mut writer, &format!("{b}\n{facts}"));
         let cluster = writer.cluster();
         let of_a: Vec<String> =
             relations(&cluster).lines().filter(|line| line.contains("[a")).map(str::to_owned).collect();
@@ -765,7 +765,7 @@ fn facts_of_one_host_change_the_edges_of_another() {
             let line = of_a.iter().find(|line| line.contains(&format!(" tcp {port} at ")));
             line.and_then(|line| line.split(" -> ").nth(1)?.split(" tcp ").next()).unwrap_or_default()
         };
-        assert_eq!((leads_to("8080"), leads_to("443")), (port_leads_to, outside_is), "{told}");
+        assert_eq!((leads_to("8080"), leads_to("443")), (port_leads_to, outside_is), "{facts}");
     }
 }
 
@@ -785,18 +785,18 @@ fn many_clients_of_many_processes_have_one_relation_each() {
     let cluster = cluster(&text);
     let all = cluster.relations();
     assert_eq!(all.len(), 500);
-    let mut told = Vec::new();
+    let mut serials = Vec::new();
     for relation in all.iter() {
         assert!(relation.is_confirmed());
         assert_eq!((relation.client_flows.len(), relation.server_flows.len()), (1, 0), "each server flow is shared");
         assert_eq!(relation.shared_client_flows, []);
         assert!(relation.shared_server_flows.is_sorted());
-        told.extend(relation.shared_server_flows.iter().map(|told| told.serial));
+        serials.extend(relation.shared_server_flows.iter().map(|flow| flow.serial));
     }
-    assert!(told.len() < 80_000, "{} of 250,000 pairs are reported", told.len());
-    told.sort_unstable();
-    assert!(told.chunk_by(PartialEq::eq).all(|same| same.len() > 1), "each flow belongs to several relations");
-    assert_eq!(told.chunk_by(PartialEq::eq).count(), 500, "no flow is left out");
+    assert!(serials.len() < 80_000, "{} of 250,000 pairs are reported", serials.len());
+    serials.sort_unstable();
+    assert!(serials.chunk_by(PartialEq::eq).all(|same| same.len() > 1), "each flow belongs to several relations");
+    assert_eq!(serials.chunk_by(PartialEq::eq).count(), 500, "no flow is left out");
 }
 
 #[test]

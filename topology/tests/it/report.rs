@@ -8,12 +8,12 @@ use topology::model::graph::FactChange;
 use topology::model::metrics::{HostMetrics, MetricBlock};
 use topology::{HostLiveness, Netns, NodeId, ViewKind};
 
-use crate::edges::{SHOP, amend, know_bucket, told};
+use crate::edges::{SHOP, amend, know_bucket, with_metrics};
 use crate::fixture::{NOW, peer};
 
 #[test]
 fn a_host_shows_the_state_of_its_sources() {
-    let mut writer = told(SHOP, "");
+    let mut writer = with_metrics(SHOP, "");
     let source = |state, mode: &str, reason: &str| SourceStatus { state, mode: mode.into(), reason: reason.into() };
     let sources = [
         ("docker", source(SourceState::Ok, "events", "")),
@@ -50,7 +50,7 @@ fn a_host_shows_the_state_of_its_sources() {
 
 #[test]
 fn a_report_contains_everything_known_about_flows() {
-    let mut writer = told(SHOP, "a 3 open=1 opened=9 sent=5 received=6 rtt=7 again=8 idle=0");
+    let mut writer = with_metrics(SHOP, "a 3 open=1 opened=9 sent=5 received=6 rtt=7 again=8 idle=0");
     amend(&mut writer, "a", 3, |flow| {
         flow.via = Some("10.96.0.10:443".parse().expect("an address"));
         flow.masquerade = Some([10, 0, 0, 1].into());

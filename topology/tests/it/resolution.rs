@@ -290,7 +290,7 @@ fn a_flow_over_a_unix_socket_leads_to_the_process_that_listens_now() {
     use topology::model::graph::FactChange;
 
     let mut writer =
-        crate::edges::told("host a\n container app\n process 1 cli in app\n process 2 db\n process 3 new", "");
+        crate::edges::with_metrics("host a\n container app\n process 1 cli in app\n process 2 db\n process 3 new", "");
     let id = |pid| topology::ProcessId { pid, start: pid.into() };
     let owner = FlowOwner::Process(id(1));
     let address = UnixListener::address_of(7);

@@ -8,7 +8,7 @@ use proptest::sample::select;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
     Container, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener, ListenerKey, Namespace,
-    Party, Port, Process, Protocol, RemoteName, Symptom, SymptomKind,
+    Port, Process, Protocol, RemoteName, Symptom, SymptomEndpoint, SymptomKind,
 };
 use topology::model::graph::FactChange;
 use topology::model::services::{RulePattern, ServiceRule};
@@ -235,7 +235,7 @@ fn fact_change(cluster: &Cluster, host: &HostId, change: Change) -> Option<FactC
             Some(FactChange::Remove(keys.swap_remove(number.checked_rem(keys.len())?)))
         }
         Change::Symptom(number, kind) => {
-            let subject = Party::of_container(graph, graph.containers.get(&container_id(number))?);
+            let subject = SymptomEndpoint::of_container(graph, graph.containers.get(&container_id(number))?);
             let serial = number.into();
             let since = Timestamp(5);
             Some(FactChange::put(Fact::Symptom(Symptom {

@@ -9,7 +9,7 @@ use topology::model::graph::FactChange;
 use topology::model::metrics::{MetricBlock, ProcessMetrics};
 use topology::{Cluster, ImageId, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
-use crate::edges::told;
+use crate::edges::with_metrics;
 use crate::fixture::{NOW, container_id, peer};
 
 const HOSTS: &str = "
@@ -34,7 +34,7 @@ fn image() -> Image {
 
 /// The hosts, without the fact of [`image`].
 fn writer() -> ClusterWriter {
-    let mut writer = told(HOSTS, "a 1 open=2 ended=73\n a 2 open=2 ended=70");
+    let mut writer = with_metrics(HOSTS, "a 1 open=2 ended=73\n a 2 open=2 ended=70");
     let graph = writer.cluster().host(&peer("a")).expect("a host").graph.clone();
     let web = Container {
         image_id: Some(image().id),

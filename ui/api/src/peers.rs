@@ -94,7 +94,7 @@ pub struct PeerReport {
     /// Time since the last sign of life, direct or through other peers. Zero for the local peer.
     #[serde(rename = "lastHeardMs", serialize_with = "write_whole_ms", deserialize_with = "read_whole_ms")]
     #[schema(value_type = u64)]
-    pub last_heard: Duration,
+    pub silence: Duration,
     /// Number of versions of the peer's facts that exist but have not arrived here.
     pub lag: u64,
     /// Milliseconds by which the clock of the peer is ahead of the local clock. `None` if it was not measured, because the
@@ -181,9 +181,9 @@ impl MeshReport {
 
     /// Time of the last sign of life of a peer, by the local clock. `None` if the mesh does not know the peer.
     #[must_use]
-    pub fn heard_at(&self, id: &HostId) -> Option<Timestamp> {
+    pub fn last_seen(&self, id: &HostId) -> Option<Timestamp> {
         let peer = self.peers.iter().find(|peer| peer.id == *id)?;
-        Some(Timestamp(self.at.0.saturating_sub(to_ms(peer.last_heard))))
+        Some(Timestamp(self.at.0.saturating_sub(to_ms(peer.silence))))
     }
 
     /// The response of `/api/peers`. The local peer is first. The other peers are sorted by liveness, then by host name.

@@ -30,7 +30,7 @@ pub(crate) async fn probes(shown: Shown, Params(query): Params) -> Response {
             id: peer.clone(),
             hostname: entry.graph.name().to_owned(),
             version: entry.graph.host.scope_version.clone(),
-            last_seen: if is_own { read.or(Some(shown.now())) } else { peers.heard_at(peer).or(read) },
+            last_seen: if is_own { read.or(Some(shown.now())) } else { peers.last_seen(peer).or(read) },
             stale: entry.life.stale(),
             sources: sources(entry).chain(cluster.rejected_service_rules(peer).map(rejected_rules)).collect(),
         }

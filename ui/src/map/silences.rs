@@ -19,7 +19,7 @@ use api::ErrorCode;
 use axum::http::Uri;
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use topology::model::fact::{Party, Silence, SilenceProof};
+use topology::model::fact::{Silence, SilenceProof, SymptomEndpoint};
 use topology::model::graph::{FactMap, HostGraph};
 use topology::problems::{ActiveSilence, Problem, Silences, TEXT_BYTES_MAX};
 use topology::{Cluster, HostId, Timestamp};
@@ -215,14 +215,14 @@ impl SilenceFollower {
     fn follow_labels(&mut self, entries: &mut Entries, graph: &HostGraph, problems: &[Problem], now: Timestamp) {
         let containers = || graph.containers.values();
         let with_label = containers().filter(|it| it.labels.get(Silence::LABEL).is_some_and(|value| value == "true"));
-        let current: Vec<String> = with_label.map(|it| Party::of_container(graph, it).name).collect();
+        let current: Vec<String> = with_label.map(|it| SymptomEndpoint::of_container(graph, it).name).collect();
         let before = std::mem::take(&mut self.labelled);
         entries.retain(|_, Silence { subject, until, .. }| {
             if until.is_some() {
                 return true;
             }
             let is_current = current.contains(subject);
-            if !is_current && containers().any(|it| Party::of_container(graph, it).name == *subject) {
+            if !is_current && containers().any(|it| SymptomEndpoint::of_container(graph, it).name == *subject) {
                 return false;
             }
             let matters = is_current || problems.iter().any(|it| it.subject == *subject);

@@ -10,7 +10,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use topology::cluster::HostEntry;
-use topology::model::fact::{Direction, Party};
+use topology::model::fact::{Direction, SymptomEndpoint};
 use topology::model::metrics::{ContainerMetrics, RequestFigures, RequestSample};
 use topology::problems::{Problem, Severity};
 use topology::{Cluster, Endpoint, HostId};
@@ -85,7 +85,7 @@ impl Samples {
             .values()
             .filter(|container| !container.id.is_service() && !topology::model::workload::is_sandbox(container))
         {
-            let workload = Party::of_container(&host.graph, container).name;
+            let workload = SymptomEndpoint::of_container(&host.graph, container).name;
             let name = if container.name.is_empty() { container.id.short() } else { &container.name };
             let labels = [("container", name), ("workload", &*workload)];
             let runs = container.state.has_processes();
@@ -152,8 +152,12 @@ impl Samples {
 /// The name of the workload, as problems have it.
 fn name_of(cluster: &Cluster, endpoint: &Endpoint) -> Option<String> {
     Some(match endpoint {
-        Endpoint::Process { peer, process, .. } => Party::of_process(&cluster.host(peer)?.graph, process).name,
-        Endpoint::Container { peer, container } => Party::of_container(&cluster.host(peer)?.graph, container).name,
+        Endpoint::Process { peer, process, .. } => {
+            SymptomEndpoint::of_process(&cluster.host(peer)?.graph, process).name
+        }
+        Endpoint::Container { peer, container } => {
+            SymptomEndpoint::of_container(&cluster.host(peer)?.graph, container).name
+        }
         Endpoint::Host(peer) => cluster.host(peer)?.graph.name().to_owned(),
         Endpoint::Service(service) => service.name.to_string(),
         Endpoint::Unknown { .. } => "unknown".to_owned(),

@@ -23,7 +23,7 @@ fn other(host: &str, life: ReportedLiveness, ago_s: u64) -> PeerReport {
         addresses: vec!["192.0.2.7:4030".parse().expect("an address")],
         agent: "scope/0.1.0".into(),
         life,
-        last_heard: Duration::from_secs(ago_s),
+        silence: Duration::from_secs(ago_s),
         lag: 0,
         clock_ahead_ms: None,
         link: None,
@@ -136,7 +136,7 @@ async fn an_unchanged_mesh_is_not_sent_again() {
 }
 
 #[tokio::test]
-async fn a_host_was_last_seen_when_the_mesh_heard_from_it() {
+async fn a_host_was_last_seen_at_its_last_sign_of_life_in_the_mesh() {
     let mut served = Served::start().await;
     served.mesh(cut());
     let host = |name: &str| FactChange::put(Fact::Host(Host { name: name.into(), ..Host::default() }));

@@ -7,7 +7,7 @@ use axum::http::StatusCode;
 use jiff::SignedDuration;
 use serde_json::Value;
 use tokio::time::timeout;
-use topology::model::fact::{Container, Fact, Party, Silence, Symptom, SymptomKind};
+use topology::model::fact::{Container, Fact, Silence, Symptom, SymptomEndpoint, SymptomKind};
 use topology::model::graph::FactChange;
 use topology::{FactKey, HostId, Timestamp};
 
@@ -15,7 +15,7 @@ use crate::harness::{Served, id, peer};
 use crate::hosts::{HostOptions, TestHost, TestMesh, bearer, delegation, login};
 
 pub(crate) fn paused(serial: u32, name: &str) -> Fact {
-    let subject = Party::outside(name.to_owned());
+    let subject = SymptomEndpoint::outside(name.to_owned());
     let kind = SymptomKind::Paused;
     Fact::Symptom(Symptom {
         serial,

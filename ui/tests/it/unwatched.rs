@@ -30,7 +30,7 @@ fn peer(host: &str, addresses: &[&str]) -> PeerReport {
         addresses: addresses.iter().map(|address| address.parse().expect("an address")).collect(),
         agent: String::new(),
         life: ReportedLiveness::Live,
-        last_heard: Duration::ZERO,
+        silence: Duration::ZERO,
         lag: 0,
         clock_ahead_ms: None,
         link: None,

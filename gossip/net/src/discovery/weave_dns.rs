@@ -61,10 +61,10 @@ impl Registrar<'_> {
     async fn keep(&mut self, view: &mut watch::Receiver<MeshAddresses>) {
         let mut is_view_kept_up = true;
         loop {
-            let told = local(&view.borrow_and_update());
-            if !told.is_empty() || !self.published.is_empty() {
-                let registration = match self.publish(&told).await {
-                    Ok(()) => self.done(&told),
+            let wanted = local(&view.borrow_and_update());
+            if !wanted.is_empty() || !self.published.is_empty() {
+                let registration = match self.publish(&wanted).await {
+                    Ok(()) => self.done(&wanted),
                     Err(error) => RegistrationStatus::Failed(error),
                 };
                 self.report(&registration);
@@ -76,7 +76,7 @@ impl Registrar<'_> {
                     changed = view.changed(), if is_view_kept_up => {
                         is_view_kept_up = changed.is_ok();
                         // The view also changes when other peers come and go, which does not matter here.
-                        if local(&view.borrow_and_update()) != told {
+                        if local(&view.borrow_and_update()) != wanted {
                             break;
                         }
                     }

@@ -344,7 +344,7 @@ impl Driver {
     fn look_after(&mut self, peer: PeerId, now: Instant) {
         let we_decide = self.us < peer;
         let Some(neighbour) = self.neighbours.get_mut(&peer) else { return };
-        neighbour.update_last_heard(now);
+        neighbour.update_received_at(now);
         let superfluous = neighbour.superfluous(now, self.unused_max, we_decide);
         if neighbour.is_silent(now, self.silence_max) {
             self.end_link(peer, LinkDownReason::Silent);

@@ -19,7 +19,7 @@ pub(super) struct NeighbourConnection {
     pub(super) dialed: bool,
     pub(super) since: Instant,
     /// When a frame or a response to a ping last arrived.
-    pub(super) heard: Instant,
+    pub(super) received_at: Instant,
     /// The substream that the other side opened, to read from.
     pub(super) inbound: Option<Stream>,
     /// The substream that this side opened, to write to.
@@ -112,19 +112,19 @@ impl Neighbour {
     }
 
     /// Updates the time of the last received data, if the link has received anything since the last call.
-    pub(super) fn update_last_heard(&mut self, now: Instant) {
+    pub(super) fn update_received_at(&mut self, now: Instant) {
         let LinkState::Running(link) = &mut self.link else { return };
         let received_bytes = link.received_bytes.load(Relaxed);
         let came = std::mem::replace(&mut link.received_bytes_before, received_bytes) != received_bytes;
         if came && let Some(connection) = self.chosen() {
-            connection.heard = now;
+            connection.received_at = now;
         }
     }
 
     /// Whether the link has received nothing for longer than `silence_max`.
     pub(super) fn is_silent(&mut self, now: Instant, silence_max: Duration) -> bool {
         let running = matches!(self.link, LinkState::Running(_));
-        running && self.chosen().is_some_and(|connection| now.duration_since(connection.heard) > silence_max)
+        running && self.chosen().is_some_and(|connection| now.duration_since(connection.received_at) > silence_max)
     }
 
     /// The connections of other runs than the one that has connected last. After a power loss, they are dead. If two machines
@@ -146,7 +146,7 @@ impl Neighbour {
     /// dead. The peer may have noticed this first, and may have dialled the second connection as a replacement.
     pub(super) fn superfluous(&mut self, now: Instant, unused_max: Duration, we_decide: bool) -> Vec<ConnectionId> {
         let linked = if matches!(self.link, LinkState::None) { None } else { self.chosen };
-        let alive_at = self.chosen().map(|connection| connection.heard).filter(|_| linked.is_some() && we_decide);
+        let alive_at = self.chosen().map(|connection| connection.received_at).filter(|_| linked.is_some() && we_decide);
         let open =
             self.connections.iter().filter(|connection| connection.closing.is_none() && Some(connection.id) != linked);
         open.filter(|connection| {
@@ -171,7 +171,7 @@ mod tests {
             address: ([127, 0, 0, 1], 4030).into(),
             dialed: true,
             since: now - Duration::from_secs(age),
-            heard: now - Duration::from_secs(age),
+            received_at: now - Duration::from_secs(age),
             inbound: None,
             outbound: None,
             closing: None,
@@ -214,14 +214,14 @@ mod tests {
             (11, 3, DECIDES, true),  // unused for too long
             (11, 1, !DECIDES, true),
         ];
-        for (age, heard, we_decide, want) in cases {
+        for (age, silence, we_decide, want) in cases {
             let now = start();
             let mut neighbour = neighbour(&[(1, 60), (2, age)], now);
             neighbour.choose(DECIDES);
             neighbour.link = LinkState::Announced;
-            neighbour.connections[0].heard = now - seconds(heard);
+            neighbour.connections[0].received_at = now - seconds(silence);
             let closed = neighbour.superfluous(now, seconds(10), we_decide);
-            assert_eq!(closed, ids(if want { &[2] } else { &[] }), "{age} {heard} {we_decide}");
+            assert_eq!(closed, ids(if want { &[2] } else { &[] }), "{age} {silence} {we_decide}");
         }
     }
 

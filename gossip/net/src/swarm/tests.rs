@@ -185,14 +185,14 @@ async fn only_the_first_substream_of_a_peer_is_read() {
         rogue.substream(honest.peer).await;
     }
     stream.write_all(&[1, 0, 0, 0, b'a']).await.unwrap();
-    let heard = async {
+    let received = async {
         match event(&mut honest).await {
             NetworkEvent::Received { frame, .. } => assert_eq!(&frame[..], b"a"),
             event => panic!("{event:?}"),
         }
     };
     tokio::select! {
-        () = heard => {}
+        () = received => {}
         () = rogue.until_closed() => panic!("the connection was closed"),
     }
 }

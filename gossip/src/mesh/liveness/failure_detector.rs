@@ -96,7 +96,7 @@ struct Loss {
 struct Row {
     /// `None` if the peer is forgotten, or has not proven that it exists.
     life: Option<PeerLiveness>,
-    heard_at: Time,
+    last_seen: Time,
     beat_every: Duration,
     /// The run and the anchor in the peer record, and the verifier for this chain.
     chain: Option<(OriginId, [u8; 8], HeartbeatVerifier)>,
@@ -107,12 +107,12 @@ struct Row {
 }
 
 impl Row {
-    fn new(heard_at: Time) -> Row {
-        Row { life: None, heard_at, beat_every: BEAT_EVERY, chain: None, loss: None, report_again_at: None }
+    fn new(last_seen: Time) -> Row {
+        Row { life: None, last_seen, beat_every: BEAT_EVERY, chain: None, loss: None, report_again_at: None }
     }
 
     fn overdue_at(&self) -> Time {
-        self.heard_at + self.beat_every + TRANSIT_MAX
+        self.last_seen + self.beat_every + TRANSIT_MAX
     }
 
     fn missing_since(&self) -> Time {
@@ -156,10 +156,10 @@ impl FailureDetector {
         }
     }
 
-    /// Gives a row to a new peer, whose last sign of life was at `heard_at`.
-    pub(super) fn assign(&mut self, ix: PeerIndex, heard_at: Time) {
-        self.rows.resize(self.rows.len().max(ix.0 as usize + 1), Row::new(heard_at));
-        *self.row_mut(ix) = Row::new(heard_at);
+    /// Gives a row to a new peer, whose last sign of life was at `last_seen`.
+    pub(super) fn assign(&mut self, ix: PeerIndex, last_seen: Time) {
+        self.rows.resize(self.rows.len().max(ix.0 as usize + 1), Row::new(last_seen));
+        *self.row_mut(ix) = Row::new(last_seen);
     }
 
     /// Starts to report the liveness of a peer.
@@ -180,15 +180,15 @@ impl FailureDetector {
         self.row(ix).life.unwrap_or(PeerLiveness::Gone)
     }
 
-    pub(super) fn heard_at(&self, ix: PeerIndex) -> Time {
-        self.row(ix).heard_at
+    pub(super) fn last_seen(&self, ix: PeerIndex) -> Time {
+        self.row(ix).last_seen
     }
 
     /// When a silent peer has probably stopped. Its last sign of life can be much older, because only its watcher gets keep-alives.
     pub(super) fn stopped_at(&self, ix: PeerIndex) -> Time {
         let row = self.row(ix);
         let reported_at = row.loss.map(|loss| loss.since).filter(|since| *since < row.overdue_at());
-        row.heard_at.max(reported_at.unwrap_or_default().saturating_sub(KEEP_ALIVE_EVERY))
+        row.last_seen.max(reported_at.unwrap_or_default().saturating_sub(KEEP_ALIVE_EVERY))
     }
 
     pub(super) fn is_lost(&self, ix: PeerIndex) -> bool {
@@ -220,7 +220,7 @@ impl FailureDetector {
     /// peer stopped.
     pub(super) fn on_sign_of_life(&mut self, now: Time, ix: PeerIndex, at: Time) {
         let row = self.row_mut(ix);
-        row.heard_at = row.heard_at.max(at);
+        row.last_seen = row.last_seen.max(at);
         row.loss.take_if(|loss| loss.since + TRANSIT_MAX < at);
         self.update_life(now, ix);
     }
@@ -361,14 +361,14 @@ impl FailureDetector {
             self.mark_lost(now, ix, LossCause::Link);
         }
         let row = self.row(ix);
-        if row.overdue_at() <= now || called_at.is_some_and(|at| row.heard_at < at) {
+        if row.overdue_at() <= now || called_at.is_some_and(|at| row.last_seen < at) {
             self.mark_lost(now, ix, LossCause::Overdue);
         }
         self.update_life(now, ix);
         let row = self.row(ix);
         let soon_overdue = Some(row.overdue_at()).filter(|at| *at <= now + KEEP_ALIVE_EVERY);
         let deadlines = [row.loss.map(|loss| loss.since + SUSPECT_AFTER), row.report_again_at, soon_overdue];
-        if now.saturating_sub(row.heard_at) > self.forget_after {
+        if now.saturating_sub(row.last_seen) > self.forget_after {
             self.events.push_back(DetectorEvent::Expired(ix));
         }
         deadlines.into_iter().flatten().filter(|at| *at > now).for_each(|at| self.check_by(at));

@@ -131,7 +131,7 @@ pub(in crate::mesh) struct LinkOriginState {
     /// Whether the last push was only a part. The neighbour then requests the next part.
     pub(in crate::mesh) is_cut: bool,
     /// Whether to announce the version even if the neighbour already holds it according to `held_version`.
-    pub(in crate::mesh) must_tell: bool,
+    pub(in crate::mesh) must_announce: bool,
     /// Whether the neighbour waits for the next heartbeat.
     pub(in crate::mesh) awaits_heartbeat: bool,
     /// Urgency with which the neighbour announced `held_version`.
@@ -145,7 +145,7 @@ pub(in crate::mesh) struct AnnouncedPeer {
     /// The version that the neighbour holds.
     pub(in crate::mesh) version: OriginVersion,
     /// Time of the peer's last sign of life, according to the neighbour.
-    pub(in crate::mesh) heard: Time,
+    pub(in crate::mesh) last_seen: Time,
 }
 
 /// The meaning of a neighbour's handle.
@@ -330,8 +330,8 @@ impl NeighbourLink {
     }
 
     /// Resets the state of an origin on this link, because another peer now uses its row in the peer table. The previous peer
-    /// of the row, `id`, must wait until there is room again. `heard` is the time of its last sign of life.
-    pub(in crate::mesh) fn forget(&mut self, ix: PeerIndex, id: PeerId, heard: Time) {
+    /// of the row, `id`, must wait until there is room again. `last_seen` is the time of its last sign of life.
+    pub(in crate::mesh) fn forget(&mut self, ix: PeerIndex, id: PeerId, last_seen: Time) {
         let version = std::mem::take(self.origin_state_mut(ix)).held_version;
         self.paused.remove(&ix);
         for (handle, named) in (0..).map(OriginHandle).zip(&mut self.named) {
@@ -339,7 +339,7 @@ impl NeighbourLink {
                 *named = Some(HandleTarget::Refused);
                 // A viewer has only requested the peer, it has not announced it.
                 if self.counterpart != Counterpart::Viewer {
-                    self.waiting.insert(handle, AnnouncedPeer { id, version, heard });
+                    self.waiting.insert(handle, AnnouncedPeer { id, version, last_seen });
                 }
             }
         }

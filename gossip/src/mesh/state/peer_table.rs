@@ -29,7 +29,7 @@ pub(in crate::mesh) struct PeerEntry {
     pub(in crate::mesh) is_proven: bool,
     /// The latest time at which a neighbour got a sign of life from the peer, according to the messages of the neighbours.
     /// These reports are not verified.
-    pub(in crate::mesh) last_heard_by_neighbours: Time,
+    pub(in crate::mesh) last_seen_by_neighbours: Time,
     pub(in crate::mesh) roster: Option<Box<PeerRecord>>,
     /// The version held when the peer was forgotten. `None` if the peer is not forgotten.
     pub(in crate::mesh) forgotten_version: Option<OriginVersion>,
@@ -43,7 +43,7 @@ impl PeerEntry {
             learned_from,
             known_since: now,
             is_proven: false,
-            last_heard_by_neighbours: Time::ZERO,
+            last_seen_by_neighbours: Time::ZERO,
             roster: None,
             forgotten_version: None,
         }
@@ -96,13 +96,13 @@ impl PeerTable {
     pub(in crate::mesh) fn unused(
         &self,
         is_linked: impl Fn(PeerIndex) -> bool,
-        heard_at: impl Fn(PeerIndex) -> Time,
+        last_seen: impl Fn(PeerIndex) -> Time,
     ) -> Option<PeerIndex> {
         let is_unused = |(ix, peer): &(PeerIndex, &PeerEntry)| {
             (peer.forgotten_version.is_some() || !peer.is_proven) && !is_linked(*ix)
         };
         let unused = self.named().filter(is_unused);
-        unused.min_by_key(|(ix, peer)| (peer.is_proven, heard_at(*ix))).map(|(ix, _)| ix)
+        unused.min_by_key(|(ix, peer)| (peer.is_proven, last_seen(*ix))).map(|(ix, _)| ix)
     }
 
     /// The first row without a link whose peer is forgotten and has left no version.

@@ -29,7 +29,7 @@ pub(super) use remote_left::MARK_KEPT;
 #[cfg(test)]
 pub(super) use review::{AGGREGATED_KEPT, NAMED_MAX, REGULAR_AFTER};
 use review::{AGGREGATED_MAX, PortAddresses, ServicePort};
-use usage::UsageLedger;
+use usage::PendingUsage;
 
 /// Maximum number of flows of a host. Further flows are left out, and the status of the source reports this.
 pub const FLOWS_MAX: usize = 20_000;
@@ -220,7 +220,7 @@ pub(super) struct FlowTable {
     aggregated: BTreeMap<FlowKey, Box<FlowEntry>>,
     ports: BTreeMap<ServicePort, PortAddresses>,
     intervals: Intervals,
-    usage: UsageLedger,
+    usage: PendingUsage,
     /// The marked flows that have got a new connection, see [`remote_left`].
     reconnected: BTreeSet<FlowKey>,
     /// Without a test, no flow is aggregated.

@@ -57,7 +57,7 @@ pub struct SocketOwners {
     /// this process.
     resume_at: Option<ProcessId>,
     /// Whether the kernel listed the holders at the last query.
-    was_told: bool,
+    was_listed: bool,
     /// Processes in the last process list.
     alive: HashSet<ProcessId>,
     /// How many times the kernel must still be asked for all holders because of new processes
@@ -139,7 +139,7 @@ impl SocketOwners {
             entries: HashMap::new(),
             walked_at: HashMap::new(),
             resume_at: None,
-            was_told: false,
+            was_listed: false,
             alive: HashSet::new(),
             askings: 0,
             asked_at: 0,
@@ -191,7 +191,7 @@ impl SocketOwners {
         let alive = std::mem::take(&mut self.alive);
         let mut walk = FdWalk::new(Arc::clone(&self.proc_root), self.resume_at.take(), FDS_MAX);
         let mut lost = HashMap::new();
-        if let Some(own) = scans.first().filter(|_| self.was_told) {
+        if let Some(own) = scans.first().filter(|_| self.was_listed) {
             self.take_own(own, &alive);
         }
         for scan in scans {
@@ -226,13 +226,13 @@ impl SocketOwners {
         self.unlisted.retain(|socket| !self.entries.contains_key(&socket.inode));
         self.resume_at = walk.stopped_at();
         self.alive = alive;
-        let is_told = matches!(holders, KernelSocketHolders::Told(_));
-        if is_asking || is_told && !self.was_told {
+        let is_listed = matches!(holders, KernelSocketHolders::Listed(_));
+        if is_asking || is_listed && !self.was_listed {
             self.asked_at = self.scan;
             self.askings = self.askings.saturating_sub(1);
         }
-        self.was_told = is_told || (self.was_told && matches!(holders, KernelSocketHolders::NotAsked(_)));
-        FdWalkSummary { is_from_kernel: is_told, ..walk.walked() }
+        self.was_listed = is_listed || (self.was_listed && matches!(holders, KernelSocketHolders::NotAsked(_)));
+        FdWalkSummary { is_from_kernel: is_listed, ..walk.walked() }
     }
 
     /// Replaces the list of processes. Call it when the list has changed.
@@ -297,12 +297,12 @@ impl SocketOwners {
     /// Whether to ask the kernel for the holders of all sockets. One response covers all namespaces.
     fn is_asking(&self) -> bool {
         let age = self.scan - self.asked_at;
-        self.was_told && (age >= REWALK_SCANS || age >= REASK_SCANS && self.askings > 0)
+        self.was_listed && (age >= REWALK_SCANS || age >= REASK_SCANS && self.askings > 0)
     }
 
     fn is_rewalk_due(&self, scan: &NetnsScan, is_asking: bool) -> bool {
         let walked_at = self.walked_at.get(&scan.netns);
-        let is_time = |at: u64| if self.was_told { is_asking } else { self.scan - at >= REWALK_SCANS };
+        let is_time = |at: u64| if self.was_listed { is_asking } else { self.scan - at >= REWALK_SCANS };
         !scan.listeners.is_empty() && walked_at.is_none_or(|at| is_time(*at))
     }
 
@@ -381,7 +381,7 @@ type HoldersByInode = HashMap<u64, Vec<ProcessId>>;
 enum KernelSocketHolders<F> {
     NotAsked(F),
     /// Pairs of an inode and a process, sorted.
-    Told(Vec<(u64, ProcessId)>),
+    Listed(Vec<(u64, ProcessId)>),
     Unknown,
 }
 
@@ -394,15 +394,15 @@ impl<F: FnOnce() -> Option<Vec<(u64, ProcessId)>>> KernelSocketHolders<F> {
         walk: &mut FdWalk,
     ) -> HoldersByInode {
         *self = match std::mem::replace(self, Self::Unknown) {
-            Self::NotAsked(ask) => ask().map_or(Self::Unknown, |mut told| {
-                told.sort_unstable();
-                Self::Told(told)
+            Self::NotAsked(ask) => ask().map_or(Self::Unknown, |mut holders| {
+                holders.sort_unstable();
+                Self::Listed(holders)
             }),
             asked => asked,
         };
         let mut found = HoldersByInode::new();
         match self {
-            Self::Told(all) => {
+            Self::Listed(all) => {
                 for inode in wanted.keys() {
                     let rest = &all[all.partition_point(|(of, _)| of < inode)..];
                     let holders = rest.iter().take_while(|(of, _)| of == inode);

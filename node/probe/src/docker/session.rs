@@ -69,7 +69,7 @@ pub(super) struct DaemonSession<'a> {
     /// Whether this peer has seen the first process of any container. If not, the processes of this daemon may be invisible to
     /// this peer.
     sees_processes: bool,
-    heard_at: Instant,
+    last_seen: Instant,
     list_at: Instant,
     /// Time from which the next list also repeats refused requests. If the daemon sends no events, all containers are then
     /// inspected again.
@@ -99,7 +99,7 @@ impl<'a> DaemonSession<'a> {
             is_pinging: false,
             patience,
             sees_processes: false,
-            heard_at: now,
+            last_seen: now,
             list_at: now,
             refresh_at: now + timing.list_every,
             slow_at: Some(now + timing.request_timeout),
@@ -161,14 +161,14 @@ impl<'a> DaemonSession<'a> {
     }
 
     fn take_event(&mut self, event: &EventMessage) {
-        self.heard_at = Instant::now();
+        self.last_seen = Instant::now();
         let action = event::action(event);
         if matches!(action, DockerEventAction::InspectProcesses(_)) {
             self.probe.publisher.nudge();
         }
         self.probe.registry.apply(action);
         if let Some((id, at, event)) = event::run_event(event) {
-            self.probe.registry.take_run_event(&id, at, event, self.heard_at);
+            self.probe.registry.take_run_event(&id, at, event, self.last_seen);
         }
     }
 
@@ -200,7 +200,7 @@ impl<'a> DaemonSession<'a> {
             DaemonResponse::Image(id, outcome) => self.probe.registry.image_responded(&id, outcome),
             DaemonResponse::Ping(pong) => {
                 self.is_pinging = false;
-                self.heard_at = now;
+                self.last_seen = now;
                 match pong {
                     Ok(took) => self.patience = patience(self.probe.config.timing.request_timeout, took),
                     // Some daemons respond to nothing else while they prepare their first list.
@@ -237,7 +237,7 @@ impl<'a> DaemonSession<'a> {
         self.list_problem = None;
         self.list_backoff.succeeded(now.into_std());
         self.probe.loss = None;
-        self.heard_at = now;
+        self.last_seen = now;
     }
 
     /// Inspects containers again that have restarted between two lists. A list does not show a restart, but the old first
@@ -387,12 +387,12 @@ impl<'a> DaemonSession<'a> {
 
     /// When to ping the daemon if it stays silent until then.
     fn ping_at(&self) -> Instant {
-        self.heard_at + self.probe.config.timing.ping_every
+        self.last_seen + self.probe.config.timing.ping_every
     }
 
     /// Asks whether the daemon still responds.
     fn ping(&mut self) {
-        self.heard_at = Instant::now(); // the next ping follows after the usual time
+        self.last_seen = Instant::now(); // the next ping follows after the usual time
         if std::mem::replace(&mut self.is_pinging, true) {
             return;
         }

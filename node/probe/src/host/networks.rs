@@ -109,7 +109,7 @@ fn list() -> std::io::Result<impl Iterator<Item = InterfaceAddress>> {
     let default_interfaces = default_interfaces();
     let subinterfaces = links::subinterfaces().unwrap_or_default();
     Ok(getifaddrs()?.filter_map(move |interface| {
-        let address = ip(interface.address.as_ref()?).filter(|address| is_worth_telling(*address))?;
+        let address = ip(interface.address.as_ref()?).filter(|address| is_worth_publishing(*address))?;
         let is_among = |names: &[String]| names.iter().any(|name| name == without_label(&interface.interface_name));
         Some(InterfaceAddress {
             address,
@@ -145,7 +145,7 @@ fn prefix(netmask: IpAddr) -> u8 {
     u8::try_from(ones).unwrap_or(128)
 }
 
-fn is_worth_telling(address: IpAddr) -> bool {
+fn is_worth_publishing(address: IpAddr) -> bool {
     !address.is_unspecified() && !address.is_loopback()
 }
 
@@ -182,8 +182,8 @@ mod tests {
         ];
         for (text, of_namespace, of_host) in cases {
             let address = text.parse().expect("an address");
-            assert_eq!(is_worth_telling(address), of_namespace, "{text}");
-            assert_eq!(is_worth_telling(address) && !is_v6_link_local(address), of_host, "{text}");
+            assert_eq!(is_worth_publishing(address), of_namespace, "{text}");
+            assert_eq!(is_worth_publishing(address) && !is_v6_link_local(address), of_host, "{text}");
         }
     }
 

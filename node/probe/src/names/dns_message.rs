@@ -80,8 +80,8 @@ impl<'a> DnsMessage<'a> {
             return Some(Self::Question(question));
         }
         // An error such as "no such name" also answers the question, but its records do not count.
-        let is_told = header.metadata.response_code == ResponseCode::NoError;
-        let count = if is_told { usize::from(header.counts.answers).min(RECORDS_MAX) } else { 0 };
+        let is_success = header.metadata.response_code == ResponseCode::NoError;
+        let count = if is_success { usize::from(header.counts.answers).min(RECORDS_MAX) } else { 0 };
         Some(Self::Answer(question, DnsAnswerRecords { decoder, count, name, outcome: outcome(&header, kind) }))
     }
 }

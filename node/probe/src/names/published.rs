@@ -213,7 +213,7 @@ mod tests {
     }
 
     /// Published names as `name@receivers`.
-    fn told(published: &PublishedNames) -> String {
+    fn published_text(published: &PublishedNames) -> String {
         let text = |remote: RemoteName| {
             let receivers =
                 remote.receivers.iter().map(|all| all.iter().map(|netns| netns.0.to_string()).collect::<String>());
@@ -237,10 +237,10 @@ mod tests {
             ("a b c d", "e f", "a b c d e", true),
             ("a b c d e", "f g h", "a b c d e", false),
         ];
-        for (told, fresh, want, differs) in cases {
-            let mut got = names(told);
-            assert_eq!(append(&mut got, names(fresh).iter()), differs, "{told}, {fresh}");
-            assert_eq!(got, names(want), "{told}, {fresh}");
+        for (before, fresh, want, differs) in cases {
+            let mut got = names(before);
+            assert_eq!(append(&mut got, names(fresh).iter()), differs, "{before}, {fresh}");
+            assert_eq!(got, names(want), "{before}, {fresh}");
         }
     }
 
@@ -273,7 +273,7 @@ mod tests {
             }
             let wanted = [(address(1), clients.iter().copied().collect())].into();
             assert_eq!(published.update(now, &wanted, &namespaces(), &mut known), !want.is_empty());
-            assert_eq!(told(&published), want, "{received:?}, {clients:?}");
+            assert_eq!(published_text(&published), want, "{received:?}, {clients:?}");
             assert_eq!(known.reverse.next(now) == NextLookup::Ask(address(1)), is_due, "{received:?}, {clients:?}");
         }
     }
@@ -286,10 +286,10 @@ mod tests {
         add(&mut known, now, interface(LIAR), "s3", address(1));
         let wanted = [(address(1), [LIAR].into())].into();
         published.update(now, &wanted, &namespaces(), &mut known);
-        assert_eq!(told(&published), "s3@2");
+        assert_eq!(published_text(&published), "s3@2");
         let later = AskerNamespaces { by_asker: [(Asker::Interface(50), LIAR)].into(), problem: None };
         assert!(published.update(now, &wanted, &later, &mut known));
-        assert_eq!(told(&published), "");
+        assert_eq!(published_text(&published), "");
     }
 
     #[test]
@@ -304,7 +304,7 @@ mod tests {
         let both: WantedAddresses = want(&[named, nameless]);
         let mut update = |now, wanted: &WantedAddresses, known: &mut LearnedNames| {
             let differs = published.update(now, wanted, &namespaces(), known);
-            (differs, told(&published))
+            (differs, published_text(&published))
         };
         assert_eq!(update(start, &both, &mut known), (true, "a.test@3".to_owned()));
         let later = start + TTL * 10;

@@ -34,7 +34,7 @@ fn flows_to(addresses: &[IpAddr]) -> Arc<RemoteAddresses> {
 }
 
 /// The names published in a round.
-fn told(round: &RoundReport) -> Option<Vec<String>> {
+fn published_names(round: &RoundReport) -> Option<Vec<String>> {
     let [ProbeUpdate::Facts(SourceId::Names, facts)] = &round.updates[..] else { return None };
     let names = facts.values().map(|fact| match fact {
         Fact::RemoteName(RemoteName { names, .. }) => names.join(" "),
@@ -55,7 +55,7 @@ fn names_are_published_when_they_change_but_not_too_often() {
         if !name.is_empty() {
             learn(&shared, at(ms).clock, name, address);
         }
-        told(&probe.round(at(ms), wanted, askers))
+        published_names(&probe.round(at(ms), wanted, askers))
     };
     let some = |names: &str| Some(vec![names.to_owned()]);
     let cases = [
@@ -153,7 +153,7 @@ fn the_status_says_that_an_asker_has_too_many_names_for_an_address() {
             learn(&shared, now.clock, &format!("{number}.test"), address);
         }
         let round = probe.round(now, &flows_to(&[address]), askers);
-        assert_eq!(told(&round).map(|names| names[0].split(' ').count()), Some(NAMES_PER_ASKER_MAX));
+        assert_eq!(published_names(&round).map(|names| names[0].split(' ').count()), Some(NAMES_PER_ASKER_MAX));
         assert_eq!(round.status.reason.contains("many names"), count > NAMES_PER_ASKER_MAX, "{count}");
     }
 }

@@ -37,7 +37,7 @@ fn a_recorded_host_is_published_once() {
     let mut probe = probe(&debian(), None);
     let now = read_clocks();
     let round = probe.round(now);
-    let told = Host {
+    let published = Host {
         networks: Vec::new(),
         resolvers: Box::default(),
         scope_version: String::new(),
@@ -53,7 +53,7 @@ fn a_recorded_host_is_published_once() {
         netns: Some(Netns(4_026_531_840)),
         ..Host::default()
     };
-    assert_eq!(told, want);
+    assert_eq!(published, want);
     assert_eq!(round.status.state, SourceState::Ok);
     let figures = metrics(&round).expect("gauges");
     assert_eq!((figures.cpu, figures.memory_kib, figures.load1), (0, 1_500_000, 52));

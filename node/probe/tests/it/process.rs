@@ -549,13 +549,13 @@ fn a_thread_pool_that_grows_and_shrinks_is_reported_once_a_minute() {
     let mut beat = |threads: &str| {
         tree.edit("3100/stat", " 20 0 42 0 ", &format!(" 20 0 {threads} 0 "));
         now = later(now, BEAT);
-        let told = processes(&scan.scan_once(now, &none())).get(&3100).map(|process| process.threads);
+        let published = processes(&scan.scan_once(now, &none())).get(&3100).map(|process| process.threads);
         tree.edit("3100/stat", &format!(" 20 0 {threads} 0 "), " 20 0 42 0 ");
-        told
+        published
     };
     assert_eq!((beat("42"), beat("41"), beat("40")), (Some(42), Some(41), Some(40)), "while the process is new");
-    let told = (0..30).filter_map(|round| beat(if round % 2 == 0 { "50" } else { "51" })).count();
-    assert_eq!(told, 1);
+    let published = (0..30).filter_map(|round| beat(if round % 2 == 0 { "50" } else { "51" })).count();
+    assert_eq!(published, 1);
     assert_eq!(beat("100"), Some(100), "much more than before");
 }
 

@@ -61,15 +61,15 @@ fn counts(report: &MeshReport) -> String {
 
 fn row(peer: &PeerReport) -> PeerTableRow {
     let id = peer.id.as_str();
-    let last_heard = age(peer.last_heard);
+    let silence = age(peer.silence);
     [
         if peer.host.is_empty() { "?".into() } else { printable_name(&peer.host) },
         format!("…{}", &id[id.len().saturating_sub(ID_CHARS)..]),
         mesh_address(peer).map(|address| address.to_string()).unwrap_or_default(),
         match peer.life {
             ReportedLiveness::Live => "live".to_owned(),
-            ReportedLiveness::Suspect => format!("suspect, last heard {last_heard} ago"),
-            ReportedLiveness::Gone => format!("gone, last heard {last_heard} ago"),
+            ReportedLiveness::Suspect => format!("suspect, last heard {silence} ago"),
+            ReportedLiveness::Gone => format!("gone, last heard {silence} ago"),
         },
         match (peer.lag, peer.life) {
             (0, ReportedLiveness::Live) => "up to date".to_owned(),
@@ -117,7 +117,7 @@ mod tests {
             addresses: vec![address("192.0.2.7:4030")],
             agent: "scope/0.1.0".to_owned(),
             life,
-            last_heard: Duration::from_millis(silent_ms),
+            silence: Duration::from_millis(silent_ms),
             lag: 0,
             clock_ahead_ms: None,
             link: None,

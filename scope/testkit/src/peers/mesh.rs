@@ -34,7 +34,7 @@ pub struct Member {
     pub epoch: u64,
     /// The version of this peer's facts that the responding peer has.
     pub version: u64,
-    pub last_heard: Duration,
+    pub silence: Duration,
     pub is_self: bool,
 }
 
@@ -61,9 +61,9 @@ impl Mesh {
         let (first, others) = hosts.split_first().expect("a mesh has a first host");
         let first = Peer::launch(first, arguments);
         let seed = first.api().address().to_string();
-        let told = [arguments, &[&seed]].concat();
+        let with_seed = [arguments, &[&seed]].concat();
         let mut peers = vec![first];
-        peers.extend(others.iter().map(|host| Peer::spawn(host, &told)));
+        peers.extend(others.iter().map(|host| Peer::spawn(host, &with_seed)));
         peers.iter_mut().for_each(Peer::wait_serving);
         peers
     }
@@ -172,7 +172,7 @@ fn member(peer: &Value) -> Option<Member> {
         lag: peer["lag"].as_u64()?,
         epoch: peer["epoch"].as_u64()?,
         version: peer["version"].as_u64()?,
-        last_heard: Duration::from_millis(peer["lastHeardMs"].as_u64()?),
+        silence: Duration::from_millis(peer["lastHeardMs"].as_u64()?),
         is_self: peer["isSelf"].as_bool()?,
     })
 }

@@ -84,8 +84,8 @@ impl Wanted {
         let shown = container_edges(&api.view(CONTAINERS)?, world);
         let wanted = &self.containers;
         ensure(shown == *wanted, || {
-            let told = shown.difference(wanted).next().map(|(from, to)| edge_between(api, world, from, to));
-            format!("containers: {shown:?} instead of {wanted:?}; details of a wrong edge: {told:?}")
+            let details = shown.difference(wanted).next().map(|(from, to)| edge_between(api, world, from, to));
+            format!("containers: {shown:?} instead of {wanted:?}; details of a wrong edge: {details:?}")
         })?;
         let shown = process_edges(&api.view(PROCESSES)?, world);
         let (must, may) = &self.processes;
@@ -102,14 +102,14 @@ fn check_sources(api: &Api, world: &World, mode: Mode) {
         let host = host.namespaces().name();
         for (source, flag) in SWITCHES {
             wait_for(&format!("{mode:?}: {source} of {host} at {}", api.address()), MAP_BOUND, || {
-                let told = api.source_of(host, source)?;
-                let is_told = if mode.flags().contains(&flag) {
-                    let reason = told["reason"].as_str().unwrap_or_default();
-                    told["state"] == "off" && told["mode"] == "disabled" && reason.contains(flag)
+                let status = api.source_of(host, source)?;
+                let is_reported = if mode.flags().contains(&flag) {
+                    let reason = status["reason"].as_str().unwrap_or_default();
+                    status["state"] == "off" && status["mode"] == "disabled" && reason.contains(flag)
                 } else {
-                    told["state"] == "ok"
+                    status["state"] == "ok"
                 };
-                ensure(is_told, || told.to_string())
+                ensure(is_reported, || status.to_string())
             });
         }
     }

@@ -6,9 +6,9 @@ use std::mem::discriminant;
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{
     CompleteSet, ContainerExit, ContainerHealth, Degradation, ExitCause, Fact, FailingEdge, Failure, IngressRoute,
-    InterfaceAddress, Limit, Member, Mount, Namespace, Object, ObjectKind, Party, PodStatus, ProbeStatus, Protocol,
-    RemoteName, ServicePort, ServiceSpec, Silence, SilenceProof, SourceState, SourceStatus, Symptom, SymptomKind,
-    Trouble, TroubleKind, UnixListener, WatchOffer, Worse,
+    InterfaceAddress, Limit, Member, Mount, Namespace, Object, ObjectKind, PodStatus, ProbeStatus, Protocol,
+    RemoteName, ServicePort, ServiceSpec, Silence, SilenceProof, SourceState, SourceStatus, Symptom, SymptomEndpoint,
+    SymptomKind, Trouble, TroubleKind, UnixListener, WatchOffer, Worse,
 };
 use topology::model::metrics::MetricSummary;
 use topology::model::services::{RulePattern, ServiceRule};
@@ -92,8 +92,12 @@ fn cluster() -> ClusterId {
     ClusterId::new("one").expect("an ID")
 }
 
-fn party(name: &str) -> Party {
-    Party { name: name.to_owned(), host: HostId::new("recorded").ok(), container: ContainerId::new("abc").ok() }
+fn endpoint(name: &str) -> SymptomEndpoint {
+    SymptomEndpoint {
+        name: name.to_owned(),
+        host: HostId::new("recorded").ok(),
+        container: ContainerId::new("abc").ok(),
+    }
 }
 
 fn objects() -> impl Iterator<Item = Fact> {
@@ -141,7 +145,7 @@ fn symptoms() -> impl Iterator<Item = Fact> {
         SymptomKind::Failing(Box::new(FailingEdge {
             failure,
             destination: "10.0.0.7:5432".to_owned(),
-            server: party("shop/db"),
+            server: endpoint("shop/db"),
             server_host: "db1".to_owned(),
             is_host_lost: true,
             server_change: "restarted".to_owned(),
@@ -152,9 +156,9 @@ fn symptoms() -> impl Iterator<Item = Fact> {
     let degraded = [Worse::Errors(50, 1), Worse::Latency(900, 10)].map(|worse| {
         SymptomKind::Degraded(Box::new(Degradation {
             client: "shop/api".to_owned(),
-            server: Some(party("shop/db")),
+            server: Some(endpoint("shop/db")),
             port: 5432,
-            is_gross: true,
+            is_severe: true,
             makes_wait: true,
             is_from_start: true,
             has_good_replica: true,
@@ -175,9 +179,9 @@ fn symptoms() -> impl Iterator<Item = Fact> {
         LargePacketsLost,
     ];
     (1..).zip(failing.into_iter().chain(degraded).chain(exhausted).chain(others)).map(|(serial, kind)| {
-        let subject = party("shop/api");
+        let subject = endpoint("shop/api");
         let change = "replaced".to_owned();
-        let servers = vec![party("shop/db")];
+        let servers = vec![endpoint("shop/db")];
         Fact::Symptom(Symptom { serial, subject, kind, since: Timestamp(1), is_in_use: true, change, servers })
     })
 }
@@ -194,8 +198,8 @@ pub(super) fn silence() -> Silence {
 
 pub(super) fn problem() -> Problem {
     let Silence { subject, from, until, person, .. } = silence();
-    let client = party("shop/api");
-    let server = party(&subject);
+    let client = endpoint("shop/api");
+    let server = endpoint(&subject);
     Problem {
         id: "0123456789abcdef".to_owned(),
         severity: Severity::Critical,

@@ -26,8 +26,8 @@ type AddressHolders = HashMap<IpAddr, Vec<HostId>>;
 /// Finds the host that has an address, and the network that an address is in.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AddressIndex {
-    /// Hosts by address, one map for each [`AddressConfidence`]. `told` is searched first, then `inside`, then `doubtful`.
-    told: AddressHolders,
+    /// Hosts by address, one map for each [`AddressConfidence`]. `reported` is searched first, then `inside`, then `doubtful`.
+    reported: AddressHolders,
     inside: AddressHolders,
     doubtful: AddressHolders,
     /// Hosts by [`AddressClaims::masquerade_addresses`].
@@ -54,7 +54,7 @@ impl AddressIndex {
             None => self.clusters.remove(peer),
         };
         let ranks = [
-            (AddressConfidence::Reported, &mut self.told),
+            (AddressConfidence::Reported, &mut self.reported),
             (AddressConfidence::NamespaceOnly, &mut self.inside),
             (AddressConfidence::Doubtful, &mut self.doubtful),
         ];
@@ -77,9 +77,9 @@ impl AddressIndex {
         ]
         .map(|(a, b)| a.difference(b).copied());
         replace(&mut self.fronted, peer, went, came);
-        let is_told = self.networks.update(&old.networks, &new.networks);
+        let is_reported = self.networks.update(&old.networks, &new.networks);
         let is_inhabited = self.inhabited.update(&old.container_networks, &new.container_networks);
-        self.local.update(&old.local, &new.local) || is_told || is_inhabited
+        self.local.update(&old.local, &new.local) || is_reported || is_inhabited
     }
 
     /// Sets whether a host is silent. Returns whether this state changed.
@@ -91,7 +91,7 @@ impl AddressIndex {
     pub(crate) fn contested(&self, claims: &AddressClaims) -> Vec<IpAddr> {
         let several =
             |map: &AddressHolders, address: &IpAddr| map.get(address).is_some_and(|holders| holders.len() > 1);
-        let ranks = [&self.told, &self.inside, &self.doubtful];
+        let ranks = [&self.reported, &self.inside, &self.doubtful];
         let addresses = claims.all_addresses().filter(|address| ranks.iter().any(|rank| several(rank, address)));
         let masks = claims.masquerade_addresses.iter().copied().filter(|address| several(&self.masked, address));
         addresses.chain(masks).collect()
@@ -100,7 +100,7 @@ impl AddressIndex {
     /// The host that has an address, for a host of `cluster`.
     pub(super) fn holder(&self, address: IpAddr, cluster: Option<&ClusterId>) -> AddressHolder<'_> {
         let is_ours = || self.networks.have(address);
-        let ranks = [&self.told, &self.inside, &self.doubtful];
+        let ranks = [&self.reported, &self.inside, &self.doubtful];
         let in_cluster =
             ranks.into_iter().find(|rank| rank.get(&address).is_some_and(|all| self.is_any_in(all, cluster)));
         let first = in_cluster.or_else(|| ranks.into_iter().find(|rank| rank.contains_key(&address)));

@@ -64,10 +64,10 @@ impl Relation {
     /// Whether both ends report the relation. For a Unix socket, one report of the kernel names both ends.
     #[must_use]
     pub fn is_confirmed(&self) -> bool {
-        let is_told = |alone: &[FlowRef], together: &[FlowRef]| !(alone.is_empty() && together.is_empty());
+        let is_reported = |alone: &[FlowRef], together: &[FlowRef]| !(alone.is_empty() && together.is_empty());
         self.protocol == Protocol::Unix
-            || is_told(&self.client_flows, &self.shared_client_flows)
-                && is_told(&self.server_flows, &self.shared_server_flows)
+            || is_reported(&self.client_flows, &self.shared_client_flows)
+                && is_reported(&self.server_flows, &self.shared_server_flows)
     }
 }
 
@@ -76,18 +76,18 @@ impl Relation {
 pub(crate) fn relations<'a>(sources: impl Iterator<Item = HostEdges<'a>>) -> Vec<Relation> {
     let mut reports = FlowReports::of(sources.collect());
     reports.join();
-    let mut ledger = RelationBuilder::default();
-    ledger.by_bond.reserve(reports.client_reports.len());
-    ledger.relations.reserve(reports.client_reports.len());
+    let mut builder = RelationBuilder::default();
+    builder.by_key.reserve(reports.client_reports.len());
+    builder.relations.reserve(reports.client_reports.len());
     let mut pairs = Vec::with_capacity(reports.server_reports.len());
-    for (server, heard) in reports.server_reports.iter().enumerate() {
-        pairs.extend(heard.candidates.iter().map(|client| (*client, server)));
+    for (server, server_report) in reports.server_reports.iter().enumerate() {
+        pairs.extend(server_report.candidates.iter().map(|client| (*client, server)));
     }
     pairs.sort_unstable();
     let mut pairs = pairs.into_iter().peekable();
     let mut is_explained = vec![false; reports.server_reports.len()];
     let mut numbers = Vec::new();
-    let mut heard = Vec::new();
+    let mut matching = Vec::new();
     for (index, report) in reports.client_reports.iter().enumerate() {
         numbers.extend(std::iter::from_fn(|| pairs.next_if(|(client, _)| *client == index)).map(|(_, server)| server));
         // If the reports come from several servers, the client can have used any of these servers. Then keep only the
@@ -96,32 +96,33 @@ pub(crate) fn relations<'a>(sources: impl Iterator<Item = HostEdges<'a>>) -> Vec
             numbers.retain(|number| reports.is_of_one_client(&reports.server_reports[*number]));
         }
         numbers.iter().for_each(|number| is_explained[*number] = true);
-        heard.clear();
-        heard.extend(numbers.drain(..).map(|number| &reports.server_reports[number]));
-        ledger.add_client_report(&reports, report, &heard);
+        matching.clear();
+        matching.extend(numbers.drain(..).map(|number| &reports.server_reports[number]));
+        builder.add_client_report(&reports, report, &matching);
     }
-    for (heard, _) in reports.server_reports.iter().zip(is_explained).filter(|(_, is_explained)| !is_explained) {
-        ledger.add_server_report(&reports, heard);
+    for (server_report, _) in reports.server_reports.iter().zip(is_explained).filter(|(_, is_explained)| !is_explained)
+    {
+        builder.add_server_report(&reports, server_report);
     }
-    ledger.in_order()
+    builder.in_order()
 }
 
 #[derive(Default)]
 struct RelationBuilder {
-    by_bond: HashMap<RelationKey, usize>,
+    by_key: HashMap<RelationKey, usize>,
     relations: Vec<Relation>,
 }
 
 impl RelationBuilder {
-    fn entry(&mut self, bond: RelationKey, report: &FlowReport<'_>, server: &Endpoint) -> &mut Relation {
+    fn entry(&mut self, key: RelationKey, report: &FlowReport<'_>, server: &Endpoint) -> &mut Relation {
         let next = self.relations.len();
-        let index = *self.by_bond.entry(bond).or_insert(next);
+        let index = *self.by_key.entry(key).or_insert(next);
         if index == next {
             self.relations.push(Relation {
                 client: report.edge.client.clone(),
                 server: server.clone(),
-                protocol: bond.protocol,
-                port: bond.port,
+                protocol: key.protocol,
+                port: key.port,
                 server_port: report.edge.server_socket.1,
                 remote: report.edge.flow.remote.to_canonical(),
                 dialled: Dialled::of(report.flow),
@@ -135,31 +136,37 @@ impl RelationBuilder {
     }
 
     /// Adds a client's report and the server reports that match it.
-    fn add_client_report(&mut self, reports: &FlowReports<'_>, report: &FlowReport<'_>, heard: &[&ServerReport<'_>]) {
-        let bond = report.bond();
+    fn add_client_report(
+        &mut self,
+        reports: &FlowReports<'_>,
+        report: &FlowReport<'_>,
+        matching: &[&ServerReport<'_>],
+    ) {
+        let key = report.key();
         let flow = reports.flow_ref(report.host, report.flow);
-        let Some(first) = heard.first().map(|heard| report.server_as(heard).0.ident) else {
-            return self.entry(bond, report, &report.edge.server).client_flows.push(flow);
+        let Some(first) = matching.first().map(|server_report| report.server_as(server_report).0.ident) else {
+            return self.entry(key, report, &report.edge.server).client_flows.push(flow);
         };
-        let is_alone = heard.iter().all(|heard| report.server_as(heard).0.ident == first);
-        for heard in heard {
-            let (end, endpoint) = report.server_as(heard);
-            let relation = self.entry(RelationKey { server: end.ident, ..bond }, report, endpoint);
-            let told = if is_alone { &mut relation.client_flows } else { &mut relation.shared_client_flows };
-            if told.last() != Some(&flow) {
-                told.push(flow.clone());
+        let is_alone = matching.iter().all(|server_report| report.server_as(server_report).0.ident == first);
+        for server_report in matching {
+            let (end, endpoint) = report.server_as(server_report);
+            let relation = self.entry(RelationKey { server: end.ident, ..key }, report, endpoint);
+            let flows = if is_alone { &mut relation.client_flows } else { &mut relation.shared_client_flows };
+            if flows.last() != Some(&flow) {
+                flows.push(flow.clone());
             }
-            let told = if heard.is_of_one { &mut relation.server_flows } else { &mut relation.shared_server_flows };
-            told.push(reports.flow_ref(heard.host, heard.flow));
+            let flows =
+                if server_report.is_of_one { &mut relation.server_flows } else { &mut relation.shared_server_flows };
+            flows.push(reports.flow_ref(server_report.host, server_report.flow));
         }
     }
 
     /// Adds a server's report that matches no client's report. Connections over loopback are left out, because they
     /// have no edge at the server's end.
-    fn add_server_report(&mut self, reports: &FlowReports<'_>, heard: &ServerReport<'_>) {
-        if let Some(report) = heard.report.as_ref().filter(|_| !heard.only_confirms) {
-            let relation = self.entry(report.bond(), report, &report.edge.server);
-            relation.server_flows.push(reports.flow_ref(heard.host, heard.flow));
+    fn add_server_report(&mut self, reports: &FlowReports<'_>, server_report: &ServerReport<'_>) {
+        if let Some(report) = server_report.report.as_ref().filter(|_| !server_report.only_confirms) {
+            let relation = self.entry(report.key(), report, &report.edge.server);
+            relation.server_flows.push(reports.flow_ref(server_report.host, server_report.flow));
         }
     }
 
@@ -168,16 +175,10 @@ impl RelationBuilder {
     /// matches all these client reports is added once for each of them.
     fn in_order(mut self) -> Vec<Relation> {
         for relation in &mut self.relations {
-            let Relation {
-                client_flows: told_by_client,
-                server_flows: told_by_server,
-                shared_client_flows: together_by_client,
-                shared_server_flows: together_by_server,
-                ..
-            } = relation;
-            for told in [told_by_client, told_by_server, together_by_client, together_by_server] {
-                told.sort_unstable();
-                told.dedup();
+            let Relation { client_flows, server_flows, shared_client_flows, shared_server_flows, .. } = relation;
+            for flows in [client_flows, server_flows, shared_client_flows, shared_server_flows] {
+                flows.sort_unstable();
+                flows.dedup();
             }
         }
         self.relations

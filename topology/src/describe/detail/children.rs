@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{ChildTable, TableColumn, column, sort_column};
 use crate::cluster::{Cluster, HostEntry};
 use crate::describe::summary::Summary;
-use crate::model::fact::{Container, Party};
+use crate::model::fact::{Container, SymptomEndpoint};
 use crate::model::id::{HostId, Timestamp};
 use crate::model::image_name::image_name;
 use crate::model::liveness::HostLiveness;
@@ -139,7 +139,7 @@ fn replicas(cluster: &Cluster, id: &NodeId) -> Vec<Node> {
     let serves = |host: &HostEntry| {
         host.metrics.container(id, |block| &block.request_rate).any(|(_, rate)| rate != ByteRate::default())
     };
-    let name = |host: &HostEntry, container: &Container| Party::of_container(&host.graph, container).name;
+    let name = |host: &HostEntry, container: &Container| SymptomEndpoint::of_container(&host.graph, container).name;
     let own = |(_, host): (_, &HostEntry)| Some(name(host, host.graph.containers.get(id).filter(|_| serves(host))?));
     let Some(own) = cluster.hosts().find_map(own) else { return Vec::new() };
     let mut found = Vec::new();

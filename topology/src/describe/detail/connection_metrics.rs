@@ -74,20 +74,20 @@ impl ConnectionMetrics {
         if !entry.life.is_live() {
             return Self::default();
         }
-        let Some(told) = entry.metrics.flow(flow.serial) else {
+        let Some(sample) = entry.metrics.flow(flow.serial) else {
             let open = (!flow.open).then_some(0);
             return Self { open, recent: open, ..Self::default() };
         };
         let is_measured = is_measured(flow);
         let bytes = |count: u64| (is_measured || count > 0).then_some(count);
         Self {
-            open: Some(told.open),
-            recent: Some(told.open.saturating_add(told.ended)),
-            opened: (told.opened > 0).then_some(told.opened),
-            sent: bytes(told.sent),
-            received: bytes(told.received),
-            rtt_micros: told.rtt,
-            counters: told.counters.map(|count| (is_measured || count > 0).then_some(count)),
+            open: Some(sample.open),
+            recent: Some(sample.open.saturating_add(sample.ended)),
+            opened: (sample.opened > 0).then_some(sample.opened),
+            sent: bytes(sample.sent),
+            received: bytes(sample.received),
+            rtt_micros: sample.rtt,
+            counters: sample.counters.map(|count| (is_measured || count > 0).then_some(count)),
         }
     }
 
@@ -142,10 +142,10 @@ pub(super) struct HostFlow<'a> {
 impl HostFlow<'_> {
     /// Current metrics of the flow, from the client's side.
     fn figures(&self) -> ConnectionMetrics {
-        let told = ConnectionMetrics::of_flow(self.entry, self.flow);
+        let reported = ConnectionMetrics::of_flow(self.entry, self.flow);
         match self.flow.key.direction {
-            Direction::Outgoing => told,
-            Direction::Incoming => told.mirrored(),
+            Direction::Outgoing => reported,
+            Direction::Incoming => reported.mirrored(),
         }
     }
 
@@ -174,8 +174,8 @@ pub(crate) fn first_seen(entry: &HostEntry, flow: &Flow) -> Option<Timestamp> {
 /// Time when a connection of a flow was last seen, by this peer's clock. While a connection is open, this is the time
 /// of the newest metrics.
 pub(crate) fn last_seen(entry: &HostEntry, flow: &Flow) -> Option<Timestamp> {
-    let told = entry.metrics.flow(flow.serial)?;
-    let at = Timestamp(told.at.0.saturating_sub(1000 * u64::from(told.idle)));
+    let sample = entry.metrics.flow(flow.serial)?;
+    let at = Timestamp(sample.at.0.saturating_sub(1000 * u64::from(sample.idle)));
     Some(entry.clock.ours(at))
 }
 
@@ -188,15 +188,15 @@ impl<'a> FlowIndex<'a> {
             let account = |flow: &'a Flow| (flow.serial, HostFlow { entry, flow, relations: 0 });
             entry.graph.flows.values().map(account).collect()
         };
-        let mut tellers =
+        let mut flow_index =
             Self(cluster.hosts().map(|(_, entry)| (&entry.graph.peer, by_serial(entry))).collect(), cluster.objects());
-        for told in relations.iter().flat_map(flow_refs) {
-            let of_host = tellers.0.get_mut(&told.peer);
-            if let Some(account) = of_host.and_then(|flows| flows.get_mut(&told.serial)) {
+        for reference in relations.iter().flat_map(flow_refs) {
+            let of_host = flow_index.0.get_mut(&reference.peer);
+            if let Some(account) = of_host.and_then(|flows| flows.get_mut(&reference.serial)) {
                 account.relations += 1;
             }
         }
-        tellers
+        flow_index
     }
 
     /// The flows that report a relation. The flows of the client's end come first.
@@ -208,7 +208,7 @@ impl<'a> FlowIndex<'a> {
 
     /// The flows that report a relation, in no particular order.
     fn of(&self, relation: &Relation) -> impl Iterator<Item = HostFlow<'a>> {
-        flow_refs(relation).filter_map(|told| self.0.get(&told.peer)?.get(&told.serial).copied())
+        flow_refs(relation).filter_map(|reference| self.0.get(&reference.peer)?.get(&reference.serial).copied())
     }
 
     /// The path of the server's socket, if the relation uses a Unix socket.
@@ -220,7 +220,7 @@ impl<'a> FlowIndex<'a> {
     /// The Kubernetes Service that the client has dialled: `shop/web:80`.
     pub(super) fn service(&self, relation: &Relation) -> Option<String> {
         let server = ReplicaNames::of(relation.server.container().filter(|container| container.owner.is_some())?);
-        let mut dialled = self.of(relation).filter_map(|edge| edge.flow.via);
+        let mut dialled = self.of(relation).filter_map(|account| account.flow.via);
         // A Service without a selector does not name its pods.
         let at = |via| {
             self.1.service_in_front(&server, via).or_else(|| self.1.get(server.cluster?.as_str())?.service_at(via))
@@ -238,14 +238,8 @@ impl<'a> FlowIndex<'a> {
 }
 
 fn flow_refs(relation: &Relation) -> impl Iterator<Item = &FlowRef> {
-    let Relation {
-        client_flows: told_by_client,
-        server_flows: told_by_server,
-        shared_client_flows: together_by_client,
-        shared_server_flows: together_by_server,
-        ..
-    } = relation;
-    [told_by_client, told_by_server, together_by_client, together_by_server].into_iter().flatten()
+    let Relation { client_flows, server_flows, shared_client_flows, shared_server_flows, .. } = relation;
+    [client_flows, server_flows, shared_client_flows, shared_server_flows].into_iter().flatten()
 }
 
 /// Metrics of one relation, or of several together.
@@ -271,17 +265,17 @@ pub(super) struct TrafficAggregate {
 
 impl TrafficAggregate {
     /// The requests of relations, as they were some time ago.
-    pub(super) fn past_requests(relations: &[&Relation], tellers: &FlowIndex<'_>, ago_ms: u64) -> RequestRates {
+    pub(super) fn past_requests(relations: &[&Relation], flow_index: &FlowIndex<'_>, ago_ms: u64) -> RequestRates {
         let mut sum = Self { requests_ago_ms: ago_ms, ..Self::default() };
-        relations.iter().for_each(|relation| sum.take(relation, tellers));
+        relations.iter().for_each(|relation| sum.take(relation, flow_index));
         sum.request_sample().map(RequestSample::rates).unwrap_or_default()
     }
 
-    pub(super) fn take(&mut self, relation: &Relation, tellers: &FlowIndex<'_>) {
+    pub(super) fn take(&mut self, relation: &Relation, flow_index: &FlowIndex<'_>) {
         self.is_confirmed |= relation.is_confirmed();
         let mut sides = BothEndsMetrics::default();
         let mut shared = Vec::new();
-        for account in tellers.of(relation) {
+        for account in flow_index.of(relation) {
             let entry = account.entry;
             let flow = account.flow;
             self.is_open |= flow.open && entry.life.is_live();

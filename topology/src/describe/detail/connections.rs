@@ -84,17 +84,17 @@ pub(super) fn of(
     fetched: &FetchedAddresses,
 ) -> (Vec<ConnectionTable>, BTreeSet<HostId>) {
     let relations = cluster.relations();
-    let tellers = FlowIndex::new(cluster, &relations);
+    let flow_index = FlowIndex::new(cluster, &relations);
     let mut inbound = Rows::default();
     let mut outbound = Rows::default();
     for relation in relations.iter() {
         let Some((client, server)) = Projection::new(kind, cluster).ends(relation) else { continue };
         let by_address = client.is_outside() || server.is_outside() || relation.protocol == Protocol::Unix;
         if server == *id {
-            inbound.take(&client, by_address, relation, &tellers, fetched);
+            inbound.take(&client, by_address, relation, &flow_index, fetched);
         }
         if client == *id {
-            outbound.take(&server, by_address, relation, &tellers, fetched);
+            outbound.take(&server, by_address, relation, &flow_index, fetched);
         }
     }
     let aggregating_hosts = &inbound.aggregating_hosts | &outbound.aggregating_hosts;
@@ -111,21 +111,21 @@ impl Rows {
         other: &NodeId,
         by_address: bool,
         relation: &Relation,
-        tellers: &FlowIndex<'_>,
+        flow_index: &FlowIndex<'_>,
         fetched: &FetchedAddresses,
     ) {
         let mut divided = RelationParts::default();
-        divided.take(relation, tellers, fetched);
+        divided.take(relation, flow_index, fetched);
         self.unlisted = self.unlisted.saturating_add(divided.unlisted);
         self.aggregating_hosts.extend(divided.aggregating_hosts);
         for part in &divided.parts {
             let address = by_address.then_some(part.remote);
             let row = self.rows.entry((other.clone(), relation.port, relation.protocol, address)).or_default();
-            row.tally.take_part(part, tellers);
+            row.tally.take_part(part, flow_index);
             row.server_port = relation.server_port;
-            row.service = row.service.take().or_else(|| tellers.service(relation));
+            row.service = row.service.take().or_else(|| flow_index.service(relation));
             if by_address && row.name.is_none() {
-                (row.name, row.socket) = (part.name(tellers), tellers.unix_socket(relation));
+                (row.name, row.socket) = (part.name(flow_index), flow_index.unix_socket(relation));
             }
         }
     }

@@ -102,7 +102,8 @@ pub struct RelationDetail {
     #[serde(flatten)]
     pub traffic: ConnectionTraffic,
     /// Names of the hosts that report the relation. The client's host comes first.
-    pub told_by: Vec<String>,
+    #[serde(rename = "toldBy")]
+    pub reported_by: Vec<String>,
 }
 
 /// The endpoint at one end of a relation.
@@ -134,7 +135,7 @@ impl EdgeDetail {
         let from = vertex(drawn, source)?;
         let to = vertex(drawn, target)?;
         let all = cluster.relations();
-        let tellers = FlowIndex::new(cluster, &all);
+        let flow_index = FlowIndex::new(cluster, &all);
         let is_of_edge = |relation: &Relation| {
             Projection::new(kind, cluster).ends(relation).is_some_and(|ends| (&ends.0, &ends.1) == (source, target))
         };
@@ -145,13 +146,13 @@ impl EdgeDetail {
         let mut total = TrafficAggregate::default();
         let mut divided = RelationParts::default();
         for relation in &relations {
-            total.take(relation, &tellers);
-            divided.take(relation, &tellers, fetched);
+            total.take(relation, &flow_index);
+            divided.take(relation, &flow_index, fetched);
         }
         let RelationParts { parts, unlisted, aggregating_hosts } = divided;
         let more = parts.len().saturating_sub(ROWS_MAX).saturating_add(unlisted);
-        let metrics = charts(&relations, &tellers);
-        let relations = links(&parts, cluster, kind, &tellers);
+        let metrics = charts(&relations, &flow_index);
+        let relations = links(&parts, cluster, kind, &flow_index);
         Some(Self {
             topology: kind.id(),
             source: from,
@@ -171,12 +172,12 @@ fn vertex(drawn: &View, id: &NodeId) -> Option<EdgeNode> {
     Some(EdgeNode { id: id.clone(), label, label_minor })
 }
 
-fn charts(relations: &[&Relation], tellers: &FlowIndex<'_>) -> Vec<MetricRow> {
-    let hosts = relations.iter().flat_map(|relation| tellers.in_order(relation)).map(|flow| flow.entry);
+fn charts(relations: &[&Relation], flow_index: &FlowIndex<'_>) -> Vec<MetricRow> {
+    let hosts = relations.iter().flat_map(|relation| flow_index.in_order(relation)).map(|flow| flow.entry);
     let now = hosts.filter_map(|host| Some(host.clock.ours(host.metrics.newest().2?.at))).max().unwrap_or_default();
     let sample = |step: usize| {
         let ago_ms = step as u64 * REQUEST_STEP_MS;
-        (Timestamp(now.0.saturating_sub(ago_ms)), TrafficAggregate::past_requests(relations, tellers, ago_ms))
+        (Timestamp(now.0.saturating_sub(ago_ms)), TrafficAggregate::past_requests(relations, flow_index, ago_ms))
     };
     metric::of_requests(&Vec::from_iter((0..=REQUEST_STEPS).rev().map(sample)))
 }
@@ -186,11 +187,11 @@ fn links(
     parts: &[RelationPart<'_>],
     cluster: &Cluster,
     kind: ViewKind,
-    tellers: &FlowIndex<'_>,
+    flow_index: &FlowIndex<'_>,
 ) -> Vec<RelationDetail> {
     let tally = |part| {
         let mut tally = TrafficAggregate::default();
-        tally.take_part(part, tellers);
+        tally.take_part(part, flow_index);
         (part, tally)
     };
     let mut tallied: Vec<(&RelationPart<'_>, TrafficAggregate)> = parts.iter().map(tally).collect();
@@ -199,7 +200,7 @@ fn links(
         tallied.truncate(ROWS_MAX);
     }
     let link = |(part, tally): (&RelationPart<'_>, TrafficAggregate)| {
-        RelationDetail::of(part, tally.traffic(), cluster, kind, tellers)
+        RelationDetail::of(part, tally.traffic(), cluster, kind, flow_index)
     };
     let mut links: Vec<RelationDetail> = tallied.into_iter().map(link).collect();
     links.sort_by(|a, b| a.order().cmp(&b.order()));
@@ -212,10 +213,10 @@ impl RelationDetail {
         traffic: ConnectionTraffic,
         cluster: &Cluster,
         kind: ViewKind,
-        tellers: &FlowIndex<'_>,
+        flow_index: &FlowIndex<'_>,
     ) -> Self {
         let relation = part.relation;
-        let accounts = tellers.in_order(relation);
+        let accounts = flow_index.in_order(relation);
         let flows = || accounts.iter().map(|account| account.flow);
         let mut hosts: Vec<&HostGraph> = Vec::new();
         for graph in accounts.iter().map(|account| &*account.entry.graph) {
@@ -226,19 +227,19 @@ impl RelationDetail {
         Self {
             protocol: relation.protocol.as_str(),
             port: relation.port,
-            socket: tellers.unix_socket(relation),
+            socket: flow_index.unix_socket(relation),
             client: RelationEnd::of(&relation.client, NodeId::InternetIn, cluster, kind),
             server: RelationEnd::of(&relation.server, NodeId::InternetOut, cluster, kind),
             address: Some(part.remote)
                 .filter(|remote| !aggregates::is_aggregate(*remote) && relation.protocol != Protocol::Unix),
             via: flows().find_map(|flow| flow.via),
-            service: tellers.service(relation),
+            service: flow_index.service(relation),
             masquerade: flows()
                 .filter(|flow| flow.key.direction == Direction::Outgoing)
                 .find_map(|flow| flow.masquerade),
-            name: part.name(tellers),
+            name: part.name(flow_index),
             traffic,
-            told_by: hosts.into_iter().map(|graph| graph.name().to_owned()).collect(),
+            reported_by: hosts.into_iter().map(|graph| graph.name().to_owned()).collect(),
         }
     }
 

@@ -61,7 +61,7 @@ impl ViewEdges {
     #[must_use]
     pub fn of_view(drawn: &View, cluster: &Cluster) -> Self {
         let relations = cluster.relations();
-        let tellers = FlowIndex::new(cluster, &relations);
+        let flow_index = FlowIndex::new(cluster, &relations);
         let ids = Projection::new(drawn.kind(), cluster);
         let mut sorted: Vec<_> =
             relations.iter().filter_map(|relation| Some((ids.ends(relation)?, relation))).collect();
@@ -70,13 +70,13 @@ impl ViewEdges {
             let ((source, target), _) =
                 of_edge.first().filter(|((source, target), _)| drawn.has_edge(source, target))?;
             let mut tally = TrafficAggregate::default();
-            of_edge.iter().for_each(|(_, relation)| tally.take(relation, &tellers));
+            of_edge.iter().for_each(|(_, relation)| tally.take(relation, &flow_index));
             let ports = of_edge
                 .iter()
                 .filter(|(_, relation)| relation.protocol != Protocol::Unix)
                 .map(|(_, relation)| relation.port)
                 .collect();
-            let service = of_edge.iter().filter_map(|(_, relation)| tellers.service(relation)).min();
+            let service = of_edge.iter().filter_map(|(_, relation)| flow_index.service(relation)).min();
             Some(EdgeMetrics { service, ..EdgeMetrics::of((source.clone(), target.clone()), &tally, ports) })
         };
         let by_edge = sorted.chunk_by(|(a, _), (b, _)| a == b).collect();

@@ -113,7 +113,7 @@ fn flow_rows(peer: &HostId, entry: &HostEntry, flow: &Flow) -> Vec<(String, Stri
         Direction::Incoming => "incoming",
         Direction::Outgoing => "outgoing",
     };
-    let told = ConnectionMetrics::of_flow(entry, flow);
+    let metrics = ConnectionMetrics::of_flow(entry, flow);
     let rows = [
         ("pid", text(pid)),
         ("host_node_id", host_id(peer)),
@@ -124,16 +124,16 @@ fn flow_rows(peer: &HostId, entry: &HostEntry, flow: &Flow) -> Vec<(String, Stri
         ("via", text(flow.via)),
         ("masquerade", text(flow.masquerade)),
         ("network_namespace", flow.netns.0.to_string()),
-        ("conn_count", text(told.recent)),
-        ("conn_open", text(told.open)),
-        ("conn_opened", text(told.opened)),
-        ("bytes_sent_per_second", text(told.sent)),
-        ("bytes_received_per_second", text(told.received)),
-        ("rtt_micros", text(told.rtt_micros)),
+        ("conn_count", text(metrics.recent)),
+        ("conn_open", text(metrics.open)),
+        ("conn_opened", text(metrics.opened)),
+        ("bytes_sent_per_second", text(metrics.sent)),
+        ("bytes_received_per_second", text(metrics.received)),
+        ("rtt_micros", text(metrics.rtt_micros)),
         ("first_seen", text(connection_metrics::first_seen(entry, flow))),
         ("last_seen", text(connection_metrics::last_seen(entry, flow))),
         ("seen_by", metadata::join(flow.evidence.names())),
     ];
-    let counters = COUNTERS.zip(told.counters, |name, count| (name.id, text(count)));
+    let counters = COUNTERS.zip(metrics.counters, |name, count| (name.id, text(count)));
     rows.into_iter().chain(counters.values()).map(|(name, value)| (name.to_owned(), value)).collect()
 }

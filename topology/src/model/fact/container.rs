@@ -48,7 +48,7 @@ pub struct ContainerExit {
 pub enum ExitCause {
     /// The kernel has killed it for lack of memory.
     OutOfMemory,
-    /// Somebody has told the runtime to stop or to kill it.
+    /// Somebody has asked the runtime to stop or to kill it.
     Requested,
     /// The runtime has reported no cause, or one that this version does not know.
     #[serde(other)]

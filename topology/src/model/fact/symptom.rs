@@ -17,7 +17,7 @@ pub struct Symptom {
     /// Identifies the symptom in this run of its peer.
     pub serial: u32,
     /// The workload of this host that has the symptom, or the host itself. For a failing edge, this is the client.
-    pub subject: Party,
+    pub subject: SymptomEndpoint,
     /// The kind of signal, with its details.
     pub kind: SymptomKind,
     /// When the signal became bad.
@@ -30,7 +30,7 @@ pub struct Symptom {
     pub change: String,
     /// For a crash loop: the servers that the subject has used shortly before. It can crash too early for a failing edge.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub servers: Vec<Party>,
+    pub servers: Vec<SymptomEndpoint>,
 }
 
 impl Symptom {
@@ -110,7 +110,7 @@ pub struct FailingEdge {
     /// The address with its port, or the name.
     pub destination: String,
     /// The last known owner of the destination.
-    pub server: Party,
+    pub server: SymptomEndpoint,
     /// The name of the host of the server, which may leave the map. Empty if the destination has not worked, or is outside.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub server_host: String,
@@ -134,12 +134,13 @@ pub struct Degradation {
     pub client: String,
     /// The server, if the subject of the symptom is the client. Otherwise the subject is the server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub server: Option<Party>,
+    pub server: Option<SymptomEndpoint>,
     /// The port of the server.
     pub port: u16,
     /// Whether the change is so large that it harms the client.
-    pub is_gross: bool,
-    /// Whether many requests are slow or get no response. Without [`Self::is_gross`], they can be long polls.
+    #[serde(rename = "is_gross")]
+    pub is_severe: bool,
+    /// Whether many requests are slow or get no response. Without [`Self::is_severe`], they can be long polls.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub makes_wait: bool,
     /// Whether the first requests of this replica were already bad.
@@ -202,7 +203,7 @@ pub enum Limit {
 
 /// A workload, a program, a host, or a server outside the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
-pub struct Party {
+pub struct SymptomEndpoint {
     /// `shop/db` for the workload of an orchestrator, which can span hosts. `db1/redis` for any other container or program, `db1` for
     /// a host, and the DNS name or address of anything else.
     pub name: String,
@@ -214,7 +215,7 @@ pub struct Party {
     pub container: Option<ContainerId>,
 }
 
-impl Party {
+impl SymptomEndpoint {
     /// The workload of a container.
     #[must_use]
     pub fn of_container(graph: &HostGraph, container: &Container) -> Self {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::Cases;
 use crate::cluster::{Cluster, HostEntry};
-use crate::model::fact::{FailingEdge, Object, ObjectKind, Party, Symptom, SymptomKind};
+use crate::model::fact::{FailingEdge, Object, ObjectKind, Symptom, SymptomEndpoint, SymptomKind};
 use crate::model::workload::{WITHOUT_STACK, workload_of_pod};
 use crate::problems::rules;
 
@@ -38,9 +38,11 @@ impl Cases<'_> {
         let name = object.pod().map_or(&object.name, |pod| &pod.workload);
         let party = match object.kind {
             ObjectKind::Node => self.host_of_node(object),
-            _ => {
-                Party { name: self.subject(object, name), host: host.map(|it| it.graph.peer.clone()), container: None }
-            }
+            _ => SymptomEndpoint {
+                name: self.subject(object, name),
+                host: host.map(|it| it.graph.peer.clone()),
+                container: None,
+            },
         };
         let lost = party.host.as_ref().and_then(|host| self.lost.get(host)).cloned();
         let rule = rules::of_trouble(trouble);
@@ -51,10 +53,10 @@ impl Cases<'_> {
     }
 
     /// A node can have another name than its host, or no peer.
-    fn host_of_node(&self, node: &Object) -> Party {
+    fn host_of_node(&self, node: &Object) -> SymptomEndpoint {
         let mut graphs = self.cluster.hosts().map(|(_, host)| &host.graph);
         let graph = graphs.find(|it| it.members.get(&node.cluster).is_some_and(|member| member.node == node.name));
-        graph.map_or_else(|| Party::outside(node.name.clone()), |graph| Party::of_host(graph))
+        graph.map_or_else(|| SymptomEndpoint::outside(node.name.clone()), |graph| SymptomEndpoint::of_host(graph))
     }
 
     /// Blames a failing edge on a Service without endpoints, unless the client knows the workload behind it. Returns whether it has.
@@ -69,7 +71,7 @@ impl Cases<'_> {
         let workloads = BTreeSet::from_iter(service.spec.backends.iter().map(|it| workload_of_pod(it)));
         let name = workloads.first().copied().filter(|_| workloads.len() == 1).unwrap_or(&service.object.name);
         let (subject, rule) = (self.subject(service.object, name), rules::of_empty_service(&service.object.name));
-        let edge = FailingEdge { server: Party::outside(subject.clone()), ..edge.clone() };
+        let edge = FailingEdge { server: SymptomEndpoint::outside(subject.clone()), ..edge.clone() };
         let was_critical = self.cases.get(&subject).and_then(|case| case.critical_since);
         let case = self.add_between(&subject, rule, host, symptom, &edge);
         if !edge.has_worked && edge.lost.is_empty() {
@@ -90,14 +92,14 @@ impl Cases<'_> {
 }
 
 /// Adds the cluster to the name of a pod's workload, if the mesh has several Kubernetes clusters.
-pub(super) fn qualified(cluster: &Cluster, party: Party) -> Party {
+pub(super) fn qualified(cluster: &Cluster, party: SymptomEndpoint) -> SymptomEndpoint {
     let name = || {
         let graph = &cluster.host(party.host.as_ref().filter(|_| party.container.is_some())?)?.graph;
         let (namespace, name) = party.name.split_once('/').filter(|(project, _)| *project != graph.name())?;
         Some(format!("{}/{name}", cluster.objects().qualified(graph.kubernetes(), namespace)))
     };
     match cluster.objects().has_several_clusters().then(name).flatten() {
-        Some(name) => Party { name, ..party },
+        Some(name) => SymptomEndpoint { name, ..party },
         None => party,
     }
 }

@@ -103,7 +103,7 @@ impl SessionEnd {
 #[derive(Clone, Copy, Debug)]
 struct ClientProgress {
     /// Time of the last message. Pongs count.
-    heard: Instant,
+    last_seen: Instant,
     /// Time of the last input.
     typed: Instant,
     /// Number of bytes of output that the client has processed.
@@ -181,7 +181,7 @@ async fn converse(
     action.record_start();
     let Terminal { input, output, session } = terminal;
     let now = Instant::now();
-    let progress = ClientProgress { heard: now, typed: now, processed: 0, is_input_waiting: false };
+    let progress = ClientProgress { last_seen: now, typed: now, processed: 0, is_input_waiting: false };
     let progress = watch::Sender::new(progress);
     let (typed, keyboard) = simplex(INPUT_BYTES_MAX);
     let sender = OutputSender {
@@ -217,7 +217,7 @@ async fn receive(
     size_sender: &watch::Sender<TerminalSize>,
 ) -> &'static str {
     while let Some(Ok(message)) = from_client.next().await {
-        progress.send_modify(|client| client.heard = Instant::now());
+        progress.send_modify(|client| client.last_seen = Instant::now());
         let content = match message {
             Message::Binary(content) => content,
             Message::Text(text) => text.into(),
@@ -231,7 +231,7 @@ async fn receive(
                 drop(keyboard.write_all(&bytes).await);
                 progress.send_modify(|client| {
                     client.is_input_waiting = false;
-                    (client.heard, client.typed) = (Instant::now(), Instant::now());
+                    (client.last_seen, client.typed) = (Instant::now(), Instant::now());
                 });
             }
             ClientMessage::EndOfInput => drop(keyboard.shutdown().await),
@@ -301,7 +301,7 @@ impl OutputSender<'_> {
                     }
                     continue;
                 }
-                () = sleep_until(client.heard.max(last_wait) + PONG_DEADLINE), if !client.is_input_waiting => {
+                () = sleep_until(client.last_seen.max(last_wait) + PONG_DEADLINE), if !client.is_input_waiting => {
                     return SessionEnd::Left("the client is silent");
                 }
                 () = sleep_until(active + IDLE_MAX), if can_be_idle => {

@@ -55,7 +55,7 @@ impl ViewSubscriber {
         const VIEW_ENDED: &str = "the view has ended";
         let Ok(mut feed) = (&mut self.feed).await else { return VIEW_ENDED };
         let mut pings = interval_at(Instant::now() + PING, PING);
-        let mut heard = Instant::now();
+        let mut last_seen = Instant::now();
         let mut message = Some(feed.reset.clone());
         let mut position = None;
         loop {
@@ -71,10 +71,10 @@ impl ViewSubscriber {
             }
             message = loop {
                 tokio::select! {
-                    () = sleep_until(heard + PONG_DEADLINE) => return "the client is silent",
+                    () = sleep_until(last_seen + PONG_DEADLINE) => return "the client is silent",
                     _ = pings.tick() => break None,
                     said = socket.next() => match said {
-                        Some(Ok(_)) => heard = Instant::now(),
+                        Some(Ok(_)) => last_seen = Instant::now(),
                         _ => return "the client disconnected",
                     },
                     received = feed.diffs.recv() => match self.next_message(position, &mut feed, received).await {

@@ -53,7 +53,7 @@ export interface Problem {
 
 export const NO_PROBLEMS: readonly Problem[] = [];
 
-const parseParty = withId("name", (f: Fields<"Party">): Party => ({
+const parseParty = withId("name", (f: Fields<"SymptomEndpoint">): Party => ({
   name: shownText(f.name),
   host: text(f.host),
   container: text(f.container),

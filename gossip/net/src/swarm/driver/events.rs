@@ -101,7 +101,7 @@ impl Driver {
             address,
             dialed,
             since: now,
-            heard: now,
+            received_at: now,
             inbound: None,
             outbound: None,
             closing: None,
@@ -172,7 +172,7 @@ impl Driver {
         let Some(neighbour) = self.neighbours.get_mut(&peer) else { return };
         let is_link = neighbour.chosen == Some(id) && matches!(neighbour.link, LinkState::Running(_));
         let Some(connection) = neighbour.connection(id) else { return };
-        connection.heard = Instant::now();
+        connection.received_at = Instant::now();
         if is_link && self.outbox.is_empty() {
             self.outbox.push(NetworkEvent::Rtt { peer, rtt });
         }

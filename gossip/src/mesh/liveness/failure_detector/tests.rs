@@ -21,7 +21,7 @@ fn beat(count: u32) -> Heartbeat {
     chain().beat(count).unwrap()
 }
 
-/// A detector that has heard of `peers` at time 0. All of them use the same chain.
+/// A detector that has last seen `peers` at time 0. All of them use the same chain.
 fn detector(peers: &[PeerIndex]) -> FailureDetector {
     let record =
         PeerRecord { agent: String::new(), addresses: Vec::new(), chain: 0, anchor: chain().anchor(), beat_ms: 45_000 };

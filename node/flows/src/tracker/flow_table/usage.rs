@@ -38,7 +38,7 @@ const COPIED_MAX: usize = 8192;
 /// The usage of one period, by flow and short program.
 type Period = HashMap<(FlowKey, Option<Arc<str>>), HeldUsage>;
 
-/// See [`UsageLedger::counted_twice`].
+/// See [`PendingUsage::counted_twice`].
 type CountedTwice = HashMap<OwnerlessFlowKey, (TrafficTotals, Option<Instant>)>;
 
 struct HeldUsage {
@@ -50,7 +50,7 @@ struct HeldUsage {
 }
 
 #[derive(Default)]
-pub(super) struct UsageLedger {
+pub(super) struct PendingUsage {
     current: Period,
     /// Earlier periods with their ends, the oldest first.
     held: VecDeque<(Instant, Period)>,
@@ -153,10 +153,10 @@ impl FlowTable {
 
     /// Reports the usage that was held long enough.
     pub(super) fn report_usage(&mut self, now: Instant) {
-        let ledger = &mut self.usage;
+        let pending = &mut self.usage;
         let age = |(end, _): &(Instant, Period)| now.saturating_duration_since(*end);
-        if !ledger.current.is_empty() && ledger.held.back().is_none_or(|last| age(last) >= PERIOD) {
-            ledger.held.push_back((now, std::mem::take(&mut ledger.current)));
+        if !pending.current.is_empty() && pending.held.back().is_none_or(|last| age(last) >= PERIOD) {
+            pending.held.push_back((now, std::mem::take(&mut pending.current)));
         }
         while let Some((_, period)) = self.usage.held.pop_front_if(|period| age(period) >= HELD) {
             period.into_iter().for_each(|(key, usage)| self.report(key, &usage));

@@ -77,10 +77,10 @@ fn no_descriptors_are_read_if_the_kernel_lists_the_holders() {
     let both = namespaces(&[master, worker]);
     owners.take_processes(&both);
     let mut asked = 0;
-    let mut update = |listeners: &[u64], connections: &[u64], told: Option<Vec<(u64, ProcessId)>>| {
+    let mut update = |listeners: &[u64], connections: &[u64], listed: Option<Vec<(u64, ProcessId)>>| {
         owners.update_with(&[scan(listeners, connections)], &both, || {
             asked += 1;
-            told
+            listed
         })
     };
     let all = vec![(1, worker), (1, master), (2, worker), (2, worker), (9, master)];
@@ -121,7 +121,7 @@ fn holders_are_queried_soon_after_a_new_process_and_otherwise_rarely() {
 fn a_holder_missing_in_the_process_list_is_reported_once() {
     let [old, young] = [1, 2].map(|pid| ProcessId { pid, start: pid.into() });
     let of_old = namespaces(&[old]);
-    let told = || Some(vec![(1, old), (2, young)]);
+    let listed = || Some(vec![(1, old), (2, young)]);
     let mut owners = SocketOwners::new(Path::new("/nowhere"));
     let mut meets =
         |connections: &[u64], processes: &NetnsProcesses, holders: &dyn Fn() -> Option<Vec<(u64, ProcessId)>>| {
@@ -129,10 +129,10 @@ fn a_holder_missing_in_the_process_list_is_reported_once() {
             owners.update_with(&[scan(&[], connections)], processes, holders);
             owners.found_unlisted_process()
         };
-    assert!(!meets(&[1], &of_old, &told), "the holder is in the list");
-    assert!(meets(&[1, 2], &of_old, &told));
-    assert!(!meets(&[1, 2], &of_old, &told), "it was reported: the list may never contain it");
-    assert!(!meets(&[1, 2], &namespaces(&[old, young]), &told));
+    assert!(!meets(&[1], &of_old, &listed), "the holder is in the list");
+    assert!(meets(&[1, 2], &of_old, &listed));
+    assert!(!meets(&[1, 2], &of_old, &listed), "it was reported: the list may never contain it");
+    assert!(!meets(&[1, 2], &namespaces(&[old, young]), &listed));
     // Without the kernel's list only processes in the process list are searched, so the second holder is not found.
     let proc = Proc::new();
     let old = proc.run(10, 1, &[1]);

@@ -14,7 +14,7 @@ use probe::connections::conntrack::{
 use probe::connections::netlink::DumpExtent;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use topology::model::fact::Protocol;
-use world::{Connection, HistoryQuery, TestNetwork, addr};
+use world::{Connection, TestNetwork, UdpPair, addr};
 
 /// Longest wait for an event.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -22,7 +22,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// TCP connections and UDP sockets of all tested kinds. They stay open.
 struct Traffic {
     _tcp: Vec<Connection>,
-    _udp: Vec<HistoryQuery>,
+    _udp: Vec<UdpPair>,
 }
 
 fn traffic(world: &TestNetwork) -> Traffic {
@@ -204,14 +204,14 @@ fn a_queue_overflow_is_reported_and_a_dump_corrects_the_table() {
     const FLOWS: u16 = 200; // more events than the listener's buffer can hold
     let world = TestNetwork::new();
     let mut listener = listen(&world, ConntrackListenerOptions { buffer_bytes: 4096, ..options() });
-    let HistoryQuery { there, mut here } = world.ask(20000, "10.41.0.2:53", "10.41.0.2:53");
+    let UdpPair { there, mut here } = world.ask(20000, "10.41.0.2:53", "10.41.0.2:53");
     let mut kept = vec![there];
     for port in 20001..20000 + FLOWS {
         let there = world.client.run(move || std::net::UdpSocket::bind(("10.40.0.2", port)).expect("the port is free"));
-        let query = HistoryQuery { there, here };
-        query.exchange(addr("10.41.0.2:53"));
-        here = query.here;
-        kept.push(query.there);
+        let pair = UdpPair { there, here };
+        pair.exchange(addr("10.41.0.2:53"));
+        here = pair.here;
+        kept.push(pair.there);
     }
     let mut changes = Vec::new();
     let received = listener.receive(&mut changes).expect("a loss is no error");

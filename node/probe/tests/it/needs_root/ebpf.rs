@@ -371,11 +371,11 @@ fn connections_that_do_not_fit_are_counted_as_lost() {
         let mut rows = Vec::new();
         loop {
             let drained = tracer.drain(&mut rows).expect("readable");
-            let told: u64 = rows.iter().map(|row| row.totals.count).sum();
-            if drained.losses > 0 && told + drained.losses >= u64::from(2 * CLIENTS) {
+            let reported: u64 = rows.iter().map(|row| row.totals.count).sum();
+            if drained.losses > 0 && reported + drained.losses >= u64::from(2 * CLIENTS) {
                 break;
             }
-            assert!(Instant::now() < deadline, "{told} and {drained:?}");
+            assert!(Instant::now() < deadline, "{reported} and {drained:?}");
         }
         drop(connect_to(&listener));
         ended(&mut tracer, netns, 2); // the drains have made room, so connections are counted again
@@ -476,17 +476,17 @@ fn a_listener_that_opens_or_closes_is_news() {
 fn a_watcher_reports_namespaces_with_news_until_it_is_dropped() {
     in_new_netns(|netns| {
         let (_tracer, news) = load();
-        let (tell, told) = mpsc::channel();
+        let (sender, receiver) = mpsc::channel();
         let watcher = watch(news, move |news| {
             // The test may no longer receive.
-            let _ = tell.send(news.namespaces);
+            let _ = sender.send(news.namespaces);
         });
         let deadline = Instant::now() + PATIENCE;
         drop(connect_to(&listen(Ipv4Addr::LOCALHOST, 0)));
-        while !told.recv_timeout(deadline - Instant::now()).expect("a report").contains(&netns) {}
+        while !receiver.recv_timeout(deadline - Instant::now()).expect("a report").contains(&netns) {}
         drop(watcher.expect("a thread"));
         let end = loop {
-            if let Err(end) = told.recv_timeout(deadline - Instant::now()) {
+            if let Err(end) = receiver.recv_timeout(deadline - Instant::now()) {
                 break end;
             }
         };

@@ -14,7 +14,9 @@ use testkit::synthetic::host::{HostContent, TestHost};
 use testkit::synthetic::process::{Service, TestTenant, view_login};
 use testkit::synthetic::{random, wait_for};
 use topology::demo::synthetic::SyntheticHost;
-use topology::model::fact::{Container, Fact, Party, ProbeStatus, SourceState, SourceStatus, Symptom, SymptomKind};
+use topology::model::fact::{
+    Container, Fact, ProbeStatus, SourceState, SourceStatus, Symptom, SymptomEndpoint, SymptomKind,
+};
 use topology::model::graph::FactChange;
 use topology::{HostId, Timestamp};
 
@@ -82,7 +84,7 @@ impl Twin {
         let host = HostId::new(&self.first_peer().to_string()).ok();
         Fact::Symptom(Symptom {
             serial: 1,
-            subject: Party { name, host, container: containers().next().map(|container| container.id) },
+            subject: SymptomEndpoint { name, host, container: containers().next().map(|container| container.id) },
             kind: SymptomKind::Paused,
             since: Timestamp(jiff::Timestamp::now().as_millisecond().unsigned_abs()),
             is_in_use: true,

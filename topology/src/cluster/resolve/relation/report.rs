@@ -69,7 +69,7 @@ impl<'a> FlowReport<'a> {
         }
     }
 
-    pub(super) fn bond(&self) -> RelationKey {
+    pub(super) fn key(&self) -> RelationKey {
         let is_outside = self.client.host.is_none() || self.server.host.is_none();
         RelationKey {
             client: self.client.ident,
@@ -82,10 +82,12 @@ impl<'a> FlowReport<'a> {
     }
 
     /// The server of this client report, as precisely as one of both ends knows it. For example, the client's end knows
-    /// only a host, and the server's end (`heard`) knows a process on that host. Then the result is the process.
-    pub(super) fn server_as(&self, heard: &ServerReport<'a>) -> (NumberedEndpoint, &'a Endpoint) {
-        match heard.server {
-            Some(server) if self.server.has(server.0) || matches!(heard.flow.key.owner, FlowOwner::Forwarded(_)) => {
+    /// only a host, and the server's end (`server_report`) knows a process on that host. Then the result is the process.
+    pub(super) fn server_as(&self, server_report: &ServerReport<'a>) -> (NumberedEndpoint, &'a Endpoint) {
+        match server_report.server {
+            Some(server)
+                if self.server.has(server.0) || matches!(server_report.flow.key.owner, FlowOwner::Forwarded(_)) =>
+            {
                 server
             }
             _ => (self.server, &self.edge.server),
@@ -225,57 +227,62 @@ impl<'a> FlowReports<'a> {
 
     /// Whether a client's and a server's report can be about the same connections. The caller has already compared their
     /// [`ReportMatchKey`]s.
-    pub(super) fn may_match(&self, told: &FlowReport<'a>, heard: &FlowReport<'a>) -> bool {
-        let is_place = match (told.edge.server_socket.0, told.server.ident) {
-            (Some(_), _) => heard.flow.via.is_none_or(|via| told.names(via.port())),
+    pub(super) fn may_match(&self, client_report: &FlowReport<'a>, server_report: &FlowReport<'a>) -> bool {
+        let is_place = match (client_report.edge.server_socket.0, client_report.server.ident) {
+            (Some(_), _) => server_report.flow.via.is_none_or(|via| client_report.names(via.port())),
             (None, EndpointNumber::Host(_)) => {
-                let is_named = |via: IpAddr| via.to_canonical() == told.edge.flow.remote.to_canonical();
-                let is_hosts = || self.sources[heard.host].claims.is_host_netns(heard.flow.netns);
-                heard.named() == told.edge.flow.port && heard.flow.via.map_or_else(is_hosts, |via| is_named(via.ip()))
+                let is_named = |via: IpAddr| via.to_canonical() == client_report.edge.flow.remote.to_canonical();
+                let is_hosts = || self.sources[server_report.host].claims.is_host_netns(server_report.flow.netns);
+                server_report.named() == client_report.edge.flow.port
+                    && server_report.flow.via.map_or_else(is_hosts, |via| is_named(via.ip()))
             }
-            (None, _) => told.server.container == heard.server.container,
+            (None, _) => client_report.server.container == server_report.server.container,
         };
-        is_place && (heard.client_container().is_some() || self.looks_like(told, heard.edge.flow.remote))
+        is_place
+            && (server_report.client_container().is_some()
+                || self.looks_like(client_report, server_report.edge.flow.remote))
     }
 
-    /// Whether the server's end can see the client of `told` at the address `remote`. Used if the server's end knows
+    /// Whether the server's end can see the client of `client_report` at the address `remote`. Used if the server's end knows
     /// only the client's host.
-    fn looks_like(&self, told: &FlowReport<'a>, remote: IpAddr) -> bool {
-        let Some(source) = self.sources.get(told.host) else { return false };
+    fn looks_like(&self, client_report: &FlowReport<'a>, remote: IpAddr) -> bool {
+        let Some(source) = self.sources.get(client_report.host) else { return false };
         let claims = source.claims;
-        let client = &told.edge.client;
+        let client = &client_report.edge.client;
         let remote = remote.to_canonical();
-        if told.server.host != told.client.host {
-            return claims.may_be_from(told.flow, client, remote);
+        if client_report.server.host != client_report.client.host {
+            return claims.may_be_from(client_report.flow, client, remote);
         }
         // Within one host, only connections to published ports can be masqueraded (hairpin NAT).
-        let is_turned = || claims.addresses.contains(&told.edge.flow.remote.to_canonical());
-        claims.is_from(told.flow, client, remote) || (is_turned() && claims.may_be_from(told.flow, client, remote))
+        let is_turned = || claims.addresses.contains(&client_report.edge.flow.remote.to_canonical());
+        claims.is_from(client_report.flow, client, remote)
+            || (is_turned() && claims.may_be_from(client_report.flow, client, remote))
     }
 
     /// Whether a client report names only a host as the server, but these server reports come from several containers
     /// or processes on that host.
-    pub(super) fn leads_to_several(&self, told: &FlowReport<'a>, heard: &[usize]) -> bool {
-        let mut servers = heard.iter().map(|number| told.server_as(&self.server_reports[*number]).0.runs_in());
+    pub(super) fn leads_to_several(&self, client_report: &FlowReport<'a>, numbers: &[usize]) -> bool {
+        let mut servers =
+            numbers.iter().map(|number| client_report.server_as(&self.server_reports[*number]).0.runs_in());
         let first = servers.next();
-        matches!(told.server.ident, EndpointNumber::Host(_)) && servers.any(|server| Some(server) != first)
+        matches!(client_report.server.ident, EndpointNumber::Host(_)) && servers.any(|server| Some(server) != first)
     }
 
     /// Whether all client reports that match a server's report have the same client. A container counts as one client.
-    pub(super) fn is_of_one_client(&self, heard: &ServerReport<'a>) -> bool {
-        let mut clients = heard.candidates.iter().map(|told| self.client_reports[*told].client.runs_in());
+    pub(super) fn is_of_one_client(&self, server_report: &ServerReport<'a>) -> bool {
+        let mut clients = server_report.candidates.iter().map(|index| self.client_reports[*index].client.runs_in());
         let first = clients.next();
         clients.all(|client| Some(client) == first)
     }
 
     /// Whether a server's report matches one relation only.
-    pub(super) fn is_of_one(&self, heard: &ServerReport<'a>) -> bool {
-        let mut bonds = heard.candidates.iter().map(|told| {
-            let told = &self.client_reports[*told];
-            RelationKey { server: told.server_as(heard).0.ident, ..told.bond() }
+    pub(super) fn is_of_one(&self, server_report: &ServerReport<'a>) -> bool {
+        let mut keys = server_report.candidates.iter().map(|index| {
+            let client_report = &self.client_reports[*index];
+            RelationKey { server: client_report.server_as(server_report).0.ident, ..client_report.key() }
         });
-        let first = bonds.next();
-        bonds.all(|bond| Some(bond) == first)
+        let first = keys.next();
+        keys.all(|key| Some(key) == first)
     }
 
     /// Identifies a flow of a host.

@@ -25,13 +25,13 @@ const LOOKS_MAX: usize = 16;
 impl FlowReports<'_> {
     /// Finds the client reports that each server report can match.
     pub(super) fn join(&mut self) {
-        let mut heard = std::mem::take(&mut self.server_reports);
-        let mut matches = ReportMatcher::new(self, heard.len());
-        for heard in &mut heard {
-            heard.candidates = matches.of(heard);
-            heard.is_of_one = self.is_of_one(heard);
+        let mut server_reports = std::mem::take(&mut self.server_reports);
+        let mut matches = ReportMatcher::new(self, server_reports.len());
+        for server_report in &mut server_reports {
+            server_report.candidates = matches.of(server_report);
+            server_report.is_of_one = self.is_of_one(server_report);
         }
-        self.server_reports = heard;
+        self.server_reports = server_reports;
     }
 }
 
@@ -57,17 +57,17 @@ struct ReportGroup {
 
 impl ReportGroup {
     fn of(reports: &FlowReports<'_>, all: Vec<usize>) -> Self {
-        let server = |told: &usize| reports.client_reports[*told].server.ident;
+        let server = |index: &usize| reports.client_reports[*index].server.ident;
         let mut by_server: HashMap<EndpointNumber, Vec<usize>> = HashMap::default();
-        if all.iter().any(|told| server(told) != server(&all[0])) {
-            all.iter().for_each(|told| by_server.entry(server(told)).or_default().push(*told));
+        if all.iter().any(|index| server(index) != server(&all[0])) {
+            all.iter().for_each(|index| by_server.entry(server(index)).or_default().push(*index));
         }
-        let client = |told: &usize| reports.client_reports[*told].client.ident;
+        let client = |index: &usize| reports.client_reports[*index].client.ident;
         let first = all.first();
-        let other = all.iter().find(|told| first.is_some_and(|first| client(told) != client(first)));
+        let other = all.iter().find(|index| first.is_some_and(|first| client(index) != client(first)));
         Self {
             few: first.into_iter().chain(other).copied().collect(),
-            by_server: by_server.into_iter().map(|(server, told)| (server, told.into())).collect(),
+            by_server: by_server.into_iter().map(|(server, indexes)| (server, indexes.into())).collect(),
             all: all.into(),
         }
     }
@@ -90,11 +90,11 @@ impl<'r, 'a> ReportMatcher<'r, 'a> {
     }
 
     /// Indexes of the client reports that a server's report can match.
-    fn of(&mut self, heard: &ServerReport<'a>) -> Rc<[usize]> {
-        let key = heard.flow.key;
-        let Some(report) = &heard.report else {
-            let netns = Some(heard.flow.netns);
-            let server = heard.host;
+    fn of(&mut self, server_report: &ServerReport<'a>) -> Rc<[usize]> {
+        let key = server_report.flow.key;
+        let Some(report) = &server_report.report else {
+            let netns = Some(server_report.flow.netns);
+            let server = server_report.host;
             let protocol = key.protocol;
             let port = key.port;
             let slot = ReportMatchKey { server, netns, protocol, port, from: ClientOrigin::Loopback };
@@ -112,7 +112,7 @@ impl<'r, 'a> ReportMatcher<'r, 'a> {
         let remote = report.edge.flow.remote.to_canonical();
         let via = report.flow.via.map(|via| via.ip());
         let like = ReportGroupKey { slot, named: report.named(), via, remote, container: report.server.container };
-        self.shared(like, Some(report.server.ident), |reports, told| reports.may_match(told, report))
+        self.shared(like, Some(report.server.ident), |reports, client_report| reports.may_match(client_report, report))
     }
 
     /// The client reports of a group. If some of these reports lead to exactly `server`, only these are returned. If
@@ -128,7 +128,7 @@ impl<'r, 'a> ReportMatcher<'r, 'a> {
         if !self.alike.contains_key(&like) {
             let most = if spent < PAIRS_MAX { usize::MAX } else { LOOKS_MAX };
             let some = self.places(like).take(most).inspect(|_| cost += 1);
-            let all = some.filter(|told| may_be(self.reports, &self.reports.client_reports[*told])).collect();
+            let all = some.filter(|index| may_be(self.reports, &self.reports.client_reports[*index])).collect();
             self.alike.insert(like, ReportGroup::of(self.reports, all));
         }
         let Some(alike) = self.alike.get(&like) else { return Rc::default() };

@@ -57,8 +57,8 @@ impl TestNetns {
 
     /// Runs `job` in the namespace and waits for its result.
     pub(crate) fn run<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> T {
-        let (tell, result) = mpsc::channel();
-        self.jobs.send(Box::new(move || drop(tell.send(job())))).expect("the thread runs");
+        let (sender, result) = mpsc::channel();
+        self.jobs.send(Box::new(move || drop(sender.send(job())))).expect("the thread runs");
         result.recv().expect("the job did not panic")
     }
 }
@@ -111,14 +111,14 @@ impl TestNetwork {
 
     /// Sends a UDP query from the client's `port` to the address `named`. The query arrives at a socket of the server
     /// with the address `real`, and the server responds to it.
-    pub(super) fn ask(&self, port: u16, named: &str, real: &str) -> HistoryQuery {
+    pub(super) fn ask(&self, port: u16, named: &str, real: &str) -> UdpPair {
         let named: SocketAddr = addr(named);
         let real: SocketAddr = addr(real);
         let here = self.server.run(move || UdpSocket::bind(real).expect("the port is free"));
         let there = self.client.run(move || UdpSocket::bind(client_of(named, port)).expect("the port is free"));
-        let query = HistoryQuery { there, here };
-        query.exchange(named);
-        query
+        let pair = UdpPair { there, here };
+        pair.exchange(named);
+        pair
     }
 }
 
@@ -146,12 +146,12 @@ impl Connection {
 }
 
 /// Two UDP sockets that are not connected.
-pub(super) struct HistoryQuery {
+pub(super) struct UdpPair {
     pub(super) there: UdpSocket,
     pub(super) here: UdpSocket,
 }
 
-impl HistoryQuery {
+impl UdpPair {
     pub(super) fn exchange(&self, named: SocketAddr) {
         for socket in [&self.there, &self.here] {
             socket.set_read_timeout(Some(PATIENCE)).expect("a valid time");
