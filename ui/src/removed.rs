@@ -14,6 +14,10 @@ const REMOVED: &[(&str, &str)] = &[
     ),
     ("/api/map.d2", "D2 diagrams were removed; use /api/map.mmd for Mermaid"),
     (
+        "/api/sharing",
+        "the groups of shared networks and volumes were removed; use /api/search/containers?q=network:NAME or q=mount:NAME",
+    ),
+    (
         "/api/control/{*path}",
         "the controls of Weave Scope were removed; use the routes below /api/hosts/{host}, such as POST /api/hosts/{host}/containers/{id}/stop",
     ),

@@ -67,7 +67,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 80] = [
+const ROWS: [Row; 79] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),

@@ -20,7 +20,7 @@ const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 async fn every_route_responds() {
     let served = Served::start().await;
     let web = format!("/api/topology/containers/{}%3B%3Ccontainer%3E", id('b'));
-    let cases: [(&str, &str, u16, &str); 36] = [
+    let cases: [(&str, &str, u16, &str); 35] = [
         ("GET", "/api", 200, JSON),
         ("GET", "/api/topology", 200, JSON),
         ("HEAD", "/api/topology", 200, JSON),
@@ -76,6 +76,7 @@ async fn a_removed_route_names_its_replacement() {
     let cases = [
         ("GET", "/api/map.svg?group=host", "the menu Share"),
         ("GET", "/api/map.d2", "/api/map.mmd"),
+        ("GET", "/api/sharing", "network:NAME"),
         ("POST", "/api/control/peer-b/x%3B%3Ccontainer%3E/docker_stop_container", "/api/hosts/{host}"),
         ("GET", "/api/pipe/1/check", "/exec"),
         ("DELETE", "/api/pipe/1", "/exec"),
