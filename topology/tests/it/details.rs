@@ -7,7 +7,7 @@ use topology::cluster::ClusterWriter;
 use topology::describe::detail::{Detail, OpenPort};
 use topology::model::fact::{Container, ContainerHealth, Fact, Mount};
 use topology::model::graph::FactChange;
-use topology::{Cluster, NodeId, ViewKind};
+use topology::{NodeId, ViewKind};
 
 use crate::fixture::{NOW, cluster, container_id, peer};
 

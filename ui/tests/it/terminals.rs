@@ -10,9 +10,7 @@ use tokio::time::{Instant, pause, sleep, timeout};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
 use super::harness::Socket;
-use super::hosts::{
-    HostOptions, MESH, TestHost, TestMesh, WEB, bearer, login, operator_key, session, terminal_protocols,
-};
+use super::hosts::{HostOptions, MESH, TestHost, TestMesh, WEB, bearer, login, operator_key, terminal_protocols};
 
 async fn start() -> (TestHost, TestHost) {
     let mesh = TestMesh::default();
