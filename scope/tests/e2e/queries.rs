@@ -101,6 +101,8 @@ fn changes_keep_the_causes_that_docker_reports() {
     let host = lab.host("alpha");
     let docker = Dockerd::start(&host);
     let peer = Peer::launch(&host, &[]);
+    // The containers in Docker's first list are no changes.
+    peer.api().wait_source("docker", &["ok"]);
     let on_request = |then: &str| format!("until busybox rm /go; do sleep 1; done 2>/dev/null; {then}");
     docker.run("crashing", &["--restart=always"], &["sh", "-c", &on_request("exit 3")]);
     docker.run("job", &["--rm"], &["sh", "-c", &on_request("exit 4")]);
