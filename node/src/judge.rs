@@ -6,7 +6,7 @@
 //! facts of the containers ─┴──▶ conditions ────┘
 //! ```
 //!
-//! Only this file reads a clock. A signal must be bad for [`SUSTAINED`] before it can be critical, so a redeployment causes no alarm.
+//! Only this file reads a clock. A signal must be bad for [`Timing::signal_hold`] before it can be critical, so a redeployment causes no alarm.
 
 mod conditions;
 mod failing_edges;
@@ -28,6 +28,7 @@ use probe::signals::{Signal, SignalQueue};
 use probe::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
+use topology::Timing;
 use topology::model::fact::{Fact, SourceState, SourceStatus, Symptom, SymptomEndpoint, SymptomKind};
 use topology::{Cluster, FactKey, HostId, Timestamp};
 
@@ -39,9 +40,6 @@ use requests::Requests;
 
 /// Time between two rounds.
 const INTERVAL: Duration = Duration::from_secs(2);
-
-/// Half a minute, and the inaccuracy of two rounds.
-const SUSTAINED: Duration = Duration::from_secs(34);
 
 /// A use or a change of a workload matters for a symptom that begins within this time.
 const RECENT: Duration = Duration::from_secs(15 * 60);
@@ -63,6 +61,7 @@ pub(crate) struct JudgeTask {
     pub(crate) own: HostId,
     pub(crate) cluster: watch::Receiver<Cluster>,
     pub(crate) signals: SignalQueue,
+    pub(crate) timing: Timing,
     pub(crate) faults: watch::Receiver<HostFaults>,
     /// Without this table, symptoms name no changes, and the judge writes no files either.
     pub(crate) relations: Option<Arc<Relations>>,
@@ -73,7 +72,7 @@ pub(crate) struct JudgeTask {
 impl JudgeTask {
     /// Runs until the hub has ended.
     pub(crate) async fn run(self) {
-        let (start, mut judge, mut position) = (Instant::now(), Judge::new(self.own), None);
+        let (start, mut judge, mut position) = (Instant::now(), Judge::new(self.own, self.timing), None);
         let (mut published, mut status) = (BTreeMap::new(), None);
         let mut files =
             self.relations.is_some().then(|| JudgeFiles::restore(self.state_dir, &mut judge, read_clocks().at));
@@ -149,6 +148,7 @@ impl Serials {
 
 struct Judge {
     own: HostId,
+    timing: Timing,
     faults: HostFaults,
     past: PastUse,
     failing: FailingEdges,
@@ -166,18 +166,18 @@ struct Judge {
 }
 
 impl Judge {
-    fn new(own: HostId) -> Self {
-        let (past, failing, conditions, requests, serials, changes, symptoms) = Default::default();
+    fn new(own: HostId, timing: Timing) -> Self {
         Self {
             own,
+            timing,
             faults: HostFaults::default(),
-            past,
-            failing,
-            conditions,
-            requests,
-            serials,
-            changes,
-            symptoms,
+            past: PastUse::default(),
+            failing: FailingEdges::new(timing),
+            conditions: Conditions::new(timing),
+            requests: Requests::new(timing),
+            serials: Serials::default(),
+            changes: HashMap::new(),
+            symptoms: BTreeMap::new(),
             restored: Vec::new(),
             lost_at: None,
         }
@@ -245,7 +245,10 @@ impl Judge {
         }
         let is_recent = |at: Duration| since.uptime.saturating_sub(at) <= RECENT;
         let change = |party: &SymptomEndpoint, old: Option<&String>| {
-            let new = self.changes.get(&party.name).filter(|(at, _)| is_recent(*at) && *at <= since.uptime + SUSTAINED);
+            let new = self
+                .changes
+                .get(&party.name)
+                .filter(|(at, _)| is_recent(*at) && *at <= since.uptime + self.timing.signal_hold);
             new.map(|(_, text)| text).or(old).cloned().unwrap_or_default()
         };
         if let SymptomKind::Failing(edge) = &mut kind {

@@ -23,6 +23,7 @@ use probe::schedule::{ClockReading, read_clocks};
 use probe::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::sync::watch;
 use tokio::time::sleep;
+use topology::Timing;
 use topology::model::fact::Fact;
 use topology::problems::{self, Severity};
 use topology::{Cluster, HostId};
@@ -50,6 +51,8 @@ pub struct NotifyConfig {
     pub with_warnings: bool,
     /// The URL of the page of this peer, if it has one.
     pub link: Option<String>,
+    /// When an outage ends.
+    pub timing: Timing,
 }
 
 impl NotifyConfig {
@@ -71,7 +74,7 @@ impl NotifyConfig {
         updates: &UpdateSender,
     ) -> Vec<impl Future<Output = ()> + use<>> {
         let task = |target: &NotifyTarget| {
-            let notifier = Notifier::new(own.clone(), target, self.least_severity(), Instant::now());
+            let notifier = Notifier::new(own.clone(), target, self.least_severity(), self.timing, Instant::now());
             run(notifier, target.clone(), self.link.clone(), cluster.clone(), silences.clone(), updates.clone())
         };
         self.targets.iter().map(task).collect()
@@ -140,14 +143,14 @@ struct Notifier {
 }
 
 impl Notifier {
-    fn new(own: HostId, target: &NotifyTarget, least: Severity, started: Instant) -> Self {
+    fn new(own: HostId, target: &NotifyTarget, least: Severity, timing: Timing, started: Instant) -> Self {
         Self {
             own,
             source: SourceId::Notify(target.id(least)),
             started,
             role: Role::Starting,
             was_sender: false,
-            delivery: Delivery::new(target, least),
+            delivery: Delivery::new(target, least, timing),
         }
     }
 

@@ -10,8 +10,8 @@ use probe::orchestrators::swarm::Swarm;
 use probe::schedule::EarlyRoundTrigger;
 use probe::{ProbeUpdate, SourceId, connections, cri, docker, host, names, process, requests, saturation};
 use tokio::sync::watch;
-use topology::HostId;
 use topology::model::fact::{SourceState, SourceStatus};
+use topology::{HostId, Timing};
 
 use crate::orchestrators::OrchestratorTask;
 use crate::tasks::Tasks;
@@ -44,6 +44,8 @@ pub struct ProbeConfig {
     pub services: Vec<topology::model::services::ServiceRule>,
     /// The texts that are removed from the facts before the hub gets them.
     pub redaction: Redaction,
+    /// How long flows stay, and how long signals must be bad.
+    pub timing: Timing,
 }
 
 impl ProbeConfig {
@@ -123,7 +125,7 @@ pub(crate) fn start(
             process_trigger.clone(),
             tasks.stop(),
         ),
-        connections::spawn(root, config.sources, mesh_addresses, channels, tasks.stop()),
+        connections::spawn(root, config.sources, config.timing, mesh_addresses, channels, tasks.stop()),
     ];
     for join in joins {
         tasks.spawn(join);

@@ -99,7 +99,7 @@ impl<'a> Peer<'a> {
                 signals: SignalQueue::default(),
             };
             self.start_orchestrators(probes, &mesh, assigned);
-            self.start_judge(&mesh, channels.signals.clone(), &stores);
+            self.start_judge(probes, &mesh, channels.signals.clone(), &stores);
             self.tasks.spawn_until_stopped(notify::publish_silences(setup.silences.clone(), mesh.updates.clone()));
             self.start_probes(probes, &mesh, channels)?;
             host_controls = Some(self.start_controls(probes, known_containers));
@@ -194,11 +194,12 @@ impl<'a> Peer<'a> {
         probes::start_orchestrators(probes, &hostname(self.config), task, &mut self.tasks);
     }
 
-    fn start_judge(&mut self, mesh: &MeshChannels, signals: SignalQueue, stores: &ui::History) {
+    fn start_judge(&mut self, probes: &ProbeConfig, mesh: &MeshChannels, signals: SignalQueue, stores: &ui::History) {
         let judge = JudgeTask {
             own: self.id.clone(),
             cluster: mesh.map.cluster.clone(),
             signals,
+            timing: probes.timing,
             faults: mesh.faults.clone(),
             relations: stores.relations.clone(),
             state_dir: self.config.state_dir.clone(),

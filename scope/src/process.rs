@@ -5,3 +5,4 @@ pub(crate) mod log;
 pub(crate) mod memory;
 pub(crate) mod name_service;
 pub(crate) mod signals;
+pub(crate) mod timing;

@@ -77,6 +77,7 @@ pub mod export;
 pub mod model;
 pub mod problems;
 pub mod search;
+mod timing;
 pub mod view;
 
 pub use cluster::Cluster;
@@ -88,5 +89,6 @@ pub use model::clock_offset::ClockOffset;
 pub use model::id::{ClusterId, ContainerId, HostId, ID_BYTES_MAX, ImageId, InvalidId, Netns, ProcessId, Timestamp};
 pub use model::key::{FactKey, InvalidFactKey};
 pub use model::liveness::{HostLiveness, StaleSince};
+pub use timing::Timing;
 pub use view::node::{ImageHost, Node, NodeId, NodeSubject};
 pub use view::{View, ViewKind, ViewOptions};

@@ -16,6 +16,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use topology::Timing;
 use topology::cluster::aggregates::{AggregatedAddresses, is_aggregate};
 use topology::model::fact::{Direction, Fact, FlowKey, FlowOwner, Namespace, Protocol};
 use topology::model::metrics::FlowMetrics;
@@ -64,6 +65,14 @@ pub struct Tracker {
 }
 
 impl Tracker {
+    /// A tracker without flows.
+    #[must_use]
+    pub fn new(timing: Timing) -> Self {
+        let mut tracker = Self::default();
+        tracker.flows.timing = timing;
+        tracker
+    }
+
     /// Takes everything that the sources found in a round.
     pub fn take(&mut self, mut round: RoundInput<'_>) {
         self.is_cut = false;

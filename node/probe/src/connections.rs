@@ -41,6 +41,7 @@ use flows::{EndSource, EndedConnections, FLOWS_MAX, NamespaceReport, RoundInput,
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
+use topology::Timing;
 use topology::model::fact::{Fact, Namespace, SourceState, SourceStatus};
 use topology::model::metrics::MetricBlock;
 use topology::{Netns, ProcessId};
@@ -158,6 +159,7 @@ const REMOTES_PROCESSES_MAX: usize = 4;
 pub fn spawn(
     proc_root: &Path,
     sources: ConnectionSources,
+    timing: Timing,
     mesh_addresses: Vec<SocketAddr>,
     channels: ConnectionProbeChannels,
     stop: CancellationToken,
@@ -174,7 +176,7 @@ pub fn spawn(
     let mesh = MeshConnections::new(proc_root, mesh_addresses);
     let proc_root = proc_root.to_owned();
     schedule::spawn(schedule, updates, nudge, stop, move || {
-        let mut probe = ConnectionProbe::new(&proc_root, sources, mesh.clone(), channels.clone(), &probe_stop);
+        let mut probe = ConnectionProbe::new(&proc_root, sources, timing, mesh.clone(), channels.clone(), &probe_stop);
         move |now| probe.round(now)
     })
 }
@@ -221,6 +223,7 @@ impl ConnectionProbe {
     fn new(
         proc_root: &Path,
         sources: ConnectionSources,
+        timing: Timing,
         mesh: MeshConnections,
         channels: ConnectionProbeChannels,
         stop: &CancellationToken,
@@ -239,7 +242,7 @@ impl ConnectionProbe {
             ebpf: EbpfSource::new(proc_root, sources.ebpf),
             destroyed: DestroyedSocketSource::new(proc_root),
             conntrack: ConntrackSource::new(proc_root, sources.conntrack, channels.nudge.clone(), stop),
-            tracker: Tracker::default(),
+            tracker: Tracker::new(timing),
             aggregates: Aggregates::default(),
             table: Arc::default(),
             table_version: 0,

@@ -8,6 +8,7 @@ use std::hash::Hash;
 use std::time::Duration;
 
 use probe::signals::{Holder, Signal};
+use topology::Timing;
 use topology::model::clock_offset::OFFSET_MAX_MS;
 use topology::model::fact::{
     Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Limit, SymptomEndpoint, SymptomKind,
@@ -16,10 +17,7 @@ use topology::model::graph::HostGraph;
 use topology::model::workload::{Orchestrator, Workload, WorkloadKind, pod_uid, service_name};
 use topology::{ContainerId, Timestamp};
 
-use super::{HostFaults, Moment, RECENT, SUSTAINED, Serials, Verdict};
-
-/// Time for which a state must last. Such a symptom is never critical by itself.
-const STATE_HOLD: Duration = Duration::from_secs(6);
+use super::{HostFaults, Moment, RECENT, Serials, Verdict};
 
 /// A measured condition ends after this time without a bad sample. The probes take one every 5 seconds.
 const SAMPLE_GRACE: Duration = Duration::from_secs(16);
@@ -74,6 +72,7 @@ struct Crashes {
 
 #[derive(Debug, Default)]
 pub(super) struct Conditions {
+    timing: Timing,
     conditions: BTreeMap<(SymptomEndpoint, Topic), Condition>,
     /// By the name of the workload.
     crashes: HashMap<String, Crashes>,
@@ -82,6 +81,10 @@ pub(super) struct Conditions {
 }
 
 impl Conditions {
+    pub(super) fn new(timing: Timing) -> Self {
+        Self { timing, ..Self::default() }
+    }
+
     pub(super) fn round(
         &mut self,
         now: Moment,
@@ -99,7 +102,7 @@ impl Conditions {
             Topic::Limit(..) | Topic::Frozen => now.uptime - it.bad_at <= SAMPLE_GRACE,
         });
         let verdict = |((_, topic), it): (&(SymptomEndpoint, Topic), &mut Condition)| {
-            let hold = if matches!(topic, Topic::Limit(..)) { SUSTAINED } else { STATE_HOLD };
+            let hold = if matches!(topic, Topic::Limit(..)) { self.timing.signal_hold } else { self.timing.state_hold };
             let serial =
                 (it.bad_at - it.since.uptime >= hold).then(|| *it.serial.get_or_insert_with(|| serials.next()))?;
             Some(Verdict { subject: it.subject.clone(), kind: it.kind.clone(), since: it.since, serial })
@@ -191,7 +194,9 @@ impl Conditions {
         };
         self.crashes.retain(|name, crashes| is_current(name, crashes));
         for (subject, _) in looping {
-            if let Some((since, exit)) = self.crashes.get(&subject.name).and_then(Crashes::as_loop) {
+            if let Some((since, exit)) =
+                self.crashes.get(&subject.name).and_then(|crashes| crashes.as_loop(&self.timing))
+            {
                 // Kubernetes and Swarm create a new container for each restart.
                 let key = (SymptomEndpoint { container: None, ..subject.clone() }, Topic::State("crash loop"));
                 self.note(key, subject, SymptomKind::CrashLoop(exit), since, now);
@@ -225,7 +230,7 @@ impl Conditions {
                 ContainerExit { at, code: 0, cause: ExitCause::OutOfMemory },
                 now,
             );
-            if let Some((since, _)) = self.kills.get(&container.id).and_then(Crashes::as_loop) {
+            if let Some((since, _)) = self.kills.get(&container.id).and_then(|crashes| crashes.as_loop(&self.timing)) {
                 let subject = SymptomEndpoint::of_container(graph, container);
                 self.note((subject.clone(), Topic::State("kills")), subject, SymptomKind::OomKills, since, now);
             }
@@ -235,8 +240,8 @@ impl Conditions {
 
 impl Crashes {
     /// The first crash, if there were enough of them for long enough.
-    fn as_loop(&self) -> Option<(Moment, ContainerExit)> {
-        (self.is_known_loop || self.count >= CRASHES_MIN && self.newest.1 - self.first.0.uptime >= SUSTAINED)
+    fn as_loop(&self, timing: &Timing) -> Option<(Moment, ContainerExit)> {
+        (self.is_known_loop || self.count >= CRASHES_MIN && self.newest.1 - self.first.0.uptime >= timing.signal_hold)
             .then_some(self.first)
     }
 }

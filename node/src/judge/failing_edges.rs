@@ -1,7 +1,7 @@
 //! Finds the destinations at which a client keeps failing.
 //!
 //! A *streak* begins with a failure, and ends when the attempts succeed or stop. It becomes a symptom when its failures span
-//! [`SUSTAINED`]. The key of a streak is the workload of the client, so the streak survives a restart or a replacement of the client.
+//! [`Timing::signal_hold`]. The key of a streak is the workload of the client, so the streak survives a restart or a replacement of the client.
 
 use std::collections::BTreeMap;
 use std::mem::discriminant;
@@ -9,6 +9,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use probe::signals::{Destination, Signal};
+use topology::Timing;
 use topology::cluster::HostEntry;
 use topology::model::fact::{Container, FailingEdge, Failure, FlowOwner, SymptomEndpoint, SymptomKind};
 use topology::model::graph::HostGraph;
@@ -16,7 +17,7 @@ use topology::model::workload::{Workload, is_sandbox};
 use topology::{Cluster, Netns};
 
 use super::past_use::{self, PastUse};
-use super::{Moment, SUSTAINED, Serials, Verdict};
+use super::{Moment, Serials, Verdict};
 
 /// Maximum number of streaks of a client towards addresses that have not worked, and also towards names. A port scan fills only these.
 const UNKNOWN_PER_CLIENT_MAX: usize = 32;
@@ -70,9 +71,16 @@ struct Streak {
 
 /// The streaks, by the name of the client and the destination.
 #[derive(Debug, Default)]
-pub(super) struct FailingEdges(BTreeMap<String, BTreeMap<Destination, Streak>>);
+pub(super) struct FailingEdges {
+    timing: Timing,
+    streaks: BTreeMap<String, BTreeMap<Destination, Streak>>,
+}
 
 impl FailingEdges {
+    pub(super) fn new(timing: Timing) -> Self {
+        Self { timing, ..Self::default() }
+    }
+
     pub(super) fn round(
         &mut self,
         now: Moment,
@@ -83,12 +91,12 @@ impl FailingEdges {
     ) -> Vec<Verdict> {
         self.take(now, graph, attempts, past);
         let mut verdicts = Vec::new();
-        for streaks in self.0.values_mut() {
+        for streaks in self.streaks.values_mut() {
             streaks.retain(|destination, streak| {
-                streak.goes_on(destination, now.uptime, past) && !streak.is_outdated(now, cluster, past)
+                streak.goes_on(destination, now.uptime, past, &self.timing) && !streak.is_outdated(now, cluster, past)
             });
             for (destination, streak) in streaks {
-                if streak.verdict.is_none() && streak.is_sustained() {
+                if streak.verdict.is_none() && streak.is_sustained(&self.timing) {
                     streak.verdict = Some((serials.next(), streak.edge(destination, cluster, graph, past)));
                 }
                 let Some((serial, edge)) = &mut streak.verdict else { continue };
@@ -101,16 +109,16 @@ impl FailingEdges {
                 verdicts.push(Verdict { subject: streak.client.clone(), kind, since: streak.since, serial: *serial });
             }
         }
-        self.0.retain(|_, streaks| !streaks.is_empty());
+        self.streaks.retain(|_, streaks| !streaks.is_empty());
         verdicts
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.0.values().map(BTreeMap::len).sum::<usize>() >= STREAKS_MAX
+        self.streaks.values().map(BTreeMap::len).sum::<usize>() >= STREAKS_MAX
     }
 
     fn take(&mut self, now: Moment, graph: &HostGraph, attempts: Vec<Signal>, past: &PastUse) {
-        let mut room = STREAKS_MAX.saturating_sub(self.0.values().map(BTreeMap::len).sum());
+        let mut room = STREAKS_MAX.saturating_sub(self.streaks.values().map(BTreeMap::len).sum());
         let mut clients = BTreeMap::new();
         let with_client = |signal| {
             let Signal::Attempts { client, netns, destination, failure, count } = signal else { return None };
@@ -120,10 +128,10 @@ impl FailingEdges {
         let mut attempts: Vec<_> = attempts.into_iter().filter_map(with_client).collect();
         // Existing streaks come first, so that no new one displaces a streak that goes on. A success counts as later than a failure.
         attempts.sort_by_cached_key(|(client, _, to, failure, _)| {
-            (!self.0.get(&client.name).is_some_and(|it| it.contains_key(to)), failure.is_none())
+            (!self.streaks.get(&client.name).is_some_and(|it| it.contains_key(to)), failure.is_none())
         });
         for (client, netns, destination, failure, count) in attempts {
-            let streaks = self.0.entry(client.name.clone()).or_default();
+            let streaks = self.streaks.entry(client.name.clone()).or_default();
             if let Some(streak) = streaks.get_mut(&destination) {
                 streak.add(&client, failure, count, now.uptime);
             } else if let Some(failure) = failure.filter(|_| room > 0) {
@@ -182,13 +190,13 @@ impl Streak {
         }
     }
 
-    fn is_sustained(&self) -> bool {
+    fn is_sustained(&self, timing: &Timing) -> bool {
         let may_have_recovered = self.first_success.is_some_and(|at| self.failed_at < at + RETRANSMISSION);
-        self.rounds >= ROUNDS_MIN && !may_have_recovered && self.failed_at - self.since.uptime >= SUSTAINED
+        self.rounds >= ROUNDS_MIN && !may_have_recovered && self.failed_at - self.since.uptime >= timing.signal_hold
     }
 
     /// Ends a round. Returns whether the streak goes on.
-    fn goes_on(&mut self, destination: &Destination, now: Duration, past: &PastUse) -> bool {
+    fn goes_on(&mut self, destination: &Destination, now: Duration, past: &PastUse, timing: &Timing) -> bool {
         let silence = now.saturating_sub(self.failed_at);
         let silence_max = (3 * self.longest_pause.unwrap_or(FIRST_PAUSE)).clamp(SILENCE[0], SILENCE[1]);
         let [failures, successes] = self.counts;
@@ -200,7 +208,7 @@ impl Streak {
             // The client falls back from IPv6 to IPv4, or the other way round.
             Destination::Address(failing) => {
                 let known = past.server_at(&(*failing, None));
-                self.is_sustained()
+                self.is_sustained(timing)
                     && uses_now(&|other, server| {
                         let is_same = known.is_none_or(|known| known.server.name == server.name);
                         is_same && other.port() == failing.port() && other.is_ipv4() != failing.is_ipv4()

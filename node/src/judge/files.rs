@@ -21,9 +21,6 @@ const BYTES_MAX: u64 = 32 << 20;
 /// Minimum time between two writes of the destinations, unless the symptoms change.
 const DESTINATIONS_EVERY: Duration = Duration::from_mins(5);
 
-/// Time between two writes of the symptoms while there are any. The file has the time of its write.
-const SYMPTOMS_EVERY: Duration = Duration::from_secs(15);
-
 /// Older symptoms are not restored, because they may have ended while the peer did not run.
 const SYMPTOMS_AGE_MAX: Duration = Duration::from_secs(45);
 
@@ -62,7 +59,7 @@ impl JudgeFiles {
         let has_changed = self.symptoms != symptoms;
         let saves_symptoms = now.uptime >= self.symptoms_due && (has_changed || !symptoms.is_empty());
         if saves_symptoms {
-            (self.symptoms, self.symptoms_due) = (symptoms.to_vec(), now.uptime + SYMPTOMS_EVERY);
+            (self.symptoms, self.symptoms_due) = (symptoms.to_vec(), now.uptime + judge.timing.symptoms_saved_every);
             files.push((SYMPTOMS_FILE, json(&(now.at, symptoms))));
         }
         if ((saves_symptoms && has_changed) || now.uptime >= self.destinations_due)

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
 use probe::signals::Signal;
+use topology::Timing;
 use topology::cluster::HostEntry;
 use topology::model::fact::{Degradation, Direction, FlowOwner, Process, SymptomEndpoint, SymptomKind, Worse};
 use topology::model::graph::HostGraph;
@@ -22,9 +23,6 @@ const WINDOW: Duration = Duration::from_secs(30);
 /// The window grows up to this time, while it has fewer than this number of requests.
 const WINDOW_MAX: Duration = Duration::from_mins(3);
 const WINDOW_REQUESTS: u64 = 2 * BAD_MIN;
-
-/// Time for which requests must be bad. Failed connections and limits need less, so they can explain the requests at once.
-const HOLD: Duration = Duration::from_secs(40);
 
 /// A server whose own calls are bad is blamed this much later, and a client waits half as long. So the cause is named before its effects.
 const HOLD_OF_EFFECT: Duration = Duration::from_secs(8);
@@ -132,12 +130,17 @@ enum Level {
 
 #[derive(Debug, Default)]
 pub(super) struct Requests {
+    timing: Timing,
     calls: BTreeMap<CallKey, Call>,
     /// Until then, missing requests mean nothing, because the source samples.
     paused_until: Duration,
 }
 
 impl Requests {
+    pub(super) fn new(timing: Timing) -> Self {
+        Self { timing, ..Self::default() }
+    }
+
     pub(super) fn round(
         &mut self,
         now: Moment,
@@ -163,7 +166,7 @@ impl Requests {
             let is_server = key.direction == Direction::Incoming;
             let (client, server) = if is_server { (&key.other, &key.own) } else { (&key.own, &key.other) };
             let halves = if effects.contains(server) { 2 } else { u32::from(!is_server) };
-            let hold = HOLD + HOLD_OF_EFFECT * halves / 2;
+            let hold = self.timing.requests_hold + HOLD_OF_EFFECT * halves / 2;
             if !is_paused {
                 call.judge(now.uptime, hold, &host.graph, serials);
             }

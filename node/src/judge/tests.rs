@@ -92,7 +92,7 @@ impl Shop {
     }
 
     fn start(own_facts: Option<BTreeMap<String, ClusterWriter>>) -> Self {
-        let judges = ["a", "b", "c"].map(|host| (host, Judge::new(peer(host)))).into();
+        let judges = ["a", "b", "c"].map(|host| (host, Judge::new(peer(host), Timing::REAL))).into();
         let now = Moment { uptime: Duration::ZERO, at: Timestamp(1_800_000_000_000) };
         let writer = ClusterWriter::default();
         let mut shop = Self { writer, judges, now, signals: Vec::new(), flows: 0, was_critical: false, own_facts };
@@ -483,7 +483,7 @@ async fn an_outage_outlasts_a_restart_of_its_peer() {
     // The time for which the peer does not run, and whether its symptoms return at once.
     for (pause_ms, is_restored) in [(5_000, true), (3_600_000, false)] {
         let mut shop = Shop::new();
-        let mut files = JudgeFiles::restore(state_dir.clone(), &mut Judge::new(peer("a")), Timestamp(0));
+        let mut files = JudgeFiles::restore(state_dir.clone(), &mut Judge::new(peer("a"), Timing::REAL), Timestamp(0));
         shop.fail(API, [PAYMENT_AT; 2], Failure::TimedOut);
         shop.pass(50);
         let (before, old) = (shop.problems(), shop.judges.get_mut("a").unwrap());
@@ -492,7 +492,7 @@ async fn an_outage_outlasts_a_restart_of_its_peer() {
         files.writer.unwrap().await.unwrap();
 
         shop.now = Moment { uptime: Duration::ZERO, at: Timestamp(shop.now.at.0 + pause_ms) };
-        let mut new = Judge::new(peer("a"));
+        let mut new = Judge::new(peer("a"), Timing::REAL);
         JudgeFiles::restore(state_dir.clone(), &mut new, shop.now.at);
         shop.writer.apply(&peer("a"), symptoms.iter().map(|it| FactChange::Remove(FactKey::Symptom(it.serial))));
         shop.judges = [("a", new)].into();

@@ -6,6 +6,7 @@ use limits::Backoff;
 use probe::SourceId;
 use probe::schedule::ClockReading;
 use topology::Cluster;
+use topology::Timing;
 use topology::problems::{Problem, Severity};
 use tracing::{info, warn};
 
@@ -26,8 +27,9 @@ pub(crate) struct Delivery {
 
 impl Delivery {
     /// Less severe problems than `least` cause no messages.
-    pub(crate) fn new(target: &NotifyTarget, least: Severity) -> Self {
-        let (source, outages) = (SourceId::Notify(target.id(least)), Outages::new(least, target.needs_refresh()));
+    pub(crate) fn new(target: &NotifyTarget, least: Severity, timing: Timing) -> Self {
+        let source = SourceId::Notify(target.id(least));
+        let outages = Outages::new(least, target.needs_refresh(), timing);
         Self { source, outages, backoff: Backoff::new(INTERVAL, RETRY_MAX), failure: None }
     }
 

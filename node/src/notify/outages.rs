@@ -8,13 +8,11 @@ use std::time::{Duration, Instant};
 use probe::schedule::ClockReading;
 use serde::{Deserialize, Serialize};
 use topology::Timestamp;
+use topology::Timing;
 use topology::problems::{PROBLEMS_MAX, Problem, Severity};
 use topology::{Cluster, HostId};
 
 use crate::duty::short_hash;
-
-/// An outage ends after its problem has been missing for this time.
-pub(super) const GAP: Duration = Duration::from_secs(30);
 
 /// Time between two messages about an open outage, if the target needs them.
 pub(super) const REFRESH: Duration = Duration::from_secs(60);
@@ -82,14 +80,15 @@ pub(super) struct Outages {
     /// Less severe problems begin no outage.
     least: Severity,
     needs_refresh: bool,
+    timing: Timing,
     outages: Vec<Outage>,
     /// The IDs of the problems that may be remains of an outage, and when they were first seen.
     doubted: HashMap<String, Instant>,
 }
 
 impl Outages {
-    pub(super) fn new(least: Severity, needs_refresh: bool) -> Self {
-        Self { least, needs_refresh, outages: Vec::new(), doubted: HashMap::new() }
+    pub(super) fn new(least: Severity, needs_refresh: bool, timing: Timing) -> Self {
+        Self { least, needs_refresh, timing, outages: Vec::new(), doubted: HashMap::new() }
     }
 
     /// Adds the outages of another process. Their time limits begin again.
@@ -154,7 +153,7 @@ impl Outages {
             // The symptoms of a silent host are unknown.
             if outage.has_lost_host(cluster, now.clock) || severe().any(|problem| problem.may_explain(&outage.newest)) {
                 outage.seen = now;
-            } else if now.clock.duration_since(outage.seen.clock) >= GAP {
+            } else if now.clock.duration_since(outage.seen.clock) >= self.timing.outage_gap {
                 outage.end(cluster);
             }
         }
@@ -228,7 +227,8 @@ impl Outages {
         self.outages.retain_mut(|outage| {
             outage.is_announced |= !outage.has_ended;
             let is_unknown_to_sender = !outage.is_announced || outage.sent_at.is_some();
-            !outage.has_ended || (is_unknown_to_sender && now < outage.seen.clock + GAP + UNCONFIRMED_KEPT)
+            !outage.has_ended
+                || (is_unknown_to_sender && now < outage.seen.clock + self.timing.outage_gap + UNCONFIRMED_KEPT)
         });
     }
 

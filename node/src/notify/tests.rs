@@ -60,7 +60,8 @@ fn silenced_db() -> Problem {
 impl Peers {
     fn start(url: &str, least: Severity) -> Self {
         let (target, now) = (url.parse().unwrap(), ClockReading { clock: Instant::now(), at: Timestamp(0) });
-        let running = ["a", "b", "c"].map(|name| Notifier::new(host(name), &target, least, now.clock)).into();
+        let running =
+            ["a", "b", "c"].map(|name| Notifier::new(host(name), &target, least, Timing::REAL, now.clock)).into();
         let mut peers = Self { target, writer: ClusterWriter::default(), running, now, failing: Vec::new() };
         peers
             .writer
@@ -192,7 +193,7 @@ fn a_restarted_sender_repeats_and_loses_nothing() {
         let mut peers = Peers::of_webhook();
         peers.run(10, &[db()]);
         let sender = peers.kill_sender();
-        peers.running.push(Notifier::new(sender, &peers.target, Severity::Critical, peers.now.clock));
+        peers.running.push(Notifier::new(sender, &peers.target, Severity::Critical, Timing::REAL, peers.now.clock));
         assert_eq!(peers.run(100, &problems), want);
     }
 }

@@ -13,6 +13,7 @@ use gossip::mesh::PeerLiveness;
 use probe::schedule::{ClockReading, read_clocks};
 use serde::{Deserialize, Serialize};
 use topology::HostLiveness;
+use topology::Timing;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{Fact, Host};
 use topology::model::graph::FactChange;
@@ -111,7 +112,8 @@ impl ProblemWatch {
         let mut old = std::mem::take(&mut self.targets);
         for TenantTarget { id, target, with_warnings } in targets {
             let least = if with_warnings { Severity::Warning } else { Severity::Critical };
-            let delivery = old.remove(&id).map_or_else(|| Delivery::new(&target, least), |(_, delivery)| delivery);
+            let delivery =
+                old.remove(&id).map_or_else(|| Delivery::new(&target, least, Timing::REAL), |(_, delivery)| delivery);
             self.targets.insert(id, (target, delivery));
         }
     }

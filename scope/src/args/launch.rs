@@ -242,6 +242,7 @@ impl LaunchArgs {
         }
         let services = self.services.as_deref().map(services_file::read).transpose().context("--services")?;
         Ok(Some(ProbeConfig {
+            timing: crate::process::timing::timing(),
             hostname: self.hostname.clone(),
             proc_root,
             docker,

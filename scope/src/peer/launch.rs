@@ -150,7 +150,12 @@ fn notify(launch: &LaunchArgs, listener: Option<&TcpListener>) -> Result<NotifyC
     ensure!(targets.is_empty() || !launch.no_probe, "only a peer that observes its host can notify: omit --no-probe");
     let page = listener.filter(|_| !targets.is_empty()).and_then(|listener| listener.local_addr().ok());
     let link = page.and_then(|page| remote_url(page).or_else(|| local_url(page)));
-    Ok(NotifyConfig { targets, with_warnings: launch.notifications.notify_warnings, link })
+    Ok(NotifyConfig {
+        targets,
+        with_warnings: launch.notifications.notify_warnings,
+        link,
+        timing: crate::process::timing::timing(),
+    })
 }
 
 /// How the peer finds and accepts other peers.

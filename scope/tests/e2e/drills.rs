@@ -10,7 +10,7 @@ use testkit::hosts::lab::{Lab, ip};
 use testkit::hosts::sockets::Awaited;
 use testkit::lab;
 use testkit::peers::mesh::Mesh;
-use testkit::peers::peer::{Peer, STATE_DIR};
+use testkit::peers::peer::{self, Peer, STATE_DIR};
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::servers::scripted_dns::{Reply, serve};
 use testkit::wait::{ensure, wait_for};
@@ -154,6 +154,8 @@ fn launch(host: &Host) -> Peer {
     peer
 }
 
+/// This drill runs in real time, so it checks the holds that users get.
+///
 /// The network has no DNS server. So Docker gets no response when it forwards the name of a container that does not run.
 #[test]
 fn three_outages_are_three_problems_with_their_causes_also_after_a_restart() {
@@ -343,6 +345,7 @@ mod all {
 
     #[test]
     fn a_silent_dns_server_is_one_problem() {
+        peer::at_double_speed();
         static IS_BROKEN: AtomicBool = AtomicBool::new(false);
         two_hosts(
             &lab!(),

@@ -9,11 +9,12 @@ use testkit::peers::peer::{self, Peer};
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::wait::{ensure, wait_for};
 
-/// A limit must be exhausted for more than half a minute.
+/// A limit must be exhausted for a while.
 const PROBLEM_BOUND: Duration = Duration::from_secs(120);
 
 #[test]
 fn exhausted_limits_and_a_frozen_server_are_problems() {
+    peer::at_double_speed();
     let lab = lab!();
     let host = lab.host("alpha");
     let docker = Dockerd::start(&host);

@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 
 use testkit::lab;
 use testkit::peers::api::MAP_BOUND;
-use testkit::peers::peer::Peer;
+use testkit::peers::peer::{self, Peer};
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::servers::scripted_dns::{Reply, serve};
 use testkit::wait::{ensure, wait_for};
 
 #[test]
 fn refused_and_dropped_connections_and_wrong_names_are_problems_of_their_clients() {
+    peer::at_double_speed();
     let lab = lab!();
     let host = lab.host("alpha");
     let address = host.address();

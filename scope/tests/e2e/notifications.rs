@@ -20,6 +20,7 @@ const SECRET: &str = "topic-of-anna";
 
 #[test]
 fn an_outage_causes_one_notification_and_one_recovery_although_the_sender_is_killed() {
+    peer::at_double_speed();
     let lab = lab!();
     let (url, messages) = webhook::start((OUTSIDE, 0), SECRET);
     let flags = ["--notify", &url, "--notify-warnings"];
@@ -62,6 +63,7 @@ fn an_outage_causes_one_notification_and_one_recovery_although_the_sender_is_kil
 
 #[test]
 fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
+    peer::at_double_speed();
     let lab = lab!();
     let mut cluster = ServiceMachines::start(&lab);
     let (url, messages) = webhook::start((OUTSIDE, 0), SECRET);

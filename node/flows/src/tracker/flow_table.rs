@@ -13,6 +13,7 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use topology::Netns;
+use topology::Timing;
 use topology::cluster::aggregates::is_aggregate;
 use topology::model::fact::{Direction, Evidence, Flow, FlowKey, FlowOwner, Protocol};
 use topology::model::metrics::FlowMetrics;
@@ -34,15 +35,7 @@ use usage::PendingUsage;
 /// Maximum number of flows of a host. Further flows are left out, and the status of the source reports this.
 pub const FLOWS_MAX: usize = 20_000;
 
-/// Time after the last connection during which a flow still counts as open. So the edge of a client that connects every ten
-/// seconds never fades.
-pub(super) const FADES_AFTER: Duration = Duration::from_secs(12);
-
-/// Time after the last connection until a flow is removed from the table. A flow that has returned stays longer, see
-/// [`intervals`].
-pub(super) const REMOVED_AFTER: Duration = Duration::from_secs(45);
-
-/// Number of flows above which no flow stays longer than [`REMOVED_AFTER`]. So idle flows leave room for new ones.
+/// Number of flows above which no flow stays longer than [`Timing::flow_removed_after`]. So idle flows leave room for new ones.
 const CROWDED: usize = FLOWS_MAX / 4;
 
 /// Interval at which rates are computed.
@@ -111,7 +104,7 @@ struct FlowEntry {
 }
 
 impl FlowEntry {
-    fn new(flow: Flow, now: Instant, rated_at: Instant) -> Self {
+    fn new(flow: Flow, now: Instant, rated_at: Instant, stay: Duration) -> Self {
         Self {
             flow,
             is_internet: false,
@@ -122,7 +115,7 @@ impl FlowEntry {
             samples: EndedSamples::default(),
             rtt_micros: 0,
             active_at: now,
-            stay: REMOVED_AFTER,
+            stay,
             read_at: now,
             rated: TrafficTotals::default(),
             rated_at,
@@ -155,11 +148,11 @@ impl FlowEntry {
     }
 
     /// Marks the flow as open or fading. Returns whether the mark changed.
-    fn update_open(&mut self, now: Instant) -> bool {
+    fn update_open(&mut self, now: Instant, timing: &Timing) -> bool {
         if self.open.count > 0 {
             self.active_at = now;
         }
-        let is_open = self.idle(now) < FADES_AFTER;
+        let is_open = self.idle(now) < timing.flow_fades_after;
         std::mem::replace(&mut self.flow.open, is_open) != is_open
     }
 
@@ -214,6 +207,7 @@ fn per_second(bytes: u64, elapsed: Duration) -> u64 {
 /// The flows of this host.
 #[derive(Default)]
 pub(super) struct FlowTable {
+    pub(super) timing: Timing,
     /// The published flows, including aggregates.
     flows: HashMap<FlowKey, FlowEntry>,
     /// The flows that are published only as a part of their aggregate.
@@ -264,9 +258,10 @@ impl FlowTable {
         }
         // All traffic of a new flow is newer than the last computation of the rates.
         let rated_at = self.rated_at.unwrap_or(now.clock);
-        let mut entry = FlowEntry::new(Flow::new(key, 0, netns, now.at), now.clock, rated_at);
+        let stay =
+            self.intervals.stay_of_new_flow(&relation(netns, &key), now.clock).max(self.timing.flow_removed_after);
+        let mut entry = FlowEntry::new(Flow::new(key, 0, netns, now.at), now.clock, rated_at, stay);
         entry.observe(remote, evidence, now.clock);
-        entry.stay = self.intervals.stay_of_new_flow(&relation(netns, &key), now.clock);
         self.insert_new(entry, now.clock)
     }
 
@@ -507,7 +502,7 @@ impl FlowTable {
     /// rates and reviews the aggregated flows.
     pub(super) fn finish_round(&mut self, now: Instant, reading_interval: Duration) {
         for entry in self.flows.values_mut() {
-            self.has_changed |= entry.update_open(now);
+            self.has_changed |= entry.update_open(now, &self.timing);
         }
         self.report_usage(now);
         self.remove_idle(now);
@@ -527,7 +522,8 @@ impl FlowTable {
     /// Removes the published flows whose stay is over. The review removes an aggregate together with its last flow.
     fn remove_idle(&mut self, now: Instant) {
         let is_crowded = self.flows.len() > CROWDED;
-        let is_over = |entry: &FlowEntry| entry.idle(now) >= if is_crowded { REMOVED_AFTER } else { entry.stay };
+        let shortest = self.timing.flow_removed_after;
+        let is_over = |entry: &FlowEntry| entry.idle(now) >= if is_crowded { shortest } else { entry.stay };
         for (key, entry) in self.flows.extract_if(|key, entry| is_over(entry) && !is_aggregate(key.remote)) {
             self.intervals.remember(relation(entry.flow.netns, &key), entry.active_at);
             self.has_changed = true;

@@ -17,12 +17,14 @@ mod remote_left;
 mod usage;
 
 use super::ended::{PROCESS_WAIT_MAX, WAIT_MAX, WAITING_MAX};
-use super::flow_table::{FADES_AFTER, REMOVED_AFTER};
 use super::*;
 use crate::{
     AddressTranslation, EndSource, EndedConnections, LikelyTranslation, NamespaceReport, NoTranslations, ProcessRow,
     ProcessTable, SocketEnd, SocketSnapshot, Task, TcpInfo, TrafficTotals, TranslationLookup, UdpFlow,
 };
+
+const FADES_AFTER: Duration = Timing::REAL.flow_fades_after;
+const REMOVED_AFTER: Duration = Timing::REAL.flow_removed_after;
 
 const HOST: Netns = Netns(1);
 const WEB: Netns = Netns(2);

@@ -1,5 +1,6 @@
 //! The program under test: `scope` on a test host.
 
+use std::cell::Cell;
 use std::process::{Command, Output};
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -29,6 +30,16 @@ pub fn binary() -> &'static str {
 /// The program that peers run. `MEASURED_PROGRAM` names another build, so that measurements can compare two.
 pub fn program() -> String {
     std::env::var("MEASURED_PROGRAM").unwrap_or_else(|_| binary().to_owned())
+}
+
+thread_local! {
+    static SPEED: Cell<u32> = const { Cell::new(1) };
+}
+
+/// Halves the [`Timing`](topology::Timing) of all peers that this test starts from now on. Shorter times would leave too little room for a
+/// busy machine.
+pub fn at_double_speed() {
+    SPEED.set(2);
 }
 
 /// A running `scope launch`. Dropping this value kills the process.
@@ -75,6 +86,7 @@ impl Peer {
     pub fn start(host: &Host, mut command: Command) -> Self {
         let namespaces = host.namespaces().clone();
         let log = Log::create(&format!("scope-{}", namespaces.name()));
+        command.env("SCOPE_TEST_SPEED", SPEED.get().to_string());
         command.stdout(log.writer()).stderr(log.writer());
         let process = Process::spawn(command);
         Self { namespaces, token: None, process, log }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use testkit::lab;
 use testkit::logs::measured;
 use testkit::peers::api::Api;
+use testkit::peers::peer;
 use testkit::wait::{ensure, holds_for, wait_for};
 
 use super::check::{container_edges, edge_between};
@@ -14,18 +15,19 @@ use super::world::{World, run_server};
 /// Duration of the only connection of an edge, in seconds.
 const OPEN_S: u64 = 3;
 
-/// Longest time from the end of the last connection until its edge fades: 12 s, and time for a busy machine.
+/// Longest time from the end of the last connection until its edge fades: 6 s at double speed, and time for a busy machine.
 const FADING_BOUND: Duration = Duration::from_secs(25);
 /// Longest time from fading until the edge disappears.
-const GONE_BOUND: Duration = Duration::from_secs(60);
+const GONE_BOUND: Duration = Duration::from_secs(45);
 
 /// Interval between the connections of a client that reconnects again and again, in seconds.
-const RETURN_S: &str = "5";
-/// Time for which the edge of the returning client is watched: six connections.
-const WATCHED: Duration = Duration::from_secs(30);
+const RETURN_S: &str = "2";
+/// Time for which the edge of the returning client is watched: seven connections.
+const WATCHED: Duration = Duration::from_secs(15);
 
 #[test]
 fn an_edge_fades_after_its_last_connection_and_does_not_flicker_between_connections() {
+    peer::at_double_speed();
     let lab = lab!();
     let world = World::with_docker(&lab, &["alpha"]);
     let docker = world.docker();

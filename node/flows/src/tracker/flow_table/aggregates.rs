@@ -73,7 +73,7 @@ impl FlowTable {
         let key = entry.aggregate_key();
         if !self.flows.contains_key(&key) {
             let flow = Flow { key, ..entry.flow.clone() };
-            self.publish(FlowEntry::new(flow, entry.active_at, entry.rated_at));
+            self.publish(FlowEntry::new(flow, entry.active_at, entry.rated_at, self.timing.flow_removed_after));
         }
         let Some(aggregate) = self.flows.get_mut(&key) else { return };
         let before = aggregate.flow.clone();

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use super::{OwnerlessFlowKey, REMOVED_AFTER};
+use super::OwnerlessFlowKey;
 
 /// Longest pause that is learned. It covers a job that runs every five minutes.
 pub(in crate::tracker) const PAUSE_MAX: Duration = Duration::from_secs(6 * 60);
@@ -37,13 +37,13 @@ impl Intervals {
         }
     }
 
-    /// Returns the time for which a new flow stays after its last connection. It is 2.5 times the pause, so the flow stays even if
+    /// Returns the time for which a flow that returns must stay after its last connection. It is 2.5 times the pause, so the flow stays even if
     /// the client skips one connection. The pause stays stored, because another flow often replaces this one when its process
-    /// becomes known.
+    /// becomes known. Zero for other flows.
     pub(super) fn stay_of_new_flow(&mut self, relation: &OwnerlessFlowKey, now: Instant) -> Duration {
         let pause = self.pauses.get_mut(relation);
         let pause = pause.map(|pause| *pause.length.get_or_insert(now.saturating_duration_since(pause.since)));
-        pause.filter(|pause| *pause <= PAUSE_MAX).map_or(REMOVED_AFTER, |pause| REMOVED_AFTER.max(pause * 5 / 2))
+        pause.filter(|pause| *pause <= PAUSE_MAX).map_or(Duration::ZERO, |pause| pause * 5 / 2)
     }
 
     /// Forgets the pauses that began too long ago.

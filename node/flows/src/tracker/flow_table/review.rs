@@ -15,7 +15,7 @@ use topology::Netns;
 use topology::cluster::aggregates::is_aggregate;
 use topology::model::fact::{Direction, FlowKey, Protocol};
 
-use super::{FLOWS_MAX, FlowEntry, FlowTable, InternetTest, RATE_INTERVAL, REMOVED_AFTER};
+use super::{FLOWS_MAX, FlowEntry, FlowTable, InternetTest, RATE_INTERVAL};
 
 /// Maximum number of named addresses of a port.
 pub(in crate::tracker) const NAMED_MAX: usize = 32;
@@ -113,8 +113,8 @@ impl FlowTable {
     /// Forgets old aggregated flows, chooses the named addresses, and moves flows between the two tables.
     pub(super) fn review(&mut self, now: Instant) {
         self.aggregated.retain(|_, entry| {
-            entry.update_open(now);
-            entry.idle(now) < REMOVED_AFTER
+            entry.update_open(now, &self.timing);
+            entry.idle(now) < self.timing.flow_removed_after
         });
         self.test_again(now);
         self.count_addresses(now);

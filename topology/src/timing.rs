@@ -1,0 +1,61 @@
+//! The holds, lifetimes and intervals that tests of real peers must wait for.
+
+use std::time::Duration;
+
+/// How long a peer waits before it reports a problem, ends an outage or removes an edge. Users always get [`Timing::REAL`].
+/// Times that depend on the kernel or on other peers are constants elsewhere, because a test cannot shorten them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Timing {
+    /// Time for which a signal must be bad before it can be critical.
+    pub signal_hold: Duration,
+    /// Time for which a state must last. Such a symptom is never critical by itself.
+    pub state_hold: Duration,
+    /// Time for which requests must be bad. Failed connections and limits need less, so they can explain the requests at once.
+    pub requests_hold: Duration,
+    /// Time between two writes of the symptoms to the disk, while there are any.
+    pub symptoms_saved_every: Duration,
+    /// An outage ends after its problem has been missing for this time.
+    pub outage_gap: Duration,
+    /// Time after the last connection during which a flow still counts as open.
+    pub flow_fades_after: Duration,
+    /// Time after the last connection until a flow is removed. A flow that has returned stays longer.
+    pub flow_removed_after: Duration,
+}
+
+impl Timing {
+    /// The times of a peer outside of tests.
+    pub const REAL: Self = Self {
+        // Half a minute, so that a redeployment causes no alarm, and the inaccuracy of two rounds of the judge.
+        signal_hold: Duration::from_secs(34),
+        state_hold: Duration::from_secs(6),
+        requests_hold: Duration::from_secs(40),
+        symptoms_saved_every: Duration::from_secs(15),
+        outage_gap: Duration::from_secs(30),
+        // The edge of a client that connects every ten seconds never fades.
+        flow_fades_after: Duration::from_secs(12),
+        flow_removed_after: Duration::from_secs(45),
+    };
+
+    /// Divides all times by `factor`.
+    ///
+    /// # Panics
+    /// If `factor` is 0.
+    #[must_use]
+    pub fn faster(self, factor: u32) -> Self {
+        Self {
+            signal_hold: self.signal_hold / factor,
+            state_hold: self.state_hold / factor,
+            requests_hold: self.requests_hold / factor,
+            symptoms_saved_every: self.symptoms_saved_every / factor,
+            outage_gap: self.outage_gap / factor,
+            flow_fades_after: self.flow_fades_after / factor,
+            flow_removed_after: self.flow_removed_after / factor,
+        }
+    }
+}
+
+impl Default for Timing {
+    fn default() -> Self {
+        Self::REAL
+    }
+}
