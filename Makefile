@@ -57,11 +57,12 @@ AS_USER := $(if $(IS_ROOT),setpriv --bounding-set=-all --inh-caps=-all)
 # All tests use one build. clippy-driver compiles like rustc, and also checks the lints. `cargo clippy` sets the same variables, but
 # it does not compile.
 LINTING_CARGO := RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=--deny__CLIPPY_HACKERY__warnings cargo
-# `make build` and `make bench-merge` use one build. They select the same packages, so the dependencies have the same features.
-RELEASE := --locked --release --package scope --package benches
+# The programs with full optimisation. `make build` puts a quick build into $(TARGET)/release.
+OPTIMISED := $(TARGET)/optimised
 
-# The suites of Debian whose kernels scope/tests/e2e/kernels.rs boots.
-KERNELS := bullseye bookworm trixie trixie-backports
+# The suites of Debian whose kernels scope/tests/e2e/kernels.rs boots: the oldest and the newest, and those between them.
+KERNELS := bullseye trixie-backports
+OTHER_KERNELS := bookworm trixie
 HAS_VM := $(filter x86_64,$(shell uname -m))
 
 # Sets of tests, see https://nexte.st/docs/filtersets/.
@@ -96,13 +97,15 @@ run: build ## build scope and start it as root; then open http://localhost:4040/
 	$(SUDO) $(TARGET)/release/scope launch $(ARGS)
 
 .PHONY: build
-build: estimate setup-run $(PAGE) ## build the web page and the release binary
-	SCOPE_COMMIT=$(COMMIT) cargo build $(RELEASE) --bin scope
+build: estimate setup-run $(PAGE) ## build the web page, and the program with little optimisation
+	SCOPE_COMMIT=$(COMMIT) cargo build --locked --release --package scope
 
-# The first build needs about 30 minutes of CPU time. More than five cores do not help, because our crates depend on each other.
+# The first build needs 10 to 25 minutes of CPU time, depending on the machine. More than five cores help little, because our crates depend
+# on each other.
 .PHONY: estimate
 estimate:
-	@[ -e $(TARGET)/release/scope ] || echo "The first build takes about $$(($$(nproc) < 5 ? 30 / $$(nproc) : 7)) minutes on this machine."
+	@cores=$$(($$(nproc) < 5 ? $$(nproc) : 5)); \
+	[ -e $(TARGET)/release/scope ] || echo "The first build takes $$((10 / cores + 1)) to $$((25 / cores + 2)) minutes with $$(nproc) cores."
 
 .PHONY: dist
 dist: setup-dist $(PAGE) ## build a static program and a Debian package for other machines, in target/dist
@@ -121,13 +124,17 @@ manifest: setup-kubernetes ## regenerate deploy/kubernetes.yaml from the Helm ch
 	$(PRINT_MANIFEST) >deploy/kubernetes.yaml
 
 .PHONY: install
-install: build ## install the program in $(PREFIX)/bin; the default of PREFIX is /usr/local
-	$(SUDO) install -D -m 755 $(TARGET)/release/scope $(DESTDIR)$(PREFIX)/bin/scope
+install: setup-run $(PAGE) ## build the program with full optimisation, and install it in $(PREFIX)/bin; the default of PREFIX is /usr/local
+	@[ -e $(OPTIMISED)/scope ] || echo "The first optimised build takes 15 to 35 minutes on two cores."
+	SCOPE_COMMIT=$(COMMIT) cargo build --locked --profile optimised --package scope
+	$(SUDO) install -D -m 755 $(OPTIMISED)/scope $(DESTDIR)$(PREFIX)/bin/scope
 
 .PHONY: page
 page: setup-run $(PAGE) ## build the web page
 
-TEST_STAGES := setup check-format check-licences check-features check-page compile unit unit-as-root page-e2e e2e $(if $(HAS_VM),test-kernels)
+TEST_STAGES := setup check-format check-features check-page compile unit doc-tests unit-as-root page-e2e e2e $(if $(HAS_VM),test-kernels)
+LONG_STAGES := lint check-docs check-licences test-other-kernels test-clang test-drills test-kubernetes test-modes test-openapi fuzz test-upgrade \
+	test-dist test-vm advisories
 
 .PHONY: check
 check: setup-unit $(PAGE) ## check the format, the lints and the unit tests of the crate P
@@ -142,14 +149,14 @@ test: ## run what CI runs: all unit tests, and each feature end to end
 
 .PHONY: test-all
 test-all: ## run `make test` and the long tests
-	@IN_TEST_ALL=1 scripts/stages.sh $(TEST_STAGES) test-clang test-drills test-kubernetes test-modes test-openapi fuzz test-upgrade test-dist test-vm advisories
+	@IN_TEST_ALL=1 scripts/stages.sh $(TEST_STAGES) $(LONG_STAGES)
 
 .PHONY: setup
 setup: ## install missing packages that the tests need
 	@scripts/setup.sh test
 
-.PHONY: setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm
-setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm: setup-%:
+.PHONY: setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-deny
+setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-deny: setup-%:
 	@scripts/setup.sh $*
 
 .PHONY: fmt
@@ -162,11 +169,11 @@ check-format:
 	cargo fmt --all --check
 
 .PHONY: check-licences
-check-licences: setup
+check-licences: setup-deny
 	cargo deny --locked check licenses sources
 
 .PHONY: advisories
-advisories: setup ## look for dependencies with known vulnerabilities, if the database of RustSec can be reached
+advisories: setup-deny ## look for dependencies with known vulnerabilities, if the database of RustSec can be reached
 	@if cargo deny fetch db; then cargo deny --locked check advisories; \
 	else echo "NOT CHECKED: cannot fetch the advisories"; [ -n "$(IN_TEST_ALL)" ]; fi
 
@@ -185,16 +192,24 @@ check-page: $(MODULES)
 	$(MAKE) --no-print-directory $(PAGE)
 	cd $(WEB) && npm run size
 
-# With --workspace, all commands use the same features of the dependencies, so the dependencies are compiled only once.
+# With --workspace, all commands use the same features of the dependencies, so the dependencies are compiled only once. `make lint` checks
+# the benchmarks and the examples too.
 .PHONY: compile
 compile: $(PAGE)
-	$(LINTING_CARGO) build --locked --workspace --all-targets
-	$(LINTING_CARGO) build --locked --workspace --test e2e
+	$(LINTING_CARGO) build --locked --workspace --tests --test e2e
 
 .PHONY: lint
 lint: $(PAGE) ## check the lints without compiling
 	cargo clippy --locked --workspace --all-targets -- --deny warnings
 	cargo clippy --locked --workspace --test e2e -- --deny warnings
+
+.PHONY: check-docs
+check-docs: $(PAGE) ## build the documentation of the code in target/doc; a warning is an error
+	RUSTDOCFLAGS="--deny warnings" cargo doc --locked --workspace --no-deps --keep-going
+
+.PHONY: doc-tests
+doc-tests: $(PAGE)
+	$(LINTING_CARGO) test --locked --quiet --package gossip --package topology --package workspace-features --doc
 
 .PHONY: unit
 unit: setup-unit $(PAGE) ## run the unit, property and simulation tests; needs neither root nor Docker
@@ -216,9 +231,9 @@ fuzz: setup ## fuzz the decoders of messages from other peers, for FUZZ_SECONDS 
 
 .PHONY: simulate
 simulate: ## simulate meshes of 100 and 1,000 peers; takes 40 minutes and 8 GB of memory
-	cargo run --locked --release --package gossip-sim -- --peers 100 \
+	cargo run --locked --profile optimised --package gossip-sim -- --peers 100 \
 		--check gossip/sim/baselines/100.txt
-	cargo run --locked --release --package gossip-sim -- --peers 1000 \
+	cargo run --locked --profile optimised --package gossip-sim -- --peers 1000 \
 		--scenario "join storm,at rest,a tenth busy,all busy" --check gossip/sim/baselines/1000.txt
 
 .PHONY: page-e2e
@@ -240,15 +255,20 @@ e2e: setup-e2e ## test the real program on several hosts, made of namespaces, ea
 	$(call run-e2e,$(END_TO_END))
 
 .PHONY: test-kernels
-test-kernels: setup-e2e ## run the eBPF programs on the oldest to the newest kernel of Debian, in virtual machines
+test-kernels: setup-e2e ## run the eBPF programs on the oldest and the newest kernel of Debian, in virtual machines
 	@scripts/vm-image.sh kernel $(KERNELS)
-	$(call run-e2e,test(/^kernels::/))
+	$(call run-e2e,test(/^kernels::/) - test(/^kernels::all::/))
+
+.PHONY: test-other-kernels
+test-other-kernels: setup-e2e ## run the eBPF programs on the kernels between the oldest and the newest
+	@scripts/vm-image.sh kernel $(OTHER_KERNELS)
+	$(call run-e2e,test(/^kernels::all::/))
 
 # Each version of clang generates other instructions, and the oldest verifier accepts the fewest.
 .PHONY: test-clang
-test-clang: setup ## run `test-kernels` with the eBPF programs from the newest clang of Debian's archive
+test-clang: setup ## run the tests of all kernels with the eBPF programs from the newest clang of Debian's archive
 	@scripts/setup.sh clang
-	CLANG=$$(basename $$(ls -v /usr/bin/clang-[0-9]* | tail -n 1)) $(MAKE) --no-print-directory test-kernels
+	CLANG=$$(basename $$(ls -v /usr/bin/clang-[0-9]* | tail -n 1)) $(MAKE) --no-print-directory test-kernels test-other-kernels
 
 .PHONY: test-drills
 test-drills: setup-e2e ## break an application in thirteen ways, and check each diagnosis
@@ -312,18 +332,21 @@ service-cost: ## measure what 1,000 tenants cost the hosted service; takes three
 kubernetes-cost: setup-kubernetes ## measure what the objects of a large Kubernetes cluster cost the peers; takes ten minutes
 	@$(MAKE) --no-print-directory cost-as-root COMMAND=kubernetes-cost
 
+# The profile `bench` has full optimisation in all releases. Cargo puts its programs into `release`.
+BUILD_BENCH_MERGE := cargo build --locked --profile bench --package benches --bin bench-merge
+
 .PHONY: bench-merge
 bench-merge: ## measure how fast a peer merges what other hosts send; OLD=DIR compares with another checkout; JSON=1; CHART=FILE
-	$(if $(OLD),cd $(OLD) && cargo build --locked --release --package benches --bin bench-merge --target-dir target)
-	@cargo build $(RELEASE) --bin bench-merge
+	$(if $(OLD),cd $(OLD) && $(BUILD_BENCH_MERGE) --target-dir target)
+	@$(BUILD_BENCH_MERGE)
 	@$(TARGET)/release/bench-merge $(if $(OLD),--against $(OLD)/target/release/bench-merge) $(if $(JSON),--json) $(if $(CHART),--chart $(CHART))
 
 .PHONY: bench-history
 # The allocator gets the settings of a peer, see scope/src/process/memory.rs.
 bench-history: export GLIBC_TUNABLES := glibc.malloc.arena_max=2:glibc.malloc.mmap_threshold=131072:glibc.malloc.trim_threshold=131072
 bench-history: build-costs ## measure the time for past maps, and the cost and size of the recording
-	$(TARGET)/release/bench-history
-	$(TARGET)/release/bench-past
+	$(OPTIMISED)/bench-history
+	$(OPTIMISED)/bench-past
 
 .PHONY: bench
 bench: ## run the benchmarks
@@ -332,13 +355,13 @@ bench: ## run the benchmarks
 # The programs in benches/costs, and what they run. `traffic` is statically linked, because it runs in containers without libraries.
 .PHONY: build-costs
 build-costs: $(PAGE)
-	cargo build --locked --quiet --release --package scope --package costs
-	cargo rustc --locked --quiet --release --package traffic -- -C target-feature=+crt-static -C strip=symbols
+	cargo build --locked --quiet --profile optimised --package scope --package costs
+	cargo rustc --locked --quiet --profile optimised --package traffic -- -C target-feature=+crt-static -C strip=symbols
 
 # Runs a program of benches/costs as root.
 .PHONY: cost-as-root
 cost-as-root: setup build-costs
-	@$(AS_ROOT) $(TARGET)/release/$(COMMAND)
+	@$(AS_ROOT) $(OPTIMISED)/$(COMMAND)
 
 $(MODULES): $(WEB)/package-lock.json
 	cd $(WEB) && npm ci --no-audit --no-fund

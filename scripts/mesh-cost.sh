@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures what the peers of a mesh cost while nobody looks at the map: received bytes, CPU time and memory. Runs the release build on test
+# Measures what the peers of a mesh cost while nobody looks at the map: received bytes, CPU time and memory. Runs the optimised build on test
 # hosts, which are Linux namespaces on this machine. Needs root.
 #   scripts/mesh-cost.sh                    measures all loads; takes 90 minutes
 #   scripts/mesh-cost.sh rest-10 busy-10    measures only these loads: rest-1, rest-10, rest-20, rest-40, busy-10, busy-20, clients-50,

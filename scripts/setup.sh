@@ -9,6 +9,7 @@
 #   scripts/setup.sh openapi installs schemathesis, for `make test-openapi`
 #   scripts/setup.sh kubernetes  installs Kubernetes, etcd, CoreDNS and Helm from conda-forge, unless $KUBE_BIN has them
 #   scripts/setup.sh clang   installs the newest clang, for `make test-clang`
+#   scripts/setup.sh deny    installs cargo-deny, for `make check-licences` and `make advisories`
 # Tools that Debian lacks go to target/tools.
 set -euo pipefail
 
@@ -108,7 +109,6 @@ need_for_unit() {
 
 need_for_test() {
     need_for_unit
-    need_tool cargo-deny 0.19.0 "checks the licences and sources of dependencies"
     need docker.io "the tests start their own Docker daemon" has dockerd
     need containerd "runs the containers of the tests" has containerd
     need containernetworking-plugins "connects the pods of the tests" test -x /usr/lib/cni/bridge
@@ -223,8 +223,9 @@ test) need_for_test ;;
 vm) need_for_vm ;;
 openapi) need_for_openapi ;;
 clang) need_newest_clang ;;
+deny) need_tool cargo-deny 0.19.0 "checks the licences and sources of dependencies" ;;
 kubernetes) install_kubernetes 1.34.3 ;;
-*) fail "usage: scripts/setup.sh run, dist, unit, test, vm, openapi, kubernetes or clang" ;;
+*) fail "usage: scripts/setup.sh run, dist, unit, test, vm, openapi, kubernetes, clang or deny" ;;
 esac
 
 if [ ${#packages[@]} -gt 0 ]; then install "${packages[@]}"; fi

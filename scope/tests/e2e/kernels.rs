@@ -1,5 +1,5 @@
 //! Runs the eBPF programs on the kernels of Debian, from the oldest to the newest. Each version has another verifier, and other
-//! layouts of its structs. `KERNELS` in the Makefile has the same suites.
+//! layouts of its structs. The Makefile has the same suites. The tests in `all` are part of `make test-all`.
 
 use testkit::hosts::vm::{VM_BOUND, Vm};
 use testkit::lab;
@@ -18,21 +18,25 @@ fn debian_11() {
 }
 
 #[test]
-fn debian_12() {
-    let _lab = lab!();
-    check(&Vm::with_kernel("bookworm"));
-}
-
-#[test]
-fn debian_13() {
-    let _lab = lab!();
-    check(&Vm::with_kernel("trixie"));
-}
-
-#[test]
 fn the_newest_backport() {
     let _lab = lab!();
     check(&Vm::with_kernel("trixie-backports"));
+}
+
+mod all {
+    use super::*;
+
+    #[test]
+    fn debian_12() {
+        let _lab = lab!();
+        check(&Vm::with_kernel("bookworm"));
+    }
+
+    #[test]
+    fn debian_13() {
+        let _lab = lab!();
+        check(&Vm::with_kernel("trixie"));
+    }
 }
 
 fn check(vm: &Vm) {
