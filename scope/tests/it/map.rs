@@ -7,7 +7,8 @@ use crate::command::{run, said, scope};
 #[test]
 fn a_written_diagram_passes_the_check_until_it_differs_from_the_map() {
     let directory = tempfile::tempdir().expect("a directory");
-    let (state_dir, file) = (directory.path().join("state"), directory.path().join("map.mmd"));
+    let state_dir = directory.path().join("state");
+    let file = directory.path().join("map.mmd");
     let launch = run(scope("launch", &state_dir).args(["--detach", "--demo", "5", "--http-addr", "127.0.0.1:0"]));
     let map = |arguments: &[&str]| run(scope("map", &state_dir).current_dir(&directory).args(arguments));
     let searched = map(&["--group", "none", "service:web", "or", "service:redis"]);

@@ -141,7 +141,7 @@ fn groups_and_nodes(names: Vec<NodeName>) -> (Vec<Group>, Vec<Node>) {
         labels.into_iter().map(|label| Group { id: ids.next(&["g", label]), label: label.clone() }).collect();
     let node = |NodeName { group, label, detail, shape }| Node {
         id: ids.next(&["n", &group, &label, &detail]),
-        group: groups.binary_search_by(|it| it.label.cmp(&group)).ok(),
+        group: groups.binary_search_by(|other| other.label.cmp(&group)).ok(),
         label,
         detail,
         shape,

@@ -25,7 +25,8 @@ async fn a_diagram_has_its_media_type_runs_no_scripts_and_keeps_its_etag_until_i
   end
 "#;
     assert_eq!(first.body, want);
-    let (etag, all) = ([("if-none-match", first.header("etag"))], served.get("/api/map.mmd").await);
+    let etag = [("if-none-match", first.header("etag"))];
+    let all = served.get("/api/map.mmd").await;
     served.put(extra("cache"));
     assert_eq!(served.ask("GET", path, &etag).await.status, StatusCode::NOT_MODIFIED);
     let changed = served.ask("GET", "/api/map.mmd", &[("if-none-match", all.header("etag"))]).await;

@@ -42,7 +42,8 @@ const BUSY: Load = Load { name: "busy", churn_rounds: 1, active_rows: 1 };
 
 fn main() -> Result {
     let argument = |position, default| std::env::args().nth(position).map_or(Ok(default), |text| text.parse());
-    let (hosts, minutes) = (argument(1, 50)?, argument(2, 120)?);
+    let hosts = argument(1, 50)?;
+    let minutes = argument(2, 120)?;
     let directory = tempfile::tempdir()?;
 
     println!("{hosts} busy hosts for 12 minutes");
@@ -66,7 +67,8 @@ fn main() -> Result {
 /// Records a mesh, and prints the cost. The first host is the own one.
 fn record(path: PathBuf, count: u32, load: Load, minutes: u32) -> Result<Recording> {
     let hosts: Vec<_> = (0..count).map(|number| SyntheticHost::new(number, count)).collect();
-    let (recording, mut writer) = (Recording::new(path, 256 << 20, hosts[0].peer()), ClusterWriter::default());
+    let recording = Recording::new(path, 256 << 20, hosts[0].peer());
+    let mut writer = ClusterWriter::default();
     hosts.iter().for_each(|host| writer.apply(&host.peer(), host.changes()));
     recording.observe(START, &writer.cluster());
     recording.commit(START)?;
@@ -100,7 +102,9 @@ fn changes(host: SyntheticHost, round: u32, at: Timestamp, load: Load, random: &
     let mut changes =
         if round.is_multiple_of(load.churn_rounds) { host.churn(round / load.churn_rounds) } else { Vec::new() };
     if round.is_multiple_of(ROUNDS_PER_MINUTE / 2) {
-        let (cpu, memory_kib, load1) = (random.below(10_000), random.below(1 << 22).into(), random.below(800));
+        let cpu = random.below(10_000);
+        let memory_kib = random.below(1 << 22).into();
+        let load1 = random.below(800);
         changes.push(FactChange::put(Fact::Summary(MetricSummary { at, cpu, memory_kib, load1 })));
     }
     changes
@@ -133,7 +137,8 @@ fn metrics(host: SyntheticHost, now: Timestamp, load: Load, random: &mut Random)
 
 /// Measures moments over five minutes, so that some of them are just before a snapshot.
 fn measure_replay(recording: &Arc<Recording>) -> Result {
-    let (kind, mut first) = (ViewKind::Containers, Times::default());
+    let kind = ViewKind::Containers;
+    let mut first = Times::default();
     let mut at = Timestamp(START.0 + 6 * 60_000);
     let new_viewer = || (Replay::new(recording.clone()), View::new(kind, ViewOptions::defaults(kind)));
     for step in 0..30 {

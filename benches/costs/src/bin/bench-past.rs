@@ -90,7 +90,8 @@ fn record(recording: &Recording, containers: u32) -> Result<Cluster> {
 
 fn print(name: &str, mut times: Vec<Duration>) {
     times.sort();
-    let (median, maximum) = (times[times.len() / 2], times[times.len() - 1]);
+    let median = times[times.len() / 2];
+    let maximum = times[times.len() - 1];
     println!("  {name}: median {median:.1?}, maximum {maximum:.1?}");
 }
 
@@ -115,10 +116,12 @@ struct Page {
 impl Page {
     async fn open(recording: &Arc<Recording>, cluster: &Cluster) -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
-        let (address, stop) = (listener.local_addr()?, CancellationToken::new());
+        let address = listener.local_addr()?;
+        let stop = CancellationToken::new();
         let about = PeerAbout { id: "bench".into(), hostname: "bench".into(), version: "0" };
         let access = Access::default();
-        let (cluster, peers) = (watch::channel(cluster.clone()), watch::channel(Arc::default()));
+        let cluster = watch::channel(cluster.clone());
+        let peers = watch::channel(Arc::default());
         let history = History { recording: Some(recording.clone()), ..History::default() };
         let app = App::new(about, cluster.1, peers.1, Registry::default(), access).with_history(history);
         let server = ui::serve(Listeners::from(listener), app, stop.clone());

@@ -27,7 +27,8 @@ const MEMORY_SETTLES: Duration = Duration::from_secs(45);
 
 fn main() {
     let lab = Lab::named("kubernetes-cost");
-    let (master, hosts) = (lab.host("master"), NODES.map(|name| lab.host(name)));
+    let master = lab.host("master");
+    let hosts = NODES.map(|name| lab.host(name));
     let plane = ControlPlane::start(&master);
     hosts.iter().for_each(|host| plane.admit(host));
     plane.kubectl("create serviceaccount default");
@@ -43,7 +44,8 @@ fn main() {
     }
     let after = memory(&mut peers);
     let api = peers[0].api();
-    let is_watcher = |node: &&str| api.source_of(node, "kubernetes").is_ok_and(|it| it["mode"] == "whole cluster");
+    let is_watcher =
+        |node: &&str| api.source_of(node, "kubernetes").is_ok_and(|source| source["mode"] == "whole cluster");
     let watcher = NODES.iter().position(is_watcher).expect("a watcher");
     for (index, (before, after)) in before.iter().zip(after).enumerate() {
         let (role, target) = if index == watcher { ("the watcher", 60) } else { ("another peer", 20) };
@@ -79,14 +81,14 @@ fn watches(plane: &ControlPlane) -> i64 {
     let metrics = plane.kubectl("get --raw /metrics");
     let lines = metrics
         .lines()
-        .filter(|it| it.starts_with("apiserver_longrunning_requests{") && it.contains(r#"verb="WATCH""#));
+        .filter(|line| line.starts_with("apiserver_longrunning_requests{") && line.contains(r#"verb="WATCH""#));
     lines.filter_map(|line| line.rsplit(' ').next()?.parse::<i64>().ok()).sum()
 }
 
 fn objects(number: u64) -> Vec<Value> {
     let name = format!("app-{number}");
-    let (labels, containers) =
-        (json!({ "app": name, "pod-template-hash": "7d4b9c8f6d" }), json!([{ "name": "main", "image": "app:1" }]));
+    let labels = json!({ "app": name, "pod-template-hash": "7d4b9c8f6d" });
+    let containers = json!([{ "name": "main", "image": "app:1" }]);
     let pod_name = |replica: u64| format!("{name}-7d4b9c8f6d-bbbb{}", ["b", "c", "d", "f", "g"][replica as usize]);
     let pod = |replica: u64| {
         let node = if setting("UNSCHEDULED", 0) == 1 { "" } else { NODES[(number + replica) as usize % NODES.len()] };

@@ -113,7 +113,8 @@ impl Service {
         let token_for = async |role| {
             self.accounts.token(name, role).await.expect("a known name").for_service(self.url_at(self.address))
         };
-        let (token, viewer_token) = (token_for(UplinkRole::Publisher).await, token_for(UplinkRole::Viewer).await);
+        let token = token_for(UplinkRole::Publisher).await;
+        let viewer_token = token_for(UplinkRole::Viewer).await;
         let login = key.sign(&view_login());
         TestTenant { name: name.to_owned(), token, viewer_token, login, key, address: self.address }
     }

@@ -4,10 +4,10 @@ use super::{Diagram, Node, Shape};
 
 pub(super) fn lines(diagram: &Diagram) -> Vec<String> {
     let mut lines = vec!["flowchart LR".to_owned(), format!("  accTitle: {}", diagram.title())];
-    lines.extend(diagram.nodes_in(None).iter().map(|it| format!("  {}", node(it))));
+    lines.extend(diagram.nodes_in(None).iter().map(|member| format!("  {}", node(member))));
     for (index, group) in diagram.groups.iter().enumerate() {
         lines.push(format!("  subgraph {}[\"{}\"]", group.id, escaped(&group.label)));
-        lines.extend(diagram.nodes_in(Some(index)).iter().map(|it| format!("    {}", node(it))));
+        lines.extend(diagram.nodes_in(Some(index)).iter().map(|member| format!("    {}", node(member))));
         lines.push("  end".to_owned());
     }
     for edge in &diagram.edges {
@@ -32,7 +32,9 @@ fn node(node: &Node) -> String {
 /// Markdown and icons inside of them, and even the statement `direction TB`.
 fn escaped(name: &str) -> String {
     let characters: Vec<char> = name.chars().collect();
-    let is_word = |index: Option<usize>| index.and_then(|it| characters.get(it)).is_some_and(|it| it.is_alphanumeric());
+    let is_word = |index: Option<usize>| {
+        index.and_then(|index| characters.get(index)).is_some_and(|character| character.is_alphanumeric())
+    };
     let write = |(index, character): (usize, &char)| {
         let joins_words = is_word(index.checked_sub(1)) && is_word(Some(index + 1));
         if character.is_alphanumeric() || (joins_words && " -_./".contains(*character)) {

@@ -27,7 +27,7 @@ impl Ports {
     pub(super) fn add(&mut self, edge: &Edge) {
         let (_, number) = edge.server_socket;
         let exposes = |container: &Container| container.ports.iter().any(|port| port.container_port == number);
-        let is_fixed = number < DYNAMIC_PORT_MIN || edge.server.container().is_some_and(|it| exposes(it));
+        let is_fixed = number < DYNAMIC_PORT_MIN || edge.server.container().is_some_and(|container| exposes(container));
         if self.0.len() <= PORTS_MAX {
             self.0.insert((edge.flow.protocol, if is_fixed { Port::Fixed(number) } else { Port::Dynamic }));
         }

@@ -39,8 +39,16 @@ pub(super) struct ReportNode {
 
 impl ReportNode {
     pub(super) fn new(id: String, topology: &'static str, life: HostLiveness) -> Self {
-        let (rows, latest, metrics, parents, adjacency) = Default::default();
-        Self { id, topology, rows, latest, metrics, parents, adjacency, life }
+        Self {
+            id,
+            topology,
+            rows: Default::default(),
+            latest: Default::default(),
+            metrics: Vec::new(),
+            parents: Default::default(),
+            adjacency: Default::default(),
+            life,
+        }
     }
 
     /// A node whose parent is a host.

@@ -2,7 +2,7 @@
 import { rowOf, stateOf, workloadOf } from "../model/collections";
 import { groupOf } from "../overview/grouping";
 import { HOST } from "../control/pane";
-import type { Party } from "./problems";
+import type { SymptomEndpoint } from "./problems";
 import type { NodeSummary } from "../protocol/protocol";
 
 const SERVICE = ";<service>";
@@ -26,7 +26,7 @@ export class CollectionIndex {
   }
 
   /** The nodes with the name of a party. If the party has a host, the pods of other hosts are left out. */
-  of({ name, host }: Party): NodeSummary[] {
+  of({ name, host }: SymptomEndpoint): NodeSummary[] {
     const named = this.nodes.get(name) ?? this.nodes.get(name.replace(/^[^/]*/, host)) ?? [];
     const isOnHost = ({ parents }: NodeSummary): boolean =>
       parents.length === 0 || parents.some(({ id }) => id === host + HOST);
@@ -34,7 +34,7 @@ export class CollectionIndex {
   }
 
   /** The ids of the Services that a client calls. A Service can have another name than its workload, so its address decides first. */
-  servicesOf(server: Party, destination: string): string[] {
+  servicesOf(server: SymptomEndpoint, destination: string): string[] {
     const address = destination.replace(/^\[|\]?:\d+$/g, "");
     return (this.nodes.get(address) ?? this.of(server))
       .map(({ id }) => id)

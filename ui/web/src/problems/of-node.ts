@@ -1,7 +1,7 @@
 /** Selects the problems for the details of a node. */
 import { COLLECTION_VIEWS } from "../model/collections";
 import { CONTAINER, HOST } from "../control/pane";
-import type { Party, Problem } from "./problems";
+import type { SymptomEndpoint, Problem } from "./problems";
 import type { NodeSummary } from "../protocol/protocol";
 import { CollectionIndex } from "./collection-index";
 import { partyOf } from "./on-map";
@@ -10,7 +10,7 @@ import { partyOf } from "./on-map";
 export function problemsOf(problems: readonly Problem[], topologyId: string, node: NodeSummary): Problem[] {
   const index = COLLECTION_VIEWS.includes(topologyId) && new CollectionIndex(new Map([[node.id, node]]));
   const ownName = partyOf(node).name;
-  const isNode = (party: Party): boolean =>
+  const isNode = (party: SymptomEndpoint): boolean =>
     index
       ? index.of(party).length > 0
       : party.name === ownName ||

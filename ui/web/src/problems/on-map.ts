@@ -7,7 +7,7 @@ import type { ChangeMarks } from "../model/change-marks";
 import { COLLECTION_VIEWS, workloadOf } from "../model/collections";
 import { groupOf } from "../overview/grouping";
 import { CONTAINER, HOST } from "../control/pane";
-import type { FailingEdge, Party, Problem } from "./problems";
+import type { FailingEdge, SymptomEndpoint, Problem } from "./problems";
 import { parseNode, type NodeSummary, type Probe } from "../protocol/protocol";
 import { CollectionIndex, mayHaveFailed, WITHOUT_STACK } from "./collection-index";
 
@@ -91,7 +91,7 @@ export function overlayOf(
 
   const collections = COLLECTION_VIEWS.includes(topologyId) ? new CollectionIndex(nodes) : null;
 
-  const find = (party: Party, withReplicas = true): string[] => {
+  const find = (party: SymptomEndpoint, withReplicas = true): string[] => {
     const { name, host, container } = party;
     if (collections) return collections.of(party).map(({ id }) => id);
     if (topologyId === "hosts" && host !== "") return nodes.has(host + HOST) ? [host + HOST] : [];
@@ -99,7 +99,7 @@ export function overlayOf(
     return [...new Set([container + CONTAINER, ...named])].filter((id) => nodes.has(id));
   };
   /** Leaves out the replicas of the subject that do not have the problem. */
-  const findAffected = (party: Party, { subject, kind }: Problem): string[] => {
+  const findAffected = (party: SymptomEndpoint, { subject, kind }: Problem): string[] => {
     if (party.name !== subject) return find(party);
     if (topologyId === "pods" && collections && (ENDED.includes(kind) || NOT_RUNNING.includes(kind)))
       return collections
@@ -108,7 +108,7 @@ export function overlayOf(
         .map(({ id }) => id);
     return find(party, !OF_ONE_REPLICA.includes(kind));
   };
-  const findOrAdd = (party: Party, problem: Problem): string[] => {
+  const findOrAdd = (party: SymptomEndpoint, problem: Problem): string[] => {
     const found = findAffected(party, problem);
     const node =
       found.length === 0 && placeholderOf(party, hostNames.get(party.host) ?? "", problem.kind, topologyId);
@@ -118,7 +118,7 @@ export function overlayOf(
     return [node.id];
   };
   /** Only critical problems add a placeholder for their subject. */
-  const findTroubled = (party: Party, problem: Problem): string[] => {
+  const findTroubled = (party: SymptomEndpoint, problem: Problem): string[] => {
     const { isCritical, kind } = problem;
     const view = viewOf(party, kind);
     if (!collections && view !== topologyId) return [];
@@ -194,14 +194,14 @@ export function withFailures(marks: ChangeMarks | null, overlay: ProblemOverlay 
 const inWords = (kind: string): string => kind.replaceAll("-", " ");
 
 /** The view whose nodes are such parties. Empty outside the cluster. */
-function viewOf({ name, host, container }: Party, kind: string): string {
+function viewOf({ name, host, container }: SymptomEndpoint, kind: string): string {
   if (NOT_RUNNING.includes(kind) && OBJECT_NAME.test(name)) return "containers";
   if (host === "") return "";
   return container !== "" ? "containers" : name.includes("/") ? "processes" : "hosts";
 }
 
 /** The name that problems use for a node. Replicas that are not of Compose, Swarm or Kubernetes are found only by their container ID. */
-export function partyOf(node: NodeSummary): Pick<Party, "host" | "name"> {
+export function partyOf(node: NodeSummary): Pick<SymptomEndpoint, "host" | "name"> {
   const host = node.parents.find(({ topologyId }) => topologyId === "hosts");
   if (!host) return { host: "", name: node.label };
   const project = groupOf(node, "project");
@@ -213,7 +213,7 @@ export function partyOf(node: NodeSummary): Pick<Party, "host" | "name"> {
 
 /** It is in the box of the server and has its name, so the layout gives it the place that the server had. */
 function placeholderOf(
-  { name, host, container }: Party,
+  { name, host, container }: SymptomEndpoint,
   hostName: string,
   kind: string,
   topologyId: string,

@@ -2,7 +2,7 @@
 import { fields, list, shownText, text, timestamp, withId, type Fields } from "../protocol/parse";
 
 /** A workload, a program, a host, or a server outside the cluster. */
-export interface Party {
+export interface SymptomEndpoint {
   /** `PROJECT/WORKLOAD`, `HOST/NAME`, `HOST`, or a name outside the cluster. */
   name: string;
   /** The peer ID of its host. Empty outside the cluster, and for a Kubernetes object that is on no host. */
@@ -12,8 +12,8 @@ export interface Party {
 }
 
 export interface FailingEdge {
-  client: Party;
-  server: Party;
+  client: SymptomEndpoint;
+  server: SymptomEndpoint;
   /** The address and port that the client connects to. */
   destination: string;
   /** For example `timed-out`. */
@@ -46,14 +46,14 @@ export interface Problem {
   sinceMs: number;
   /** `null` while the problem lasts. */
   untilMs: number | null;
-  parties: Party[];
+  parties: SymptomEndpoint[];
   edges: FailingEdge[];
   silence: Silence | null;
 }
 
 export const NO_PROBLEMS: readonly Problem[] = [];
 
-const parseParty = withId("name", (f: Fields<"SymptomEndpoint">): Party => ({
+const parseParty = withId("name", (f: Fields<"SymptomEndpoint">): SymptomEndpoint => ({
   name: shownText(f.name),
   host: text(f.host),
   container: text(f.container),

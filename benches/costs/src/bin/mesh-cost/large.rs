@@ -72,7 +72,8 @@ pub(crate) fn measure(build: &Build) {
         peers: hosts.iter().map(|host| load::start_peer(host, &hosts[0], &build.program, LOG, FLAGS)).collect(),
         hosts,
     };
-    let (started, last_serves) = (start.elapsed(), Timestamp::now());
+    let started = start.elapsed();
+    let last_serves = Timestamp::now();
     load::wait_complete(&mesh);
     let members = mesh.peers[0].api().members().expect("the peer responds");
     let number = |name: &str| name.trim_start_matches("host").parse().expect("the name of a host has its number");
@@ -95,7 +96,8 @@ pub(crate) fn measure(build: &Build) {
 
 impl Run<'_> {
     fn rest_and_page(&mut self) {
-        let (since, length) = (Timestamp::now(), Duration::from_secs(setting("DURATION", 600)));
+        let since = Timestamp::now();
+        let length = Duration::from_secs(setting("DURATION", 600));
         let before = cost::read_all(&mut self.mesh);
         thread::sleep(length);
         let at_rest = cost::read_all(&mut self.mesh);
@@ -134,7 +136,8 @@ impl Run<'_> {
             noticed.entry((verdict.by, verdict.about)).or_insert(verdict);
         }
         assert!(!noticed.is_empty(), "the logs show no loss, so all other counts are worthless too");
-        let (pairs, time) = (noticed.len(), last_after(cut, &Vec::from_iter(noticed.into_values())));
+        let pairs = noticed.len();
+        let time = last_after(cut, &Vec::from_iter(noticed.into_values()));
         self.print(format!(
             "partition: {pairs} of {} losses noticed after {time:.1?}",
             2 * half * (self.hosts.len() - half)
@@ -149,12 +152,13 @@ impl Run<'_> {
         ));
         self.print(format!(
             "partition: hosts of the own half reported as lost: {}",
-            self.lost_since(cut, |it| !is_across(it))
+            self.lost_since(cut, |pair| !is_across(pair))
         ));
     }
 
     fn rolling_restart(&mut self, pace: Pace) {
-        let (since, Mesh { peers, hosts }) = (Timestamp::now(), &mut self.mesh);
+        let since = Timestamp::now();
+        let Mesh { peers, hosts } = &mut self.mesh;
         let mut away: Vec<Range<Timestamp>> = Vec::new();
         for (number, peer) in peers.iter_mut().enumerate() {
             let stopped = Timestamp::now();
@@ -170,10 +174,8 @@ impl Run<'_> {
         let last_serves = Timestamp::now();
         load::wait_complete(&self.mesh);
         thread::sleep(CALM_FOR);
-        let (length, joined) = (
-            last_serves.duration_since(since).unsigned_abs(),
-            last_after(last_serves, &self.verdicts_since(last_serves)),
-        );
+        let length = last_serves.duration_since(since).unsigned_abs();
+        let joined = last_after(last_serves, &self.verdicts_since(last_serves));
         self.print(format!("{pace:?} restart in {length:.0?}; all knew all {joined:.1?} after the last start"));
         let lost = self.lost_since(since, |verdict| !away[verdict.about].contains(&verdict.at));
         self.print(format!("{pace:?} restart: running hosts reported as lost: {lost}"));

@@ -163,7 +163,8 @@ fn idle_containers(host: &Host, count: usize) -> Running {
 /// Starts 20 servers, removes them half a minute later, and begins again after another half minute.
 fn deployments(host: &Host) -> Running {
     let docker = Dockerd::start(host);
-    let (engine, mut running) = (docker.engine().clone(), Vec::new());
+    let engine = docker.engine().clone();
+    let mut running = Vec::new();
     let step = move |_| {
         if running.is_empty() {
             let create = |number| engine.create(&format!("app{number}"), IMAGE, &[TRAFFIC, "serve", "80"], "bridge");

@@ -27,7 +27,8 @@ const STEP_MS: usize = 250;
 
 /// Reads the changes from the history of one peer.
 pub(crate) fn record() {
-    let (lab, load) = (Lab::named("mesh-cost.record-facts"), load::named("mixed"));
+    let lab = Lab::named("mesh-cost.record-facts");
+    let load = load::named("mixed");
     let hosts = load::hosts(&lab, load.hosts);
     let _running = (load.start)(&hosts);
     let mut mesh = load::launch(hosts, &peer::program(), "info");
@@ -43,7 +44,8 @@ pub(crate) fn record() {
     fs::copy(file, &copy).expect("the peer has recorded its map");
     let mut replay = Replay::new(Arc::new(Recording::new(copy.path().into(), u64::MAX, own)));
 
-    let (mut text, mut before) = (String::new(), Cluster::default());
+    let mut text = String::new();
+    let mut before = Cluster::default();
     for at in (start..start + LENGTH_MS).step_by(STEP_MS) {
         let now = replay.go_to(Timestamp(at)).expect("the history is readable").cluster;
         for (number, (id, host)) in now.hosts().enumerate() {

@@ -50,7 +50,8 @@ pub(crate) fn measure(build: &Build) {
 
 pub(crate) fn report(build: &Build, what: &str, mut sample: Vec<Duration>) {
     sample.sort();
-    let (median, slowest) = (sample[sample.len() / 2].as_millis(), sample[sample.len() - 1].as_millis());
+    let median = sample[sample.len() / 2].as_millis();
+    let slowest = sample[sample.len() - 1].as_millis();
     println!("{}: {what}: median {median} ms, slowest of {} {slowest} ms", build.name, sample.len());
 }
 
@@ -91,7 +92,8 @@ pub(crate) fn new_containers(mesh: &Mesh, docker: &Dockerd, samples: u64) -> Vec
 
 /// Each client waits for the end of its input. So it is old when it connects.
 fn new_edges(mesh: &Mesh, samples: u64) -> Vec<Duration> {
-    let (client_host, server_host) = (&mesh.hosts[0], &mesh.hosts[3]);
+    let client_host = &mesh.hosts[0];
+    let server_host = &mesh.hosts[3];
     let ports: Vec<String> = (0..samples).map(|number| (9000 + number).to_string()).collect();
     let start = |port: &String| {
         let script =

@@ -71,7 +71,8 @@ fn write_logs(docker: &Dockerd, bytes: u64) {
 /// seconds. The echo comes from the kernel, not from the program in the terminal.
 fn echo_times(mut terminal: Command, keys: u64) -> Vec<f64> {
     let mut client = terminal.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("nsenter was found");
-    let (keyboard, screen) = (client.stdin.take(), client.stdout.take());
+    let keyboard = client.stdin.take();
+    let screen = client.stdout.take();
     let (mut keyboard, mut screen) = keyboard.zip(screen).expect("both are pipes");
     let mut press = || {
         let start = Instant::now();

@@ -38,8 +38,11 @@ pub(crate) struct Cost {
 pub(crate) fn over(duration: Duration, peer: &mut Peer, opened: impl Fn() -> u64) -> Cost {
     let api = peer.api();
     let pid = peer.process().pid().expect("the peer runs");
-    let (before, opened_before, start) = (Usage::of(pid), opened(), Instant::now());
-    let (mut resident, mut reports) = (Vec::new(), Vec::new());
+    let before = Usage::of(pid);
+    let opened_before = opened();
+    let start = Instant::now();
+    let mut resident = Vec::new();
+    let mut reports = Vec::new();
     while start.elapsed() < duration {
         thread::sleep(LOOK);
         resident.push(Usage::of(pid).resident_bytes);
@@ -47,7 +50,8 @@ pub(crate) fn over(duration: Duration, peer: &mut Peer, opened: impl Fn() -> u64
             reports.push(sources(&api));
         }
     }
-    let (after, seconds) = (Usage::of(pid), start.elapsed().as_secs_f64());
+    let after = Usage::of(pid);
+    let seconds = start.elapsed().as_secs_f64();
     let lost = sources(&api).values().map(|source| source.lost).sum();
     Cost {
         cpu_percent: after.cpu.saturating_sub(before.cpu).as_secs_f64() / seconds * 100.0,

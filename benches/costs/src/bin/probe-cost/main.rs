@@ -1,7 +1,7 @@
 //! Measures how much CPU and memory a peer uses. `scripts/probe-cost.sh` runs this program. Its arguments are names of
 //! [`LOADS`], `controls`, `requests`, names of a [`SoakPart`], or `soak` for all parts of the soak test.
 //!
-//! Each load runs on its own test host, with its own Docker daemon and real containers. The peer is the release build. CPU
+//! Each load runs on its own test host, with its own Docker daemon and real containers. The peer is the optimised build. CPU
 //! is the user and system time of the peer's process, in percent of one core. The peer's eBPF program runs inside other
 //! processes, so its time has a separate column. High costs are only printed. They are not treated as a failure. But the
 //! program fails if a part of the soak test needs too much memory.

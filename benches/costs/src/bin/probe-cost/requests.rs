@@ -62,7 +62,8 @@ pub(crate) fn measure(duration: Duration) {
             let source = percent(cost.sources.get("requests").copied().unwrap_or_default());
             let memory = format!("{} + {}", megabytes(cost.resident_bytes), megabytes(bpf_bytes(&mut peer)));
             let status = peer.api().source("requests").expect("the peer runs");
-            let (name, mode) = (flags.get(1).unwrap_or(&"default"), status["mode"].as_str().unwrap_or_default());
+            let name = flags.get(1).unwrap_or(&"default");
+            let mode = status["mode"].as_str().unwrap_or_default();
             println!("| {title} | {name} | {rate} | {source} | {} | {memory} | {mode} |", percent(cost.cpu_percent));
         }
     }

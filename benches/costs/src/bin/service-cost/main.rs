@@ -81,7 +81,8 @@ async fn connect_hosts(service: &Service, tenants: Vec<TestTenant>) -> Vec<Conne
 /// Opens one live stream for each tenant, as the page does. Closes all of them in the end.
 async fn watch_maps(service: &Service, tenants: &[ConnectedTenant]) {
     let without_viewers = data_bytes(service);
-    let (mut times, mut viewers) = (Vec::new(), JoinSet::new());
+    let mut times = Vec::new();
+    let mut viewers = JoinSet::new();
     for tenant in tenants {
         let started = Instant::now();
         let mut stream = tenant.tenant.watch_containers(tenant.containers).await;

@@ -57,7 +57,8 @@ async fn measure_tenant(service: &Service, name: &str, hosts: usize) -> HostTraf
 async fn relay_one_connection(listener: TcpListener, service: SocketAddr, counters: Arc<[AtomicUsize; 2]>) {
     let (mut host, _) = listener.accept().await.expect("the host connects");
     let mut service = TcpStream::connect(service).await.expect("the service listens");
-    let ((from_host, to_host), (from_service, to_service)) = (host.split(), service.split());
+    let (from_host, to_host) = host.split();
+    let (from_service, to_service) = service.split();
     tokio::select! {
         () = copy(from_host, to_service, &counters[0]) => {}
         () = copy(from_service, to_host, &counters[1]) => {}

@@ -46,7 +46,8 @@ pub(super) fn run(length: Duration) {
     let mut looks = Vec::new();
     thread::scope(|scope| {
         scope.spawn(|| churn(world.docker.engine(), &target, &is_over));
-        let (start, mut before) = (Instant::now(), Usage::of(pid));
+        let start = Instant::now();
+        let mut before = Usage::of(pid);
         while start.elapsed() < length {
             thread::sleep(LOOK);
             let usage = Usage::of(pid);

@@ -44,7 +44,8 @@ impl MemoryCheck {
         let before = Usage::of(self.pid).resident_bytes;
         let highest = highest(self.pid, load);
         let highest_max = limits.is_limited_during_load.then_some(self.idle * 3 / 2 + 32_000_000);
-        let (after_max, end) = (self.idle * 6 / 5, Instant::now());
+        let after_max = self.idle * 6 / 5;
+        let end = Instant::now();
         let mut after = Usage::of(self.pid).resident_bytes;
         while after > after_max && end.elapsed() < limits.returned_within {
             thread::sleep(READ_EVERY);

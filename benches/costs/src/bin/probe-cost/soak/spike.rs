@@ -67,7 +67,8 @@ fn come_and_go(host: &Host, api: &Api) {
 /// Starts all processes. They end together with the returned process, because it is the first process of their PID namespace.
 fn start(host: &Host) -> Process {
     let plain = PROCESSES - NAMESPACES;
-    let (each, traffic) = (SOCKETS / 2 / CLIENTS, traffic());
+    let each = SOCKETS / 2 / CLIENTS;
+    let traffic = traffic();
     let script = format!(
         "for port in $(seq 9001 $((9000 + {CLIENTS}))); do
             {traffic} response $port &
