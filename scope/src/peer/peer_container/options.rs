@@ -67,11 +67,11 @@ impl ContainerOptions {
             || launch.notifications.notify_file.is_some()
             || launch.control.sign_on.is_on()
         {
-            variables.extend(service::proxy_variables(&launch.service.connection));
             if let Some(file) = service::authorities_file() {
                 variables.push(format!("{}={}", service::AUTHORITIES_VARIABLE, text(&file)?));
                 files.push(text(&file)?);
             }
+            variables.extend(service::proxy_variables(&launch.service.connection));
         }
         // A certificate and its key can be in one file.
         files.sort();
