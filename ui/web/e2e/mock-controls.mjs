@@ -12,10 +12,10 @@ const includes = (level, needed) => LEVELS.indexOf(level) >= LEVELS.indexOf(need
 const TOKEN_PROTOCOL = "base64url.bearer.authorization.scope.";
 const TERMINAL_PROTOCOL = "v5.channel.k8s.io";
 
-/** Channels of a terminal session: `terminal/messages.rs`. */
+/** Channels of a terminal session: `ui/api/src/terminal.rs`. */
 const [STDIN, STDOUT, RESULT, RESIZE, PROCESSED] = [0, 1, 3, 4, 5];
 
-/** The result of a program that has ended with exit code 3: `terminal/messages.rs`. */
+/** The result of a program that has ended with exit code 3: `ui/api/src/terminal.rs`. */
 const EXIT_3 = {
   status: "Failure",
   reason: "NonZeroExitCode",

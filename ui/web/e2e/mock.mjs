@@ -138,8 +138,7 @@ export class MockPeer {
     if (route === "containers") return this.meanings(params.get("name"));
     if (route === "problems") return { problems: this.problemsSince(params.get("since")) };
     if (route === "unwatched") return { total: 0, machines: [], command: "" };
-    if (route === "search")
-      return second === "fields" ? [] : this.search(this.view(first, params), params.get("q"));
+    if (route === "search") return second === "fields" ? [] : this.search(this.view(first), params.get("q"));
     if (route === "edge") return this.edge(this.nodes.get(first), this.nodes.get(second), time);
     if (route === "topology") return first ? this.details(first, second, time) : this.topologies();
   }
@@ -235,7 +234,6 @@ export class MockPeer {
       node: {
         ...summary,
         metadata: unlessEmpty(node.metadata),
-        controls: [],
         children: [],
         connections: [{ ...incoming, connections: clients }],
         ports: [],

@@ -5,7 +5,7 @@ import { acknowledge, decodeMessage, resize, stdin } from "../src/control/termin
 const bytes = (text: string): Uint8Array<ArrayBuffer> => new TextEncoder().encode(text);
 
 test("messages to the host have the form that it decodes", () => {
-  // The tests in `ui/src/host_api/terminal/messages.rs` decode the same bytes.
+  // The tests in `ui/api/src/terminal.rs` decode the same bytes.
   const cases: [Uint8Array, string][] = [
     [stdin(bytes("ls\n")), "\0ls\n"],
     [resize(80, 24), '\x04{"Width":80,"Height":24}'],
