@@ -196,7 +196,8 @@ check-page: $(MODULES)
 # the benchmarks and the examples too.
 .PHONY: compile
 compile: $(PAGE)
-	$(LINTING_CARGO) build --locked --workspace --tests --test e2e
+	$(LINTING_CARGO) build --locked --workspace --tests
+	$(LINTING_CARGO) build --locked --workspace --test e2e
 
 .PHONY: lint
 lint: $(PAGE) ## check the lints without compiling
@@ -209,7 +210,7 @@ check-docs: $(PAGE) ## build the documentation of the code in target/doc; a warn
 
 .PHONY: doc-tests
 doc-tests: $(PAGE)
-	$(LINTING_CARGO) test --locked --quiet --package gossip --package topology --package workspace-features --doc
+	$(LINTING_CARGO) test --locked --quiet --workspace --exclude workspace-features --doc
 
 .PHONY: unit
 unit: setup-unit $(PAGE) ## run the unit, property and simulation tests; needs neither root nor Docker

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures how much CPU and memory a peer uses under several loads, and how fast terminals and logs of other hosts are. Runs the
-# release build on test hosts, which are Linux namespaces on this machine. Needs root.
+# optimised build on test hosts, which are Linux namespaces on this machine. Needs root.
 #   scripts/probe-cost.sh                       measures all loads; takes 20 minutes
 #   scripts/probe-cost.sh containers short      measures only the given loads. Possible loads: quiet, containers,
 #                                               connections, short, processes, controls, requests
