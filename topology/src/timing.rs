@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// How long a peer waits before it reports a problem, ends an outage or removes an edge. Users always get [`Timing::REAL`].
-/// Times that depend on the kernel or on other peers are constants elsewhere, because a test cannot shorten them.
+/// All peers of a mesh must have the same value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
     /// Time for which a signal must be bad before it can be critical.

@@ -1,4 +1,4 @@
-//! A stream between two peers.
+//! One stream of a session.
 
 use std::io::{self, ErrorKind};
 use std::pin::Pin;
@@ -12,7 +12,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::network_limit::NetworkPermit;
 use super::received::ReceivedData;
 
-/// A stream of bytes in both directions between this peer and another one.
+/// A stream of bytes in both directions over a connection to another peer or the hosted service.
 ///
 /// Shutting down the writing side ends only this direction. Dropping the stream ends both directions, and data that the other
 /// side has not received yet may be lost. If the other side drops the stream, or if the connection breaks, reading fails with
