@@ -41,7 +41,7 @@ pub use payload::{CHANGES_PER_PAYLOAD_MAX, PAYLOAD_BYTES_MAX, decode_payload, en
 /// Maximum length of a frame: twice the maximum length of a value.
 pub const FRAME_BYTES_MAX: usize = 2 * VALUE_BYTES_MAX;
 
-/// The highest useful size limit for [`Replica::response`](crate::Replica::response). Every interval that it returns with this
+/// The highest useful size limit for [`Replica::respond`](crate::Replica::respond). Every interval that it returns with this
 /// limit fits into a frame, even without compression. The mesh itself uses a smaller limit.
 pub const INTERVAL_BUDGET_BYTES: usize = VALUE_BYTES_MAX;
 

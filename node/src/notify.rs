@@ -5,8 +5,8 @@
 //!    └──────▶ offers of the other peers ──▶ duty ──▶ status of this peer ──▶ hub
 //! ```
 //!
-//! All peers with a target follow the same [`outages`], but only the peer with the [`duty`] sends. Each target is a source in the status
-//! of its host. This is the only thing that other peers learn, and it also shows failures to people. Only this file and [`delivery`] read a clock.
+//! All peers with a target follow the same `outages`, but only the peer with the `duty` sends. Each target is a source in the status
+//! of its host. This is the only thing that other peers learn, and it also shows failures to people. Only this file and `delivery` read a clock.
 
 mod delivery;
 mod duty;

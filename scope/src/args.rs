@@ -1,4 +1,5 @@
 //! The command line.
+#![allow(rustdoc::bare_urls, rustdoc::broken_intra_doc_links, reason = "these comments are the help, not Markdown")]
 
 mod container;
 pub(crate) mod hosted;

@@ -13,7 +13,7 @@
 //! 3. Some findings can be the effect of a failing dependency, for example a full accept queue. If a workload has only such findings,
 //!    and depends on a workload with a critical problem that began shortly before, it is affected by that problem.
 //!
-//! [`rules`] has the words and the weight of each finding.
+//! `rules` has the words and the weight of each finding.
 
 mod cases;
 mod lost_hosts;

@@ -15,7 +15,7 @@
 //!
 //! An answer counts only if its question was seen shortly before, in the opposite direction. Names can still be false,
 //! because a container can run its own DNS server, which sends any name. So a name counts only for the network namespace
-//! that asked for it: see [`askers`]. Names are only used for display. For addresses outside the cluster they decide which
+//! that asked for it: see `askers`. Names are only used for display. For addresses outside the cluster they decide which
 //! known service is shown. No edge between hosts, containers and processes depends on them.
 //!
 //! There is one exception. A namespace whose own questions are never seen gets the names from the host's loopback interface,
@@ -25,7 +25,7 @@
 //! address. It does at most ten lookups per second. The result usually shows who runs the machine. The name counts only
 //! if a lookup of the name returns the same address.
 //!
-//! The probe also reports failed look-ups: see [`lookup_signals`].
+//! The probe also reports failed look-ups: see `lookup_signals`.
 
 mod askers;
 mod cache;

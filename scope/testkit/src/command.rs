@@ -14,7 +14,7 @@ const BOUND: Duration = Duration::from_secs(120);
 /// Runs a command to its end and returns its output.
 ///
 /// # Panics
-/// If the command cannot be started, or still runs after [`BOUND`]. A command that still runs is killed first.
+/// If the command cannot be started, or still runs after two minutes. A command that still runs is killed first.
 #[track_caller]
 pub fn output(command: &mut Command) -> Output {
     output_within(command, BOUND)

@@ -1,6 +1,6 @@
 //! One SQLite file with a size limit, which survives crashes and problems of the disk.
 //!
-//! - A transaction is on the disk when [`Database::write`] returns: the file uses a write-ahead log with `synchronous=FULL`.
+//! - A transaction is on the disk when `Database::write` returns: the file uses a write-ahead log with `synchronous=FULL`.
 //! - After an error, the connection is closed. The next call opens it again, and SQLite recovers from the log.
 //! - A damaged file is renamed, and a new one is started. So no content of the file can prevent a start.
 //! - A file of an older version is migrated. A file of a newer version is never changed.

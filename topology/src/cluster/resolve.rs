@@ -25,7 +25,7 @@
 //! but only one of them still reports, that host is used. This happens when a peer loses its key and returns as a new
 //! peer, because its old entry stays on the map for a while.
 //!
-//! A flow does not lead to an endpoint that got the address after the connections were opened, see [`owner_changes`].
+//! A flow does not lead to an endpoint that got the address after the connections were opened, see `owner_changes`.
 //!
 //! Limits:
 //! - An address leads to a host only if the host has it, or reports it as its masquerade address. If a router or a

@@ -2,9 +2,9 @@
 //! skipped, and missing fields get defaults. A fact of an unknown kind is an error. The caller logs the error and skips the
 //! fact.
 //!
-//! `ciborium` encodes facts, and [`decoder`] decodes them. A host encodes each of its facts once, but every peer decodes the
+//! `ciborium` encodes facts, and `decoder` decodes them. A host encodes each of its facts once, but every peer decodes the
 //! facts of all hosts, so decoding must be fast.
-//! Frequent words, such as the names of fields, are replaced by the codes of a [`dictionary`].
+//! Frequent words, such as the names of fields, are replaced by the codes of a `dictionary`.
 
 mod decoder;
 mod dictionary;

@@ -4,8 +4,8 @@
 //! other threads stay in their namespace, and the scanning thread does not have to return to its first namespace. No socket or
 //! file of a namespace stays open after a scan, because it would keep the namespace and its interfaces alive.
 //!
-//! The dump of connections is the expensive part of a scan (see [`sock_diag`](super::sock_diag)), and most namespaces are
-//! quiet most of the time. So the kernel's [`counters`] are read first, and connections are dumped only if the counters have
+//! The dump of connections is the expensive part of a scan (see [`sock_diag`]), and most namespaces are
+//! quiet most of the time. So the kernel's `counters` are read first, and connections are dumped only if the counters have
 //! changed. Traffic changes no counter. Figures such as byte counts are therefore read at an interval,
 //! [`TCP_INFO_INTERVAL`]. If another source reports the namespaces with new connections ([`NetnsScanFocus`]), all other
 //! namespaces are read only once per interval, and idle ones twice a minute. An idle namespace whose processes do not run is

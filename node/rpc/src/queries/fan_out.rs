@@ -42,7 +42,7 @@ pub struct MergedResponse<R> {
     pub coverage: Coverage,
 }
 
-/// Returns when all hosts have responded or failed, at the latest after [`DEADLINE`]. `R` must be the row of this query.
+/// Returns when all hosts have responded or failed, at the latest after `DEADLINE`. `R` must be the row of this query.
 pub async fn ask_all<R: Row>(tables: &Tables, query: HistoryQuery, mut hosts: Vec<AskedHost>) -> HostResponses<R> {
     hosts.sort_by(|one, other| one.name.cmp(&other.name));
     let share = (MERGED_ROWS_MAX / hosts.len().max(1)).clamp(1, ROWS_MAX);

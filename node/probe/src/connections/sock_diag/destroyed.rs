@@ -10,7 +10,7 @@
 //! One netlink socket receives the notifications of all network namespaces (`NETLINK_LISTEN_ALL_NSID`). It does not keep
 //! these namespaces alive. The socket covers the namespaces that have an id in its own namespace, and each notification
 //! contains that id. The kernel assigns this id when a veth pair first connects the two namespaces. If a namespace has no
-//! id, [`nsid`] assigns one.
+//! id, `nsid` assigns one.
 //!
 //! A socket is destroyed when its connection is closed, or when a smaller socket in the state `TIME_WAIT` replaces it. At
 //! that time, no process holds the socket any more. So the process of an ended connection is known only if a scan listed
