@@ -214,7 +214,11 @@ fn check_problems(vm: &Vm) {
         ("pids-full", "--pids-limit 30", "for _ in $(busybox seq 27); do sleep 100000 & done".to_owned()),
         ("files-full", "", "exec 3<&0 4<&0 5<&0 6<&0 7<&0 8<&0; ulimit -n 10".to_owned()),
         ("disk-full", "--volume receipts:/data", fill("/data/file", 2)),
-        // The kills repeat, because containerd can miss one, and a slow machine can report an exit too long after its kill.
+        (
+            "out-of-memory",
+            "--memory 16m",
+            "until [ -e /go ]; do sleep 1; done; busybox tail /dev/zero; sleep 1; exit 137".to_owned(),
+        ),
         ("oom-kills", "--memory 16m", "while sleep 5; do busybox tail /dev/zero; done".to_owned()),
         ("failing-destination", "", "while sleep 2; do nc wrong 80; done".to_owned()),
     ];
@@ -223,6 +227,8 @@ fn check_problems(vm: &Vm) {
     for (kind, options, script) in &cases {
         vm.run(&docker_run(kind, options, &format!("{script}; exec sleep 100000")));
     }
+    // containerd watches for OOM kills only after it has started the container, and misses an earlier one.
+    vm.run("docker exec out-of-memory busybox touch /go");
     let mut wanted = cases.each_ref().map(|(kind, ..)| format!(r#""vm/{kind}" "{kind}""#));
     wanted.sort();
     wait_for("the problems", VM_BOUND, || {

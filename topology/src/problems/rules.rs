@@ -147,6 +147,9 @@ pub(super) fn of_exit(exit: ContainerExit, container: Option<&Container>) -> Rul
         ExitCause::Requested => {
             rule("stopped", Cause, MAY_HARM, format!("was stopped on request (exit code {})", exit.code))
         }
+        ExitCause::Killed => {
+            rule("stopped", Cause, MAY_HARM, format!("was killed on request (exit code {})", exit.code))
+        }
         ExitCause::Unknown if exit.is_failure() => {
             rule("crashed", CauseOrEffect, MAY_HARM, format!("has crashed: {exit}"))
         }

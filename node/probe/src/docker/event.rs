@@ -43,6 +43,8 @@ const ACTIONS: [&str; 24] = [
 /// Numbers of the signals that usually do not end a program: `HUP`, `USR1`, `USR2` and `WINCH`.
 const RELOAD_SIGNALS: [&str; 4] = ["1", "10", "12", "28"];
 
+const SIGKILL: &str = "9";
+
 /// The event filter of the subscription.
 pub(super) fn filter() -> HashMap<String, Vec<String>> {
     let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
@@ -87,6 +89,7 @@ pub(super) fn action(event: &EventMessage) -> DockerEventAction {
 pub(super) fn run_event(event: &EventMessage) -> Option<(ContainerId, Timestamp, RunEvent)> {
     let kind = match event.action.as_deref().filter(|_| event.typ == Some(EventMessageTypeEnum::CONTAINER))? {
         "start" => RunEvent::Started,
+        "kill" if attribute(event, "signal") == Some(SIGKILL) => RunEvent::Killed,
         "kill" if attribute(event, "signal").is_none_or(|signal| !RELOAD_SIGNALS.contains(&signal)) => {
             RunEvent::Signalled
         }

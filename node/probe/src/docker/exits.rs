@@ -6,11 +6,14 @@
 use topology::Timestamp;
 use topology::model::fact::{Container, ContainerExit, ExitCause};
 
-/// Two reports of one exit, or an exit and the kill that has caused it, are at most this many milliseconds apart.
+/// Two reports of one exit are at most this many milliseconds apart.
 const SAME_EXIT_MS: u64 = 5_000;
 
-/// A container that ends with another code than that of `SIGKILL` is out of memory only within this time after a kill.
-const AFTER_OOM_KILL_MS: u64 = 2_000;
+/// One OOM kill can cause several events within this time.
+const SAME_OOM_KILL_MS: u64 = 2_000;
+
+/// A container that fails within this time after an OOM kill is out of memory. Its first process needs time to notice the loss of a child.
+const AFTER_OOM_KILL_MS: u64 = 30_000;
 
 /// A container can ignore a signal. A later exit than this has another cause.
 const AFTER_SIGNAL_MS: u64 = 120_000;
@@ -21,6 +24,8 @@ pub(super) enum RunEvent {
     Started,
     /// The daemon stops it, or has sent a signal that usually ends a program.
     Signalled,
+    /// The daemon has sent `SIGKILL`.
+    Killed,
     /// The kernel has killed one of its processes for lack of memory.
     OomKill,
     /// The first process has ended with this code.
@@ -39,6 +44,8 @@ pub(super) struct Exits {
     died_at: Option<Timestamp>,
     /// In the current run.
     signalled_at: Option<Timestamp>,
+    /// Whether the request at `signalled_at` has begun with `SIGKILL`. A stop that times out only ends with it.
+    is_killed: bool,
     /// In the current run.
     oom_kill_at: Option<Timestamp>,
 }
@@ -52,10 +59,14 @@ impl Exits {
         }
         match event {
             RunEvent::Started => (self.started_at, self.signalled_at, self.oom_kill_at) = (Some(at), None, None),
-            RunEvent::Signalled => self.signalled_at = Some(at),
+            RunEvent::Signalled | RunEvent::Killed => {
+                if !is_within(self.signalled_at, at, AFTER_SIGNAL_MS) {
+                    self.is_killed = event == RunEvent::Killed;
+                }
+                self.signalled_at = Some(at);
+            }
             RunEvent::OomKill if self.died_at > self.started_at => self.blame_memory(),
-            // One kill can cause several events.
-            RunEvent::OomKill if is_within(self.oom_kill_at, at, AFTER_OOM_KILL_MS) => {}
+            RunEvent::OomKill if is_within(self.oom_kill_at, at, SAME_OOM_KILL_MS) => {}
             RunEvent::OomKill => self.oom_kill_at = Some(at),
             RunEvent::Died(code) => {
                 let is_same = |last: &ContainerExit| last.code == code && is_within(Some(last.at), at, SAME_EXIT_MS);
@@ -85,10 +96,13 @@ impl Exits {
     }
 
     fn set(&mut self, exit: ContainerExit) {
-        let after_kill_ms = if exit.code == ContainerExit::KILLED { SAME_EXIT_MS } else { AFTER_OOM_KILL_MS };
-        let cause = if exit.code != 0 && is_within(self.oom_kill_at, exit.at, after_kill_ms) {
+        let is_requested = is_within(self.signalled_at, exit.at, AFTER_SIGNAL_MS);
+        let follows_oom_kill = exit.code != 0 && is_within(self.oom_kill_at, exit.at, AFTER_OOM_KILL_MS);
+        let cause = if follows_oom_kill && self.oom_kill_at >= self.signalled_at {
             ExitCause::OutOfMemory
-        } else if is_within(self.signalled_at, exit.at, AFTER_SIGNAL_MS) {
+        } else if is_requested && self.is_killed {
+            ExitCause::Killed
+        } else if is_requested {
             ExitCause::Requested
         } else {
             exit.cause
@@ -130,11 +144,15 @@ mod tests {
             ("1:flagged:137", "1: exit code 137, out of memory"),
             ("2:die:137 1:flagged:137", "2: exit code 137, out of memory"),
             ("1:oom 2:die:1", "2: exit code 1, out of memory"),
+            ("1:oom 9:die:137", "9: exit code 137, out of memory"),
+            ("1:oom 9:die:1", "9: exit code 1, out of memory"),
+            ("1:oom 5:term 9:die:143", "9: exit code 143, stopped on request"),
             ("1:oom 60:die:137 59:flagged:137", "60: exit code 137 (SIGKILL)"),
             ("1:die:137 2:start 3:oom", "1: exit code 137 (SIGKILL)"),
-            ("1:kill 11:die:137 10:flagged:137", "11: exit code 137, killed on request"),
-            ("1:kill 2:die:0 3:start 4:die:1", "4: exit code 1"),
-            ("1:kill 600:die:1", "600: exit code 1"),
+            ("1:kill 2:die:137", "2: exit code 137, killed on request"),
+            ("1:term 11:kill 11:die:137 10:flagged:137", "11: exit code 137, stopped on request"),
+            ("1:term 2:die:0 3:start 4:die:1", "4: exit code 1"),
+            ("1:term 600:die:1", "600: exit code 1"),
         ];
         for (reports, want) in cases {
             let mut exits = Exits::default();
@@ -144,7 +162,8 @@ mod tests {
                 let code = parts.get(2).map_or(0, |code| code.parse().unwrap());
                 match parts[1] {
                     "start" => exits.take_event(at, RunEvent::Started),
-                    "kill" => exits.take_event(at, RunEvent::Signalled),
+                    "term" => exits.take_event(at, RunEvent::Signalled),
+                    "kill" => exits.take_event(at, RunEvent::Killed),
                     "oom" => exits.take_event(at, RunEvent::OomKill),
                     "die" => exits.take_event(at, RunEvent::Died(code)),
                     kind => exits.take_inspected(&Container {

@@ -48,8 +48,10 @@ pub struct ContainerExit {
 pub enum ExitCause {
     /// The kernel has killed it for lack of memory.
     OutOfMemory,
-    /// Somebody has asked the runtime to stop or to kill it.
+    /// Somebody has asked the runtime to stop it.
     Requested,
+    /// Somebody has asked the runtime to kill it at once. Peers of 0.2.0 send `Requested` instead.
+    Killed,
     /// The runtime has reported no cause, or one that this version does not know.
     #[serde(other)]
     Unknown,
@@ -66,7 +68,7 @@ impl ContainerExit {
     pub fn is_failure(self) -> bool {
         match self.cause {
             ExitCause::OutOfMemory => true,
-            ExitCause::Requested => false,
+            ExitCause::Requested | ExitCause::Killed => false,
             ExitCause::Unknown => ![0, Self::TERMINATED].contains(&self.code),
         }
     }
@@ -77,7 +79,7 @@ impl fmt::Display for ContainerExit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let cause = match (self.cause, self.code) {
             (ExitCause::OutOfMemory, _) => ", out of memory",
-            (ExitCause::Requested, Self::KILLED) => ", killed on request",
+            (ExitCause::Killed, _) => ", killed on request",
             (ExitCause::Requested, _) => ", stopped on request",
             (_, 132) => " (SIGILL)",
             (_, 134) => " (SIGABRT)",

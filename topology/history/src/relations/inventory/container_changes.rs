@@ -267,7 +267,7 @@ impl Comparer<'_> {
     fn restart(&mut self, id: &ContainerId, container: &KnownContainer, exit: Option<ContainerExit>) {
         let is_end = |step: &Step| step.id == *id && step.kind == StepKind::End;
         let time = self.comparison.time;
-        if exit.is_some_and(|exit| exit.cause != ExitCause::Requested) {
+        if exit.is_some_and(|exit| !matches!(exit.cause, ExitCause::Requested | ExitCause::Killed)) {
             // The change about this end stays, because it shows when an outage began.
             self.containers.steps.retain(|step| !is_end(step) || time.since(step.uptime) < OUTAGE_MIN);
         }
