@@ -12,11 +12,13 @@ mod conditions;
 mod failing_edges;
 mod files;
 mod past_use;
+mod recording_file;
 mod requests;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, HashMap};
+use std::fs::File;
 use std::mem::discriminant;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,18 +26,20 @@ use std::time::Duration;
 use gossip::identity::state_dir::StateDir;
 use history::relations::{Change, ChangeKind, Relations};
 use probe::schedule::read_clocks;
-use probe::signals::{Signal, SignalQueue};
+use probe::signals::SignalQueue;
 use probe::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use topology::Timing;
 use topology::model::fact::{Fact, SourceState, SourceStatus, Symptom, SymptomEndpoint, SymptomKind};
+use topology::model::signal::Signal;
 use topology::{Cluster, FactKey, HostId, Timestamp};
 
 use conditions::Conditions;
 use failing_edges::FailingEdges;
 use files::JudgeFiles;
 use past_use::PastUse;
+use recording_file::RecordingFile;
 use requests::Requests;
 
 /// Time between two rounds.
@@ -67,11 +71,14 @@ pub(crate) struct JudgeTask {
     pub(crate) relations: Option<Arc<Relations>>,
     pub(crate) state_dir: StateDir,
     pub(crate) updates: UpdateSender,
+    /// Gets the inputs of each round.
+    pub(crate) recording: Option<Arc<File>>,
 }
 
 impl JudgeTask {
     /// Runs until the hub has ended.
     pub(crate) async fn run(self) {
+        let mut recorder = self.recording.map(|file| RecordingFile::new(self.own.clone(), file));
         let (start, mut judge, mut position) = (Instant::now(), Judge::new(self.own, self.timing), None);
         let (mut published, mut status) = (BTreeMap::new(), None);
         let mut files =
@@ -85,9 +92,13 @@ impl JudgeTask {
                 position = Some(recent.position);
                 recent.changes.iter().for_each(|change| judge.note_change(change, now.uptime));
             }
-            let (cluster, (signals, dropped)) = (self.cluster.borrow().clone(), self.signals.take());
+            let cluster = self.cluster.borrow().clone();
+            let (mut signals, dropped) = self.signals.take();
+            signals.extend(self.faults.borrow().signals());
+            if let Some(recorder) = &mut recorder {
+                recorder.record(now.at, &cluster, &signals).await;
+            }
             judge.lost_at = (dropped > 0).then_some(now.uptime).or(judge.lost_at);
-            judge.faults = *self.faults.borrow();
             let symptoms = judge.round(now, &cluster, signals);
             files.iter_mut().for_each(|files| files.save(&mut judge, &symptoms, now));
             let facts: BTreeMap<FactKey, Fact> =
@@ -115,6 +126,13 @@ impl JudgeTask {
 pub(crate) struct HostFaults {
     pub(crate) has_wrong_clock: bool,
     pub(crate) loses_large_packets: bool,
+}
+
+impl HostFaults {
+    fn signals(self) -> impl Iterator<Item = Signal> {
+        let clock = self.has_wrong_clock.then_some(Signal::WrongClock);
+        clock.into_iter().chain(self.loses_large_packets.then_some(Signal::LargePacketsLost))
+    }
 }
 
 /// One time by two clocks.
@@ -149,7 +167,6 @@ impl Serials {
 struct Judge {
     own: HostId,
     timing: Timing,
-    faults: HostFaults,
     past: PastUse,
     failing: FailingEdges,
     conditions: Conditions,
@@ -170,7 +187,6 @@ impl Judge {
         Self {
             own,
             timing,
-            faults: HostFaults::default(),
             past: PastUse::default(),
             failing: FailingEdges::new(timing),
             conditions: Conditions::new(timing),
@@ -209,7 +225,7 @@ impl Judge {
             signals.into_iter().partition(|it| matches!(it, Signal::Attempts { .. }));
         let (requests, others): (Vec<_>, Vec<_>) =
             others.into_iter().partition(|it| matches!(it, Signal::Requests { .. } | Signal::RequestsPaused));
-        let mut verdicts = self.conditions.round(now, &host.graph, others, self.faults, &mut self.serials);
+        let mut verdicts = self.conditions.round(now, &host.graph, others, &mut self.serials);
         verdicts.extend(self.failing.round(now, (cluster, &host.graph), attempts, &self.past, &mut self.serials));
         verdicts.extend(self.requests.round(now, (cluster, host), requests, &mut self.serials));
 

@@ -44,8 +44,10 @@ pub struct ProbeConfig {
     pub services: Vec<topology::model::services::ServiceRule>,
     /// The texts that are removed from the facts before the hub gets them.
     pub redaction: Redaction,
-    /// How long flows stay, and how long signals must be bad.
+    /// The lifetimes of flows, and the holds of signals.
     pub timing: Timing,
+    /// The file that gets the inputs of the diagnosis.
+    pub diagnosis_recording: Option<Arc<std::fs::File>>,
 }
 
 impl ProbeConfig {

@@ -204,6 +204,7 @@ impl<'a> Peer<'a> {
             relations: stores.relations.clone(),
             state_dir: self.config.state_dir.clone(),
             updates: mesh.updates.clone(),
+            recording: probes.diagnosis_recording.clone(),
         };
         self.tasks.spawn_until_stopped(judge.run());
     }

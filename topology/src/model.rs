@@ -14,6 +14,7 @@ pub mod redaction;
 pub mod rfc3339;
 pub mod services;
 pub mod shared_map;
+pub mod signal;
 pub mod units;
 pub mod usage;
 pub mod workload;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// How long a peer waits before it reports a problem, ends an outage or removes an edge. Users always get [`Timing::REAL`].
+/// The times for which a peer waits before it reports a problem, ends an outage or removes an edge. Users always get [`Timing::REAL`].
 /// All peers of a mesh must have the same value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {

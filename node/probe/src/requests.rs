@@ -20,12 +20,13 @@ use tokio_util::sync::CancellationToken;
 use topology::model::fact::{SourceState, SourceStatus};
 use topology::model::graph::HostGraph;
 use topology::model::metrics::{ContainerMetrics, ContainerSample, RequestRates, RequestSample};
+use topology::model::signal::Signal;
 use topology::{Cluster, HostId};
 
 use crate::cgroup::CgroupMounts;
 use crate::connections::ebpf::RequestCounter;
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
-use crate::signals::{Signal, SignalQueue};
+use crate::signals::SignalQueue;
 use crate::{ProbeUpdate, SourceId, UpdateSender};
 use tally::Tally;
 

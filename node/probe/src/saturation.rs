@@ -23,12 +23,13 @@ use tokio_util::sync::CancellationToken;
 use topology::model::fact::{Limit, Process, Protocol, SourceState, SourceStatus};
 use topology::model::graph::HostGraph;
 use topology::model::metrics::{LimitUsage, MetricBlock};
+use topology::model::signal::{Holder, Signal};
 use topology::{Cluster, ContainerId, HostId};
 
 use crate::connections::netns::run_in_each_netns;
 use crate::connections::sock_diag::accept_queues;
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
-use crate::signals::{Holder, Signal, SignalQueue};
+use crate::signals::SignalQueue;
 use crate::{ProbeUpdate, SourceId, UpdateSender, kernel_file};
 use cgroups::Cgroups;
 use file_systems::FileSystems;

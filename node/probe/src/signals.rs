@@ -1,94 +1,16 @@
-//! Signals: numbers and states that the probes measure all the time, so that the host can judge them. They never leave the host. A
-//! signal that stays bad becomes a [symptom](topology::model::fact::Symptom).
+//! The queue that carries the [signals](topology::model::signal) of all probes to the judge.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use topology::model::fact::{Direction, Failure, FlowOwner, Limit};
-use topology::model::metrics::{RequestCounts, RequestProtocol};
-use topology::{ContainerId, Netns, ProcessId};
+use topology::model::signal::Signal;
 
 /// Maximum number of signals that wait for the judge, which takes them every two seconds.
 const SIGNALS_MAX: usize = 8192;
 
 /// For this time after a failure, the probes report the successes at its destination.
 pub(crate) const RECENTLY_FAILED: Duration = Duration::from_secs(15 * 60);
-
-/// One measurement.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Signal {
-    /// Attempts of a client since the last signal. A probe reports successes only for destinations that have recently failed.
-    Attempts {
-        /// The client. A look-up has only a namespace.
-        client: FlowOwner,
-        /// Its network namespace.
-        netns: Netns,
-        /// The address or name that it has tried.
-        destination: Destination,
-        /// `None` if the attempts have succeeded.
-        failure: Option<Failure>,
-        /// Their number, at least 1.
-        count: u64,
-    },
-    /// The usage of a limit. A probe repeats it every 5 seconds while at least half of the limit is used, or a period is throttled,
-    /// and once more.
-    Usage {
-        /// The owner of the limit.
-        holder: Holder,
-        /// The kind of limit.
-        limit: Limit,
-        /// The volume or mount point of a file system, the port of an accept queue, or the program with the open files. Otherwise empty.
-        object: String,
-        /// The used part, from 0 to 100. For [`Limit::Cpu`], this is the part of the recent periods that were throttled.
-        percent: u8,
-        /// The value of the limit, in its unit.
-        max: u64,
-    },
-    /// The requests of one end since the last signal.
-    Requests {
-        /// This end.
-        owner: FlowOwner,
-        /// Its network namespace.
-        netns: Netns,
-        /// Outgoing if it is the client.
-        direction: Direction,
-        /// The port of the server.
-        port: u16,
-        /// As their first bytes show it.
-        protocol: RequestProtocol,
-        /// The serial of their flow. `None` for a server that cannot tell its clients apart.
-        flow: Option<u32>,
-        /// Their numbers and times.
-        counts: RequestCounts,
-    },
-    /// Requests were not counted in the last two seconds, to save CPU time.
-    RequestsPaused,
-    /// A signal such as `SIGSTOP` has stopped this process, which listens or is the first one of its container. A probe repeats this
-    /// at least every 5 seconds.
-    Frozen(ProcessId),
-}
-
-/// The destination of a connection or a look-up.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Destination {
-    /// A TCP server, at the address that the client has dialled. An IPv4 address is never mapped into IPv6.
-    Address(SocketAddr),
-    /// A DNS name in lower case, as the program has asked for it: without a final dot, and without a suffix of the search list.
-    Name(String),
-}
-
-/// The owner of a limit.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Holder {
-    /// The host itself.
-    Host,
-    /// A container, or a service of systemd.
-    Container(ContainerId),
-    /// A process.
-    Process(ProcessId),
-}
 
 /// Carries the signals of all probes to the judge. A clone is the same queue.
 #[derive(Clone, Debug, Default)]

@@ -7,17 +7,17 @@ use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
 use std::time::Duration;
 
-use probe::signals::{Holder, Signal};
 use topology::Timing;
 use topology::model::clock_offset::OFFSET_MAX_MS;
 use topology::model::fact::{
     Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Limit, SymptomEndpoint, SymptomKind,
 };
 use topology::model::graph::HostGraph;
+use topology::model::signal::{Holder, Signal};
 use topology::model::workload::{Orchestrator, Workload, WorkloadKind, pod_uid, service_name};
 use topology::{ContainerId, Timestamp};
 
-use super::{HostFaults, Moment, RECENT, Serials, Verdict};
+use super::{Moment, RECENT, Serials, Verdict};
 
 /// A measured condition ends after this time without a bad sample. The probes take one every 5 seconds.
 const SAMPLE_GRACE: Duration = Duration::from_secs(16);
@@ -90,13 +90,11 @@ impl Conditions {
         now: Moment,
         graph: &HostGraph,
         signals: Vec<Signal>,
-        faults: HostFaults,
         serials: &mut Serials,
     ) -> Vec<Verdict> {
         signals.into_iter().for_each(|signal| self.take_signal(signal, graph, now));
         self.take_states(graph, now);
         self.take_kills(graph, now);
-        self.take_faults(faults, graph, now);
         self.conditions.retain(|(_, topic), it| match topic {
             Topic::State(_) => it.bad_at == now.uptime,
             Topic::Limit(..) | Topic::Frozen => now.uptime - it.bad_at <= SAMPLE_GRACE,
@@ -147,6 +145,7 @@ impl Conditions {
                     self.note((subject.clone(), Topic::Frozen), subject, SymptomKind::Frozen, now, now);
                 }
             }
+            Signal::WrongClock | Signal::LargePacketsLost => self.take_fault(&signal, graph, now),
             Signal::Attempts { .. } | Signal::Requests { .. } | Signal::RequestsPaused => {}
         }
     }
@@ -204,17 +203,17 @@ impl Conditions {
         }
     }
 
-    fn take_faults(&mut self, faults: HostFaults, graph: &HostGraph, now: Moment) {
+    fn take_fault(&mut self, signal: &Signal, graph: &HostGraph, now: Moment) {
         let key = |topic| (SymptomEndpoint::of_host(graph), Topic::State(topic));
         // A time from before a step of the clock can be days off, so the condition begins again.
         let has_stepped = |Condition { since, .. }: &Condition| {
             let expected = since.at.0.saturating_add((now.uptime - since.uptime).as_millis() as u64);
             expected.abs_diff(now.at.0) > OFFSET_MAX_MS
         };
-        if faults.has_wrong_clock && !self.conditions.get(&key("clock")).is_some_and(has_stepped) {
+        if *signal == Signal::WrongClock && !self.conditions.get(&key("clock")).is_some_and(has_stepped) {
             self.note(key("clock"), SymptomEndpoint::of_host(graph), SymptomKind::WrongClock, now, now);
         }
-        if faults.loses_large_packets {
+        if *signal == Signal::LargePacketsLost {
             self.note(key("packets"), SymptomEndpoint::of_host(graph), SymptomKind::LargePacketsLost, now, now);
         }
     }

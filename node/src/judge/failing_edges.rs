@@ -8,11 +8,11 @@ use std::mem::discriminant;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use probe::signals::{Destination, Signal};
 use topology::Timing;
 use topology::cluster::HostEntry;
 use topology::model::fact::{Container, FailingEdge, Failure, FlowOwner, SymptomEndpoint, SymptomKind};
 use topology::model::graph::HostGraph;
+use topology::model::signal::{Destination, Signal};
 use topology::model::workload::{Workload, is_sandbox};
 use topology::{Cluster, Netns};
 

@@ -7,12 +7,12 @@
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
-use probe::signals::Signal;
 use topology::Timing;
 use topology::cluster::HostEntry;
 use topology::model::fact::{Degradation, Direction, FlowOwner, Process, SymptomEndpoint, SymptomKind, Worse};
 use topology::model::graph::HostGraph;
 use topology::model::metrics::{RequestCounts, RequestProtocol};
+use topology::model::signal::Signal;
 use topology::{Cluster, HostId};
 
 use super::{INTERVAL, Moment, Serials, Verdict, failing_edges, past_use};

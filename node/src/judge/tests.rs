@@ -2,7 +2,6 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use probe::signals::{Destination, Holder};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
     Container, ContainerExit, ContainerHealth, ContainerState, Direction, ExitCause, Failure, Flow, FlowKey, FlowOwner,
@@ -10,6 +9,7 @@ use topology::model::fact::{
 };
 use topology::model::graph::FactChange;
 use topology::model::metrics::{Histogram, RequestCounts, RequestProtocol};
+use topology::model::signal::{Destination, Holder};
 use topology::problems::{self, Problem, Severity, Silences};
 use topology::{ContainerId, HostLiveness, Netns, ProcessId};
 
@@ -786,7 +786,7 @@ fn a_fault_of_a_host_is_a_warning_while_it_lasts() {
         (HostFaults::default(), ""),
     ];
     for (faults, want) in steps {
-        shop.judges.get_mut("b").unwrap().faults = faults;
+        shop.signals = faults.signals().map(|signal| ("b", signal)).collect();
         shop.pass(10);
         // NTP sets the clock.
         shop.now.at.0 -= 3_600_000;

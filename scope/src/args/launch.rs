@@ -7,8 +7,11 @@ pub(super) mod notify;
 pub(super) mod stored_history;
 pub(super) mod web_page;
 
+use std::fs::OpenOptions;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use access::Role;
 use anyhow::{Context, Result, ensure};
@@ -146,6 +149,12 @@ pub(crate) struct LaunchArgs {
     #[arg(long, value_name = "FILE", env = "SCOPE_SERVICES")]
     pub(crate) services: Option<PathBuf>,
 
+    /// Append the inputs of the diagnosis to FILE, so that a wrong diagnosis can be replayed
+    ///
+    /// The file has names, addresses and figures, but no command lines, values of variables or paths of mounts. It needs up to 256 MB.
+    #[arg(long, value_name = "FILE", env = "SCOPE_RECORD_DIAGNOSIS", conflicts_with_all = ["no_probe", "demo", "container"])]
+    pub(crate) record_diagnosis: Option<PathBuf>,
+
     /// Do not observe this host: only show what other peers report
     #[arg(long, env = "SCOPE_NO_PROBE", value_parser = FalseyValueParser::new())]
     pub(crate) no_probe: bool,
@@ -241,7 +250,12 @@ impl LaunchArgs {
             docker.variables = self.show_env.into();
         }
         let services = self.services.as_deref().map(services_file::read).transpose().context("--services")?;
+        let open_recording = |path: &PathBuf| {
+            let file = OpenOptions::new().append(true).create(true).mode(0o600).open(path);
+            file.map(Arc::new).with_context(|| format!("--record-diagnosis {}", path.display()))
+        };
         Ok(Some(ProbeConfig {
+            diagnosis_recording: self.record_diagnosis.as_ref().map(open_recording).transpose()?,
             timing: crate::process::timing::timing(),
             hostname: self.hostname.clone(),
             proc_root,

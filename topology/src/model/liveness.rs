@@ -8,7 +8,8 @@ use crate::model::rfc3339;
 
 /// Whether a host still reports. `since` is the time of the last contact with the host, by this peer's clock, because
 /// the host's clock can be wrong.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum HostLiveness {
     /// We receive its liveness messages.
     #[default]

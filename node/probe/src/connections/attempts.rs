@@ -9,11 +9,12 @@ use std::time::{Duration, Instant};
 
 use flows::{EndedConnections, ProcessTable, SocketCookie, Task};
 use topology::model::fact::{Direction, Failure, FlowOwner};
+use topology::model::signal::{Destination, Signal};
 use topology::{Netns, ProcessId};
 
 use super::ebpf::ConnectAttempts;
 use super::netns::NetnsScan;
-use crate::signals::{Destination, RECENTLY_FAILED, Signal};
+use crate::signals::RECENTLY_FAILED;
 
 /// Time in `SYN_SENT` after which a socket counts as timed out. The kernel has then sent at least two SYNs in vain.
 const WAIT_MAX: Duration = Duration::from_secs(3);

@@ -11,9 +11,10 @@ use std::time::{Duration, Instant};
 
 use topology::Netns;
 use topology::model::fact::{Failure, FlowOwner};
+use topology::model::signal::{Destination, Signal};
 
 use super::recent_map::RecentMap;
-use crate::signals::{Destination, RECENTLY_FAILED, Signal};
+use crate::signals::RECENTLY_FAILED;
 
 /// Maximum number of clients in a batch.
 const CLIENTS_MAX: usize = 2048;

@@ -6,11 +6,11 @@ use std::time::Duration;
 use topology::model::fact::{Direction, Process};
 use topology::model::graph::HostGraph;
 use topology::model::metrics::{RequestCounts, RequestProtocol, RequestSample};
+use topology::model::signal::Signal;
 
 use super::RequestReport;
 use super::owners::Owners;
 use crate::connections::ebpf::{RequestKey, RequestRow};
-use crate::signals::Signal;
 
 /// Number of rounds that count as recent.
 const RECENT_ROUNDS: usize = 8;

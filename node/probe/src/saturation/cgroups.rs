@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 
 use topology::ContainerId;
 use topology::model::fact::Limit;
+use topology::model::signal::Holder;
 
 use super::{Round, percent};
 use crate::cgroup::{self, CgroupDirs, CgroupMounts, CgroupPaths, CgroupUsageReader, CpuQuota};
 use crate::kernel_file;
-use crate::signals::Holder;
 
 /// Version 1 shows a larger memory limit than this if there is none.
 const MEMORY_BYTES_MAX: u64 = 1 << 60;

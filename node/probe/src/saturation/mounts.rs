@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use procfs::process::MountInfo;
 use topology::ContainerId;
 use topology::model::fact::Container;
+use topology::model::signal::Holder;
 use topology::model::workload::Workload;
 
 use super::Round;
 use crate::cgroup::unescape_mount_path;
-use crate::signals::Holder;
 
 /// Maximum number of file systems.
 const FILE_SYSTEMS_MAX: usize = 4096;

@@ -5,12 +5,12 @@ use std::path::Path;
 
 use topology::ProcessId;
 use topology::model::fact::{Limit, Process};
+use topology::model::signal::{Holder, Signal};
 
 use super::Round;
 use crate::process::ProcessStat;
 use crate::process::cpu_clock::CpuClockReading;
 use crate::process::procfs::Procfs;
-use crate::signals::{Holder, Signal};
 
 /// Before Linux 6.2, counting takes about a microsecond for each file. So more files than this are counted only in rounds that refresh
 /// everything, and while they are near their limit.

@@ -135,7 +135,7 @@ impl Histogram {
 }
 
 /// The requests of a period.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestCounts {
     /// Requests with a response.
     pub responses: u32,

@@ -1,0 +1,4 @@
+//! From the signals of the hosts to one problem for each cause.
+#![forbid(unsafe_code)]
+
+pub mod recording;
