@@ -65,6 +65,7 @@ impl FactRandomizer {
             | Fact::RemoteName(_)
             | Fact::Services(_)
             | Fact::Symptom(_)
+            | Fact::Workload(_)
             | Fact::Silence(_)
             | Fact::Summary(_)
             | Fact::Status(_)) => same,

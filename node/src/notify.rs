@@ -1,16 +1,16 @@
 //! Notifications: one message when a problem begins, and one when it ends.
 //!
 //! ```text
-//! cluster ──▶ problems ──▶ outages ──▶ message ──▶ target
+//! cluster ──▶ problems ──▶ tracker ──▶ announcements ──▶ target
 //!    └──────▶ offers of the other peers ──▶ duty ──▶ status of this peer ──▶ hub
 //! ```
 //!
-//! All peers with a target follow the same `outages`, but only the peer with the `duty` sends. Each target is a source in the status
+//! All peers with a target follow the same outages, but only the peer with the `duty` sends. Each target is a source in the status
 //! of its host. This is the only thing that other peers learn, and it also shows failures to people. Only this file and `delivery` read a clock.
 
+mod announcements;
 mod delivery;
 mod duty;
-mod outages;
 mod target;
 #[cfg(test)]
 mod tests;
@@ -18,6 +18,7 @@ mod tests;
 use std::time::{Duration, Instant};
 
 use api::status::NotifyResult;
+use diagnosis::{Moment, Problem, Severity, Tracker, diagnose};
 use futures_util::future::{BoxFuture, join_all};
 use probe::schedule::{ClockReading, read_clocks};
 use probe::{ProbeUpdate, SourceId, UpdateSender};
@@ -25,14 +26,13 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use topology::Timing;
 use topology::model::fact::Fact;
-use topology::problems::{self, Severity};
 use topology::{Cluster, HostId};
 pub use ui::NotifyTest;
 use ui::SilenceStore;
 
+pub(crate) use announcements::Announcement;
 pub(crate) use delivery::Delivery;
 use duty::{Offer, Role};
-pub(crate) use outages::SavedOutage;
 pub use target::NotifyTarget;
 pub(crate) use target::Sender;
 
@@ -114,7 +114,7 @@ async fn run(
     let (source, mut published) = (notifier.source, None);
     loop {
         let (cluster, now) = (clusters.borrow().clone(), read_clocks());
-        let mut problems = problems::of(&cluster);
+        let mut problems = diagnose(&cluster);
         silences.mark(&cluster, &mut problems, now.at);
         notifier.observe(now, &cluster, &problems);
         drop(cluster);
@@ -139,6 +139,7 @@ struct Notifier {
     role: Role,
     /// A new sender waits for one round. If two peers have taken the duty at once, one of them gives it up in this time.
     was_sender: bool,
+    tracker: Tracker,
     delivery: Delivery,
 }
 
@@ -150,12 +151,14 @@ impl Notifier {
             started,
             role: Role::Starting,
             was_sender: false,
-            delivery: Delivery::new(target, least, timing),
+            tracker: Tracker::new(timing),
+            delivery: Delivery::new(target, least),
         }
     }
 
-    fn observe(&mut self, now: ClockReading, cluster: &Cluster, problems: &[problems::Problem]) {
-        self.delivery.outages.observe(now, cluster, problems);
+    fn observe(&mut self, now: ClockReading, cluster: &Cluster, problems: &[Problem]) {
+        self.tracker.observe(Moment { uptime: now.clock.duration_since(self.started), at: now.at }, cluster, problems);
+        self.delivery.follow(now, &self.tracker);
         if now.clock.duration_since(self.started) < START {
             return;
         }
@@ -164,10 +167,11 @@ impl Notifier {
         let others = duty::offers(cluster, &name).filter(|(peer, _)| **peer != self.own);
         let (holder, offer) = duty::holder(&name, (&self.own, self.offer()), others);
         self.role = if *holder == self.own { Role::Holder } else { Role::Standby };
-        let is_up_to_date =
-            offer.role == Role::Holder && !offer.is_failing && offer.digest == self.delivery.outages.wanted_digest();
+        let is_up_to_date = offer.role == Role::Holder
+            && !offer.is_failing
+            && offer.digest == self.delivery.announcements.wanted_digest();
         if self.role == Role::Standby && is_up_to_date {
-            self.delivery.outages.confirm_all(now.clock);
+            self.delivery.announcements.confirm_all(now.clock);
             self.delivery.failure = None;
         }
     }
@@ -180,7 +184,7 @@ impl Notifier {
         Offer {
             role: self.role,
             is_failing: self.delivery.failure.is_some(),
-            digest: self.delivery.outages.announced_digest(),
+            digest: self.delivery.announcements.announced_digest(),
         }
     }
 }

@@ -201,8 +201,7 @@ impl<'a> Peer<'a> {
             signals,
             timing: probes.timing,
             faults: mesh.faults.clone(),
-            relations: stores.relations.clone(),
-            state_dir: self.config.state_dir.clone(),
+            state_dir: stores.relations.is_some().then(|| self.config.state_dir.clone()),
             updates: mesh.updates.clone(),
             recording: probes.diagnosis_recording.clone(),
         };

@@ -75,7 +75,6 @@ pub mod demo;
 pub mod describe;
 pub mod export;
 pub mod model;
-pub mod problems;
 pub mod search;
 mod timing;
 pub mod view;

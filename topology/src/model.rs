@@ -15,6 +15,7 @@ pub mod rfc3339;
 pub mod services;
 pub mod shared_map;
 pub mod signal;
+pub mod text;
 pub mod units;
 pub mod usage;
 pub mod workload;

@@ -107,7 +107,7 @@ async fn metrics(State(api): State<Arc<StatusApi>>, caller: Caller, request: Par
         return ([(CONTENT_TYPE, MEDIA_TYPE)], text + note).into_response();
     }
     let of_map = || {
-        let mut problems = topology::problems::of(&cluster);
+        let mut problems = diagnosis::diagnose(&cluster);
         api.auth.silences.mark(&cluster, &mut problems, api.server.clock.now());
         encoded(&map_metrics::registry(&cluster, &api.server.about.id, &problems))
     };

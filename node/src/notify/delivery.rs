@@ -2,24 +2,22 @@
 
 use std::time::{Duration, Instant};
 
+use diagnosis::{Severity, Tracker};
 use limits::Backoff;
 use probe::SourceId;
 use probe::schedule::ClockReading;
-use topology::Cluster;
-use topology::Timing;
-use topology::problems::{Problem, Severity};
 use tracing::{info, warn};
 
-use super::outages::{Message, Outages, SavedOutage};
+use super::announcements::{Announcement, Announcements, Message};
 use super::{INTERVAL, NotifyTarget, Sender};
 
 /// Longest delay after a failure.
 const RETRY_MAX: Duration = Duration::from_secs(60);
 
-/// The outages of one target, and the state of its retries.
+/// What one target knows, and the state of its retries.
 pub(crate) struct Delivery {
     source: SourceId,
-    pub(super) outages: Outages,
+    pub(super) announcements: Announcements,
     backoff: Backoff,
     /// Why the last attempt has failed.
     pub(crate) failure: Option<String>,
@@ -27,28 +25,28 @@ pub(crate) struct Delivery {
 
 impl Delivery {
     /// Less severe problems than `least` cause no messages.
-    pub(crate) fn new(target: &NotifyTarget, least: Severity, timing: Timing) -> Self {
+    pub(crate) fn new(target: &NotifyTarget, least: Severity) -> Self {
         let source = SourceId::Notify(target.id(least));
-        let outages = Outages::new(least, target.needs_refresh(), timing);
-        Self { source, outages, backoff: Backoff::new(INTERVAL, RETRY_MAX), failure: None }
+        let announcements = Announcements::new(least, target.needs_refresh());
+        Self { source, announcements, backoff: Backoff::new(INTERVAL, RETRY_MAX), failure: None }
     }
 
-    /// Takes all current problems. Only the liveness of the hosts in `cluster` counts.
-    pub(crate) fn observe(&mut self, now: ClockReading, cluster: &Cluster, problems: &[Problem]) {
-        self.outages.observe(now, cluster, problems);
+    /// Call this after each round of the tracker.
+    pub(crate) fn follow(&mut self, now: ClockReading, tracker: &Tracker) {
+        self.announcements.follow(now, tracker);
     }
 
     /// Whether no outage is open, and no message is missing.
     pub(crate) fn is_idle(&self) -> bool {
-        self.outages.is_empty()
+        self.announcements.all.is_empty()
     }
 
-    pub(crate) fn saved(&self) -> Vec<SavedOutage> {
-        self.outages.saved()
+    pub(crate) fn saved(&self) -> Vec<Announcement> {
+        self.announcements.all.clone()
     }
 
-    pub(crate) fn restore(&mut self, saved: Vec<SavedOutage>, now: ClockReading) {
-        self.outages.restore(saved, now);
+    pub(crate) fn restore(&mut self, saved: Vec<Announcement>) {
+        self.announcements.all = saved;
     }
 
     /// Sends messages until the round that began at `now` is over.
@@ -76,17 +74,17 @@ impl Delivery {
     }
 
     pub(super) fn next_message(&self, now: Instant, is_sender: bool) -> Option<Message> {
-        self.backoff.is_due(now).then(|| self.outages.next_message(now, is_sender)).flatten()
+        self.backoff.is_due(now).then(|| self.announcements.next_message(now, is_sender)).flatten()
     }
 
     pub(super) fn sent(&mut self, now: Instant, message: &Message, result: Result<(), String>) {
         self.failure = result.err();
         if self.failure.is_some() {
             self.backoff.failed(now);
-            self.outages.fail(message);
+            self.announcements.fail(message);
         } else {
             self.backoff.succeeded(now);
-            self.outages.confirm(now, message);
+            self.announcements.confirm(now, message);
         }
     }
 }

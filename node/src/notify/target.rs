@@ -3,13 +3,13 @@
 use std::fmt;
 use std::str::FromStr;
 
+use diagnosis::{Kind, Problem, Severity};
 use outbound::{InvalidServiceUrl, Webhook};
 use probe::schedule::read_clocks;
 use serde_json::{Value, json};
 use topology::Timestamp;
-use topology::problems::{Problem, Severity};
 
-use super::outages::{Message, REFRESH};
+use super::announcements::{Message, REFRESH};
 use crate::duty::short_hash;
 
 /// The end of the path at which Alertmanager accepts alerts.
@@ -97,18 +97,10 @@ impl NotifyTarget {
         let (now, subject) = (read_clocks().at, "scope/test".to_owned());
         let problem = Problem {
             id: format!("{:016x}", now.0),
-            severity: Severity::Critical,
-            kind: "test".to_owned(),
-            subject: subject.clone(),
             summary: "This is a test of scope".to_owned(),
             impact: "Nothing is broken".to_owned(),
             evidence: vec![format!("somebody has run `scope notify test` on {}", crate::own_hostname())],
-            affected: Vec::new(),
-            since: now,
-            until: None,
-            parties: Vec::new(),
-            edges: Vec::new(),
-            silence: None,
+            ..Problem::new(&subject, Kind::Test, Severity::Critical, now)
         };
         self.send(&Message { problem, subject, is_refresh: false }, Sender::default(), now).await
     }

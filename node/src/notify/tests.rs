@@ -1,13 +1,13 @@
 //! Peers that share one cluster and one target, in virtual time.
 
+use diagnosis::{ActiveSilence, Kind};
 use serde_json::{Value, json};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{Fact, Host, ProbeStatus, SymptomEndpoint};
 use topology::model::graph::FactChange;
-use topology::problems::{ActiveSilence, Problem};
 use topology::{HostLiveness, Timestamp};
 
-use super::outages::Message;
+use super::announcements::Message;
 use super::*;
 
 /// The target refuses all messages about this subject.
@@ -26,21 +26,15 @@ fn host(name: &str) -> HostId {
     HostId::new(name).unwrap()
 }
 
-fn problem(subject: &str, affected: &[&str]) -> Problem {
+fn problem(subject: &str, effects: &[&str]) -> Problem {
     Problem {
         id: subject.to_owned(),
-        severity: Severity::Critical,
-        kind: "removed".to_owned(),
-        subject: subject.to_owned(),
         summary: format!("{subject} was removed"),
         impact: "<api> cannot reach it".to_owned(),
         evidence: vec!["api is refused".to_owned()],
-        affected: affected.iter().copied().map(str::to_owned).collect(),
-        since: Timestamp(0),
-        until: None,
+        explains: effects.iter().copied().map(str::to_owned).collect(),
         parties: vec![SymptomEndpoint { name: subject.to_owned(), host: Some(host("server")), container: None }],
-        edges: Vec::new(),
-        silence: None,
+        ..Problem::new(subject, Kind::Removed, Severity::Critical, Timestamp(0))
     }
 }
 
@@ -111,7 +105,7 @@ impl Peers {
 #[test]
 fn an_outage_outlasts_gaps_and_new_diagnoses() {
     let later = Problem { since: Timestamp(u64::MAX), ..problem("cache", &["api"]) };
-    let other_warning = || Problem { kind: "failing-destination".to_owned(), ..warning() };
+    let other_warning = || Problem { kind: Kind::FailingDestination, ..warning() };
     let cases = [
         // the problems after `db`, each for 20 s; all messages
         (vec![], "+db -db"),
@@ -149,9 +143,22 @@ fn an_outage_does_not_end_while_its_host_is_silent() {
 #[test]
 fn the_remains_of_a_repaired_outage_cause_no_message() {
     let mut peers = Peers::of_webhook();
-    assert_eq!(peers.run(60, &[problem("api", &[])]), "+api");
-    assert_eq!(peers.run(8, &[db(), problem("cache", &["api"])]), "");
-    assert_eq!(peers.run(60, &[]), "-api");
+    assert_eq!(peers.run(60, &[problem("docker", &["db", "cache"])]), "+docker");
+    assert_eq!(peers.run(60, &[db(), problem("cache", &["api"])]), "");
+    assert_eq!(peers.run(60, &[]), "-docker");
+}
+
+#[test]
+fn a_former_effect_of_a_lost_host_has_outages_of_its_own() {
+    let mut peers = Peers::of_webhook();
+    assert_eq!(peers.run(10, &[db()]), "+db");
+    peers.lose(&host("server"));
+    for _ in 0..2 {
+        assert_eq!(peers.run(60, &[]), "");
+        let api =
+            Problem { id: "api".to_owned(), ..Problem::new("api", Kind::Failing, Severity::Critical, peers.now.at) };
+        assert_eq!([peers.run(60, &[api]), peers.run(60, &[])], ["+api", "-api"]);
+    }
 }
 
 #[test]
@@ -177,7 +184,7 @@ fn a_message_that_the_target_refuses_blocks_no_other() {
 #[test]
 fn another_peer_sends_exactly_what_a_dead_sender_has_missed() {
     // seconds of the problem before the death, and after it; seconds without it until the death is noticed
-    for (before, after, quiet, want) in [(10, 10, 0, "-db"), (10, 0, 44, "-db"), (0, 4, 40, "+db -db")] {
+    for (before, after, quiet, want) in [(10, 10, 0, "-db"), (10, 0, 44, "-db"), (0, 6, 40, "+db -db")] {
         let mut peers = Peers::of_webhook();
         peers.run(before, &[db()]);
         let sender = peers.kill_sender();

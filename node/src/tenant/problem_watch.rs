@@ -8,23 +8,22 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use diagnosis::{Problem, Severity, diagnose};
 use futures_util::future::join_all;
 use gossip::mesh::PeerLiveness;
 use probe::schedule::{ClockReading, read_clocks};
 use serde::{Deserialize, Serialize};
 use topology::HostLiveness;
-use topology::Timing;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{Fact, Host};
 use topology::model::graph::FactChange;
-use topology::problems::{self, Problem, Severity};
 use topology::{Cluster, HostId};
 use tracing::warn;
 use ui::{ProblemLog, SilenceStore};
 
 use super::TenantSummary;
 use crate::FORGET_AFTER;
-use crate::notify::{Delivery, NotifyTarget, SavedOutage, Sender};
+use crate::notify::{Announcement, Delivery, NotifyTarget, Sender};
 
 /// Time that hosts have to connect to a new process. They need about 20 s to notice one that hangs, and then try at least every 10 s.
 const RECONNECT_WITHIN: Duration = Duration::from_secs(45);
@@ -51,7 +50,7 @@ pub struct TenantTarget {
 struct Saved {
     hosts: BTreeMap<HostId, String>,
     problems: Vec<Problem>,
-    outages: BTreeMap<String, Vec<SavedOutage>>,
+    outages: BTreeMap<String, Vec<Announcement>>,
 }
 
 /// The result of the last look at the facts.
@@ -102,7 +101,7 @@ impl ProblemWatch {
         };
         watch.set_targets(targets);
         for (id, (_, delivery)) in &mut watch.targets {
-            delivery.restore(outages.remove(id).unwrap_or_default(), watch.started);
+            delivery.restore(outages.remove(id).unwrap_or_default());
         }
         watch
     }
@@ -112,8 +111,7 @@ impl ProblemWatch {
         let mut old = std::mem::take(&mut self.targets);
         for TenantTarget { id, target, with_warnings } in targets {
             let least = if with_warnings { Severity::Warning } else { Severity::Critical };
-            let delivery =
-                old.remove(&id).map_or_else(|| Delivery::new(&target, least, Timing::REAL), |(_, delivery)| delivery);
+            let delivery = old.remove(&id).map_or_else(|| Delivery::new(&target, least), |(_, delivery)| delivery);
             self.targets.insert(id, (target, delivery));
         }
     }
@@ -147,13 +145,12 @@ impl ProblemWatch {
                 cluster.await
             };
             let Some(cluster) = cluster else { return false };
-            let look = self.look_at(&cluster, summary.version, begun);
-            self.log.observe(&look.problems, read_clocks().at);
-            self.look = Some(look);
+            self.look = Some(self.look_at(&cluster, summary.version, begun));
         }
         if let Some(look) = &self.look {
             let now = read_clocks();
-            self.targets.values_mut().for_each(|(_, delivery)| delivery.observe(now, &look.hosts, &look.problems));
+            let tracker = self.log.observe(now.at, &look.hosts, &look.problems);
+            self.targets.values_mut().for_each(|(_, delivery)| delivery.follow(now, &tracker));
         }
         is_outdated
     }
@@ -162,10 +159,10 @@ impl ProblemWatch {
         let present = || cluster.hosts().map(|(id, host)| (id, host.graph.name(), host.life));
         let gone = HostLiveness::Gone { since: self.started.at };
         let missing = || self.missing.iter().map(|(id, name)| (id, name.as_str(), gone));
-        let mut problems = problems::of(cluster);
+        let mut problems = diagnose(cluster);
         // Nobody knows any more whether a missing host has served others.
         let is_new = |id: &HostId| !self.inherited.iter().any(|problem| problem.hosts().any(|host| host == id));
-        let newly_missing = problems::of(&hosts_only(missing().filter(|(id, ..)| is_new(id))));
+        let newly_missing = diagnose(&hosts_only(missing().filter(|(id, ..)| is_new(id))));
         problems.extend(newly_missing.into_iter().map(|problem| Problem { severity: Severity::Critical, ..problem }));
         // A host is silent for a moment if a load balancer or a process on its way ends.
         let is_gone = |id: &HostId| cluster.host(id).is_none_or(|host| matches!(host.life, HostLiveness::Gone { .. }));
@@ -220,7 +217,7 @@ impl ProblemWatch {
             |look: &Look| look.hosts.hosts().map(|(id, host)| (id.clone(), host.graph.name().to_owned())).collect();
         let hosts = self.look.as_ref().map_or_else(|| self.earlier_hosts.clone(), names);
         let outages = self.targets.iter().map(|(id, (_, delivery))| (id.clone(), delivery.saved())).collect();
-        let saved = Saved { hosts, problems: self.log.all(), outages };
+        let saved = Saved { hosts, problems: self.log.saved(), outages };
         serde_json::to_string(&saved).expect("plain data")
     }
 }

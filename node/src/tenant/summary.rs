@@ -62,6 +62,7 @@ impl TenantSummary {
             match change.key.as_bytes().split(|byte| *byte == b'/').next().unwrap_or_default() {
                 b"host" | LEAVE_KEY => self.update_host(mesh, peer),
                 b"silence" | b"complete" => self.changes += 1,
+                b"workload" if !self.alarms.is_empty() => self.changes += 1,
                 b"symptom" => self.set_alarm(peer, change, change.value.is_some()),
                 b"pod" | b"object" => {
                     let fact = decode(change.key.as_bytes(), change.value.as_deref());

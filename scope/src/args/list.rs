@@ -76,6 +76,12 @@ pub(crate) struct EdgesArgs {
 /// Flags of `scope problems`.
 #[derive(Debug, Args)]
 pub(crate) struct ProblemsArgs {
+    /// Show only this outage, also if it has ended: the `reference` from a notification or from --since, on any host
+    ///
+    /// An ID or a subject means its last outage.
+    #[arg(value_name = "REFERENCE", conflicts_with = "since")]
+    pub(crate) reference: Option<String>,
+
     /// Also list the problems that have ended since this time, such as `1d` or `2026-11-22T09:30:00Z`
     #[arg(long, value_name = "TIME", value_parser = past_time)]
     pub(crate) since: Option<PastTime>,
@@ -91,7 +97,7 @@ pub(crate) struct ProblemsArgs {
 /// Flags of `scope silence`.
 #[derive(Debug, Args)]
 pub(crate) struct SilenceArgs {
-    /// The subject or the ID of a problem, a container, a workload, or a host with everything on it
+    /// The subject, the ID or the reference of a problem, a container, a workload, or a host with everything on it
     #[arg(value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub(crate) name: Option<String>,
 

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
+use api::client::encoded;
 use api::map::Problems;
-use api::printable::fitted;
+use api::printable::{escaped, fitted};
+use diagnosis::{Problem, Severity};
 use node::probe::schedule::read_clocks;
 use serde_json::json;
 use topology::Timestamp;
-use topology::problems::{Problem, Severity};
 
 use crate::args::ProblemsArgs;
 use crate::client::host_responses::note;
@@ -22,8 +23,21 @@ const SENTENCE_COLUMNS_MAX: usize = 400;
 /// Prints the problems with their evidence.
 pub(crate) fn problems(args: &ProblemsArgs) -> Result<()> {
     let peer = local_peer::find(&args.running)?;
-    let query = args.since.map(|since| format!("?since={since}")).unwrap_or_default();
+    let query = match (&args.reference, args.since) {
+        (Some(reference), _) => format!("?reference={}", encoded(reference)),
+        (None, Some(since)) => format!("?since={since}"),
+        (None, None) => String::new(),
+    };
     let response: Problems = block_on(async { Ok(peer.get(&format!("/api/problems{query}")).await?) })?;
+    if let Some(reference) = &args.reference {
+        // A peer of 0.2.0 ignores the parameter.
+        let is_found = matches!(&response.problems[..], [only] if !only.reference.is_empty());
+        ensure!(
+            is_found,
+            "this peer knows no outage with the reference, ID or subject {}; `scope problems --since 7d` lists those that it knows",
+            escaped(reference)
+        );
+    }
     if args.json {
         return print_line(json!(response));
     }
@@ -49,5 +63,12 @@ fn lines(problem: &Problem, now: Timestamp) -> Vec<String> {
     let silence =
         problem.silence.iter().map(|silence| format!("          ({})", text(&super::silence::describe(silence, now))));
     let evidence = problem.evidence.iter().map(|line| format!("          - {}", text(line)));
-    [head].into_iter().chain(silence).chain(evidence).collect()
+    let list = |title: &str, names: &[String], separator: &str| {
+        (names.len() > 1).then(|| format!("          {title}: {}", text(&names.join(separator))))
+    };
+    let suspects = list("suspects", &problem.suspects, ", ");
+    let path = list("path", &problem.path, " ← ");
+    let reference = (problem.until.is_some() && !problem.reference.is_empty())
+        .then(|| format!("          reference: {}", text(&problem.reference)));
+    [head].into_iter().chain(silence).chain(evidence).chain(suspects).chain(path).chain(reference).collect()
 }

@@ -8,10 +8,10 @@ use api::client::encoded;
 use api::map::{NewSilence, Problems};
 use api::peers::{MeshReport, ReportedLiveness};
 use api::printable::escaped;
+use diagnosis::ActiveSilence;
 use hyper::Method;
 use node::probe::schedule::read_clocks;
 use topology::describe::names::{NameMatch, is_host_called};
-use topology::problems::ActiveSilence;
 use topology::{HostId, Timestamp};
 
 use crate::args::SilenceArgs;
@@ -92,7 +92,10 @@ async fn find(requests: &HostRequests, known: &Problems, mesh: &MeshReport, name
     let hosts = mesh.peers.iter().filter(|peer| is_host_called(&peer.id, &peer.host, name));
     found.extend(hosts.map(|peer| (peer.host.clone(), [peer.id.clone()].into())));
     // A removed container is only the subject of a problem.
-    let is_called = |id: &str, subject: &str| id == name || subject == name || subject.rsplit('/').next() == Some(name);
+    let referred = known.problems.iter().find(|problem| problem.reference == name).map(|problem| problem.id.as_str());
+    let is_called = |id: &str, subject: &str| {
+        id == referred.unwrap_or(name) || subject == name || subject.rsplit('/').next() == Some(name)
+    };
     found.extend(
         subjects
             .into_iter()

@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Issuer, Role, TokenKey, TokenVerifier};
+use diagnosis::Problem;
 use gossip::mesh::{Config, Input, Mesh, Output, Time};
 use gossip::wire::signing::{ClusterId, Ed25519};
 use gossip::{EntryChange, EntryKey, Epoch, OriginId, PeerId, ReplicaLimits};
@@ -29,7 +30,6 @@ use tempfile::TempDir;
 use topology::FactKey;
 use topology::model::codec;
 use topology::model::fact::{Fact, Silence};
-use topology::problems::Problem;
 use ui::RevokedToken;
 
 use self::samples::sample;

@@ -1,4 +1,41 @@
-//! From the signals of the hosts to one problem for each cause.
+//! The diagnosis: from the signals of the hosts to one problem for each cause. It does no IO and reads no clock, so recordings of real
+//! outages can be replayed in virtual time. `docs/design/diagnosis.md` explains the model.
+//!
+//! ```text
+//!            on each host                          on each peer, from the facts of all hosts
+//! signals ─▶ Judge ─▶ symptoms and reports ═ mesh ═▶ diagnose ─▶ problems ─▶ Tracker ─▶ list, notifications
+//! ```
+//!
+//! - The [`Judge`] remembers what is usual on its host, and publishes a symptom while a signal stays bad.
+//! - [`diagnose`] is a function of the cluster alone, so all peers and all past moments agree. It finds the cause of each symptom.
+//! - The [`Tracker`] follows the problems through time, so that an outage remains one entry while its diagnosis changes.
 #![forbid(unsafe_code)]
 
+mod blame;
+mod endpoint;
+mod judge;
+mod problem;
 pub mod recording;
+mod silences;
+mod statement;
+mod tracker;
+mod wording;
+
+use std::time::Duration;
+
+pub use blame::diagnose;
+pub use judge::{Destinations, Judge};
+pub use problem::{Basis, PROBLEMS_MAX, Problem, ProblemEdge, Severity};
+pub use silences::{ActiveSilence, Silences};
+pub use statement::{Kind, KindClass};
+use topology::Timestamp;
+pub use tracker::{Outage, Phase, Tracker};
+
+/// One time by two clocks.
+#[derive(Clone, Copy, Debug)]
+pub struct Moment {
+    /// Since the start of the judge or tracker. All holds use this clock, because it never jumps.
+    pub uptime: Duration,
+    /// By the clock of this host.
+    pub at: Timestamp,
+}

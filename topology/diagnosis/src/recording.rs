@@ -175,7 +175,7 @@ impl Recorder {
 fn recorded(mut fact: Fact) -> Option<Fact> {
     Redaction { args: true, ..Redaction::default() }.redact_fact(&mut fact);
     match &mut fact {
-        Fact::Symptom(_) | Fact::Silence(_) | Fact::Image(_) => return None,
+        Fact::Symptom(_) | Fact::Workload(_) | Fact::Silence(_) | Fact::Image(_) => return None,
         Fact::Host(host) => [&mut host.os, &mut host.kernel, &mut host.boot_id].into_iter().for_each(String::clear),
         Fact::Container(container) => {
             let is_kept = |label: &str| {

@@ -105,7 +105,8 @@ impl ObjectSets {
     }
 
     /// Whether the mesh has several Kubernetes clusters.
-    pub(crate) fn has_several_clusters(&self) -> bool {
+    #[must_use]
+    pub fn has_several_clusters(&self) -> bool {
         self.0.keys().filter(|cluster| cluster.is_kubernetes()).count() > 1
     }
 

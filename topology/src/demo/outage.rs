@@ -40,17 +40,8 @@ impl Demo {
         let clients =
             all().filter(|(_, container)| is_client(container)).map(|(host, client)| (host, client, failing.clone()));
         for (host, container, kind) in clients.chain([(host, killed, SymptomKind::Crashed(exit))]) {
-            let serial = container.number;
-            let subject = endpoint(host, container);
-            let symptom = Symptom {
-                serial,
-                subject,
-                kind,
-                since: exit.at,
-                is_in_use: true,
-                change: String::new(),
-                servers: Vec::new(),
-            };
+            let symptom = Symptom::new(container.number, endpoint(host, container), kind, exit.at);
+            let symptom = Symptom { is_in_use: true, ..symptom };
             self.writer.apply(&host.peer, [FactChange::put(Fact::Symptom(symptom))]);
         }
     }

@@ -197,7 +197,8 @@ fn of_container(host: &Host, container: &Container) -> Labels {
 }
 
 /// The name that people use for a container. A name from the orchestrator takes precedence over the name from the runtime.
-pub(crate) fn container_label(container: &Container) -> &str {
+#[must_use]
+pub fn container_label(container: &Container) -> &str {
     let label = |name: &str| container.labels.get(name).map(String::as_str);
     let marathon = container.env.get("MARATHON_APP_ID").and_then(Option::as_deref);
     [

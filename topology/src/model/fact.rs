@@ -5,10 +5,12 @@
 //! Metric values change all the time. So they are not in the fact of the host, container, process or flow, but in
 //! separate blocks: see [`crate::model::metrics`]. Only a small summary of them is a fact.
 
+mod change;
 mod container;
 mod object;
 mod silence;
 mod symptom;
+mod workload_report;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
@@ -22,6 +24,7 @@ use crate::model::address;
 use crate::model::id::{ContainerId, ImageId, Netns, ProcessId, Timestamp};
 use crate::model::metrics::MetricSummary;
 use crate::model::services::{NAME_BYTES_MAX, ServiceRule};
+pub use change::{Change, ChangeAction, ComparedSettings, Difference, Edit, SettingList};
 pub use container::{ContainerExit, ExitCause, NetworkSettings, ResourceLimits, SettingHashes};
 pub use object::{
     CompleteSet, Dialled, IngressRoute, Member, Object, ObjectKind, PodOwner, PodStatus, ServicePort, ServiceSpec,
@@ -29,6 +32,7 @@ pub use object::{
 };
 pub use silence::{Silence, SilenceProof};
 pub use symptom::{Degradation, FailingEdge, Failure, Limit, Symptom, SymptomEndpoint, SymptomKind, Worse};
+pub use workload_report::{Dependency, Traffic, Visibility, WorkloadReport};
 
 /// One fact about a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,6 +61,8 @@ pub enum Fact {
     Services(Vec<ServiceRule>),
     /// A signal that the host has judged as bad.
     Symptom(Symptom),
+    /// The dependencies and the last changes of a workload.
+    Workload(WorkloadReport),
     /// A silence of problems.
     Silence(Silence),
     /// A Kubernetes cluster or a Swarm that the host belongs to.
@@ -906,11 +912,22 @@ impl SourceStatus {
         self.is_unused() && self.mode == Self::ABSENT
     }
 
-    /// Whether the source with this name is a container runtime that responds.
+    /// Whether the source with this name is a container runtime.
+    #[must_use]
+    pub fn is_runtime(name: &str) -> bool {
+        ["docker", "podman", "containerd", "cri-o"].iter().any(|runtime| name.starts_with(runtime))
+    }
+
+    /// Whether the source with this name is a container runtime that responds, or did so until a moment ago.
     #[must_use]
     pub fn is_working_runtime(&self, name: &str) -> bool {
-        self.state != SourceState::Off
-            && ["docker", "podman", "containerd", "cri-o"].iter().any(|runtime| name.starts_with(runtime))
+        self.state != SourceState::Off && Self::is_runtime(name)
+    }
+
+    /// Whether the container runtime with this status responds. One that has just stopped responding is degraded, and has no mode.
+    #[must_use]
+    pub fn responds(&self) -> bool {
+        self.state == SourceState::Ok || (self.state == SourceState::Degraded && !self.mode.is_empty())
     }
 }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use crate::model::fact::{
     CompleteSet, Container, Fact, Flow, FlowKey, Host, Image, Listener, ListenerKey, Member, Namespace, Object,
-    ProbeStatus, Process, RemoteName, Silence, Symptom, UnixListener,
+    ProbeStatus, Process, RemoteName, Silence, Symptom, UnixListener, WorkloadReport,
 };
 use crate::model::id::{ClusterId, ContainerId, HostId, ImageId, Netns, ProcessId};
 use crate::model::key::FactKey;
@@ -73,6 +73,8 @@ pub struct HostGraph {
     pub services: Arc<Vec<ServiceRule>>,
     /// The signals that the host has judged as bad.
     pub symptoms: FactMap<u32, Symptom>,
+    /// The dependencies and the last changes of its workloads.
+    pub workloads: FactMap<u64, WorkloadReport>,
     /// The silences that the host has set or verified.
     pub silences: FactMap<u64, Silence>,
     /// The Kubernetes cluster and the Swarm that the host belongs to.
@@ -130,6 +132,7 @@ impl HostGraph {
             names: SharedMap::default(),
             services: Arc::default(),
             symptoms: SharedMap::default(),
+            workloads: SharedMap::default(),
             silences: SharedMap::default(),
             members: SharedMap::default(),
             pods: SharedMap::default(),
@@ -166,6 +169,10 @@ impl HostGraph {
             Fact::Listener(listener) => put(&mut self.listeners, listener.key, listener),
             Fact::UnixListener(listener) => put(&mut self.unix_listeners, listener.address, listener.bounded()),
             Fact::Symptom(symptom) => put(&mut self.symptoms, symptom.serial, symptom.bounded()),
+            Fact::Workload(report) => {
+                put(&mut self.workloads, report.key(), report.bounded());
+                false
+            }
             Fact::Silence(silence) => put(&mut self.silences, silence.key(), silence),
             Fact::Flow(flow) => self.flows.put(flow),
             Fact::Namespace(namespace) => put(&mut self.namespaces, namespace.netns, namespace),
@@ -193,6 +200,10 @@ impl HostGraph {
             FactKey::Listener(key) => remove(&mut self.listeners, key),
             FactKey::UnixListener(address) => remove(&mut self.unix_listeners, address),
             FactKey::Symptom(serial) => remove(&mut self.symptoms, serial),
+            FactKey::Workload(key) => {
+                remove(&mut self.workloads, key);
+                false
+            }
             FactKey::Silence(key) => remove(&mut self.silences, key),
             FactKey::Flow(key) => remove(&mut self.flows, key),
             FactKey::Namespace(netns) => remove(&mut self.namespaces, netns),

@@ -27,6 +27,8 @@ pub enum FactKey {
     Flow(FlowKey),
     /// A symptom, by its serial number.
     Symptom(u32),
+    /// The report about a workload, by a hash of its name.
+    Workload(u64),
     /// A silence.
     Silence(u64),
     /// A network namespace.
@@ -61,6 +63,7 @@ impl Fact {
             Self::Listener(listener) => FactKey::Listener(listener.key),
             Self::UnixListener(listener) => FactKey::UnixListener(listener.address),
             Self::Symptom(symptom) => FactKey::Symptom(symptom.serial),
+            Self::Workload(report) => FactKey::Workload(report.key()),
             Self::Silence(silence) => FactKey::Silence(silence.key()),
             Self::Flow(flow) => FactKey::Flow(flow.key),
             Self::Namespace(namespace) => FactKey::Namespace(namespace.netns),
@@ -85,6 +88,7 @@ impl fmt::Display for FactKey {
             Self::Namespace(netns) => write!(f, "netns/{}", netns.0),
             Self::RemoteName(address) => write!(f, "name/{address}"),
             Self::Symptom(serial) => write!(f, "symptom/{serial}"),
+            Self::Workload(key) => write!(f, "workload/{key}"),
             Self::Silence(key) => write!(f, "silence/{key}"),
             Self::UnixListener(address) => write!(f, "unix/{address}"),
             Self::Container(id) => write!(f, "container/{id}"),
@@ -138,6 +142,7 @@ fn parse(text: &str) -> Option<FactKey> {
         "netns" => FactKey::Namespace(Netns(rest.parse().ok()?)),
         "name" => FactKey::RemoteName(rest.parse().ok()?),
         "symptom" => FactKey::Symptom(rest.parse().ok()?),
+        "workload" => FactKey::Workload(rest.parse().ok()?),
         "silence" => FactKey::Silence(rest.parse().ok()?),
         "member" => FactKey::Member(ClusterId::new(rest).ok()?),
         "pod" => FactKey::Pod(rest.parse().ok()?),
@@ -229,6 +234,7 @@ mod tests {
             "flow/4711.88301/outgoing/unix/febf::7/0",
             "unix/febf::7",
             "symptom/3",
+            "workload/7",
             "netns/4026532000",
             "name/2606:2800:220:1::",
             "services",

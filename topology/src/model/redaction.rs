@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::fact::{Container, Fact, Image, OmittedEntries, Process, SymptomKind, TroubleKind};
+use super::fact::{Container, Difference, Fact, Image, OmittedEntries, Process, SettingList, SymptomKind, TroubleKind};
 
 /// The texts to remove. The default removes nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -36,6 +36,13 @@ impl Redaction {
                     edge.server_change.clear();
                 }
             }
+            Fact::Workload(report) if self.env => {
+                for change in &mut report.changes {
+                    change
+                        .differences
+                        .retain(|part| !matches!(part, Difference::Entries { list: SettingList::Variables, .. }));
+                }
+            }
             // The error of a runtime can quote a command or a variable.
             Fact::Pod(object) | Fact::Object(object) if self.env || self.args => {
                 if let Some(trouble) =
@@ -50,6 +57,7 @@ impl Redaction {
             | Fact::UnixListener(_)
             | Fact::Flow(_)
             | Fact::Symptom(_)
+            | Fact::Workload(_)
             | Fact::Silence(_)
             | Fact::Namespace(_)
             | Fact::RemoteName(_)

@@ -4,6 +4,9 @@ mod generated_names;
 pub mod labels;
 
 use std::borrow::Cow;
+use std::sync::LazyLock;
+
+use regex::Regex;
 
 use crate::model::fact::Container;
 use crate::model::image_name::image_name;
@@ -14,7 +17,7 @@ pub use generated_names::{cron_job_of, is_scheduled_run, stable_pod_name, worklo
 const ONE_OFF: &str = ":run";
 
 /// Stands for the stack in the subject of a Swarm service that has none. Its tasks move between hosts.
-pub(crate) const WITHOUT_STACK: &str = "swarm";
+pub const WITHOUT_STACK: &str = "swarm";
 
 /// The workload of a container. Its replicas and its replacements have the same one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -115,6 +118,27 @@ impl<'a> Workload<'a> {
 #[must_use]
 pub fn service_name(workload: &str) -> &str {
     workload.strip_suffix(ONE_OFF).unwrap_or(workload)
+}
+
+/// Whether a container is a task that is meant to end: a one-off container of Compose, a run of a `CronJob`, or a container that
+/// nobody has given a name.
+#[must_use]
+pub fn is_job(container: &Container) -> bool {
+    let workload = Workload::of(container);
+    workload.kind == WorkloadKind::Image
+        || workload.name.ends_with(ONE_OFF)
+        || container.labels.get(labels::POD_NAME).is_some_and(|pod| is_scheduled_run(pod))
+}
+
+/// Matches the names of the images and programs that scrape metrics or check health. A test compares it with the pattern of the page.
+pub const MONITORS: &str = "^(prometheus|vmagent|victoria-metrics|telegraf|alloy|otelcol.*|opentelemetry-collector.*|metricbeat|netdata|\
+    (prometheus-)?(blackbox|postgres|mysqld|redis|mongodb|memcached)[-_]exporter|uptime-kuma|gatus|kubelet|metrics-server)$";
+
+/// Whether the last part of the name of an image or a program is that of a monitor.
+#[must_use]
+pub fn is_monitor(name: &str) -> bool {
+    static PATTERN: LazyLock<Regex> = LazyLock::new(|| Regex::new(MONITORS).expect("a valid pattern"));
+    PATTERN.is_match(name.rsplit('/').next().unwrap_or_default())
 }
 
 /// Whether the container only keeps the namespaces of a pod.

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use diagnosis::{Severity, diagnose};
 use topology::demo::{Demo, STEP};
 use topology::describe::summary::Summary;
 use topology::describe::unwatched::Unwatched;
 use topology::model::fact::{Container, ContainerState};
-use topology::problems::{self, Severity};
 use topology::{Cluster, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
 use crate::fixture::NOW;
@@ -98,18 +98,6 @@ fn containers_restart_fail_and_are_replaced_and_a_host_is_silent() {
 }
 
 #[test]
-fn a_demo_has_one_critical_problem_at_all_times() {
-    let mut demo = Demo::new(50, 1, NOW);
-    for cluster in [demo.cluster(), after(&mut demo, 100)] {
-        let critical = problems::of(&cluster).into_iter().filter(|problem| problem.severity == Severity::Critical);
-        assert_eq!(
-            critical.map(|problem| format!("{}. {}.", problem.summary, problem.impact)).collect::<Vec<_>>(),
-            ["shop/search was killed: out of memory (limit 2.0 GB). shop/api and shop/scheduler cannot reach it."]
-        );
-    }
-}
-
-#[test]
 fn a_demo_has_unwatched_machines() {
     let cluster = Demo::new(50, 1, NOW).cluster();
     let machines = Unwatched::of(&cluster, &BTreeSet::new()).machines;
@@ -117,4 +105,16 @@ fn a_demo_has_unwatched_machines() {
         machines.iter().map(|machine| machine.name).collect::<Vec<_>>(),
         ["nas.example.org", "ldap.example.org"]
     );
+}
+
+#[test]
+fn a_demo_has_one_critical_problem_at_all_times() {
+    let mut demo = Demo::new(50, 1, NOW);
+    for cluster in [demo.cluster(), after(&mut demo, 100)] {
+        let critical = diagnose(&cluster).into_iter().filter(|problem| problem.severity == Severity::Critical);
+        assert_eq!(
+            critical.map(|problem| format!("{}. {}.", problem.summary, problem.impact)).collect::<Vec<_>>(),
+            ["shop/search was killed: out of memory (limit 2.0 GB). shop/api and shop/scheduler cannot reach it."]
+        );
+    }
 }

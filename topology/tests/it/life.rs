@@ -228,8 +228,7 @@ fn a_fault_of_a_host_is_a_trouble_of_its_node() {
     let mut view = View::of(&writer.cluster(), ViewKind::Hosts, ViewOptions::default());
     let subject = SymptomEndpoint::outside("b".to_owned());
     let kind = SymptomKind::WrongClock;
-    let symptom =
-        Symptom { serial: 1, subject, kind, since: NOW, is_in_use: false, change: String::new(), servers: Vec::new() };
+    let symptom = Symptom::new(1, subject, kind, NOW);
     writer.apply(&peer("b"), [FactChange::put(Fact::Symptom(symptom))]);
     let updated = view.update(&writer.cluster()).updated;
     let troubles = updated.iter().flat_map(|node| condition::troubles(&node.subject));

@@ -3,6 +3,7 @@
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
+use diagnosis::diagnose;
 use proptest::prelude::*;
 use proptest::sample::select;
 use topology::cluster::ClusterWriter;
@@ -13,7 +14,7 @@ use topology::model::fact::{
 use topology::model::graph::FactChange;
 use topology::model::services::{RulePattern, ServiceRule};
 use topology::model::workload::labels;
-use topology::{Cluster, ContainerId, FactKey, HostId, HostLiveness, Netns, ProcessId, Timestamp, problems};
+use topology::{Cluster, ContainerId, FactKey, HostId, HostLiveness, Netns, ProcessId, Timestamp};
 
 use crate::incremental::afresh;
 
@@ -244,6 +245,7 @@ fn fact_change(cluster: &Cluster, host: &HostId, change: Change) -> Option<FactC
                 kind,
                 since,
                 is_in_use: true,
+                is_outage: false,
                 change: String::new(),
                 servers: Vec::new(),
             })))
@@ -291,7 +293,7 @@ proptest! {
                 prop_assert!(entry.edges == scratch.edges, "edges of {}: {:#?}", peer, difference);
             }
             prop_assert!(cluster.relations() == afresh.relations(), "relations");
-            prop_assert_eq!(problems::of(&cluster), problems::of(&afresh));
+            prop_assert_eq!(diagnose(&cluster), diagnose(&afresh));
         }
     }
 }

@@ -123,10 +123,10 @@ pub const DIAGRAM_NODES_HEADER: &str = "x-scope-nodes";
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Problems {
     /// The worst one is first.
-    pub problems: Vec<topology::problems::Problem>,
+    pub problems: Vec<diagnosis::Problem>,
     /// All silences that last, also those without a problem.
     #[serde(default)]
-    pub silences: Vec<topology::problems::ActiveSilence>,
+    pub silences: Vec<diagnosis::ActiveSilence>,
 }
 
 /// The response to a request for a silence.

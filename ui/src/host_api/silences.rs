@@ -7,8 +7,8 @@ use api::map::NewSilence;
 use axum::Json;
 use axum::extract::State;
 use axum::http::request::Parts;
+use diagnosis::{Problem, diagnose};
 use topology::model::fact::{Silence, SilenceProof};
-use topology::problems;
 
 use super::HostApi;
 use crate::auth::audit::AuditedAction;
@@ -68,10 +68,9 @@ fn check_reach(auth: &Auth, silence: &Silence) -> Result<(), SilenceError> {
     if !cluster.hosts().any(|(peer, _)| peer.as_str() == own) {
         return Err(SilenceError::NoHost);
     }
-    let is_elsewhere = |problem: &problems::Problem| {
-        problem.subject == silence.subject && problem.hosts().all(|host| host.as_str() != own)
-    };
-    if silence.proof.is_none() && silence.lasts_at(now()) && problems::of(&cluster).iter().any(is_elsewhere) {
+    let is_elsewhere =
+        |problem: &Problem| problem.subject == silence.subject && problem.hosts().all(|host| host.as_str() != own);
+    if silence.proof.is_none() && silence.lasts_at(now()) && diagnose(&cluster).iter().any(is_elsewhere) {
         return Err(SilenceError::NeedsOperator("the problem is on another host"));
     }
     Ok(())

@@ -84,6 +84,14 @@ pub(crate) struct EndedSince {
 
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
+pub(crate) struct OutageReference {
+    /// Lists only this outage, also if it has ended or has got another subject. It is the `reference` of a problem from any peer, or an
+    /// `id` or a subject, which mean its last outage. The list is empty if this peer has not seen the outage.
+    reference: Option<String>,
+}
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
 pub(crate) struct Grouped {
     /// The boxes of the diagram: `project` (the default), `host` or `none`.
     group: Option<String>,

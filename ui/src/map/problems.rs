@@ -1,4 +1,4 @@
-//! `GET /api/problems`: what is broken, and why. See [`topology::problems`].
+//! `GET /api/problems`: what is broken, and why. See [`diagnosis`].
 
 use std::sync::Arc;
 
@@ -6,17 +6,19 @@ use api::map::Problems;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
+use diagnosis::{Problem, diagnose};
+use topology::Timestamp;
 
 use crate::http::encoding::shared_json::SharedJson;
 use crate::http::error::ApiError;
 use crate::http::params::Params;
-use crate::http::shared_params::{At, EndedSince};
+use crate::http::shared_params::{At, EndedSince, OutageReference};
 use crate::http::time_parameter::optional_time;
 use crate::map::MapApi;
 use crate::map::shown::Shown;
 
 /// The problems of all hosts, the worst first. Within one severity, the open ones come before the ended ones.
-#[utoipa::path(get, path = "/api/problems", params(At, EndedSince), responses((status = 200, body = Problems)))]
+#[utoipa::path(get, path = "/api/problems", params(At, EndedSince, OutageReference), responses((status = 200, body = Problems)))]
 pub(crate) async fn problems(
     State(api): State<Arc<MapApi>>,
     shown: Shown,
@@ -24,24 +26,38 @@ pub(crate) async fn problems(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let since = optional_time(&query, "since", shown.now())?;
-    let response = || {
-        let cluster = shown.cluster();
-        let now = shown.now();
-        let mut problems = topology::problems::of(&cluster);
-        if shown.is_live() {
-            // Otherwise a problem that has just ended would be in neither list.
-            api.problems.observe(&problems, now);
-        }
-        let silences = api.auth.silences.mark(&cluster, &mut problems, now);
-        // After a failover, the cluster lacks the hosts that have not returned.
-        let is_missing = |problem: &topology::problems::Problem| {
-            problem.is_of_lost_hosts() && problem.hosts().all(|id| cluster.host(id).is_none())
-        };
-        problems.extend(api.stored_problems.iter().flat_map(|log| log.open_problems()).filter(is_missing));
-        let log = api.stored_problems.as_ref().unwrap_or(&api.problems);
-        problems.extend(since.into_iter().flat_map(|since| log.ended_between(since, now)));
-        problems.sort_by_key(|problem| problem.severity);
-        SharedJson::new(&Problems { problems, silences })
-    };
+    let response = || SharedJson::new(&list(&api, &shown, since, query.get("reference").map(String::as_str)));
     Ok(shown.server().if_changed(&headers, shown.server().renders.run(response).await))
+}
+
+fn list(api: &MapApi, shown: &Shown, ended_since: Option<Timestamp>, reference: Option<&str>) -> Problems {
+    let cluster = shown.cluster();
+    let now = shown.now();
+    let mut problems = diagnose(&cluster);
+    if shown.is_live() {
+        problems = api.problems.observe(now, &cluster, &problems).current();
+    }
+    let silences = api.auth.silences.mark(&cluster, &mut problems, now);
+    // A tenant has been tracked also while nobody looked. After a failover, its cluster lacks the hosts that have not returned.
+    let is_missing =
+        |problem: &Problem| problem.is_of_lost_hosts() && problem.hosts().all(|id| cluster.host(id).is_none());
+    problems.extend(api.stored_problems.iter().flat_map(|log| log.tracker().current()).filter(is_missing));
+    let tracker = api.stored_problems.as_ref().unwrap_or(&api.problems).tracker();
+    if let Some(reference) = reference {
+        let found = tracker.find(reference);
+        let open = found
+            .as_ref()
+            .and_then(|found| problems.into_iter().find(|open| found.until.is_none() && open.id == found.id));
+        return Problems { problems: open.or(found).into_iter().collect(), silences };
+    }
+    if let Some(since) = ended_since {
+        problems.extend(
+            tracker
+                .past()
+                .into_iter()
+                .filter(|problem| problem.until.is_some_and(|until| (since..=now).contains(&until))),
+        );
+    }
+    problems.sort_by_key(|problem| problem.severity);
+    Problems { problems, silences }
 }

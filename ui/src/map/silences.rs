@@ -17,11 +17,12 @@ use std::time::Duration;
 use access::{Role, TokenError};
 use api::ErrorCode;
 use axum::http::Uri;
+use diagnosis::{ActiveSilence, Problem, Silences};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use topology::model::fact::{Silence, SilenceProof, SymptomEndpoint};
 use topology::model::graph::{FactMap, HostGraph};
-use topology::problems::{ActiveSilence, Problem, Silences, TEXT_BYTES_MAX};
+use topology::model::text::TEXT_BYTES_MAX;
 use topology::{Cluster, HostId, Timestamp};
 use tracing::warn;
 

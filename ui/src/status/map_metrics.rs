@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 
 use api::printable::fitted;
+use diagnosis::{Problem, Severity};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use topology::cluster::HostEntry;
 use topology::model::fact::{Direction, SymptomEndpoint};
 use topology::model::metrics::{ContainerMetrics, RequestFigures, RequestSample};
-use topology::problems::{Problem, Severity};
 use topology::{Cluster, Endpoint, HostId};
 
 /// Maximum number of series of one metric.
@@ -139,7 +139,7 @@ impl Samples {
                 let silenced = if problem.silence.is_some() { "true" } else { "false" };
                 let labels = [
                     ("subject", &*problem.subject),
-                    ("kind", &*problem.kind),
+                    ("kind", &problem.kind.to_string()),
                     ("severity", name),
                     ("silenced", silenced),
                 ];

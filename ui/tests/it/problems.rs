@@ -15,17 +15,7 @@ use crate::harness::{Served, id, peer};
 use crate::hosts::{HostOptions, TestHost, TestMesh, bearer, delegation, login};
 
 pub(crate) fn paused(serial: u32, name: &str) -> Fact {
-    let subject = SymptomEndpoint::outside(name.to_owned());
-    let kind = SymptomKind::Paused;
-    Fact::Symptom(Symptom {
-        serial,
-        subject,
-        kind,
-        since: Timestamp(1),
-        is_in_use: false,
-        change: String::new(),
-        servers: Vec::new(),
-    })
+    Fact::Symptom(Symptom::new(serial, SymptomEndpoint::outside(name.to_owned()), SymptomKind::Paused, Timestamp(1)))
 }
 
 #[tokio::test]
@@ -39,6 +29,12 @@ async fn an_ended_problem_is_listed_on_request_with_its_evidence() {
     assert_eq!((&after[0], &after[1]["evidence"]), (&before[1], &before[0]["evidence"]));
     assert!(after[1]["until"].is_string(), "{after}");
     assert!(served.get("/api/problems").await.json()["problems"][1].is_null());
+    for (problem, reference) in [(&after[1], &before[0]["reference"]), (&after[0], &before[1]["id"])] {
+        let found =
+            served.get(&format!("/api/problems?reference={}", reference.as_str().expect("a text"))).await.json();
+        assert_eq!(found["problems"], Value::from(vec![problem.clone()]));
+    }
+    assert!(served.get("/api/problems?reference=unknown").await.json()["problems"][0].is_null());
     assert_eq!(served.get("/api/problems?since=soon").await.status, StatusCode::BAD_REQUEST);
 }
 

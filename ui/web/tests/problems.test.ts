@@ -25,7 +25,8 @@ function container(id: string): NodeSummary {
 function problem(server: object, more: object = {}, client = party("api1")): object {
   const edges = [{ client, server, failure: "timed-out" }];
   const subject = "name" in server ? server.name : "";
-  return { id: "p", severity: "critical", kind: "out-of-memory", subject, parties: [server], edges, ...more };
+  const kind = "kind" in more ? {} : { kind: "out-of-memory", class: "ended" };
+  return { id: "p", severity: "critical", ...kind, subject, parties: [server], edges, ...more };
 }
 
 /** The nodes in trouble and the failing edges. A placeholder has a `?`, and a warning is in brackets. */
@@ -75,7 +76,12 @@ test.each([
 });
 
 test("slow requests mark the existing edges from the affected clients to the slow replica", () => {
-  const slow = problem(DB, { kind: "slow", edges: [], affected: ["shop/api", "shop/web"] });
+  const slow = problem(DB, {
+    kind: "slow",
+    class: "degraded",
+    edges: [],
+    affected: ["shop/api", "shop/web"],
+  });
   const adjacency = ["db1;<container>", "db2;<container>"];
   const clients = ["api1", "backup1"].map((id) => ({ ...container(id), adjacency }));
   expect(shown(slow, [...clients, ...["web1", "db1", "db2"].map(container)])).toEqual([

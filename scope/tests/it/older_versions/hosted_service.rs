@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use accounts::{Accounts, Database};
+use diagnosis::Problem;
 use node::tenant::{ProblemWatch, TenantTarget};
 use serde_json::{Value, json};
-use topology::problems::Problem;
 
 use super::{FIRST_VERSION, contains, copy_of, read_json, samples, versions, write_json};
 use crate::command::{run, said, scope};

@@ -3,16 +3,17 @@
 use std::collections::HashMap;
 use std::mem::discriminant;
 
+use diagnosis::{ActiveSilence, Basis, Kind, KindClass, Problem, ProblemEdge, Severity};
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{
-    CompleteSet, ContainerExit, ContainerHealth, Degradation, ExitCause, Fact, FailingEdge, Failure, IngressRoute,
-    InterfaceAddress, Limit, Member, Mount, Namespace, Object, ObjectKind, PodStatus, ProbeStatus, Protocol,
-    RemoteName, ServicePort, ServiceSpec, Silence, SilenceProof, SourceState, SourceStatus, Symptom, SymptomEndpoint,
-    SymptomKind, Trouble, TroubleKind, UnixListener, WatchOffer, Worse,
+    Change, ChangeAction, CompleteSet, ContainerExit, ContainerHealth, Degradation, Dependency, Difference, Edit,
+    ExitCause, Fact, FailingEdge, Failure, IngressRoute, InterfaceAddress, Limit, Member, Mount, Namespace, Object,
+    ObjectKind, PodStatus, ProbeStatus, Protocol, RemoteName, ServicePort, ServiceSpec, SettingList, Silence,
+    SilenceProof, SourceState, SourceStatus, Symptom, SymptomEndpoint, SymptomKind, Traffic, Trouble, TroubleKind,
+    UnixListener, Visibility, WatchOffer, WorkloadReport, Worse,
 };
 use topology::model::metrics::MetricSummary;
 use topology::model::services::{RulePattern, ServiceRule};
-use topology::problems::{ActiveSilence, Problem, ProblemEdge, Severity};
 use topology::{ClusterId, ContainerId, HostId, Netns, Timestamp};
 
 /// Number of facts of each kind that are taken from a synthetic host.
@@ -45,6 +46,7 @@ pub(super) fn sample() -> Vec<Fact> {
             owner: topology::ProcessId { pid: 7, start: 70 },
         }),
         Fact::Silence(silence()),
+        Fact::Workload(workload_report()),
         Fact::Services(vec![ServiceRule {
             pattern: RulePattern::Suffix("example.org".to_owned()),
             name: Some("Example".to_owned()),
@@ -140,7 +142,9 @@ fn objects() -> impl Iterator<Item = Fact> {
 fn symptoms() -> impl Iterator<Item = Fact> {
     use Failure::{LookupError, LookupTimedOut, NoSuchName, Refused, TimedOut, Unreachable};
     use Limit::{AcceptQueue, Conntrack, Cpu, Inodes, Memory, OpenFiles, Pids, Space};
-    use SymptomKind::{CrashLoop, Crashed, Frozen, LargePacketsLost, OomKills, Paused, Unhealthy, WrongClock};
+    use SymptomKind::{
+        CrashLoop, Crashed, Frozen, LargePacketsLost, OomKill, OomKills, Paused, RuntimeDown, Unhealthy, WrongClock,
+    };
     let failing = [Refused, TimedOut, Unreachable, NoSuchName, LookupError, LookupTimedOut].map(|failure| {
         SymptomKind::Failing(Box::new(FailingEdge {
             failure,
@@ -153,7 +157,7 @@ fn symptoms() -> impl Iterator<Item = Fact> {
             lost: vec!["shop/cache".to_owned()],
         }))
     });
-    let degraded = [Worse::Errors(50, 1), Worse::Latency(900, 10)].map(|worse| {
+    let degraded = [Worse::Errors(50, 1), Worse::Latency(900, 10), Worse::Rejections(90, 1)].map(|worse| {
         SymptomKind::Degraded(Box::new(Degradation {
             client: "shop/api".to_owned(),
             server: Some(endpoint("shop/db")),
@@ -163,6 +167,7 @@ fn symptoms() -> impl Iterator<Item = Fact> {
             is_from_start: true,
             has_good_replica: true,
             worse,
+            mirrors: Some(endpoint("shop/cache")),
         }))
     });
     let exhausted = [Cpu, Memory, Pids, OpenFiles, AcceptQueue, Space, Inodes, Conntrack]
@@ -171,7 +176,10 @@ fn symptoms() -> impl Iterator<Item = Fact> {
     let others = [
         Crashed(exit(ExitCause::OutOfMemory)),
         CrashLoop(exit(ExitCause::Requested)),
+        Crashed(exit(ExitCause::Killed)),
+        OomKill,
         OomKills,
+        RuntimeDown,
         Unhealthy,
         Paused,
         Frozen,
@@ -182,8 +190,52 @@ fn symptoms() -> impl Iterator<Item = Fact> {
         let subject = endpoint("shop/api");
         let change = "replaced".to_owned();
         let servers = vec![endpoint("shop/db")];
-        Fact::Symptom(Symptom { serial, subject, kind, since: Timestamp(1), is_in_use: true, change, servers })
+        Fact::Symptom(Symptom {
+            serial,
+            subject,
+            kind,
+            since: Timestamp(1),
+            is_in_use: true,
+            is_outage: true,
+            change,
+            servers,
+        })
     })
+}
+
+fn workload_report() -> WorkloadReport {
+    let dependency = |(visibility, traffic)| Dependency {
+        server: endpoint("shop/db"),
+        port: 5432,
+        address: Some([10, 0, 0, 7].into()),
+        visibility,
+        traffic,
+    };
+    let states = [
+        (Visibility::Errors, Traffic::Steady),
+        (Visibility::Responses, Traffic::Ended(Timestamp(1))),
+        (Visibility::Connections, Traffic::Irregular),
+    ];
+    let image_id = |digits| topology::ImageId::new(digits).expect("an ID");
+    let differences = vec![
+        Difference::Image("api:1".to_owned(), "api:2".to_owned()),
+        Difference::ImageId("api:1".to_owned(), image_id("11"), image_id("22")),
+        Difference::Command,
+        Difference::Limits(Box::default()),
+        Difference::Entries {
+            list: SettingList::Variables,
+            edit: Edit::Changed,
+            names: vec!["MODE".to_owned()],
+            more: 1,
+        },
+    ];
+    WorkloadReport {
+        subject: endpoint("shop/api"),
+        servers: states.map(dependency).into(),
+        ports_serving_outside: vec![443],
+        changes: vec![Change { at: Timestamp(1), action: ChangeAction::Replaced, differences }],
+        pending: vec![Symptom::new(0, endpoint("shop/api"), SymptomKind::Paused, Timestamp(1))],
+    }
 }
 
 pub(super) fn silence() -> Silence {
@@ -203,7 +255,13 @@ pub(super) fn problem() -> Problem {
     Problem {
         id: "0123456789abcdef".to_owned(),
         severity: Severity::Critical,
-        kind: "paused".to_owned(),
+        reference: "0123456789abcdef-0".to_owned(),
+        kind: Kind::Paused,
+        class: KindClass::Other,
+        basis: Basis::Fault,
+        suspects: vec![subject.clone(), client.name.clone()],
+        path: vec![subject.clone(), client.name.clone()],
+        explains: vec![client.name.clone()],
         subject: subject.clone(),
         summary: "shop/db is paused".to_owned(),
         impact: "shop/api cannot reach it".to_owned(),

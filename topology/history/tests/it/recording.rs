@@ -165,6 +165,7 @@ fn facts(graph: &HostGraph) -> Vec<Fact> {
         names,
         unix_listeners,
         symptoms,
+        workloads,
         silences,
         members,
         pods,
@@ -186,6 +187,7 @@ fn facts(graph: &HostGraph) -> Vec<Fact> {
     facts.extend(unix_listeners.values().map(|listener| Fact::UnixListener((**listener).clone())));
     facts.extend(silences.values().map(|silence| Fact::Silence((**silence).clone())));
     facts.extend(symptoms.values().map(|symptom| Fact::Symptom((**symptom).clone())));
+    facts.extend(workloads.values().map(|report| Fact::Workload((**report).clone())));
     facts.extend(flows.values().cloned().map(Fact::Flow));
     facts.extend(namespaces.values().map(|namespace| Fact::Namespace((**namespace).clone())));
     facts.extend(names.values().map(|name| Fact::RemoteName((**name).clone())));

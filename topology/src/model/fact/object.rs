@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Direction, Flow, Protocol};
 use crate::model::id::{ClusterId, Timestamp};
-use crate::problems::{TEXT_BYTES_MAX, stable_hash};
+use crate::model::text::{self, stable_hash};
 
 /// States that the host belongs to a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -247,7 +247,7 @@ impl Object {
             ObjectKind::Pod(_) | ObjectKind::Workload { .. } | ObjectKind::Node => {}
         }
         if let Some(trouble) = &mut self.trouble {
-            trouble.detail.truncate(trouble.detail.floor_char_boundary(TEXT_BYTES_MAX));
+            text::limit(&mut trouble.detail);
         }
         self
     }

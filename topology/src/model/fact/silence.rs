@@ -1,9 +1,9 @@
-//! Silences: requests that the problems of a subject cause no notifications. [`crate::problems::Silences`] applies them.
+//! Silences: requests that the problems of a subject cause no notifications. The crate `diagnosis` applies them.
 
 use serde::{Deserialize, Serialize};
 
 use crate::model::id::Timestamp;
-use crate::problems::stable_hash;
+use crate::model::text::stable_hash;
 
 /// Without a proof, a silence covers only the host that states it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,4 +1,4 @@
-//! Symptoms: signals that a host has judged as bad. [`crate::problems`] joins those of all hosts.
+//! Symptoms: signals that a host has judged as bad. The crate `diagnosis` joins those of all hosts.
 
 use std::net::SocketAddr;
 
@@ -8,8 +8,8 @@ use utoipa::ToSchema;
 use super::{Container, ContainerExit, Process};
 use crate::model::graph::HostGraph;
 use crate::model::id::{ContainerId, HostId, Timestamp};
+use crate::model::text;
 use crate::model::workload::Workload;
-use crate::problems::TEXT_BYTES_MAX;
 
 /// A signal that has been bad for a while. Its fact exists until the signal is good again. It has no rates, so it seldom changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,7 +25,11 @@ pub struct Symptom {
     /// Whether others have used the subject shortly before, or since.
     #[serde(default)]
     pub is_in_use: bool,
-    /// A recent change of the subject, as text for people: `replaced: image api:1.0 → api:1.1`. Empty if there was none.
+    /// Whether it is critical although no client fails, for example because a service has stayed dead after a crash.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_outage: bool,
+    /// A change of the subject just before, as text for people: `replaced: image api:1.0 → api:1.1`. Empty if there was none. Only peers
+    /// of 0.2.0 need it. Later ones have [`WorkloadReport::changes`](super::WorkloadReport::changes).
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub change: String,
     /// For a crash loop: the servers that the subject has used shortly before. It can crash too early for a failing edge.
@@ -39,6 +43,21 @@ impl Symptom {
 
     /// Maximum length of [`Self::servers`] and of [`FailingEdge::lost`].
     pub const SERVERS_MAX: usize = 8;
+
+    /// A symptom of a subject that nobody uses, and that has not changed.
+    #[must_use]
+    pub fn new(serial: u32, subject: SymptomEndpoint, kind: SymptomKind, since: Timestamp) -> Self {
+        Self {
+            serial,
+            subject,
+            kind,
+            since,
+            is_in_use: false,
+            is_outage: false,
+            change: String::new(),
+            servers: Vec::new(),
+        }
+    }
 
     /// Limits the size of a symptom from another host.
     pub(crate) fn bounded(mut self) -> Self {
@@ -57,12 +76,13 @@ impl Symptom {
                 texts.extend(&mut edge.lost);
             }
             SymptomKind::Degraded(degraded) => {
-                texts.extend(degraded.server.iter_mut().map(|server| &mut server.name).chain([&mut degraded.client]));
+                texts.push(&mut degraded.client);
+                texts.extend(degraded.server.iter_mut().chain(&mut degraded.mirrors).map(|server| &mut server.name));
             }
             SymptomKind::Exhausted { object, .. } => texts.push(object),
             _ => {}
         }
-        texts.into_iter().for_each(|text| text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX)));
+        texts.into_iter().for_each(text::limit);
         self
     }
 }
@@ -88,6 +108,8 @@ pub enum SymptomKind {
     Crashed(ContainerExit),
     /// The containers fail again and again. This is the first of these exits.
     CrashLoop(ContainerExit),
+    /// The kernel has killed a process of a container for the first time, because it was out of memory. The container runs.
+    OomKill,
     /// The kernel kills processes of a container again and again, because it is out of memory. Its first process survives.
     OomKills,
     /// The health check of a container fails.
@@ -96,6 +118,8 @@ pub enum SymptomKind {
     Paused,
     /// A signal such as `SIGSTOP` has stopped the main process or a server.
     Frozen,
+    /// A container runtime does not respond any more. The subject is its host, followed by its name: `db1/docker`.
+    RuntimeDown,
     /// The clock of the host differs from those of most other hosts, or from that of its hosted service.
     WrongClock,
     /// Large packets are lost between the host and another one.
@@ -149,6 +173,9 @@ pub struct Degradation {
     pub has_good_replica: bool,
     /// What has become worse.
     pub worse: Worse,
+    /// A server of the subject whose errors scope cannot see, if the subject fails one request for each request that it sends there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mirrors: Option<SymptomEndpoint>,
 }
 
 /// A figure of requests. The first value is the present one, and the second one is the usual one.
@@ -159,6 +186,8 @@ pub enum Worse {
     Errors(u8, u8),
     /// The 95th percentile of the time to the first byte, in microseconds.
     Latency(u64, u64),
+    /// The share of responses with the status 4xx, in percent. They have taken the place of successful ones.
+    Rejections(u8, u8),
 }
 
 /// How a connection or a look-up has failed.
@@ -236,6 +265,12 @@ impl SymptomEndpoint {
     #[must_use]
     pub fn of_host(graph: &HostGraph) -> Self {
         Self { name: graph.name().to_owned(), host: Some(graph.peer.clone()), container: None }
+    }
+
+    /// A container runtime, by the name of its source.
+    #[must_use]
+    pub fn of_runtime(graph: &HostGraph, source: &str) -> Self {
+        Self { name: format!("{}/{source}", graph.name()), ..Self::of_host(graph) }
     }
 
     /// The container that publishes a port of one of the `hosts`, or else that host. `None` if a client on `asker` reaches none of them at

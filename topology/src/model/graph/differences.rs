@@ -18,6 +18,7 @@ impl HostGraph {
         keys.extend(self.listeners.changed_keys(&earlier.listeners).copied().map(FactKey::Listener));
         keys.extend(self.unix_listeners.changed_keys(&earlier.unix_listeners).copied().map(FactKey::UnixListener));
         keys.extend(self.symptoms.changed_keys(&earlier.symptoms).copied().map(FactKey::Symptom));
+        keys.extend(self.workloads.changed_keys(&earlier.workloads).copied().map(FactKey::Workload));
         keys.extend(self.silences.changed_keys(&earlier.silences).copied().map(FactKey::Silence));
         keys.extend(self.namespaces.changed_keys(&earlier.namespaces).copied().map(FactKey::Namespace));
         keys.extend(self.names.changed_keys(&earlier.names).copied().map(FactKey::RemoteName));
@@ -50,6 +51,7 @@ impl HostGraph {
             FactKey::Listener(key) => copy(&self.listeners, key).map(Fact::Listener),
             FactKey::UnixListener(address) => copy(&self.unix_listeners, address).map(Fact::UnixListener),
             FactKey::Symptom(serial) => copy(&self.symptoms, serial).map(Fact::Symptom),
+            FactKey::Workload(key) => copy(&self.workloads, key).map(Fact::Workload),
             FactKey::Silence(key) => copy(&self.silences, key).map(Fact::Silence),
             FactKey::Namespace(netns) => copy(&self.namespaces, netns).map(Fact::Namespace),
             FactKey::RemoteName(address) => copy(&self.names, address).map(Fact::RemoteName),

@@ -25,9 +25,9 @@ const ROUTINE_MAX = 2;
 
 const DNS_PORT = 53;
 
-/** Images and programs that scrape metrics or check health. */
+/** Images and programs that scrape metrics or check health. The diagnosis has the same pattern. */
 const MONITORS =
-  /^(prometheus|vmagent|victoria-metrics|telegraf|alloy|otelcol.*|opentelemetry-collector.*|metricbeat|netdata|blackbox[-_]exporter|uptime-kuma|gatus|kubelet|metrics-server)$/;
+  /^(prometheus|vmagent|victoria-metrics|telegraf|alloy|otelcol.*|opentelemetry-collector.*|metricbeat|netdata|(prometheus-)?(blackbox|postgres|mysqld|redis|mongodb|memcached)[-_]exporter|uptime-kuma|gatus|kubelet|metrics-server)$/;
 
 export function isMonitor({ rank }: NodeSummary): boolean {
   return MONITORS.test(rank.split("/").at(-1) ?? "");

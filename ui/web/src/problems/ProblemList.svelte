@@ -97,6 +97,10 @@
               <dd>{formatMoment(problem.sinceMs, nowMs)}</dd>
               <dt>{problemStrings.evidence}</dt>
               {#each problem.evidence as line, k (k)}<dd>{line}</dd>{:else}<dd>{problem.summary}</dd>{/each}
+              {#if problem.suspects.length > 0}
+                <dt>{problemStrings.suspects}</dt>
+                <dd>{problem.suspects.join(", ")}</dd>
+              {/if}
               {#if problem.affected.length > 0}
                 <dt>{problemStrings.affected}</dt>
                 <dd>{problem.affected.join(", ")}</dd>

@@ -30,26 +30,15 @@ export interface ProblemOverlay {
 /** A node of other views is a group, whose other members can be well. */
 const VIEWS = ["containers", "processes", "hosts", ...COLLECTION_VIEWS];
 
-/** With these kinds, a container has ended. */
-const ENDED = ["out-of-memory", "stopped", "crashed", "crash-loop", "removed"];
+/** Whether a container of the subject has ended. */
+const hasEnded = ({ kindClass }: Problem): boolean => kindClass === "ended" || kindClass === "restarting";
 
-/** With these kinds, connections work, but their requests do not. The problem lists the clients, but no edges. */
-const DEGRADED = ["failing", "slow"];
+/** Whether connections work, but their requests do not. The problem lists the clients, but no edges. */
+const isDegraded = ({ kindClass }: Problem): boolean => kindClass === "degraded";
 
-/** With these kinds, the problem lists each container that has it. The other replicas on the map are not the cause. */
-const OF_ONE_REPLICA = [...ENDED, ...DEGRADED];
-
-/** With these kinds, an orchestrator cannot run a workload. */
-const NOT_RUNNING = [
-  "crash-loop",
-  "missing-image",
-  "unschedulable",
-  "not-starting",
-  "evicted",
-  "not-ready",
-  "stuck-rollout",
-  "no-endpoints",
-];
+/** Whether an orchestrator cannot keep the subject running. */
+const cannotRun = ({ kindClass }: Problem): boolean =>
+  kindClass === "not-running" || kindClass === "restarting";
 
 /** `NAMESPACE/NAME`, or `NAMESPACE@CLUSTER/NAME`. No address and no DNS name has this form. */
 const OBJECT_NAME = /^[a-z0-9@-]+\/[a-z0-9.-]+$/;
@@ -99,14 +88,15 @@ export function overlayOf(
     return [...new Set([container + CONTAINER, ...named])].filter((id) => nodes.has(id));
   };
   /** Leaves out the replicas of the subject that do not have the problem. */
-  const findAffected = (party: SymptomEndpoint, { subject, kind }: Problem): string[] => {
-    if (party.name !== subject) return find(party);
-    if (topologyId === "pods" && collections && (ENDED.includes(kind) || NOT_RUNNING.includes(kind)))
+  const findAffected = (party: SymptomEndpoint, problem: Problem): string[] => {
+    if (party.name !== problem.subject) return find(party);
+    if (topologyId === "pods" && collections && (hasEnded(problem) || cannotRun(problem)))
       return collections
         .of(party)
         .filter(mayHaveFailed)
         .map(({ id }) => id);
-    return find(party, !OF_ONE_REPLICA.includes(kind));
+    // Such a problem lists each container that has it.
+    return find(party, !hasEnded(problem) && !isDegraded(problem));
   };
   const findOrAdd = (party: SymptomEndpoint, problem: Problem): string[] => {
     const found = findAffected(party, problem);
@@ -119,11 +109,10 @@ export function overlayOf(
   };
   /** Only critical problems add a placeholder for their subject. */
   const findTroubled = (party: SymptomEndpoint, problem: Problem): string[] => {
-    const { isCritical, kind } = problem;
-    const view = viewOf(party, kind);
+    const view = viewOf(party, problem);
     if (!collections && view !== topologyId) return [];
     const mayAdd = !collections || (view === "containers" && topologyId === "workloads");
-    return isCritical && mayAdd ? findOrAdd(party, problem) : findAffected(party, problem);
+    return problem.isCritical && mayAdd ? findOrAdd(party, problem) : findAffected(party, problem);
   };
   const findEnds = ({ client, server, destination }: FailingEdge, problem: Problem): [string[], string[]] => {
     const services = collections?.servicesOf(server, destination) ?? [];
@@ -141,7 +130,7 @@ export function overlayOf(
 
   for (const problem of problems) {
     const troubled = problem.parties.flatMap((party) => findTroubled(party, problem));
-    for (const name of DEGRADED.includes(problem.kind) ? problem.affected : [])
+    for (const name of isDegraded(problem) ? problem.affected : [])
       for (const from of find({ name, host: "", container: "" }))
         for (const to of troubled)
           if (nodes.get(from)?.adjacency.includes(to)) overlay.failures.set(edgeKey(from, to), problem.kind);
@@ -194,8 +183,8 @@ export function withFailures(marks: ChangeMarks | null, overlay: ProblemOverlay 
 const inWords = (kind: string): string => kind.replaceAll("-", " ");
 
 /** The view whose nodes are such parties. Empty outside the cluster. */
-function viewOf({ name, host, container }: SymptomEndpoint, kind: string): string {
-  if (NOT_RUNNING.includes(kind) && OBJECT_NAME.test(name)) return "containers";
+function viewOf({ name, host, container }: SymptomEndpoint, problem: Problem): string {
+  if (cannotRun(problem) && OBJECT_NAME.test(name)) return "containers";
   if (host === "") return "";
   return container !== "" ? "containers" : name.includes("/") ? "processes" : "hosts";
 }

@@ -36,11 +36,15 @@ export interface Problem {
   isCritical: boolean;
   /** For example `out-of-memory`. */
   kind: string;
+  /** What the kind says about the subject: `ended`, `restarting`, `not-running`, `degraded` or `other`. */
+  kindClass: string;
   subject: string;
   /** The cause, and the effect if it is known. Both are sentences without a final dot. */
   summary: string;
   impact: string;
   evidence: string[];
+  /** The names that can be the cause, beginning with the subject. Empty if scope is sure. */
+  suspects: string[];
   affected: string[];
   /** By the peer's clock. */
   sinceMs: number;
@@ -79,10 +83,12 @@ const parseOne = withId("id", (f: Fields<"Problem">, id): Problem => ({
   id,
   isCritical: f.severity === "critical",
   kind: shownText(f.kind),
+  kindClass: text(f.class),
   subject: shownText(f.subject),
   summary: shownText(f.summary),
   impact: shownText(f.impact),
   evidence: list(f.evidence, shownText),
+  suspects: list(f.suspects, shownText),
   affected: list(f.affected, shownText),
   sinceMs: timestamp(f.since) ?? 0,
   untilMs: timestamp(f.until),

@@ -21,6 +21,7 @@ export const problemStrings = {
   details: "Details",
   since: "Since",
   evidence: "Evidence",
+  suspects: "Suspects",
   affected: "Affected",
   whatChanged: "What changed",
   whatChangedHint: "Compare the map with the time before the problem",

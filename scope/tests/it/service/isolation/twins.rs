@@ -88,6 +88,7 @@ impl Twin {
             kind: SymptomKind::Paused,
             since: Timestamp(jiff::Timestamp::now().as_millisecond().unsigned_abs()),
             is_in_use: true,
+            is_outage: false,
             change: String::new(),
             servers: Vec::new(),
         })

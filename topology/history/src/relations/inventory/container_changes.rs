@@ -206,7 +206,7 @@ impl Comparer<'_> {
             };
             self.note(kind, new, detail, now, Duration::ZERO);
         }
-        for detail in [differences::of_limits(old, new), differences::of_networks(old, new)] {
+        for detail in differences::of_update(old, new) {
             if !detail.is_empty() {
                 self.note(ChangeKind::ContainerUpdated, new, &detail, now, Duration::ZERO);
             }

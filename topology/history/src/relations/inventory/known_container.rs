@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use topology::model::fact::{
-    Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, ResourceLimits, SettingHashes, SourceState,
+    Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, ResourceLimits, SettingHashes, SourceStatus,
 };
 use topology::model::graph::HostGraph;
 use topology::model::units::whole_size;
@@ -26,9 +26,7 @@ pub(in crate::relations) fn is_tracked(container: &Container) -> bool {
 
 /// Whether a container runtime responds, so that its list of containers is complete. `None` if there is no such source.
 pub(super) fn source_responds(graph: &HostGraph, source: &str) -> Option<bool> {
-    let status = graph.status.sources.get(source)?;
-    // A runtime that has just stopped responding is degraded, and has no mode.
-    Some(status.state == SourceState::Ok || (status.state == SourceState::Degraded && !status.mode.is_empty()))
+    graph.status.sources.get(source).map(SourceStatus::responds)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,7 +45,7 @@ pub(super) struct KnownContainer {
     pub(super) place: String,
     /// The first name of its image. The runtime reports only an id when the tag has moved to a newer image.
     pub(super) image: String,
-    image_id: Option<ImageId>,
+    pub(super) image_id: Option<ImageId>,
     /// The source that reports it.
     pub(super) source: String,
     pub(super) phase: Phase,
@@ -172,16 +170,6 @@ impl KnownContainer {
             && repository(&self.image) == repository(&other.image)
             && !self.has_same_image(other);
         (self.place == other.place && self.subject.project == other.subject.project) || is_other_version
-    }
-
-    /// Says how the image differs from that of a predecessor.
-    pub(super) fn image_difference(&self, old: &Self) -> String {
-        let short = |id: &ImageId| id.as_str().chars().take(12).collect::<String>();
-        match (&old.image_id, &self.image_id) {
-            _ if old.image != self.image => format!("image {} → {}", old.image, self.image),
-            (Some(old), Some(new)) if old != new => format!("image {}, id {} → {}", self.image, short(old), short(new)),
-            _ => format!("same image {}", self.image),
-        }
     }
 
     /// Its image as the subject of a change.

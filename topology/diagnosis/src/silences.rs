@@ -1,13 +1,14 @@
 //! Finds the silences that last, and the problems that they cover.
 
 use serde::{Deserialize, Serialize};
+use topology::cluster::HostEntry;
+use topology::model::fact::Silence;
+use topology::model::rfc3339;
+use topology::{Cluster, HostId, Timestamp};
 use utoipa::ToSchema;
 
-use super::{HOST_LOST, Problem, cut};
-use crate::cluster::{Cluster, HostEntry};
-use crate::model::fact::Silence;
-use crate::model::id::{HostId, Timestamp};
-use crate::model::rfc3339;
+use crate::problem::Problem;
+use crate::wording::cut;
 
 /// A silence that lasts. The problems that it covers begin no notification.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -45,10 +46,12 @@ impl Silences {
             until: silence.until,
             person: cut(silence.person.clone()),
         };
-        let mut all: Vec<_> = verified.iter().filter(|it| it.lasts_at(now)).map(|it| active(it, None)).collect();
+        let mut all: Vec<_> =
+            verified.iter().filter(|silence| silence.lasts_at(now)).map(|silence| active(silence, None)).collect();
         for (_, host) in cluster.hosts() {
-            let own = host.graph.silences.values().take(Silence::PER_HOST_MAX).filter(|it| it.proof.is_none());
-            all.extend(own.filter(|it| it.lasts_at(now)).map(|it| active(it, Some(host))));
+            let own =
+                host.graph.silences.values().take(Silence::PER_HOST_MAX).filter(|silence| silence.proof.is_none());
+            all.extend(own.filter(|silence| silence.lasts_at(now)).map(|silence| active(silence, Some(host))));
         }
         Self(all)
     }
@@ -57,15 +60,17 @@ impl Silences {
     pub fn mark(&self, cluster: &Cluster, problems: &mut [Problem]) {
         for problem in problems {
             // The subject of several lost hosts is the first one. A silence from before their loss means only this host.
-            let names_it = |it: &ActiveSilence| {
-                means(&it.subject, &problem.subject) && (problem.kind != HOST_LOST || it.from >= problem.since)
+            let names_it = |silence: &ActiveSilence| {
+                means(&silence.subject, &problem.subject)
+                    && (!problem.is_of_lost_hosts() || silence.from >= problem.since)
             };
-            let for_all = self.0.iter().find(|it| it.host.is_none() && names_it(it));
+            let for_all = self.0.iter().find(|silence| silence.host.is_none() && names_it(silence));
             let on = |host: &HostId| {
-                let departed = || problem.parties.iter().find(|it| it.host.as_ref() == Some(host)).map(|it| &*it.name);
-                let name = cluster.host(host).map(|it| it.graph.name()).or_else(departed)?;
-                let applies = |it: &&ActiveSilence| it.host.as_ref().is_none_or(|own| own == host);
-                self.0.iter().filter(applies).find(|it| names_it(it) || it.subject == name)
+                let departed =
+                    || problem.parties.iter().find(|party| party.host.as_ref() == Some(host)).map(|party| &*party.name);
+                let name = cluster.host(host).map(|entry| entry.graph.name()).or_else(departed)?;
+                let applies = |silence: &&ActiveSilence| silence.host.as_ref().is_none_or(|own| own == host);
+                self.0.iter().filter(applies).find(|silence| names_it(silence) || silence.subject == name)
             };
             let on_each = || problem.hosts().map(on).reduce(Option::and).flatten();
             problem.silence = for_all.or_else(on_each).cloned();

@@ -2,15 +2,17 @@
 //! server fails.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use topology::cluster::HostEntry;
 use topology::cluster::resolve::Edge;
 use topology::model::fact::{Direction, Flow, Protocol, Symptom, SymptomEndpoint};
 use topology::model::graph::HostGraph;
 use topology::{Cluster, Endpoint, Netns};
+
+use super::{RECENT, Round};
+use crate::endpoint::{self, names_of, outside};
 
 /// Maximum number of destinations, and of servers. Then the half that was used longest ago is forgotten.
 const KNOWN_MAX: usize = 8192;
@@ -29,8 +31,12 @@ pub(super) fn dialled(graph: &HostGraph, client: &SymptomEndpoint, netns: Netns,
     (address, (address.ip().is_loopback() && graph.host.netns != Some(netns)).then(|| client.name.clone()))
 }
 
+/// The destinations that have worked on a host, in the form in which they outlast a restart.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Destinations(Vec<(Dialled, Known)>);
+
 /// A destination that has worked.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Known {
     pub(super) server: SymptomEndpoint,
     /// The name of the host of the server, or empty.
@@ -48,7 +54,7 @@ impl Known {
 }
 
 /// The times are not stored. After a restart, they are the start of the judge.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 struct Use {
     #[serde(skip)]
     first: Duration,
@@ -73,39 +79,46 @@ pub(super) struct PastUse {
 }
 
 impl PastUse {
-    pub(super) fn restore(&mut self, destinations: Vec<(Dialled, Known)>) {
-        self.destinations.extend(destinations);
+    pub(super) fn restore(&mut self, destinations: Destinations) {
+        self.destinations.extend(destinations.0);
+        self.destinations
+            .values_mut()
+            .flat_map(|known| known.uses.values_mut())
+            .for_each(|used| *used = Use::default());
     }
 
     /// All destinations, if the stored ones are outdated.
-    pub(super) fn take_unsaved(&mut self) -> Option<Vec<(&Dialled, &Known)>> {
-        std::mem::take(&mut self.is_unsaved).then(|| self.destinations.iter().collect())
+    pub(super) fn take_unsaved(&mut self) -> Option<Destinations> {
+        std::mem::take(&mut self.is_unsaved).then(|| Destinations(self.destinations.clone().into_iter().collect()))
     }
 
     /// Reads the edges of this host, if they have changed.
-    pub(super) fn follow(&mut self, cluster: &Cluster, host: &HostEntry, now: Duration) {
-        let (before, (version, read_at)) = (std::mem::replace(&mut self.now, now), self.read);
+    pub(super) fn follow(&mut self, Round { now, cluster, host, .. }: Round<'_>) {
+        let before = std::mem::replace(&mut self.now, now.uptime);
+        let (version, read_at) = self.read;
         if version == host.version {
             return;
         }
-        let times = self.destinations.values_mut().flat_map(|known| known.uses.values_mut().map(|it| &mut it.last));
+        let times = self.destinations.values_mut().flat_map(|known| known.uses.values_mut().map(|used| &mut used.last));
         times.chain(self.served.values_mut()).filter(|last| **last == read_at).for_each(|last| *last = before);
-        self.read = (host.version, now);
+        self.read = (host.version, now.uptime);
         for (flow, edge) in host.flows_with_edges().filter(|(flow, _)| flow.open) {
-            if let Some(edge) =
-                edge.filter(|edge| !is_peer(&edge.client) && !is_kubelet(&edge.client) && !is_peer(&edge.server))
-            {
+            if let Some(edge) = edge.filter(|edge| !endpoint::is_of_infrastructure(edge)) {
                 self.take_edge(cluster, &host.graph, flow, edge);
             }
         }
         forget_oldest(&mut self.served, |last| *last);
-        forget_oldest(&mut self.destinations, |known| known.uses.values().map(|it| it.last).max().unwrap_or_default());
+        forget_oldest(&mut self.destinations, |known| {
+            known.uses.values().map(|used| used.last).max().unwrap_or_default()
+        });
     }
 
     fn take_edge(&mut self, cluster: &Cluster, graph: &HostGraph, flow: &Flow, edge: &Edge) {
-        let (client, server) = (party(cluster, &edge.client), party(cluster, &edge.server));
+        let client = endpoint::of_end(cluster, &edge.client);
+        let server = endpoint::of_end(cluster, &edge.server);
         if let Some(server) = server.as_ref().filter(|server| server.host.as_ref() == Some(&graph.peer))
             && client.as_ref().is_none_or(|client| client.name != server.name)
+            && endpoint::is_use(edge)
         {
             self.served.extend([server.name.clone(), graph.name().to_owned()].map(|name| (name, self.now)));
         }
@@ -147,7 +160,7 @@ impl PastUse {
         let pause = self.now - std::mem::replace(&mut used.last, self.now);
         used.pause = if pause >= REGULAR { Some((pause, self.now)) } else { used.pause };
         if known.uses.len() > CLIENTS_MAX
-            && let Some(oldest) = known.uses.iter().min_by_key(|(_, it)| it.last).map(|(name, _)| name.clone())
+            && let Some(oldest) = known.uses.iter().min_by_key(|(_, used)| used.last).map(|(name, _)| name.clone())
         {
             known.uses.remove(&oldest);
         }
@@ -158,8 +171,9 @@ impl PastUse {
         if last == self.read.1 { self.now } else { last }
     }
 
-    pub(super) fn last_served(&self, server: &SymptomEndpoint) -> Option<Duration> {
-        self.served.get(&server.name).map(|last| self.time(*last))
+    /// Whether a workload or the host has had a client shortly before a time, or since.
+    pub(super) fn was_in_use(&self, name: &str, at: Duration) -> bool {
+        self.served.get(name).is_some_and(|last| at.saturating_sub(self.time(*last)) <= RECENT)
     }
 
     /// The server that has last responded at an address.
@@ -180,7 +194,7 @@ impl PastUse {
             let has_suffix = |full: &String| full.strip_prefix(name).is_some_and(|suffix| suffix.starts_with('.'));
             let is_service = known.server.host.is_some() && known.server.name.rsplit('/').next() == Some(name);
             let is_short_name = is_service || (!name.contains('.') && known.names.iter().any(has_suffix));
-            let own = known.uses.get(client).map(|it| it.last);
+            let own = known.uses.get(client).map(|used| used.last);
             if known.names.contains(name) { own.or(Some(Duration::ZERO)) } else { own.filter(|_| is_short_name) }
         };
         let all = self.destinations.values().filter_map(|known| Some((used(known)?, known)));
@@ -196,15 +210,15 @@ impl PastUse {
     pub(super) fn containers_used_by(&self, client: &str, since: Duration) -> Vec<SymptomEndpoint> {
         let used = self
             .used_by(client)
-            .filter(|(_, it, at)| it.container.is_some() && !at.is_zero() && *at + REGULAR >= since);
+            .filter(|(_, server, at)| server.container.is_some() && !at.is_zero() && *at + REGULAR >= since);
         let by_name: BTreeMap<_, _> = used.map(|(_, server, _)| (&server.name, server)).collect();
-        by_name.into_values().filter(|it| it.name != client).take(Symptom::SERVERS_MAX).cloned().collect()
+        by_name.into_values().filter(|server| server.name != client).take(Symptom::SERVERS_MAX).cloned().collect()
     }
 
     fn uses_of(&self, client: &str) -> impl Iterator<Item = (SocketAddr, &SymptomEndpoint, Use)> {
         self.destinations
             .iter()
-            .filter_map(move |((address, _), it)| Some((*address, &it.server, *it.uses.get(client)?)))
+            .filter_map(move |((address, _), known)| Some((*address, &known.server, *known.uses.get(client)?)))
     }
 
     /// The names of the servers that a client has used regularly until about `since`, and not afterwards.
@@ -230,33 +244,6 @@ impl PastUse {
             .map(|(name, _)| name.to_owned())
             .collect()
     }
-}
-
-/// The DNS names that a namespace has received for an address.
-pub(super) fn names_of(graph: &HostGraph, address: IpAddr, netns: Netns) -> BTreeSet<String> {
-    graph.names.get(&address).into_iter().flat_map(|names| names.received_by(netns)).map(str::to_owned).collect()
-}
-
-/// A server outside the cluster, with the first of its names.
-pub(super) fn outside(names: &BTreeSet<String>, address: IpAddr) -> SymptomEndpoint {
-    SymptomEndpoint::outside(names.first().cloned().unwrap_or_else(|| address.to_string()))
-}
-
-pub(super) fn party(cluster: &Cluster, endpoint: &Endpoint) -> Option<SymptomEndpoint> {
-    let graph = &cluster.host(endpoint.peer()?)?.graph;
-    Some(match (endpoint.container(), endpoint) {
-        (Some(container), _) => SymptomEndpoint::of_container(graph, container),
-        (None, Endpoint::Process { process, .. }) => SymptomEndpoint::of_process(graph, process),
-        (None, _) => SymptomEndpoint::of_host(graph),
-    })
-}
-
-fn is_peer(endpoint: &Endpoint) -> bool {
-    matches!(endpoint, Endpoint::Process { process, .. } if process.is_peer())
-}
-
-pub(super) fn is_kubelet(endpoint: &Endpoint) -> bool {
-    matches!(endpoint, Endpoint::Process { process, .. } if process.is_kubelet())
 }
 
 fn forget_oldest<K, V>(map: &mut HashMap<K, V>, time: impl Fn(&V) -> Duration) {

@@ -1,0 +1,193 @@
+//! Findings: statements about subjects. Each symptom gives one, but not always about the workload that has reported it.
+
+use topology::Timestamp;
+use topology::model::fact::{Degradation, Limit, SymptomEndpoint, SymptomKind, Worse};
+
+use super::facts::{Facts, Replica, Reported};
+use super::{connections, objects};
+use crate::problem::{ProblemEdge, Severity};
+use crate::statement::{Kind, Statement, Weight};
+
+/// One thing that is wrong with one subject.
+#[derive(Clone, Debug)]
+pub(super) struct Finding {
+    pub(super) subject: SymptomEndpoint,
+    pub(super) statement: Statement,
+    pub(super) since: Timestamp,
+    /// `None` if it can explain a problem, but opens none.
+    pub(super) severity: Option<Severity>,
+    pub(super) evidence: Vec<String>,
+    /// The name of the client that is harmed, if it is known.
+    pub(super) client: Option<String>,
+    pub(super) detail: Detail,
+}
+
+/// What the rules need to know about some findings.
+#[derive(Clone, Debug)]
+pub(super) enum Detail {
+    None,
+    /// With the failure as the client sees it, as a sentence without its subject.
+    Connections(Box<ProblemEdge>, String),
+    Requests(Box<Degradation>),
+    /// The size of a full file system. It is the same for the host and for all containers that use it.
+    FileSystem(u64),
+}
+
+impl Finding {
+    /// A warning without evidence.
+    pub(super) fn new(subject: SymptomEndpoint, statement: Statement, since: Timestamp) -> Self {
+        Self {
+            subject,
+            statement,
+            since,
+            severity: Some(Severity::Warning),
+            evidence: Vec::new(),
+            client: None,
+            detail: Detail::None,
+        }
+    }
+
+    /// A warning whose evidence is its statement about one replica.
+    pub(super) fn of_replica(
+        subject: SymptomEndpoint,
+        replica: Option<Replica<'_>>,
+        statement: Statement,
+        since: Timestamp,
+    ) -> Self {
+        let name = replica.map_or_else(|| subject.name.clone(), Replica::name);
+        Self { evidence: vec![format!("{name} {}", statement.predicate)], ..Self::new(subject, statement, since) }
+    }
+
+    /// A warning about a server that does not run.
+    pub(super) fn of_absence(facts: &Facts<'_>, server: &SymptomEndpoint, since: Timestamp) -> Self {
+        let replica = facts.replica_of(server);
+        let subject = replica.map_or_else(|| server.clone(), |replica| facts.endpoint_of(replica));
+        // The containers of a runtime that is down vanish from the facts, although they exist.
+        let mut symptoms = facts.host_of(server).into_iter().flat_map(|host| host.graph.symptoms.values());
+        let statement = match replica {
+            None if symptoms.any(|symptom| symptom.kind == SymptomKind::RuntimeDown) => {
+                Statement::new(Kind::Stopped, Weight::Cause, "does not run")
+            }
+            _ => Statement::of_absence(replica.map(|replica| replica.container)),
+        };
+        Self::of_replica(subject, replica, statement, since)
+    }
+
+    pub(super) fn critical_if(self, is_critical: bool) -> Self {
+        Self { severity: Some(if is_critical { Severity::Critical } else { Severity::Warning }), ..self }
+    }
+
+    pub(super) fn is_critical(&self) -> bool {
+        self.severity == Some(Severity::Critical)
+    }
+
+    /// Whether it is a fault of the subject, and not only a sign of one.
+    pub(super) fn is_fault(&self) -> bool {
+        self.statement.weight <= Weight::CauseOrEffect
+    }
+
+    pub(super) fn requests(&self) -> Option<&Degradation> {
+        if let Detail::Requests(degradation) = &self.detail { Some(degradation) } else { None }
+    }
+
+    pub(super) fn edge(&self) -> Option<&ProblemEdge> {
+        if let Detail::Connections(edge, _) = &self.detail { Some(edge) } else { None }
+    }
+
+    /// Whether it has the figures of a client, and not those of the server.
+    pub(super) fn is_from_client(&self) -> bool {
+        self.requests().is_some_and(|requests| requests.server.is_some())
+    }
+
+    /// Whether many requests are slow or get no response. Peers before 0.2.0 do not set the field.
+    pub(super) fn makes_wait(&self) -> bool {
+        self.requests().is_some_and(|requests| requests.makes_wait || matches!(requests.worse, Worse::Latency(..)))
+    }
+
+    /// Whether long polls that have become idle would look the same.
+    pub(super) fn may_be_idle(&self) -> bool {
+        self.makes_wait() && self.requests().is_some_and(|requests| !requests.is_severe)
+    }
+}
+
+/// The findings of all symptoms, lost hosts and orchestrators.
+pub(super) fn all<'a>(facts: &'a Facts<'a>) -> Vec<Finding> {
+    let mut findings: Vec<Finding> = facts.lost.iter().map(|lost| lost.finding(facts)).collect();
+    findings.extend(objects::troubles(facts));
+    for reported in &facts.symptoms {
+        match &reported.symptom.kind {
+            SymptomKind::Failing(_) => {}
+            SymptomKind::Degraded(degradation) => findings.extend(of_requests(facts, reported, degradation)),
+            _ => findings.extend(of_own_state(facts, reported)),
+        }
+    }
+    findings.extend(connections::findings(facts, &findings));
+    findings
+}
+
+/// Requests that have become worse are a finding about their server.
+fn of_requests(facts: &Facts<'_>, reported: &Reported<'_>, degradation: &Degradation) -> Option<Finding> {
+    let symptom = &reported.symptom;
+    let server = degradation.server.as_ref().unwrap_or(&symptom.subject);
+    // A server on another host often sees only the host of a client.
+    let client = match &degradation.server {
+        Some(_) => Some(symptom.subject.name.clone()),
+        None => Some(&degradation.client).filter(|name| !name.is_empty() && !facts.is_name_of_host(name)).cloned(),
+    };
+    if facts.lost_with(server).is_some() {
+        return None;
+    }
+    let mut statement = Statement::of_symptom(&symptom.kind, None);
+    let name = facts.container_of(server).map_or_else(|| server.name.clone(), Replica::name);
+    let mut text = format!("{name} {} on port {}", statement.predicate, degradation.port);
+    if let Worse::Errors(_, usual) | Worse::Rejections(_, usual) = degradation.worse {
+        text = format!("{text}, and usually {usual} %");
+    }
+    if degradation.server.is_some() {
+        text = format!("{} sees that {text}", symptom.subject.name);
+    } else if let Some(client) = &client {
+        text = format!("for {client}, {text}");
+    }
+    if degradation.has_good_replica {
+        statement.predicate += ", but not on all replicas";
+    }
+    // Rejections are what the clients deserve, unless a change explains them.
+    let is_critical = degradation.is_severe && statement.kind != Kind::Rejecting;
+    let finding = Finding::new(server.clone(), statement, symptom.since).critical_if(is_critical);
+    let severity = finding.severity.filter(|_| !reported.is_pending);
+    Some(Finding {
+        severity,
+        evidence: vec![text],
+        client,
+        detail: Detail::Requests(Box::new(degradation.clone())),
+        ..finding
+    })
+}
+
+/// A workload in a crash loop can end before its connections fail. So its servers that do not run get a finding too.
+fn of_own_state(facts: &Facts<'_>, Reported { symptom, is_pending, .. }: &Reported<'_>) -> Vec<Finding> {
+    if *is_pending {
+        return Vec::new();
+    }
+    let subject = &symptom.subject;
+    let replica = facts.container_of(subject);
+    let statement = Statement::of_symptom(&symptom.kind, replica.map(|replica| replica.container));
+    let others_carry_on = || {
+        matches!(symptom.kind, SymptomKind::Crashed(_))
+            && facts.replicas(&subject.name).iter().any(|other| other.runs())
+    };
+    let is_critical = (statement.harms_clients && symptom.is_in_use) || (symptom.is_outage && !others_carry_on());
+    let detail = match symptom.kind {
+        SymptomKind::Exhausted { limit: Limit::Space | Limit::Inodes, max, .. } => Detail::FileSystem(max),
+        _ => Detail::None,
+    };
+    let own = Finding {
+        detail,
+        ..Finding::of_replica(subject.clone(), replica, statement, symptom.since).critical_if(is_critical)
+    };
+    let of_server = |server| Finding {
+        client: Some(subject.name.clone()),
+        ..Finding::of_absence(facts, server, symptom.since).critical_if(true)
+    };
+    [own].into_iter().chain(symptom.servers.iter().filter(|server| facts.is_down(server)).map(of_server)).collect()
+}

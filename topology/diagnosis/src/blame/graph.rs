@@ -1,0 +1,342 @@
+//! The graph that the rules walk: the findings and changes of each subject, and the dependencies from before the outage.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::net::SocketAddr;
+
+use topology::Timestamp;
+use topology::cluster::HostEntry;
+use topology::model::fact::{Dependency, SymptomEndpoint, SymptomKind, Traffic, Visibility};
+
+use super::facts::{Facts, Reported, reports};
+use super::finding::Finding;
+use super::rules::EFFECT_LATER_MS;
+use super::{BEFORE_CHANGE_MS, is_within};
+use crate::endpoint;
+use crate::statement::{Kind, Weight};
+use crate::wording::main_part;
+
+/// Maximum number of findings of one node. The best ones are kept.
+const FINDINGS_MAX: usize = 256;
+
+/// A search visits at most this many nodes.
+const SEARCHED_MAX: usize = 256;
+
+/// The end of traffic has to do with harm that begins within this many milliseconds. A request that hangs counts only when it ends.
+const ENDED_WITHIN_MS: u64 = 120_000;
+
+/// A workload, a program, a host, a container runtime, DNS, the network between two hosts, or a server outside the cluster.
+#[derive(Debug, Default)]
+pub(super) struct Node {
+    /// The best explanation is first.
+    pub(super) findings: Vec<Finding>,
+    /// The oldest is first.
+    pub(super) changes: Vec<KnownChange>,
+    /// One of its replicas. `None` if it is known only as the client in a symptom.
+    pub(super) endpoint: Option<SymptomEndpoint>,
+    pub(super) servers: BTreeMap<String, Edge>,
+    pub(super) clients: BTreeSet<String>,
+    /// The ports on which it serves clients outside the cluster well.
+    pub(super) ports_serving_outside: BTreeSet<u16>,
+}
+
+/// A change of a workload, in words.
+#[derive(Debug)]
+pub(super) struct KnownChange {
+    pub(super) at: Timestamp,
+    /// Its most important part, as a sentence without its subject.
+    pub(super) predicate: String,
+    /// All its parts.
+    pub(super) text: String,
+}
+
+/// The use of one node by another one, on all hosts.
+#[derive(Debug, Default)]
+pub(super) struct Edge {
+    /// Whether a finding about the server names this client.
+    pub(super) is_harmed: bool,
+    /// Whether scope cannot see the errors on some port, and whether not even the time of the responses.
+    pub(super) is_opaque: bool,
+    pub(super) hides_latency: bool,
+    /// Whether the server is the host of the client.
+    pub(super) is_placement: bool,
+    /// When steady traffic has last ended.
+    ended_at: Option<Timestamp>,
+    /// The ports of the server.
+    pub(super) ports: BTreeSet<u16>,
+    /// The dependencies whose traffic is steady now.
+    pub(super) steady: Vec<Dependency>,
+}
+
+impl Edge {
+    /// Whether it can carry harm that began at a time. What scope cannot see is unknown, not healthy.
+    pub(super) fn may_carry(&self, harm: Timestamp) -> bool {
+        self.is_harmed || self.is_placement || self.is_opaque || self.has_just_ended(harm)
+    }
+
+    /// Whether its steady traffic has ended at about the time at which some harm began.
+    pub(super) fn has_just_ended(&self, harm: Timestamp) -> bool {
+        self.ended_at.is_some_and(|at| is_within(at, harm, [ENDED_WITHIN_MS; 2]))
+    }
+}
+
+/// A node that a search has found.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Reached<'g> {
+    pub(super) name: &'g str,
+    pub(super) node: &'g Node,
+    /// The name of the node from which the search has come, and the edge between both.
+    pub(super) from: &'g str,
+    pub(super) edge: &'g Edge,
+}
+
+pub(super) struct Graph<'a> {
+    pub(super) facts: &'a Facts<'a>,
+    nodes: HashMap<String, Node>,
+    /// The findings about container runtimes that are down.
+    pub(super) runtimes: Vec<Finding>,
+}
+
+impl<'a> Graph<'a> {
+    pub(super) fn of(facts: &'a Facts<'a>, findings: Vec<Finding>) -> Self {
+        let runtimes = findings.iter().filter(|finding| finding.statement.kind == Kind::RuntimeDown).cloned().collect();
+        let mut graph = Self { facts, nodes: HashMap::new(), runtimes };
+        // Large clusters always have some harmless findings, which need no graph.
+        let has_harm =
+            findings.iter().any(|finding| finding.severity.is_some() && finding.statement.weight < Weight::Harmless);
+        findings.into_iter().for_each(|finding| graph.add_finding(finding));
+        if has_harm {
+            facts.cluster.hosts().for_each(|(_, host)| graph.add_workloads_of(host));
+            facts.symptoms.iter().for_each(|reported| graph.add_changes_in_words(reported));
+            graph.add_absent_servers();
+            graph.add_placements();
+        }
+        graph.nodes.values_mut().for_each(Node::sort);
+        graph
+    }
+
+    /// # Panics
+    /// Unless the name comes from this graph.
+    pub(super) fn node(&self, name: &str) -> &Node {
+        &self.nodes[name]
+    }
+
+    pub(super) fn find(&self, name: &str) -> Option<(&str, &Node)> {
+        self.nodes.get_key_value(name).map(|(name, node)| (name.as_str(), node))
+    }
+
+    /// Whether a client has an open connection to a server, or had one until a few seconds ago.
+    pub(super) fn is_connected(&self, client: &str, server: &str) -> bool {
+        let facts = self.facts;
+        let mut hosts: BTreeSet<_> =
+            self.node(client).findings.iter().filter_map(|finding| finding.subject.host.as_ref()).collect();
+        hosts.extend(self.node(client).endpoint.iter().filter_map(|endpoint| endpoint.host.as_ref()));
+        hosts.into_iter().filter_map(|host| facts.cluster.host(host)).any(|host| {
+            let open = host.flows_with_edges().filter(|(flow, _)| flow.open);
+            let mut uses =
+                open.filter_map(|(flow, edge)| endpoint::dependency(facts.cluster, &host.graph, flow, edge?));
+            uses.any(|(own, dependency)| {
+                facts.own(host, &own).name == client && facts.server(host, &dependency.server, None).name == server
+            })
+        })
+    }
+
+    /// The nodes with findings, ordered by name.
+    pub(super) fn troubled(&self) -> Vec<(&str, &Node)> {
+        let mut troubled: Vec<_> = self
+            .nodes
+            .iter()
+            .filter(|(_, node)| !node.findings.is_empty())
+            .map(|(name, node)| (name.as_str(), node))
+            .collect();
+        troubled.sort_by_key(|(name, _)| *name);
+        troubled
+    }
+
+    /// The nodes that `start` depends on, over the edges that `follows` accepts. The nearest are first.
+    pub(super) fn servers_of<'g>(&'g self, start: &'g str, follows: impl Fn(&Edge) -> bool) -> Vec<Reached<'g>> {
+        self.search(start, follows, |_, node| {
+            node.servers.iter().map(|(server, edge)| (server.as_str(), edge)).collect()
+        })
+    }
+
+    /// The nodes that depend on `start`, over the edges that `follows` accepts. The nearest are first.
+    pub(super) fn clients_of<'g>(&'g self, start: &'g str, follows: impl Fn(&Edge) -> bool) -> Vec<Reached<'g>> {
+        self.search(start, follows, |name, node| {
+            node.clients.iter().map(|client| (client.as_str(), &self.node(client).servers[name])).collect()
+        })
+    }
+
+    fn search<'g>(
+        &'g self,
+        start: &'g str,
+        follows: impl Fn(&Edge) -> bool,
+        neighbours: impl Fn(&'g str, &'g Node) -> Vec<(&'g str, &'g Edge)>,
+    ) -> Vec<Reached<'g>> {
+        let mut reached = Vec::new();
+        let mut seen = BTreeSet::from([start]);
+        let mut queue = VecDeque::from([start]);
+        while let Some(from) = queue.pop_front() {
+            for (name, edge) in neighbours(from, self.node(from)) {
+                if reached.len() < SEARCHED_MAX && follows(edge) && seen.insert(name) {
+                    reached.push(Reached { name, node: self.node(name), from, edge });
+                    queue.push_back(name);
+                }
+            }
+        }
+        reached
+    }
+
+    fn add_node(&mut self, endpoint: &SymptomEndpoint) -> &mut Node {
+        let node = self.nodes.entry(endpoint.name.clone()).or_default();
+        if node.endpoint.as_ref().is_none_or(|known| known.container.is_none() && endpoint.container.is_some()) {
+            node.endpoint = Some(endpoint.clone());
+        }
+        node
+    }
+
+    fn add_edge(&mut self, client: &str, server: &str) -> &mut Edge {
+        self.nodes.entry(server.to_owned()).or_default().clients.insert(client.to_owned());
+        self.nodes.entry(client.to_owned()).or_default().servers.entry(server.to_owned()).or_default()
+    }
+
+    fn add_finding(&mut self, finding: Finding) {
+        if let Some(client) = finding.client.as_ref().filter(|client| **client != finding.subject.name) {
+            self.add_edge(client, &finding.subject.name).is_harmed = true;
+        }
+        if let Some(server) = finding.requests().and_then(|requests| requests.mirrors.as_ref()) {
+            self.add_node(server);
+        }
+        self.add_node(&finding.subject).findings.push(finding);
+    }
+
+    fn add_workloads_of(&mut self, host: &HostEntry) {
+        // A peer of 0.2.0 sends no reports. Its edges are the next best thing, although their traffic is unknown.
+        if host.graph.workloads.is_empty() {
+            let edges = host
+                .flows_with_edges()
+                .filter_map(|(flow, edge)| endpoint::dependency(self.facts.cluster, &host.graph, flow, edge?));
+            for (client, dependency) in edges.collect::<Vec<_>>() {
+                self.add_dependency(host, &self.facts.own(host, &client), &dependency);
+            }
+        }
+        for report in reports(host) {
+            let subject = self.facts.own(host, &report.subject);
+            let node = self.add_node(&subject);
+            node.ports_serving_outside.extend(&report.ports_serving_outside);
+            node.changes.extend(report.changes.iter().map(|change| KnownChange {
+                at: host.clock.ours(change.at),
+                predicate: main_part(change),
+                text: change.to_string(),
+            }));
+            report.servers.iter().for_each(|dependency| self.add_dependency(host, &subject, dependency));
+        }
+    }
+
+    fn add_dependency(&mut self, host: &HostEntry, client: &SymptomEndpoint, dependency: &Dependency) {
+        let address = dependency.address.map(|address| SocketAddr::new(address, dependency.port));
+        let server = self.facts.server(host, &dependency.server, address);
+        if server.name == client.name {
+            return;
+        }
+        self.add_node(client);
+        self.add_node(&server);
+        let edge = self.add_edge(&client.name, &server.name);
+        edge.is_opaque |= dependency.visibility != Visibility::Errors;
+        edge.hides_latency |= dependency.visibility == Visibility::Connections;
+        edge.ports.insert(dependency.port);
+        match dependency.traffic {
+            Traffic::Ended(at) => edge.ended_at = edge.ended_at.max(Some(host.clock.ours(at))),
+            Traffic::Steady if host.life.is_live() => edge.steady.push(Dependency { server, ..dependency.clone() }),
+            Traffic::Steady | Traffic::Irregular => {}
+        }
+    }
+
+    /// A peer of 0.2.0 describes a change only in words, and without its time. It is certainly recent if the first requests were bad.
+    fn add_changes_in_words(&mut self, Reported { symptom, .. }: &Reported<'_>) {
+        let is_from_start = matches!(&symptom.kind, SymptomKind::Degraded(degradation) if degradation.is_from_start);
+        if is_from_start && !symptom.change.is_empty() {
+            let node = self.add_node(&symptom.subject);
+            if node.changes.is_empty() {
+                let text = symptom.change.clone();
+                node.changes.push(KnownChange { at: symptom.since, predicate: format!("was {text}"), text });
+            }
+        }
+    }
+
+    /// A server that does not run has no symptom until its clients try again, which a long backoff delays.
+    fn add_absent_servers(&mut self) {
+        let facts = self.facts;
+        let mut findings = Vec::new();
+        for (name, node) in self
+            .nodes
+            .iter()
+            .filter(|(_, node)| !node.clients.is_empty() && !node.findings.iter().any(Finding::is_fault))
+        {
+            let Some(server) = node.endpoint.as_ref().filter(|server| facts.is_down(server)) else { continue };
+            let replicas = facts.replicas(name);
+            let traffic_ended_at =
+                || node.clients.iter().filter_map(|client| self.node(client).servers[name].ended_at).max();
+            let ended_at = replicas.iter().filter_map(|replica| replica.ended_at()).max().or_else(traffic_ended_at);
+            // A stop in the middle of an outage is an attempt to repair it.
+            let is_cause = |ended_at: &Timestamp| {
+                node.since().is_none_or(|harm| ended_at.0 <= harm.0.saturating_add(BEFORE_CHANGE_MS))
+            };
+            if let Some(since) = ended_at.filter(is_cause).filter(|_| !replicas.iter().any(|replica| replica.runs())) {
+                findings.push(Finding { severity: None, ..Finding::of_absence(facts, server, since) });
+            }
+        }
+        findings.into_iter().for_each(|finding| self.add_finding(finding));
+    }
+
+    /// Each workload depends on its hosts. Only the hosts with a fault get these edges.
+    fn add_placements(&mut self) {
+        let facts = self.facts;
+        let faulty_host = |endpoint: &SymptomEndpoint| {
+            let name = facts
+                .lost_with(endpoint)
+                .map_or(facts.host_of(endpoint)?.graph.name(), |lost| lost.hosts[0].graph.name());
+            self.nodes.get(name).filter(|host| host.findings.iter().any(Finding::is_fault)).map(|_| name)
+        };
+        let mut placements = Vec::new();
+        for (name, node) in &self.nodes {
+            let replicas = node.findings.iter().map(|finding| &finding.subject).chain(&node.endpoint);
+            placements
+                .extend(replicas.filter_map(faulty_host).filter(|host| host != name).map(|host| (name.clone(), host)));
+        }
+        placements.into_iter().for_each(|(workload, host)| self.add_edge(&workload, host).is_placement = true);
+    }
+}
+
+impl Node {
+    /// The finding that explains the most.
+    pub(super) fn best(&self) -> Option<&Finding> {
+        self.findings.first()
+    }
+
+    /// When its harm began. An old warning does not make an outage older.
+    pub(super) fn since(&self) -> Option<Timestamp> {
+        let critical = self.findings.iter().filter(|finding| finding.is_critical()).map(|finding| finding.since).min();
+        critical.or(self.best().map(|best| best.since))
+    }
+
+    pub(super) fn has(&self, kind: Kind) -> bool {
+        self.findings.iter().any(|finding| finding.statement.kind == kind)
+    }
+
+    fn sort(&mut self) {
+        self.changes.sort_by_key(|change| change.at);
+        let harm = self.findings.iter().filter(|finding| finding.is_critical()).map(|finding| finding.since).min();
+        self.findings.sort_by_cached_key(|finding| {
+            let statement = &finding.statement;
+            // A warning from long before the harm does not explain it, unless the subject is halted. A file system can be nearly full for months.
+            let is_old = harm.is_some_and(|harm| finding.since.0.saturating_add(EFFECT_LATER_MS) < harm.0);
+            let is_old_warning =
+                is_old && !finding.is_critical() && !matches!(statement.kind, Kind::Frozen | Kind::Paused);
+            let is_lasting = matches!(statement.kind, Kind::DiskFull | Kind::InodesFull);
+            // A crash loop says more than its newest crash, and a server knows more than its clients.
+            let explanation = (is_old_warning, statement.weight, is_lasting, !statement.harms_clients);
+            (explanation, !finding.is_critical(), finding.is_from_client(), finding.since, statement.predicate.clone())
+        });
+        self.findings.truncate(FINDINGS_MAX);
+    }
+}

@@ -1,0 +1,284 @@
+//! The judge watches the signals of one host, also while nobody looks. It publishes a symptom while a signal stays bad, and a report about
+//! each workload.
+//!
+//! ```text
+//! failed connections and look-ups ──▶ failing edges ─┐
+//! requests ─────────────────────────▶ requests ──────┼──▶ symptoms
+//! usage of limits, containers ──────▶ conditions ────┘
+//! own edges, requests ──────────────▶ dependencies ──┬──▶ reports
+//! containers ───────────────────────▶ changes ───────┘
+//! ```
+//!
+//! A signal must be bad for [`Timing::signal_hold`] before it can be critical, so a redeployment causes no alarm.
+
+mod changes;
+mod conditions;
+mod crashes;
+mod dependencies;
+mod exchanges;
+mod failing_edges;
+mod past_use;
+mod requests;
+mod runtimes;
+
+use std::collections::{BTreeMap, HashMap};
+use std::mem::discriminant;
+use std::time::Duration;
+
+use topology::cluster::HostEntry;
+use topology::model::fact::{Fact, Symptom, SymptomEndpoint, SymptomKind, WorkloadReport};
+use topology::model::signal::Signal;
+use topology::{Cluster, HostId, Timing};
+
+use crate::Moment;
+use crate::blame::is_just_before;
+use changes::Changes;
+use conditions::Conditions;
+use dependencies::Dependencies;
+use failing_edges::FailingEdges;
+pub use past_use::Destinations;
+use past_use::PastUse;
+use requests::Requests;
+
+/// A use or a crash of a workload matters for a symptom that begins within this time.
+const RECENT: Duration = Duration::from_mins(15);
+
+/// Failing connections and requests are reported as pending after this time, so that they are known before their effects are symptoms.
+const PENDING_AFTER: Duration = Duration::from_secs(12);
+
+/// A symptom from before a restart lasts for this time, unless the judge finds it again.
+const RESTORED_KEPT: Duration = Duration::from_secs(60);
+
+/// This number of symptoms of each subject is published before further ones.
+const PER_SUBJECT: usize = 4;
+
+/// What all parts of the judge read in one round.
+#[derive(Clone, Copy)]
+struct Round<'a> {
+    now: Moment,
+    cluster: &'a Cluster,
+    /// The host of the judge.
+    host: &'a HostEntry,
+    timing: &'a Timing,
+}
+
+/// A signal that is bad.
+#[derive(Debug)]
+struct Verdict {
+    subject: SymptomEndpoint,
+    kind: SymptomKind,
+    since: Moment,
+    /// Identifies its symptom. `None` while it is pending.
+    serial: Option<u32>,
+    /// See [`Symptom::is_outage`].
+    is_outage: bool,
+}
+
+/// Gives serial numbers.
+#[derive(Debug, Default)]
+struct Serials(u32);
+
+impl Serials {
+    fn next(&mut self) -> u32 {
+        self.0 = self.0.wrapping_add(1);
+        self.0
+    }
+}
+
+/// Turns the signals of one host into its symptoms and its reports about workloads.
+#[derive(Debug)]
+pub struct Judge {
+    own: HostId,
+    timing: Timing,
+    past: PastUse,
+    failing: FailingEdges,
+    conditions: Conditions,
+    requests: Requests,
+    dependencies: Dependencies,
+    changes: Changes,
+    serials: Serials,
+    symptoms: Vec<Symptom>,
+    reports: Vec<WorkloadReport>,
+    /// The symptoms from before a restart that the judge has not found again.
+    restored: Vec<Symptom>,
+    is_overloaded: bool,
+}
+
+impl Judge {
+    /// Time between two rounds.
+    pub const INTERVAL: Duration = Duration::from_secs(2);
+
+    /// A judge of the host `own` that knows no past.
+    #[must_use]
+    pub fn new(own: HostId, timing: Timing) -> Self {
+        Self {
+            own,
+            timing,
+            past: PastUse::default(),
+            failing: FailingEdges::default(),
+            conditions: Conditions::default(),
+            requests: Requests::default(),
+            dependencies: Dependencies::default(),
+            changes: Changes::default(),
+            serials: Serials::default(),
+            symptoms: Vec::new(),
+            reports: Vec::new(),
+            restored: Vec::new(),
+            is_overloaded: false,
+        }
+    }
+
+    /// Continues from what the judge before a restart knew. Call this before the first round, at the uptime 0.
+    pub fn restore(&mut self, destinations: Destinations, reports: Vec<WorkloadReport>, symptoms: Vec<Symptom>) {
+        self.past.restore(destinations);
+        self.dependencies.restore(&reports);
+        self.changes.restore(reports);
+        self.conditions.restore(&symptoms);
+        self.restored =
+            symptoms.into_iter().map(|symptom| Symptom { serial: self.serials.next(), ..symptom }).collect();
+        self.symptoms.clone_from(&self.restored);
+    }
+
+    /// Takes the signals since the last round. Call this every [`Self::INTERVAL`], and then publish [`Self::facts`].
+    pub fn round(&mut self, now: Moment, cluster: &Cluster, signals: &[Signal]) {
+        let Some(host) = cluster.host(&self.own) else { return };
+        let timing = self.timing;
+        let round = Round { now, cluster, host, timing: &timing };
+        let exchanges = exchanges::of_round(round, signals);
+        self.past.follow(round);
+        self.changes.follow(round);
+        self.dependencies.follow(round, &exchanges);
+
+        let mut verdicts = self.conditions.round(round, signals, &self.past, &mut self.serials);
+        verdicts.extend(self.failing.round(round, signals, &self.past, &mut self.serials));
+        verdicts.extend(self.requests.round(round, &exchanges, &mut self.serials));
+        let (lasting, pending): (Vec<_>, Vec<_>) = verdicts.into_iter().partition(|verdict| verdict.serial.is_some());
+
+        let mut symptoms: Vec<Symptom> = lasting.into_iter().map(|verdict| self.symptom(verdict)).collect();
+        self.restored.retain(|_| now.uptime < RESTORED_KEPT);
+        symptoms.extend(self.restored.iter().cloned());
+        sort_by_importance(&mut symptoms);
+        self.reports = self.new_reports(pending);
+        self.is_overloaded = symptoms.len() > Symptom::PER_HOST_MAX
+            || self.reports.len() > WorkloadReport::PER_HOST_MAX
+            || self.failing.is_full()
+            || self.requests.is_full()
+            || self.dependencies.is_full();
+        symptoms.truncate(Symptom::PER_HOST_MAX);
+        self.reports.truncate(WorkloadReport::PER_HOST_MAX);
+        self.symptoms = symptoms;
+    }
+
+    /// The current symptoms.
+    #[must_use]
+    pub fn symptoms(&self) -> &[Symptom] {
+        &self.symptoms
+    }
+
+    /// The current reports about workloads.
+    #[must_use]
+    pub fn reports(&self) -> &[WorkloadReport] {
+        &self.reports
+    }
+
+    /// The symptoms and the reports.
+    pub fn facts(&self) -> impl Iterator<Item = Fact> {
+        let symptoms = self.symptoms.iter().cloned().map(Fact::Symptom);
+        symptoms.chain(self.reports.iter().cloned().map(Fact::Workload))
+    }
+
+    /// The destinations that have worked, if they have changed since the last call.
+    pub fn take_unsaved_destinations(&mut self) -> Option<Destinations> {
+        self.past.take_unsaved()
+    }
+
+    /// Whether a limit was reached in the last round, so that problems can be missing.
+    #[must_use]
+    pub fn is_overloaded(&self) -> bool {
+        self.is_overloaded
+    }
+
+    /// A symptom keeps its beginning, and the use and the servers that it has found once.
+    fn symptom(&mut self, Verdict { subject, mut kind, since, serial, is_outage }: Verdict) -> Symptom {
+        let serial = serial.unwrap_or_default();
+        let restored =
+            self.restored.iter().position(|old| old.subject.name == subject.name && is_same(&old.kind, &kind));
+        let restored = restored.map(|position| self.restored.remove(position));
+        let old = restored.as_ref().or_else(|| self.symptoms.iter().find(|old| old.serial == serial));
+        let began = old.map_or(since.at, |old| old.since);
+        // After a restart, only the old symptom knows what the client has lost.
+        if let Some(Symptom { kind: old_kind @ SymptomKind::Failing(_), .. }) = old.filter(|_| began != since.at) {
+            kind = old_kind.clone();
+        }
+        let change_of = |workload: &SymptomEndpoint| {
+            let change = self.changes.of(&workload.name).iter().rfind(|change| is_just_before(change.at, began));
+            change.map(ToString::to_string).unwrap_or_default()
+        };
+        if let SymptomKind::Failing(edge) = &mut kind {
+            edge.server_change = change_of(&edge.server);
+        }
+        let servers = match old {
+            Some(old) => old.servers.clone(),
+            None if matches!(kind, SymptomKind::CrashLoop(_)) => {
+                self.past.containers_used_by(&subject.name, since.uptime)
+            }
+            None => Vec::new(),
+        };
+        Symptom {
+            is_in_use: old.is_some_and(|old| old.is_in_use) || self.past.was_in_use(&subject.name, since.uptime),
+            is_outage: is_outage || old.is_some_and(|old| old.is_outage),
+            change: change_of(&subject),
+            servers,
+            ..Symptom::new(serial, subject, kind, began)
+        }
+    }
+
+    fn new_reports(&self, pending: Vec<Verdict>) -> Vec<WorkloadReport> {
+        let mut reports = Reports::default();
+        self.dependencies.add_to(&mut reports);
+        self.changes.add_to(&mut reports);
+        for Verdict { subject, kind, since, .. } in pending {
+            let report = reports.of(&subject);
+            if report.pending.len() < WorkloadReport::PENDING_MAX {
+                report.pending.push(Symptom::new(0, subject, kind, since.at));
+            }
+        }
+        reports.0.into_values().collect()
+    }
+}
+
+/// The reports of one round, by the names of their workloads.
+#[derive(Default)]
+struct Reports(BTreeMap<String, WorkloadReport>);
+
+impl Reports {
+    fn of(&mut self, subject: &SymptomEndpoint) -> &mut WorkloadReport {
+        self.0.entry(subject.name.clone()).or_insert_with(|| WorkloadReport::new(subject.clone()))
+    }
+}
+
+/// Puts the symptoms last that cannot be critical. One workload with many symptoms does not hide the others.
+fn sort_by_importance(symptoms: &mut [Symptom]) {
+    symptoms.sort_by_key(|symptom| match &symptom.kind {
+        SymptomKind::Failing(edge) => (!edge.has_worked && edge.lost.is_empty(), symptom.serial),
+        _ => (!symptom.is_in_use && !symptom.is_outage, symptom.serial),
+    });
+    let mut counts = HashMap::<String, usize>::new();
+    symptoms.sort_by_cached_key(|symptom| {
+        let count = counts.entry(symptom.subject.name.clone()).or_default();
+        *count += 1;
+        (*count - 1) / PER_SUBJECT
+    });
+}
+
+/// Whether two symptoms of a subject describe the same signal. Of most kinds, a subject has only one.
+fn is_same(one: &SymptomKind, other: &SymptomKind) -> bool {
+    match (one, other) {
+        (SymptomKind::Failing(one), SymptomKind::Failing(other)) => one.destination == other.destination,
+        (SymptomKind::Degraded(one), SymptomKind::Degraded(other)) => {
+            (&one.client, &one.server, one.port) == (&other.client, &other.server, other.port)
+        }
+        (SymptomKind::Exhausted { .. }, _) => one == other,
+        _ => discriminant(one) == discriminant(other),
+    }
+}

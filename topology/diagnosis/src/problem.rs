@@ -1,0 +1,181 @@
+//! A problem: one cause, with its evidence and its effects. These types are part of the API, and of the file of ended problems.
+
+use std::cmp::Ordering;
+
+use serde::{Deserialize, Serialize};
+use topology::model::fact::{Failure, SymptomEndpoint};
+use topology::model::rfc3339;
+use topology::model::text::stable_hash;
+use topology::{HostId, Timestamp};
+use utoipa::ToSchema;
+
+use crate::silences::ActiveSilence;
+use crate::statement::{Kind, KindClass};
+
+/// Maximum number of problems. The worst ones are kept.
+pub const PROBLEMS_MAX: usize = 200;
+
+/// Maximum number of entries in each list of a problem.
+pub(crate) const LIST_MAX: usize = 32;
+
+/// One cause, with its evidence and the workloads that it affects.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Problem {
+    /// Depends only on the subject. So it is equal on all peers, and stays the same if the diagnosis becomes more precise.
+    pub id: String,
+    /// Names this outage in `/api/problems?reference=` of any peer, also after it has got another subject or has ended.
+    #[serde(default)]
+    pub reference: String,
+    /// How bad it is.
+    pub severity: Severity,
+    /// The kind of cause, such as `out-of-memory`, `stopped`, `refused` or `host-lost`. Later versions add kinds.
+    #[schema(value_type = String)]
+    pub kind: Kind,
+    /// What the kind says about the subject.
+    #[serde(default)]
+    pub class: KindClass,
+    /// Why scope blames the subject, and so how sure it is.
+    #[serde(default)]
+    pub basis: Basis,
+    /// Where a person should look: a name such as `shop/db`, a host, or a server outside the cluster.
+    pub subject: String,
+    /// The cause in one sentence, without a final dot: `shop/db was killed: out of memory (limit 48 MB)`.
+    pub summary: String,
+    /// The effect in one sentence, without a final dot: `shop/api and shop/worker cannot reach it`. Empty if none is known.
+    pub impact: String,
+    /// The observations of the hosts, one sentence each. An inference contains the word "probably".
+    pub evidence: Vec<String>,
+    /// Up to three names that can be the cause, beginning with the subject. Empty if scope is sure.
+    #[serde(default)]
+    pub suspects: Vec<String>,
+    /// The names from the subject to the outermost affected client. Each one depends on the one before it.
+    #[serde(default)]
+    pub path: Vec<String>,
+    /// The names of the clients of the subject.
+    pub affected: Vec<String>,
+    /// The other names whose symptoms belong to this problem, and its earlier subjects.
+    #[serde(default)]
+    pub explains: Vec<String>,
+    /// When its first symptom began.
+    #[serde(with = "rfc3339")]
+    pub since: Timestamp,
+    /// When it ended. `null` while it lasts.
+    #[serde(with = "rfc3339::option")]
+    pub until: Option<Timestamp>,
+    /// The containers or hosts of the subject that have the problem.
+    pub parties: Vec<SymptomEndpoint>,
+    /// The edges that fail because of it.
+    pub edges: Vec<ProblemEdge>,
+    /// The silence that covers it. Absent if it has none, or has ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub silence: Option<ActiveSilence>,
+}
+
+impl Problem {
+    /// An open problem with empty texts and lists.
+    #[must_use]
+    pub fn new(subject: &str, kind: Kind, severity: Severity, since: Timestamp) -> Self {
+        Self {
+            id: id_of(subject),
+            reference: reference(&id_of(subject), since),
+            severity,
+            kind,
+            class: kind.class(),
+            basis: Basis::default(),
+            subject: subject.to_owned(),
+            summary: String::new(),
+            impact: String::new(),
+            evidence: Vec::new(),
+            suspects: Vec::new(),
+            path: Vec::new(),
+            affected: Vec::new(),
+            explains: Vec::new(),
+            since,
+            until: None,
+            parties: Vec::new(),
+            edges: Vec::new(),
+            silence: None,
+        }
+    }
+
+    /// Whether its cause is that hosts do not respond.
+    #[must_use]
+    pub fn is_of_lost_hosts(&self) -> bool {
+        self.kind == Kind::HostLost
+    }
+
+    /// Whether a later description of its subject is still the same trouble. A warning with another cause is not.
+    #[must_use]
+    pub fn goes_on_as(&self, later: &Self) -> bool {
+        self.id == later.id && (later.severity <= self.severity || later.kind == self.kind)
+    }
+
+    /// Whether it has taken over another problem as its effect.
+    #[must_use]
+    pub fn explains(&self, other: &Self) -> bool {
+        self.severity <= other.severity && self.explains.contains(&other.subject)
+    }
+
+    /// Puts the worst and then the oldest problem first.
+    pub(crate) fn compare_urgency(&self, other: &Self) -> Ordering {
+        (self.severity, self.since, &self.subject).cmp(&(other.severity, other.since, &other.subject))
+    }
+
+    /// The hosts of its subject. For a subject outside the cluster, the hosts of its clients. A host can occur several times.
+    pub fn hosts(&self) -> impl Iterator<Item = &HostId> {
+        let own = || self.parties.iter().filter_map(|party| party.host.as_ref());
+        let is_outside = own().next().is_none();
+        own().chain(self.edges.iter().filter(move |_| is_outside).filter_map(|edge| edge.client.host.as_ref()))
+    }
+}
+
+pub(crate) fn id_of(subject: &str) -> String {
+    format!("{:016x}", stable_hash(subject))
+}
+
+/// An ID and a time in seconds since 1970. Peers notice an outage at slightly different times, so it is not compared as a text.
+pub(crate) fn reference(id: &str, since: Timestamp) -> String {
+    format!("{id}-{}", since.0 / 1000)
+}
+
+/// How bad a problem is. The worst is first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// It harms clients, and has lasted for more than half a minute.
+    Critical,
+    /// Anything else.
+    Warning,
+}
+
+/// Why scope blames the subject of a problem. The strongest reason is first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Basis {
+    /// It has a fault of its own, such as a full disk.
+    Fault,
+    /// It has changed just before the harm began.
+    Change,
+    /// Only its own calls fail, while other clients of the same server succeed.
+    Comparison,
+    /// It is behind an edge whose errors scope cannot see.
+    OpaqueEdge,
+    /// It is the deepest workload in which scope sees harm. Also stands for the reasons of other versions.
+    #[default]
+    #[serde(other)]
+    DeepestHarm,
+}
+
+/// The failing connections or look-ups of one client. They never count as use of the server.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+pub struct ProblemEdge {
+    /// The client.
+    pub client: SymptomEndpoint,
+    /// The last known owner of the destination.
+    pub server: SymptomEndpoint,
+    /// The address with its port, or the name.
+    pub destination: String,
+    /// How they fail.
+    pub failure: Failure,
+}

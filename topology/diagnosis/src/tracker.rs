@@ -1,0 +1,431 @@
+//! Follows the problems through time. The list of problems, the notifications and the tenants all use it, so they agree.
+//!
+//! An *outage* is a problem as people think of it. It outlasts a short gap, a new diagnosis with another subject, and the effects that
+//! remain for a while after its cause has been repaired.
+//!
+//! ```text
+//! pending ── has lasted for some seconds ──▶ firing ── is missing for half a minute ──▶ ended
+//! ```
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use topology::{Cluster, HostId, Timestamp, Timing};
+
+use crate::Moment;
+use crate::problem::{Basis, LIST_MAX, PROBLEMS_MAX, Problem, Severity, id_of, reference};
+use crate::wording::cut;
+
+/// A new outage is pending for this time, so that the symptoms of all hosts can arrive.
+const PENDING: Duration = Duration::from_secs(4);
+
+/// After its cause has gone, the effects continue an outage for at most this time. Clients retry with a backoff.
+const REMAINS_MAX: Duration = Duration::from_mins(2);
+
+/// While its cause is still there, or if they are only warnings, former effects become problems of their own after this time.
+const SPLIT_AFTER: Duration = Duration::from_secs(20);
+
+/// The outage of a lost host ends after this time, although the host has not returned.
+const LOST_KEPT: Duration = Duration::from_hours(24);
+
+/// Maximum number of ended outages of each severity. So warnings never displace a critical one.
+const ENDED_MAX: usize = 128;
+
+/// Maximum number of outages that have not ended.
+const OPEN_MAX: usize = 2 * PROBLEMS_MAX;
+
+/// The peers notice the beginning of an outage within this many seconds of each other.
+const REFERENCE_SLACK_S: u64 = 120;
+
+/// The stage of an [`Outage`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Phase {
+    /// It is listed, but too young for a notification.
+    Pending,
+    /// It has lasted.
+    Firing,
+    /// It is over.
+    Ended,
+}
+
+/// One outage, from its first diagnosis to its end.
+#[derive(Debug)]
+pub struct Outage {
+    /// The description that says the most, with the first reference and the earliest beginning.
+    best: Problem,
+    /// Its description in the last round. `None` if it was missing.
+    current: Option<Problem>,
+    phase: Phase,
+    began_at: Duration,
+    /// The beginning of its first description, which can have been a warning.
+    first_since: Timestamp,
+    /// Until when it was a problem, and until when this was not only its remains.
+    seen_at: Timestamp,
+    cause_seen_at: Timestamp,
+    /// Whether the last round had its cause.
+    has_cause: bool,
+    /// When a fault of its subject was last seen.
+    fault_seen_at: Option<Duration>,
+    /// Until then, it was not known to be over.
+    open_at: Duration,
+    /// Its former effects that are problems by themselves, and since when.
+    remains: BTreeMap<String, Duration>,
+    /// When one of its hosts was last silent. The mesh forgets such a host after some minutes.
+    lost_at: Option<Duration>,
+    is_end_unsure: bool,
+}
+
+/// The open outages, and the last ones that have ended.
+#[derive(Debug, Default)]
+pub struct Tracker {
+    timing: Timing,
+    /// The oldest is first.
+    outages: Vec<Outage>,
+}
+
+impl Tracker {
+    /// A tracker without outages.
+    #[must_use]
+    pub fn new(timing: Timing) -> Self {
+        Self { timing, ..Self::default() }
+    }
+
+    /// A tracker that continues from an earlier result of [`Self::saved`] or [`Self::past`], at the uptime 0.
+    #[must_use]
+    pub fn restored(saved: Vec<Problem>, now: Timestamp) -> Self {
+        Self { outages: saved.into_iter().map(|problem| Outage::restored(problem, now)).collect(), ..Self::default() }
+    }
+
+    /// Takes all current problems. Of `cluster`, only the liveness of the hosts counts.
+    pub fn observe(&mut self, now: Moment, cluster: &Cluster, problems: &[Problem]) {
+        self.outages.iter_mut().for_each(|outage| outage.begin_round(now));
+        let mut others = Vec::new();
+        for problem in problems {
+            let candidates = self.outages.iter_mut().rev().filter(|outage| outage.goes_on_as(problem));
+            match candidates.min_by_key(|outage| (outage.phase == Phase::Ended, outage.best.severity)) {
+                Some(outage) => outage.continue_as(problem, now),
+                None => others.push(problem),
+            }
+        }
+        others.iter().for_each(|problem| self.take_new(problem, now));
+        self.merge_effects();
+        for outage in self.outages.iter_mut().filter(|outage| outage.phase != Phase::Ended) {
+            outage.remains.retain(|subject, _| others.iter().any(|problem| problem.subject == *subject));
+            outage.end_round(now, cluster, &self.timing);
+        }
+        for severity in [Severity::Critical, Severity::Warning] {
+            let is_ended = |outage: &Outage| outage.phase == Phase::Ended && outage.best.severity == severity;
+            let excess = self.outages.iter().filter(|outage| is_ended(outage)).count().saturating_sub(ENDED_MAX);
+            self.outages.extract_if(.., |outage| is_ended(outage)).take(excess).for_each(drop);
+        }
+    }
+
+    /// All outages. The oldest is first.
+    #[must_use]
+    pub fn outages(&self) -> &[Outage] {
+        &self.outages
+    }
+
+    /// The problems of the last round, one for each outage. The worst and then the oldest one is first.
+    #[must_use]
+    pub fn current(&self) -> Vec<Problem> {
+        let mut current: Vec<Problem> = self.outages.iter().filter_map(|outage| outage.current.clone()).collect();
+        current.sort_by(Problem::compare_urgency);
+        current
+    }
+
+    /// The outages that were missing in the last round, each with its best description and its end. The last one is first.
+    #[must_use]
+    pub fn past(&self) -> Vec<Problem> {
+        let mut past: Vec<Problem> =
+            self.outages.iter().filter(|outage| outage.current.is_none()).map(Outage::in_hindsight).collect();
+        past.sort_by_key(|problem| problem.until);
+        past.reverse();
+        past
+    }
+
+    /// Changes when the result of [`Self::past`] does.
+    #[must_use]
+    pub fn past_version(&self) -> u64 {
+        let past = self.outages.iter().filter(|outage| outage.current.is_none());
+        past.map(|outage| outage.seen_at.0).fold(0, u64::wrapping_add)
+    }
+
+    /// The state for [`Self::restored`]. The result changes only if an outage does.
+    #[must_use]
+    pub fn saved(&self) -> Vec<Problem> {
+        // The silence of a host is no end.
+        let save = |outage: &Outage| {
+            let is_open = outage.current.is_some() || (outage.phase != Phase::Ended && outage.lost_at.is_some());
+            if is_open { outage.best.clone() } else { outage.in_hindsight() }
+        };
+        self.outages.iter().map(save).collect()
+    }
+
+    /// The outage that a [`Problem::reference`] of any peer names. For an ID or a subject, this is its last outage.
+    #[must_use]
+    pub fn find(&self, reference: &str) -> Option<Problem> {
+        let is_id = |text: &str| text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let (id, seconds) = match reference.split_once('-') {
+            Some((id, seconds)) if is_id(id) => (id.to_owned(), Some(seconds.parse::<u64>().ok()?)),
+            _ if is_id(reference) => (reference.to_owned(), None),
+            _ => (id_of(reference), None),
+        };
+        let is_then = |outage: &&Outage| {
+            let period = (outage.best.since.min(outage.first_since).0 / 1000).saturating_sub(REFERENCE_SLACK_S)
+                ..=outage.seen_at.0 / 1000;
+            seconds.is_none_or(|seconds| period.contains(&seconds))
+        };
+        let has_id = |outage: &&Outage| {
+            outage.best.id == id
+                || outage.best.explains.iter().chain(&outage.best.suspects).any(|name| id_of(name) == id)
+        };
+        let candidates = self.outages.iter().rev().filter(is_then).filter(has_id);
+        let outage = candidates.min_by_key(|outage| {
+            seconds.map(|seconds| (outage.best.id != id, seconds.abs_diff(outage.best.since.0 / 1000)))
+        })?;
+        Some(outage.current.clone().unwrap_or_else(|| outage.in_hindsight()))
+    }
+
+    /// Takes a problem whose subject has no outage.
+    fn take_new(&mut self, problem: &Problem, now: Moment) {
+        let is_full = self.outages.iter().filter(|outage| outage.phase != Phase::Ended).count() >= OPEN_MAX;
+        let mut open = self.outages.iter_mut().filter(|outage| outage.phase != Phase::Ended);
+        let is_taken =
+            open.any(|outage| outage.take_as_new_diagnosis(problem, now) || outage.take_as_remains(problem, now));
+        if !is_taken && !is_full {
+            self.outages.push(Outage::new(problem, now));
+        }
+    }
+
+    /// An outage that has turned out to be the effect of another one becomes part of that.
+    fn merge_effects(&mut self) {
+        let is_effect_of = |effect: &Outage, cause: &Outage| {
+            effect.phase != Phase::Ended
+                && effect.current.is_none()
+                && cause.current.as_ref().is_some_and(|cause| cause.explains(&effect.best))
+        };
+        let mut position = 0;
+        while let Some(effect) = self.outages.get(position) {
+            let Some(cause) = self.outages.iter().position(|cause| is_effect_of(effect, cause)) else {
+                position += 1;
+                continue;
+            };
+            let effect = self.outages.remove(position);
+            self.outages[cause - usize::from(cause > position)].remember(&effect.best);
+        }
+    }
+}
+
+impl Outage {
+    /// The description that says the most, with the first reference.
+    #[must_use]
+    pub fn best(&self) -> &Problem {
+        &self.best
+    }
+
+    /// Its description in the last round. `None` if it was missing.
+    #[must_use]
+    pub fn current(&self) -> Option<&Problem> {
+        self.current.as_ref()
+    }
+
+    /// Its stage.
+    #[must_use]
+    pub fn phase(&self) -> Phase {
+        self.phase
+    }
+
+    /// Until when it was a problem.
+    #[must_use]
+    pub fn seen_at(&self) -> Timestamp {
+        self.seen_at.max(self.best.since)
+    }
+
+    /// Whether one of its hosts was missing at its end, so that nobody knows whether it is over.
+    #[must_use]
+    pub fn is_end_unsure(&self) -> bool {
+        self.is_end_unsure
+    }
+
+    fn new(problem: &Problem, now: Moment) -> Self {
+        Self {
+            best: problem.clone(),
+            current: Some(problem.clone()),
+            phase: Phase::Pending,
+            began_at: now.uptime,
+            first_since: problem.since,
+            seen_at: now.at,
+            cause_seen_at: now.at,
+            has_cause: true,
+            fault_seen_at: None,
+            open_at: now.uptime,
+            remains: BTreeMap::new(),
+            lost_at: None,
+            is_end_unsure: false,
+        }
+    }
+
+    fn restored(mut problem: Problem, now: Timestamp) -> Self {
+        if problem.reference.is_empty() {
+            problem.reference = reference(&problem.id, problem.since);
+        }
+        let until = problem.until.take();
+        let outage = Self::new(&problem, Moment { uptime: Duration::ZERO, at: until.unwrap_or(now) });
+        match until {
+            Some(_) => Self { phase: Phase::Ended, current: None, ..outage },
+            None => {
+                Self { phase: Phase::Firing, lost_at: problem.is_of_lost_hosts().then_some(Duration::ZERO), ..outage }
+            }
+        }
+    }
+
+    /// What existed in the last round has lasted until this one.
+    fn begin_round(&mut self, now: Moment) {
+        if self.current.take().is_some() {
+            self.seen_at = now.at;
+            self.open_at = now.uptime;
+        }
+        self.has_cause = false;
+    }
+
+    fn in_hindsight(&self) -> Problem {
+        Problem { until: Some(self.seen_at()), silence: None, ..self.best.clone() }
+    }
+
+    /// An ended outage returns if its symptoms have lasted, and were only unknown for a while.
+    fn goes_on_as(&self, problem: &Problem) -> bool {
+        self.best.goes_on_as(problem) && (self.phase != Phase::Ended || problem.since < self.seen_at)
+    }
+
+    fn continue_as(&mut self, problem: &Problem, now: Moment) {
+        // The cause disappears first when a problem fades, and a repair can change the limit that it names.
+        let rank = |problem: &Problem| (problem.severity, problem.basis, std::cmp::Reverse(problem.evidence.len()));
+        let has_same_rank = rank(problem) == rank(&self.best);
+        if problem.id != self.best.id
+            || rank(problem) < rank(&self.best)
+            || (has_same_rank && problem.kind != self.best.kind)
+        {
+            let old = std::mem::replace(&mut self.best, problem.clone());
+            // A peer that has not seen a warning from long before could not find its reference.
+            if problem.severity == old.severity || old.since.seconds_until(problem.since) < REFERENCE_SLACK_S / 2 {
+                self.best.reference.clone_from(&old.reference);
+            }
+            self.remember(&old);
+        } else {
+            self.remember(problem);
+        }
+        if self.phase == Phase::Ended {
+            self.phase = Phase::Firing;
+        }
+        if problem.basis == Basis::Fault {
+            self.fault_seen_at = Some(now.uptime);
+        }
+        // The errors of the last seconds outlast the repair of a fault. They must not look like a new cause.
+        let was_fault =
+            self.best.basis == Basis::Fault && self.fault_seen_at.is_some_and(|at| now.uptime - at < REMAINS_MAX);
+        let is_recovering = was_fault && problem.basis != Basis::Fault && problem.severity == Severity::Critical;
+        self.current = Some(match is_recovering {
+            true => self.recovering(&problem.subject, problem),
+            false => Problem { reference: self.best.reference.clone(), ..problem.clone() },
+        });
+        self.has_cause = true;
+        self.cause_seen_at = now.at;
+        self.seen_at = now.at;
+    }
+
+    /// Keeps the names of another description, and its beginning. An old warning does not make an outage older.
+    fn remember(&mut self, other: &Problem) {
+        let best = &mut self.best;
+        if other.severity <= best.severity {
+            best.since = best.since.min(other.since);
+        }
+        for name in other.explains.iter().chain([&other.subject]) {
+            if *name != best.subject && !best.explains.contains(name) && best.explains.len() < 2 * LIST_MAX {
+                best.explains.push(name.clone());
+            }
+        }
+    }
+
+    /// Continues a missing outage with another subject, if the problem describes the same harm at least as well.
+    fn take_as_new_diagnosis(&mut self, problem: &Problem, now: Moment) -> bool {
+        let old = &self.best;
+        let is_rival = old.suspects.contains(&problem.subject) || self.common_effect(problem).is_some();
+        let is_related = problem.explains.contains(&old.subject)
+            || (is_rival && (problem.basis <= old.basis || !old.suspects.is_empty()));
+        // A former effect is the cause only if the diagnosis was a guess, or if it explains the old subject.
+        let is_better =
+            problem.basis < old.basis && (!old.suspects.is_empty() || problem.explains.contains(&old.subject));
+        let is_new_diagnosis = match old.explains.contains(&problem.subject) {
+            true => is_better && problem.since <= self.cause_seen_at,
+            false => is_related && problem.since <= self.seen_at,
+        };
+        let applies = self.current.is_none() && problem.severity <= old.severity && is_new_diagnosis;
+        if applies {
+            self.continue_as(problem, now);
+        }
+        applies
+    }
+
+    /// Hides a former effect for a while, or a new guess about its cause. If it is as severe as the outage, it stands for the outage.
+    fn take_as_remains(&mut self, problem: &Problem, now: Moment) -> bool {
+        let is_former_effect = self.best.explains(problem) || self.best.id == problem.id;
+        let guessed_for =
+            || self.common_effect(problem).filter(|_| !self.has_cause && problem.severity >= self.best.severity);
+        let Some(effect) = is_former_effect.then_some(&problem.subject).or_else(guessed_for).cloned() else {
+            return false;
+        };
+        if problem.since > self.cause_seen_at || (self.has_cause && problem.basis == Basis::Fault) {
+            return false;
+        }
+        let age = now.uptime - *self.remains.entry(problem.subject.clone()).or_insert(now.uptime);
+        if self.has_cause || problem.severity != self.best.severity {
+            return age < SPLIT_AFTER;
+        }
+        if age < REMAINS_MAX && self.current.is_none() {
+            self.current = Some(self.recovering(&effect, problem));
+            self.seen_at = now.at;
+        }
+        age < REMAINS_MAX
+    }
+
+    /// A name whose symptoms belong to this outage, and now to another problem.
+    fn common_effect<'p>(&self, problem: &'p Problem) -> Option<&'p String> {
+        problem.explains.iter().find(|name| self.best.explains.contains(name))
+    }
+
+    /// Its description while only an effect is left, which the diagnosis describes as `problem`.
+    fn recovering(&self, effect: &str, problem: &Problem) -> Problem {
+        Problem {
+            impact: cut(format!("This is over, but {effect} has not recovered yet")),
+            edges: problem.edges.clone(),
+            silence: problem.silence.clone().or_else(|| self.best.silence.clone()),
+            ..self.best.clone()
+        }
+    }
+
+    fn end_round(&mut self, now: Moment, cluster: &Cluster, timing: &Timing) {
+        if self.hosts().any(|host| cluster.host(host).is_some_and(|host| !host.life.is_live())) {
+            self.lost_at = Some(now.uptime);
+        } else if self.hosts().all(|host| cluster.host(host).is_some()) {
+            self.lost_at = None;
+        }
+        // The symptoms of a silent host are unknown.
+        if self.current.is_some() || self.lost_at.is_some_and(|at| now.uptime < at + LOST_KEPT) {
+            self.open_at = now.uptime;
+        }
+        if now.uptime - self.open_at >= timing.outage_gap {
+            let lacks_host = self.hosts().any(|host| cluster.host(host).is_none());
+            self.is_end_unsure = lacks_host;
+            self.phase = Phase::Ended;
+        } else if self.current.is_some() && now.uptime - self.began_at >= PENDING {
+            self.phase = Phase::Firing;
+        }
+    }
+
+    /// The hosts that can report its symptoms.
+    fn hosts(&self) -> impl Iterator<Item = &HostId> {
+        let clients = self.best.edges.iter().map(|edge| &edge.client);
+        self.best.parties.iter().chain(clients).filter_map(|party| party.host.as_ref())
+    }
+}

@@ -1,0 +1,31 @@
+//! Parts of sentences.
+
+use topology::model::fact::{Change, Difference};
+use topology::model::text;
+
+/// Limits the length of a text.
+pub(crate) fn cut(mut text: String) -> String {
+    text::limit(&mut text);
+    text
+}
+
+/// `a`, `a and b`, `a, b and c`, or `a, b, c and 2 more`.
+pub(crate) fn listed(names: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    const NAMED_MAX: usize = 3;
+    let mut names = names.into_iter();
+    let mut parts: Vec<String> = names.by_ref().take(NAMED_MAX).map(|name| name.as_ref().to_owned()).collect();
+    let more = names.count();
+    parts.extend((more > 0).then(|| format!("{more} more")));
+    match parts.split_last() {
+        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        _ => parts.concat(),
+    }
+}
+
+/// The most important part of a change, as a sentence without its subject.
+pub(crate) fn main_part(change: &Change) -> String {
+    match change.differences.first() {
+        Some(Difference::Image(old, new)) => format!("changed from {old} to {new}"),
+        first => format!("was {}", Change { differences: Vec::from_iter(first.cloned()), ..*change }),
+    }
+}

@@ -1,0 +1,9 @@
+//! Scenarios in virtual time. The recordings of real applications are in `benches/incidents`.
+#![expect(clippy::unwrap_used, reason = "helpers of tests")]
+
+mod causes;
+mod outages;
+mod reports;
+mod requests;
+mod shop;
+mod tracker;

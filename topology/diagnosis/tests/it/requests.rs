@@ -1,0 +1,225 @@
+//! Errors and latency of requests, and long polls.
+
+use topology::model::fact::{Direction, FlowOwner, Limit};
+use topology::model::metrics::{Histogram, RequestCounts, RequestProtocol};
+use topology::model::signal::Signal;
+
+use crate::shop::{API, DB, Incident, PAYMENT, Service, Shop};
+
+impl Shop {
+    /// In each round, the server gets four requests, with this many errors and this latency.
+    fn serve(&mut self, server: Service, server_errors: u32, micros: u64) {
+        let counts = RequestCounts {
+            responses: 4,
+            checked: 4,
+            server_errors,
+            latency: Histogram::of([(micros, 4)]),
+            ..RequestCounts::default()
+        };
+        let (owner, netns) = (FlowOwner::Process(server.process()), server.netns());
+        self.signals.push((
+            server.0,
+            Signal::Requests {
+                owner,
+                netns,
+                direction: Direction::Incoming,
+                port: 80,
+                protocol: RequestProtocol::Http,
+                flow: None,
+                counts,
+            },
+        ));
+    }
+}
+
+#[test]
+fn requests_are_a_problem_of_the_last_server_whose_requests_have_become_worse() {
+    const FAST: (u32, u64) = (0, 2000);
+    const SLOW: (u32, u64) = (0, 2_000_000);
+    const FAILING: (u32, u64) = (4, 2000);
+    // The usual errors and latency of api and db, the later ones, and for how many seconds.
+    let cases = [
+        ([FAST; 2], [FAILING, FAST], 50, "Critical api failing [web]"),
+        ([FAST; 2], [SLOW; 2], 50, "Critical db slow [api web worker]"),
+        ([FAST; 2], [(1, 2000), FAST], 50, "Warning api failing []"),
+        ([FAST; 2], [FAILING; 2], 30, ""),
+        ([SLOW; 2], [SLOW; 2], 600, ""),
+        ([FAILING; 2], [FAILING; 2], 600, ""),
+    ];
+    for (usual, later, seconds, want) in cases {
+        let mut shop = Shop::new();
+        let mut run = |[api, db]: [(u32, u64); 2], seconds| {
+            shop.signals.clear();
+            shop.serve(API, api.0, api.1);
+            shop.serve(DB, db.0, db.1);
+            shop.pass(seconds);
+            (shop.lines().concat(), shop.was_critical)
+        };
+        run(usual, 60);
+        assert_eq!(run(later, seconds).0, want, "{later:?}");
+        assert_eq!(run(usual, 32), (String::new(), want.starts_with("Critical")), "after {later:?}");
+    }
+}
+
+#[test]
+fn a_problem_of_requests_changes_its_severity_and_outlasts_a_pause_of_the_source() {
+    let mut shop = Shop::new();
+    let steps = [
+        (Some(0), 60, ""),
+        (Some(1), 50, "Warning api failing []"),
+        (Some(4), 20, "Warning api failing []"),
+        (Some(4), 30, "Critical api failing [web]"),
+        (None, 60, "Critical api failing [web]"),
+        (Some(4), 10, "Critical api failing [web]"),
+        (Some(1), 80, "Warning api failing []"),
+    ];
+    for (errors, seconds, want) in steps {
+        shop.signals.clear();
+        match errors {
+            Some(errors) => shop.serve(API, errors, 2000),
+            None => shop.signals.push((API.0, Signal::RequestsPaused)),
+        }
+        shop.pass(seconds);
+        assert_eq!(shop.lines().concat(), want, "{errors:?} for {seconds} s");
+    }
+}
+
+#[test]
+fn a_few_slow_requests_in_the_past_hide_nothing_and_a_client_blames_its_server() {
+    // The protocol of the calls of the API, and whether its own requests become slow too.
+    let cases = [
+        (RequestProtocol::Http, true, "Critical payment slow [api web]"),
+        (RequestProtocol::Other, true, "Critical payment slow [api web]"),
+        (RequestProtocol::Other, false, "Warning payment slow [api]"),
+    ];
+    for (protocol, has_effect, want) in cases {
+        let mut shop = Shop::new();
+        for (micros, seconds) in [(2000, 60), (900_000, 2), (2000, 40), (2_000_000, 56)] {
+            shop.signals.clear();
+            shop.serve(API, 0, micros);
+            let Signal::Requests { owner, netns, counts, .. } = shop.signals[0].1.clone() else {
+                panic!("no requests")
+            };
+            // The fourth flow leads to the payment service, which has no figures.
+            let (direction, flow) = (Direction::Outgoing, Some(4));
+            shop.signals.retain(|_| has_effect);
+            shop.signals.push((API.0, Signal::Requests { owner, netns, direction, port: 80, protocol, flow, counts }));
+            shop.pass(seconds);
+        }
+        assert_eq!(shop.lines(), [want]);
+    }
+}
+
+#[test]
+fn a_server_that_hangs_is_found_although_few_requests_end() {
+    let mut shop = Shop::new();
+    shop.serve(API, 0, 2000);
+    shop.pass(60);
+    for _ in 0..4 {
+        shop.signals.clear();
+        shop.pass(58);
+        shop.serve(API, 4, 60_000_000);
+        shop.pass(2);
+    }
+    shop.signals.clear();
+    shop.pass(50);
+    assert_eq!(shop.lines(), ["Critical api failing [web]"]);
+}
+
+/// A client sends a number of HTTP requests to the payment service in a period of seconds. Each gets its response after a time
+/// in milliseconds, or the client gives up.
+#[derive(Clone, Copy, Debug)]
+struct Load(u32, u64, Option<u64>);
+
+impl Shop {
+    /// Both ends count the requests of the API to the payment service. The other signals go on.
+    fn call_payment(&mut self, Load(count, period, millis): Load, seconds: u64) {
+        let counts = match millis {
+            Some(millis) => {
+                let latency = Histogram::of([(1000 * millis, count)]);
+                RequestCounts { responses: count, checked: count, latency, ..RequestCounts::default() }
+            }
+            None => RequestCounts { unanswered: count, ..RequestCounts::default() },
+        };
+        let others = self.signals.len();
+        for _ in 0..seconds / period {
+            self.pass(period - 2);
+            for (end, direction, flow) in [(API, Direction::Outgoing, Some(4)), (PAYMENT, Direction::Incoming, None)] {
+                let (owner, netns, protocol) = (FlowOwner::Process(end.process()), end.netns(), RequestProtocol::Http);
+                let counts = counts.clone();
+                self.signals
+                    .push((end.0, Signal::Requests { owner, netns, direction, port: 80, protocol, flow, counts }));
+            }
+            self.pass(2);
+            self.signals.truncate(others);
+        }
+    }
+}
+
+#[test]
+fn a_long_poll_that_becomes_idle_is_never_critical() {
+    // The load while events flow, and while the polls wait for their timeout.
+    let cases = [
+        (Load(10, 2, Some(5)), Load(1, 20, Some(20_000))),
+        (Load(10, 2, Some(5)), Load(1, 30, None)),
+        (Load(10, 2, Some(5)), Load(1, 10, None)),
+        // 100 consumers.
+        (Load(2000, 2, Some(5)), Load(100, 20, Some(20_000))),
+        (Load(2000, 2, Some(5)), Load(10, 2, None)),
+        // Four workers whose jobs take longer than the timeout.
+        (Load(4, 30, Some(5)), Load(4, 20, Some(20_000))),
+        // 200 browsers that get rare events.
+        (Load(40, 2, Some(10_000)), Load(20, 2, None)),
+    ];
+    let is_critical = |(busy, idle): &(Load, Load)| {
+        let mut shop = Shop::new();
+        for (load, seconds) in [(busy, 420), (idle, 240), (busy, 60), (idle, 240)] {
+            shop.call_payment(*load, seconds);
+        }
+        shop.was_critical
+    };
+    assert_eq!(format!("{:?}", Vec::from_iter(cases.into_iter().filter(is_critical))), "[]");
+}
+
+#[test]
+fn long_waits_are_critical_if_they_cannot_be_long_polls() {
+    const RARE: Load = Load(1, 4, None);
+    let cases: [(Load, Incident, &[&str]); 8] = [
+        (RARE, |_| {}, &["Warning payment failing [api]"]),
+        // The clients do not wait for each other.
+        (Load(4, 2, None), |_| {}, &["Critical payment failing [api]"]),
+        (Load(4, 2, Some(20_000)), |_| {}, &["Critical payment slow [api]"]),
+        // No long poll has such a short timeout.
+        (Load(1, 2, Some(2000)), |_| {}, &["Critical payment slow [api]"]),
+        (RARE, |shop| shop.signals.push(("b", Signal::Frozen(PAYMENT.process()))), &["Critical payment frozen [api]"]),
+        (RARE, |shop| shop.use_up(PAYMENT, Limit::Cpu, 90), &["Critical payment throttled [api]"]),
+        // The API fails after it has waited, or for its own reasons.
+        (RARE, |shop| shop.serve(API, 4, 3_000_000), &["Critical payment failing [api web]"]),
+        (RARE, |shop| shop.serve(API, 4, 2000), &["Critical api failing [web]", "Warning payment failing [api]"]),
+    ];
+    for (number, (load, incident, want)) in cases.into_iter().enumerate() {
+        let mut shop = Shop::new();
+        shop.serve(API, 0, 2000);
+        shop.call_payment(Load(4, 2, Some(5)), 120);
+        shop.signals.clear();
+        incident(&mut shop);
+        shop.call_payment(load, 80);
+        assert_eq!(shop.lines(), want, "case {number}");
+    }
+}
+
+#[test]
+fn errors_after_idle_long_polls_are_critical_only_if_they_last() {
+    let mut shop = Shop::new();
+    for (errors, period, seconds, want) in
+        [(0, 2, 120, false), (0, 30, 300, false), (4, 2, 20, false), (4, 2, 40, true)]
+    {
+        for _ in 0..seconds / period {
+            shop.signals.clear();
+            shop.pass(period - 2);
+            shop.serve(API, errors, if period == 2 { 2000 } else { 30_000_000 });
+            shop.pass(2);
+        }
+        assert_eq!(shop.was_critical, want, "{errors} errors for {seconds} s");
+    }
+}

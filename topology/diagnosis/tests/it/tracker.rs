@@ -1,0 +1,183 @@
+//! An outage remains one entry while its diagnosis changes.
+
+use std::time::Duration;
+
+use diagnosis::{Basis, Kind, Moment, Phase, Problem, Severity, Tracker};
+use topology::{Cluster, Timestamp};
+
+#[derive(Default)]
+struct Peer {
+    tracker: Tracker,
+    seconds: u64,
+}
+
+impl Peer {
+    /// Returns the subjects that the list has shown in this time.
+    fn run(&mut self, seconds: u64, problems: &[Problem]) -> String {
+        let mut shown = Vec::new();
+        for _ in 0..seconds / 2 {
+            self.seconds += 2;
+            let now = Moment { uptime: Duration::from_secs(self.seconds), at: Timestamp(1000 * self.seconds) };
+            self.tracker.observe(now, &Cluster::default(), problems);
+            shown.push(subjects(&self.tracker.current()));
+        }
+        shown.dedup();
+        shown.join(", ")
+    }
+
+    fn in_hindsight(&mut self) -> String {
+        self.run(60, &[]);
+        subjects(&self.tracker.past())
+    }
+}
+
+fn subjects(problems: &[Problem]) -> String {
+    Vec::from_iter(problems.iter().map(|problem| problem.subject.as_str())).join(" ")
+}
+
+fn problem(subject: &str, basis: Basis, explains: &[&str]) -> Problem {
+    let explains = explains.iter().copied().map(str::to_owned).collect();
+    let summary = format!("{subject} fails");
+    Problem { basis, explains, summary, ..Problem::new(subject, Kind::Failing, Severity::Critical, Timestamp(0)) }
+}
+
+fn db() -> Problem {
+    problem("db", Basis::Fault, &["api", "web"])
+}
+
+fn api() -> Problem {
+    problem("api", Basis::DeepestHarm, &["web"])
+}
+
+#[test]
+fn an_outage_is_pending_then_firing_and_ends_after_a_gap() {
+    let mut peer = Peer::default();
+    let steps = [
+        (2, vec![db()], Phase::Pending),
+        (4, vec![db()], Phase::Firing),
+        (28, vec![], Phase::Firing),
+        (6, vec![], Phase::Ended),
+    ];
+    for (seconds, problems, want) in steps {
+        peer.run(seconds, &problems);
+        assert_eq!(Vec::from_iter(peer.tracker.outages().iter().map(diagnosis::Outage::phase)), [want]);
+    }
+    assert_eq!(peer.tracker.past(), [Problem { until: Some(Timestamp(8000)), ..db() }]);
+}
+
+#[test]
+fn effects_that_outlast_their_cause_are_no_second_outage() {
+    let mut peer = Peer::default();
+    assert_eq!([peer.run(60, &[db()]), peer.run(60, &[api()])], ["db", "db"]);
+    assert_eq!(peer.tracker.current()[0].impact, "This is over, but api has not recovered yet");
+    assert_eq!(peer.in_hindsight(), "db");
+    assert_eq!(peer.tracker.past()[0].impact, "");
+}
+
+#[test]
+fn a_guess_during_the_recovery_does_not_replace_a_fault() {
+    for subject in ["cache", "db"] {
+        let mut peer = Peer::default();
+        assert_eq!(
+            [peer.run(60, &[db()]), peer.run(20, &[problem(subject, Basis::OpaqueEdge, &["api"])])],
+            ["db", "db"]
+        );
+        assert!(peer.tracker.current()[0].impact.starts_with("This is over"));
+        assert_eq!(peer.in_hindsight(), "db");
+        assert_eq!(peer.tracker.past()[0].basis, Basis::Fault);
+    }
+}
+
+#[test]
+fn effects_that_stay_or_begin_later_are_outages_of_their_own() {
+    let mut peer = Peer::default();
+    assert_eq!([peer.run(60, &[db()]), peer.run(200, &[api()])], ["db", "db, api"]);
+    assert_eq!(peer.in_hindsight(), "api db");
+
+    let mut peer = Peer::default();
+    assert_eq!([peer.run(60, &[db()]), peer.run(10, &[Problem { since: Timestamp(61_000), ..api() }])], ["db", "api"]);
+}
+
+#[test]
+fn a_former_effect_splits_off_at_once_only_with_a_fault_of_its_own() {
+    for (basis, want) in [(Basis::Fault, "api db"), (Basis::DeepestHarm, "db, api db")] {
+        let mut peer = Peer::default();
+        peer.run(60, &[db()]);
+        assert_eq!(peer.run(30, &[problem("db", Basis::Fault, &[]), problem("api", basis, &[])]), want);
+    }
+}
+
+#[test]
+fn a_better_diagnosis_continues_the_outages_that_it_explains() {
+    let mut peer = Peer::default();
+    peer.run(60, &[problem("api", Basis::DeepestHarm, &[]), problem("web", Basis::DeepestHarm, &[])]);
+    assert_eq!(peer.run(60, &[db()]), "db");
+    assert_eq!(peer.in_hindsight(), "db");
+
+    let mut peer = Peer::default();
+    peer.run(
+        60,
+        &[Problem { suspects: vec!["db".to_owned(), "api".to_owned()], ..problem("db", Basis::OpaqueEdge, &["api"]) }],
+    );
+    assert_eq!(peer.run(60, &[problem("api", Basis::Fault, &[])]), "api", "a guess gives way to a fault");
+    assert_eq!(peer.in_hindsight(), "api");
+}
+
+#[test]
+fn a_reference_works_on_another_peer_after_a_better_diagnosis_and_after_the_end() {
+    let mut first = Peer::default();
+    first.run(10, &[api()]);
+    let reference = first.tracker.current()[0].reference.clone();
+    first.run(10, &[db()]);
+    assert_eq!(first.tracker.current()[0].reference, reference);
+
+    let mut other = Peer::default();
+    other.run(20, &[Problem { since: Timestamp(1500), ..db() }]);
+    let found = |peer: &Peer, reference: &str| {
+        peer.tracker.find(reference).map(|problem| (problem.subject, problem.until.is_some()))
+    };
+    assert_eq!(found(&other, &reference), Some(("db".to_owned(), false)));
+    other.run(1000, &[]);
+    other.run(20, &[Problem::new("api", Kind::Paused, Severity::Warning, Timestamp(1_000_000))]);
+    assert_eq!(found(&other, &reference), Some(("db".to_owned(), true)));
+    assert_eq!(found(&other, &api().id), Some(("api".to_owned(), false)), "an ID means the last outage");
+    assert_eq!(found(&other, "db"), Some(("db".to_owned(), true)));
+    assert_eq!([found(&other, &format!("{}-500", api().id)), found(&other, "x-y")], [None, None]);
+}
+
+#[test]
+fn a_warning_that_becomes_critical_much_later_is_found_by_both_references() {
+    let mut peer = Peer::default();
+    peer.run(600, &[Problem { severity: Severity::Warning, ..db() }]);
+    let critical = Problem::new("db", Kind::Failing, Severity::Critical, Timestamp(560_000));
+    peer.run(10, std::slice::from_ref(&critical));
+    assert_eq!(peer.tracker.current(), std::slice::from_ref(&critical));
+    assert_eq!(
+        [peer.tracker.find(&db().reference), peer.tracker.find(&critical.reference)],
+        [Some(critical.clone()), Some(critical)]
+    );
+}
+
+#[test]
+fn an_ended_outage_has_its_best_description_also_after_a_gap() {
+    let with_evidence = Problem { evidence: vec!["it is paused".to_owned()], ..db() };
+    let mut peer = Peer::default();
+    peer.run(10, std::slice::from_ref(&with_evidence));
+    peer.run(10, &[db()]);
+    peer.run(60, &[]);
+    peer.run(10, &[Problem { severity: Severity::Warning, ..db() }]);
+    peer.run(2, &[]);
+    assert_eq!(peer.tracker.past(), [Problem { until: Some(Timestamp(92_000)), ..with_evidence }]);
+}
+
+#[test]
+fn many_warnings_displace_only_older_warnings() {
+    let mut peer = Peer::default();
+    peer.run(10, &[db()]);
+    for number in 0..200 {
+        peer.run(2, &[Problem::new(&number.to_string(), Kind::Paused, Severity::Warning, Timestamp(0))]);
+    }
+    peer.run(60, &[]);
+    let past = peer.tracker.past();
+    assert_eq!((past.len(), &*past[0].subject, &*past[128].subject), (129, "199", "db"));
+}

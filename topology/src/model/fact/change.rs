@@ -1,0 +1,212 @@
+//! Changes of workloads, and the differences between the settings of two containers. Values of variables are never named.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{ResourceLimits, SettingHashes};
+use crate::model::id::{ImageId, Timestamp};
+use crate::model::units::whole_size;
+
+/// Maximum number of names in one [`Difference`].
+const NAMES_MAX: usize = 8;
+
+/// Maximum length of such a name, in bytes.
+const NAME_BYTES_MAX: usize = 64;
+
+/// Something that a person or an orchestrator has done to a replica of a workload.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Change {
+    /// When it took effect.
+    pub at: Timestamp,
+    /// What was done.
+    pub action: ChangeAction,
+    /// The most important one is first. Empty if the settings are the same, or unknown.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub differences: Vec<Difference>,
+}
+
+/// The kinds of a [`Change`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ChangeAction {
+    /// A new container has started.
+    Replaced,
+    /// A container has started again on request. It may have read new files.
+    Restarted,
+    /// The limits or networks of a running container have changed.
+    #[serde(other)]
+    Updated,
+}
+
+/// Writes for example `replaced: image api:1.0 → api:1.1; command changed`.
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self.action {
+            ChangeAction::Replaced => "replaced",
+            ChangeAction::Restarted => "restarted",
+            ChangeAction::Updated => "updated",
+        })?;
+        for (position, difference) in self.differences.iter().enumerate() {
+            write!(f, "{} {difference}", if position == 0 { ':' } else { ';' })?;
+        }
+        Ok(())
+    }
+}
+
+/// One setting that differs between two containers, or between two moments of one container.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Difference {
+    /// The old and the new name of the image.
+    Image(String, String),
+    /// The name of the image is the same, but not its ID. The name is followed by the old and the new ID.
+    ImageId(String, ImageId, ImageId),
+    /// The program or its arguments.
+    Command,
+    /// The old and the new limits.
+    Limits(Box<[ResourceLimits; 2]>),
+    /// Entries of a list.
+    Entries {
+        /// The list.
+        list: SettingList,
+        /// What has happened to the entries.
+        edit: Edit,
+        /// The first of their names.
+        names: Vec<String>,
+        /// The number of further names.
+        more: usize,
+    },
+}
+
+/// A list in the settings of a container.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[expect(missing_docs, reason = "the names say it")]
+pub enum SettingList {
+    Variables,
+    Mounts,
+    Networks,
+}
+
+/// What has happened to an entry of a [`SettingList`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[expect(missing_docs, reason = "the names say it")]
+pub enum Edit {
+    Changed,
+    Added,
+    Removed,
+}
+
+/// Writes for example `memory limit 256 MB → 48 MB`, or `variables added: A, B and 3 more`.
+impl fmt::Display for Difference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Image(old, new) => write!(f, "image {old} → {new}"),
+            Self::ImageId(name, old, new) => write!(f, "image {name}, id {:.12} → {:.12}", old.as_str(), new.as_str()),
+            Self::Command => f.write_str("command changed"),
+            Self::Limits(limits) => {
+                // Rounding can hide a small difference.
+                let rounded = Some(changed_limits(limits, whole_size)).filter(|text| !text.is_empty());
+                f.write_str(&rounded.unwrap_or_else(|| changed_limits(limits, |bytes| format!("{bytes} B"))))
+            }
+            Self::Entries { list, edit, names, more } => {
+                let list = match list {
+                    SettingList::Variables => "variables",
+                    SettingList::Mounts => "mounts",
+                    SettingList::Networks => "networks",
+                };
+                let edit = match edit {
+                    Edit::Changed => "changed",
+                    Edit::Added => "added",
+                    Edit::Removed => "removed",
+                };
+                write!(f, "{list} {edit}: {}", names.join(", "))?;
+                if *more > 0 { write!(f, " and {more} more") } else { Ok(()) }
+            }
+        }
+    }
+}
+
+fn changed_limits([old, new]: &[ResourceLimits; 2], size: fn(u64) -> String) -> String {
+    let changed = limit_texts(old, size).into_iter().zip(limit_texts(new, size)).filter(|(old, new)| old != new);
+    changed.map(|((what, old), (_, new))| format!("{what} {old} → {new}")).collect::<Vec<_>>().join("; ")
+}
+
+fn limit_texts(limits: &ResourceLimits, size: fn(u64) -> String) -> [(&'static str, String); 6] {
+    let ResourceLimits { memory_bytes, swap_bytes, cpu_millicores, cpuset, pids, open_files } = limits;
+    let texts = [
+        ("memory limit", memory_bytes.map(size)),
+        ("swap limit", swap_bytes.map(size)),
+        ("CPU limit", cpu_millicores.map(|millicores| (millicores as f64 / 1000.0).to_string())),
+        ("CPU set", cpuset.clone()),
+        ("process limit", pids.map(|number| number.to_string())),
+        ("open file limit", open_files.map(|number| number.to_string())),
+    ];
+    texts.map(|(what, text)| (what, text.unwrap_or_else(|| "none".to_owned())))
+}
+
+/// The settings of a container that can be compared. `None` stands for an unknown one.
+#[derive(Clone, Copy, Debug)]
+#[expect(missing_docs, reason = "the fields of a container")]
+pub struct ComparedSettings<'a> {
+    pub image: &'a str,
+    pub image_id: Option<&'a ImageId>,
+    pub hashes: Option<&'a Arc<SettingHashes>>,
+    pub limits: Option<&'a ResourceLimits>,
+    pub networks: Option<&'a BTreeSet<String>>,
+}
+
+impl ComparedSettings<'_> {
+    /// The differences of the settings that are known on both sides. The most important one is first.
+    #[must_use]
+    pub fn differences_from(self, old: Self) -> Vec<Difference> {
+        let mut all = Vec::new();
+        if old.image != self.image {
+            all.push(Difference::Image(old.image.to_owned(), self.image.to_owned()));
+        } else if let Some((old_id, new_id)) = old.image_id.zip(self.image_id).filter(|(old, new)| old != new) {
+            all.push(Difference::ImageId(self.image.to_owned(), old_id.clone(), new_id.clone()));
+        }
+        let hashes = old.hashes.zip(self.hashes);
+        if let Some((old, new)) = hashes {
+            all.extend((old.command != new.command).then_some(Difference::Command));
+            all.extend(of_tables(SettingList::Variables, old.variables.as_ref().zip(new.variables.as_ref())));
+        }
+        if let Some((old, new)) = old.limits.zip(self.limits).filter(|(old, new)| old != new) {
+            all.push(Difference::Limits(Box::new([old.clone(), new.clone()])));
+        }
+        all.extend(of_tables(
+            SettingList::Mounts,
+            hashes.and_then(|(old, new)| old.mounts.as_ref().zip(new.mounts.as_ref())),
+        ));
+        if let Some((old, new)) = old.networks.zip(self.networks) {
+            all.extend(entries(SettingList::Networks, Edit::Added, new.difference(old)));
+            all.extend(entries(SettingList::Networks, Edit::Removed, old.difference(new)));
+        }
+        all
+    }
+}
+
+/// The hashes of the values of a list, by their names.
+type Table = BTreeMap<String, u64>;
+
+fn of_tables(list: SettingList, tables: Option<(&Table, &Table)>) -> Vec<Difference> {
+    let Some((old, new)) = tables else { return Vec::new() };
+    let changed = new.keys().filter(|name| old.get(*name).is_some_and(|old| *old != new[*name]));
+    let differences = [
+        entries(list, Edit::Changed, changed),
+        entries(list, Edit::Added, new.keys().filter(|name| !old.contains_key(*name))),
+        entries(list, Edit::Removed, old.keys().filter(|name| !new.contains_key(*name))),
+    ];
+    differences.into_iter().flatten().collect()
+}
+
+/// `None` if there are no names.
+fn entries<'a>(list: SettingList, edit: Edit, mut all: impl Iterator<Item = &'a String>) -> Option<Difference> {
+    let first = all.by_ref().take(NAMES_MAX).map(|name| name[..name.floor_char_boundary(NAME_BYTES_MAX)].to_owned());
+    let names: Vec<String> = first.collect();
+    (!names.is_empty()).then(|| Difference::Entries { list, edit, names, more: all.count() })
+}
