@@ -21,6 +21,8 @@ DESTDIR ?=
 P ?=
 # For the commands that run Rust tests: runs only the tests whose names contain this text.
 NAME ?=
+# For `make record-incidents`: a folder of benches/incidents/labs.
+LAB ?=
 # For `make bench-merge`: another checkout of this project, to compare with.
 OLD ?=
 # For `make bench-merge`: any value prints JSON instead of tables; a file for a chart.
@@ -155,8 +157,8 @@ test-all: ## run `make test` and the long tests
 setup: ## install missing packages that the tests need
 	@scripts/setup.sh test
 
-.PHONY: setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-deny
-setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-deny: setup-%:
+.PHONY: setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-deny setup-labs
+setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-deny setup-labs: setup-%:
 	@scripts/setup.sh $*
 
 .PHONY: fmt
@@ -274,6 +276,17 @@ test-clang: setup ## run the tests of all kernels with the eBPF programs from th
 .PHONY: test-drills
 test-drills: setup-e2e ## break an application in thirteen ways, and check each diagnosis
 	$(call run-e2e,test(/^drills::all::/))
+
+.PHONY: incidents
+incidents: ## replay the recorded outages of real applications, and check each diagnosis; NAME selects some
+	@cargo run --locked --quiet --package incidents -- $(NAME)
+
+.PHONY: record-incidents
+record-incidents: setup-labs build ## run the outages NAME of the lab LAB, and renew their recordings
+	$(if $(LAB),,$(error name a lab, for example `make record-incidents LAB=web NAME=api-hangs`. The labs are in benches/incidents/labs))
+	cargo build --locked --quiet --package incidents
+	$(SUDO) env "PATH=$(PATH)" LAB_DIR=$(LAB_DIR) SCOPE_BIN=$(abspath $(TARGET))/release/scope INCIDENTS_BIN=$(abspath $(TARGET))/debug/incidents \
+		benches/incidents/lab $(LAB) renew $(NAME)
 
 .PHONY: test-kubernetes
 test-kubernetes: setup-kubernetes setup-e2e ## test the map, the problems and the Helm chart on real clusters of two nodes

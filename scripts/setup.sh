@@ -6,6 +6,7 @@
 #   scripts/setup.sh unit    installs what the unit tests need
 #   scripts/setup.sh test    installs what `make test` needs
 #   scripts/setup.sh vm      also installs what `make test-vm` needs
+#   scripts/setup.sh labs    also installs what `make record-incidents` needs
 #   scripts/setup.sh openapi installs schemathesis, for `make test-openapi`
 #   scripts/setup.sh kubernetes  installs Kubernetes, etcd, CoreDNS and Helm from conda-forge, unless $KUBE_BIN has them
 #   scripts/setup.sh clang   installs the newest clang, for `make test-clang`
@@ -144,6 +145,14 @@ need_for_vm() {
     need mmdebstrap "installs Debian on the disk of a virtual machine" has mmdebstrap
 }
 
+need_for_labs() {
+    need_for_test
+    need debootstrap "builds the images of the labs" has debootstrap
+    need python3 "runs the customers of the labs" test -x /usr/bin/python3
+    need openssl "creates the certificates of a lab" has openssl
+    need procps "finds the processes of the labs" has pgrep
+}
+
 need_for_openapi() {
     need python3-venv "installs schemathesis" python3 -c 'import ensurepip'
 }
@@ -221,11 +230,12 @@ dist) need_for_dist ;;
 unit) need_for_unit ;;
 test) need_for_test ;;
 vm) need_for_vm ;;
+labs) need_for_labs ;;
 openapi) need_for_openapi ;;
 clang) need_newest_clang ;;
 deny) need_tool cargo-deny 0.19.0 "checks the licences and sources of dependencies" ;;
 kubernetes) install_kubernetes 1.34.3 ;;
-*) fail "usage: scripts/setup.sh run, dist, unit, test, vm, openapi, kubernetes, clang or deny" ;;
+*) fail "usage: scripts/setup.sh run, dist, unit, test, vm, labs, openapi, kubernetes, clang or deny" ;;
 esac
 
 if [ ${#packages[@]} -gt 0 ]; then install "${packages[@]}"; fi

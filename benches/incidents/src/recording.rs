@@ -1,0 +1,79 @@
+//! The file of one outage: compressed lines of JSON. The first line has its [`Times`], and each further one a round of one peer.
+
+use std::collections::{BTreeMap, HashSet};
+use std::fs;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result};
+use diagnosis::recording::{Recorder, Round};
+use serde::{Deserialize, Serialize};
+use topology::cluster::ClusterWriter;
+use topology::model::graph::HostGraph;
+use topology::model::signal::Signal;
+use topology::{Netns, Timestamp};
+
+/// When the lab began and ended the outage.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Times {
+    pub(crate) broken: Timestamp,
+    pub(crate) mended: Timestamp,
+}
+
+#[derive(Clone)]
+pub(crate) struct Recording {
+    pub(crate) times: Times,
+    /// The rounds of each peer. The diagnosis is that of the first one.
+    pub(crate) peers: Vec<Vec<Round>>,
+}
+
+impl Recording {
+    /// Takes a period from the files of the peers.
+    pub(crate) fn cut(inputs: &[PathBuf], period: Range<Timestamp>, times: Times) -> Result<Self> {
+        let cut = |path: &PathBuf| cut(&fs::read_to_string(path)?, &period);
+        let peers =
+            inputs.iter().map(|path| cut(path).with_context(|| path.display().to_string())).collect::<Result<_>>()?;
+        Ok(Self { times, peers })
+    }
+
+    pub(crate) fn read(path: &Path) -> Result<Self> {
+        let text = String::from_utf8(zstd::decode_all(fs::File::open(path)?)?)?;
+        let mut lines = text.lines();
+        let times = serde_json::from_str(lines.next().unwrap_or_default())?;
+        let rounds: Vec<Round> = lines.map(serde_json::from_str).collect::<Result<_, _>>()?;
+        Ok(Self { times, peers: rounds.chunk_by(|one, next| one.peer == next.peer).map(<[_]>::to_vec).collect() })
+    }
+
+    pub(crate) fn write(&self, path: &Path) -> Result<()> {
+        let mut text = serde_json::to_string(&self.times)? + "\n";
+        for round in self.peers.iter().flatten() {
+            text += &(serde_json::to_string(round)? + "\n");
+        }
+        fs::write(path, zstd::encode_all(text.as_bytes(), 19)?).with_context(|| path.display().to_string())
+    }
+}
+
+/// Records the rounds of a period again, so that the first one has all facts.
+fn cut(lines: &str, period: &Range<Timestamp>) -> Result<Vec<Round>> {
+    let mut writer = ClusterWriter::default();
+    let mut recorders = BTreeMap::new();
+    let mut rounds = Vec::new();
+    // The peer can be in the middle of the last line.
+    for line in lines.split_inclusive('\n').filter(|line| line.ends_with('\n')) {
+        let mut round: Round = serde_json::from_str(line)?;
+        round.apply(&mut writer);
+        if period.contains(&round.at) {
+            let cluster = writer.cluster();
+            let own = cluster.host(&round.peer).map(|host| namespaces(&host.graph)).unwrap_or_default();
+            // All hosts of a lab share one kernel, so a peer also sees the failed connections of the others.
+            round.signals.retain(|signal| !matches!(signal, Signal::Attempts { netns, .. } if !own.contains(netns)));
+            let recorder = recorders.entry(round.peer.clone()).or_insert_with(|| Recorder::new(round.peer.clone()));
+            rounds.push(recorder.round(round.at, &cluster, &round.signals));
+        }
+    }
+    Ok(rounds)
+}
+
+fn namespaces(graph: &HostGraph) -> HashSet<Netns> {
+    graph.processes.values().filter_map(|process| process.netns).chain(graph.host.netns).collect()
+}

@@ -1,0 +1,148 @@
+//! Runs the judges of all peers, the diagnosis and the tracker on a recording.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use diagnosis::{Judge, Moment, Problem, Severity, Tracker, diagnose};
+use topology::cluster::ClusterWriter;
+use topology::model::fact::Fact;
+use topology::model::graph::FactChange;
+use topology::{Cluster, FactKey, HostId, Timestamp, Timing};
+
+use crate::recording::Recording;
+use crate::variant::Variant;
+
+/// What the first peer has said.
+#[derive(Debug, Default)]
+pub(crate) struct Outcome {
+    /// The problems just before the repair.
+    pub(crate) problems: Vec<Problem>,
+    /// From the beginning of the outage to the first critical problem.
+    pub(crate) critical_after_s: Option<u64>,
+    pub(crate) most_critical_at_once: usize,
+    /// The number of critical problems, open or ended, at the end of the recording.
+    pub(crate) critical_in_hindsight: usize,
+    /// Each new list of problems, with its time.
+    pub(crate) story: String,
+}
+
+impl Outcome {
+    pub(crate) fn critical(&self) -> impl Iterator<Item = &Problem> {
+        self.problems.iter().filter(|problem| is_critical(problem))
+    }
+}
+
+struct Peer {
+    id: HostId,
+    judge: Judge,
+    started_at: Timestamp,
+    cluster: ClusterWriter,
+    /// The results of its judge.
+    published: BTreeMap<FactKey, Fact>,
+    /// The results of the other judges that are on their way: when they arrive, and where they come from.
+    inbox: VecDeque<(Timestamp, HostId, Vec<FactChange>)>,
+}
+
+pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
+    let recording = &*variant.of(recording);
+    let mut peers: Vec<Peer> =
+        recording.peers.iter().map(|rounds| Peer::new(rounds[0].peer.clone(), rounds[0].at)).collect();
+    let mut rounds: Vec<_> = recording
+        .peers
+        .iter()
+        .enumerate()
+        .flat_map(|(position, rounds)| rounds.iter().map(move |round| (position, round)))
+        .collect();
+    rounds.sort_by_key(|(_, round)| round.at);
+
+    let mut tracker = Tracker::default();
+    let mut outcome = Outcome::default();
+    let mut told = String::new();
+    for (position, round) in rounds {
+        let peer = &mut peers[position];
+        let now = Moment { uptime: Duration::from_millis(round.at.0 - peer.started_at.0), at: round.at };
+        round.apply(&mut peer.cluster);
+        let cluster = peer.receive(now.at);
+        peer.judge.round(now, &cluster, &round.signals);
+        let changes = peer.publish();
+        for other in peers.iter_mut().filter(|other| other.id != round.peer && !changes.is_empty()) {
+            other.inbox.push_back((Timestamp(now.at.0 + variant.mesh_delay_ms()), round.peer.clone(), changes.clone()));
+        }
+        if position > 0 {
+            continue;
+        }
+        let cluster = peers[0].cluster.cluster();
+        tracker.observe(now, &cluster, &diagnose(&cluster));
+        let current = tracker.current();
+        let seconds = recording.times.broken.seconds_until(now.at);
+        let critical = current.iter().filter(|problem| is_critical(problem)).count();
+        outcome.critical_after_s = outcome.critical_after_s.or((critical > 0).then_some(seconds));
+        outcome.most_critical_at_once = outcome.most_critical_at_once.max(critical);
+        let text: String = current.iter().map(in_words).collect();
+        if std::mem::replace(&mut told, text) != told {
+            let stage = if now.at < recording.times.mended { "" } else { ", after the repair" };
+            writeln!(outcome.story, "  {seconds} s{stage}\n{told}").expect("a string has room");
+        }
+        if now.at < recording.times.mended {
+            outcome.problems = current;
+        }
+    }
+    outcome.critical_in_hindsight = tracker.saved().iter().filter(|problem| is_critical(problem)).count();
+    outcome
+}
+
+impl Peer {
+    fn new(id: HostId, started_at: Timestamp) -> Self {
+        let judge = Judge::new(id.clone(), Timing::REAL);
+        Self {
+            id,
+            judge,
+            started_at,
+            cluster: ClusterWriter::default(),
+            published: BTreeMap::new(),
+            inbox: VecDeque::new(),
+        }
+    }
+
+    /// Takes what has arrived. Nothing arrives from a silent host until it returns.
+    fn receive(&mut self, now: Timestamp) -> Cluster {
+        let cluster = self.cluster.cluster();
+        let has_arrived = |(at, origin, _): &mut (Timestamp, HostId, _)| {
+            *at <= now && cluster.host(origin).is_some_and(|host| host.life.is_live())
+        };
+        while let Some((_, origin, changes)) = self.inbox.pop_front_if(has_arrived) {
+            self.cluster.apply(&origin, changes);
+        }
+        self.cluster.cluster()
+    }
+
+    /// Applies the new results of its judge to its own cluster, and returns them.
+    fn publish(&mut self) -> Vec<FactChange> {
+        let new = self.judge.facts().map(|fact| (fact.key(), fact)).collect();
+        let old = std::mem::replace(&mut self.published, new);
+        let removed = old.keys().filter(|key| !self.published.contains_key(key)).cloned().map(FactChange::Remove);
+        let changed = self
+            .published
+            .iter()
+            .filter(|(key, fact)| old.get(key) != Some(fact))
+            .map(|(_, fact)| FactChange::put(fact.clone()));
+        let changes: Vec<FactChange> = removed.chain(changed).collect();
+        self.cluster.apply(&self.id, changes.clone());
+        changes
+    }
+}
+
+fn is_critical(problem: &Problem) -> bool {
+    problem.severity == Severity::Critical
+}
+
+fn in_words(problem: &Problem) -> String {
+    let Problem { severity, summary, impact, path, suspects, .. } = problem;
+    let evidence: String = problem.evidence.iter().map(|line| format!("      - {line}\n")).collect();
+    format!(
+        "    {severity:?}: {summary}. {impact}\n{evidence}      path: {}; suspects: {}\n",
+        path.join(" < "),
+        suspects.join(", ")
+    )
+}

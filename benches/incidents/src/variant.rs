@@ -1,0 +1,154 @@
+//! Changes of a recording that must not change its diagnosis.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::fmt;
+
+use diagnosis::recording::Round;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use topology::HostId;
+use topology::model::fact::Fact;
+use topology::model::image_name::image_name;
+use topology::model::signal::Signal;
+use topology::model::workload::{Workload, is_monitor};
+
+use crate::recording::Recording;
+
+/// All times move by this many milliseconds, which is no multiple of a round or a minute.
+const SHIFT_MS: u64 = 400 * 86_400_000 + 37_777;
+
+/// A number in this range is a time, in milliseconds since 1970.
+const TIMES: std::ops::Range<u64> = 1_700_000_000_000..3_000_000_000_000;
+
+/// The fields with names of hosts, containers, images and servers.
+const NAME_FIELDS: [&str; 6] =
+    ["name", "names", "image", "com.docker.compose.project", "com.docker.compose.service", "object"];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Variant {
+    Original,
+    /// It happens on another day, and the symptoms of the other hosts arrive three seconds late.
+    ShiftedTimes,
+    /// The hosts swap their IDs, by which the cluster orders them.
+    ReorderedHosts,
+    /// All hosts, projects, workloads and images have other names, in the opposite order. Only monitors keep theirs.
+    OtherNames,
+}
+
+impl fmt::Display for Variant {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Original => "as recorded",
+            Self::ShiftedTimes => "with shifted times",
+            Self::ReorderedHosts => "with reordered hosts",
+            Self::OtherNames => "with other names",
+        })
+    }
+}
+
+impl Variant {
+    pub(crate) const OTHERS: [Self; 3] = [Self::ShiftedTimes, Self::ReorderedHosts, Self::OtherNames];
+
+    pub(crate) fn of(self, recording: &Recording) -> Cow<'_, Recording> {
+        let changed = |change: &dyn Fn(&str, &mut Value)| {
+            // Most signals are about requests, and these have neither times nor names.
+            let signal = |signal: &Signal| {
+                if matches!(signal, Signal::Requests { .. }) { signal.clone() } else { edited(signal, change) }
+            };
+            let round = |round: &Round| Round {
+                peer: round.peer.clone(),
+                at: edited(&round.at, change),
+                hosts: edited(&round.hosts, change),
+                signals: round.signals.iter().map(signal).collect(),
+            };
+            let peers = recording.peers.iter().map(|rounds| rounds.iter().map(round).collect());
+            Cow::Owned(Recording { times: edited(&recording.times, change), peers: peers.collect() })
+        };
+        match self {
+            Self::Original => Cow::Borrowed(recording),
+            Self::ShiftedTimes => changed(&|_, value| {
+                if let Some(time) = value.as_u64().filter(|number| TIMES.contains(number)) {
+                    *value = (time + SHIFT_MS).into();
+                }
+            }),
+            Self::ReorderedHosts => Cow::Owned(reordered(recording)),
+            Self::OtherNames => {
+                let words = words_of_names(recording);
+                changed(&|field, value| {
+                    if let Some(text) = value.as_str().filter(|_| NAME_FIELDS.contains(&field)) {
+                        *value = with_words(text, |word| words.contains(word)).into();
+                    }
+                })
+            }
+        }
+    }
+
+    pub(crate) fn mesh_delay_ms(self) -> u64 {
+        if self == Self::ShiftedTimes { 3000 } else { 0 }
+    }
+
+    /// Reverses the change of the names in a text. This garbles all other words.
+    pub(crate) fn original_names(self, text: &str) -> String {
+        with_words(text, |_| self == Self::OtherNames)
+    }
+}
+
+fn reordered(recording: &Recording) -> Recording {
+    let mut ids: Vec<HostId> = recording.peers.iter().map(|rounds| rounds[0].peer.clone()).collect();
+    ids.sort();
+    let opposite = |id: &HostId| {
+        ids.iter().position(|own| own == id).map_or(id, |position| &ids[ids.len() - 1 - position]).clone()
+    };
+    let swap = |round: &Round| Round {
+        peer: opposite(&round.peer),
+        hosts: round.hosts.iter().map(|(id, changes)| (opposite(id), changes.clone())).collect(),
+        ..round.clone()
+    };
+    Recording {
+        times: recording.times,
+        peers: recording.peers.iter().map(|rounds| rounds.iter().map(swap).collect()).collect(),
+    }
+}
+
+/// The words in the names of the hosts, workloads and images.
+fn words_of_names(recording: &Recording) -> BTreeSet<String> {
+    let changes = recording.peers.iter().flatten().flat_map(|round| round.hosts.values().flatten());
+    let names = changes.flat_map(|changes| &changes.facts).flat_map(|fact| match fact {
+        Fact::Host(host) => vec![host.name.clone()],
+        Fact::Container(container) if !container.image.is_empty() => {
+            let workload = Workload::of(container);
+            vec![workload.project.to_owned(), workload.name.into_owned(), image_name(&container.image).to_owned()]
+        }
+        _ => Vec::new(),
+    });
+    let names: BTreeSet<String> = names.collect();
+    let words = names.iter().flat_map(|name| name.split(|letter: char| !letter.is_ascii_lowercase()));
+    // The peer is recognised by the name of its program.
+    words.filter(|word| !is_monitor(word) && *word != "scope").map(str::to_owned).collect()
+}
+
+/// Mirrors the alphabet in the chosen words: `a` becomes `z`, and `b` becomes `y`.
+fn with_words(text: &str, is_chosen: impl Fn(&str) -> bool) -> String {
+    let parts = text.as_bytes().chunk_by(|one, next| one.is_ascii_lowercase() == next.is_ascii_lowercase());
+    let bytes = parts.flat_map(|part| {
+        let is_mirrored = part[0].is_ascii_lowercase() && std::str::from_utf8(part).is_ok_and(&is_chosen);
+        part.iter().map(move |byte| if is_mirrored { b'z' - byte + b'a' } else { *byte })
+    });
+    String::from_utf8(bytes.collect()).expect("only ASCII has changed")
+}
+
+/// Calls `change` for each number and text in the JSON of a value, with the name of its field.
+fn edited<T: Serialize + DeserializeOwned>(value: &T, change: &dyn Fn(&str, &mut Value)) -> T {
+    fn walk(field: &str, value: &mut Value, change: &dyn Fn(&str, &mut Value)) {
+        match value {
+            Value::Object(fields) => fields.iter_mut().for_each(|(field, value)| walk(field, value, change)),
+            Value::Array(values) => values.iter_mut().for_each(|value| walk(field, value, change)),
+            _ => change(field, value),
+        }
+    }
+    let mut json = serde_json::to_value(value).expect("plain data");
+    walk("", &mut json, change);
+    serde_json::from_value(json).expect("the types of the values are the same")
+}
