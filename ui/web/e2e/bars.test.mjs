@@ -30,6 +30,7 @@ const crash = (node) => ({
   id: node.label,
   severity: "critical",
   kind: "crashed",
+  class: "ended",
   subject: `tokyo/${node.label}`,
   summary: `tokyo/${node.label} has crashed with the exit code 137`,
   impact: "tokyo/client and two other workloads cannot reach it",

@@ -40,6 +40,7 @@ function outage(api, redis, more = {}) {
     id: "redis",
     severity: "critical",
     kind: "removed",
+    class: "ended",
     subject: "shop/redis",
     summary: "shop/redis was removed",
     impact: "shop/api cannot reach it",

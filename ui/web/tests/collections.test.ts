@@ -112,11 +112,11 @@ function marked(topologyId: string, problem: object, nodes: NodeSummary[]): stri
   ];
 }
 
-const noImage = { kind: "missing-image", parties: [{ name: "shop/web", host: "h" }] };
-const noPlace = { kind: "unschedulable", parties: [{ name: "shop/web" }] };
+const noImage = { kind: "missing-image", class: "not-running", parties: [{ name: "shop/web", host: "h" }] };
+const noPlace = { kind: "unschedulable", class: "not-running", parties: [{ name: "shop/web" }] };
 const client = { name: "shop/cart", host: "h", container: "cart-a" };
 const edges = [{ client, server: { name: "shop/web" }, destination: "10.0.0.1:80" }];
-const noEndpoints = { kind: "no-endpoints", edges };
+const noEndpoints = { kind: "no-endpoints", class: "not-running", edges };
 const single = {
   severity: "critical",
   kind: "frozen",
