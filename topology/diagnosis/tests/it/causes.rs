@@ -314,6 +314,19 @@ fn errors_that_mirror_the_requests_to_an_opaque_server_are_critical_although_the
 }
 
 #[test]
+fn of_several_opaque_servers_the_one_whose_requests_mirror_the_errors_is_the_cause() {
+    let mut shop = Shop::new();
+    shop.serve_outside(WEB, fast(200, 0));
+    shop.call(WEB, API_AT, Other, fast(4, 0));
+    shop.open(WEB, Direction::Outgoing, ADMIN_AT);
+    shop.call(WEB, ADMIN_AT, Other, fast(40, 0));
+    shop.pass(80);
+    shop.serve_outside(WEB, fast(200, 4));
+    shop.pass(60);
+    assert_eq!(shop.lines(), ["Critical api failing [web]"]);
+}
+
+#[test]
 fn harm_in_front_of_several_opaque_servers_lists_the_suspects() {
     let mut shop = busy_shop();
     shop.open(API, Direction::Outgoing, ADMIN_AT);
