@@ -795,6 +795,35 @@ fn errors_that_come_at_once_do_not_wait_for_a_server_outside() {
 }
 
 #[test]
+fn requests_that_hang_wait_for_the_last_opaque_server_and_slow_ones_do_not() {
+    for (harm, want) in [(unanswered(4), "shop/admin"), (after(4, 5000), "shop/worker")] {
+        let mut shop = busy_shop();
+        shop.open(WORKER, Direction::Outgoing, ADMIN_AT);
+        shop.call(WORKER, ADMIN_AT, Tls, fast(1, 0));
+        shop.serve_outside(WORKER, fast(4, 0));
+        shop.pass(120);
+        shop.serve_outside(WORKER, harm);
+        shop.pass(70);
+        assert_eq!(shop.problem().subject, want);
+    }
+}
+
+#[test]
+fn an_only_server_is_suspected_of_the_harm_that_its_protocol_hides() {
+    let cases =
+        [(Postgres, fast(8, 4), "shop/worker"), (Other, fast(8, 4), "shop/db"), (Other, after(8, 5000), "shop/worker")];
+    for (protocol, harm, want) in cases {
+        let mut shop = Shop::new();
+        shop.call(WORKER, DB_AT, protocol, fast(40, 0));
+        shop.serve_outside(WORKER, fast(8, 0));
+        shop.pass(120);
+        shop.serve_outside(WORKER, harm);
+        shop.pass(70);
+        assert_eq!(shop.problem().subject, want, "{protocol:?}");
+    }
+}
+
+#[test]
 fn a_volume_belongs_only_to_a_disk_of_its_own_host() {
     let mut shop = busy_shop();
     shop.fill_disk("b", Holder::Host, 1000);
