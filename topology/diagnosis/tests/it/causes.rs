@@ -194,6 +194,29 @@ fn a_deployment_that_starts_slowly_still_explains_its_first_requests() {
 }
 
 #[test]
+fn a_deployment_that_has_worked_for_a_while_does_not_explain_its_errors() {
+    let mut shop = busy_shop();
+    shop.deploy(WEB);
+    shop.serve_outside(WEB, fast(8, 0));
+    shop.pass(120);
+    shop.hurt_customers();
+    shop.pass(60);
+    let summary = shop.problem().summary;
+    assert!(!summary.contains("web:2"), "{summary}");
+}
+
+#[test]
+fn a_harmless_warning_about_a_server_does_not_explain_the_errors_of_its_client() {
+    let mut shop = busy_shop();
+    shop.open(WEB, Direction::Outgoing, ADMIN_AT);
+    shop.pass(80);
+    shop.attempt(API, "metrics", Some(Failure::NoSuchName), 1);
+    shop.hurt_customers();
+    shop.pass(60);
+    assert_eq!(shop.lines(), ["Critical web failing []", "Warning api failing-destination []"]);
+}
+
+#[test]
 fn a_client_is_suspected_if_the_others_succeed() {
     check(&[
         ("errors", |shop| shop.call(WORKER, DB_AT, Postgres, fast(4, 4)), &["Critical worker failing-client []"]),
