@@ -13,7 +13,7 @@ use topology::{Cluster, FactKey, HostId, Timestamp, Timing};
 use crate::recording::Recording;
 use crate::variant::Variant;
 
-/// What the first peer has said.
+/// The result of a replay, as the first peer reports it.
 #[derive(Debug, Default)]
 pub(crate) struct Outcome {
     /// The problems just before the repair.

@@ -1,4 +1,4 @@
-//! Knows what a target has been told about the outages of a [`Tracker`], and which messages it still needs.
+//! Records which notifications about the outages of a [`Tracker`] a target has received, and which are still due.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -32,7 +32,7 @@ pub(super) struct Message {
     pub(super) is_refresh: bool,
 }
 
-/// What a target knows, or should know, about one outage. Another process can take it over.
+/// The notification state of one outage for one target. Another process can take it over.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Announcement {
     /// The description in the first message.

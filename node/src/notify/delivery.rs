@@ -14,7 +14,7 @@ use super::{INTERVAL, NotifyTarget, Sender};
 /// Longest delay after a failure.
 const RETRY_MAX: Duration = Duration::from_secs(60);
 
-/// What one target knows, and the state of its retries.
+/// The notifications of one target, and the state of its retries.
 pub(crate) struct Delivery {
     source: SourceId,
     pub(super) announcements: Announcements,

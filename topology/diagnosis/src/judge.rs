@@ -52,7 +52,7 @@ const RESTORED_KEPT: Duration = Duration::from_secs(60);
 /// This number of symptoms of each subject is published before further ones.
 const PER_SUBJECT: usize = 4;
 
-/// What all parts of the judge read in one round.
+/// The shared input of one round of the judge.
 #[derive(Clone, Copy)]
 struct Round<'a> {
     now: Moment,

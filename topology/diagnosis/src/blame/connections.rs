@@ -42,7 +42,7 @@ pub(super) struct Failed<'a> {
     pub(super) since: Timestamp,
 }
 
-/// What the rules know besides one failure.
+/// The input of the connection rules, apart from the failure itself.
 pub(super) struct Context<'a> {
     pub(super) facts: &'a Facts<'a>,
     /// The subjects with other findings than failing connections.

@@ -22,7 +22,7 @@ pub(super) struct Finding {
     pub(super) detail: Detail,
 }
 
-/// What the rules need to know about some findings.
+/// Further data that the rules need for some kinds of findings.
 #[derive(Clone, Debug)]
 pub(super) enum Detail {
     None,

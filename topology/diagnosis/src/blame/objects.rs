@@ -14,7 +14,7 @@ use super::finding::Finding;
 use super::lost_hosts::LostHosts;
 use crate::statement::{Kind, Statement, Weight};
 
-/// What the orchestrators know to be wrong. These are warnings, until clients fail.
+/// The faults that orchestrators report. These are warnings, until clients fail.
 pub(super) fn troubles(facts: &Facts<'_>) -> Vec<Finding> {
     let of_pods = facts.live_hosts().flat_map(|host| troubles_of(facts, host.graph.pods.values(), Some(host)));
     of_pods.chain(facts.cluster.objects().iter().flat_map(|(_, set)| troubles_of(facts, set.objects(), None))).collect()

@@ -83,7 +83,7 @@ struct Replica {
 #[derive(Debug)]
 struct Trouble {
     since: Moment,
-    /// What is published. It changes only with the level.
+    /// The published deviation. It changes only with the level.
     deviation: Deviation,
     /// `None` while it is pending.
     serial: Option<u32>,
