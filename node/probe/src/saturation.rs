@@ -15,7 +15,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -152,6 +152,7 @@ fn percent(used: u64, max: u64) -> u8 {
 struct SaturationProbe {
     proc_root: PathBuf,
     rounds: u64,
+    last_round_at: Option<Instant>,
     next: BTreeSet<Part>,
     /// The limits that were signals in the last round.
     near: BTreeSet<(Part, Limit, String)>,
@@ -166,6 +167,7 @@ impl SaturationProbe {
         Self {
             proc_root: proc_root.to_owned(),
             rounds: 0,
+            last_round_at: None,
             next: BTreeSet::new(),
             near: BTreeSet::new(),
             cgroups: Cgroups::default(),
@@ -209,7 +211,9 @@ impl SaturationProbe {
         let reason = self.file_systems.problem().unwrap_or_default();
         let state = if reason.is_empty() { SourceState::Ok } else { SourceState::Degraded };
         let status = SourceStatus { state, mode: "polling".to_owned(), reason };
-        (signals.chain(round.frozen).collect(), RoundReport { updates, status, other_threads_cpu_time })
+        let interval = self.last_round_at.replace(now.clock).map(|last| now.clock - last);
+        let delay = interval.filter(|interval| *interval > SCHEDULE.base * 6 / 5).map(Signal::SamplesDelayed);
+        (signals.chain(round.frozen).chain(delay).collect(), RoundReport { updates, status, other_threads_cpu_time })
     }
 }
 

@@ -2,6 +2,7 @@
 //! stays bad becomes a [symptom](super::fact::Symptom).
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -40,6 +41,8 @@ pub enum Signal {
         /// The value of the limit, in its unit.
         max: u64,
     },
+    /// The probe of [`Self::Usage`] and [`Self::Frozen`] has delayed this round to save CPU time. Holds the time since its last round.
+    SamplesDelayed(Duration),
     /// The requests of one end since the last signal.
     Requests {
         /// This end.

@@ -130,6 +130,14 @@ fn the_conntrack_table_is_a_limit_of_the_host() {
     assert_eq!([bench.usage(), bench.usage(), bench.usage()].concat(), ["host Conntrack() 1% of 200"]);
 }
 
+#[test]
+fn a_delayed_round_reports_its_interval() {
+    let mut bench = Bench::new(None);
+    assert_eq!([bench.signals(), bench.signals()], [[], []]);
+    bench.now.clock += 3 * SCHEDULE.base;
+    assert_eq!(bench.signals(), [Signal::SamplesDelayed(4 * SCHEDULE.base)]);
+}
+
 /// Each file system is full, except that at `/hung`, which never responds.
 fn full_or_hung(mount: &mounts::Mount) -> Option<StatVfs> {
     if mount.point == "/hung" {

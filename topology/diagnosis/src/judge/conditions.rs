@@ -17,8 +17,11 @@ use super::runtimes::Runtimes;
 use super::{Round, Serials, Verdict};
 use crate::Moment;
 
-/// A measured condition ends after this time without a bad sample. The probes take one every 5 seconds.
-const SAMPLE_GRACE: Duration = Duration::from_secs(16);
+/// The usual time between two samples of a limit.
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// A measured condition ends after this number of intervals without a bad sample.
+const GRACE_INTERVALS: f32 = 3.2;
 
 /// Maximum number of conditions.
 const CONDITIONS_MAX: usize = 4096;
@@ -78,6 +81,8 @@ struct Condition {
 #[derive(Debug, Default)]
 pub(super) struct Conditions {
     conditions: BTreeMap<(SymptomEndpoint, Topic), Condition>,
+    /// The time between the last two samples, if it was longer than [`SAMPLE_INTERVAL`].
+    delayed_interval: Option<Duration>,
     crashes: Crashes,
     runtimes: Runtimes,
 }
@@ -96,6 +101,9 @@ impl Conditions {
     ) -> Vec<Verdict> {
         let now = round.now;
         let graph = &round.host.graph;
+        if signals.iter().any(|signal| matches!(signal, Signal::Usage { .. } | Signal::Frozen(_))) {
+            self.delayed_interval = None;
+        }
         for signal in signals {
             if let Some(observation) = self.of_signal(signal, graph, now) {
                 self.note(observation, now);
@@ -107,9 +115,10 @@ impl Conditions {
         observations.extend(self.runtimes.round(round, past));
         observations.into_iter().for_each(|observation| self.note(observation, now));
 
+        let grace = self.delayed_interval.unwrap_or(SAMPLE_INTERVAL).mul_f32(GRACE_INTERVALS);
         self.conditions.retain(|(_, topic), condition| match topic {
             Topic::State(_) | Topic::WorkloadState(_) => condition.bad_at == now.uptime,
-            Topic::Limit(..) | Topic::Frozen => now.uptime - condition.bad_at <= SAMPLE_GRACE,
+            Topic::Limit(..) | Topic::Frozen => now.uptime - condition.bad_at <= grace,
         });
         self.conditions.values_mut().filter_map(|condition| condition.verdict(round, serials)).collect()
     }
@@ -139,6 +148,10 @@ impl Conditions {
                 SymptomKind::Frozen,
                 now,
             )),
+            Signal::SamplesDelayed(interval) => {
+                self.delayed_interval = Some(*interval);
+                None
+            }
             Signal::WrongClock => {
                 let observation = of_host("clock", SymptomKind::WrongClock);
                 // A time from before a step of the clock can be days off, so the condition begins again.

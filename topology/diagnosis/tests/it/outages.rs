@@ -1,5 +1,7 @@
 //! Failing connections, limits and crashes, from the signals to the problems.
 
+use std::time::Duration;
+
 use diagnosis::{Severity, Silences};
 use topology::model::fact::{
     ContainerExit, ContainerHealth, ContainerState, Direction, ExitCause, Failure, Limit, Silence,
@@ -251,6 +253,21 @@ fn routine_work_is_never_critical() {
         shop.pass(120);
         assert!(!shop.was_critical, "{what}: {:#?}", shop.problems());
     }
+}
+
+#[test]
+fn a_limit_stays_exhausted_between_delayed_samples() {
+    let mut shop = Shop::new();
+    for _ in 0..4 {
+        shop.use_up(API, Limit::Cpu, 90);
+        shop.signals.push((API.0, Signal::SamplesDelayed(Duration::from_secs(30))));
+        shop.pass(2);
+        shop.signals.clear();
+        shop.pass(28);
+    }
+    assert_eq!(shop.lines(), ["Critical api throttled [web]"]);
+    shop.pass(90);
+    assert_eq!(shop.lines(), [""; 0]);
 }
 
 #[test]
