@@ -32,7 +32,7 @@ pub struct Problem {
     /// The kind of cause, such as `out-of-memory`, `stopped`, `refused` or `host-lost`. Later versions add kinds.
     #[schema(value_type = String)]
     pub kind: Kind,
-    /// What the kind says about the subject.
+    /// The state of the subject, such as `ended`. It follows from the kind.
     #[serde(default)]
     pub class: KindClass,
     /// Why scope blames the subject, and so how sure it is.

@@ -33,7 +33,7 @@ pub struct Round {
     pub peer: HostId,
     /// By the clock of this peer.
     pub at: Timestamp,
-    /// What has changed since the last round. `None` for a host that has left the map.
+    /// The changes since the last round. `None` for a host that has left the map.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub hosts: BTreeMap<HostId, Option<HostChanges>>,
     /// The signals since the last round.

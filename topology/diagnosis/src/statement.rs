@@ -84,7 +84,7 @@ impl fmt::Display for Kind {
     }
 }
 
-/// What the kind of a problem says about its subject.
+/// Groups the kinds of problems by the state of their subject, so that a reader need not know each kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum KindClass {
@@ -134,7 +134,7 @@ pub(crate) enum Weight {
     Harmless,
 }
 
-/// What is wrong with a subject.
+/// A sentence about the fault of a subject, with its kind and its weight.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Statement {
     pub(crate) kind: Kind,
@@ -191,7 +191,7 @@ impl Statement {
         }
     }
 
-    /// What an orchestrator knows to be wrong.
+    /// A fault that an orchestrator reports.
     pub(crate) fn of_trouble(Trouble { kind, detail, .. }: &Trouble) -> Self {
         use Weight::{Cause, Sign};
         let (kind, weight, predicate) = match kind {

@@ -280,7 +280,7 @@ impl Outage {
         }
     }
 
-    /// What existed in the last round has lasted until this one.
+    /// An outage of the last round has lasted until this one.
     fn begin_round(&mut self, now: Moment) {
         if self.current.take().is_some() {
             self.seen_at = now.at;

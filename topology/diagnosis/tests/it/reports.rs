@@ -1,4 +1,4 @@
-//! What a host publishes about its workloads while nothing is wrong.
+//! The reports that a host publishes about its workloads while nothing is wrong.
 
 use topology::ContainerId;
 use topology::model::fact::{

@@ -36,7 +36,7 @@ export interface Problem {
   isCritical: boolean;
   /** For example `out-of-memory`. */
   kind: string;
-  /** What the kind says about the subject: `ended`, `restarting`, `not-running`, `degraded` or `other`. */
+  /** The state of the subject, such as `ended`: `ended`, `restarting`, `not-running`, `degraded` or `other`. */
   kindClass: string;
   subject: string;
   /** The cause, and the effect if it is known. Both are sentences without a final dot. */

@@ -1,0 +1,152 @@
+//! Deployments and other changes as causes.
+
+use super::*;
+
+#[test]
+fn a_deployment_behind_opaque_edges_is_probably_the_cause() {
+    let mut shop = busy_shop();
+    shop.deploy(PAYMENT);
+    shop.hurt_customers();
+    shop.pass(60);
+    let problem = shop.problem();
+    let summary =
+        "shop/payment is probably broken since it changed from payment:1 to payment:2: shop/web fails 50 % of requests";
+    assert_eq!((&*problem.summary, problem.basis, problem.class), (summary, Basis::Change, KindClass::Degraded));
+    assert_eq!(problem.path, ["shop/payment", "shop/api", "shop/web"]);
+    assert_eq!(problem.suspects, ["shop/payment", "shop/web", "shop/api"]);
+    assert_eq!(problem.evidence[1..], ["shortly before, shop/payment was replaced: image payment:1 → payment:2"]);
+    assert_eq!((problem.parties.len(), &problem.explains[..]), (1, &["shop/web".to_owned()][..]));
+
+    shop.restart_peers();
+    shop.pass(10);
+    assert_eq!(shop.problem().summary, summary, "after a restart of the peers");
+}
+
+#[test]
+fn a_change_explains_only_harm_that_follows_at_once() {
+    check(&[
+        (
+            "an old change",
+            |shop| {
+                shop.deploy(PAYMENT);
+                shop.pass(40);
+                shop.hurt_customers();
+            },
+            &["Critical api failing [web]"],
+        ),
+        (
+            "a change in reaction to the harm",
+            |shop| {
+                shop.hurt_customers();
+                shop.pass(30);
+                shop.deploy(PAYMENT);
+            },
+            &["Critical api failing [web]"],
+        ),
+        (
+            "a change behind a healthy edge",
+            |shop| {
+                shop.deploy(DB);
+                for client in [API, WORKER] {
+                    shop.call(client, DB_AT, Postgres, fast(0, 0));
+                    shop.open(client, Direction::Outgoing, DB_AT);
+                    shop.call(client, DB_AT, Postgres, fast(4, 0));
+                }
+                shop.hurt_customers();
+            },
+            &["Critical api failing [web]"],
+        ),
+        (
+            "a deployment causes errors of its database",
+            |shop| {
+                shop.deploy(API);
+                shop.call(API, DB_AT, Postgres, fast(4, 4));
+                shop.call(WORKER, DB_AT, Postgres, fast(4, 4));
+            },
+            &["Critical api failing [web worker]"],
+        ),
+        (
+            "a deployment does not close the port of its server",
+            |shop| {
+                shop.deploy(API);
+                shop.fail(API, [PAYMENT_AT; 2], Failure::Refused);
+            },
+            &["Critical payment refused [api]"],
+        ),
+        (
+            "a fault is a better explanation than a change",
+            |shop| {
+                shop.deploy(WEB);
+                shop.exit(PAYMENT, 137, ExitCause::Killed);
+                shop.hurt_customers();
+            },
+            &["Critical payment killed [api web]"],
+        ),
+        (
+            "a fresh change is a better explanation than an old fault",
+            |shop| {
+                shop.use_up(PAYMENT, Limit::Cpu, 90);
+                shop.pass(120);
+                shop.deploy(WEB);
+                shop.hurt_customers();
+            },
+            &["Critical payment throttled [api]", "Critical web failing []"],
+        ),
+        (
+            "an effect can come minutes later",
+            |shop| {
+                shop.use_up(PAYMENT, Limit::Cpu, 90);
+                shop.pass(120);
+                shop.hurt_customers();
+            },
+            &["Critical payment throttled [api web]"],
+        ),
+    ]);
+}
+
+#[test]
+fn a_deployment_that_starts_slowly_still_explains_its_first_requests() {
+    let mut shop = busy_shop();
+    shop.serve_outside(WEB, fast(0, 0));
+    shop.deploy(WEB);
+    shop.pass(90);
+    shop.hurt_customers();
+    shop.pass(60);
+    let problem = shop.problem();
+    assert_eq!(problem.summary, "shop/web fails 50 % of requests since it changed from web:1 to web:2");
+    assert_eq!(problem.evidence[1..], ["1 min before, shop/web was replaced: image web:1 → web:2"]);
+    assert_eq!(problem.suspects, [""; 0]);
+}
+
+#[test]
+fn a_deployment_that_has_worked_for_a_while_does_not_explain_its_errors() {
+    let mut shop = busy_shop();
+    shop.deploy(WEB);
+    shop.serve_outside(WEB, fast(8, 0));
+    shop.pass(120);
+    shop.hurt_customers();
+    shop.pass(60);
+    let summary = shop.problem().summary;
+    assert!(!summary.contains("web:2"), "{summary}");
+}
+
+#[test]
+fn rejections_are_critical_only_after_a_change_and_in_place_of_successes() {
+    // Whether it has changed, its responses in a round, and the rejections among them.
+    let cases = [
+        (true, (8, 7), "Critical admin rejecting []"),
+        (false, (8, 7), "Warning admin rejecting []"),
+        (true, (48, 40), ""),
+    ];
+    for (has_change, (responses, client_errors), want) in cases {
+        let mut shop = Shop::new();
+        shop.serve_outside(ADMIN, fast(8, 0));
+        shop.pass(80);
+        if has_change {
+            shop.deploy(ADMIN);
+        }
+        shop.serve_outside(ADMIN, RequestCounts { client_errors, ..fast(responses, 0) });
+        shop.pass(70);
+        assert_eq!(shop.lines().concat(), want);
+    }
+}
