@@ -183,7 +183,7 @@ fn of_host(peer: &HostId, host: &Host) -> Labels {
 fn of_process(host: &Host, process: &Process, container: Option<&Container>) -> Labels {
     let pid = process.id.pid.to_string();
     let name = if process.name.is_empty() { pid.clone() } else { process.name.clone() };
-    let minor = match container.filter(|container| !container.id.is_service()) {
+    let minor = match container.filter(|container| !container.id.is_host_workload()) {
         Some(container) => [&host.name, " (", container_label(container), ":", &pid, ")"].concat(),
         None => [&host.name, " (", &pid, ")"].concat(),
     };

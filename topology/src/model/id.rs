@@ -175,14 +175,14 @@ impl ClusterId {
 }
 
 impl ContainerId {
-    /// Prefix of the ids of systemd's services.
-    pub const SERVICE: &str = "unit-";
+    /// Prefix of the ids of host workloads.
+    pub const HOST_WORKLOAD: &str = "unit-";
 
-    /// Whether this is a service of systemd. Such a service has its own cgroup, as a container does, but it uses the
-    /// network, the users and the files of its host.
+    /// Whether this is a host workload: a systemd unit, or a program with its children. The facts describe it as a container, but it
+    /// uses the network, the users and the files of its host.
     #[must_use]
-    pub fn is_service(&self) -> bool {
-        self.0.starts_with(Self::SERVICE)
+    pub fn is_host_workload(&self) -> bool {
+        self.0.starts_with(Self::HOST_WORKLOAD)
     }
 
     /// The first twelve digits, the usual short form.

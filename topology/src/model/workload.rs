@@ -35,8 +35,8 @@ pub struct Workload<'a> {
 pub enum WorkloadKind {
     /// An orchestrator. All containers of a pod have one workload, and so has its sandbox.
     Orchestrated(Orchestrator),
-    /// A systemd unit, without the ending `.service`.
-    Unit,
+    /// A systemd unit without the ending `.service`, or a program.
+    Host,
     /// The image, without its tag. The name of the container is generated or missing.
     Image,
     /// A single container with a name that somebody has chosen. Its short ID, if nothing else is known.
@@ -93,8 +93,8 @@ impl<'a> Workload<'a> {
     fn single(container: &'a Container) -> Self {
         let name = container.name.as_str();
         let image = image_name(&container.image);
-        let (kind, name) = if container.id.is_service() {
-            (WorkloadKind::Unit, name.strip_suffix(".service").unwrap_or(name))
+        let (kind, name) = if container.id.is_host_workload() {
+            (WorkloadKind::Host, name.strip_suffix(".service").unwrap_or(name))
         } else if !image.is_empty() && (name.is_empty() || is_generated(name)) {
             (WorkloadKind::Image, image)
         } else {

@@ -210,7 +210,7 @@ const SYSTEM_LABEL: (&str, &str) = ("works.weave.role", "system");
 
 fn is_system(container: &Container) -> bool {
     let image = image_name(&container.image);
-    container.id.is_service()
+    container.id.is_host_workload()
         || SYSTEM_NAMES.contains(&container.name.as_str())
         || SYSTEM_IMAGES.contains(&image)
         // Unlike a lookup, this reads only the texts that have the right length.

@@ -90,7 +90,7 @@ impl<'a> Projection<'a> {
             (ViewKind::Processes, _) => Some(NodeId::Process(peer.clone(), process.id.pid)),
             (ViewKind::ProcessesByName, _) => name(&process.name).map(NodeId::ProcessName),
             (ViewKind::Hosts, _) => Some(NodeId::Host(peer.clone())),
-            (kind, Some(container)) if kind == ViewKind::Containers || !container.id.is_service() => {
+            (kind, Some(container)) if kind == ViewKind::Containers || !container.id.is_host_workload() => {
                 self.container(peer, container)
             }
             // A service of systemd has neither an image nor a host name of its own.
@@ -103,7 +103,7 @@ impl<'a> Projection<'a> {
         match self.kind {
             ViewKind::Processes | ViewKind::ProcessesByName => None,
             ViewKind::Hosts => Some(NodeId::Host(peer.clone())),
-            ViewKind::Workloads | ViewKind::Pods | ViewKind::Services if container.id.is_service() => None,
+            ViewKind::Workloads | ViewKind::Pods | ViewKind::Services if container.id.is_host_workload() => None,
             ViewKind::Workloads | ViewKind::Pods | ViewKind::Services => {
                 self.collections(Some(peer), &ReplicaNames::of(container)).into_iter().next()
             }

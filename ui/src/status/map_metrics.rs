@@ -79,11 +79,10 @@ impl Samples {
 
     fn add_containers(&mut self, host: &HostEntry) {
         let measured: BTreeMap<_, _> = host.metrics.newest().0.into_iter().flat_map(ContainerMetrics::rows).collect();
-        for container in host
-            .graph
-            .containers
-            .values()
-            .filter(|container| !container.id.is_service() && !topology::model::workload::is_sandbox(container))
+        for container in
+            host.graph.containers.values().filter(|container| {
+                !container.id.is_host_workload() && !topology::model::workload::is_sandbox(container)
+            })
         {
             let workload = SymptomEndpoint::of_container(&host.graph, container).name;
             let name = if container.name.is_empty() { container.id.short() } else { &container.name };

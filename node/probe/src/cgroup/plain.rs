@@ -79,13 +79,13 @@ fn find(path: &str) -> Option<PlainCgroup<'_>> {
     Some(PlainCgroup { runtime, name, end })
 }
 
-/// The id of a container. [`ContainerId::is_service`] recognizes the ids of services. All versions of scope must compute the same
+/// The id of a container. [`ContainerId::is_host_workload`] recognizes the ids of services. All versions of scope must compute the same
 /// id, so that links to a container stay valid.
 fn id(boot_id: &str, runtime: &str, name: &str) -> ContainerId {
     // None of the three texts can contain the separator.
     let hash = Sha256::digest([boot_id, runtime, name].join("\0"));
     let hash = hash.iter().take(8).fold(0, |number, byte| number << 8 | u64::from(*byte));
-    let kind = if runtime == "systemd" { ContainerId::SERVICE } else { "machine-" };
+    let kind = if runtime == "systemd" { ContainerId::HOST_WORKLOAD } else { "machine-" };
     ContainerId::new(&format!("{kind}{hash:016x}")).expect("short and printable")
 }
 
@@ -182,7 +182,7 @@ mod tests {
         assert_eq!(id(web, "a"), id(web, "a"));
         assert_ne!(id(web, "a"), id(web, "b"));
         assert_ne!(id(web, "a"), id("/lxc/db", "a"));
-        assert!(id(service, "a").is_service() && !id(web, "a").is_service());
+        assert!(id(service, "a").is_host_workload() && !id(web, "a").is_host_workload());
         // printf 'a\0lxc\0web' | sha256sum
         assert_eq!(id(web, "a").to_string(), "machine-449546cfa5c1766c");
     }

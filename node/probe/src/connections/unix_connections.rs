@@ -105,5 +105,5 @@ fn owner(inode: u64, owners: &SocketOwners, table: &ProcessTable) -> Option<Proc
 }
 
 fn container(process: ProcessId, table: &ProcessTable) -> Option<&ContainerId> {
-    table.rows.get(&process.pid)?.container.as_ref().filter(|id| !id.is_service())
+    table.rows.get(&process.pid)?.container.as_ref().filter(|id| !id.is_host_workload())
 }

@@ -395,11 +395,12 @@ impl ProcessScanner {
                 changed = true;
             }
             // A container has its own passwd file, so the host's user names do not apply.
-            let user = match (known.uid, known.fact.container.as_ref().filter(|container| !container.is_service())) {
-                (None, _) => String::new(),
-                (Some(uid), Some(_)) => uid.to_string(),
-                (Some(uid), None) => self.users.name(uid),
-            };
+            let user =
+                match (known.uid, known.fact.container.as_ref().filter(|container| !container.is_host_workload())) {
+                    (None, _) => String::new(),
+                    (Some(uid), Some(_)) => uid.to_string(),
+                    (Some(uid), None) => self.users.name(uid),
+                };
             changed |= known.fact.user != user;
             known.fact.user = user;
         }

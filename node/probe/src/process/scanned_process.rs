@@ -232,7 +232,7 @@ impl ScannedProcess {
             parent: self.fact.parent,
             netns: self.fact.netns,
             // For the other probes, a service is a part of the host.
-            container: self.fact.container.clone().filter(|container| !container.is_service()),
+            container: self.fact.container.clone().filter(|container| !container.is_host_workload()),
         }
     }
 }

@@ -82,7 +82,7 @@ impl Mounts {
             .graph
             .containers
             .values()
-            .filter(|container| container.state.is_running() && !container.id.is_service())
+            .filter(|container| container.state.is_running() && !container.id.is_host_workload())
         {
             let Some(pid) = container.init_pid else { continue };
             let key = (container.id.clone(), pid, container.mounts.len());

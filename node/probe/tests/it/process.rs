@@ -83,7 +83,8 @@ fn recorded_processes_have_their_names_users_and_containers() {
     let rows: Vec<_> = got
         .values()
         .map(|process| {
-            let container = process.container.as_ref().map(|id| if id.is_service() { "service" } else { id.short() });
+            let container =
+                process.container.as_ref().map(|id| if id.is_host_workload() { "service" } else { id.short() });
             (process.id.pid, process.name.as_str(), process.parent, process.user.as_str(), container)
         })
         .collect();

@@ -55,7 +55,7 @@ pub(super) fn listens_on_loopback(failed: &Failed<'_>, context: &Context<'_>) ->
     let server = failed.server(context.facts);
     let graph = &context.facts.host_of(&server)?.graph;
     let container = context.facts.container_of(&server).map(|replica| replica.container);
-    let netns = match container.filter(|container| !container.id.is_service()) {
+    let netns = match container.filter(|container| !container.id.is_host_workload()) {
         Some(container) => graph.process(container.init_pid?)?.netns?,
         None => graph.host.netns?,
     };
@@ -115,5 +115,8 @@ fn neighbours<'a>(failed: &Failed<'_>, context: &Context<'a>) -> Option<[Vec<&'a
 /// A container in the namespace of another one, such as that of a pod, has no networks of its own.
 fn has_own_networks(container: &Container) -> bool {
     let is_pod = Workload::of(container).kind == WorkloadKind::Orchestrated(Orchestrator::Kubernetes);
-    !(is_pod || container.id.is_service() || container.is_in_host_network() || container.network_mode.contains(':'))
+    !(is_pod
+        || container.id.is_host_workload()
+        || container.is_in_host_network()
+        || container.network_mode.contains(':'))
 }

@@ -44,7 +44,7 @@ impl<'a> Workloads<'a> {
             .map(|container| (&**container, &**container));
         let mut workloads = BTreeMap::new();
         for (container, owner) in graph.namespace_owners().into_iter().chain(stopped) {
-            let has_networks = !(owner.is_in_host_network() || owner.id.is_service());
+            let has_networks = !(owner.is_in_host_network() || owner.id.is_host_workload());
             let workload = workloads.entry(End::of_container(graph.name(), container)).or_insert_with(|| Workload {
                 containers: Vec::new(),
                 namespace_owner: has_networks.then(|| End::of_container(graph.name(), owner)),

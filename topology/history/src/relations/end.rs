@@ -61,7 +61,7 @@ impl End {
             WorkloadKind::Orchestrated(_) => {
                 Self { project: project.to_owned(), ..Self::new(EndKind::Service, name, host_name) }
             }
-            WorkloadKind::Unit => Self::new(EndKind::Program, name, host_name),
+            WorkloadKind::Host => Self::new(EndKind::Program, name, host_name),
             WorkloadKind::Image => Self::new(EndKind::Image, name, host_name),
             WorkloadKind::Container => Self::new(EndKind::Container, name, host_name),
         }
@@ -70,7 +70,7 @@ impl End {
     /// The end of a process: its container, or else its program. A service of systemd does not count as a container.
     #[must_use]
     pub fn of_process(graph: &HostGraph, process: &Process) -> Self {
-        match graph.container_of(process).filter(|container| !container.id.is_service()) {
+        match graph.container_of(process).filter(|container| !container.id.is_host_workload()) {
             Some(container) => Self::of_container(graph.name(), container),
             None => Self::of_program(graph.name(), &process.name),
         }

@@ -14,7 +14,7 @@ const DOCKER_PROXY: &str = "docker-proxy";
 /// Whether a process is a proxy that Docker started. Other programs can have the same name, so the process must also
 /// run in the host's network namespace and outside of containers.
 pub(super) fn is_docker_proxy(process: &Process, host: Option<Netns>) -> bool {
-    let is_of_host = process.container.as_ref().is_none_or(ContainerId::is_service);
+    let is_of_host = process.container.as_ref().is_none_or(ContainerId::is_host_workload);
     process.name == DOCKER_PROXY && is_of_host && host.is_some() && process.netns == host
 }
 
@@ -68,7 +68,7 @@ impl Endpoint {
     #[must_use]
     pub fn container(&self) -> Option<&Arc<Container>> {
         match self {
-            Self::Process { container, .. } => container.as_ref().filter(|container| !container.id.is_service()),
+            Self::Process { container, .. } => container.as_ref().filter(|container| !container.id.is_host_workload()),
             Self::Container { container, .. } => Some(container),
             Self::Host(_) | Self::Service(_) | Self::Unknown { .. } | Self::Internet => None,
         }

@@ -91,7 +91,7 @@ impl AddressClaims {
     /// The network namespace of a process and its container, unless it uses the network of the host.
     fn occupied_by<'a>(&self, process: &Process, graph: &'a HostGraph) -> Option<(Netns, &'a Arc<Container>)> {
         let netns = process.netns.filter(|netns| !self.is_host_netns(*netns))?;
-        Some((netns, graph.container_of(process).filter(|container| !container.id.is_service())?))
+        Some((netns, graph.container_of(process).filter(|container| !container.id.is_host_workload())?))
     }
 
     /// Gives the larger tables their usual size, so that they seldom grow.

@@ -103,7 +103,7 @@ impl Members {
     fn take_containers(&mut self, ids: Projection<'_>, id: &NodeId, peer: &HostId, entry: &HostEntry) {
         let graph = &entry.graph;
         let containers =
-            graph.containers.values().filter(|container| !container.id.is_service() && !is_sandbox(container));
+            graph.containers.values().filter(|container| !container.id.is_host_workload() && !is_sandbox(container));
         for container in containers.filter(|container| ids.has_container(id, peer, container)) {
             let image = image_name(&container.image);
             if matches!(id, NodeId::Host(_)) && !image.is_empty() {

@@ -168,8 +168,10 @@ impl HostGraph {
 
     /// The containers outside of pods, without the services of systemd.
     pub fn single_replicas(&self) -> impl Iterator<Item = Replica> {
-        let single =
-            self.containers.values().filter(|container| pod_uid(container).is_none() && !container.id.is_service());
+        let single = self
+            .containers
+            .values()
+            .filter(|container| pod_uid(container).is_none() && !container.id.is_host_workload());
         single.map(|container| Replica { containers: vec![container.clone()], ..self.empty_replica() })
     }
 

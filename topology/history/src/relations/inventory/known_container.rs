@@ -21,7 +21,7 @@ use crate::relations::{End, EndKind};
 pub(in crate::relations) fn is_tracked(container: &Container) -> bool {
     let is_routine = container.labels.get(labels::POD_NAME).is_some_and(|pod| is_scheduled_run(pod))
         && !container.last_exit.is_some_and(ContainerExit::is_failure);
-    is_described(container) && !container.id.is_service() && !is_sandbox(container) && !is_routine
+    is_described(container) && !container.id.is_host_workload() && !is_sandbox(container) && !is_routine
 }
 
 /// Whether a container runtime responds, so that its list of containers is complete. `None` if there is no such source.

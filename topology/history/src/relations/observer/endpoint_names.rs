@@ -34,7 +34,7 @@ impl<'a> EndpointNames<'a> {
         let end = match (endpoint.container(), endpoint) {
             (Some(container), _) => End::of_container(host, container),
             (None, Endpoint::Process { process, .. })
-                if process.container.as_ref().is_some_and(|id| !id.is_service()) =>
+                if process.container.as_ref().is_some_and(|id| !id.is_host_workload()) =>
             {
                 return None;
             }
