@@ -18,6 +18,7 @@ pub mod names;
 #[cfg(test)]
 mod new_netns;
 pub mod orchestrators;
+mod packet_socket;
 pub mod process;
 pub mod requests;
 mod runtime_containers;

@@ -557,3 +557,22 @@ fn port_range(text: &str) -> Option<RangeInclusive<u16>> {
 
 #[cfg(test)]
 pub(super) mod tests;
+
+/// Runs `work` in the network namespace of process `door`, and passes that namespace to `work`. Also returns the CPU
+/// time that another thread spent on this. If the namespace of `door` is not readable, `work` runs in this program's
+/// own namespace.
+///
+/// # Errors
+/// If the namespace cannot be entered.
+pub(crate) fn run_in_host_netns<T: Send>(
+    proc_root: &Path,
+    door: u32,
+    work: impl FnOnce(Option<Netns>) -> T + Send,
+) -> Result<(T, Duration), NetnsProblem> {
+    let own = std::fs::metadata("/proc/thread-self/ns/net");
+    let own = own.map(|link| Netns(std::os::unix::fs::MetadataExt::ino(&link))).ok();
+    match of(proc_root, door) {
+        Ok(host) if own.is_some_and(|own| own != host) => run_in_netns(proc_root, host, door, || work(Some(host))),
+        _ => Ok((work(own), Duration::ZERO)),
+    }
+}

@@ -15,7 +15,7 @@ use topology::Netns;
 
 use crate::connections::links::{LINKS_MAX, links_to};
 use crate::connections::netlink::{DumpExtent, NetlinkError};
-use crate::connections::netns::{self, NetnsProblem, NetnsProcesses};
+use crate::connections::netns::{self, NetnsProcesses};
 use crate::host::networks;
 
 /// Index of the loopback interface in each network namespace.
@@ -64,7 +64,7 @@ impl AskerNamespaces {
             let links = links.into_iter().map(|(index, netns)| (Asker::Interface(index), netns));
             (own.chain(links).collect(), problem)
         };
-        match run_in_host_netns(proc_root, door, read) {
+        match netns::run_in_host_netns(proc_root, door, read) {
             Ok(((by_asker, problem), cpu_time)) => (Self { by_asker, problem }, cpu_time),
             Err(error) => (Self { by_asker: HashMap::new(), problem: Some(no_names(&error)) }, Duration::ZERO),
         }
@@ -84,27 +84,6 @@ fn with_problem<T>(links: Result<(Vec<T>, DumpExtent), NetlinkError>) -> (Vec<T>
 
 fn no_names(error: &dyn std::error::Error) -> String {
     format!("no DNS names for containers: {error}")
-}
-
-/// Runs `work` in the network namespace of process `door`, and passes that namespace to `work`. Also returns the CPU
-/// time that another thread spent on this. If the namespace of `door` is not readable, `work` runs in this program's
-/// own namespace.
-///
-/// # Errors
-/// If the namespace cannot be entered.
-pub(super) fn run_in_host_netns<T: Send>(
-    proc_root: &Path,
-    door: u32,
-    work: impl FnOnce(Option<Netns>) -> T + Send,
-) -> Result<(T, Duration), NetnsProblem> {
-    let own = std::fs::metadata("/proc/thread-self/ns/net");
-    let own = own.map(|link| Netns(std::os::unix::fs::MetadataExt::ino(&link))).ok();
-    match netns::of(proc_root, door) {
-        Ok(host) if own.is_some_and(|own| own != host) => {
-            netns::run_in_netns(proc_root, host, door, || work(Some(host)))
-        }
-        _ => Ok((work(own), Duration::ZERO)),
-    }
 }
 
 #[cfg(test)]

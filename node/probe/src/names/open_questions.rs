@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 use hickory_resolver::proto::rr::RecordType;
 
 use super::askers::{Asker, LOOPBACK_INDEX};
-use super::packet_socket::PacketSighting;
 use super::recent_map::RecentMap;
+use crate::packet_socket::PacketSighting;
 
 /// Maximum number of open questions. If there are more, the asker with the most questions loses its oldest question.
 /// With names of ordinary length, the questions take 1 MB. Each question is open for ten seconds, so answers are missed

@@ -13,8 +13,9 @@ use tokio::time::sleep;
 use super::dns_message::DnsMessage;
 use super::failed_lookups::Outcomes;
 use super::open_questions::OpenDnsQuestions;
-use super::packet_socket::{CAPTURE_MAX, DnsPacketSocket, PacketSighting, PacketSocketError};
+use super::packet_socket::{self, CAPTURE_MAX, PacketSocketError};
 use super::worker_state::NameWorkerState;
+use crate::packet_socket::{PacketSighting, PacketSocket};
 use crate::schedule::thread_cpu_time;
 
 /// Share of one CPU for reading. It is enough for about 2,000 answers per second, each with its question. A limit in bytes
@@ -41,7 +42,7 @@ const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(5 * 60);
 pub(super) async fn run(proc_root: &Path, door: u32, shared: &NameWorkerState) {
     let mut backoff = Backoff::default().reset_after(BACKOFF_RESET_AFTER);
     loop {
-        let opened = DnsPacketSocket::open(proc_root, door).and_then(|(packets, cpu_time)| {
+        let opened = packet_socket::open(proc_root, door).and_then(|(packets, cpu_time)| {
             shared.spend(cpu_time);
             packets.watched().map_err(PacketSocketError::Failed)
         });
@@ -61,7 +62,7 @@ pub(super) async fn run(proc_root: &Path, door: u32, shared: &NameWorkerState) {
 }
 
 /// Reads until the socket fails, and returns the error.
-async fn read(packets: &AsyncFd<DnsPacketSocket>, shared: &NameWorkerState) -> io::Error {
+async fn read(packets: &AsyncFd<PacketSocket>, shared: &NameWorkerState) -> io::Error {
     let mut buffer = vec![0; CAPTURE_MAX];
     let mut questions = OpenDnsQuestions::new();
     let mut allowance = SnoopCpuBudget::new(Instant::now());
@@ -92,7 +93,7 @@ async fn read(packets: &AsyncFd<DnsPacketSocket>, shared: &NameWorkerState) -> i
 
 /// Reads up to one batch of packets. Returns true if no packets are left.
 fn read_batch(
-    packets: &DnsPacketSocket,
+    packets: &PacketSocket,
     buffer: &mut [u8],
     questions: &mut OpenDnsQuestions,
     shared: &NameWorkerState,
@@ -112,7 +113,7 @@ fn read_batch(
 }
 
 /// Asks the kernel whether it has dropped packets.
-fn note_drops(packets: &DnsPacketSocket, questions: &mut OpenDnsQuestions, shared: &NameWorkerState) {
+fn note_drops(packets: &PacketSocket, questions: &mut OpenDnsQuestions, shared: &NameWorkerState) {
     if packets.has_dropped() {
         let now = Instant::now();
         questions.dropped(now);
