@@ -3,7 +3,7 @@
 //! [`Controls`] implements the interface of the web server, [`HostControls`]. The web server checks who may do what.
 //!
 //! - `runtime.rs`: the interface of a container runtime. A new runtime implements it, and is added to `Controls::runtime`.
-//! - `docker.rs`: the daemons with Docker's API. `cri.rs`: containerd and CRI-O.
+//! - `docker.rs`: the daemons with Docker's API. `cri.rs`: containerd and CRI-O. `units.rs`: systemd.
 //! - `host_reach.rs`: whether a container can control the host.
 //! - `host_shell.rs`, `pty.rs`: a login shell on the host.
 //! - `processes.rs`: signals to processes. A signal never reaches a newer process with the same pid.
@@ -19,6 +19,7 @@ mod processes;
 mod pty;
 mod runtime;
 mod sessions;
+mod units;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -37,6 +38,8 @@ use ui::control::{
 
 pub use self::docker::frames::{OutputDecoder, OutputPiece};
 pub use ui::control::OutputChannel;
+
+pub(crate) use self::units::UnitControls;
 
 use self::cri::Cri;
 use self::docker::Docker;
@@ -58,6 +61,7 @@ pub struct Controls {
     cri: Vec<probe::cri::Config>,
     /// `None` if this peer has no credentials for an API server.
     kubernetes: Option<kubernetes::Connection>,
+    units: Option<UnitControls>,
     /// The containers of each runtime.
     runtime_containers: watch::Receiver<RuntimeContainers>,
     sessions: TerminalSessions,
@@ -79,13 +83,18 @@ impl Controls {
         secret_files: &[PathBuf],
     ) -> Self {
         let sessions = TerminalSessions::new(Arc::new(HostProcesses::new(proc_root)), state_dir, secret_files);
-        Self { docker, cri, kubernetes: None, runtime_containers, sessions }
+        Self { docker, cri, kubernetes: None, units: None, runtime_containers, sessions }
     }
 
     /// The same controls, which also change the objects of a Kubernetes cluster.
     #[must_use]
     pub fn with_kubernetes(self, kubernetes: Option<kubernetes::Connection>) -> Self {
         Self { kubernetes, ..self }
+    }
+
+    /// The same controls, which also act on systemd units.
+    pub(crate) fn with_units(self, units: UnitControls) -> Self {
+        Self { units: Some(units), ..self }
     }
 
     /// Kills all processes of terminal sessions. Call it when the peer stops. Otherwise, these processes run until the peer starts
@@ -111,10 +120,15 @@ impl Controls {
     async fn container(&self, id: &str) -> Result<(Box<dyn ContainerRuntime>, ContainerId), ControlError> {
         let is_full = id.len() == ID_DIGITS && id.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
         let not_an_id = || {
-            let reason = format!("this is not the ID of a container, which has {ID_DIGITS} hexadecimal digits");
+            let reason = format!(
+                "this is not the ID of a container, which has {ID_DIGITS} hexadecimal digits; /api/containers?name=NAME finds the ID of a container or unit"
+            );
             ControlError::NotFound(reason)
         };
         let id = ContainerId::new(id).map_err(|_| not_an_id())?;
+        if let Some(units) = self.units.clone().filter(|_| id.is_host_workload()) {
+            return Ok((Box::new(units), id));
+        }
         let known = self.runtime_containers.borrow().find(&id).map(|(source, _)| source);
         if let Some(runtime) = known.filter(|source| source.is_runtime()) {
             return Ok((self.runtime(runtime)?, id));

@@ -11,6 +11,8 @@ use ui::ProxyLogin;
 pub struct ControlConfig {
     /// The highest role on this host, whatever a token allows.
     pub limit: Role,
+    /// Whether the roles `logs` and `lifecycle` cover the systemd units that are applications. Otherwise these need the role `host`.
+    pub covers_units: bool,
     /// Whether people can see the map without a token. If the mesh has no secret, all except strangers can.
     pub view_without_login: bool,
     /// The certificate of the web page. `None`: the peer creates one.

@@ -5,11 +5,13 @@ mod recording_file;
 
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use diagnosis::{Judge, Moment};
 use gossip::identity::state_dir::StateDir;
+use probe::refusals::Refusals;
 use probe::schedule::read_clocks;
 use probe::signals::SignalQueue;
 use probe::{ProbeUpdate, SourceId, UpdateSender};
@@ -30,6 +32,7 @@ pub(crate) struct JudgeTask {
     pub(crate) own: HostId,
     pub(crate) cluster: watch::Receiver<Cluster>,
     pub(crate) signals: SignalQueue,
+    pub(crate) refusals: Refusals,
     pub(crate) timing: Timing,
     pub(crate) faults: watch::Receiver<HostFaults>,
     /// Where the judge keeps what must outlast a restart. `None` if this peer stores nothing about its host.
@@ -48,7 +51,7 @@ pub(crate) struct HostFaults {
 
 impl JudgeTask {
     /// Runs until the hub has ended.
-    pub(crate) async fn run(self) {
+    pub(crate) async fn run(mut self) {
         let start = Instant::now();
         let mut judge = Judge::new(self.own.clone(), self.timing);
         let mut files =
@@ -62,6 +65,7 @@ impl JudgeTask {
             let cluster = self.cluster.borrow().clone();
             let (mut signals, dropped) = self.signals.take();
             signals.extend(self.faults.borrow().signals());
+            let refusals_error = self.refusals.take(&judge.closed_ports()).map(|refused| signals.extend(refused)).err();
             judge.round(now, &cluster, &signals);
             if let Some(recording) = &mut recording {
                 recording.record(now.at, &cluster, &signals).await;
@@ -80,7 +84,7 @@ impl JudgeTask {
                 published_facts.clone_from(&facts);
                 updates.push(ProbeUpdate::Facts(SourceId::Symptoms, facts));
             }
-            let status = status(overloaded_at.map(|at| now.uptime - at));
+            let status = status(overloaded_at.map(|at| now.uptime - at), refusals_error);
             if published_status.replace(status.clone()).as_ref() != Some(&status) {
                 updates.push(ProbeUpdate::Status(SourceId::Symptoms, status));
             }
@@ -101,11 +105,14 @@ impl HostFaults {
     }
 }
 
-/// `since_overload` is the time since a signal, a symptom or a dependency was last left out.
-fn status(since_overload: Option<Duration>) -> SourceStatus {
-    let (state, reason) = match since_overload.filter(|time| *time <= LOSS_REPORTED) {
-        Some(_) => (SourceState::Degraded, "too many failures at once: some problems of this host may be missing"),
-        None => (SourceState::Ok, ""),
-    };
-    SourceStatus { state, mode: "signals".to_owned(), reason: reason.to_owned() }
+/// `since_overload` is the time since a signal, a symptom or a dependency was last left out. `refusals_error` says why refusals are unknown.
+fn status(since_overload: Option<Duration>, refusals_error: Option<io::Error>) -> SourceStatus {
+    let overload = since_overload
+        .filter(|time| *time <= LOSS_REPORTED)
+        .map(|_| "too many failures at once: some problems of this host may be missing".to_owned());
+    let refusals_error = refusals_error
+        .map(|error| format!("cannot see the clients of a closed port, which needs CAP_NET_RAW: {error}"));
+    let reason = overload.or(refusals_error);
+    let state = if reason.is_some() { SourceState::Degraded } else { SourceState::Ok };
+    SourceStatus { state, mode: "signals".to_owned(), reason: reason.unwrap_or_default() }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use probe::orchestrators::kubernetes::{self, Kubernetes};
 use probe::orchestrators::swarm::Swarm;
 use probe::schedule::EarlyRoundTrigger;
-use probe::{ProbeUpdate, SourceId, connections, cri, docker, host, names, process, requests, saturation};
+use probe::{ProbeUpdate, SourceId, connections, cri, docker, host, names, process, requests, saturation, systemd};
 use tokio::sync::watch;
 use topology::model::fact::{SourceState, SourceStatus};
 use topology::{HostId, Timing};
@@ -38,6 +38,8 @@ pub struct ProbeConfig {
     pub names: bool,
     /// Whether to measure usage against limits.
     pub limits: bool,
+    /// Whether to follow the units of systemd.
+    pub systemd: bool,
     /// Whether to count requests.
     pub requests: bool,
     /// Names that the operator gave to services outside the cluster.
@@ -53,9 +55,9 @@ pub struct ProbeConfig {
 impl ProbeConfig {
     /// The sources that report a status on every host.
     pub(crate) fn sources(&self) -> impl Iterator<Item = SourceId> {
-        use SourceId::{Connections, Conntrack, Docker, Ebpf, Host, Limits, Names, Podman, Process, Requests};
+        use SourceId::{Connections, Conntrack, Docker, Ebpf, Host, Limits, Names, Podman, Process, Requests, Systemd};
         let runtimes = self.cri.iter().map(|cri| cri.runtime).chain(self.docker.is_some().then_some(Podman));
-        [Host, Process, Connections, Ebpf, Conntrack, Names, Limits, Requests, Docker]
+        [Host, Process, Connections, Ebpf, Conntrack, Names, Limits, Requests, Systemd, Docker]
             .into_iter()
             .chain(runtimes)
             .chain(self.kubernetes.is_some().then_some(SourceId::Kubernetes))
@@ -66,6 +68,7 @@ impl ProbeConfig {
 pub(crate) struct ProbeChannels {
     pub(crate) updates: probe::UpdateSender,
     pub(crate) runtime_containers: watch::Sender<probe::RuntimeContainers>,
+    pub(crate) units: watch::Sender<systemd::Units>,
     pub(crate) flows_to_mark: connections::FlowsToMark,
     pub(crate) aggregates: connections::AggregateChannels,
     pub(crate) usage: connections::UsageQueue,
@@ -81,13 +84,14 @@ pub(crate) fn start(
     config: &ProbeConfig,
     mesh_addresses: Vec<SocketAddr>,
     own_names: Vec<String>,
-    ProbeChannels { updates, runtime_containers, flows_to_mark, aggregates, usage, viewers, signals }: ProbeChannels,
+    ProbeChannels { updates, runtime_containers, units, flows_to_mark, aggregates, usage, viewers, signals }: ProbeChannels,
     tasks: &mut Tasks,
 ) -> io::Result<()> {
     let updates = redacted(config, updates, tasks);
     let (unmeasured, unreadable) = watch::channel(Arc::default());
     let (table, processes) = watch::channel(Arc::default());
     let (remotes, wanted) = watch::channel(Arc::default());
+    let (roles, known_roles) = watch::channel(Arc::default());
     let process_trigger = EarlyRoundTrigger::default();
     let connection_trigger = EarlyRoundTrigger::default();
     let root = &config.proc_root;
@@ -106,6 +110,7 @@ pub(crate) fn start(
         nudge: connection_trigger.clone(),
         nudge_processes: process_trigger.clone(),
         remotes,
+        roles,
         flows_to_mark,
         aggregates,
         usage,
@@ -123,6 +128,8 @@ pub(crate) fn start(
                 unmeasured,
                 runtime_containers: runtime_containers.clone(),
                 viewers,
+                roles: known_roles,
+                units: units.subscribe(),
             },
             process_trigger.clone(),
             tasks.stop(),
@@ -139,6 +146,12 @@ pub(crate) fn start(
         let reason = "switched off by --no-names or --local: addresses outside the cluster have no names, and services are \
                       recognised only by their networks";
         tasks.spawn(report_disabled_source(updates.clone(), SourceId::Names, reason.to_owned()));
+    }
+    if config.systemd {
+        tasks.spawn_until_stopped(systemd::run(root.clone(), units, updates.clone()));
+    } else {
+        let reason = "switched off by --no-systemd: units have no exit codes, logs and controls";
+        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Systemd, reason.to_owned()));
     }
     for runtime in &config.cri {
         let probe = cri::spawn(runtime.clone(), updates.clone(), runtime_containers.clone(), tasks.stop());

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use api::peers::MeshReport;
 use gossip::mesh::Role;
 use probe::connections::{AggregateChannels, FlowsToMark, UsageQueue};
+use probe::refusals::Refusals;
 use probe::signals::SignalQueue;
 use probe::{RuntimeContainers, UpdateSender, Viewers};
 use prometheus_client::registry::Registry;
@@ -22,7 +23,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use topology::{Cluster, ClusterId, HostId};
 
-use crate::control::Controls;
+use crate::control::{Controls, UnitControls};
 use crate::control_setup::ControlSetup;
 use crate::demo::{DemoChannels, DemoTask};
 use crate::history_thread::{self, HistoryThread};
@@ -88,10 +89,19 @@ impl<'a> Peer<'a> {
         let mut host_controls = None;
         if let Some(probes) = &config.probes {
             let (runtime_containers, known_containers) = watch::channel(RuntimeContainers::default());
+            let (units, known_units) = watch::channel(None);
+            let unit_controls = UnitControls {
+                own: self.id.clone(),
+                cluster: mesh.map.cluster.clone(),
+                units: known_units,
+                proc_root: probes.proc_root.clone(),
+                is_opted_in: config.control.covers_units,
+            };
             let cluster = mesh.map.cluster.clone();
             let channels = ProbeChannels {
                 updates: mesh.updates.clone(),
                 runtime_containers,
+                units,
                 flows_to_mark: mesh.flows_to_mark.clone(),
                 aggregates: AggregateChannels { cluster, names: Default::default(), addresses },
                 usage: usage.clone(),
@@ -102,7 +112,7 @@ impl<'a> Peer<'a> {
             self.start_judge(probes, &mesh, channels.signals.clone(), &stores);
             self.tasks.spawn_until_stopped(notify::publish_silences(setup.silences.clone(), mesh.updates.clone()));
             self.start_probes(probes, &mesh, channels)?;
-            host_controls = Some(self.start_controls(probes, known_containers));
+            host_controls = Some(self.start_controls(probes, known_containers, unit_controls));
         }
 
         let MapChannels { metrics, clock_requests, cluster, peers } = mesh.map;
@@ -199,6 +209,7 @@ impl<'a> Peer<'a> {
             own: self.id.clone(),
             cluster: mesh.map.cluster.clone(),
             signals,
+            refusals: Refusals::new(probes.proc_root.clone()),
             timing: probes.timing,
             faults: mesh.faults.clone(),
             state_dir: stores.relations.is_some().then(|| self.config.state_dir.clone()),
@@ -224,6 +235,7 @@ impl<'a> Peer<'a> {
         &mut self,
         probes: &ProbeConfig,
         containers: watch::Receiver<RuntimeContainers>,
+        units: UnitControls,
     ) -> Arc<Controls> {
         let controls = Controls::new(
             probes.proc_root.clone(),
@@ -233,7 +245,7 @@ impl<'a> Peer<'a> {
             self.config.state_dir.clone(),
             &self.config.control.secret_files,
         );
-        let controls = Arc::new(controls.with_kubernetes(probes.kubernetes.clone()));
+        let controls = Arc::new(controls.with_kubernetes(probes.kubernetes.clone()).with_units(units));
         let ending = controls.clone();
         let stop = self.tasks.stop();
         self.tasks.spawn(async move {

@@ -83,7 +83,7 @@ pub use cluster::Cluster;
 pub use cluster::claims::Endpoint;
 pub use cluster::threads::Threads;
 pub use describe::metadata::{MetadataRow, MetadataTable, MetadataTableCells, MetadataTableRow};
-pub use describe::metric::{MetricRow, MetricSample, MetricValue};
+pub use describe::metric::{MetricRow, MetricSample, MetricValue, replicas as replica_metrics};
 pub use model::clock_offset::ClockOffset;
 pub use model::id::{ClusterId, ContainerId, HostId, ID_BYTES_MAX, ImageId, InvalidId, Netns, ProcessId, Timestamp};
 pub use model::key::{FactKey, InvalidFactKey};

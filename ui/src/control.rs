@@ -10,7 +10,7 @@ use std::pin::Pin;
 use futures_util::Stream;
 use serde::Serialize;
 use tokio::io::AsyncWrite;
-use topology::ProcessId;
+use topology::{ContainerId, ProcessId};
 
 pub use api::control::Environment;
 pub use api::terminal::{Output, OutputChannel, TerminalSize};
@@ -103,8 +103,14 @@ pub struct ContainerState {
     pub tty: bool,
     /// Whether the main process reads input, so that attaching is useful.
     pub open_stdin: bool,
-    /// Why a terminal in this container can control the host, for people. `None` if it cannot.
+    /// Why a terminal in this container can control the host, for people. `None` if it cannot. For a systemd unit, this is the
+    /// reason why all its controls need access to the host.
     pub controls_host: Option<String>,
+}
+
+/// Whether the ID of a container is that of a systemd unit or a program.
+pub(crate) fn is_host_workload(id: &str) -> bool {
+    id.starts_with(ContainerId::HOST_WORKLOAD)
 }
 
 /// Phase in the life of a container.

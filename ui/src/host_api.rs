@@ -38,7 +38,7 @@ use signals::parse_signal;
 
 use crate::auth::audit::AuditedAction;
 use crate::auth::{Auth, Caller};
-use crate::control::{ContainerChange, ControlError, HostControls, Signal};
+use crate::control::{ContainerChange, ControlError, HostAccess, HostControls, Signal, is_host_workload};
 use crate::http::error::{ApiError, RequestError, bad_parameter, quoted};
 use crate::http::fair_limit::FairLimit;
 use crate::http::params::{Params, flag, path_parameters};
@@ -92,6 +92,13 @@ impl HostApi {
             changes: Arc::default(),
             terminals: TerminalPermits::default(),
         }
+    }
+
+    /// Checks that the caller has the role `host`, if the ID is that of a unit which needs it.
+    async fn check_unit(&self, id: &str, host_access: HostAccess) -> Result<(), ControlError> {
+        let Some(refusal) = host_access.err().filter(|_| is_host_workload(id)) else { return Ok(()) };
+        let why = self.host.container(id).await?.controls_host;
+        why.map_or(Ok(()), |why| Err(ControlError::Forbidden(format!("{why}: {refusal}"))))
     }
 }
 
@@ -198,7 +205,8 @@ async fn change_container(
     waits: bool,
 ) -> Result<Response, ApiError> {
     let action = AuditedAction::new(&api.auth, caller, name, &id)?;
-    let running = match api.changes.begin(&id, name, change) {
+    let allowed = api.check_unit(&id, caller.host_access(&api.auth)).await;
+    let running = match allowed.and_then(|()| api.changes.begin(&id, name, change)) {
         Ok(running) => running,
         Err(refused) => return Ok(action.record(Err(refused))?),
     };

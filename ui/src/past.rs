@@ -16,6 +16,7 @@ mod error;
 mod export;
 mod fair_queue;
 mod map;
+mod marks;
 mod overview;
 mod playback;
 mod replays;
@@ -41,6 +42,7 @@ use crate::http::client::Client;
 use crate::http::error::{ApiError, bad_parameter};
 use crate::http::fair_limit::FairLimit;
 use crate::http::time_parameter::optional_time;
+use crate::map::problem_log::ProblemLog;
 use crate::server::Server;
 use crate::server::metrics::HttpMetrics;
 use export::Exports;
@@ -57,14 +59,15 @@ pub(crate) struct PastApi {
     auth: Arc<Auth>,
     rpc: Arc<Rpc>,
     history: History,
+    problems: Arc<ProblemLog>,
     /// `None` if there is no recording.
     past: Option<Arc<Past>>,
 }
 
 impl PastApi {
-    pub(crate) fn new(auth: &Arc<Auth>, rpc: &Arc<Rpc>, history: History) -> Self {
+    pub(crate) fn new(auth: &Arc<Auth>, rpc: &Arc<Rpc>, history: History, problems: Arc<ProblemLog>) -> Self {
         let past = Past::new(&history, auth.server.metrics.clone()).map(Arc::new);
-        Self { server: auth.server.clone(), auth: auth.clone(), rpc: rpc.clone(), history, past }
+        Self { server: auth.server.clone(), auth: auth.clone(), rpc: rpc.clone(), history, problems, past }
     }
 
     /// The recording, or the error for requests that need one.

@@ -63,4 +63,6 @@ pub struct ProcessRow {
     pub netns: Option<Netns>,
     /// The container it runs in.
     pub container: Option<ContainerId>,
+    /// The host workload that it belongs to, if this is an application.
+    pub application: Option<ContainerId>,
 }

@@ -19,6 +19,7 @@ use std::sync::Arc;
 use topology::ContainerId;
 
 pub use mounts::{CgroupMounts, unescape as unescape_mount_path};
+pub(crate) use plain::id as plain_id;
 pub use plain::{PlainContainer, parse as parse_plain};
 pub use usage::{CgroupDirs, CgroupMemory, CgroupUsageReader, CpuQuota};
 

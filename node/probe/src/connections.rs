@@ -23,6 +23,7 @@ mod loss;
 mod mesh_connections;
 pub mod netlink;
 pub mod netns;
+mod network_roles;
 mod snapshot;
 pub mod sock_diag;
 pub mod socket_owners;
@@ -62,6 +63,7 @@ use mesh_connections::MeshConnections;
 use netns::{
     NetnsProcesses, NetnsScan, NetnsScanFocus, NetnsScanner, NetnsScans, NetnsWithoutProcess, SocketDifference,
 };
+pub use network_roles::{NetworkRole, NetworkRoles};
 use snapshot::{LISTENERS_MAX, NetnsClassifiers};
 use socket_owners::SocketOwners;
 use unix_connections::UnixConnections;
@@ -125,6 +127,8 @@ pub struct ConnectionProbeChannels {
     /// Receives all remote addresses of flows, except those of this host. The names probe finds the names of these
     /// addresses.
     pub remotes: watch::Sender<Arc<RemoteAddresses>>,
+    /// Receives the processes that serve or use something.
+    pub roles: watch::Sender<Arc<NetworkRoles>>,
     /// The flows whose remote endpoint has left.
     pub flows_to_mark: FlowsToMark,
     /// The channels for aggregates of Internet addresses.
@@ -435,7 +439,7 @@ impl ConnectionProbe {
             self.namespaces = namespaces;
             self.owners.take_processes(&self.namespaces);
             self.without_process.take_processes(&table);
-            self.scanner.include_unix(unix_connections::has_containers(&table));
+            self.scanner.include_unix(unix_connections::has_workloads(&table));
             self.table_version += 1;
         }
         self.table = table;
@@ -499,6 +503,8 @@ impl ConnectionProbe {
             facts
                 .extend(own.filter(|own| !own.networks.is_empty()).map(Fact::Namespace).map(|fact| (fact.key(), fact)));
             self.unix.add_listeners(&mut facts);
+            let roles = Arc::new(network_roles::of(&facts, &self.unix, &self.table));
+            self.channels.roles.send_if_modified(|sent| std::mem::replace(sent, roles.clone()) != roles);
             self.remotes = self.tracker.external_addresses();
             self.send_remotes();
             updates.insert(0, ProbeUpdate::Facts(SourceId::Connections, facts));
@@ -598,7 +604,17 @@ mod tests {
             let row = |&(pid, netns, container): &(u32, u64, &str)| {
                 let container = topology::ContainerId::new(container).ok();
                 let id = ProcessId { pid, start: 1 };
-                (pid, ProcessRow { id, name: "x".into(), parent: 1, netns: Some(Netns(netns)), container })
+                (
+                    pid,
+                    ProcessRow {
+                        id,
+                        name: "x".into(),
+                        parent: 1,
+                        netns: Some(Netns(netns)),
+                        container,
+                        application: None,
+                    },
+                )
             };
             ProcessTable { rows: rows.iter().map(row).collect() }
         };

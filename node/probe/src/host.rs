@@ -1,4 +1,4 @@
-//! The host probe: operating system, networks, CPU and memory of the machine.
+//! The host probe: operating system, networks, CPU, memory and disk IO of the machine.
 
 pub(super) mod networks;
 mod os_release;
@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use topology::Netns;
 use topology::model::fact::{Fact, Host, SourceState, SourceStatus};
-use topology::model::metrics::{HostMetrics, MetricBlock};
+use topology::model::metrics::{DiskMetrics, HostMetrics, IoRates, MetricBlock};
 use topology::model::services::ServiceRule;
 
 pub(crate) use own_container::{host_path, lasting_path, path_on_host};
@@ -23,6 +23,7 @@ pub use resources::{CpuTimes, HostMemory, HostResources, load1_hundredths};
 
 use crate::connections::address_changes::AddressChanges;
 use crate::connections::netns;
+use crate::io_counters::{DiskLayers, IoMeter, parse_diskstats};
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use crate::{ProbeUpdate, SourceId, UpdateSender, kernel_file};
 
@@ -83,6 +84,8 @@ pub struct HostProbe {
     host: Host,
     published: Option<Host>,
     cpu: Option<CpuTimes>,
+    disks: DiskLayers,
+    disk_io: IoMeter<()>,
     rounds: u32,
     /// Reports changes of the networks in `host`. `None` if the next round must read the networks.
     address_changes: Option<AddressChanges>,
@@ -105,6 +108,8 @@ impl HostProbe {
             host: Host::default(),
             published: None,
             cpu: None,
+            disks: DiskLayers::default(),
+            disk_io: IoMeter::default(),
             rounds: 0,
             address_changes: None,
             container_problem,
@@ -115,6 +120,7 @@ impl HostProbe {
     pub fn round(&mut self, now: ClockReading) -> RoundReport {
         if self.rounds.is_multiple_of(RELEASE_ROUNDS) {
             self.refresh_release();
+            self.disks.forget();
             self.address_changes = None;
         }
         self.rounds = self.rounds.wrapping_add(1);
@@ -197,12 +203,17 @@ impl HostProbe {
         let cpu = CpuTimes::parse(&read("stat")?)?;
         let memory = HostMemory::parse(&read("meminfo")?)?;
         let load1 = load1_hundredths(&read("loadavg")?)?;
+        let disk_io = read("diskstats").and_then(|text| self.disks.total(parse_diskstats(&text)));
+        self.disk_io.record(now.clock, disk_io.map(|counters| ((), counters)));
+        let IoRates { input: read, output: written } = self.disk_io.rates();
         let before = self.cpu.replace(cpu);
         Some(HostMetrics {
             at: now.at,
             cpu: before.map_or(0, |before| cpu.busy_since(before)),
             memory_kib: memory.total_kib.saturating_sub(memory.available_kib),
             load1,
+            // The hub adds the used space from the source `limits`.
+            disks: DiskMetrics { used: None, read, written },
             probe_cpu: Vec::new(),
             probe_lost: Vec::new(),
         })

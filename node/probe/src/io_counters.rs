@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use topology::model::metrics::{ByteRate, IoRates};
 
-pub(crate) use disks::{BlockDevice, DiskLayers, parse_blkio, parse_io_stat};
+pub(crate) use disks::{BlockDevice, DiskLayers, parse_blkio, parse_diskstats, parse_io_stat};
 
 /// The numbers of bytes that were transferred so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -20,12 +20,14 @@ mod new_netns;
 pub mod orchestrators;
 mod packet_socket;
 pub mod process;
+pub mod refusals;
 pub mod requests;
 mod runtime_containers;
 pub mod saturation;
 pub mod schedule;
 pub mod secrets;
 pub mod signals;
+pub mod systemd;
 mod viewers;
 
 use std::collections::BTreeMap;
@@ -59,6 +61,8 @@ pub enum SourceId {
     Requests,
     /// Usage against limits, and stopped processes.
     Limits,
+    /// The states of systemd units. The process probe puts them into its facts.
+    Systemd,
     /// The judge, which turns the signals of the other sources into symptoms.
     Symptoms,
     /// The silences of problems. It has no status.
@@ -117,6 +121,7 @@ impl fmt::Display for SourceId {
             Self::Names => "names",
             Self::Requests => "requests",
             Self::Limits => "limits",
+            Self::Systemd => "systemd",
             Self::Symptoms => "symptoms",
             Self::Silences => "silences",
             Self::Kubernetes => "kubernetes",

@@ -4,7 +4,7 @@
 //! read once a minute: each regular scan reads the details of a few processes.
 //!
 //! The probe publishes the processes and containers of the host, and the resources that they use. It finds containers by the
-//! names of cgroups, so it needs no container runtime.
+//! names of cgroups, so it needs no container runtime. It also describes the units and programs of the host as containers.
 
 mod container_io;
 mod containers;
@@ -12,6 +12,7 @@ mod coverage;
 pub(crate) mod cpu_clock;
 mod details;
 mod display_name;
+mod host_workloads;
 mod living_thread;
 mod open_stats;
 pub(crate) mod procfs;
@@ -33,12 +34,15 @@ use topology::model::metrics::MetricBlock;
 use topology::{ContainerId, FactKey};
 
 pub use display_name::COMMAND_LINE_BYTES_MAX;
+pub use host_workloads::WorkloadHints;
 pub use living_thread::living_thread;
 pub use scan::{Config, ProcessScanResult, ProcessScanner};
 pub use stat::ProcessStat;
 
 use crate::cgroup::UnmeasuredContainers;
+use crate::connections::NetworkRoles;
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
+use crate::systemd::Units;
 use crate::{
     ContainerInit, ContainerInits, ProbeUpdate, ProcessTable, RuntimeContainers, SourceId, UpdateSender, Viewers,
 };
@@ -75,6 +79,10 @@ pub struct ProcessProbeChannels {
     pub runtime_containers: watch::Sender<RuntimeContainers>,
     /// Without viewers, containers are measured less often.
     pub viewers: Viewers,
+    /// The processes that serve or use something. The next scan follows a change.
+    pub roles: watch::Receiver<Arc<NetworkRoles>>,
+    /// The states of the systemd units. A change triggers an early scan.
+    pub units: watch::Receiver<Units>,
 }
 
 /// Starts the probe, which scans every `interval`: see [`PROCESS_SCAN_INTERVAL`]. `nudge` triggers an early scan.
@@ -88,7 +96,8 @@ pub fn spawn(
     nudge: EarlyRoundTrigger,
     stop: CancellationToken,
 ) -> JoinHandle<()> {
-    let ProcessProbeChannels { updates, table, unmeasured, runtime_containers, viewers } = channels;
+    let ProcessProbeChannels { updates, table, unmeasured, runtime_containers, viewers, roles, units } = channels;
+    tokio::spawn(nudge_on_new_units(units.clone(), nudge.clone()));
     tokio::spawn(nudge_on_change(runtime_containers.subscribe(), nudge.clone(), stop.clone()));
     let schedule = ProbeSchedule { name: SourceId::Process, other_sources: &[], base: interval, budget: BUDGET };
     schedule::spawn(schedule, updates, nudge, stop, move || {
@@ -97,7 +106,10 @@ pub fn spawn(
         let table = table.clone();
         let unmeasured = unmeasured.clone();
         let viewers = viewers.clone();
+        let roles = roles.clone();
+        let units = units.clone();
         move |now: ClockReading| {
+            scan.set_hints(WorkloadHints { roles: roles.borrow().clone(), units: units.borrow().clone() });
             scan.set_watched(viewers.are_present(now.clock));
             let containers = runtime_containers.borrow().clone();
             let scanned = scan.scan_once(now, &containers);
@@ -154,6 +166,13 @@ async fn nudge_on_change(
             nudge.trigger_early_round();
         }
         known = current;
+    }
+}
+
+/// Ends with the source `systemd`.
+async fn nudge_on_new_units(mut units: watch::Receiver<Units>, nudge: EarlyRoundTrigger) {
+    while units.changed().await.is_ok() {
+        nudge.trigger_early_round();
     }
 }
 

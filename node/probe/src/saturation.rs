@@ -6,6 +6,7 @@
 
 mod cgroups;
 mod file_systems;
+mod growth;
 mod mounts;
 mod processes;
 #[cfg(test)]
@@ -33,6 +34,7 @@ use crate::signals::SignalQueue;
 use crate::{ProbeUpdate, SourceId, UpdateSender, kernel_file};
 use cgroups::Cgroups;
 use file_systems::FileSystems;
+use growth::Growth;
 use mounts::Mounts;
 use processes::Processes;
 
@@ -156,6 +158,8 @@ struct SaturationProbe {
     next: BTreeSet<Part>,
     /// The limits that were signals in the last round.
     near: BTreeSet<(Part, Limit, String)>,
+    /// By the part and the name of the file system.
+    growth: BTreeMap<(Part, String), Growth>,
     cgroups: Cgroups,
     processes: Processes,
     mounts: Mounts,
@@ -170,6 +174,7 @@ impl SaturationProbe {
             last_round_at: None,
             next: BTreeSet::new(),
             near: BTreeSet::new(),
+            growth: BTreeMap::new(),
             cgroups: Cgroups::default(),
             processes: Processes::default(),
             mounts: Mounts::default(),
@@ -193,6 +198,7 @@ impl SaturationProbe {
         }
         let block = round.due.is_none().then(|| MetricBlock::Limits(round.rows()));
         let updates = block.map(|block| ProbeUpdate::MetricBlock(SourceId::Limits, block)).into_iter().collect();
+        let filling = if round.due.is_none() { self.follow_growth(&round, now.clock) } else { Vec::new() };
         self.next = round.next;
         // The first good sample tells the judge that the bad ones were only a peak.
         let before = std::mem::take(&mut self.near);
@@ -213,7 +219,25 @@ impl SaturationProbe {
         let status = SourceStatus { state, mode: "polling".to_owned(), reason };
         let interval = self.last_round_at.replace(now.clock).map(|last| now.clock - last);
         let delay = interval.filter(|interval| *interval > SCHEDULE.base * 6 / 5).map(Signal::SamplesDelayed);
-        (signals.chain(round.frozen).chain(delay).collect(), RoundReport { updates, status, other_threads_cpu_time })
+        (
+            signals.chain(filling).chain(round.frozen).chain(delay).collect(),
+            RoundReport { updates, status, other_threads_cpu_time },
+        )
+    }
+
+    /// The signals of the file systems that will soon be full. The round must have measured all of them.
+    fn follow_growth(&mut self, round: &Round<'_>, now: Instant) -> Vec<Signal> {
+        let mut before = std::mem::take(&mut self.growth);
+        let mut signals = Vec::new();
+        for ((part, _, object), usage) in round.usage.iter().filter(|((_, limit, _), _)| *limit == Limit::Space) {
+            let key = (part.clone(), object.clone());
+            let mut growth = before.remove(&key).unwrap_or_default();
+            if growth.is_filling(now, usage.used, usage.max) {
+                signals.push(Signal::Filling { holder: usage.holder.clone(), object: object.clone(), max: usage.max });
+            }
+            self.growth.insert(key, growth);
+        }
+        signals
     }
 }
 

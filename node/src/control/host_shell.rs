@@ -20,7 +20,7 @@ use super::runtime::{SHELL, TERM};
 use super::sessions::{OpenSession, TerminalSessions};
 
 /// Value of `PATH`, until the startup files of the login shell set another one.
-const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+pub(super) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// Longest passwd file that is read.
 const PASSWD_BYTES_MAX: u64 = 4 * 1024 * 1024;
@@ -108,7 +108,7 @@ async fn follow(
 /// Starts the shell in a new session whose terminal is `terminal`.
 fn spawn(proc_root: &Path, terminal: &OwnedFd) -> io::Result<Child> {
     let account = Account::of_this_user(proc_root);
-    let namespaces = namespaces(proc_root)?;
+    let namespaces = namespaces(proc_root, &NAMESPACES)?;
     let home = std::ffi::CString::new(account.home.as_str())?;
     let program = account.shell.rsplit('/').next().unwrap_or_default();
     let mut command = Command::new(&account.shell);
@@ -143,9 +143,9 @@ fn spawn(proc_root: &Path, terminal: &OwnedFd) -> io::Result<Child> {
 
 /// The namespaces of the host that this peer does not share. The peer may run in a container, or in a systemd service with its own
 /// view of the file system.
-fn namespaces(proc_root: &Path) -> io::Result<Vec<File>> {
+pub(super) fn namespaces(proc_root: &Path, names: &[&str]) -> io::Result<Vec<File>> {
     let mut namespaces = Vec::new();
-    for name in NAMESPACES {
+    for name in names {
         let of_host = proc_root.join("1/ns").join(name);
         match fs::read_link(&of_host) {
             Ok(link) if fs::read_link(Path::new("/proc/thread-self/ns").join(name))? != link => {

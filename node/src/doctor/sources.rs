@@ -34,6 +34,7 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
         signals: probe::signals::SignalQueue::default(),
         updates,
         runtime_containers: watch::Sender::default(),
+        units: watch::channel(None).0,
         flows_to_mark: connections::FlowsToMark::default(),
         aggregates: connections::AggregateChannels { cluster, names: names::ReceivedNames::default(), addresses },
         usage: connections::UsageQueue::default(),

@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use topology::model::fact::{Fact, ProbeStatus, SourceState, SourceStatus};
+use topology::model::fact::{Fact, Limit, ProbeStatus, SourceState, SourceStatus};
 use topology::model::graph::FactChange;
 use topology::model::metrics::{ContainerMetrics, FlowMetrics, MetricBlock, MetricSummary};
 use topology::{ContainerId, FactKey, Timestamp};
@@ -51,6 +51,8 @@ pub(super) struct LocalFacts {
     metrics: Vec<MetricBlock>,
     requests: probe::requests::RequestReport,
     summary: Option<MetricSummary>,
+    /// See [`DiskMetrics::used`](topology::model::metrics::DiskMetrics::used).
+    disk_used: Option<u32>,
     clock_steps: ClockSteps,
     pod_owners: PodOwners,
 }
@@ -79,7 +81,13 @@ impl LocalFacts {
             ProbeUpdate::MetricBlock(_, MetricBlock::Host(mut block)) => {
                 block.probe_cpu = self.costs.iter().map(|(name, cost)| (name.to_string(), *cost)).collect();
                 block.probe_lost = self.losses.iter().map(|(name, lost)| (name.to_string(), *lost)).collect();
+                block.disks.used = self.disk_used;
                 self.metrics.push(MetricBlock::Host(block));
+            }
+            ProbeUpdate::MetricBlock(_, MetricBlock::Limits(rows)) => {
+                let of_host = rows.iter().filter(|row| row.container.is_none() && row.limit == Limit::Space);
+                self.disk_used = of_host.map(|row| (10_000.0 * row.used as f64 / row.max as f64) as u32).max();
+                self.metrics.push(MetricBlock::Limits(rows));
             }
             ProbeUpdate::MetricBlock(_, block) => self.metrics.push(block),
         }

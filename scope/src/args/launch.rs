@@ -141,6 +141,10 @@ pub(crate) struct LaunchArgs {
     #[arg(long, env = "SCOPE_NO_LIMITS", value_parser = FalseyValueParser::new())]
     pub(crate) no_limits: bool,
 
+    /// Do not follow systemd: units have no exit codes, logs and controls
+    #[arg(long, env = "SCOPE_NO_SYSTEMD", value_parser = FalseyValueParser::new())]
+    pub(crate) no_systemd: bool,
+
     /// Do not count requests: edges have no rate, errors and latency. --no-ebpf implies this
     #[arg(long, env = "SCOPE_NO_REQUESTS", value_parser = FalseyValueParser::new())]
     pub(crate) no_requests: bool,
@@ -267,6 +271,7 @@ impl LaunchArgs {
             sources: ConnectionSources { ebpf: !self.no_ebpf, conntrack: !self.no_conntrack },
             names: !self.no_names,
             limits: !self.no_limits,
+            systemd: !self.no_systemd,
             requests: !self.no_requests && !self.no_ebpf,
             services: services.unwrap_or_default(),
             redaction: self.service.redaction(),

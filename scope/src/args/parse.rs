@@ -144,6 +144,6 @@ mod tests {
         let flags = launch.get_arguments().filter(|flag| headings.contains(&flag.get_help_heading()));
         let is_excluded = |id: &&str| EXCLUDED_BY_TOKEN.iter().any(|(ids, _)| ids.contains(id));
         let allowed: Vec<_> = flags.map(|flag| flag.get_id().as_str()).filter(|id| !is_excluded(id)).collect();
-        assert_eq!(allowed, ["controls", "no_dns"]);
+        assert_eq!(allowed, ["controls", "control_units", "no_dns"]);
     }
 }

@@ -52,6 +52,7 @@ async fn run(args: OpenArgs) -> Result<()> {
         notify: node::notify::NotifyConfig::default(),
         access: node::Access::default(),
         control: ControlConfig {
+            covers_units: false,
             // This machine itself is not controlled.
             limit: Role::View,
             // Other users of this machine can reach the port too.

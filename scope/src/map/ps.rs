@@ -57,12 +57,12 @@ fn view(listed: Listed) -> &'static str {
     }
 }
 
-/// Whether the node is a container that does not run, a pod that has succeeded, or a service of systemd.
+/// Whether the node is a container that does not run, a pod that has succeeded, or a systemd unit that is no application.
 fn is_left_out(node: &Node) -> bool {
     let state = node.metadata("docker_container_state_human");
     let has_ended = ["Created", "Exited", "Dead"].iter().any(|ended| state.starts_with(ended))
         || node.metadata("state") == "Completed";
-    has_ended || node.metadata("docker_container_runtime") == "systemd"
+    has_ended || (node.metadata("docker_container_runtime") == "systemd" && node.metadata("kind").is_empty())
 }
 
 fn is_out_of_memory(node: &Node) -> bool {
@@ -100,6 +100,8 @@ fn table<const CELLS: usize>(
 fn container(node: &Node) -> [String; 7] {
     let [image, tag] = ["docker_image_name", "docker_image_tag"].map(|id| node.metadata(id));
     let id: String = node.metadata("docker_container_id").chars().take(SHORT_ID_CHARS).collect();
+    // A host workload has no image.
+    let image = if image.is_empty() { node.metadata("kind") } else { image };
     let cause = if is_out_of_memory(node) { ", out of memory" } else { "" };
     let state = node.metadata("docker_container_state_human");
     [

@@ -30,7 +30,10 @@ pub(crate) fn needed(launch: &LaunchArgs) -> Set {
         // Enter network namespaces, and receive their closed sockets. eBPF and conntrack need nothing more.
         (probes, Set::SYS_ADMIN | Set::NET_ADMIN | Set::NET_BROADCAST),
         (probes && !launch.no_ebpf && ebpf::needs_locked_memory(), Set::SYS_RESOURCE),
-        (probes && !launch.no_names, Set::NET_RAW),
+        // Read DNS responses, and see the clients that a closed port refuses.
+        (probes, Set::NET_RAW),
+        // A peer in a container runs the journalctl of the host.
+        (probes && launch.control.control_units, Set::SYS_CHROOT),
         (probes && launch.control.controls >= Role::Exec, Set::KILL),
         // A shell on the host inherits the limits of the peer.
         (probes && launch.control.controls == Role::Host, Set::all()),

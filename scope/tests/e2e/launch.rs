@@ -36,10 +36,11 @@ fn launch_works_although_the_name_of_another_peer_cannot_be_resolved() {
 fn all_threads_of_a_peer_have_only_the_capabilities_that_its_flags_need() {
     let lab = lab!();
     let all = rustix::thread::capabilities(None).expect("the capabilities of the test").permitted;
-    let probes = Set::DAC_OVERRIDE | Set::SYS_PTRACE | Set::SYS_ADMIN | Set::NET_ADMIN | Set::NET_BROADCAST;
+    let probes =
+        Set::DAC_OVERRIDE | Set::SYS_PTRACE | Set::SYS_ADMIN | Set::NET_ADMIN | Set::NET_BROADCAST | Set::NET_RAW;
     let cases: [(&str, &[&str], Set); 5] = [
-        ("alpha", &["--no-ebpf"], probes | Set::NET_RAW | Set::KILL),
-        ("beta", &["--no-ebpf", "--no-names", "--controls=lifecycle"], probes),
+        ("alpha", &["--no-ebpf"], probes | Set::KILL),
+        ("beta", &["--no-ebpf", "--controls=lifecycle"], probes),
         ("gamma", &["--no-probe"], Set::empty()),
         ("delta", &["--no-probe", "--mesh-addr=0.0.0.0:430"], Set::NET_BIND_SERVICE),
         ("epsilon", &["--controls=host"], all),

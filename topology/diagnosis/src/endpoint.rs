@@ -60,7 +60,7 @@ pub(crate) fn of_owner(graph: &HostGraph, owner: FlowOwner, netns: Netns) -> Opt
     if let FlowOwner::Process(id) = owner
         && let Some(process) = graph.processes.get(&id)
     {
-        return (!is_infrastructure(process)).then(|| SymptomEndpoint::of_process(graph, process));
+        return (!only_checks(process)).then(|| SymptomEndpoint::of_process(graph, process));
     }
     if graph.host.netns == Some(netns) {
         return Some(SymptomEndpoint::of_host(graph));
@@ -83,7 +83,7 @@ pub(crate) fn outside(names: &BTreeSet<String>, address: IpAddr) -> SymptomEndpo
 
 /// Whether an edge belongs to the mesh, or to the probes of a kubelet.
 pub(crate) fn is_of_infrastructure(edge: &Edge) -> bool {
-    let is_it = |end: &Endpoint| matches!(end, Endpoint::Process { process, .. } if is_infrastructure(process));
+    let is_it = |end: &Endpoint| matches!(end, Endpoint::Process { process, .. } if only_checks(process));
     is_it(&edge.client) || is_it(&edge.server)
 }
 
@@ -108,6 +108,6 @@ fn has_monitor_image(container: &Container) -> bool {
     is_monitor(image_name(&container.image))
 }
 
-fn is_infrastructure(process: &Process) -> bool {
+fn only_checks(process: &Process) -> bool {
     process.is_peer() || process.is_kubelet()
 }

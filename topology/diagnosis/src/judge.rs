@@ -12,6 +12,7 @@
 //! A signal must be bad for [`Timing::signal_hold`] before it can be critical, so a redeployment causes no alarm.
 
 mod changes;
+mod closed_ports;
 mod conditions;
 mod crashes;
 mod dependencies;
@@ -21,7 +22,7 @@ mod past_use;
 mod requests;
 mod runtimes;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::mem::discriminant;
 use std::time::Duration;
 
@@ -187,6 +188,13 @@ impl Judge {
         symptoms.chain(self.reports.iter().cloned().map(Fact::Workload))
     }
 
+    /// The ports of this host that were in use and have closed. The next round needs a [`Signal::Refused`] for each client that they
+    /// refuse.
+    #[must_use]
+    pub fn closed_ports(&self) -> BTreeSet<u16> {
+        self.conditions.closed_ports.closed()
+    }
+
     /// The destinations that have worked, if they have changed since the last call.
     pub fn take_unsaved_destinations(&mut self) -> Option<Destinations> {
         self.past.take_unsaved()
@@ -278,7 +286,7 @@ fn is_same(one: &SymptomKind, other: &SymptomKind) -> bool {
         (SymptomKind::Degraded(one), SymptomKind::Degraded(other)) => {
             (&one.client, &one.server, one.port) == (&other.client, &other.server, other.port)
         }
-        (SymptomKind::Exhausted { .. }, _) => one == other,
+        (SymptomKind::Exhausted { .. } | SymptomKind::Filling { .. }, _) => one == other,
         _ => discriminant(one) == discriminant(other),
     }
 }

@@ -18,20 +18,24 @@ pub enum Kind {
     // A container does not run, or not for long.
     Crashed,
     CrashLoop,
+    FailedStart,
     Killed,
     OomKill,
     OomKills,
     OutOfMemory,
     Removed,
+    StartLimit,
     Stopped,
     // It runs, but does not work.
     Frozen,
     LoopbackOnly,
     Paused,
+    PortClosed,
     Starting,
     Unhealthy,
     // Limits.
     ConntrackFull,
+    DiskFilling,
     DiskFull,
     FilesFull,
     InodesFull,
@@ -108,7 +112,7 @@ impl Kind {
     pub fn class(self) -> KindClass {
         use Kind::*;
         match self {
-            Crashed | Killed | OutOfMemory | Removed | Stopped => KindClass::Ended,
+            Crashed | FailedStart | Killed | OutOfMemory | Removed | StartLimit | Stopped => KindClass::Ended,
             CrashLoop => KindClass::Restarting,
             Evicted | MissingImage | NoEndpoints | NotReady | NotStarting | StuckRollout | Unschedulable => {
                 KindClass::NotRunning
@@ -163,6 +167,9 @@ impl Statement {
             SymptomKind::CrashLoop(exit) if exit.cause == ExitCause::OutOfMemory => {
                 Self::harmful(Kind::CrashLoop, Cause, format!("is killed again and again: {}", memory()))
             }
+            SymptomKind::CrashLoop(exit) if exit.cause == ExitCause::FailedStart => {
+                Self::harmful(Kind::CrashLoop, CauseOrEffect, "fails to start again and again")
+            }
             SymptomKind::CrashLoop(exit) => {
                 Self::harmful(Kind::CrashLoop, CauseOrEffect, format!("crashes again and again: {exit}"))
             }
@@ -184,6 +191,15 @@ impl Statement {
                 "loses large packets on the way to another host: check the MTU",
             ),
             SymptomKind::Exhausted { limit, object, max } => Self::of_limit(*limit, object, *max),
+            SymptomKind::Filling { object, max } => {
+                let size = whole_size(*max);
+                let predicate =
+                    format!("will have a full file system within a day at its present growth: {object} ({size})");
+                Self::new(Kind::DiskFilling, Harmless, predicate)
+            }
+            SymptomKind::PortClosed(port) => {
+                Self::new(Kind::PortClosed, CauseOrEffect, format!("has closed port {port}, and refuses its clients"))
+            }
             SymptomKind::Failing(edge) if edge.lost.is_empty() => {
                 Self::new(Kind::FailingDestination, Harmless, seen_by_client(edge))
             }
@@ -210,6 +226,9 @@ impl Statement {
     pub(crate) fn of_absence(container: Option<&Container>) -> Self {
         match container.map(|container| container.last_exit) {
             None => Self::new(Kind::Removed, Weight::Cause, "was removed"),
+            Some(None) if container.is_some_and(|container| container.id.is_host_workload()) => {
+                Self::new(Kind::Stopped, Weight::Cause, "has stopped or was killed")
+            }
             Some(None) => Self::new(Kind::Stopped, Weight::Cause, "does not run"),
             Some(Some(exit)) => Self::of_exit(exit, container),
         }
@@ -275,6 +294,11 @@ impl Statement {
             }
             ExitCause::Killed => {
                 Self::new(Kind::Killed, Cause, format!("was killed on request (exit code {})", exit.code))
+            }
+            ExitCause::FailedStart => Self::new(Kind::FailedStart, CauseOrEffect, "has failed to start"),
+            ExitCause::StartLimit => {
+                let predicate = format!("has failed so often that systemd does not start it again: {exit}");
+                Self::new(Kind::StartLimit, CauseOrEffect, predicate)
             }
             ExitCause::Unknown if exit.is_failure() => {
                 Self::new(Kind::Crashed, CauseOrEffect, format!("has crashed: {exit}"))

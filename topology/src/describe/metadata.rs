@@ -22,6 +22,7 @@ use crate::model::id::Timestamp;
 use crate::model::image_name::{image_name, image_tag};
 use crate::model::metrics::LimitUsage;
 use crate::model::units::whole_size;
+use crate::model::workload::programs::SYSTEMD;
 use crate::model::workload::{labels, pod_uid};
 use crate::view::node::{Node, NodeSubject};
 
@@ -179,6 +180,7 @@ fn of_container(container: &Container, clock: ClockOffset, until: Timestamp) -> 
         (runtime, None) => runtime.to_owned(),
     };
     [
+        row("kind", "Kind", application_kind(container), 0.9, TEXT),
         row("docker_image_tag", "Image tag", tag, 1.0, TEXT),
         row("docker_image_name", "Image name", name, 2.0, TEXT),
         row("docker_container_command", "Command", &container.command, 3.0, TEXT),
@@ -208,6 +210,15 @@ fn of_container(container: &Container, clock: ClockOffset, until: Timestamp) -> 
         row("docker_container_runtime", "Runtime", runtime, 12.0, TEXT),
     ]
     .into_iter()
+}
+
+/// Empty unless it is a host workload that is an application.
+fn application_kind(container: &Container) -> &'static str {
+    match container.runtime.as_str() {
+        _ if !container.is_application => "",
+        SYSTEMD => "systemd unit",
+        _ => "program",
+    }
 }
 
 /// The names that Kubernetes, Swarm and Compose gave to a container. They are in its labels.

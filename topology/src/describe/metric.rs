@@ -1,12 +1,13 @@
 //! Metric rows: the current values and recent samples of a node, with Weave Scope's names and formats.
 
+pub mod replicas;
 mod table;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::cluster::{Cluster, HostEntry};
-use crate::model::id::{ContainerId, Timestamp};
+use crate::model::id::Timestamp;
 use crate::model::metrics::{ByteRate, MetricHistory, MetricSummary, RequestRates, TimedValue};
 use crate::model::rfc3339;
 use crate::view::node::NodeSubject;
@@ -78,15 +79,16 @@ const RECENT_MS: u64 = 15_000;
 pub(crate) enum Measured {
     Containers,
     Processes,
+    Disks,
 }
 
 impl Measured {
     /// The kind of the nodes of a view, or of the members of its groups.
-    pub(crate) fn in_view(kind: ViewKind) -> Option<Self> {
+    pub(crate) fn in_view(kind: ViewKind) -> Self {
         match kind.members() {
-            ViewMembers::Containers => Some(Self::Containers),
-            ViewMembers::Processes => Some(Self::Processes),
-            ViewMembers::Hosts => None,
+            ViewMembers::Containers => Self::Containers,
+            ViewMembers::Processes => Self::Processes,
+            ViewMembers::Hosts => Self::Disks,
         }
     }
 
@@ -94,6 +96,7 @@ impl Measured {
         match self {
             Self::Containers => entry.graph.containers.values().any(|container| container.state.is_running()),
             Self::Processes => !entry.graph.processes.is_empty(),
+            Self::Disks => true,
         }
     }
 
@@ -111,7 +114,7 @@ impl Measured {
             Column::Process(Values::Small(column)) => metrics.omitted_process_max(column),
             Column::Process(Values::Large(column)) => metrics.omitted_process_max(column),
             Column::Process(Values::Rates(column)) => metrics.omitted_process_max(column),
-            Column::Host(_) => None,
+            Column::Host(_) | Column::Disks(_) => None,
         };
         highest.map(|highest| metric.unit.shown(highest))
     }
@@ -120,7 +123,9 @@ impl Measured {
         let is_own = |metric: &Metric| {
             matches!(
                 (self, &metric.column),
-                (Self::Containers, Column::Container(_)) | (Self::Processes, Column::Process(_))
+                (Self::Containers, Column::Container(_))
+                    | (Self::Processes, Column::Process(_))
+                    | (Self::Disks, Column::Disks(_))
             )
         };
         METRICS.iter().find(|metric| metric.label == label && is_own(metric))
@@ -194,36 +199,24 @@ impl MetricRow {
 /// The metrics of a host, container, process or collection. Groups, services and pseudo nodes have none.
 pub(crate) fn rows(subject: &NodeSubject, cluster: &Cluster, keep: SampleSelection) -> Vec<MetricRow> {
     if let NodeSubject::Collection(collection) = subject {
-        return collection.containers().map(|container| rows(&container, cluster, keep)).fold(Vec::new(), add_rows);
+        return replicas::rows(collection, cluster, keep);
     }
     let Some(entry) = subject.peer().and_then(|peer| cluster.host(peer)) else { return Vec::new() };
+    let prefix = match subject {
+        NodeSubject::Container { container, .. } if container.state.is_running() => Some(container.id.prefix()),
+        _ => None,
+    };
     let series = |metric: &Metric| match subject {
-        NodeSubject::Host { .. } => metric.of_host(entry.host_samples(), keep),
-        NodeSubject::Container { container, .. } if container.state.is_running() => {
-            metric.of_container(&container.id, &entry.metrics, keep)
+        NodeSubject::Host { .. } => {
+            metric.of_host(entry.host_samples(), keep).or_else(|| metric.of_disks(&entry.metrics, keep))
         }
         NodeSubject::Process { process, .. } => metric.of_process(process.id.pid, &entry.metrics, keep),
-        _ => None,
+        _ => metric.of_container(prefix?, &entry.metrics, keep),
     };
     // Only servers have requests.
     let series = |metric: &Metric| series(metric).filter(|series| series.newest.is_some() || !metric.is_of_requests());
     let row = |metric| Some(series(metric)?.row(metric, max(metric.max, subject, entry, keep)).adjusted_to_host(entry));
     METRICS.iter().filter_map(row).collect()
-}
-
-/// Adds the metrics of a further container. The worst share of errors and the worst latency stand for all. A sum has no samples.
-fn add_rows(mut all: Vec<MetricRow>, more: Vec<MetricRow>) -> Vec<MetricRow> {
-    for row in more.into_iter().filter(|row| !row.value_empty) {
-        let Some(sum) = all.iter_mut().find(|sum| sum.id == row.id) else {
-            all.push(row);
-            continue;
-        };
-        let is_additive = !["request_errors_percent", "request_latency_seconds"].contains(&row.id);
-        sum.value = if is_additive { sum.value + row.value } else { sum.value.max(row.value) };
-        sum.max = if row.format == "filesize" { sum.max + row.max } else { sum.max.max(row.max) };
-        sum.samples = None;
-    }
-    all
 }
 
 /// The metrics of the requests of an edge. The oldest sample is first.
@@ -274,11 +267,24 @@ impl Metric {
         Some(self.series(samples.map(|sample| (sample.at, value(&sample))), keep))
     }
 
-    fn of_container(&self, id: &ContainerId, metrics: &MetricHistory, keep: SampleSelection) -> Option<Series> {
+    /// Also `None` if the host does not report this value.
+    fn of_disks(&self, metrics: &MetricHistory, keep: SampleSelection) -> Option<Series> {
+        let Column::Disks(value) = self.column else { return None };
+        let samples = metrics.disks().filter_map(|(at, disks)| Some((at, value(&disks)?)));
+        Some(self.series(samples, keep)).filter(|series| series.newest.is_some())
+    }
+
+    fn of_container(&self, prefix: u64, metrics: &MetricHistory, keep: SampleSelection) -> Option<Series> {
         Some(match self.column {
-            Column::Container(Values::Small(column)) => self.series(metrics.container(id, column), keep),
-            Column::Container(Values::Large(column)) => self.series(metrics.container(id, column), keep),
-            Column::Container(Values::Rates(column)) => self.series(known_rates(metrics.container(id, column)), keep),
+            Column::Container(Values::Small(column)) => {
+                self.series(metrics.container_with_prefix(prefix, column), keep)
+            }
+            Column::Container(Values::Large(column)) => {
+                self.series(metrics.container_with_prefix(prefix, column), keep)
+            }
+            Column::Container(Values::Rates(column)) => {
+                self.series(known_rates(metrics.container_with_prefix(prefix, column)), keep)
+            }
             _ => return None,
         })
     }
@@ -328,10 +334,24 @@ impl MetricValue {
         Self::newest(|metric| metric.of_host([summary].into_iter(), SampleSelection::Newest))
     }
 
-    /// The newest values of a container.
+    /// The newest values of the disks of a host.
     #[must_use]
-    pub fn of_container(id: &ContainerId, metrics: &MetricHistory) -> Vec<Self> {
-        Self::newest(|metric| metric.of_container(id, metrics, SampleSelection::Newest))
+    pub fn of_disks(metrics: &MetricHistory) -> Vec<Self> {
+        Self::newest(|metric| metric.of_disks(metrics, SampleSelection::Newest))
+    }
+
+    /// The newest values of the containers with these [prefixes](crate::ContainerId::prefix), combined as those of replicas.
+    #[must_use]
+    pub fn of_containers(prefixes: &[u64], metrics: &MetricHistory) -> Vec<Self> {
+        let of = |prefix: &u64| Self::newest(|metric| metric.of_container(*prefix, metrics, SampleSelection::Newest));
+        let mut all = Vec::<Self>::new();
+        for more in prefixes.iter().flat_map(of) {
+            match all.iter_mut().find(|known| known.id == more.id) {
+                Some(known) => known.value = replicas::combined(more.id, known.value, more.value),
+                None => all.push(more),
+            }
+        }
+        all
     }
 
     /// The newest values of a process.

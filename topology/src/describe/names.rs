@@ -156,11 +156,12 @@ impl<'a> ContainerNames<'a> {
         let in_project = |name: &str| path(&[host, workload.project, name]);
         // In Kubernetes and ECS, all replicas have the same label.
         let has_shared_label = is_pod || self.is_of(Orchestrator::Ecs);
+        let is_template = workload.kind == WorkloadKind::Host && workload.name.split('@').next() == Some(rest);
         if rest.is_empty() || is_sandbox(container) {
             None
         } else if rest == self.own_name() || (rest == container.name && !(has_shared_label && rest == label)) {
             Some((NameKind::Container, self.place()))
-        } else if rest == workload.name || is_label(labels::SWARM_SERVICE) {
+        } else if rest == workload.name || is_template || is_label(labels::SWARM_SERVICE) {
             Some((NameKind::Workload, in_project(&workload.name)))
         } else if is_pod && (rest == label || rest.split_once('/') == Some((&*workload.name, label))) {
             Some((NameKind::Part, in_project(&path(&[&workload.name, label]))))

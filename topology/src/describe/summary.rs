@@ -111,7 +111,7 @@ impl Summary {
             label,
             label_minor: minor,
             rank,
-            shape: shape(&node.id),
+            shape: shape(node),
             icon: icon(node),
             stack: match &node.subject {
                 NodeSubject::Collection(collection) => collection.readiness().1 > 1,
@@ -134,8 +134,11 @@ impl Summary {
     }
 }
 
-fn shape(id: &NodeId) -> &'static str {
-    match id {
+fn shape(node: &Node) -> &'static str {
+    if matches!(&node.subject, NodeSubject::Container { container, .. } if container.is_application) {
+        return "octagon";
+    }
+    match node.id {
         NodeId::Host(_) => "circle",
         NodeId::Process(..) | NodeId::ProcessName(_) | NodeId::Uncontained(_) => "square",
         NodeId::Container(_) | NodeId::Image(_) | NodeId::ImageName(_) | NodeId::Hostname(_) => "hexagon",
@@ -183,7 +186,7 @@ fn of_host(peer: &HostId, host: &Host) -> Labels {
 fn of_process(host: &Host, process: &Process, container: Option<&Container>) -> Labels {
     let pid = process.id.pid.to_string();
     let name = if process.name.is_empty() { pid.clone() } else { process.name.clone() };
-    let minor = match container.filter(|container| !container.id.is_host_workload()) {
+    let minor = match container.filter(|container| !container.is_system_unit()) {
         Some(container) => [&host.name, " (", container_label(container), ":", &pid, ")"].concat(),
         None => [&host.name, " (", &pid, ")"].concat(),
     };
@@ -199,6 +202,9 @@ fn of_container(host: &Host, container: &Container) -> Labels {
 /// The name that people use for a container. A name from the orchestrator takes precedence over the name from the runtime.
 #[must_use]
 pub fn container_label(container: &Container) -> &str {
+    if container.id.is_host_workload() {
+        return container.name.strip_suffix(".service").unwrap_or(&container.name);
+    }
     let label = |name: &str| container.labels.get(name).map(String::as_str);
     let marathon = container.env.get("MARATHON_APP_ID").and_then(Option::as_deref);
     [

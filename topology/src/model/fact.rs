@@ -189,7 +189,7 @@ pub enum LocalBridge {
     Machines,
 }
 
-/// A container as its runtime describes it.
+/// A container as its runtime describes it, or a [host workload](ContainerId::is_host_workload).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Container {
     /// The runtime's id.
@@ -274,6 +274,9 @@ pub struct Container {
     /// `None` unless it belongs to a pod, and the peer knows the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Box<PodOwner>>,
+    /// For a host workload: whether it serves or uses something, or has done so, and is no infrastructure.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_application: bool,
     /// Entries that did not fit into this fact.
     #[serde(default, skip_serializing_if = "OmittedEntries::is_empty")]
     pub omitted: OmittedEntries,
@@ -337,8 +340,15 @@ impl Container {
             user: None,
             init_pid: None,
             owner: None,
+            is_application: false,
             omitted: OmittedEntries::default(),
         }
+    }
+
+    /// Whether it is a systemd unit that is no application, such as cron or sshd. Most views count it as a part of its host.
+    #[must_use]
+    pub fn is_system_unit(&self) -> bool {
+        self.id.is_host_workload() && !self.is_application
     }
 
     /// Whether the container was killed for lack of memory, and has not started again.
@@ -407,7 +417,7 @@ pub enum ContainerState {
     Removing,
     /// Ended, with the exit code of its first process.
     Exited(i64),
-    /// Docker failed to remove it.
+    /// Docker failed to remove it, or a program has ended with an unknown exit code.
     Dead,
     /// A state that this version does not know.
     #[serde(other)]

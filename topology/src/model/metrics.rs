@@ -96,11 +96,25 @@ pub struct HostMetrics {
     pub memory_kib: u64,
     /// Load average over one minute, in hundredths.
     pub load1: u32,
+    /// Its disks.
+    pub disks: DiskMetrics,
     /// CPU usage of each source of the probe, in hundredths of a percent of one CPU.
     pub probe_cpu: Vec<(String, u32)>,
     /// Number of events, messages or connections that each source of the probe has missed since its start. Losses that
     /// the source did not notice are not included.
     pub probe_lost: Vec<(String, u64)>,
+}
+
+/// The disks of a host. They are not part of its summary.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DiskMetrics {
+    /// The used space of its fullest file system, in hundredths of a percent. `None` if it is unknown.
+    pub used: Option<u32>,
+    /// Reads from all block devices.
+    pub read: ByteRate,
+    /// Writes to them.
+    pub written: ByteRate,
 }
 
 impl HostMetrics {
@@ -175,6 +189,8 @@ pub struct MetricHistory {
     limits: Option<Arc<[LimitUsage]>>,
     problem: Option<Arc<str>>,
     is_top: bool,
+    /// The disks of a host that has sent only its top entries.
+    top_disks: Option<TimedValue<DiskMetrics>>,
 }
 
 /// See [`FlowMetrics::requests`].
@@ -305,6 +321,11 @@ impl MetricHistory {
         self.host.iter()
     }
 
+    /// The values of the host's disks, oldest first.
+    pub fn disks(&self) -> impl DoubleEndedIterator<Item = TimedValue<DiskMetrics>> {
+        self.host().map(|block| (block.at, block.disks)).chain(self.top_disks)
+    }
+
     /// The newest blocks of containers, processes and flows.
     #[must_use]
     pub fn newest(&self) -> (Option<&ContainerMetrics>, Option<&ProcessMetrics>, Option<&FlowMetrics>) {
@@ -318,7 +339,15 @@ impl MetricHistory {
         column: impl Fn(&ContainerMetrics) -> &[V] + 'a,
     ) -> impl DoubleEndedIterator<Item = TimedValue<V>> + 'a {
         // Most hosts have no blocks, because nobody looks at their metrics.
-        let prefix = if self.containers.blocks.is_empty() { 0 } else { id.prefix() };
+        self.container_with_prefix(if self.containers.blocks.is_empty() { 0 } else { id.prefix() }, column)
+    }
+
+    /// Like [`Self::container`], by the [prefix](ContainerId::prefix) of its ID.
+    pub(crate) fn container_with_prefix<'a, V: Copy>(
+        &'a self,
+        prefix: u64,
+        column: impl Fn(&ContainerMetrics) -> &[V] + 'a,
+    ) -> impl DoubleEndedIterator<Item = TimedValue<V>> + 'a {
         self.containers
             .iter()
             .filter_map(move |block| Some((block.at, row(&block.containers, &prefix, column(block))?)))

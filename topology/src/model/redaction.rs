@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::fact::{Container, Difference, Fact, Image, OmittedEntries, Process, SettingList, SymptomKind, TroubleKind};
+use super::workload::programs::{PROGRAM, executable};
 
 /// The texts to remove. The default removes nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -74,12 +75,13 @@ impl Redaction {
     fn redact_container(self, container: &mut Container) {
         let Container {
             command,
+            name,
+            runtime,
             labels,
             env,
             setting_hashes,
             omitted: OmittedEntries { labels: more_labels, env: more_env, networks: _, ports: _, mounts: _, tags: _ },
             id: _,
-            name: _,
             image: _,
             image_id: _,
             created_at: _,
@@ -97,7 +99,7 @@ impl Redaction {
             network_settings: _,
             ports: _,
             mounts: _,
-            runtime: _,
+            is_application: _,
             user: _,
             init_pid: _,
             owner: _,
@@ -107,6 +109,10 @@ impl Redaction {
             setting_hashes.iter_mut().for_each(|hashes| Arc::make_mut(hashes).variables = None);
         }
         if self.args {
+            // The name of a program can be that of its script.
+            if runtime == PROGRAM {
+                *name = executable(name, command).to_owned();
+            }
             *command = String::new();
         }
         if self.labels {
@@ -134,25 +140,9 @@ impl Redaction {
             open_files_max: _,
         } = process;
         if self.args {
-            *name = program_name(name, &std::mem::take(command_line)).to_owned();
+            *name = executable(name, &std::mem::take(command_line)).to_owned();
         }
     }
-}
-
-/// The name of a process without any part of its arguments.
-///
-/// The usual name is not safe. A process can replace its arguments with one title, such as `sshd: anna@pts/0` or
-/// `node app.js --dir=/a/b`. The usual name is then the whole title, or its end. Only the first word always names the program.
-fn program_name<'a>(name: &'a str, command_line: &'a str) -> &'a str {
-    let first_word = |text: &'a str| text.split(' ').next().unwrap_or_default();
-    let program = match first_word(command_line) {
-        // The name is from the kernel. It can still be the beginning of a title.
-        "" => first_word(name),
-        path => path.rsplit('/').next().unwrap_or_default(),
-    };
-    // A login shell begins with a dash.
-    let program = program.trim_start_matches('-').trim_end_matches(':');
-    &program[..program.floor_char_boundary(Process::NAME_BYTES_MAX)]
 }
 
 #[cfg(test)]
@@ -172,7 +162,7 @@ mod tests {
             ("[kworker/0:1]", "", "[kworker/0:1]"),
         ];
         for (name, command_line, want) in cases {
-            assert_eq!(program_name(name, command_line), want, "{command_line:?}");
+            assert_eq!(executable(name, command_line), want, "{command_line:?}");
         }
     }
 }

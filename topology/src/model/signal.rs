@@ -1,7 +1,7 @@
 //! Signals: numbers and states that a host measures all the time, so that it can judge them. They never reach the mesh. A signal that
 //! stays bad becomes a [symptom](super::fact::Symptom).
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -40,6 +40,22 @@ pub enum Signal {
         percent: u8,
         /// The value of the limit, in its unit.
         max: u64,
+    },
+    /// A file system grows steadily, and will be full within a day. A probe repeats this every 10 seconds.
+    Filling {
+        /// Its owner.
+        holder: Holder,
+        /// Its volume or mount point.
+        object: String,
+        /// Its size in bytes.
+        max: u64,
+    },
+    /// This host has refused connections of a client since the last signal. A probe reports this only for ports that the judge names.
+    Refused {
+        /// The address and port that the client has asked for. If this host is a router, they can be those of another machine.
+        server: SocketAddr,
+        /// The address of the client. An IPv4 address is never mapped into IPv6.
+        client: IpAddr,
     },
     /// The probe of [`Self::Usage`] and [`Self::Frozen`] has delayed this round to save CPU time. Holds the time since its last round.
     SamplesDelayed(Duration),
@@ -87,7 +103,7 @@ pub enum Destination {
 pub enum Holder {
     /// The host itself.
     Host,
-    /// A container, or a service of systemd.
+    /// A container, or a systemd unit.
     Container(ContainerId),
     /// A process.
     Process(ProcessId),

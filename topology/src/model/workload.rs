@@ -2,6 +2,7 @@
 
 mod generated_names;
 pub mod labels;
+pub mod programs;
 
 use std::borrow::Cow;
 use std::sync::LazyLock;
@@ -10,6 +11,7 @@ use regex::Regex;
 
 use crate::model::fact::Container;
 use crate::model::image_name::image_name;
+use crate::model::text::stable_hash;
 use generated_names::is_generated;
 pub use generated_names::{cron_job_of, is_scheduled_run, stable_pod_name, workload as workload_of_pod};
 
@@ -103,6 +105,18 @@ impl<'a> Workload<'a> {
         Self { kind, project: "", name: name.into() }
     }
 
+    /// Identifies it on one host, also in stored metrics. So all versions must compute the same number.
+    #[must_use]
+    pub fn key(&self) -> u32 {
+        Self::key_of(self.project, &self.name)
+    }
+
+    /// The [key](Self::key) of the workload with these names.
+    #[must_use]
+    pub fn key_of(project: &str, name: &str) -> u32 {
+        stable_hash(&[project, name].join("/")) as u32
+    }
+
     /// Its name as the subject of problems, see [`SymptomEndpoint::name`](super::fact::SymptomEndpoint::name).
     pub(crate) fn subject(&self, host_name: &str) -> String {
         let place = match (self.kind, self.project) {
@@ -120,12 +134,13 @@ pub fn service_name(workload: &str) -> &str {
     workload.strip_suffix(ONE_OFF).unwrap_or(workload)
 }
 
-/// Whether a container is a task that is meant to end: a one-off container of Compose, a run of a `CronJob`, or a container that
-/// nobody has given a name.
+/// Whether a container may be a task that is meant to end: a one-off container of Compose, a run of a `CronJob`, a container that
+/// nobody has given a name, or a unit that is no application.
 #[must_use]
 pub fn is_job(container: &Container) -> bool {
     let workload = Workload::of(container);
     workload.kind == WorkloadKind::Image
+        || container.is_system_unit()
         || workload.name.ends_with(ONE_OFF)
         || container.labels.get(labels::POD_NAME).is_some_and(|pod| is_scheduled_run(pod))
 }

@@ -90,7 +90,7 @@ const SERVICE: TextField = TextField::LabelValue(&[labels::COMPOSE_SERVICE, labe
 const POD: TextField = TextField::LabelValue(&[labels::POD_NAME]);
 
 /// All fields. A word without a field is searched in this order, and the first field that contains it is the reason.
-pub(super) static FIELDS: [Field; 39] = [
+pub(super) static FIELDS: [Field; 40] = [
     text("name", TextField::Name, "name:web", "name of the node"),
     text("image", TextField::Image, "image:nginx", "image of the container, with its tag"),
     text("host", TextField::Host, "host:db1", "name of the host"),
@@ -123,12 +123,18 @@ pub(super) static FIELDS: [Field; 39] = [
         "network-out > 1MB/s",
         "traffic that the container sends",
     ),
-    number("disk-read", NumberField::Metric("Disk read"), "disk-read > 1MB/s", "what the container reads from disks"),
+    number("disk", NumberField::Metric("Disk"), "disk > 80%", "used space of the fullest file system of the host"),
+    number(
+        "disk-read",
+        NumberField::Metric("Disk read"),
+        "disk-read > 1MB/s",
+        "what the container or host reads from disks",
+    ),
     number(
         "disk-written",
         NumberField::Metric("Disk written"),
         "disk-written > 1MB/s",
-        "what the container writes to disks",
+        "what the container or host writes to disks",
     ),
     number(
         "requests",
@@ -195,7 +201,7 @@ impl NumberField {
             Self::Port => Unit::Port,
             Self::Age => Unit::Time,
             Self::Metric("Latency (p95)") => Unit::Latency,
-            Self::Metric("CPU" | "Errors") | Self::MemoryShare => Unit::Percent,
+            Self::Metric("CPU" | "Disk" | "Errors") | Self::MemoryShare => Unit::Percent,
             Self::Metric("Memory") => Unit::Bytes,
             Self::Metric("Network in" | "Network out" | "Disk read" | "Disk written") => Unit::Rate,
             Self::Restarts | Self::Metric(_) => Unit::Count,

@@ -31,7 +31,7 @@ impl MissingMetrics {
     /// `None` if the cluster has all metrics that the search needs.
     pub(super) fn of(term: &Term, kind: ViewKind, cluster: &Cluster) -> Option<Self> {
         let terms = metric_terms(term, kind);
-        let measured = Measured::in_view(kind).filter(|_| !terms.is_empty())?;
+        let measured = Some(Measured::in_view(kind)).filter(|_| !terms.is_empty())?;
         let mut missing = Self::default();
         let hosts = cluster.hosts().map(|(_, entry)| entry);
         for entry in hosts.filter(|entry| entry.life.is_live() && !entry.has_metrics() && measured.runs_on(entry)) {
@@ -46,18 +46,18 @@ impl MissingMetrics {
     }
 }
 
-/// The comparisons with metrics of containers or processes, if a view shows these. Hosts always have their summaries.
+/// The comparisons with metrics that the nodes of a view have, and that are not in the summaries of the hosts.
 pub(super) fn metric_terms(term: &Term, kind: ViewKind) -> Vec<MetricTerm> {
     match term {
         Term::All(parts) | Term::Any(parts) => parts.iter().flat_map(|part| metric_terms(part, kind)).collect(),
         Term::Not(part) | Term::Neighbour { other: part, .. } => metric_terms(part, kind),
         &Term::Number { field: NumberField::Metric(label), comparison, limit, .. }
-            if Measured::in_view(kind).is_some_and(|measured| measured.has_metric(label)) =>
+            if Measured::in_view(kind).has_metric(label) =>
         {
             vec![MetricTerm { label, comparison, limit }]
         }
         // A container that uses little memory can have a small limit, so each omitted one could match.
-        Term::Number { field: NumberField::MemoryShare, .. } if Measured::in_view(kind).is_some() => {
+        Term::Number { field: NumberField::MemoryShare, .. } if kind != ViewKind::Hosts => {
             vec![MetricTerm { label: "Memory", comparison: f64::ge, limit: 0.0 }]
         }
         Term::Number { .. } | Term::Text { .. } | Term::Name(_) => Vec::new(),

@@ -19,7 +19,7 @@ pub enum ContainerRoleFilter {
     /// All containers.
     #[default]
     All,
-    /// Infrastructure, such as network agents, Kubernetes' own containers and services of systemd.
+    /// Infrastructure, such as network agents, Kubernetes' own containers and most systemd units.
     System,
     /// Containers that are not infrastructure.
     Application,
@@ -210,7 +210,7 @@ const SYSTEM_LABEL: (&str, &str) = ("works.weave.role", "system");
 
 fn is_system(container: &Container) -> bool {
     let image = image_name(&container.image);
-    container.id.is_host_workload()
+    container.is_system_unit()
         || SYSTEM_NAMES.contains(&container.name.as_str())
         || SYSTEM_IMAGES.contains(&image)
         // Unlike a lookup, this reads only the texts that have the right length.

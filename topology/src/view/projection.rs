@@ -90,10 +90,7 @@ impl<'a> Projection<'a> {
             (ViewKind::Processes, _) => Some(NodeId::Process(peer.clone(), process.id.pid)),
             (ViewKind::ProcessesByName, _) => name(&process.name).map(NodeId::ProcessName),
             (ViewKind::Hosts, _) => Some(NodeId::Host(peer.clone())),
-            (kind, Some(container)) if kind == ViewKind::Containers || !container.id.is_host_workload() => {
-                self.container(peer, container)
-            }
-            // A service of systemd has neither an image nor a host name of its own.
+            (_, Some(container)) if self.shows(container) => self.container(peer, container),
             _ => Some(NodeId::Uncontained(peer.clone())),
         }
     }
@@ -103,7 +100,7 @@ impl<'a> Projection<'a> {
         match self.kind {
             ViewKind::Processes | ViewKind::ProcessesByName => None,
             ViewKind::Hosts => Some(NodeId::Host(peer.clone())),
-            ViewKind::Workloads | ViewKind::Pods | ViewKind::Services if container.id.is_host_workload() => None,
+            _ if !self.shows(container) => None,
             ViewKind::Workloads | ViewKind::Pods | ViewKind::Services => {
                 self.collections(Some(peer), &ReplicaNames::of(container)).into_iter().next()
             }
@@ -111,6 +108,15 @@ impl<'a> Projection<'a> {
             ViewKind::Containers => Some(NodeId::Container(container.id.clone())),
             ViewKind::ContainersByImage => name(image_name(&container.image)).map(NodeId::ImageName),
             ViewKind::ContainersByHostname => name(&container.hostname).map(NodeId::Hostname),
+        }
+    }
+
+    /// Whether the view can have a node for a container. A host workload has neither an image, nor a host name, nor a pod.
+    fn shows(self, container: &Container) -> bool {
+        match self.kind {
+            ViewKind::Containers => true,
+            ViewKind::Workloads => !container.is_system_unit(),
+            _ => !container.id.is_host_workload(),
         }
     }
 
@@ -141,7 +147,8 @@ impl<'a> Projection<'a> {
     }
 
     /// Whether a node stands for this container or contains it.
-    pub(crate) fn has_container(self, id: &NodeId, peer: &HostId, container: &Container) -> bool {
+    #[must_use]
+    pub fn has_container(self, id: &NodeId, peer: &HostId, container: &Container) -> bool {
         match id {
             NodeId::KubernetesService(_) => self.collections(Some(peer), &ReplicaNames::of(container)).contains(id),
             _ => self.container(peer, container).as_ref() == Some(id),

@@ -23,6 +23,7 @@ fn a_host_shows_the_state_of_its_sources() {
     let sources = sources.into_iter().map(|(name, source)| (name.to_owned(), source)).collect();
     let metrics = HostMetrics {
         at: NOW,
+        disks: Default::default(),
         probe_cpu: vec![("connections".into(), 75), ("docker".into(), 0)],
         probe_lost: vec![("connections".into(), 12), ("docker".into(), 0)],
         ..HostMetrics::default()

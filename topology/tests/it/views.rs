@@ -43,7 +43,7 @@ fn containers_show_running_applications_by_default() {
 }
 
 #[test]
-fn a_service_of_systemd_is_a_system_container_in_the_network_of_its_host() {
+fn a_unit_is_in_the_network_of_its_host_and_is_hidden_unless_it_is_an_application() {
     let mut writer = ClusterWriter::default();
     write(&mut writer, SHOP);
     let cluster = writer.cluster();
@@ -52,13 +52,17 @@ fn a_service_of_systemd_is_a_system_container_in_the_network_of_its_host() {
     let sshd = entry.graph.process(50).expect("a process").as_ref().clone();
     let sshd = Process { container: Some(id.clone()), ..sshd };
     let service = Container { name: "ssh.service".into(), ..Container::new(id) };
-    writer.apply(peer, [Fact::Process(sshd), Fact::Container(service)].map(FactChange::put));
+    writer.apply(peer, [Fact::Process(sshd), Fact::Container(service.clone())].map(FactChange::put));
     let cluster = writer.cluster();
     let has = |kind, query, line: &str| draw(&cluster, kind, query).lines().any(|drawn| drawn == line);
     let edge = |to: &str| format!("The Internet (Inbound connections) cloud -> {to} (shop.example.org)");
-    assert!(has(ViewKind::Containers, "", &edge("ssh.service")));
+    assert!(has(ViewKind::Containers, "", &edge("ssh")));
     assert!(has(ViewKind::ContainersByImage, "", &edge("Uncontained")), "it has no image");
-    assert!(!draw(&cluster, ViewKind::Containers, "t=1s").contains("ssh.service"), "it is no application");
+    assert!(!draw(&cluster, ViewKind::Containers, "t=1s").contains("ssh"), "it is no application");
+
+    writer.apply(peer, [FactChange::put(Fact::Container(Container { is_application: true, ..service }))]);
+    assert!(draw(&writer.cluster(), ViewKind::Containers, "t=1s").contains("ssh (shop.example.org) octagon"));
+    assert!(draw(&writer.cluster(), ViewKind::Workloads, "t=1s").contains("-> ssh"));
 }
 
 #[test]

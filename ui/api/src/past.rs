@@ -97,8 +97,38 @@ pub struct StoredMetrics {
     pub to: Timestamp,
     /// Empty for groups and pseudo nodes.
     pub metrics: Vec<Series>,
+    /// The deployments, restarts and problems of the node's workload, the oldest first. At most 100.
+    #[serde(default)]
+    pub marks: Vec<Mark>,
     /// Why metrics can be missing.
     pub problem: Option<String>,
+}
+
+/// An event that a chart shows.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Mark {
+    /// When it happened or began.
+    #[serde(with = "rfc3339")]
+    pub at: Timestamp,
+    /// Its kind.
+    pub kind: MarkKind,
+    /// A short text for people, such as `image api:1.0 → api:1.1`. Can be empty.
+    pub text: String,
+}
+
+/// The kinds of a [`Mark`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum MarkKind {
+    /// A replica was replaced, or has got other limits or networks.
+    Deployment,
+    /// A replica has started again.
+    Restart,
+    /// A problem has begun, of which the workload is the cause or an effect.
+    Problem,
+    /// A kind of a later version.
+    #[serde(other)]
+    Other,
 }
 
 /// The samples of one metric.

@@ -92,10 +92,11 @@ impl Features {
         let auth = Arc::new(auth(server.clone(), controls));
         let exchange = Arc::new(MetricExchange::new(rpc.clone(), live.clone(), app.fetched_metrics, app.viewed_at));
         let aggregated_addresses = Arc::new(AggregatedAddressLists::new(rpc.clone(), app.aggregated_addresses));
-        let past = Arc::new(PastApi::new(&auth, &rpc, history.clone()));
         // The problems of a demo must not get into the file.
         let is_stored = server.hosts == MapHosts::Peers && history.recording.is_some();
         let problems = history.export_dir.as_deref().filter(|_| is_stored).map(ProblemLog::open).unwrap_or_default();
+        let problems = Arc::new(problems);
+        let past = Arc::new(PastApi::new(&auth, &rpc, history.clone(), problems.clone()));
         let embed_origins = access.embed_origins.into();
         Self {
             queries: Arc::new(QueryApi::new(&auth, &rpc, history.relations.clone())),
@@ -126,7 +127,7 @@ impl Features {
                 past,
                 metrics: exchange,
                 aggregated_addresses,
-                problems: Arc::new(problems),
+                problems,
                 stored_problems: app.stored_problems,
             }),
             server,

@@ -4,7 +4,7 @@ use access::Role;
 use api::control::Action;
 
 use crate::auth::{AccessError, Auth, Caller};
-use crate::control::{ContainerPhase, ContainerState, ProcessState};
+use crate::control::{ContainerPhase, ContainerState, ProcessState, is_host_workload};
 
 /// ID, label and role of an action, and whether people have to confirm it.
 pub(super) struct Kind(pub(super) &'static str, pub(super) &'static str, pub(super) Role, pub(super) bool);
@@ -44,7 +44,10 @@ fn offer_to_host_role(kind: &Kind, why: &str, auth: &Auth, caller: &Caller) -> A
 
 /// The actions that are possible with a container.
 pub(crate) fn container_actions(auth: &Auth, caller: &Caller, state: &ContainerState) -> Vec<Action> {
+    let is_unit = is_host_workload(&state.id);
     let possible: &[Kind] = match state.phase {
+        ContainerPhase::Running | ContainerPhase::Restarting if is_unit => &[LOGS, STOP, RESTART],
+        _ if is_unit => &[LOGS, START],
         ContainerPhase::Created => &[START, REMOVE, INSPECT],
         ContainerPhase::Running if state.open_stdin => &[LOGS, EXEC, ATTACH, STOP, RESTART, PAUSE, KILL, INSPECT],
         ContainerPhase::Running => &[LOGS, EXEC, STOP, RESTART, PAUSE, KILL, INSPECT],
@@ -54,7 +57,7 @@ pub(crate) fn container_actions(auth: &Auth, caller: &Caller, state: &ContainerS
         ContainerPhase::Dead => &[REMOVE, INSPECT],
     };
     let action = |kind: &Kind| match &state.controls_host {
-        Some(why) if [EXEC.0, ATTACH.0].contains(&kind.0) => offer_to_host_role(kind, why, auth, caller),
+        Some(why) if is_unit || [EXEC.0, ATTACH.0].contains(&kind.0) => offer_to_host_role(kind, why, auth, caller),
         _ => offer(kind, auth, caller),
     };
     possible.iter().map(action).collect()

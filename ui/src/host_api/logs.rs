@@ -64,7 +64,11 @@ pub(crate) async fn logs(
     }
     let permit = api.logs.take_until(caller.client, end.clone()).ok_or(HostApiError::TooManyLogs(api.logs.max()))?;
     let action = AuditedAction::new(&api.auth, &caller, "logs", &id)?;
-    let output = action.record(api.host.logs(&id, options).await)?;
+    let output = async {
+        api.check_unit(&id, caller.host_access(&api.auth)).await?;
+        api.host.logs(&id, options).await
+    };
+    let output = action.record(output.await)?;
     // People may read slowly, for example with a pager.
     write_limit.set(IDLE_MAX);
     let output = until_token_ends(output, TokenEnd::of(&caller, &api.auth));

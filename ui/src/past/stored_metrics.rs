@@ -1,9 +1,9 @@
 //! The stored metrics of a node, for charts that reach back further than the metrics.
 //!
 //! Only the host of a node stores all of its metrics, so this peer asks that host. If the host does not respond, this peer uses its own
-//! recording, which has the summaries of all hosts.
+//! recording, which has the summaries of all hosts. The metrics of a workload are combined from those of its hosts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,14 +13,19 @@ use axum::Json;
 use axum::body::to_bytes;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
-use history::recording::{Measured, Recording};
+use futures_util::future::join_all;
+use history::recording::{Measured, POINTS_MAX, Recording};
 use rpc::connection::PeerConnection;
 use tokio::time::timeout;
+use topology::cluster::HostEntry;
 use topology::model::clock_offset::ClockOffset;
-use topology::view::condition;
-use topology::{Cluster, ContainerId, HostId, HostLiveness, MetricSample, NodeId, NodeSubject, Timestamp};
+use topology::model::fact::{Container, SymptomEndpoint};
+use topology::model::workload::Workload;
+use topology::replica_metrics;
+use topology::view::{Projection, condition};
+use topology::{Cluster, ContainerId, HostId, HostLiveness, MetricSample, NodeId, NodeSubject, Timestamp, ViewKind};
 
-use super::{PastError, Period};
+use super::{PastError, Period, marks};
 use crate::http::client::Client;
 use crate::http::error::{ApiError, bad_parameter, quoted};
 use crate::http::params::{Params, path_parameters};
@@ -38,12 +43,18 @@ const FETCH_DEADLINE: Duration = Duration::from_secs(3);
 /// Maximum size of the response of another host. A series of 500 samples has about 30 KB.
 const RESPONSE_BYTES_MAX: usize = 512 * 1024;
 
+/// Maximum number of hosts that one chart of a workload asks. Those with its replicas come first.
+const HOSTS_MAX: usize = 32;
+
+/// Time between two stored samples, in milliseconds.
+const STORED_STEP_MS: u64 = 15_000;
+
 /// The samples that a request wants from a host.
 #[derive(Clone)]
 struct Selection {
     measured: Measured,
     period: Period,
-    /// When the container or process was created. Earlier samples of a pid belong to another process.
+    /// When the process was created. Earlier samples of a pid belong to another process.
     created: Option<Timestamp>,
 }
 
@@ -61,36 +72,113 @@ pub(crate) async fn of_node(
     let own = api.past()?.recording.own();
     let period = Period::parse(&query, api.server.clock.now())?;
     let node = NodeId::parse(kind, &id).ok_or_else(|| ViewError::NoNode { kind, id: quoted(&id) })?;
-    let (host, measured) = match &node {
-        NodeId::Host(host) => (host, Measured::Host),
-        NodeId::Process(host, pid) => (host, Measured::Process(*pid)),
-        NodeId::Container(id) => (own, Measured::Container(id.clone())),
-        // Groups and pseudo nodes have no metrics.
-        _ => {
-            return Ok(Json(StoredMetrics {
-                from: period.start(None),
-                to: period.to,
-                metrics: Vec::new(),
-                problem: None,
-            }));
-        }
+    let of_one_host = async |host: &HostId, measured| {
+        let found = find_at(&api, client, &node, time.0.unwrap_or(period.to)).await?;
+        let (host, created) = found.unwrap_or_else(|| (host.clone(), None));
+        let created = created.filter(|_| matches!(measured, Measured::Process(_)));
+        Ok::<_, ApiError>(of_host(&api, client, host, Selection { measured, period, created }).await?)
     };
-    let found = find_at(&api, client, &node, time.0.unwrap_or(period.to)).await?;
-    let (host, created) = found.unwrap_or_else(|| (host.clone(), None));
-    let selection = Selection { measured, period, created };
+    let mut stored = match &node {
+        NodeId::Host(host) => of_one_host(host, Measured::Host).await?,
+        NodeId::Process(host, pid) => of_one_host(host, Measured::Process(*pid)).await?,
+        NodeId::Container(id) => of_one_host(own, Measured::Container(id.clone())).await?,
+        NodeId::Workload(path) => of_workload(&api, client, &node, path, period).await?,
+        // Groups and pseudo nodes have no metrics.
+        _ => empty(period),
+    };
+    if let Some(subject) = subject_of(&api.cluster(), kind, &node) {
+        stored.marks.extend(marks::of_problems(&api.problems.tracker(), &subject, stored.from, stored.to));
+    }
+    Ok(Json(StoredMetrics { marks: marks::ordered(stored.marks), ..stored }))
+}
+
+fn empty(period: Period) -> StoredMetrics {
+    StoredMetrics { from: period.start(None), to: period.to, metrics: Vec::new(), marks: Vec::new(), problem: None }
+}
+
+async fn of_host(
+    api: &PastApi,
+    client: Client,
+    host: HostId,
+    selection: Selection,
+) -> Result<StoredMetrics, PastError> {
     let mut problem = None;
-    if host != *own && api.server.hosts == MapHosts::Peers {
-        match fetch(&api, &host, &selection).await {
-            Ok(metrics) => return Ok(Json(metrics)),
+    if host != *api.past()?.recording.own() && api.server.hosts == MapHosts::Peers {
+        match fetch(api, &host, &selection).await {
+            Ok(metrics) => return Ok(metrics),
             Err(reason) => problem = Some(format!("only this peer's record of the host is shown: {reason}")),
         }
     }
-    Ok(Json(StoredMetrics { problem, ..read(&api, client, host, selection).await? }))
+    Ok(StoredMetrics { problem, ..read(api, client, host, selection).await? })
 }
 
-/// For peers: the stored metrics of a host, or of its `container` or `pid`.
+/// `path` is that of [`NodeId::Workload`]. Replicas move, so hosts without one are asked too.
+async fn of_workload(
+    api: &PastApi,
+    client: Client,
+    node: &NodeId,
+    path: &str,
+    period: Period,
+) -> Result<StoredMetrics, PastError> {
+    let [place, project, name] = path.splitn(3, '/').collect::<Vec<_>>()[..] else { return Ok(empty(period)) };
+    let selection = Selection { measured: Measured::Workload(Workload::key_of(project, name)), period, created: None };
+    let cluster = api.cluster();
+    let is_in_place = |host: &&HostEntry| {
+        place.is_empty() || host.graph.peer.as_str() == place || host.graph.members.contains_key(place)
+    };
+    let with_replicas: BTreeSet<_> =
+        containers_of(&cluster, ViewKind::Workloads, node).map(|(host, _)| &host.graph.peer).collect();
+    let mut hosts =
+        Vec::from_iter(cluster.hosts().map(|(_, host)| host).filter(is_in_place).map(|host| &host.graph.peer));
+    hosts.sort_by_key(|host| !with_replicas.contains(host));
+    hosts.truncate(HOSTS_MAX);
+    let responses = join_all(hosts.iter().map(|host| of_host(api, client, (*host).clone(), selection.clone()))).await;
+
+    let mut stored = empty(period);
+    let mut by_id = BTreeMap::<String, Vec<Vec<MetricSample>>>::new();
+    for (host, response) in hosts.into_iter().zip(responses) {
+        let StoredMetrics { from, metrics, marks, problem, .. } = response?;
+        stored.from = stored.from.min(from);
+        stored.marks.extend(marks);
+        stored.problem = stored.problem.or(problem.filter(|_| with_replicas.contains(host)));
+        // A host with 0.2.0 responds with its own metrics.
+        for series in metrics.into_iter().filter(|series| replica_metrics::has_metric(&series.id)) {
+            by_id.entry(series.id).or_default().push(series.samples);
+        }
+    }
+    if with_replicas.len() > HOSTS_MAX {
+        stored.problem = Some(format!("only the replicas on {HOSTS_MAX} of {} hosts are shown", with_replicas.len()));
+    }
+    let step_ms = ((stored.to.0 - stored.from.0) / POINTS_MAX as u64).max(STORED_STEP_MS);
+    let combined =
+        |(id, all): (String, Vec<_>)| Series { samples: replica_metrics::combined_samples(&id, &all, step_ms), id };
+    Ok(StoredMetrics { metrics: by_id.into_iter().map(combined).collect(), ..stored })
+}
+
+/// The containers that a node stands for or contains, with their hosts.
+fn containers_of<'a>(
+    cluster: &'a Cluster,
+    kind: ViewKind,
+    node: &'a NodeId,
+) -> impl Iterator<Item = (&'a HostEntry, &'a Container)> {
+    let ids = Projection::new(kind, cluster);
+    let all =
+        cluster.hosts().flat_map(|(_, host)| host.graph.containers.values().map(move |container| (host, &**container)));
+    all.filter(move |(host, container)| ids.has_container(node, &host.graph.peer, container))
+}
+
+/// The name by which problems know a node.
+fn subject_of(cluster: &Cluster, kind: ViewKind, node: &NodeId) -> Option<String> {
+    if let NodeId::Host(host) = node {
+        return Some(cluster.host(host)?.graph.name().to_owned());
+    }
+    let (host, container) = containers_of(cluster, kind, node).next()?;
+    Some(SymptomEndpoint::of_container(&host.graph, container).name)
+}
+
+/// For peers: the stored metrics of a host, or of its `container`, `pid` or `workload`.
 #[utoipa::path(get, path = "/api/hosts/{host}/history/metrics", responses((status = 200, body = StoredMetrics)),
-    params(Between, ("container" = Option<String>, Query), ("pid" = Option<u32>, Query)))]
+    params(Between, ("container" = Option<String>, Query), ("pid" = Option<u32>, Query), ("workload" = Option<u32>, Query)))]
 pub(crate) async fn of_this_host(
     State(api): State<Arc<PastApi>>,
     client: Client,
@@ -103,14 +191,14 @@ pub(crate) async fn of_this_host(
 
 impl Selection {
     fn parse(query: &BTreeMap<String, String>, now: Timestamp) -> Result<Self, ApiError> {
-        let measured = match (query.get("container"), query.get("pid")) {
-            (Some(id), _) => Measured::Container(
+        let number = |name, text: &String| text.parse().map_err(|_| bad_parameter(name, text, "it is a number"));
+        let measured = match ["container", "pid", "workload"].map(|name| query.get(name)) {
+            [Some(id), ..] => Measured::Container(
                 ContainerId::new(id).map_err(|_| bad_parameter("container", id, "it is a full ID"))?,
             ),
-            (None, Some(pid)) => {
-                Measured::Process(pid.parse().map_err(|_| bad_parameter("pid", pid, "it is a number"))?)
-            }
-            (None, None) => Measured::Host,
+            [_, Some(pid), _] => Measured::Process(number("pid", pid)?),
+            [.., Some(key)] => Measured::Workload(number("workload", key)?),
+            _ => Measured::Host,
         };
         Ok(Self { measured, period: Period::parse(query, now)?, created: optional_time(query, "created", now)? })
     }
@@ -123,6 +211,7 @@ impl Selection {
         let part = match &self.measured {
             Measured::Host => None,
             Measured::Container(id) => Some(format!("container={id}")),
+            Measured::Workload(key) => Some(format!("workload={key}")),
             Measured::Process(pid) => Some(format!("pid={pid}")),
         };
         times.chain(part).collect::<Vec<_>>().join("&")
@@ -163,6 +252,14 @@ fn find(cluster: &Cluster, node: &NodeId) -> Found {
 /// Reads the recording of this peer.
 async fn read(api: &PastApi, client: Client, host: HostId, selection: Selection) -> Result<StoredMetrics, PastError> {
     let Selection { measured, period, created } = selection;
+    let workload = match &measured {
+        Measured::Workload(key) => Some(*key),
+        Measured::Container(id) => {
+            api.cluster().host(&host).and_then(|host| host.graph.containers.get(id)).map(|own| Workload::of(own).key())
+        }
+        Measured::Host | Measured::Process(_) => None,
+    };
+    let relations = api.history.relations.clone();
     let query = move |recording: &Recording| {
         let to = period.to;
         let from = period.start(recording.status().from).max(created.unwrap_or_default()).min(to);
@@ -170,7 +267,9 @@ async fn read(api: &PastApi, client: Client, host: HostId, selection: Selection)
             id: series.id.to_owned(),
             samples: series.samples.into_iter().map(|(date, value)| MetricSample { date, value }).collect(),
         });
-        Ok(StoredMetrics { from, to, metrics: metrics.collect(), problem: None })
+        let changed = relations.zip(workload).filter(|_| host == *recording.own());
+        let marks = changed.map(|(relations, workload)| marks::of_changes(&relations, workload, from, to));
+        Ok(StoredMetrics { from, to, metrics: metrics.collect(), marks: marks.unwrap_or_default(), problem: None })
     };
     api.past()?.query(client, query).await?
 }
@@ -188,6 +287,7 @@ async fn fetch(api: &PastApi, host: &HostId, selection: &Selection) -> Result<St
     for sample in response.metrics.iter_mut().flat_map(|series| &mut series.samples) {
         sample.date = clock.ours(sample.date);
     }
+    response.marks.iter_mut().for_each(|mark| mark.at = clock.ours(mark.at));
     let to = selection.period.to;
     Ok(StoredMetrics { from: clock.ours(response.from).min(to), to, problem: None, ..response })
 }

@@ -1,4 +1,4 @@
-//! The map in `/metrics`: the containers of this host, the edges of its workloads, and the problems of all hosts.
+//! The map in `/metrics`: the disks, containers and workloads of this host, their edges, and the problems of all hosts.
 //!
 //! Each request creates the series anew, so they end with their subjects. No label has an address, a port or a process ID.
 
@@ -13,7 +13,7 @@ use prometheus_client::registry::Registry;
 use topology::cluster::HostEntry;
 use topology::model::fact::{Direction, SymptomEndpoint};
 use topology::model::metrics::{ContainerMetrics, RequestFigures, RequestSample};
-use topology::{Cluster, Endpoint, HostId};
+use topology::{Cluster, Endpoint, HostId, MetricValue};
 
 /// Maximum number of series of one metric.
 const SERIES_MAX: usize = 1000;
@@ -28,6 +28,19 @@ const RUNNING: Metric = ("container_running", "1 if a container has processes, o
 const CPU: Metric = ("container_cpu_ratio", "CPU usage of a container, as part of all CPUs of its host");
 const MEMORY: Metric = ("container_memory_bytes", "Memory of a container, without inactive file pages");
 const MEMORY_LIMIT: Metric = ("container_memory_limit_bytes", "Memory limit of a container, or the memory of its host");
+const RESTARTS: Metric = ("workload_restarts", "Automatic restarts of the current replicas of a workload");
+/// These metrics of a workload or a host are those of its charts. The columns are their IDs there, and a divisor.
+#[rustfmt::skip]
+const OF_CHARTS: [(&str, f64, Metric); 8] = [
+    ("docker_cpu_total_usage", 100.0, ("workload_cpu_ratio", "CPU usage of a workload, as part of all CPUs of its host")),
+    ("docker_memory_usage", 1.0, ("workload_memory_bytes", "Memory of a workload")),
+    ("requests_per_second", 1.0, ("workload_requests_per_second", "Requests that a workload has served in the last 15 s")),
+    ("request_errors_percent", 100.0, ("workload_request_error_ratio", "The part of these that failed, in its worst replica")),
+    ("request_latency_seconds", 1.0, ("workload_request_latency_p95_seconds", "95th percentile of their time to the first byte, in its slowest replica")),
+    ("host_disk_usage_percent", 100.0, ("host_disk_used_ratio", "Used space of the fullest file system of this host")),
+    ("host_disk_read", 1.0, ("host_disk_read_bytes_per_second", "Reads from the disks of this host")),
+    ("host_disk_written", 1.0, ("host_disk_written_bytes_per_second", "Writes to the disks of this host")),
+];
 const OPEN: Metric = ("edge_open_connections", "Open connections from a client to a server");
 const ENDED: Metric = ("edge_ended_connections", "Connections from a client to a server that ended in the last 15 s");
 const REQUESTS: Metric = ("edge_requests_per_second", "Requests from a client to a server, in the last 15 s");
@@ -48,6 +61,7 @@ struct Samples(BTreeMap<Metric, BTreeMap<Labels, f64>>);
 pub(super) fn registry(cluster: &Cluster, own: &str, problems: &[Problem]) -> Registry {
     let mut samples = Samples::default();
     if let Some(host) = HostId::new(own).ok().and_then(|own| cluster.host(&own)) {
+        samples.add_chart_values(&[], MetricValue::of_disks(&host.metrics));
         samples.add_containers(host);
         samples.add_edges(cluster, host);
     }
@@ -79,10 +93,12 @@ impl Samples {
 
     fn add_containers(&mut self, host: &HostEntry) {
         let measured: BTreeMap<_, _> = host.metrics.newest().0.into_iter().flat_map(ContainerMetrics::rows).collect();
-        for container in
-            host.graph.containers.values().filter(|container| {
-                !container.id.is_host_workload() && !topology::model::workload::is_sandbox(container)
-            })
+        let mut replicas = BTreeMap::<String, Vec<u64>>::new();
+        for container in host
+            .graph
+            .containers
+            .values()
+            .filter(|container| !container.is_system_unit() && !topology::model::workload::is_sandbox(container))
         {
             let workload = SymptomEndpoint::of_container(&host.graph, container).name;
             let name = if container.name.is_empty() { container.id.short() } else { &container.name };
@@ -93,6 +109,21 @@ impl Samples {
                 self.add(CPU, &labels, f64::from(sample.cpu) / 10_000.0);
                 self.add(MEMORY, &labels, sample.memory_kib as f64 * 1024.0);
                 self.add(MEMORY_LIMIT, &labels, sample.memory_max_kib as f64 * 1024.0);
+                replicas.entry(workload.clone()).or_default().push(container.id.prefix());
+            }
+            if container.state.is_running() {
+                self.add(RESTARTS, &[("workload", &workload)], container.restart_count as f64);
+            }
+        }
+        for (workload, replicas) in replicas {
+            self.add_chart_values(&[("workload", &workload)], MetricValue::of_containers(&replicas, &host.metrics));
+        }
+    }
+
+    fn add_chart_values(&mut self, labels: &[(&'static str, &str)], values: Vec<MetricValue>) {
+        for MetricValue { id, value, .. } in values {
+            if let Some((_, divisor, metric)) = OF_CHARTS.iter().find(|(other, ..)| *other == id) {
+                self.add(*metric, labels, value / divisor);
             }
         }
     }

@@ -296,6 +296,7 @@ fn metrics() -> MetricBlock {
     MetricBlock::Host(HostMetrics {
         at: Timestamp(1_795_339_800_000),
         cpu: 1234,
+        disks: Default::default(),
         probe_cpu: vec![("docker".into(), 75)],
         probe_lost: vec![("docker".into(), 3)],
         ..HostMetrics::default()

@@ -217,7 +217,17 @@ mod tests {
     fn a_socket_that_a_manager_has_passed_on_belongs_to_the_service() {
         let id = |pid| ProcessId { pid, start: 0 };
         let row = |(pid, name): (u32, &str)| {
-            (pid, ProcessRow { id: id(pid), name: name.into(), parent: 0, netns: None, container: None })
+            (
+                pid,
+                ProcessRow {
+                    id: id(pid),
+                    name: name.into(),
+                    parent: 0,
+                    netns: None,
+                    container: None,
+                    application: None,
+                },
+            )
         };
         let processes =
             ProcessTable { rows: [(1, "systemd"), (2, "xinetd"), (3, "tftpd"), (4, "tftpd")].map(row).into() };

@@ -192,7 +192,14 @@ impl World {
     }
 
     fn start(&mut self, pid: u32, parent: u32, netns: Netns) {
-        let row = ProcessRow { id: id(pid), name: "x".into(), parent, netns: Some(netns), container: None };
+        let row = ProcessRow {
+            id: id(pid),
+            name: "x".into(),
+            parent,
+            netns: Some(netns),
+            container: None,
+            application: None,
+        };
         self.table.rows.insert(pid, row);
         self.table_version += 1;
     }

@@ -5,6 +5,7 @@
 
 use sha2::{Digest as _, Sha256};
 use topology::ContainerId;
+use topology::model::workload::programs::{PROGRAM, SYSTEMD};
 
 use super::{CgroupLine, CgroupPaths, name};
 
@@ -37,7 +38,7 @@ pub fn parse(text: &str, boot_id: &str) -> Option<PlainContainer> {
     let lines: Vec<_> = CgroupLine::all(text).filter_map(|line| Some((line, find(line.path)?))).collect();
     // With version 1, the processes of a machine can stay in the service of their runtime in some hierarchies.
     let (_, PlainCgroup { runtime, name, .. }) =
-        *lines.iter().min_by_key(|(line, cgroup)| (cgroup.runtime == "systemd", !line.is_always_managed()))?;
+        *lines.iter().min_by_key(|(line, cgroup)| (cgroup.runtime == SYSTEMD, !line.is_always_managed()))?;
     let mut paths = CgroupPaths::default();
     for (line, cgroup) in lines.iter().filter(|(_, cgroup)| (cgroup.runtime, cgroup.name) == (runtime, name)) {
         paths.add(line.hierarchy, line.controllers, &line.path[..cgroup.end]);
@@ -67,7 +68,7 @@ fn find(path: &str) -> Option<PlainCgroup<'_>> {
         return named("systemd-machined", name);
     }
     if component.ends_with(".service") {
-        return named("systemd", component);
+        return named(SYSTEMD, component);
     }
     let runtime = match component {
         "lxc" | "lxc.payload" => "lxc",
@@ -79,13 +80,13 @@ fn find(path: &str) -> Option<PlainCgroup<'_>> {
     Some(PlainCgroup { runtime, name, end })
 }
 
-/// The id of a container. [`ContainerId::is_host_workload`] recognizes the ids of services. All versions of scope must compute the same
+/// The id of a container. [`ContainerId::is_host_workload`] recognizes the ids of units and programs. All versions of scope must compute the same
 /// id, so that links to a container stay valid.
-fn id(boot_id: &str, runtime: &str, name: &str) -> ContainerId {
+pub(crate) fn id(boot_id: &str, runtime: &str, name: &str) -> ContainerId {
     // None of the three texts can contain the separator.
     let hash = Sha256::digest([boot_id, runtime, name].join("\0"));
     let hash = hash.iter().take(8).fold(0, |number, byte| number << 8 | u64::from(*byte));
-    let kind = if runtime == "systemd" { ContainerId::HOST_WORKLOAD } else { "machine-" };
+    let kind = if [SYSTEMD, PROGRAM].contains(&runtime) { ContainerId::HOST_WORKLOAD } else { "machine-" };
     ContainerId::new(&format!("{kind}{hash:016x}")).expect("short and printable")
 }
 

@@ -158,7 +158,17 @@ mod tests {
     fn the_attempts_of_an_ended_process_count_for_an_ancestor_in_its_namespace() {
         let id = |pid| ProcessId { pid, start: 1 };
         let row = |(pid, netns)| {
-            (pid, ProcessRow { id: id(pid), name: "x".into(), parent: 1, netns: Some(Netns(netns)), container: None })
+            (
+                pid,
+                ProcessRow {
+                    id: id(pid),
+                    name: "x".into(),
+                    parent: 1,
+                    netns: Some(Netns(netns)),
+                    container: None,
+                    application: None,
+                },
+            )
         };
         let processes = ProcessTable { rows: [(1, 1), (2, 2), (3, 2)].map(row).into() };
         for (pid, ancestors, want) in [(3, [2, 1], Some(3)), (9, [2, 1], Some(2)), (9, [8, 1], None)] {

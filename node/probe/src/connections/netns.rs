@@ -555,9 +555,6 @@ fn port_range(text: &str) -> Option<RangeInclusive<u16>> {
     (first <= last).then_some(first..=last)
 }
 
-#[cfg(test)]
-pub(super) mod tests;
-
 /// Runs `work` in the network namespace of process `door`, and passes that namespace to `work`. Also returns the CPU
 /// time that another thread spent on this. If the namespace of `door` is not readable, `work` runs in this program's
 /// own namespace.
@@ -576,3 +573,6 @@ pub(crate) fn run_in_host_netns<T: Send>(
         _ => Ok((work(own), Duration::ZERO)),
     }
 }
+
+#[cfg(test)]
+pub(super) mod tests;

@@ -1,11 +1,12 @@
-//! Finds the connections over Unix sockets that cross the boundary of a container. The tracker counts them like connected UDP
-//! sockets. No source reports their ends, so a connection is seen only if it is open during a scan.
+//! Finds the connections over Unix sockets that cross the boundary of a container or of an application of the host. The tracker counts
+//! them like connected UDP sockets. No source reports their ends, so a connection is seen only if it is open during a scan.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::{IpAddr, SocketAddr};
 
 use flows::SocketEnd;
 use topology::model::fact::{Direction, Fact, Protocol, UnixListener};
+use topology::model::workload::programs::is_infrastructure;
 use topology::{ContainerId, FactKey, Netns, ProcessId};
 
 use super::netns::NetnsScan;
@@ -48,7 +49,8 @@ impl UnixConnections {
             let listener = server.and_then(|inode| found.listeners.get(&UnixListener::address_of(inode)));
             if let Some((listener, server_container)) = listener
                 && let Some(client) = owner(socket.inode, owners, table)
-                && container(client, table) != server_container.as_ref()
+                && (container(client, table) != server_container.as_ref()
+                    || is_between_applications(client, listener.owner, table))
             {
                 found.clients.entry(netns).or_default().push(SocketEnd {
                     cookie: None,
@@ -69,6 +71,12 @@ impl UnixConnections {
         self.clients.get(&netns).map_or(&[], Vec::as_slice)
     }
 
+    /// The processes that listen on a file.
+    pub(super) fn servers(&self) -> impl Iterator<Item = ProcessId> {
+        let listeners = self.listeners.values().map(|(listener, _)| listener);
+        listeners.filter(|listener| listener.path.starts_with('/')).map(|listener| listener.owner)
+    }
+
     /// Adds the listeners to which a flow in `facts` leads, and those of containers. The latter may have short connections.
     pub(super) fn add_listeners(&self, facts: &mut BTreeMap<FactKey, Fact>) {
         let remote = |key: &FactKey| match key {
@@ -87,9 +95,15 @@ impl UnixConnections {
     }
 }
 
-/// Whether any process runs in a container.
-pub(super) fn has_containers(table: &ProcessTable) -> bool {
-    table.rows.values().any(|row| container(row.id, table).is_some())
+/// Whether any process runs in a container, or belongs to an application of the host.
+pub(super) fn has_workloads(table: &ProcessTable) -> bool {
+    table.rows.values().any(|row| row.container.is_some() || row.application.is_some())
+}
+
+/// Whether one end is an application of the host, and the other one is or can become another application. Nearly all programs use the journal and D-Bus.
+fn is_between_applications(client: ProcessId, server: ProcessId, table: &ProcessTable) -> bool {
+    let (Some(client), Some(server)) = (table.rows.get(&client.pid), table.rows.get(&server.pid)) else { return false };
+    client.application != server.application && !is_infrastructure(&client.name) && !is_infrastructure(&server.name)
 }
 
 /// The server of a client in `netns`, among those with the address `at`. Even files can look the same, in two snapshots of Btrfs.
@@ -105,5 +119,5 @@ fn owner(inode: u64, owners: &SocketOwners, table: &ProcessTable) -> Option<Proc
 }
 
 fn container(process: ProcessId, table: &ProcessTable) -> Option<&ContainerId> {
-    table.rows.get(&process.pid)?.container.as_ref().filter(|id| !id.is_host_workload())
+    table.rows.get(&process.pid)?.container.as_ref()
 }

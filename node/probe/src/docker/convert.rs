@@ -377,6 +377,7 @@ mod tests {
         let want = Container {
             id: id("e249f782255181680d8c6bb5c6ffa736ced46866bbb46b4c18b8e86e636511e4"),
             owner: None,
+            is_application: false,
             name: "web".to_owned(),
             image: "example/toolbox:1.0".to_owned(),
             image_id: ImageId::new("2dcbbfe24415a15dd09bc64a7cb9fca789c33536e86f243b12fc3eebef75ee86").ok(),

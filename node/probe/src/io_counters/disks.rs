@@ -50,6 +50,32 @@ pub(crate) fn parse_blkio(text: &str) -> impl Iterator<Item = (BlockDevice, IoCo
     })
 }
 
+/// Parses `/proc/diskstats` (Documentation/admin-guide/iostats.rst in Linux). Leaves out partitions, whose disks count the same
+/// requests, and devices in memory.
+pub(crate) fn parse_diskstats(text: &str) -> impl Iterator<Item = (BlockDevice, IoCounters)> {
+    const SECTOR_BYTES: u64 = 512;
+    // Partitions follow their disk.
+    let mut disk = "";
+    text.lines().filter_map(move |line| {
+        let fields: Vec<&str> = line.split_ascii_whitespace().take(10).collect();
+        let [major, minor, name, _, _, read, _, _, _, written] = fields[..] else { return None };
+        if is_partition(name, disk) || name.trim_start_matches('z').starts_with("ram") {
+            return None;
+        }
+        disk = name;
+        let bytes = |sectors: &str| Some(sectors.parse::<u64>().ok()?.saturating_mul(SECTOR_BYTES));
+        let counters = IoCounters { input: bytes(read)?, output: bytes(written)? };
+        Some((BlockDevice(major.parse().ok()?, minor.parse().ok()?), counters))
+    })
+}
+
+/// `sda1` is a partition of `sda`, and `nvme0n1p1` one of `nvme0n1`.
+fn is_partition(name: &str, disk: &str) -> bool {
+    let separator = if disk.ends_with(|last: char| last.is_ascii_digit()) { "p" } else { "" };
+    let number = name.strip_prefix(disk).and_then(|rest| rest.strip_prefix(separator));
+    number.is_some_and(|number| number.parse::<u32>().is_ok())
+}
+
 impl IoCounters {
     /// The bytes of one kind of request. `None` for kinds such as `Sync` and `Total`, which count the same bytes again.
     pub(crate) fn of_operation(operation: &str, bytes: u64) -> Option<Self> {
@@ -117,6 +143,15 @@ mod tests {
     use std::os::unix::fs::symlink;
 
     use super::*;
+
+    #[test]
+    fn the_statistics_of_a_host_have_only_its_whole_disks() {
+        let names = ["sda", "sda1", "sdaa", "nvme0n1", "nvme0n1p2", "nvme0n10", "zram0"];
+        let lines = (0..).zip(names).map(|(minor, name)| format!("   8 {minor} {name} 1 0 2 0 1 0 4 0 0\n"));
+        let text: String = lines.collect();
+        let want = [0, 2, 3, 5].map(|minor| (BlockDevice(8, minor), IoCounters { input: 1024, output: 2048 }));
+        assert_eq!(Vec::from_iter(parse_diskstats(&text)), want);
+    }
 
     /// Two volumes of LVM (253:1, 253:2) on dm-crypt (253:0) on a partition of the disk 8:0. The disk 8:16 is not part of the stack.
     fn stacked() -> (tempfile::TempDir, DiskLayers) {

@@ -42,7 +42,7 @@ pub(super) struct CgroupContainers {
     disks: DiskLayers,
     tracked: BTreeMap<ContainerId, CgroupContainer>,
     /// Distinguishes the plain containers of this host from the plain containers of other hosts. Empty if unknown.
-    boot_id: String,
+    pub(super) boot_id: String,
     /// Whether containers were left out because of a limit.
     is_full: bool,
     /// Whether somebody looks at the metrics.

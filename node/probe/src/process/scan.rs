@@ -7,13 +7,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use topology::model::fact::{Fact, SourceState, SourceStatus};
-use topology::model::metrics::{ContainerMetrics, ProcessMetrics};
+use topology::model::metrics::{ContainerMetrics, ContainerSample, ProcessMetrics};
 use topology::{ContainerId, FactKey, Netns, ProcessId, Timestamp};
 
 use super::container_io::ProcessIoFiles;
 use super::containers::{CgroupContainers, HostCapacity};
 use super::coverage::ProcessScanCoverage;
 use super::cpu_clock::CpuClockReading;
+use super::host_workloads::{HostWorkloads, WorkloadHints};
 use super::procfs::Procfs;
 use super::scanned_process::ScannedProcess;
 use super::stat::ProcessStat;
@@ -98,6 +99,9 @@ pub struct ProcessScanner {
     config: Config,
     known: BTreeMap<u32, ScannedProcess>,
     containers: CgroupContainers,
+    workloads: HostWorkloads,
+    /// Whether the states of the units have changed since the last scan.
+    has_new_units: bool,
     users: UserNames,
     kernel: HostResources,
     host_netns: Option<Netns>,
@@ -118,9 +122,12 @@ impl ProcessScanner {
     /// A scanner that knows no processes yet.
     #[must_use]
     pub fn new(config: Config) -> Self {
+        let containers = CgroupContainers::new(&config.proc_root, config.host_user);
         Self {
             known: BTreeMap::new(),
-            containers: CgroupContainers::new(&config.proc_root, config.host_user),
+            workloads: HostWorkloads::new(containers.boot_id.clone()),
+            has_new_units: false,
+            containers,
             users: UserNames::of(&config.proc_root),
             kernel: HostResources::read(&config.proc_root),
             host_netns: host_netns(&config.proc_root),
@@ -142,6 +149,12 @@ impl ProcessScanner {
     /// container. The other scans repeat its last values.
     pub fn set_watched(&mut self, is_watched: bool) {
         self.containers.is_watched = is_watched;
+    }
+
+    /// Sets what other probes know about the units and programs of the host. The next scan uses it.
+    pub fn set_hints(&mut self, hints: WorkloadHints) {
+        self.has_new_units |= hints.units != self.workloads.hints.units;
+        self.workloads.hints = hints;
     }
 
     /// Scans once. An early scan, between two regular ones, finds new processes but measures nothing.
@@ -167,11 +180,20 @@ impl ProcessScanner {
         if changed || users_changed || runtime_changed || self.scans == 1 {
             changed |= self.assign_containers_and_users() | (self.scans == 1);
         }
+        let booted_at = self.kernel.booted_at;
+        let ticks_per_second = self.config.ticks_per_second.max(1);
+        let started_at =
+            |id: ProcessId| Timestamp(booted_at.0.saturating_add(id.start.saturating_mul(1000) / ticks_per_second));
+        if self.workloads.update(&self.known, now.clock, |id| started_at(id).seconds_until(now.at)) {
+            self.assign_containers_and_users();
+            changed = true;
+        }
+        changed |= std::mem::take(&mut self.has_new_units);
         let metrics = is_regular.then(|| self.measure(&mut procfs, now, elapsed.unwrap_or_default()));
         self.procfs = Some(procfs);
         let unmeasured = metrics.as_ref().and_then(|(_, _, missing)| self.note_unmeasured(missing));
         ProcessScanResult {
-            facts: changed.then(|| self.facts()),
+            facts: changed.then(|| self.facts(now.clock, started_at)),
             metrics: metrics.map(|(processes, containers, _)| (processes, containers)),
             table: changed.then(|| Arc::new(self.table())),
             unmeasured,
@@ -387,9 +409,13 @@ impl ProcessScanner {
             true => BTreeMap::new(),
             false => self.known.keys().filter_map(|pid| Some((*pid, self.container_of_ancestor(*pid)?))).collect(),
         };
+        self.workloads.follow(&self.known);
+        let program = |(pid, known): (&u32, _)| Some((*pid, self.workloads.program_of(known, &self.known)?));
+        let programs: BTreeMap<u32, &ContainerId> = self.known.iter().filter_map(program).collect();
         let mut changed = false;
         for (pid, known) in &mut self.known {
-            let container = known.cgroup.as_ref().or_else(|| by_ancestor.get(pid)).or(known.plain.as_ref());
+            let on_host = || programs.get(pid).copied().or(known.plain.as_ref());
+            let container = known.cgroup.as_ref().or_else(|| by_ancestor.get(pid)).or_else(on_host);
             if known.fact.container.as_ref() != container {
                 known.fact.container = container.cloned();
                 changed = true;
@@ -428,18 +454,14 @@ impl ProcessScanner {
         claims.filter(|((_, runtime), id)| is_true(*runtime, *id)).map(|(_, id)| id).next()
     }
 
-    fn facts(&self) -> BTreeMap<FactKey, Fact> {
-        let started_at = |id: ProcessId| {
-            let ms = id.start.saturating_mul(1000) / self.config.ticks_per_second.max(1);
-            Timestamp(self.kernel.booted_at.0.saturating_add(ms))
-        };
+    fn facts(&mut self, now: Instant, started_at: impl Fn(ProcessId) -> Timestamp + Copy) -> BTreeMap<FactKey, Fact> {
         let processes = self.known.values().map(|known| Fact::Process(known.fact.clone()));
-        let containers = self.containers.facts(started_at).map(Fact::Container);
-        processes.chain(containers).map(|fact| (fact.key(), fact)).collect()
+        let containers = self.workloads.describe(self.containers.facts(started_at), now, started_at);
+        processes.chain(containers.into_iter().map(Fact::Container)).map(|fact| (fact.key(), fact)).collect()
     }
 
     fn table(&self) -> ProcessTable {
-        ProcessTable { rows: self.known.iter().map(|(pid, known)| (*pid, known.row())).collect() }
+        ProcessTable { rows: self.known.iter().map(|(pid, known)| (*pid, known.row(&self.workloads))).collect() }
     }
 
     /// Metrics of processes and containers since the last regular scan, and the containers that could not be measured.
@@ -464,7 +486,23 @@ impl ProcessScanner {
         let mut files = ProcessIoFiles::new(procfs, &self.known, &self.runtime_containers, self.host_netns);
         let (containers, missing) =
             self.containers.measure(now.clock, now.at, capacity, self.inits.values(), &mut files);
+        let containers = ContainerMetrics::of_rows(now.at, containers.rows().chain(self.measure_programs(&metrics)));
         (metrics, containers, missing)
+    }
+
+    /// A program has no cgroup of its own, so its values are the sums of its processes. Memory that they share counts several times.
+    fn measure_programs(&self, processes: &ProcessMetrics) -> BTreeMap<u64, ContainerSample> {
+        let idle = ContainerSample { memory_max_kib: self.kernel.memory_bytes / 1024, ..ContainerSample::default() };
+        let mut sums = BTreeMap::new();
+        for (row, known) in self.known.values().enumerate() {
+            let is_program = |id: &&ContainerId| id.is_host_workload() && known.plain.as_ref() != Some(*id);
+            if let Some(program) = known.fact.container.as_ref().filter(is_program) {
+                let sum = sums.entry(program.prefix()).or_insert(idle);
+                sum.cpu = sum.cpu.saturating_add(processes.cpu[row]);
+                sum.memory_kib = sum.memory_kib.saturating_add(processes.memory_kib[row]);
+            }
+        }
+        sums
     }
 
     fn note_unmeasured(&mut self, missing: &BTreeSet<ContainerId>) -> Option<UnmeasuredContainers> {
@@ -481,7 +519,7 @@ impl ProcessScanner {
             programs.fold((0, 0), |(all, denied), known| (all + 1, denied + u32::from(known.denied)));
         ProcessScanCoverage {
             left_out: self.left_out,
-            too_many_containers: self.too_many_containers,
+            too_many_containers: self.too_many_containers || self.workloads.is_full,
             too_many_users: self.users.is_cut,
             hidden: !self.known.is_empty() && !self.known.contains_key(&1),
             programs,

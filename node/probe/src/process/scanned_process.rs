@@ -9,6 +9,7 @@ use super::containers::CgroupContainers;
 use super::cpu_clock::CpuClockReading;
 use super::details::ProcessDetails;
 use super::display_name;
+use super::host_workloads::HostWorkloads;
 use super::procfs::Procfs;
 use super::stat::ProcessStat;
 use crate::ProcessRow;
@@ -225,14 +226,15 @@ impl ScannedProcess {
     }
 
     /// The row for other probes.
-    pub(super) fn row(&self) -> ProcessRow {
+    pub(super) fn row(&self, workloads: &HostWorkloads) -> ProcessRow {
         ProcessRow {
             id: self.fact.id,
             name: self.name.clone(),
             parent: self.fact.parent,
             netns: self.fact.netns,
-            // For the other probes, a service is a part of the host.
+            // For the other probes, a host workload is a part of the host.
             container: self.fact.container.clone().filter(|container| !container.is_host_workload()),
+            application: self.fact.container.clone().filter(|container| workloads.is_application(container)),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The limits of the cgroups of containers and services: CPU, memory and pids. Each round reads the limits again, because they can
+//! The limits of the cgroups of containers and units: CPU, memory and pids. Each round reads the limits again, because they can
 //! change while a container runs.
 
 use std::collections::BTreeMap;

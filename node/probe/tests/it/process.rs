@@ -619,7 +619,15 @@ async fn the_probe_reports_its_scans_and_scans_early_when_a_container_starts() {
     let (containers, known) = watch::channel(RuntimeContainers::default());
     let stop = CancellationToken::new();
     let viewers = Viewers::new(watch::channel(None).1);
-    let channels = ProcessProbeChannels { updates, table, unmeasured, runtime_containers: containers.clone(), viewers };
+    let channels = ProcessProbeChannels {
+        updates,
+        table,
+        unmeasured,
+        runtime_containers: containers.clone(),
+        viewers,
+        roles: watch::channel(Arc::default()).1,
+        units: watch::channel(None).1,
+    };
     // No second regular scan happens during the test.
     let interval = Duration::from_secs(24 * 60 * 60);
     let probe = process::spawn(debian(), interval, channels, EarlyRoundTrigger::default(), stop.clone());

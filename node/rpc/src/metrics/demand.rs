@@ -13,6 +13,7 @@ use tokio_util::sync::DropGuard;
 use topology::cluster::HostEntry;
 use topology::model::metrics::MetricHistory;
 use topology::search::Search;
+use topology::view::Projection;
 use topology::{HostId, HostLiveness, NodeId, ViewKind};
 
 use super::FetchedMetrics;
@@ -233,6 +234,10 @@ fn is_on_host(node: &NodeId, entry: &HostEntry) -> bool {
     match node {
         NodeId::Host(host) | NodeId::Process(host, _) | NodeId::Uncontained(host) => *host == entry.graph.peer,
         NodeId::Container(id) => entry.graph.containers.contains_key(id),
+        NodeId::Workload(_) => {
+            let ids = Projection::without_services(ViewKind::Workloads);
+            entry.graph.containers.values().any(|container| ids.has_container(node, &entry.graph.peer, container))
+        }
         _ => false,
     }
 }

@@ -33,6 +33,7 @@ impl RunningPeer {
         let stop = CancellationToken::new();
         let state_dir = StateDir::create(&directory.path().join("state")).unwrap();
         let control = ControlConfig {
+            covers_units: false,
             limit: Role::Host,
             view_without_login: false,
             certificate: None,

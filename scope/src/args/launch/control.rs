@@ -23,6 +23,13 @@ pub(crate) struct ControlArgs {
     #[arg(long, value_name = "ROLE", env = "SCOPE_CONTROLS", default_value_t = Role::Exec, value_parser = role())]
     pub(crate) controls: Role,
 
+    /// Let the roles `logs` and `lifecycle` cover the systemd units that the map shows as workloads
+    ///
+    /// Without this flag, the logs and controls of all units need the role `host`. Those of scope, sshd and the container runtime
+    /// always do.
+    #[arg(long, env = "SCOPE_CONTROL_UNITS", value_parser = FalseyValueParser::new())]
+    pub(crate) control_units: bool,
+
     /// Show the map to everyone who can reach the web page
     ///
     /// With a secret, people need a token to see the map. Without a secret, they need one if their address is public.
@@ -69,6 +76,7 @@ impl ControlArgs {
         let proxy_login = self.proxy_user_header.clone().map(|header| self.proxy_login(header, proxies)).transpose()?;
         Ok(ControlConfig {
             limit: self.controls,
+            covers_units: self.control_units,
             view_without_login: self.view_without_login,
             certificate,
             proxy_login,

@@ -166,7 +166,9 @@ fn process_edges(view: &View, world: &World) -> Edges {
         None => id.to_owned(),
         Some(node) if node["pseudo"] == true => label(node).to_owned(),
         Some(node) => {
-            let container = parent(node, "containers").map(|container| alias(container, world));
+            let mut parents = node["parents"].as_array().into_iter().flatten();
+            let is_on_host = parents.any(|parent| parent["id"].as_str().is_some_and(is_host_workload));
+            let container = parent(node, "containers").filter(|_| !is_on_host).map(|container| alias(container, world));
             let place = container.or(parent(node, "hosts")).unwrap_or_default();
             format!("{place}/{}", label(node))
         }
@@ -187,11 +189,16 @@ fn edges(view: &View, name: impl Fn(&str) -> String) -> Edges {
 }
 
 fn container_name(id: &str, node: &Value, world: &World) -> String {
-    if id.starts_with("pseudo:uncontained:") {
+    if id.starts_with("pseudo:uncontained:") || is_host_workload(id) {
         format!("{}/uncontained", node["labelMinor"].as_str().unwrap_or_default())
     } else {
         alias(label(node), world).to_owned()
     }
+}
+
+/// A client becomes a host workload only after some seconds, so the rows do not tell it from other processes of its host.
+fn is_host_workload(id: &str) -> bool {
+    id.starts_with("unit-")
 }
 
 fn alias<'n>(label: &'n str, world: &'n World) -> &'n str {

@@ -10,10 +10,11 @@ use history::relations::{ROWS_MAX, Relations};
 use serde_json::{Value, json};
 use topology::cluster::ClusterWriter;
 use topology::demo::synthetic::SyntheticHost;
-use topology::model::fact::Fact;
+use topology::model::fact::{Container, Fact};
 use topology::model::graph::FactChange;
 use topology::model::redaction::Redaction;
 use topology::model::usage::FlowUsage;
+use topology::model::workload::Workload;
 use topology::{HostId, Timestamp};
 
 use super::{FACTS, STATE, contains, copy_of_state, read_json, sample, versions, write_json};
@@ -38,6 +39,21 @@ fn the_history_and_the_exports_of_older_versions_are_read() {
         let was = read_json(&version.join(CONTENT));
         let is = content(&version);
         assert!(contains(&is, &was), "{}: the content was {was}, and is read as {is}", version.display());
+    }
+}
+
+#[test]
+fn the_samples_of_older_versions_are_in_the_charts_of_workloads() {
+    for version in versions() {
+        let state = copy_of_state(&version);
+        let recording = Arc::new(open(state.path()).0);
+        let moment = Replay::new(recording.clone()).go_to(END).expect("a readable file");
+        let graph = &moment.cluster.host(&own()).expect("the recorded host").graph;
+        let chart = |of: &Measured| recording.metrics(&own(), of, DEPLOYED, END).expect("a readable file");
+        let is_measured = |container: &&Arc<Container>| !chart(&Measured::Container(container.id.clone())).is_empty();
+        let container = graph.containers.values().find(is_measured).expect("a container with metrics");
+        let of_workload = chart(&Measured::Workload(Workload::of(container).key()));
+        assert!(of_workload.iter().any(|series| series.id == "docker_memory_usage"), "{}", version.display());
     }
 }
 

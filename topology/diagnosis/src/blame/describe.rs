@@ -310,6 +310,9 @@ impl<'g> Description<'g> {
         match outermost {
             _ if self.lead.statement.kind == Kind::RuntimeDown && !ended.is_empty() => format!("{ended} ended with it"),
             _ if !failing.is_empty() => format!("{} cannot reach it", listed(failing)),
+            _ if self.own_findings().iter().any(|finding| matches!(finding.detail, Detail::RefusedOutside)) => {
+                "Clients outside the cluster cannot reach it".to_owned()
+            }
             Some(effect) => format!("As a result, {} {}", effect.subject.name, effect.statement.predicate),
             None if affected.is_empty() => String::new(),
             None if affected.len() == 1 => format!("{} depends on it", listed(affected)),

@@ -1,7 +1,7 @@
 //! Findings: statements about subjects. Each symptom gives one, but not always about the workload that has reported it.
 
 use topology::Timestamp;
-use topology::model::fact::{Degradation, Limit, SymptomEndpoint, SymptomKind, Worse};
+use topology::model::fact::{Degradation, Limit, Symptom, SymptomEndpoint, SymptomKind, Worse};
 
 use super::facts::{Facts, Replica, Reported};
 use super::{connections, objects};
@@ -31,6 +31,8 @@ pub(super) enum Detail {
     Requests(Box<Degradation>),
     /// The size of a full file system. It is the same for the host and for all containers that use it.
     FileSystem(u64),
+    /// Clients outside the cluster are refused.
+    RefusedOutside,
 }
 
 impl Finding {
@@ -118,6 +120,7 @@ pub(super) fn all<'a>(facts: &'a Facts<'a>) -> Vec<Finding> {
         match &reported.symptom.kind {
             SymptomKind::Failing(_) => {}
             SymptomKind::Degraded(degradation) => findings.extend(of_requests(facts, reported, degradation)),
+            SymptomKind::PortClosed(port) => findings.push(of_closed_port(facts, &reported.symptom, *port)),
             _ => findings.extend(of_own_state(facts, reported)),
         }
     }
@@ -164,6 +167,18 @@ fn of_requests(facts: &Facts<'_>, reported: &Reported<'_>, degradation: &Degrada
     })
 }
 
+/// If the server of a closed port does not run, the facts say why.
+fn of_closed_port(facts: &Facts<'_>, symptom: &Symptom, port: u16) -> Finding {
+    let Symptom { subject, since, .. } = symptom;
+    let mut finding = match facts.is_down(subject) {
+        true => Finding::of_absence(facts, subject, *since),
+        false => Finding::new(subject.clone(), Statement::of_symptom(&symptom.kind, None), *since),
+    };
+    let host = facts.host_of(subject).map_or("its host", |host| host.graph.name());
+    finding.evidence.push(format!("port {port} of {host} was in use and has closed, so its clients are refused"));
+    Finding { detail: Detail::RefusedOutside, ..finding.critical_if(symptom.is_outage) }
+}
+
 /// A workload in a crash loop can end before its connections fail. So its servers that do not run get a finding too.
 fn of_own_state(facts: &Facts<'_>, Reported { symptom, is_pending, .. }: &Reported<'_>) -> Vec<Finding> {
     if *is_pending {
@@ -172,9 +187,13 @@ fn of_own_state(facts: &Facts<'_>, Reported { symptom, is_pending, .. }: &Report
     let subject = &symptom.subject;
     let replica = facts.container_of(subject);
     let statement = Statement::of_symptom(&symptom.kind, replica.map(|replica| replica.container));
+    // A unit and a container can have the same name.
+    let is_same_kind = |other: &Replica<'_>| {
+        replica.is_none_or(|own| own.container.id.is_host_workload() == other.container.id.is_host_workload())
+    };
     let others_carry_on = || {
         matches!(symptom.kind, SymptomKind::Crashed(_))
-            && facts.replicas(&subject.name).iter().any(|other| other.runs())
+            && facts.replicas(&subject.name).iter().any(|other| other.runs() && is_same_kind(other))
     };
     let is_critical = (statement.harms_clients && symptom.is_in_use) || (symptom.is_outage && !others_carry_on());
     let detail = match symptom.kind {

@@ -82,7 +82,9 @@ impl Changes {
         let mut changed: Vec<_> =
             containers.differences(&old).filter_map(|[_, new]| new).map(|(_, container)| container).collect();
         changed.retain(|container| {
-            container.started_at.is_some() && !container.image.is_empty() && !is_sandbox(container)
+            container.started_at.is_some()
+                && (!container.image.is_empty() || container.is_application)
+                && !is_sandbox(container)
         });
         changed.sort_by_key(|container| container.created_at);
         changed.into_iter().for_each(|container| self.take(round, container, began_at));

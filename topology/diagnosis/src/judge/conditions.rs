@@ -11,6 +11,7 @@ use topology::model::fact::{Container, ContainerHealth, ContainerState, Limit, S
 use topology::model::graph::HostGraph;
 use topology::model::signal::{Holder, Signal};
 
+use super::closed_ports::ClosedPorts;
 use super::crashes::Crashes;
 use super::past_use::PastUse;
 use super::runtimes::Runtimes;
@@ -40,6 +41,8 @@ fn thresholds(limit: Limit) -> (u8, u8) {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Topic {
     Limit(Limit, String),
+    /// The growth of a file system.
+    Filling(String),
     Frozen,
     /// A state of one replica, or of the host. It is observed in each round.
     State(&'static str),
@@ -85,6 +88,7 @@ pub(super) struct Conditions {
     delayed_interval: Option<Duration>,
     crashes: Crashes,
     runtimes: Runtimes,
+    pub(super) closed_ports: ClosedPorts,
 }
 
 impl Conditions {
@@ -101,7 +105,10 @@ impl Conditions {
     ) -> Vec<Verdict> {
         let now = round.now;
         let graph = &round.host.graph;
-        if signals.iter().any(|signal| matches!(signal, Signal::Usage { .. } | Signal::Frozen(_))) {
+        if signals
+            .iter()
+            .any(|signal| matches!(signal, Signal::Usage { .. } | Signal::Filling { .. } | Signal::Frozen(_)))
+        {
             self.delayed_interval = None;
         }
         for signal in signals {
@@ -111,14 +118,15 @@ impl Conditions {
         }
         let mut observations: Vec<_> =
             graph.containers.values().filter_map(|container| of_container(graph, container, now)).collect();
-        observations.extend(self.crashes.round(round));
+        observations.extend(self.crashes.round(round, past));
+        observations.extend(self.closed_ports.round(round, signals));
         observations.extend(self.runtimes.round(round, past));
         observations.into_iter().for_each(|observation| self.note(observation, now));
 
         let grace = self.delayed_interval.unwrap_or(SAMPLE_INTERVAL).mul_f32(GRACE_INTERVALS);
         self.conditions.retain(|(_, topic), condition| match topic {
             Topic::State(_) | Topic::WorkloadState(_) => condition.bad_at == now.uptime,
-            Topic::Limit(..) | Topic::Frozen => now.uptime - condition.bad_at <= grace,
+            Topic::Limit(..) | Topic::Filling(_) | Topic::Frozen => now.uptime - condition.bad_at <= grace,
         });
         self.conditions.values_mut().filter_map(|condition| condition.verdict(round, serials)).collect()
     }
@@ -142,6 +150,10 @@ impl Conditions {
                     Observation::new(subject(graph, holder)?, Topic::Limit(limit, object.clone()), kind, now);
                 self.is_exhausted(&observation, percent, thresholds(limit)).then_some(observation)
             }
+            Signal::Filling { holder, object, max } => {
+                let kind = SymptomKind::Filling { object: object.clone(), max: *max };
+                Some(Observation::new(subject(graph, holder)?, Topic::Filling(object.clone()), kind, now))
+            }
             Signal::Frozen(process) => Some(Observation::new(
                 subject(graph, &Holder::Process(*process))?,
                 Topic::Frozen,
@@ -159,7 +171,7 @@ impl Conditions {
                 (!old.is_some_and(|old| has_stepped(old.observation.since, now))).then_some(observation)
             }
             Signal::LargePacketsLost => Some(of_host("packets", SymptomKind::LargePacketsLost)),
-            Signal::Attempts { .. } | Signal::Requests { .. } | Signal::RequestsPaused => None,
+            Signal::Attempts { .. } | Signal::Refused { .. } | Signal::Requests { .. } | Signal::RequestsPaused => None,
         }
     }
 

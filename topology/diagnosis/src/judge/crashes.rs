@@ -11,6 +11,7 @@ use topology::model::workload::{Orchestrator, Workload, WorkloadKind, is_job, po
 use topology::{ContainerId, Timestamp};
 
 use super::conditions::{Observation, Topic};
+use super::past_use::PastUse;
 use super::{RECENT, Round};
 use crate::Moment;
 
@@ -64,7 +65,7 @@ impl Crashes {
         self.dead.extend(dead.filter_map(|symptom| symptom.subject.container.clone()));
     }
 
-    pub(super) fn round(&mut self, round: Round<'_>) -> Vec<Observation> {
+    pub(super) fn round(&mut self, round: Round<'_>, past: &PastUse) -> Vec<Observation> {
         let graph = &round.host.graph;
         let now = round.now.uptime;
         let began_at = *self.began_at.get_or_insert(round.now.at);
@@ -78,7 +79,10 @@ impl Crashes {
         for container in graph.containers.values().filter(|container| !is_watched_by_person(container)) {
             let has_completed =
                 |exit: ContainerExit| (exit.code, exit.cause) == (0, ExitCause::Unknown) && exit.at > began_at;
-            if container.last_exit.is_some_and(has_completed) && self.completed.len() < COMPLETED_MAX {
+            if container.last_exit.is_some_and(has_completed)
+                && !container.is_application
+                && self.completed.len() < COMPLETED_MAX
+            {
                 self.completed.insert(SymptomEndpoint::of_container(graph, container).name);
             }
             observations.extend(self.of_oom_kills(round, container));
@@ -86,7 +90,7 @@ impl Crashes {
             let subject = SymptomEndpoint::of_container(graph, container);
             let is_down = !container.state.has_processes() && !has_successor(graph, container, exit);
             if is_down {
-                observations.push(self.of_crash(round, container, exit));
+                observations.push(self.of_crash(round, container, exit, past));
             }
             // The runtimes of Kubernetes do not say whether a stop was requested. But a rollout restarts no container.
             if !is_pod(container) || container.restart_count > 0 {
@@ -107,18 +111,30 @@ impl Crashes {
 
     fn recent_crash(&self, round: Round<'_>, container: &Container) -> Option<ContainerExit> {
         let exit = container.last_exit.filter(|exit| exit.is_failure())?;
-        let is_recent = exit.at.seconds_until(round.now.at) <= RECENT.as_secs() || self.dead.contains(&container.id);
+        // Many hosts have units that have always been failed.
+        let is_news = !container.id.is_host_workload() || Some(exit.at) >= self.began_at;
+        let is_recent = is_news && exit.at.seconds_until(round.now.at) <= RECENT.as_secs();
+        let is_recent = is_recent || self.dead.contains(&container.id);
         (is_recent && !has_pod_succeeded(&round.host.graph, container)).then_some(exit)
     }
 
-    /// A service that has worked and stays dead is an outage. Other orchestrators than Compose restart all services, so there it is a job.
-    fn of_crash(&mut self, round: Round<'_>, container: &Container, exit: ContainerExit) -> Observation {
+    /// A service that has worked or was in use, and stays dead, is an outage. Other orchestrators than Compose restart all services, so there it is a job.
+    fn of_crash(
+        &mut self,
+        round: Round<'_>,
+        container: &Container,
+        exit: ContainerExit,
+        past: &PastUse,
+    ) -> Observation {
         let subject = SymptomEndpoint::of_container(&round.host.graph, container);
         let is_orchestrated =
             matches!(Workload::of(container).kind, WorkloadKind::Orchestrated(by) if by != Orchestrator::Compose);
         let is_service = !is_orchestrated && !is_job(container) && !self.completed.contains(&subject.name);
         let stays_dead = container.state != ContainerState::Restarting;
-        if is_service && stays_dead && has_worked(container, exit) && Some(exit.at) >= self.began_at {
+        let has_worked_before = container.is_application && exit.cause == ExitCause::FailedStart;
+        let was_needed =
+            has_worked(container, exit) || has_worked_before || past.was_in_use(&subject.name, round.now.uptime);
+        if is_service && stays_dead && was_needed && Some(exit.at) >= self.began_at {
             self.dead.insert(container.id.clone());
         }
         let is_outage = self.dead.contains(&container.id);

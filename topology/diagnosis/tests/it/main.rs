@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "helpers of tests")]
 
 mod causes;
+mod closed_ports;
 mod outages;
 mod reports;
 mod requests;

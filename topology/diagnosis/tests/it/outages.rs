@@ -6,7 +6,7 @@ use diagnosis::{Severity, Silences};
 use topology::model::fact::{
     ContainerExit, ContainerHealth, ContainerState, Direction, ExitCause, Failure, Limit, Silence,
 };
-use topology::model::signal::Signal;
+use topology::model::signal::{Holder, Signal};
 use topology::{HostLiveness, Timestamp};
 
 use crate::shop::{ADMIN, API, DB, DB_AT, Incident, PAYMENT, PAYMENT_AT, Shop, WEB, WORKER, peer};
@@ -33,6 +33,20 @@ fn a_killed_database_is_one_problem_until_it_works_again() {
     [API, WORKER].into_iter().for_each(|client| shop.open(client, Direction::Outgoing, DB_AT));
     shop.pass(24);
     assert_eq!(shop.lines(), [""; 0]);
+}
+
+#[test]
+fn a_file_system_that_will_soon_be_full_is_a_warning_also_under_a_server_in_use() {
+    let mut shop = Shop::new();
+    let holder = Holder::Container(DB.container().id);
+    shop.signals.push(("a", Signal::Filling { holder, object: "/data".to_owned(), max: 8 << 30 }));
+    shop.pass(120);
+    let problem = shop.problem();
+    assert_eq!(problem.severity, Severity::Warning);
+    assert_eq!(
+        problem.summary,
+        "shop/db will have a full file system within a day at its present growth: /data (8.0 GB)"
+    );
 }
 
 #[test]

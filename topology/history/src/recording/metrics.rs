@@ -1,25 +1,36 @@
 //! Charts of the past, from the stored samples.
 
+use std::collections::HashMap;
+
 use rusqlite::{Connection, OptionalExtension as _};
+use topology::cluster::ClusterWriter;
 use topology::model::metrics::MetricHistory;
+use topology::replica_metrics::RESTARTS;
 use topology::{ContainerId, HostId, MetricValue, Timestamp};
 
-use super::Recording;
-use super::samples::{Sample, SampleReader};
+use super::host_source::HostSource;
+use super::samples::{Lineage, Sample, SampleReader};
 use super::schema::{Based, Position};
-use super::timeline::Run;
+use super::sources::SourceReader;
+use super::timeline::{Run, Timeline};
+use super::{Recording, entries};
 use crate::database::DatabaseError;
 
 /// Maximum number of samples in a [`MetricSeries`].
 pub const POINTS_MAX: usize = 500;
+
+/// Maximum number of past moments whose facts one chart reads, to find the workloads of the containers in samples of 0.2.0.
+const LOOK_UPS_MAX: usize = 32;
 
 /// The thing on a host whose metrics are wanted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Measured {
     /// The host itself.
     Host,
-    /// A container.
+    /// A container, and before it the containers that it has replaced.
     Container(ContainerId),
+    /// All replicas of the workload with this [key](topology::model::workload::Workload::key).
+    Workload(u32),
     /// All processes that have had this pid.
     Process(u32),
 }
@@ -64,14 +75,19 @@ impl Recording {
             choose_points(connection, &spans)
         })?;
         let mut reader = SampleReader::default();
-        let mut series = Vec::new();
-        for (stay, point) in points {
+        let mut selector = ContainerSelector::default();
+        let mut all = Vec::new();
+        // The newest sample is first, because a container leads to its predecessors.
+        for (stay, point) in points.into_iter().rev() {
             // The recorder can take the lock between two samples.
-            let Some(sample) = self.store().database.read(|connection| reader.read(connection, point))? else {
-                continue;
-            };
-            values(&sample, stay, of).into_iter().for_each(|value| append(&mut series, value));
+            all.push(self.store().database.read(|connection| {
+                let Some(sample) = reader.read(connection, point)? else { return Ok(Vec::new()) };
+                let containers = selector.select(connection, point.position, &sample, of)?;
+                Ok(values(&sample, stay, of, &containers))
+            })?);
         }
+        let mut series = Vec::new();
+        all.into_iter().rev().flatten().for_each(|value| append(&mut series, value));
         Ok(series)
     }
 }
@@ -112,7 +128,69 @@ fn choose_points(connection: &Connection, spans: &[Span]) -> rusqlite::Result<Ve
     Ok(points)
 }
 
-fn values(sample: &Sample, stay: Option<i64>, of: &Measured) -> Vec<MetricValue> {
+/// Finds the containers of a chart in samples that go back in time.
+#[derive(Default)]
+struct ContainerSelector {
+    /// That of the wanted container, once a sample has had it.
+    wanted: Option<Lineage>,
+    /// From the facts of past moments, by the prefixes of the IDs.
+    looked_up: HashMap<u64, Lineage>,
+    look_ups: usize,
+    reader: SourceReader,
+}
+
+impl ContainerSelector {
+    fn select(
+        &mut self,
+        connection: &Connection,
+        at: Position,
+        sample: &Sample,
+        of: &Measured,
+    ) -> rusqlite::Result<Vec<(u64, Lineage)>> {
+        if matches!(of, Measured::Host | Measured::Process(_)) {
+            return Ok(Vec::new());
+        }
+        let is_unknown = |(id, lineage): (u64, Option<Lineage>)| lineage.is_none() && !self.looked_up.contains_key(&id);
+        if sample.containers().any(is_unknown) && self.look_ups < LOOK_UPS_MAX {
+            self.look_up(connection, at, sample)?;
+        }
+        let with_lineage = |(id, stored): (u64, Option<Lineage>)| {
+            (id, stored.or_else(|| self.looked_up.get(&id).copied()).unwrap_or_default())
+        };
+        let mut all: Vec<_> = sample.containers().map(with_lineage).collect();
+        match of {
+            Measured::Container(id) => {
+                let own = all.iter().find(|(other, _)| *other == id.prefix()).copied();
+                self.wanted = own.map(|(_, lineage)| lineage).filter(|lineage| lineage.workload != 0).or(self.wanted);
+                let is_predecessor = |(_, other): &(u64, Lineage)| {
+                    self.wanted
+                        .is_some_and(|wanted| (wanted.workload, wanted.replica) == (other.workload, other.replica))
+                };
+                all = Vec::from_iter(own.or_else(|| all.into_iter().find(is_predecessor)));
+            }
+            _ => all.retain(|(_, lineage)| *of == Measured::Workload(lineage.workload as u32)),
+        }
+        Ok(all)
+    }
+
+    /// Reads the facts that the recording host had at the time of a sample.
+    fn look_up(&mut self, connection: &Connection, at: Position, sample: &Sample) -> rusqlite::Result<()> {
+        self.look_ups += 1;
+        let timeline = Timeline::load(connection)?;
+        let Some(run) = timeline.runs.iter().rfind(|run| run.start <= at) else { return Ok(()) };
+        let sources = self.reader.read(connection, (None, run), at)?;
+        let empty = HostSource::default();
+        let source = sources.recorded.get(&run.own).unwrap_or(&empty);
+        let mut writer = ClusterWriter::default();
+        entries::apply(&mut writer, &[&run.own], |_| source.changes_since(&empty));
+        let found = writer.cluster().host(&run.own).map(|host| Lineage::of_all(&host.graph)).unwrap_or_default();
+        self.looked_up.extend(sample.containers().map(|(id, _)| (id, found.get(&id).copied().unwrap_or_default())));
+        Ok(())
+    }
+}
+
+fn values(sample: &Sample, stay: Option<i64>, of: &Measured, containers: &[(u64, Lineage)]) -> Vec<MetricValue> {
+    let prefixes = Vec::from_iter(containers.iter().map(|(prefix, _)| *prefix));
     let metrics = || {
         let mut metrics = MetricHistory::default();
         sample.blocks(&Sample::default()).for_each(|block| metrics.push(block));
@@ -121,9 +199,16 @@ fn values(sample: &Sample, stay: Option<i64>, of: &Measured) -> Vec<MetricValue>
     match of {
         Measured::Host => {
             let summary = stay.map_or_else(|| sample.own_summary(), |stay| sample.summary(stay));
-            summary.map(MetricValue::of_host).unwrap_or_default()
+            let disks = stay.is_none().then(|| MetricValue::of_disks(&metrics()));
+            summary.map(MetricValue::of_host).into_iter().chain(disks).flatten().collect()
         }
-        Measured::Container(id) => MetricValue::of_container(id, &metrics()),
+        Measured::Container(_) | Measured::Workload(_) if containers.is_empty() => Vec::new(),
+        Measured::Container(_) => MetricValue::of_containers(&prefixes, &metrics()),
+        Measured::Workload(_) => {
+            let value = containers.iter().map(|(_, lineage)| lineage.restarts as f64).sum();
+            let restarts = MetricValue { id: RESTARTS, at: sample.containers_at(), value };
+            [MetricValue::of_containers(&prefixes, &metrics()), vec![restarts]].concat()
+        }
         Measured::Process(pid) => MetricValue::of_process(*pid, &metrics()),
     }
 }

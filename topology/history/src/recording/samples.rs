@@ -7,10 +7,13 @@ use std::collections::HashMap;
 use rusqlite::{Connection, OptionalExtension as _};
 use topology::Timestamp;
 use topology::cluster::HostEntry;
+use topology::model::graph::HostGraph;
 use topology::model::metrics::{
-    ByteRate, ContainerMetrics, FlowMetrics, Histogram, HostMetrics, MetricBlock, MetricHistory, MetricSummary,
-    ProcessMetrics, RequestCounts, RequestProtocol, RequestSample,
+    ByteRate, ContainerMetrics, DiskMetrics, FlowMetrics, Histogram, HostMetrics, MetricBlock, MetricHistory,
+    MetricSummary, ProcessMetrics, RequestCounts, RequestProtocol, RequestSample,
 };
+use topology::model::text::stable_hash;
+use topology::model::workload::{Workload, is_sandbox, replica_name};
 
 use super::bytes::{self, Reader, Unpacker};
 use super::metric_table::MetricTable;
@@ -28,6 +31,34 @@ const RECENT_SAMPLES: i64 = 9;
 
 /// Maximum size of a decompressed sample. The probe's limits keep real samples far smaller.
 const SAMPLE_BYTES_MAX: usize = 2 << 20;
+
+/// The first of the columns with the [`Lineage`] of a container.
+const LINEAGE_COLUMN: usize = 10;
+
+/// Connects the rows of a container with those of its predecessors. All fields are 0 for a row that belongs to no workload.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Lineage {
+    /// The [key](Workload::key) of its workload.
+    pub(super) workload: u64,
+    /// A hash of its [name among the replicas](replica_name).
+    pub(super) replica: u64,
+    pub(super) restarts: u64,
+}
+
+impl Lineage {
+    /// The lineage of the containers of a host, by the prefixes of their IDs.
+    pub(super) fn of_all(graph: &HostGraph) -> HashMap<u64, Self> {
+        let of_workloads =
+            graph.containers.values().filter(|container| !container.is_system_unit() && !is_sandbox(container));
+        let named = of_workloads.filter(|container| !container.name.is_empty());
+        let lineages = named.map(|container| {
+            let workload = Workload::of(container).key().into();
+            let replica = stable_hash(&replica_name(container)) >> 32;
+            (container.id.prefix(), Self { workload, replica, restarts: container.restart_count })
+        });
+        lineages.collect()
+    }
+}
 
 /// The metric values of one time.
 #[derive(Default)]
@@ -49,8 +80,8 @@ impl Sample {
             |host: &HostEntry| host.summary.map(|summary| MetricSummary { at: host.clock.ours(summary.at), ..summary });
         let host = own.and_then(|own| own.metrics.host().next_back());
         Self {
-            host: summary_table(host.map(|host| (0, host.summary())).into_iter()),
-            containers: containers.map(container_table).unwrap_or_default(),
+            host: host.map_or_else(|| summary_table([].into_iter()), host_table),
+            containers: containers.zip(own).map(|(block, own)| container_table(block, &own.graph)).unwrap_or_default(),
             processes: processes.map(process_table).unwrap_or_default(),
             flows: flows.map(flow_table).unwrap_or_default(),
             summaries: summary_table(others.filter_map(|(stay, host)| Some((stay.cast_unsigned(), summary(host)?)))),
@@ -67,11 +98,33 @@ impl Sample {
         summary_in(&self.summaries, stay.cast_unsigned())
     }
 
+    /// When the values of the containers were read.
+    pub(super) fn containers_at(&self) -> Timestamp {
+        Timestamp(self.containers.at)
+    }
+
+    /// The containers that have values, by the prefixes of their IDs. A sample of 0.2.0 does not have their lineage.
+    pub(super) fn containers(&self) -> impl Iterator<Item = (u64, Option<Lineage>)> {
+        let table = &self.containers;
+        let lineage = |row| {
+            let [workload, replica, restarts] = [0, 1, 2].map(|at| table.value(LINEAGE_COLUMN + at, Some(row)));
+            (!table.column(LINEAGE_COLUMN).is_empty()).then_some(Lineage { workload, replica, restarts })
+        };
+        table.keys.iter().copied().zip((0..).map(lineage))
+    }
+
     /// The blocks of the own host, except those that were read at the same time as in `earlier`.
     pub(super) fn blocks(&self, earlier: &Self) -> impl Iterator<Item = MetricBlock> {
         let host = self.own_summary().filter(|_| self.host != earlier.host).map(|summary| {
             let MetricSummary { at, cpu, memory_kib, load1 } = summary;
-            MetricBlock::Host(HostMetrics { at, cpu, memory_kib, load1, ..HostMetrics::default() })
+            MetricBlock::Host(HostMetrics {
+                at,
+                cpu,
+                memory_kib,
+                load1,
+                disks: disks_in(&self.host),
+                ..HostMetrics::default()
+            })
         });
         let block = |table: &MetricTable, earlier: &MetricTable, convert: fn(&MetricTable) -> MetricBlock| {
             (table.at != 0 && table.at != earlier.at).then(|| convert(table))
@@ -184,16 +237,31 @@ fn summary_table(summaries: impl Iterator<Item = (u64, MetricSummary)>) -> Metri
     MetricTable::new(0, &keys, &[0, 1, 2, 3].map(|column| rows.iter().map(|row| row[column]).collect()))
 }
 
+/// The columns of a summary, and then those of the disks. The used space is stored plus 1, so that 0 means unknown.
+fn host_table(HostMetrics { at, cpu, memory_kib, load1, disks, .. }: &HostMetrics) -> MetricTable {
+    let used = disks.used.map_or(0, |used| u64::from(used) + 1);
+    let row = [at.0, (*cpu).into(), *memory_kib, (*load1).into(), used, disks.read.0.into(), disks.written.0.into()];
+    MetricTable::new(0, &[0], &row.map(|value| vec![value]))
+}
+
+fn disks_in(host: &MetricTable) -> DiskMetrics {
+    let [used, read, written] = [4, 5, 6].map(|column| host.value(column, Some(0)));
+    DiskMetrics { used: (used as u32).checked_sub(1), read: ByteRate(read as u16), written: ByteRate(written as u16) }
+}
+
 fn summary_in(table: &MetricTable, key: u64) -> Option<MetricSummary> {
     let row = table.keys.binary_search(&key).ok()?;
     let [at, cpu, memory_kib, load1] = [0, 1, 2, 3].map(|column| table.value(column, Some(row)));
     Some(MetricSummary { at: Timestamp(at), cpu: cpu as u32, memory_kib, load1: load1 as u32 })
 }
 
-fn container_table(block: &ContainerMetrics) -> MetricTable {
+fn container_table(block: &ContainerMetrics, graph: &HostGraph) -> MetricTable {
     let ContainerMetrics { at, containers, cpu, memory_kib, memory_max_kib, .. } = block;
     let rates = block.rates().map(|column| column.iter().map(|rate| rate.0.into()).collect());
-    let columns = Vec::from_iter([widen(cpu), memory_kib.clone(), memory_max_kib.clone()].into_iter().chain(rates));
+    let mut columns = Vec::from_iter([widen(cpu), memory_kib.clone(), memory_max_kib.clone()].into_iter().chain(rates));
+    let lineages = Lineage::of_all(graph);
+    let column = |field: fn(&Lineage) -> u64| containers.iter().map(|id| lineages.get(id).map_or(0, field)).collect();
+    columns.extend([column(|row| row.workload), column(|row| row.replica), column(|row| row.restarts)]);
     MetricTable::new(at.0, containers, &columns)
 }
 

@@ -10,6 +10,7 @@ use topology::Cluster;
 use topology::cluster::aggregates::OTHER_ADDRESSES;
 use topology::model::fact::{Container, Listener, Process};
 use topology::model::graph::HostGraph;
+use topology::model::workload::programs::program_name;
 use topology::model::workload::{Workload, WorkloadKind};
 use utoipa::ToSchema;
 
@@ -42,7 +43,7 @@ pub enum EndKind {
     Container,
     /// All other containers of an image. The name has no tag.
     Image,
-    /// All processes of a program that run in no container.
+    /// A systemd unit, or all processes of a program that run in no container.
     Program,
     /// A host, an unknown process on it, or several clients on it that a server cannot tell apart.
     Host,
@@ -67,12 +68,13 @@ impl End {
         }
     }
 
-    /// The end of a process: its container, or else its program. A service of systemd does not count as a container.
+    /// The end of a process: its container, or else its program. A system unit such as cron does not count, because
+    /// its programs say more.
     #[must_use]
     pub fn of_process(graph: &HostGraph, process: &Process) -> Self {
-        match graph.container_of(process).filter(|container| !container.id.is_host_workload()) {
+        match graph.container_of(process).filter(|container| !container.is_system_unit()) {
             Some(container) => Self::of_container(graph.name(), container),
-            None => Self::of_program(graph.name(), &process.name),
+            None => Self::of_program(graph.name(), program_name(process)),
         }
     }
 

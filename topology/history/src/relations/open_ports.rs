@@ -6,6 +6,7 @@ use topology::cluster::objects::ObjectSets;
 use topology::describe::ports::{HostPort, Reachable};
 use topology::model::fact::{Container, Process, Protocol};
 use topology::model::graph::{HostGraph, ReplicaNames};
+use topology::model::workload::programs::program_name;
 
 use super::{End, OpenPort};
 
@@ -97,7 +98,7 @@ fn found<'a>(graph: &'a HostGraph, port: HostPort<'a>) -> FoundPort<'a> {
         };
     let row = OpenPort {
         owner,
-        program: process.map(|process| process.name.clone()).unwrap_or_default(),
+        program: process.map(|process| program_name(process).to_owned()).unwrap_or_default(),
         protocol,
         port: port.port,
         addresses: listener.iter().map(|listener| listener.key.address).collect(),

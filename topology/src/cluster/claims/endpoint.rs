@@ -63,7 +63,7 @@ impl Endpoint {
         }
     }
 
-    /// The endpoint itself if it is a container, or the container that the endpoint runs in. `None` for a service of systemd,
+    /// The endpoint itself if it is a container, or the container that the endpoint runs in. `None` for a host workload,
     /// because it uses the network of its host.
     #[must_use]
     pub fn container(&self) -> Option<&Arc<Container>> {

@@ -98,12 +98,12 @@ impl Members {
         }
     }
 
-    /// Adds a host's containers that belong to the node, without sandboxes and services of systemd. If the node is the host itself, also adds
+    /// Adds a host's containers that belong to the node, without sandboxes and system units. If the node is the host itself, also adds
     /// their images.
     fn take_containers(&mut self, ids: Projection<'_>, id: &NodeId, peer: &HostId, entry: &HostEntry) {
         let graph = &entry.graph;
         let containers =
-            graph.containers.values().filter(|container| !container.id.is_host_workload() && !is_sandbox(container));
+            graph.containers.values().filter(|container| !container.is_system_unit() && !is_sandbox(container));
         for container in containers.filter(|container| ids.has_container(id, peer, container)) {
             let image = image_name(&container.image);
             if matches!(id, NodeId::Host(_)) && !image.is_empty() {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{DATETIME, MetadataRow, NUMBER, TEXT, join, row};
+use super::{DATETIME, MetadataRow, NUMBER, TEXT, application_kind, join, row};
 use crate::cluster::objects::{self, ObjectSets, UsedService};
 use crate::model::fact::{Object, ObjectKind};
 use crate::model::graph::Replica;
@@ -61,6 +61,10 @@ pub(super) fn rows(id: &NodeId, collection: &Collection, objects: &ObjectSets) -
     match (id, collection.replicas.first(), &collection.object) {
         (NodeId::Pod(_), Some(pod), _) => rows.extend(of_pod(pod, objects)),
         (.., Some(watched)) => rows.extend(of_object(watched, objects)),
+        (_, Some(replica), None) => {
+            let kind = replica.containers.first().map_or("", |container| application_kind(container));
+            rows.push(row("kind", "Kind", kind, 2.0, TEXT));
+        }
         _ => {}
     }
     rows.sort_by(|a, b| a.priority.total_cmp(&b.priority));

@@ -50,7 +50,7 @@ impl NodeName {
                 Self::placed(&name, "", place, grouping)
             }
             NodeSubject::Process { host, process, container, .. } => {
-                let container = container.as_ref().filter(|container| !container.id.is_host_workload());
+                let container = container.as_ref().filter(|container| !container.is_system_unit());
                 let (owner, place) =
                     container.map_or((String::new(), on(host)), |container| of_container(container, host));
                 Self::placed(or_unnamed(&process.name), &owner, place, grouping)

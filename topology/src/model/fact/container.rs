@@ -52,6 +52,10 @@ pub enum ExitCause {
     Requested,
     /// Somebody has asked the runtime to kill it at once. Peers of 0.2.0 send `Requested` instead.
     Killed,
+    /// A unit has failed before it was ready. Its exit code can be unknown.
+    FailedStart,
+    /// A unit has failed so often that systemd does not start it again.
+    StartLimit,
     /// The runtime has reported no cause, or one that this version does not know.
     #[serde(other)]
     Unknown,
@@ -67,7 +71,7 @@ impl ContainerExit {
     #[must_use]
     pub fn is_failure(self) -> bool {
         match self.cause {
-            ExitCause::OutOfMemory => true,
+            ExitCause::OutOfMemory | ExitCause::FailedStart | ExitCause::StartLimit => true,
             ExitCause::Requested | ExitCause::Killed => false,
             ExitCause::Unknown => ![0, Self::TERMINATED].contains(&self.code),
         }
@@ -78,6 +82,8 @@ impl ContainerExit {
 impl fmt::Display for ContainerExit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let cause = match (self.cause, self.code) {
+            (ExitCause::FailedStart, _) => return f.write_str("failed to start"),
+            (ExitCause::StartLimit, _) => ", start limit reached",
             (ExitCause::OutOfMemory, _) => ", out of memory",
             (ExitCause::Killed, _) => ", killed on request",
             (ExitCause::Requested, _) => ", stopped on request",

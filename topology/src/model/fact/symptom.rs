@@ -10,6 +10,7 @@ use crate::model::graph::HostGraph;
 use crate::model::id::{ContainerId, HostId, Timestamp};
 use crate::model::text;
 use crate::model::workload::Workload;
+use crate::model::workload::programs::program_name;
 
 /// A signal that has been bad for a while. Its fact exists until the signal is good again. It has no rates, so it seldom changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,7 +80,7 @@ impl Symptom {
                 texts.push(&mut degraded.client);
                 texts.extend(degraded.server.iter_mut().chain(&mut degraded.mirrors).map(|server| &mut server.name));
             }
-            SymptomKind::Exhausted { object, .. } => texts.push(object),
+            SymptomKind::Exhausted { object, .. } | SymptomKind::Filling { object, .. } => texts.push(object),
             _ => {}
         }
         texts.into_iter().for_each(text::limit);
@@ -104,6 +105,15 @@ pub enum SymptomKind {
         /// The value of the limit, in its unit.
         max: u64,
     },
+    /// A file system will be full within a day if it goes on growing.
+    Filling {
+        /// The volume or mount point.
+        object: String,
+        /// Its size in bytes.
+        max: u64,
+    },
+    /// This port of the host was in use and has closed, and clients outside the cluster are refused.
+    PortClosed(u16),
     /// A container has failed, and does not run.
     Crashed(ContainerExit),
     /// The containers fail again and again. This is the first of these exits.
@@ -257,7 +267,7 @@ impl SymptomEndpoint {
     pub fn of_process(graph: &HostGraph, process: &Process) -> Self {
         match graph.container_of(process) {
             Some(container) => Self::of_container(graph, container),
-            None => Self { name: format!("{}/{}", graph.name(), process.name), ..Self::of_host(graph) },
+            None => Self { name: format!("{}/{}", graph.name(), program_name(process)), ..Self::of_host(graph) },
         }
     }
 

@@ -166,12 +166,10 @@ impl HostGraph {
         pods
     }
 
-    /// The containers outside of pods, without the services of systemd.
+    /// The containers outside of pods, and the host workloads that are applications.
     pub fn single_replicas(&self) -> impl Iterator<Item = Replica> {
-        let single = self
-            .containers
-            .values()
-            .filter(|container| pod_uid(container).is_none() && !container.id.is_host_workload());
+        let single =
+            self.containers.values().filter(|container| pod_uid(container).is_none() && !container.is_system_unit());
         single.map(|container| Replica { containers: vec![container.clone()], ..self.empty_replica() })
     }
 

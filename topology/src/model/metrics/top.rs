@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ContainerMetrics, MetricBlock, MetricHistory, ProcessMetrics};
+use super::{ContainerMetrics, DiskMetrics, MetricBlock, MetricHistory, ProcessMetrics, TimedValue};
 
 /// Number of rows that are selected for each metric. Readers rely on this number, so all peers must use the same. The CPU usage
 /// of all rows adds up to at most 100 %, so each row above 3.2 % is selected.
@@ -18,13 +18,14 @@ pub const TOP_ROWS: usize = 32;
 pub struct TopMetrics {
     containers: ContainerMetrics,
     processes: ProcessMetrics,
+    disks: Option<TimedValue<DiskMetrics>>,
 }
 
 impl MetricHistory {
     /// A history with only the top entries of a host. They are selected again, because that host may have sent too many.
     #[must_use]
     pub fn of_top(top: &TopMetrics) -> Self {
-        let mut history = Self { is_top: true, ..Self::default() };
+        let mut history = Self { is_top: true, top_disks: top.disks, ..Self::default() };
         history.push(MetricBlock::Containers(top_containers(&top.containers)));
         history.push(MetricBlock::Processes(top_processes(&top.processes)));
         history
@@ -42,6 +43,7 @@ impl MetricHistory {
         TopMetrics {
             containers: self.containers.iter().next_back().map(top_containers).unwrap_or_default(),
             processes: self.processes.iter().next_back().map(top_processes).unwrap_or_default(),
+            disks: self.disks().next_back(),
         }
     }
 

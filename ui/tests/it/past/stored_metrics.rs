@@ -45,10 +45,10 @@ async fn the_metrics_of_a_node_come_from_its_host_with_converted_times() {
 }
 
 #[tokio::test]
-async fn the_period_of_a_removed_container_starts_when_it_was_created() {
+async fn the_period_of_a_removed_container_includes_the_time_of_its_predecessors() {
     let (served, _stores) = recorded().await;
     let response = served.get(&format!("{}?timestamp={}", container_path("/api/history/metrics", 'e'), at(15))).await;
-    assert_eq!(response.json()["from"], at(10).to_string());
+    assert_eq!(response.json()["from"], at(0).to_string());
 }
 
 #[tokio::test]

@@ -259,7 +259,8 @@ impl Comparer<'_> {
         }
         let delay = if self.has_counterpart(id, new, Phase::Running) { REPLACEMENT_DELAY } else { Duration::ZERO };
         let image = self.is_only_user_of_image(id, new).then(|| self.add_image(ChangeKind::ImageNew, new, at, delay));
-        let created = self.add(ChangeKind::ContainerCreated, new, &format!("image {}", new.image), at, delay);
+        let detail = if new.image.is_empty() { String::new() } else { format!("image {}", new.image) };
+        let created = self.add(ChangeKind::ContainerCreated, new, &detail, at, delay);
         self.add_step(id, new, StepKind::Start, [image.flatten(), created]);
     }
 

@@ -16,12 +16,12 @@ use crate::relations::change_log::ChangeId;
 use crate::relations::open_ports::is_described;
 use crate::relations::{End, EndKind};
 
-/// Whether the history follows this container. Services of systemd and the sandboxes of pods are no containers for their users.
+/// Whether the history follows this container. System units and the sandboxes of pods are no containers for their users.
 /// The run of a `CronJob` is news only if it fails.
 pub(in crate::relations) fn is_tracked(container: &Container) -> bool {
     let is_routine = container.labels.get(labels::POD_NAME).is_some_and(|pod| is_scheduled_run(pod))
         && !container.last_exit.is_some_and(ContainerExit::is_failure);
-    is_described(container) && !container.id.is_host_workload() && !is_sandbox(container) && !is_routine
+    is_described(container) && !container.is_system_unit() && !is_sandbox(container) && !is_routine
 }
 
 /// Whether a container runtime responds, so that its list of containers is complete. `None` if there is no such source.
@@ -180,8 +180,12 @@ impl KnownContainer {
     }
 }
 
-/// The source has the name of the runtime. The exception is podman, which can also respond at Docker's socket.
+/// The source has the name of the runtime. The exception is podman, which can also respond at Docker's socket. A host workload has none,
+/// because several sources must have run before it is known as an application.
 fn source(graph: &HostGraph, container: &Container, old: Option<&KnownContainer>) -> String {
+    if container.id.is_host_workload() {
+        return String::new();
+    }
     let of_user = |runtime: &str| container.user.map_or_else(|| runtime.to_owned(), |user| format!("{runtime}-{user}"));
     let responds = |source: &String| source_responds(graph, source) == Some(true);
     let own = of_user(&container.runtime);

@@ -39,9 +39,9 @@ impl<'a> EndpointNames<'a> {
                 return None;
             }
             // A server can pass its connections to other programs, as sshd does. The listener gives all of them one name.
-            (None, Endpoint::Process { process, .. }) => port
-                .and_then(|port| listening_program(graph, port))
-                .unwrap_or_else(|| End::of_program(host, &process.name)),
+            (None, Endpoint::Process { process, .. }) => {
+                port.and_then(|port| listening_program(graph, port)).unwrap_or_else(|| End::of_process(graph, process))
+            }
             (None, _) => End::of_host(host),
         };
         Some(self.shared(end))

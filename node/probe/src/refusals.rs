@@ -1,0 +1,121 @@
+//! Sees which clients this host refuses on some ports. A refused connection has no socket, so no other source knows of it.
+//!
+//! A packet socket reads the resets that leave the host. It is open only while a port in use is closed, so it costs nothing at rest.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+
+use nix::libc;
+use topology::model::signal::Signal;
+
+use crate::connections::netns::run_in_host_netns;
+use crate::packet_socket::PacketSocket;
+use crate::packet_socket::steps::{
+    LOOPBACK, PACKET_OUTGOING, TCP, ancillary, byte, byte_after, equal, fixed_header_length, header_length, skip, take,
+    word_after,
+};
+
+/// The longest header of IPv4, and the source port.
+const CAPTURE_BYTES: usize = 60 + 2;
+
+/// Maximum number of packets that one call reads. The kernel drops the rest of a flood.
+const PACKETS_MAX: usize = 2048;
+
+/// Maximum number of signals of one call.
+const SIGNALS_MAX: usize = 256;
+
+/// The refusals of a host.
+#[derive(Debug)]
+pub struct Refusals {
+    proc_root: PathBuf,
+    socket: Option<PacketSocket>,
+}
+
+impl Refusals {
+    /// For the host whose `/proc` is at `proc_root`.
+    #[must_use]
+    pub fn new(proc_root: PathBuf) -> Self {
+        Self { proc_root, socket: None }
+    }
+
+    /// The refusals on these ports since the last call, if that call has named any port. Never waits.
+    ///
+    /// # Errors
+    /// If the socket cannot be opened or read. It needs `CAP_NET_RAW`.
+    pub fn take(&mut self, ports: &BTreeSet<u16>) -> io::Result<Vec<Signal>> {
+        let Some(socket) = self.socket.take().filter(|_| !ports.is_empty()) else {
+            self.socket = (!ports.is_empty()).then(|| self.open()).transpose()?;
+            return Ok(Vec::new());
+        };
+        let mut refused = BTreeSet::new();
+        let mut buffer = [0; CAPTURE_BYTES];
+        for _ in 0..PACKETS_MAX {
+            let Some((_, packet)) = socket.next(&mut buffer)? else { break };
+            refused.extend(client_and_server(packet).filter(|(_, server)| ports.contains(&server.port())));
+        }
+        self.socket = Some(socket);
+        Ok(refused.into_iter().take(SIGNALS_MAX).map(|(client, server)| Signal::Refused { server, client }).collect())
+    }
+
+    fn open(&self) -> io::Result<PacketSocket> {
+        let opened = run_in_host_netns(&self.proc_root, 1, |_| PacketSocket::open(&filter()));
+        opened.map_err(io::Error::other)?.0
+    }
+}
+
+/// The destination address and the source of a TCP segment (RFC 791, RFC 8200).
+fn client_and_server(packet: &[u8]) -> Option<(IpAddr, SocketAddr)> {
+    let v4 = |at: usize| Some(IpAddr::from(*packet.get(at..)?.first_chunk::<4>()?));
+    let v6 = |at: usize| Some(IpAddr::from(*packet.get(at..)?.first_chunk::<16>()?));
+    let first = *packet.first()?;
+    let (server, client, header_bytes) = match first >> 4 {
+        4 => (v4(12)?, v4(16)?, 4 * usize::from(first & 0xf)),
+        _ => (v6(8)?, v6(24)?, 40),
+    };
+    Some((client, (server, u16::from_be_bytes(*packet.get(header_bytes..)?.first_chunk()?)).into()))
+}
+
+/// Accepts the responses to a SYN for a closed port: they have the flags RST and ACK, and the sequence number 0 (RFC 9293, 3.10.7.1).
+#[rustfmt::skip] // one instruction per line
+fn filter() -> [libc::sock_filter; 19] {
+    const RST_AND_ACK: u32 = 0x14;
+    // A comment names the target step if it is not the next step.
+    [
+        ancillary(libc::SKF_AD_PKTTYPE),        //  0
+        equal(PACKET_OUTGOING, 0, 16),          //  1: else 18
+        ancillary(libc::SKF_AD_IFINDEX),        //  2
+        equal(LOOPBACK, 14, 0),                 //  3: then 18
+        ancillary(libc::SKF_AD_PROTOCOL),       //  4
+        equal(libc::ETH_P_IP as u32, 1, 0),     //  5: then 7
+        equal(libc::ETH_P_IPV6 as u32, 3, 11),  //  6: then 10, else 18
+        header_length(0),                       //  7: v4
+        byte(9),                                //  8: protocol
+        skip(2),                                //  9: to 12
+        fixed_header_length(40),                // 10: v6
+        byte(6),                                // 11: next header
+        equal(TCP, 0, 5),                       // 12: else 18
+        byte_after(13),                         // 13: flags
+        equal(RST_AND_ACK, 0, 3),               // 14: else 18
+        word_after(4),                          // 15: sequence number
+        equal(0, 0, 1),                         // 16: else 18
+        take(CAPTURE_BYTES as u32),             // 17
+        take(0),                                // 18
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_segment_of_both_versions_of_ip_names_its_client_and_its_server() {
+        let v4 = [&[0x46][..], &[0; 11], &[10, 0, 0, 1], &[192, 0, 2, 7], &[0; 4], &[1, 187]].concat();
+        let v6 = [&[0x60][..], &[0; 22], &[1], &[0xfd], &[0; 14], &[7], &[0, 80]].concat();
+        let text = |packet| client_and_server(packet).map(|(client, server)| format!("{client} {server}"));
+        assert_eq!(text(&v4).unwrap(), "192.0.2.7 10.0.0.1:443");
+        assert_eq!(text(&v6).unwrap(), "fd00::7 [::1]:80");
+        assert_eq!(text(&v4[..25]), None);
+    }
+}

@@ -1,0 +1,198 @@
+//! Notices when a port that clients outside the cluster use has closed, and refuses them. These clients have no peer that could report
+//! their failing connections.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use topology::cluster::HostEntry;
+use topology::cluster::aggregates::is_aggregate;
+use topology::model::address::is_private;
+use topology::model::fact::{Container, Direction, Flow, Listener, Process, Protocol, SymptomEndpoint, SymptomKind};
+use topology::model::graph::HostGraph;
+use topology::model::signal::Signal;
+use topology::model::workload::programs::{is_infrastructure, program_name};
+use topology::{Endpoint, Netns};
+
+use super::conditions::{Observation, Topic};
+use super::{RECENT, Round};
+use crate::{Moment, endpoint};
+
+/// Maximum number of ports.
+const PORTS_MAX: usize = 1024;
+
+/// A port with more clients than this is public, so every address counts as a client.
+const CLIENTS_MAX: usize = 8;
+
+/// A symptom needs this number of rounds with refusals within this time.
+const REPEATED: (usize, Duration) = (3, Duration::from_secs(120));
+
+/// An outage needs this number of rounds with refusals within this time. Monitors and scanners ask less often.
+const FREQUENT: (usize, Duration) = (5, Duration::from_secs(32));
+
+/// A client that sends no more bytes than this for each connection only checks whether the port is open. Its FIN counts as a byte.
+const CHECK_BYTES_MAX: u64 = 4;
+
+/// The period of [`FlowSample::ended`](topology::model::metrics::FlowSample::ended), in seconds.
+const ENDED_SECONDS: u64 = 15;
+
+/// A TCP port of this host that has had clients outside the cluster.
+#[derive(Debug)]
+struct UsedPort {
+    server: SymptomEndpoint,
+    /// At most one more than [`CLIENTS_MAX`].
+    clients: BTreeSet<IpAddr>,
+    has_aggregated_clients: bool,
+    /// When it last had a client, or refused clients frequently.
+    needed_at: Duration,
+    is_closed: bool,
+    /// The recent rounds with refusals, the oldest first.
+    refused_at: VecDeque<Moment>,
+}
+
+/// By the number of the port.
+#[derive(Debug, Default)]
+pub(super) struct ClosedPorts(BTreeMap<u16, UsedPort>);
+
+impl ClosedPorts {
+    pub(super) fn round(&mut self, round: Round<'_>, signals: &[Signal]) -> Vec<Observation> {
+        self.note_use(round);
+        self.0.retain(|_, used| round.now.uptime - used.needed_at <= RECENT);
+        if self.0.is_empty() {
+            return Vec::new();
+        }
+        let open = open_ports(&round.host.graph);
+        let mut observations = Vec::new();
+        // Of several ports of one server, the last observation counts.
+        for (&port, used) in self.0.iter_mut().rev() {
+            used.is_closed = !open.contains(&port);
+            used.note_refusals(port, round, signals);
+            observations.extend(used.observation(port, round.now));
+        }
+        observations
+    }
+
+    /// The ports whose refusals matter.
+    pub(super) fn closed(&self) -> BTreeSet<u16> {
+        self.0.iter().filter(|(_, used)| used.is_closed).map(|(port, _)| *port).collect()
+    }
+
+    fn note_use(&mut self, Round { now, cluster, host, .. }: Round<'_>) {
+        for (flow, edge) in host.flows_with_edges().filter(|(flow, _)| is_open_and_incoming(flow)) {
+            let Some(edge) = edge.filter(|edge| edge.client.peer().is_none() && is_application(&edge.server)) else {
+                continue;
+            };
+            let Some(server) = endpoint::of_end(cluster, &edge.server).filter(|_| carries_data(host, flow)) else {
+                continue;
+            };
+            for port in ports_of_host(&host.graph, flow, edge.server.container().map(AsRef::as_ref)) {
+                if self.0.len() < PORTS_MAX || self.0.contains_key(&port) {
+                    self.0.entry(port).or_insert_with(|| UsedPort::new(server.clone())).note_client(&server, flow, now);
+                }
+            }
+        }
+    }
+}
+
+impl UsedPort {
+    fn new(server: SymptomEndpoint) -> Self {
+        Self {
+            server,
+            clients: BTreeSet::new(),
+            has_aggregated_clients: false,
+            needed_at: Duration::ZERO,
+            is_closed: false,
+            refused_at: VecDeque::new(),
+        }
+    }
+
+    fn note_client(&mut self, server: &SymptomEndpoint, flow: &Flow, now: Moment) {
+        self.server.clone_from(server);
+        self.needed_at = now.uptime;
+        self.has_aggregated_clients |= is_aggregate(flow.key.remote);
+        if self.clients.len() <= CLIENTS_MAX {
+            self.clients.insert(flow.key.remote.to_canonical());
+        }
+    }
+
+    /// The customers of a public server come and go, so a new address can be one of them.
+    fn is_client(&self, address: IpAddr) -> bool {
+        self.has_aggregated_clients
+            || self.clients.len() > CLIENTS_MAX
+            || self.clients.contains(&address)
+            || (!is_private(address) && self.clients.iter().filter(|client| !is_private(**client)).count() > 1)
+    }
+
+    fn note_refusals(&mut self, port: u16, Round { now, host, .. }: Round<'_>, signals: &[Signal]) {
+        let is_own = |address| host.graph.host.networks.iter().any(|network| network.address == address);
+        let is_refusal = |signal: &Signal| matches!(*signal, Signal::Refused { server, client } if server.port() == port && is_own(server.ip()) && self.is_client(client));
+        if signals.iter().any(is_refusal) {
+            self.refused_at.push_back(now);
+        }
+        self.refused_at.retain(|at| self.is_closed && now.uptime - at.uptime <= REPEATED.1);
+    }
+
+    fn observation(&mut self, port: u16, now: Moment) -> Option<Observation> {
+        let since = *self.refused_at.front().filter(|_| self.refused_at.len() >= REPEATED.0)?;
+        let is_outage = self.refused_at.iter().filter(|at| now.uptime - at.uptime <= FREQUENT.1).count() >= FREQUENT.0;
+        if is_outage {
+            self.needed_at = now.uptime;
+        }
+        let observation =
+            Observation::new(self.server.clone(), Topic::State("port"), SymptomKind::PortClosed(port), since);
+        Some(Observation { is_outage, ..observation })
+    }
+}
+
+fn is_open_and_incoming(flow: &Flow) -> bool {
+    flow.open && flow.key.direction == Direction::Incoming && flow.key.protocol == Protocol::Tcp
+}
+
+fn is_application(server: &Endpoint) -> bool {
+    match server {
+        Endpoint::Process { process, .. } if server.container().is_none() => !is_infrastructure(program_name(process)),
+        _ => server.container().is_some(),
+    }
+}
+
+/// Whether the client of a flow sends something. A recording has no metrics, so there every flow counts.
+fn carries_data(host: &HostEntry, flow: &Flow) -> bool {
+    let Some(metrics) = host.metrics.newest().2 else { return true };
+    metrics.figures(flow.serial).is_some_and(|figures| {
+        figures.received.saturating_mul(ENDED_SECONDS) > CHECK_BYTES_MAX * (u64::from(figures.ended) + ENDED_SECONDS)
+    })
+}
+
+/// The ports of the host that lead to the server of an incoming flow.
+fn ports_of_host(graph: &HostGraph, flow: &Flow, container: Option<&Container>) -> Vec<u16> {
+    if graph.host.netns == Some(flow.netns) {
+        return vec![flow.key.port];
+    }
+    let ports = container.into_iter().flat_map(published_ports);
+    ports.filter(|(_, inside)| *inside == flow.key.port).map(|(outside, _)| outside).collect()
+}
+
+/// The published TCP ports of a container, each with the port inside.
+fn published_ports(container: &Container) -> impl Iterator<Item = (u16, u16)> {
+    let tcp = container.ports.iter().filter(|port| port.protocol == Protocol::Tcp);
+    tcp.filter_map(|port| Some((port.published?.port(), port.container_port)))
+}
+
+/// The ports of the host on which a server accepts clients from outside.
+fn open_ports(graph: &HostGraph) -> BTreeSet<u16> {
+    let is_server = |listener: &&Listener| {
+        let mut owners = listener.owners.iter().filter_map(|owner| graph.processes.get(owner));
+        listener.key.protocol == Protocol::Tcp
+            && !listener.key.address.is_loopback()
+            && !owners.any(|owner| Process::is_forwarder(&owner.name))
+    };
+    let listeners = graph.listeners.values().map(AsRef::as_ref).filter(is_server);
+    let listening: BTreeSet<(Netns, u16)> = listeners.map(|listener| (listener.key.netns, listener.key.port)).collect();
+    let of_host = listening.iter().filter(|(netns, _)| graph.host.netns == Some(*netns)).map(|(_, port)| *port);
+    let mut open: BTreeSet<u16> = of_host.collect();
+    for container in graph.containers.values().filter(|container| container.state.has_processes()) {
+        let listens = |port| graph.netns_of(container).is_none_or(|netns| listening.contains(&(netns, port)));
+        open.extend(published_ports(container).filter(|(_, inside)| listens(*inside)).map(|(outside, _)| outside));
+    }
+    open
+}
