@@ -8,6 +8,7 @@
   import { sampleAt } from "../panels/sparkline";
   import type { Palette } from "../appearance/palette";
   import IconButton from "../kit/IconButton.svelte";
+  import ChartMarks from "./ChartMarks.svelte";
   import type { Feed } from "./feed.svelte";
   import { INSETS, Plot, TIME_AXIS_PX } from "./plot";
   import type { Series } from "./series";
@@ -97,6 +98,7 @@
       style:inset="{INSETS.top}px {INSETS.right}px auto {INSETS.left}px"
       style:block-size="{lineHeight}px"
     >
+      <ChartMarks marks={feed.marks} {span} />
       {#if values.length === 0}
         <p>{feed.isLoaded ? chartStrings.noSamples : chartStrings.loading}</p>
       {:else if sample && cursorMs !== null}

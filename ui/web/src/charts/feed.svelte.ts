@@ -1,6 +1,7 @@
 /** Loads the samples of one node for its charts. */
-import { loadCharts, STORED_GAP_MS, STORED_INTERVAL_MS, type Charts } from "../history/charts";
+import { loadCharts, STORED_GAP_MS, STORED_INTERVAL_MS, type Charts, type Mark } from "../history/charts";
 import { rfc3339 } from "../history/times";
+import { hasStoredMetrics } from "../model/collections";
 import { sentence } from "../model/format";
 import { parseDetail } from "../protocol/node-details";
 import type { NodeSummary } from "../protocol/protocol";
@@ -42,6 +43,11 @@ export class Feed {
     return { samples: metric ? recentSamples(metric) : [], gapMs: this.gapMs };
   }
 
+  /** Only stored samples have marks. */
+  get marks(): readonly Mark[] {
+    return this.stored?.chartOf("").marks ?? [];
+  }
+
   /** Asks the peer again and again. Returns a function that stops this. */
   watch(request: Request): () => void {
     // The details of the past lack the samples of other hosts.
@@ -59,7 +65,8 @@ export class Feed {
     // The peer finds a node that is gone only by a time at which it existed.
     const seenMs = current ? undefined : node?.metrics[0]?.samples.at(-1)?.atMs;
     const period = { rangeMs, nowMs: request.endMs(), moment, seenAt: seenMs ? rfc3339(seenMs) : "" };
-    const stored = needsStored && node && !node.stack ? await loadCharts(this.card, period, signal) : null;
+    const stored =
+      needsStored && node && hasStoredMetrics(node) ? await loadCharts(this.card, period, signal) : null;
     if (signal.aborted) return;
     this.node = node;
     this.stored = stored;
@@ -68,7 +75,7 @@ export class Feed {
     this.isLoaded = true;
     if (response.type === "missing") this.note = moment === "" ? chartStrings.gone : chartStrings.absent;
     else if (!current) this.note = chartStrings.unreachable;
-    else if (current.stack && rangeMs > RECENT_MS) this.note = chartStrings.notStored;
+    else if (!hasStoredMetrics(current) && rangeMs > RECENT_MS) this.note = chartStrings.notStored;
     else if (stored?.firstMs === null && stored.problem === "" && moment === "")
       this.note = chartStrings.noneStored;
     else this.note = sentence(stored?.problem ?? "");

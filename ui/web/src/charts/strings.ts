@@ -1,5 +1,11 @@
 /** The texts of the charts. */
 
+const MARKS: Readonly<Record<string, string>> = {
+  deployment: "Deployment",
+  restart: "Restart",
+  problem: "Problem",
+};
+
 export const chartStrings = {
   title: "Charts",
   chartOf: (metric: string, node: string): string => `Chart of ${metric} of ${node}`,
@@ -9,6 +15,8 @@ export const chartStrings = {
   details: "Show the details",
   addHint: "Click a metric in the details to add its chart.",
   full: (count: number): string => `${count} charts are the limit. A further one replaces the first.`,
+  mark: (kind: string, time: string, text: string): string =>
+    `${MARKS[kind] ?? "Event"} at ${time}${text && ": "}${text}`,
   cursor: "Time cursor",
   latest: "Latest values",
   until: (time: string): string => `until ${time}`,

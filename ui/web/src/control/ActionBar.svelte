@@ -92,7 +92,8 @@
     return poll(ACTIONS_INTERVAL_MS, async (aborted) => {
       const response = await get(url, aborted);
       if (aborted.aborted) return;
-      if (response.type === "ok") actions = parseActions(response.body);
+      if (response.type === "ok")
+        actions = parseActions(response.body).filter(({ id }) => target.onlyActions?.includes(id) ?? true);
       if (response.type === "missing") actions = [];
       problem = response.type === "failed" ? messageOf(response.body) : "";
     });

@@ -58,6 +58,8 @@ export const actionStrings = {
     scale: "The number of replicas was set.",
     delete: "Kubernetes stops and deletes the pod.",
   },
+  slowReplica: (next: string): string =>
+    `a replica takes long, so ${next} and further ones were left as they are; use \`scope container\` for them`,
   actionFailed: (label: string, reason: string): string =>
     `${label} failed: ${reason === "" ? "the peer does not respond" : reason}`,
 } as const;

@@ -1,7 +1,8 @@
 /** What can be done with a node: its target on a host, and the actions. */
-import { rowOf, stateOf } from "../model/collections";
+import { rowOf, stateOf, workloadOf } from "../model/collections";
 import { CONTAINER, HOST, PANE_ACTIONS, type PaneAction } from "./pane";
 import { list, quantity, shownText, text, withId, type Fields } from "../protocol/parse";
+import type { NodeDetail } from "../protocol/node-details";
 import type { NodeSummary } from "../protocol/protocol";
 
 export type TargetKind = "container" | "process" | "host" | "object";
@@ -16,6 +17,10 @@ export interface Target {
   id: string;
   name: string;
   run: Run;
+  /** For a workload: its running containers, or all if none runs. The other fields, except the name, are those of one of them. */
+  replicas?: readonly Target[];
+  /** For a workload: the only actions that apply to all its containers. */
+  onlyActions?: readonly Action["id"][];
 }
 
 /** State and uptime of a container. They show whether the container was started, stopped or restarted. */
@@ -45,6 +50,22 @@ export function targetOf(topologyId: string, node: NodeSummary): Target | null {
   return topologyId === "processes" && id.startsWith(`${host};`) && /^\d+$/.test(pid)
     ? { kind: "process", host, hostName, id: pid, name, run }
     : null;
+}
+
+/** The target for the logs and controls of all containers of a workload. `null` for other nodes, and if it has no containers. */
+export function replicasOf(topologyId: string, node: NodeDetail): Target | null {
+  const children = topologyId === "workloads" ? node.children : [];
+  const containers = children.find((group) => group.topologyId === "containers")?.nodes ?? [];
+  const replicas = containers.flatMap((container) => targetOf("containers", container) ?? []);
+  const running = replicas.filter(({ run }) => run.uptimeSeconds !== null);
+  const lead = running[0] ?? replicas[0];
+  if (!lead) return null;
+  // Kubernetes and Swarm start and stop their containers themselves. Containers that only share an image are no replicas.
+  const isOrchestrated = containers.some((it) => workloadOf(it) ?? rowOf(it, "swarm_service"));
+  const areReplicas = containers.length === 1 || containers.every((it) => rowOf(it, "compose_service"));
+  const onlyActions: Action["id"][] =
+    areReplicas && !isOrchestrated ? ["logs", "start", "stop", "restart"] : ["logs"];
+  return { ...lead, name: node.label, replicas: running.length > 0 ? running : replicas, onlyActions };
 }
 
 function runOf(node: NodeSummary): Run {

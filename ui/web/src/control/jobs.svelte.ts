@@ -51,8 +51,19 @@ export class Jobs {
       before: target.run,
     };
     this.set(target, job);
-    const url = changeUrl(document.baseURI, target, change, { ...options, started: action.started });
-    const outcome = await request("POST", url);
+    const send = (replica: Target) =>
+      request("POST", changeUrl(document.baseURI, replica, change, { ...options, started: action.started }));
+    // Replicas change one after another, so that the others go on serving.
+    const [first = target, ...others] = target.replicas ?? [];
+    let outcome = await send(first);
+    for (const replica of others) {
+      if (!outcome.ok) break;
+      if (outcome.status === ACCEPTED) {
+        const message = actionStrings.actionFailed(action.label, actionStrings.slowReplica(replica.name));
+        return this.set(target, { ...job, status: "failed", message });
+      }
+      outcome = await send(replica);
+    }
     if (!outcome.ok) {
       const message = actionStrings.actionFailed(action.label, outcome.message);
       this.set(target, { ...job, status: "failed", message });

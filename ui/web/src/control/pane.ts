@@ -6,6 +6,9 @@ import type { NodeCard } from "../model/url";
 export const HOST = ";<host>";
 export const CONTAINER = ";<container>";
 
+/** The beginning of the ID of a systemd unit or a program. */
+export const HOST_WORKLOAD = "unit-";
+
 /** Actions that open a pane. */
 export const PANE_ACTIONS = ["logs", "exec", "attach", "inspect", "shell"] as const;
 export type PaneAction = (typeof PANE_ACTIONS)[number];

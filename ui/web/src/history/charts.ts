@@ -1,5 +1,5 @@
 /** Loads and parses `GET api/history/metrics`: the stored metrics of a node. */
-import { fields, list, shownText, withId, type Fields } from "../protocol/parse";
+import { fields, list, shownText, text, timestamp, withId, type Fields } from "../protocol/parse";
 import { parseSample, type Sample } from "../protocol/protocol";
 import type { NodeCard } from "../model/url";
 import { get, pathUrl } from "../net/api";
@@ -8,8 +8,16 @@ import { parseSpan } from "./overview";
 import { historyStrings } from "./strings";
 import { rfc3339 } from "./times";
 
+/** A deployment, a restart or the beginning of a problem. */
+export interface Mark {
+  atMs: number;
+  kind: string;
+  text: string;
+}
+
 /** The samples of one metric, the oldest first. */
 export interface Chart {
+  marks: readonly Mark[];
   samples: readonly Sample[];
   period: Period;
 }
@@ -55,6 +63,12 @@ const parseSeries = withId(
   (f: Fields<"Series">, id) => [id, list(f.samples, parseSample).sort((a, b) => a.atMs - b.atMs)] as const,
 );
 
+function parseMark(raw: unknown): Mark | null {
+  const f = fields<"Mark">(raw);
+  const atMs = timestamp(f?.at);
+  return f && atMs !== null ? { atMs, kind: text(f.kind), text: shownText(f.text) } : null;
+}
+
 /** Never throws. If the request fails, the charts are empty and have a `problem`. */
 export async function loadCharts(
   { topologyId, id }: NodeCard,
@@ -76,11 +90,13 @@ export function parseCharts(raw: unknown): Charts {
   const { fromMs, toMs } = parseSpan(raw) ?? { fromMs: 0, toMs: 1 };
   const starts = [...series.values()].flatMap((samples) => samples[0]?.atMs ?? []);
   const firstMs = starts.length > 0 ? Math.min(...starts) : null;
+  const marks = list(fields<"StoredMetrics">(raw)?.marks, parseMark);
   const chartOf = (metricId: string): Chart => {
     const samples = series.get(metricId) ?? [];
     const usualMs = Math.max((toMs - fromMs) / SAMPLES_MAX, medianDistance(samples));
     // The charts begin with the data, so that a young container fills them too.
     return {
+      marks,
       samples,
       period: { fromMs: firstMs ?? fromMs, toMs, gapMs: Math.max(STORED_GAP_MS, GAP_FACTOR * usualMs) },
     };

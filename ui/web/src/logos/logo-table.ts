@@ -158,6 +158,7 @@ export function findLogo(node: NodeSummary): SimpleIcon | undefined {
 /** The program or the images of a node. The rank of other nodes can be a host name, which says nothing about the program. */
 function namesOf(node: NodeSummary): string[] {
   if (node.shape === "square" || node.id.endsWith(";<container_image>")) return [node.rank];
+  if (["systemd unit", "program"].includes(rowOf(node, "kind"))) return [node.label];
   const image = node.parents.find(({ topologyId }) => topologyId === "containers-by-image");
   return image ? [image.label] : rowOf(node, "images").split(", ");
 }

@@ -17,6 +17,11 @@ export function stateOf(node: Pick<NodeSummary, "metadata">): string {
   return rowOf(node, "state");
 }
 
+/** Whether the history has the metrics of a node. Of the nodes with several members, only workloads have a past. */
+export function hasStoredMetrics({ id, stack }: Pick<NodeSummary, "id" | "stack">): boolean {
+  return !stack || id.endsWith(";<workload>");
+}
+
 /** The workload of a pod, or of a container in a pod. */
 export function workloadOf({ parents }: NodeSummary): Parent | undefined {
   return parents.find(({ topologyId }) => topologyId === "workloads");

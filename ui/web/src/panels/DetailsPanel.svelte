@@ -8,7 +8,7 @@
   import { formatMoment } from "../history/times";
   import { strings } from "../strings";
   import { stateOf } from "../model/collections";
-  import { targetOf } from "../control/control";
+  import { replicasOf, targetOf } from "../control/control";
   import type { EdgeEnd } from "../protocol/edge-details";
   import { includes } from "../account/login";
   import { statusOf } from "../model/status";
@@ -62,9 +62,12 @@
   const summary = $derived(node ?? (nodeCard ? session.nodes.get(nodeCard.id) : undefined));
   /** What the buttons act on. Needs the details, because the summary of a process does not name its host. */
   const target = $derived(nodeCard && node && targetOf(nodeCard.topologyId, node));
+  const replicas = $derived(nodeCard && node && replicasOf(nodeCard.topologyId, node));
+  /** A workload of Kubernetes has both. */
+  const targets = $derived([replicas, target].filter((it) => it !== null));
   /** The hosts of `scope launch --demo` do not exist, so they have no controls. */
   const isDemo = $derived(
-    session.state.probes?.some(({ id, sources }) => id === target?.host && sources[0]?.mode === "demo"),
+    session.state.probes?.some(({ id, sources }) => id === targets[0]?.host && sources[0]?.mode === "demo"),
   );
   const values = $derived.by(() => {
     if (!target || isDemo) return null;
@@ -192,20 +195,24 @@
           <Icon name="map" size={13} />{panelStrings.showIn(elsewhere.name)}
         </button>
       {/if}
-      {#if target && !session.isPast && !isDemo && !account.isHosted && session.screen === "" && detail.status === "shown"}
-        <ActionBar
-          {target}
-          {jobs}
-          clients={node ? clientsOf(node) : []}
-          epoch={account.epoch}
-          isFull={panes.isFull}
-          onopen={(pane) => panes.open(pane)}
-        />
-        {#await import("../problems/NodeSilence.svelte") then { default: NodeSilence }}
-          <NodeSilence {session} {account} {target} />
-        {:catch}
-          <Outdated />
-        {/await}
+      {#if !session.isPast && !isDemo && !account.isHosted && session.screen === "" && detail.status === "shown"}
+        {#each targets as target (target.kind)}
+          <ActionBar
+            {target}
+            {jobs}
+            clients={node ? clientsOf(node) : []}
+            epoch={account.epoch}
+            isFull={panes.isFull}
+            onopen={(pane) => panes.open(pane)}
+          />
+        {/each}
+        {#if target}
+          {#await import("../problems/NodeSilence.svelte") then { default: NodeSilence }}
+            <NodeSilence {session} {account} {target} />
+          {:catch}
+            <Outdated />
+          {/await}
+        {/if}
       {/if}
     </header>
     <!-- svelte-ignore a11y_no_noninteractive_tabindex (a scrolling region must be reachable by keyboard) -->

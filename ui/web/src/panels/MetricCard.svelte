@@ -31,6 +31,7 @@
   const samples = $derived(chart?.samples ?? recentSamples(metric));
   const period = $derived(chart?.period ?? recentPeriod(samples, isPast ? STORED_GAP_MS : undefined));
   const spark = $derived(sparkline(samples, WIDTH, HEIGHT, period));
+  const marks = $derived(chart?.marks.filter(({ atMs }) => atMs >= period.fromMs) ?? []);
   const cursorMs = $derived(spark ? cursor.atMs : null);
   const pointed = $derived(cursorMs === null ? undefined : sampleAt(samples, cursorMs, period.gapMs));
   const value = $derived.by(() => {
@@ -82,6 +83,14 @@
     <svg viewBox="0 0 {WIDTH} {HEIGHT}" preserveAspectRatio="none" role="img" aria-label={label}>
       <path class="area" d={spark.area} />
       <path class="line" d={spark.line} vector-effect="non-scaling-stroke" />
+      {#each marks as { atMs, kind }, i (i)}
+        <path
+          class="mark"
+          class:problem={kind === "problem"}
+          d="M{WIDTH * shareOf(atMs, period)} 0V{HEIGHT}"
+          vector-effect="non-scaling-stroke"
+        />
+      {/each}
       {#if cursorMs !== null}
         <path
           class="cursor"
@@ -175,6 +184,15 @@
 
   .cursor {
     stroke: var(--muted);
+  }
+
+  .mark {
+    stroke: var(--muted);
+    stroke-dasharray: 2 2;
+  }
+
+  .problem {
+    stroke: var(--danger);
   }
 
   .line {

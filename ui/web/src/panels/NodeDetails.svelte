@@ -3,7 +3,7 @@
   import type { OpenCharts } from "../charts/address";
   import ChartRange from "../history/ChartRange.svelte";
   import type { Chart } from "../history/charts";
-  import { HIDDEN_ROWS, stateOf } from "../model/collections";
+  import { hasStoredMetrics, HIDDEN_ROWS, stateOf } from "../model/collections";
   import { CONDITION_ROWS } from "../model/condition";
   import { IMAGE_NAME, IMAGE_TAG } from "../model/image";
   import { total } from "../model/node-traffic";
@@ -90,7 +90,7 @@
   </div>
   <div class="tools">
     <ShowMore hidden={metrics.length - METRICS_SHOWN} bind:open={allMetrics} />
-    {#if charts?.hasHistory && !node.stack}<ChartRange
+    {#if charts?.hasHistory && hasStoredMetrics(node)}<ChartRange
         open={charts.open}
         card={charts.card}
         moment={charts.moment}

@@ -6,7 +6,7 @@ import { edgeKey } from "../layout/geometry";
 import type { ChangeMarks } from "../model/change-marks";
 import { COLLECTION_VIEWS, workloadOf } from "../model/collections";
 import { groupOf } from "../overview/grouping";
-import { CONTAINER, HOST } from "../control/pane";
+import { CONTAINER, HOST, HOST_WORKLOAD } from "../control/pane";
 import type { FailingEdge, SymptomEndpoint, Problem } from "./problems";
 import { parseNode, type NodeSummary, type Probe } from "../protocol/protocol";
 import { CollectionIndex, mayHaveFailed, WITHOUT_STACK } from "./collection-index";
@@ -219,7 +219,7 @@ function placeholderOf(
     id: container === "" || isShared ? `problem:${name}` : container + CONTAINER,
     label: rest.join("/") || name,
     labelMinor: isShared ? "" : hostName,
-    shape: isProgram ? "square" : (shape ?? "hexagon"),
+    shape: isProgram ? "square" : container.startsWith(HOST_WORKLOAD) ? "octagon" : (shape ?? "hexagon"),
     pseudo: true,
     metadata: prefix === hostName ? [] : [{ id: "compose_project", label: "Project", value: prefix }],
     parents: isShared ? [] : [{ id: host + HOST, label: hostName, topologyId: "hosts" }],
