@@ -127,6 +127,8 @@ need_for_test() {
     need bind9-dnsutils "the tests query their DNS server" has dig
     need chromium "the web page is tested in a browser" has chromium
     need nginx-light "the page is tested behind it" has nginx
+    need systemd "the tests start it on their own hosts" test -x /lib/systemd/systemd
+    need dbus "the tests follow their own systemd over it" test -e /lib/systemd/system/dbus.service
     need curl "sends the requests that the tests count" has curl
     need redis-tools "the tests count requests to their own Redis" has redis-check-rdb
     need mariadb-server-core "the tests count requests to their own MariaDB" has mariadbd
