@@ -13,6 +13,12 @@ MIRROR=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 OLD_SUITES=http://archive.debian.org/debian
 KEYRING=/usr/share/keyrings/debian-archive-keyring.gpg
 KERNEL=linux-image-cloud-amd64
+# Increase this when the content of a system changes, so that older ones are built again.
+VERSION=2
+# The machines have no network, so the packages that a test installs are in /srv/packages.
+# shellcheck disable=SC2016 # mmdebstrap sets $1.
+DOWNLOAD_SERVERS='mkdir -p "$1/srv/packages/partial" && APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get --quiet=2 --yes --download-only \
+    -o Dir::Cache::archives="$1/srv/packages" install nginx-light redis-server'
 
 fail() {
     echo "vm-image: $1" >&2
@@ -61,11 +67,12 @@ kernel() {
 
 system() {
     local suite=$1 root=$work/$1-root new=$work/$1
-    [ ! -e "$images/$suite" ] || return 0
+    [ ! -e "$images/$suite/version-$VERSION" ] || return 0
     echo "vm-image: installing Debian $suite; this takes some minutes"
     find_suite "$suite"
     mmdebstrap --quiet --variant=apt --keyring="$KEYRING" \
-        --include="$KERNEL,systemd-sysv,udev,dbus,apparmor,docker.io,iproute2,curl" "$suite" "$root" "$mirror"
+        --include="$KERNEL,systemd-sysv,udev,dbus,apparmor,docker.io,iproute2,curl" \
+        --customize-hook="$DOWNLOAD_SERVERS" "$suite" "$root" "$mirror"
     echo vm >"$root/etc/hostname"
     echo "nameserver 127.0.0.1" >"$root/etc/resolv.conf"
     # The second disk is an archive with the files of the test, see scope/testkit/src/hosts/vm.rs.
@@ -78,11 +85,13 @@ ExecStart=/bin/sh -c 'tar -xf /dev/vdb -C / && exec sh /test/agent'
 UNIT
     ln -s ../test-agent.service "$root/etc/systemd/system/multi-user.target.wants/"
     mkdir "$new"
+    touch "$new/version-$VERSION"
     cp "$root"/boot/vmlinuz-* "$new/vmlinuz"
     cp "$root"/boot/initrd.img-* "$new/initrd"
     mkfs.ext4 -q -d "$root" "$new/disk" 4G >/dev/null
     # So that `cargo clean` works without root.
     chown --reference="$images/.." "$images" "$new"
+    rm -rf "${images:?}/$suite"
     mv "$new" "$images/$suite"
 }
 

@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::net::Ipv4Addr;
+use std::time::Duration;
 
 use serde_json::Value;
 use testkit::hosts::vm::{VM_BOUND, Vm};
@@ -10,10 +11,13 @@ use testkit::lab;
 use testkit::logs::{built_by, note};
 use testkit::runtimes::image::IMAGE;
 use testkit::servers::tls::CertificateAuthority;
-use testkit::wait::{ensure, wait_for};
+use testkit::wait::{ensure, holds_for, wait_for};
 
-const SOURCES: [&str; 9] =
-    ["connections", "conntrack", "docker", "ebpf", "host", "limits", "names", "process", "requests"];
+const SOURCES: [&str; 10] =
+    ["connections", "conntrack", "docker", "ebpf", "host", "limits", "names", "process", "requests", "systemd"];
+
+/// A second run upgrades the packages, as far as their scripts can tell.
+const INSTALL_SERVERS: &str = "DEBIAN_FRONTEND=noninteractive dpkg --install /srv/packages/*.deb";
 
 const MIB: f64 = 1024.0 * 1024.0;
 
@@ -91,6 +95,80 @@ fn the_unit_of_a_peer_drops_capabilities_and_does_not_confine_the_host_shell() {
     let script = "touch /etc/a /etc/b; chown 1 /etc/a; systemd-run --wait chown 1 /etc/b; exit";
     vm.run(&format!("echo '{script}' | scope exec --interactive vm/"));
     assert_eq!(vm.run("stat --format=%u /etc/a /etc/b"), "0\n1");
+}
+
+#[test]
+fn the_failures_of_debians_servers_are_problems_and_routine_work_is_none() {
+    let _lab = lab!();
+    let vm = Vm::with_system("bookworm", &[&built_by("make dist", "dist")]);
+    vm.run(
+        "cp /test/dist/scope /usr/local/bin && echo SCOPE_CONTROL_UNITS=1 >/etc/default/scope && scope install --yes",
+    );
+    start_servers(&vm);
+    assert!(vm.run("scope logs redis-server").contains("Started redis-server.service"));
+
+    vm.run("systemctl reload nginx && systemctl start apt-daily.service fstrim.service");
+    vm.run(&format!("{INSTALL_SERVERS} && scope container restart redis-server"));
+    vm.reboot();
+    wait_servers(&vm);
+    holds_for("no problem", Duration::from_secs(60), || has_problems(&vm, &[]));
+    let past = vm.json("/api/problems?since=1h").expect("the peer serves").to_string();
+    assert!(!past.contains("critical"), "{past}");
+
+    vm.run("systemctl kill --signal=SEGV nginx");
+    wait_problems(&vm, &["vm/nginx crashed"]);
+    vm.run("echo 'lisen 80;' >/etc/nginx/conf.d/typo.conf && ! scope container start nginx");
+    wait_problems(&vm, &["vm/nginx failed-start"]);
+    assert!(vm.run("scope logs nginx").contains(r#"unknown directive "lisen""#));
+    vm.run("rm /etc/nginx/conf.d/typo.conf && scope container start nginx");
+
+    vm.run("systemctl set-property --runtime redis-server MemoryMax=30M && redis-cli setrange large 90000000 x; true");
+    wait_problems(&vm, &["vm/redis-server oom-kill"]);
+}
+
+/// This has the oldest systemd, and the peer must use the `journalctl` of the host.
+#[test]
+fn a_peer_in_a_container_follows_and_controls_units_on_debian_11() {
+    let _lab = lab!();
+    let vm = Vm::with_system("bullseye", &[&built_by("make dist", "dist")]);
+    vm.run("cp /test/dist/scope /usr/local/bin && scope launch --container --control-units");
+    start_servers(&vm);
+    vm.run("scope container restart nginx && systemctl kill --signal=SEGV nginx");
+    wait_problems(&vm, &["vm/nginx crashed"]);
+    assert!(vm.run("scope logs nginx").contains("status=11/SEGV"));
+}
+
+/// Installs nginx and Redis, and a unit that uses both.
+fn start_servers(vm: &Vm) {
+    let script = "while sleep 1; do curl -so /dev/null localhost; redis-cli ping >/dev/null; done";
+    let unit = format!("[Service]\nExecStart=/bin/sh -c '{script}'\n[Install]\nWantedBy=multi-user.target");
+    vm.run(INSTALL_SERVERS);
+    vm.run(&format!("printf {unit:?} >/etc/systemd/system/shop.service && systemctl enable --now shop"));
+    wait_servers(vm);
+}
+
+fn wait_servers(vm: &Vm) {
+    wait_for("the first screen", VM_BOUND, || {
+        let view = vm.view("containers?system=application")?;
+        view.has_exactly(&["nginx", "redis-server", "shop"], &[("shop", "nginx"), ("shop", "redis-server")])?;
+        // The agent of the test queries the peer.
+        let others = Vec::from_iter(view.labels().into_iter().filter(|label| *label != "test-agent"));
+        ensure(others.len() == 3, || format!("{others:?}"))
+    });
+}
+
+#[track_caller]
+fn wait_problems(vm: &Vm, wanted: &[&str]) {
+    wait_for("the problems", VM_BOUND, || has_problems(vm, wanted));
+}
+
+/// `wanted` has the subject and the kind of each problem, in alphabetical order.
+fn has_problems(vm: &Vm, wanted: &[&str]) -> Result<(), String> {
+    let response = vm.json("/api/problems")?;
+    let text = |problem: &Value| ["subject", "kind"].map(|field| problem[field].as_str().unwrap_or_default()).join(" ");
+    let mut found: Vec<String> = response["problems"].as_array().into_iter().flatten().map(text).collect();
+    found.sort();
+    ensure(found == wanted, || response.to_string())
 }
 
 /// The virtual addresses and the ingress of a Swarm need IPVS.
@@ -229,16 +307,9 @@ fn check_problems(vm: &Vm) {
     }
     // containerd watches for OOM kills only after it has started the container, and misses an earlier one.
     vm.run("docker exec out-of-memory busybox touch /go");
-    let mut wanted = cases.each_ref().map(|(kind, ..)| format!(r#""vm/{kind}" "{kind}""#));
+    let mut wanted = cases.each_ref().map(|(kind, ..)| format!("vm/{kind} {kind}"));
     wanted.sort();
-    wait_for("the problems", VM_BOUND, || {
-        let response = vm.json("/api/problems")?;
-        let problems = response["problems"].as_array().into_iter().flatten();
-        let mut found: Vec<String> =
-            problems.map(|problem| format!("{} {}", problem["subject"], problem["kind"])).collect();
-        found.sort();
-        ensure(found == wanted, || response.to_string())
-    });
+    wait_problems(vm, &wanted.each_ref().map(String::as_str));
     vm.run(&format!("docker rm --force cached {}", cases.map(|(kind, ..)| kind).join(" ")));
 }
 
