@@ -117,7 +117,7 @@ fn words_of_names(recording: &Recording) -> BTreeSet<String> {
     let changes = recording.peers.iter().flatten().flat_map(|round| round.hosts.values().flatten());
     let names = changes.flat_map(|changes| &changes.facts).flat_map(|fact| match fact {
         Fact::Host(host) => vec![host.name.clone()],
-        Fact::Container(container) if !container.image.is_empty() => {
+        Fact::Container(container) if !container.image.is_empty() || container.is_application => {
             let workload = Workload::of(container);
             vec![workload.project.to_owned(), workload.name.into_owned(), image_name(&container.image).to_owned()]
         }

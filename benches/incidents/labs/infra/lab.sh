@@ -59,10 +59,10 @@ etcd() {
         --initial-cluster "etcd1=http://$HOST1:2380,etcd2=http://$HOST2:2380,etcd3=http://$HOST2:22380"
 }
 
-# in_unit NAME COMMAND...: runs a command in the cgroup that systemd would give it.
+# in_unit NAME COMMAND...: runs a command in the cgroup that systemd would give it, unless NO_UNITS is set.
 in_unit() (
     for root in /sys/fs/cgroup{,/unified,/systemd}; do
-        [ -e $root/cgroup.procs ] || continue
+        [ -e $root/cgroup.procs ] && [ -z "${NO_UNITS:-}" ] || continue
         mkdir -p "$root/$CGROUP.slice/$1.service"
         echo $BASHPID >"$root/$CGROUP.slice/$1.service/cgroup.procs"
     done
@@ -80,7 +80,7 @@ start_postgres() {
 start_nginx() { in_unit nginx on 1 "$ROOT/usr/sbin/nginx" -e /var/log/nginx.log -c "$DIR/conf/nginx.conf"; }
 
 # kill_family HOST PID_FILE
-kill_family() { on "$1" sh -c 'pid=$(head -n 1 $0); kill -KILL $pid $(pgrep --parent $pid)' "$2"; }
+kill_family() { on "$1" sh -c 'pid=$(head -n 1 $0); kill -KILL $pid $(pgrep --parent $pid) || true' "$2"; }
 
 up() {
     local host
@@ -175,6 +175,21 @@ mend_postgres_killed() { start_postgres; }
 # certbot/certbot#5486
 break_nginx_killed() { kill_family 1 /run/nginx.pid; }
 mend_nginx_killed() { start_nginx; }
+
+# The same for servers that somebody has started by hand.
+prepare_postgres_killed_without_unit() {
+    postgres_tool pg_ctl -D /var/lib/pg/data stop
+    NO_UNITS=1 start_postgres
+}
+break_postgres_killed_without_unit() { break_postgres_killed; }
+mend_postgres_killed_without_unit() { NO_UNITS=1 start_postgres; }
+
+prepare_nginx_killed_without_unit() {
+    kill_family 1 /run/nginx.pid
+    NO_UNITS=1 start_nginx
+}
+break_nginx_killed_without_unit() { break_nginx_killed; }
+mend_nginx_killed_without_unit() { NO_UNITS=1 start_nginx; }
 
 # set_small_quota [MICROSECONDS]: the CPU time of stock and its neighbour in 100 ms.
 set_small_quota() {
