@@ -8,7 +8,9 @@ use std::sync::Arc;
 use probe::orchestrators::kubernetes::{self, Kubernetes};
 use probe::orchestrators::swarm::Swarm;
 use probe::schedule::EarlyRoundTrigger;
-use probe::{ProbeUpdate, SourceId, connections, cri, docker, host, names, process, requests, saturation, systemd};
+use probe::{
+    ProbeUpdate, SourceId, certificates, connections, cri, docker, host, names, process, requests, saturation, systemd,
+};
 use tokio::sync::watch;
 use topology::model::fact::{SourceState, SourceStatus};
 use topology::{HostId, Timing};
@@ -42,6 +44,8 @@ pub struct ProbeConfig {
     pub systemd: bool,
     /// Whether to count requests.
     pub requests: bool,
+    /// Whether to read the certificates of TLS listeners. This needs [`Self::requests`].
+    pub certificates: bool,
     /// Names that the operator gave to services outside the cluster.
     pub services: Vec<topology::model::services::ServiceRule>,
     /// The texts that are removed from the facts before the hub gets them.
@@ -55,9 +59,11 @@ pub struct ProbeConfig {
 impl ProbeConfig {
     /// The sources that report a status on every host.
     pub(crate) fn sources(&self) -> impl Iterator<Item = SourceId> {
-        use SourceId::{Connections, Conntrack, Docker, Ebpf, Host, Limits, Names, Podman, Process, Requests, Systemd};
+        use SourceId::{
+            Certificates, Connections, Conntrack, Docker, Ebpf, Host, Limits, Names, Podman, Process, Requests, Systemd,
+        };
         let runtimes = self.cri.iter().map(|cri| cri.runtime).chain(self.docker.is_some().then_some(Podman));
-        [Host, Process, Connections, Ebpf, Conntrack, Names, Limits, Requests, Systemd, Docker]
+        [Host, Process, Connections, Ebpf, Conntrack, Names, Limits, Requests, Certificates, Systemd, Docker]
             .into_iter()
             .chain(runtimes)
             .chain(self.kubernetes.is_some().then_some(SourceId::Kubernetes))
@@ -181,17 +187,29 @@ pub(crate) fn start(
     Ok(())
 }
 
-/// Starts the sources `limits` and `requests`. They read the facts of the host `own`, so they need a running peer.
+/// Starts the sources `limits`, `requests` and `certificates`. They read the facts of the host `own`, so they need a running peer.
 pub(crate) fn start_on_facts(
     config: &ProbeConfig,
     own: HostId,
     ProbeChannels { updates, aggregates, signals, .. }: &ProbeChannels,
     tasks: &mut Tasks,
 ) {
+    let tls_ports = certificates::TlsPorts::default();
+    if config.certificates {
+        let facts = (own.clone(), aggregates.cluster.clone());
+        let root = config.proc_root.clone();
+        let probe = certificates::spawn(root, facts, tls_ports.clone(), signals.clone(), updates.clone(), tasks.stop());
+        tasks.spawn(probe);
+    } else {
+        let reason =
+            "switched off by --no-certificates, --no-requests or --no-ebpf: certificates that expire cause no warning";
+        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Certificates, reason.to_owned()));
+    }
     if config.requests {
         let root = config.proc_root.clone();
         let cluster = aggregates.cluster.clone();
-        let probe = requests::spawn(root, own.clone(), cluster, signals.clone(), updates.clone(), tasks.stop());
+        let probe =
+            requests::spawn(root, own.clone(), cluster, tls_ports, signals.clone(), updates.clone(), tasks.stop());
         tasks.spawn(probe);
     } else {
         let reason = "switched off by --no-requests or --no-ebpf: edges have no requests, errors and latency";

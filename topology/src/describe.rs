@@ -5,6 +5,6 @@ pub(crate) mod metadata;
 pub(crate) mod metric;
 pub mod names;
 pub mod ports;
-pub(crate) mod proxy_urls;
+pub mod proxy_urls;
 pub mod summary;
 pub mod unwatched;

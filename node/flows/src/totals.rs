@@ -1,5 +1,6 @@
 //! The traffic of one connection, and sums over several connections.
 
+use topology::model::fact::Stall;
 use topology::model::metrics::Counters;
 
 /// Traffic and round trip time of a TCP connection so far. Linux 4.1 and newer deliver them in `struct tcp_info`.
@@ -14,6 +15,12 @@ pub struct TcpInfo {
     pub rtt_micros: u32,
     /// The counters of this end.
     pub counters: Counters<u32>,
+    /// Number of sent segments with data, including retransmitted ones. It wraps around. 0 before Linux 4.6.
+    pub segments: u32,
+    /// Number of retransmits that the other end has reported as duplicates (RFC 2883). It wraps around. 0 before Linux 4.19.
+    pub duplicates: u16,
+    /// Why this end has not been able to send its data for some seconds.
+    pub stall: Option<Stall>,
 }
 
 /// A number of connections, and the sum of their traffic.

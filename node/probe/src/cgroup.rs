@@ -21,6 +21,7 @@ use topology::ContainerId;
 pub use mounts::{CgroupMounts, unescape as unescape_mount_path};
 pub(crate) use plain::id as plain_id;
 pub use plain::{PlainContainer, parse as parse_plain};
+pub(crate) use usage::parse_stall;
 pub use usage::{CgroupDirs, CgroupMemory, CgroupUsageReader, CpuQuota};
 
 /// Runtime of the containers of the host's own Docker daemon. Containers of other Docker daemons do not get this runtime. So

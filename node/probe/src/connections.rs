@@ -27,6 +27,7 @@ mod network_roles;
 mod snapshot;
 pub mod sock_diag;
 pub mod socket_owners;
+mod transport;
 mod unix_connections;
 mod unknown_netns;
 mod unlisted_processes;
@@ -66,6 +67,7 @@ use netns::{
 pub use network_roles::{NetworkRole, NetworkRoles};
 use snapshot::{LISTENERS_MAX, NetnsClassifiers};
 use socket_owners::SocketOwners;
+use transport::Transport;
 use unix_connections::UnixConnections;
 use unknown_netns::UnknownNamespaces;
 pub use usage_queue::UsageQueue;
@@ -199,6 +201,7 @@ struct ConnectionProbe {
     classifiers: NetnsClassifiers,
     unix: UnixConnections,
     connecting: ConnectingSockets,
+    transport: Transport,
     ebpf: EbpfSource,
     destroyed: DestroyedSocketSource,
     conntrack: ConntrackSource,
@@ -243,6 +246,7 @@ impl ConnectionProbe {
             classifiers: NetnsClassifiers::default(),
             unix: UnixConnections::default(),
             connecting: ConnectingSockets::default(),
+            transport: Transport::default(),
             ebpf: EbpfSource::new(proc_root, sources.ebpf),
             destroyed: DestroyedSocketSource::new(proc_root),
             conntrack: ConntrackSource::new(proc_root, sources.conntrack, channels.nudge.clone(), stop),
@@ -314,6 +318,7 @@ impl ConnectionProbe {
             self.scanner.note_use(ended.netns, ended.local, now.clock);
         }
         self.send_attempts(now.clock, &scans, &ended);
+        self.channels.signals.send(self.transport.take(&scans.namespaces));
         self.channels.aggregates.names.set_namespaces(&scans.namespaces, &self.namespaces);
         self.conntrack.poll_source(now.clock, &mut updates);
         self.aggregates.before_round(&self.channels.aggregates, &mut self.tracker);

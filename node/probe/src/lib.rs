@@ -4,6 +4,7 @@
 //! shows fewer facts and the status gives the reason.
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
+pub mod certificates;
 pub mod cgroup;
 pub mod connections;
 mod container_settings;
@@ -59,6 +60,8 @@ pub enum SourceId {
     Names,
     /// Requests, their errors and their latency.
     Requests,
+    /// The certificates of the TLS listeners of this host.
+    Certificates,
     /// Usage against limits, and stopped processes.
     Limits,
     /// The states of systemd units. The process probe puts them into its facts.
@@ -120,6 +123,7 @@ impl fmt::Display for SourceId {
             Self::Conntrack => "conntrack",
             Self::Names => "names",
             Self::Requests => "requests",
+            Self::Certificates => "certificates",
             Self::Limits => "limits",
             Self::Systemd => "systemd",
             Self::Symptoms => "symptoms",

@@ -17,12 +17,13 @@ use limits::Backoff;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use topology::model::fact::{SourceState, SourceStatus};
+use topology::model::fact::{Direction, SourceState, SourceStatus};
 use topology::model::graph::HostGraph;
-use topology::model::metrics::{ContainerMetrics, ContainerSample, RequestRates, RequestSample};
+use topology::model::metrics::{ContainerMetrics, ContainerSample, RequestProtocol, RequestRates, RequestSample};
 use topology::model::signal::Signal;
 use topology::{Cluster, HostId};
 
+use crate::certificates::{OWN_ADDRESS, TlsNews, TlsPorts};
 use crate::cgroup::CgroupMounts;
 use crate::connections::ebpf::RequestCounter;
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
@@ -77,6 +78,7 @@ pub fn spawn(
     proc_root: PathBuf,
     own: HostId,
     cluster: watch::Receiver<Cluster>,
+    tls_ports: TlsPorts,
     signals: SignalQueue,
     updates: UpdateSender,
     stop: CancellationToken,
@@ -86,12 +88,13 @@ pub fn spawn(
         let own = own.clone();
         let cluster = cluster.clone();
         let signals = signals.clone();
+        let tls_ports = tls_ports.clone();
         let mut probe = Err(String::new());
         let mut backoff = Backoff::default();
         move |now: ClockReading| {
             if probe.is_err() && backoff.is_due(now.clock) {
                 backoff.failed(now.clock);
-                probe = RequestProbe::load(&proc_root);
+                probe = RequestProbe::load(&proc_root, tls_ports.clone());
             }
             let graph = cluster.borrow().host(&own).map(|entry| entry.graph.clone());
             let graph = graph.unwrap_or_else(|| HostGraph::new(own.clone()).into());
@@ -115,6 +118,7 @@ pub fn spawn(
 struct RequestProbe {
     counter: RequestCounter,
     tally: Tally,
+    tls_ports: TlsPorts,
     read_at: Instant,
     /// CPU time in seconds that the programs may still use. They pause while it is negative.
     saved: f64,
@@ -124,7 +128,7 @@ struct RequestProbe {
 }
 
 impl RequestProbe {
-    fn load(proc_root: &Path) -> Result<Self, String> {
+    fn load(proc_root: &Path, tls_ports: TlsPorts) -> Result<Self, String> {
         // In its own cgroup namespace, a peer would see only its own sockets.
         let is_inside =
             std::fs::read_to_string(proc_root.join("1/cgroup")).is_ok_and(|cgroups| cgroups.contains("0::/.."));
@@ -134,6 +138,7 @@ impl RequestProbe {
         Ok(Self {
             counter,
             tally: Tally::default(),
+            tls_ports,
             read_at: Instant::now(),
             saved: SAVED_MAX,
             paused_at: None,
@@ -154,8 +159,22 @@ impl RequestProbe {
         let mut updates = Vec::new();
         let began = schedule::thread_cpu_time();
         if was_attached {
-            let rows = [self.counter.take_rows(), self.counter.take_unanswered(QUERY_TIMEOUT)].concat();
+            let mut rows =
+                [self.counter.take_rows(), self.counter.take_unanswered(QUERY_TIMEOUT), self.counter.waiting()]
+                    .concat();
+            rows.retain(|row| row.key.remote != OWN_ADDRESS);
+            for row in rows.iter().filter(|row| row.shows_tls && row.key.direction == Direction::Incoming) {
+                self.tls_ports.note((row.key.netns, row.key.port), TlsNews::Succeeded);
+            }
+            rows.retain(|row| !(row.shows_tls && row.key.protocol == RequestProtocol::Tls));
             signals = self.tally.take(graph, rows, period);
+            for signal in &signals {
+                if let Signal::Requests { netns, port, direction: Direction::Incoming, counts, .. } = signal
+                    && counts.details.failed_handshakes > 0
+                {
+                    self.tls_ports.note((*netns, *port), TlsNews::Failed);
+                }
+            }
             let mut report = self.tally.report(is_recent(self.paused_at));
             self.lost.1 = RequestSample::keep_busiest(&mut report.flows).then_some(now).or(self.lost.1);
             updates.push(ProbeUpdate::Requests(report));
@@ -167,14 +186,15 @@ impl RequestProbe {
             self.lost = (lost, Some(now));
             updates.push(ProbeUpdate::Lost(SourceId::Requests, lost));
         }
-        let (state, mode, reason) = match (is_recent(self.lost.1), is_recent(self.paused_at)) {
-            (true, _) => {
-                (SourceState::Degraded, "cgroup_skb", "too many clients and servers: some edges lack requests")
-            }
-            (false, true) => (SourceState::Ok, "cgroup_skb, sampled", ""),
-            (false, false) => (SourceState::Ok, "cgroup_skb", ""),
+        let overload =
+            is_recent(self.lost.1).then(|| "too many clients and servers: some edges lack requests".to_owned());
+        let refusal = |error| format!("HTTP/2, FastCGI, MongoDB and waiting requests are not counted: {error}");
+        let reason = overload.or_else(|| self.counter.basic_because().map(refusal));
+        let status = SourceStatus {
+            state: if reason.is_some() { SourceState::Degraded } else { SourceState::Ok },
+            mode: if is_recent(self.paused_at) { "cgroup_skb, sampled" } else { "cgroup_skb" }.to_owned(),
+            reason: reason.unwrap_or_default(),
         };
-        let status = SourceStatus { state, mode: mode.to_owned(), reason: reason.to_owned() };
         Ok((signals, RoundReport { updates, status, other_threads_cpu_time: cpu_time }))
     }
 }

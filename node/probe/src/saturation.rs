@@ -8,6 +8,7 @@ mod cgroups;
 mod file_systems;
 mod growth;
 mod mounts;
+mod neighbours;
 mod processes;
 #[cfg(test)]
 mod tests;
@@ -91,7 +92,8 @@ struct Round<'a> {
     due: Option<BTreeSet<Part>>,
     /// By part, limit and object. Of several workers or sockets, only the fullest counts.
     usage: BTreeMap<(Part, Limit, String), Usage>,
-    frozen: Vec<Signal>,
+    /// Those that are no usage.
+    signals: Vec<Signal>,
     /// The parts that the next round must measure.
     next: BTreeSet<Part>,
 }
@@ -187,7 +189,8 @@ impl SaturationProbe {
         let number = self.rounds;
         self.rounds += 1;
         let due = Some(std::mem::take(&mut self.next)).filter(|_| number % 2 == 1);
-        let mut round = Round { graph, number, due, usage: BTreeMap::new(), frozen: Vec::new(), next: BTreeSet::new() };
+        let mut round =
+            Round { graph, number, due, usage: BTreeMap::new(), signals: Vec::new(), next: BTreeSet::new() };
         let mut other_threads_cpu_time = Duration::ZERO;
         if round.due.as_ref().is_none_or(|due| !due.is_empty()) {
             self.cgroups.measure(root, now.clock, &mut round);
@@ -220,7 +223,7 @@ impl SaturationProbe {
         let interval = self.last_round_at.replace(now.clock).map(|last| now.clock - last);
         let delay = interval.filter(|interval| *interval > SCHEDULE.base * 6 / 5).map(Signal::SamplesDelayed);
         (
-            signals.chain(filling).chain(round.frozen).chain(delay).collect(),
+            signals.chain(filling).chain(round.signals).chain(delay).collect(),
             RoundReport { updates, status, other_threads_cpu_time },
         )
     }

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use topology::model::fact::{Fact, Limit, ProbeStatus, SourceState, SourceStatus};
 use topology::model::graph::FactChange;
-use topology::model::metrics::{ContainerMetrics, FlowMetrics, MetricBlock, MetricSummary};
+use topology::model::metrics::{ContainerMetrics, MetricBlock, MetricSummary};
 use topology::{ContainerId, FactKey, Timestamp};
 
 use super::clock_steps::{ClockSteps, has_times};
@@ -75,7 +75,7 @@ impl LocalFacts {
                 self.metrics.push(MetricBlock::Containers(self.requests.add_to(merged)));
             }
             ProbeUpdate::MetricBlock(_, MetricBlock::Flows(block)) => {
-                self.metrics.push(MetricBlock::Flows(FlowMetrics { requests: self.requests.flows.clone(), ..block }));
+                self.metrics.push(MetricBlock::Flows(block.with_requests(self.requests.flows.clone())));
             }
             ProbeUpdate::Requests(report) => self.requests = report,
             ProbeUpdate::MetricBlock(_, MetricBlock::Host(mut block)) => {

@@ -149,6 +149,10 @@ pub(crate) struct LaunchArgs {
     #[arg(long, env = "SCOPE_NO_REQUESTS", value_parser = FalseyValueParser::new())]
     pub(crate) no_requests: bool,
 
+    /// Make no TLS handshakes with the listeners of this host: certificates that expire cause no warning. --no-requests implies this
+    #[arg(long, env = "SCOPE_NO_CERTIFICATES", value_parser = FalseyValueParser::new())]
+    pub(crate) no_certificates: bool,
+
     /// TOML file that names services outside the cluster, to show each as a node; docs/guides/name-services.md explains the format
     #[arg(long, value_name = "FILE", env = "SCOPE_SERVICES")]
     pub(crate) services: Option<PathBuf>,
@@ -273,6 +277,7 @@ impl LaunchArgs {
             limits: !self.no_limits,
             systemd: !self.no_systemd,
             requests: !self.no_requests && !self.no_ebpf,
+            certificates: !self.no_certificates && !self.no_requests && !self.no_ebpf,
             services: services.unwrap_or_default(),
             redaction: self.service.redaction(),
         }))

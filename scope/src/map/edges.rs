@@ -9,7 +9,7 @@ use api::printable::fitted;
 use serde::Serialize;
 use serde_json::json;
 use topology::describe::detail::{ConnectionTable, EdgeMetrics};
-use topology::model::metrics::RequestFigures;
+use topology::model::metrics::{ErrorClass, RequestFigures};
 use topology::model::units::{latency, size};
 
 use crate::args::EdgesArgs;
@@ -97,7 +97,7 @@ fn of_view(view: &Edges, names: &BTreeMap<String, String>) -> Vec<Edge> {
         open: edge.open.map(u64::from),
         sent: edge.sent,
         received: edge.received,
-        requests: edge.requests.as_deref().copied(),
+        requests: edge.requests.as_deref().cloned(),
         ..Edge::default()
     };
     view.edges.iter().map(edge).collect()
@@ -121,7 +121,7 @@ fn of_container(id: &str, tables: &[ConnectionTable], names: &BTreeMap<String, S
             socket: cell("socket").map(str::to_owned),
             service: cell("service").map(str::to_owned),
             open: number("open"),
-            requests: row.requests,
+            requests: row.requests.clone(),
             ..Edge::default()
         };
         // `sent` means sent by this container, which is the server of incoming connections.
@@ -134,6 +134,18 @@ fn of_container(id: &str, tables: &[ConnectionTable], names: &BTreeMap<String, S
         }
     })
     .collect()
+}
+
+/// What is wrong with the requests of an edge.
+fn notes(requests: &RequestFigures) -> String {
+    let error = requests.error_class.zip(requests.error_code.as_ref()).map(|(class, code)| match class {
+        ErrorClass::Expected | ErrorClass::Other => code.clone(),
+        class => format!("{class}: {code}"),
+    });
+    let waiting =
+        requests.waited_micros.map(|micros| format!("{} waiting for up to {}", requests.waiting, latency(micros)));
+    let incomplete = requests.incomplete.then(|| "some requests are not counted".to_owned());
+    fitted(&Vec::from_iter([error, waiting, incomplete].into_iter().flatten()).join("; "), 2 * NAME_COLUMNS_MAX)
 }
 
 /// The table with its header.
@@ -151,6 +163,11 @@ fn lines(edges: &[Edge]) -> Vec<String> {
         requests,
         errors,
         p95,
+        if edges.iter().flat_map(|edge| &edge.requests).any(|requests| !notes(requests).is_empty()) {
+            "NOTES"
+        } else {
+            ""
+        },
     ];
     let row = |edge: &Edge| {
         let port = edge.port.map(|port| format!("{port}/{}", edge.protocol.as_deref().unwrap_or_default()));
@@ -167,16 +184,17 @@ fn lines(edges: &[Edge]) -> Vec<String> {
             edge.open.map(|open| open.to_string()).unwrap_or_default(),
             rate(edge.sent),
             rate(edge.received),
-            edge.requests.map_or_else(String::new, |requests| {
+            edge.requests.as_ref().map_or_else(String::new, |requests| {
                 requests.rate.map_or_else(|| "not countable".to_owned(), |rate| format!("{rate:.1}"))
             }),
-            edge.requests.filter(|requests| requests.rate > Some(0.0)).map_or_else(String::new, |requests| {
+            edge.requests.as_ref().filter(|requests| requests.rate > Some(0.0)).map_or_else(String::new, |requests| {
                 requests.error_percent.map_or_else(|| "unknown".to_owned(), |percent| format!("{percent:.1} %"))
             }),
-            edge.requests.and_then(|requests| requests.p95_micros).map(latency).unwrap_or_default(),
+            edge.requests.as_ref().and_then(|requests| requests.p95_micros).map(latency).unwrap_or_default(),
+            edge.requests.as_ref().map(notes).unwrap_or_default(),
         ]
     };
-    let rows: Vec<[String; 9]> = [header.map(str::to_owned)].into_iter().chain(edges.iter().map(row)).collect();
+    let rows: Vec<[String; 10]> = [header.map(str::to_owned)].into_iter().chain(edges.iter().map(row)).collect();
     aligned(&rows)
 }
 

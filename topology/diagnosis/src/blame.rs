@@ -18,6 +18,7 @@ mod incident;
 mod lost_hosts;
 mod networks;
 mod objects;
+mod pairs;
 mod rules;
 
 use topology::{Cluster, Timestamp};

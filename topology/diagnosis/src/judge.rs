@@ -11,6 +11,7 @@
 //!
 //! A signal must be bad for [`Timing::signal_hold`] before it can be critical, so a redeployment causes no alarm.
 
+mod certificates;
 mod changes;
 mod closed_ports;
 mod conditions;
@@ -21,6 +22,7 @@ mod failing_edges;
 mod past_use;
 mod requests;
 mod runtimes;
+mod transport;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::mem::discriminant;
@@ -245,6 +247,7 @@ impl Judge {
         let mut reports = Reports::default();
         self.dependencies.add_to(&mut reports);
         self.changes.add_to(&mut reports);
+        self.conditions.certificates.add_to(&mut reports);
         for Verdict { subject, kind, since, .. } in pending {
             let report = reports.of(&subject);
             if report.pending.len() < WorkloadReport::PENDING_MAX {
@@ -286,7 +289,7 @@ fn is_same(one: &SymptomKind, other: &SymptomKind) -> bool {
         (SymptomKind::Degraded(one), SymptomKind::Degraded(other)) => {
             (&one.client, &one.server, one.port) == (&other.client, &other.server, other.port)
         }
-        (SymptomKind::Exhausted { .. } | SymptomKind::Filling { .. }, _) => one == other,
+        (SymptomKind::Exhausted { .. } | SymptomKind::Filling { .. } | SymptomKind::Stalled { .. }, _) => one == other,
         _ => discriminant(one) == discriminant(other),
     }
 }

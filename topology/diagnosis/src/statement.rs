@@ -5,8 +5,10 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use topology::model::clock_offset::ADVICE;
 use topology::model::fact::{
-    Container, ContainerExit, ExitCause, FailingEdge, Failure, Limit, SymptomKind, Trouble, TroubleKind, Worse,
+    Certificate, Container, ContainerExit, Degradation, ExitCause, FailingEdge, Failure, Limit, SymptomKind, Trouble,
+    TroubleKind, Worse,
 };
+use topology::model::metrics::ErrorClass;
 use topology::model::units::{latency, whole_size};
 use utoipa::ToSchema;
 
@@ -27,10 +29,13 @@ pub enum Kind {
     StartLimit,
     Stopped,
     // It runs, but does not work.
+    CertificateExpired,
+    CertificateExpiring,
     Frozen,
     LoopbackOnly,
     Paused,
     PortClosed,
+    NotReading,
     Starting,
     Unhealthy,
     // Limits.
@@ -40,6 +45,7 @@ pub enum Kind {
     FilesFull,
     InodesFull,
     MemoryFull,
+    NoisyNeighbour,
     PidsFull,
     QueueFull,
     Throttled,
@@ -52,6 +58,7 @@ pub enum Kind {
     Refused,
     StaleAddress,
     TimedOut,
+    Unacknowledged,
     Unreachable,
     WrongDestination,
     // Requests.
@@ -63,6 +70,7 @@ pub enum Kind {
     HostLost,
     LargePacketsLost,
     NetworkFailed,
+    PacketLoss,
     RuntimeDown,
     WrongClock,
     // Kubernetes and Swarm.
@@ -177,7 +185,7 @@ impl Statement {
             SymptomKind::OomKills => {
                 Self::harmful(Kind::OomKills, Cause, format!("loses processes again and again: {}", memory()))
             }
-            SymptomKind::Degraded(degradation) => Self::of_requests(degradation.worse),
+            SymptomKind::Degraded(degradation) => Self::of_requests(degradation, None),
             SymptomKind::Frozen => Self::new(Kind::Frozen, Cause, "is frozen by a signal such as SIGSTOP"),
             SymptomKind::Paused => Self::new(Kind::Paused, Cause, "is paused"),
             SymptomKind::Unhealthy => Self::new(Kind::Unhealthy, Sign, "fails its health check"),
@@ -200,6 +208,31 @@ impl Statement {
             SymptomKind::PortClosed(port) => {
                 Self::new(Kind::PortClosed, CauseOrEffect, format!("has closed port {port}, and refuses its clients"))
             }
+            SymptomKind::CertificateOverdue {
+                certificate: Certificate { name, port, not_after, .. },
+                has_expired: true,
+            } => {
+                let predicate =
+                    format!("has an expired TLS certificate: that of {name} on port {port} ended at {not_after}");
+                Self::new(Kind::CertificateExpired, Cause, predicate)
+            }
+            SymptomKind::CertificateOverdue {
+                certificate: Certificate { name, port, not_after, .. },
+                has_expired: false,
+            } => {
+                let predicate = format!(
+                    "has a TLS certificate that expires soon: that of {name} on port {port} ends at {not_after}"
+                );
+                Self::new(Kind::CertificateExpiring, Harmless, predicate)
+            }
+            // The blame has better sentences for these, about their other end.
+            SymptomKind::Stalled { other, .. } => {
+                Self::new(Kind::Unacknowledged, Sign, format!("cannot send to {}", other.name))
+            }
+            SymptomKind::PacketLoss { to, .. } => {
+                Self::new(Kind::PacketLoss, Sign, format!("loses packets to {}", to.name))
+            }
+            SymptomKind::Starved(_) => Self::new(Kind::NoisyNeighbour, Sign, "waits for the CPU"),
             SymptomKind::Failing(edge) if edge.lost.is_empty() => {
                 Self::new(Kind::FailingDestination, Harmless, seen_by_client(edge))
             }
@@ -250,13 +283,24 @@ impl Statement {
         Self::new(kind, Weight::Sign, predicate)
     }
 
-    fn of_requests(worse: Worse) -> Self {
-        let (kind, predicate) = match worse {
-            Worse::Errors(percent, _) => (Kind::Failing, format!("fails {percent} % of requests")),
-            Worse::Rejections(percent, _) => {
-                (Kind::Rejecting, format!("rejects {percent} % of requests with the status 4xx"))
+    /// `client` is the name of the client, if it is known.
+    pub(crate) fn of_requests(degradation: &Degradation, client: Option<&str>) -> Self {
+        let code = degradation.error.filter(|code| code.is_specific());
+        let in_brackets = code.map(|code| format!(" ({code})")).unwrap_or_default();
+        if let Some((weight, cause)) = degradation.error.and_then(|code| cause_of(code.class(), client)) {
+            return Self::new(Kind::Failing, weight, cause + &in_brackets);
+        }
+        let (kind, predicate) = match (degradation.worse, degradation.waiting) {
+            (Worse::Errors(percent, _), _) => (Kind::Failing, format!("fails {percent} % of requests{in_brackets}")),
+            (Worse::Rejections(percent, _), _) => {
+                let status = code.map_or_else(|| "status 4xx".to_owned(), |code| code.to_string());
+                (Kind::Rejecting, format!("rejects {percent} % of requests with the {status}"))
             }
-            Worse::Latency(now, usual) => {
+            (Worse::Latency(age, _), Some(count)) => {
+                let requests = if count == 1 { "a request".to_owned() } else { format!("{count} requests") };
+                (Kind::Slow, format!("lets {requests} wait: no response after {}", latency(age)))
+            }
+            (Worse::Latency(now, usual), None) => {
                 (Kind::Slow, format!("responds slowly: {} instead of {} (p95)", latency(now), latency(usual)))
             }
         };
@@ -306,6 +350,28 @@ impl Statement {
             ExitCause::Unknown => Self::new(Kind::Stopped, CauseOrEffect, format!("has stopped: {exit}")),
         }
     }
+}
+
+/// What errors of a class say about their server. Those that a client can cause are only a sign. `None` if they name no cause.
+fn cause_of(class: ErrorClass, client: Option<&str>) -> Option<(Weight, String)> {
+    use Weight::{Cause, CauseOrEffect, Sign};
+    let client = client.unwrap_or("a client");
+    Some(match class {
+        ErrorClass::LoginRefused => (Sign, format!("refuses the login of {client}")),
+        ErrorClass::SchemaMismatch => (Sign, format!("lacks a table, column or database that {client} needs")),
+        ErrorClass::TooManyConnections => (Sign, "has too many connections".to_owned()),
+        ErrorClass::Lock => (Sign, "fails requests because of locks or deadlocks".to_owned()),
+        ErrorClass::CertificateRejected => {
+            (Sign, format!("fails TLS handshakes with {client}: a certificate is rejected"))
+        }
+        ErrorClass::HandshakeFailed => (Sign, format!("fails TLS handshakes with {client}")),
+        ErrorClass::CertificateExpired => (Cause, "has an expired TLS certificate".to_owned()),
+        ErrorClass::OutOfMemory => (CauseOrEffect, "is out of memory, and refuses requests".to_owned()),
+        ErrorClass::OutOfSpace => (CauseOrEffect, "cannot write to its disk, and refuses requests".to_owned()),
+        ErrorClass::ReadOnly => (CauseOrEffect, "is read-only, and refuses writes".to_owned()),
+        ErrorClass::Starting => (CauseOrEffect, "is starting or stopping, and refuses requests".to_owned()),
+        ErrorClass::Expected | ErrorClass::Other => return None,
+    })
 }
 
 fn out_of_memory(container: Option<&Container>) -> String {

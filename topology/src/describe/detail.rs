@@ -170,6 +170,7 @@ impl Detail {
             summary.metadata.splice(..0, metadata::missing_metrics(&node.subject, entry, now));
         }
         let (ports, omitted) = ports::of(cluster, kind, id);
+        summary.metadata.extend(metadata::of_certificates(&node.subject, cluster));
         summary.metadata.extend(metadata::omitted_ports(ports.len(), omitted));
         let (connections, aggregating_hosts) = connections::of(cluster, kind, id, drawn, fetched);
         Some(Self { summary, children: children::of(cluster, kind, &node, now), connections, ports, aggregating_hosts })

@@ -16,7 +16,8 @@ use crate::describe::proxy_urls;
 use crate::describe::summary::container_label;
 use crate::model::clock_offset::ClockOffset;
 use crate::model::fact::{
-    Container, ContainerHealth, ContainerState, Host, Limit, Mount, Port, Process, SourceState, SourceStatus,
+    Certificate, Container, ContainerHealth, ContainerState, Host, Limit, Mount, Port, Process, SourceState,
+    SourceStatus, SymptomEndpoint, WorkloadReport,
 };
 use crate::model::id::Timestamp;
 use crate::model::image_name::{image_name, image_tag};
@@ -111,6 +112,21 @@ fn row(
     data_type: &'static str,
 ) -> MetadataRow {
     MetadataRow { id, label, value: value.into(), priority, data_type, truncate: 0 }
+}
+
+/// The row with the certificates of a container or workload. Only the details have it.
+pub(crate) fn of_certificates(subject: &NodeSubject, cluster: &Cluster) -> Option<MetadataRow> {
+    let replica = match subject {
+        NodeSubject::Collection(collection) => &collection.containers().next()?,
+        other => other,
+    };
+    let NodeSubject::Container { peer, container, .. } = replica else { return None };
+    let graph = &cluster.host(peer)?.graph;
+    let report = graph.workloads.get(&WorkloadReport::new(SymptomEndpoint::of_container(graph, container)).key())?;
+    let text =
+        |Certificate { name, port, not_after, .. }: &Certificate| format!("{name} on port {port} until {not_after}");
+    let texts = join(report.certificates.iter().map(text));
+    (!texts.is_empty()).then(|| row("tls_certificates", "TLS certificates", texts, 20.0, TEXT))
 }
 
 /// The rows of a node at `now`. Rows without a value are left out. If the host is silent, uptimes end at the last contact.

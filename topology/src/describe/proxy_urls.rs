@@ -24,6 +24,13 @@ const HOST_PART_BYTES_MAX: usize = 63;
 /// Longest path of a URL, in bytes.
 const PATH_BYTES_MAX: usize = 128;
 
+/// The host names under which a proxy serves a container with HTTPS.
+#[must_use]
+pub fn https_names(container: &Container) -> Vec<String> {
+    let name = |url: &String| Some(url.strip_prefix("https://")?.split(['/', ':']).next()?.to_owned());
+    of(container).iter().filter_map(name).collect()
+}
+
 /// The first [`URLS_MAX`] URLs of a container. If a proxy serves a place with HTTP and with HTTPS, only HTTPS is listed.
 pub(crate) fn of(container: &Container) -> Vec<String> {
     let mut urls: Vec<Url> = Vec::new();

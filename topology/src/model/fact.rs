@@ -5,6 +5,7 @@
 //! Metric values change all the time. So they are not in the fact of the host, container, process or flow, but in
 //! separate blocks: see [`crate::model::metrics`]. Only a small summary of them is a fact.
 
+mod certificate;
 mod change;
 mod container;
 mod object;
@@ -24,6 +25,7 @@ use crate::model::address;
 use crate::model::id::{ContainerId, ImageId, Netns, ProcessId, Timestamp};
 use crate::model::metrics::MetricSummary;
 use crate::model::services::{NAME_BYTES_MAX, ServiceRule};
+pub use certificate::Certificate;
 pub use change::{Change, ChangeAction, ComparedSettings, Difference, Edit, SettingList};
 pub use container::{ContainerExit, ExitCause, NetworkSettings, ResourceLimits, SettingHashes};
 pub use object::{
@@ -31,7 +33,7 @@ pub use object::{
     Trouble, TroubleKind, WatchOffer,
 };
 pub use silence::{Silence, SilenceProof};
-pub use symptom::{Degradation, FailingEdge, Failure, Limit, Symptom, SymptomEndpoint, SymptomKind, Worse};
+pub use symptom::{Degradation, FailingEdge, Failure, Limit, Stall, Symptom, SymptomEndpoint, SymptomKind, Worse};
 pub use workload_report::{Dependency, Traffic, Visibility, WorkloadReport};
 
 /// One fact about a host.

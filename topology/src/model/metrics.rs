@@ -11,6 +11,7 @@ mod byte_rate;
 mod containers;
 mod flows;
 mod limits;
+mod request_errors;
 mod requests;
 mod top;
 
@@ -25,6 +26,7 @@ pub use containers::{ContainerMetrics, ContainerSample, IoRates, RequestRates};
 pub(crate) use flows::KnownCounters;
 pub use flows::{COUNTERS, CounterName, Counters, FlowMetrics, FlowSample};
 pub use limits::LimitUsage;
+pub use request_errors::{ErrorClass, ErrorCode, RequestDetails};
 pub use requests::{Histogram, RequestCounts, RequestFigures, RequestProtocol, RequestSample};
 pub use top::{TOP_ROWS, TopMetrics};
 
@@ -304,8 +306,8 @@ impl MetricHistory {
             MetricBlock::Host(block) => self.host.push(block),
             MetricBlock::Containers(block) => self.containers.push(block),
             MetricBlock::Processes(block) => self.processes.push(block),
-            MetricBlock::Flows(mut block) => {
-                RequestSample::keep_busiest(&mut block.requests);
+            MetricBlock::Flows(block) => {
+                let block = block.received();
                 if self.requests.back().is_none_or(|(at, _)| at.0.abs_diff(block.at.0) >= REQUEST_STEP_MS) {
                     self.requests.drain(..(self.requests.len() + 1).saturating_sub(REQUEST_STEPS));
                     self.requests.extend((!block.requests.is_empty()).then(|| (block.at, block.requests[..].into())));

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::fact::{Direction, Failure, FlowOwner, Limit};
+use super::fact::{Certificate, Direction, Failure, FlowOwner, Limit, Stall};
 use super::id::{ContainerId, Netns, ProcessId};
 use super::metrics::{RequestCounts, RequestProtocol};
 
@@ -56,6 +56,44 @@ pub enum Signal {
         server: SocketAddr,
         /// The address of the client. An IPv4 address is never mapped into IPv6.
         client: IpAddr,
+    },
+    /// An open TCP connection cannot send its data. A probe repeats this with each reading of the sockets, usually every 5 seconds.
+    Stalled {
+        /// The network namespace of this end.
+        netns: Netns,
+        /// The address of this end.
+        local: SocketAddr,
+        /// The address of the other end, before any translation.
+        remote: SocketAddr,
+        /// The reason.
+        stall: Stall,
+    },
+    /// The TCP segments with data that open connections have sent since the last reading. A probe reports them only after recent losses.
+    Segments {
+        /// Their network namespace.
+        netns: Netns,
+        /// Their destination, before any translation.
+        remote: IpAddr,
+        /// Their number.
+        sent: u32,
+        /// Of these, the ones that were sent again.
+        retransmitted: u32,
+    },
+    /// A container waits for the CPU, because its host or a parent cgroup is saturated. A probe repeats this every 10 seconds.
+    Starved {
+        /// The container that waits.
+        victim: ContainerId,
+        /// The container that uses the most of the saturated CPU.
+        neighbour: ContainerId,
+    },
+    /// A listener presents this certificate. A probe repeats this every 5 seconds.
+    Certificate {
+        /// The process of the listener.
+        owner: ProcessId,
+        /// The certificate.
+        certificate: Certificate,
+        /// Whether it was overdue when the probe last read it. A later time does not count, because the server may have renewed it.
+        is_overdue: bool,
     },
     /// The probe of [`Self::Usage`] and [`Self::Frozen`] has delayed this round to save CPU time. Holds the time since its last round.
     SamplesDelayed(Duration),

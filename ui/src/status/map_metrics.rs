@@ -46,6 +46,11 @@ const ENDED: Metric = ("edge_ended_connections", "Connections from a client to a
 const REQUESTS: Metric = ("edge_requests_per_second", "Requests from a client to a server, in the last 15 s");
 const ERRORS: Metric =
     ("edge_request_errors_per_second", "Of these, the ones that failed; absent if the status is unknown");
+const ERROR_CLASSES: Metric =
+    ("edge_request_errors", "Errors from a client to a server in the last 15 s, for their most frequent classes");
+const WAITING: Metric =
+    ("edge_waiting_requests", "Requests from a client to a server that have waited for a second or more");
+const WAITED: Metric = ("edge_waiting_seconds", "Age of the oldest of them");
 const LATENCY: Metric = ("edge_request_latency_p95_seconds", "95th percentile of their time to the first byte");
 const PROBLEMS: Metric = ("problems", "Open problems of all hosts");
 const PROBLEM: Metric = ("problem", "1 for each open problem of all hosts");
@@ -149,11 +154,20 @@ impl Samples {
             }
         }
         for ((client, server), sample) in requests {
-            let RequestFigures { rate, error_percent, p95_micros, .. } = sample.figures();
+            let RequestFigures { rate, error_percent, p95_micros, waiting, waited_micros, .. } = sample.figures();
+            for (code, count) in &sample.recent.details.errors {
+                let labels = [("client", &*client), ("server", &*server), ("class", &code.class().to_string())];
+                self.add(ERROR_CLASSES, &labels, f64::from(*count));
+            }
+            let seconds = |micros: u64| micros as f64 / 1e6;
             let errors = rate.zip(error_percent).map(|(rate, percent)| rate * percent / 100.0);
-            for (metric, value) in
-                [(REQUESTS, rate), (ERRORS, errors), (LATENCY, p95_micros.map(|micros| micros as f64 / 1e6))]
-            {
+            for (metric, value) in [
+                (REQUESTS, rate),
+                (ERRORS, errors),
+                (LATENCY, p95_micros.map(seconds)),
+                (WAITING, waited_micros.map(|_| waiting.into())),
+                (WAITED, waited_micros.map(seconds)),
+            ] {
                 value
                     .into_iter()
                     .for_each(|value| self.add(metric, &[("client", &*client), ("server", &*server)], value));

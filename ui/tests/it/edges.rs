@@ -14,6 +14,7 @@ const AT: Timestamp = Timestamp(1_795_339_800_000);
 fn figures(sent: u64) -> MetricBlock {
     MetricBlock::Flows(FlowMetrics {
         requests: Vec::new(),
+        request_details: Vec::new(),
         at: AT,
         serials: vec![1],
         open: vec![3],

@@ -101,7 +101,7 @@ impl Tracker {
         }
         let TrafficTotals { sent, received, counters, .. } = ended.totals;
         let counters = counters.map(|count| u32::try_from(count).unwrap_or(u32::MAX));
-        let info = TcpInfo { sent, received, counters, rtt_micros: ended.rtt_micros };
+        let info = TcpInfo { sent, received, counters, rtt_micros: ended.rtt_micros, ..TcpInfo::default() };
         self.flows.observe(counted.flow, netns, &remote_end, evidence, now);
         self.flows.replace(&counted, &CountedConnection { info, is_open: false, ..counted }, Some(now.clock));
     }

@@ -25,6 +25,8 @@ pub struct CgroupDirs {
     disk: Option<VersionedCgroupDir>,
     quota: Option<VersionedCgroupDir>,
     pids: Option<VersionedCgroupDir>,
+    /// Only version 2 has pressure stall information, also beside controllers of version 1.
+    pressure: Option<VersionedCgroupDir>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,8 +52,25 @@ impl CgroupDirs {
             disk: find(&paths.blkio, CgroupHierarchy::Blkio),
             quota: find(&paths.cpu, CgroupHierarchy::Cpu),
             pids: find(&paths.pids, CgroupHierarchy::Pids),
+            pressure: find(&None, CgroupHierarchy::Unified),
         }
     }
+
+    /// The parent in the hierarchy that has the CPU quota. It has no other directories.
+    #[must_use]
+    pub fn quota_parent(&self) -> Option<Self> {
+        let quota = Some(match self.quota.as_ref()? {
+            VersionedCgroupDir::V1(dir) => VersionedCgroupDir::V1(dir.parent()?.to_owned()),
+            VersionedCgroupDir::V2(dir) => VersionedCgroupDir::V2(dir.parent()?.to_owned()),
+        });
+        Some(Self { cpu: None, memory: None, disk: None, quota, pids: None, pressure: None })
+    }
+}
+
+/// The total of the line `some` in a file with pressure stall information (Documentation/accounting/psi.rst).
+pub(crate) fn parse_stall(text: &str) -> Option<Duration> {
+    let (_, total) = text.lines().next()?.rsplit_once("total=")?;
+    parse_number(total).map(Duration::from_micros)
 }
 
 /// The memory use of a cgroup, in bytes.
@@ -163,6 +182,12 @@ impl CgroupUsageReader {
             periods: field(stat, "nr_periods")?,
             throttled: field(stat, "nr_throttled")?,
         })
+    }
+
+    /// The time in which at least one thread has waited for a CPU so far. `None` if the kernel has no pressure stall information.
+    pub fn cpu_stall(&mut self, dirs: &CgroupDirs) -> Option<Duration> {
+        let (VersionedCgroupDir::V1(dir) | VersionedCgroupDir::V2(dir)) = dirs.pressure.as_ref()?;
+        parse_stall(self.read(dir, "cpu.pressure")?)
     }
 
     /// The number of processes and threads, and its limit; `None` if there is no limit or the files cannot be read.

@@ -18,6 +18,7 @@ mod decode;
 mod load_error;
 mod loader;
 mod series_clients;
+mod shared;
 mod tracer;
 mod watch;
 

@@ -70,9 +70,9 @@ impl Tally {
         self.containers.retain(|prefix, _| prefixes.contains(prefix));
         self.begin_round(period);
         let mut new: Vec<_> = rows.into_iter().map(|row| (self.without_lies(row), 0)).collect();
-        // A multiplexed connection cancels the turns of its beginning.
+        // A multiplexed connection cancels the turns of its beginning. Its streams are counted after that.
         new.sort_by_key(|(row, _)| row.key.protocol);
-        for (row, waited) in std::mem::take(&mut self.waiting).into_iter().chain(new) {
+        for (mut row, waited) in std::mem::take(&mut self.waiting).into_iter().chain(new) {
             let RequestKey { netns, direction, port, protocol, .. } = row.key;
             let flow = owners.flow(&row.key);
             if flow.is_none() && waited < WAITING_ROUNDS {
@@ -85,6 +85,14 @@ impl Tally {
             {
                 continue;
             }
+            // Scanners and health checks send no requests.
+            let is_known_client = flow
+                .and_then(|flow| self.flows.get(&flow.serial))
+                .is_some_and(|series| series.protocol == Some(RequestProtocol::Tls) && series.totals[0] > 0);
+            if row.counts.details.failed_handshakes > 0 && !is_known_client {
+                continue;
+            }
+            row.counts.details.waiting *= u32::from(waited == 0);
             flow.iter().for_each(|flow| self.flows.entry(flow.serial).or_default().add(&row, period, waited));
             let Some(owner) = owners.server(&row.key).or(flow.map(|flow| flow.key.owner)) else { continue };
             if let Some(container) = owners.container(owner).filter(|_| direction == Direction::Incoming) {
@@ -94,7 +102,7 @@ impl Tally {
             let mut counts = row.counts;
             if protocol == RequestProtocol::Dns {
                 // The source `names` reports the look-ups that fail.
-                (counts.server_errors, counts.unanswered) = (0, 0);
+                (counts.server_errors, counts.unanswered, counts.details) = Default::default();
             }
             if counts != RequestCounts::default() {
                 signals.push(Signal::Requests { owner, netns, direction, port, protocol, flow, counts });
@@ -168,6 +176,8 @@ impl Series {
     fn sample(&self, is_sampled: bool) -> RequestSample {
         let mut recent = RequestCounts::default();
         self.rounds.iter().for_each(|(counts, _)| recent.add(counts));
+        let newest = self.rounds.back().map(|(counts, _)| (counts.details.waiting, counts.details.waited_micros));
+        (recent.details.waiting, recent.details.waited_micros) = newest.unwrap_or_default();
         let period_ms = self.rounds.iter().map(|(_, period)| period.as_millis() as u64).sum::<u64>().max(1000);
         let rate = (recent.requests() * 100_000).div_ceil(period_ms);
         RequestSample { protocol: self.protocol.unwrap_or_default(), recent, rate, totals: self.totals, is_sampled }
@@ -201,7 +211,12 @@ mod tests {
             let remote = remote.parse().unwrap();
             let protocol = RequestProtocol::Tls;
             let key = RequestKey { netns: Netns(1), direction, remote, port: 443, protocol };
-            RequestRow { key, counts: RequestCounts { responses, ..RequestCounts::default() }, out_of_turn }
+            RequestRow {
+                key,
+                counts: RequestCounts { responses, ..RequestCounts::default() },
+                out_of_turn,
+                shows_tls: false,
+            }
         };
         tally.take(
             &writer.cluster().host(&host).unwrap().graph,

@@ -9,6 +9,7 @@ use topology::ContainerId;
 use topology::model::fact::Limit;
 use topology::model::signal::Holder;
 
+use super::neighbours::Neighbours;
 use super::{Round, percent};
 use crate::cgroup::{self, CgroupDirs, CgroupMounts, CgroupPaths, CgroupUsageReader, CpuQuota};
 use crate::kernel_file;
@@ -16,12 +17,16 @@ use crate::kernel_file;
 /// Version 1 shows a larger memory limit than this if there is none.
 const MEMORY_BYTES_MAX: u64 = 1 << 60;
 
+/// From this share of throttled periods on, the own quota explains why a container waits.
+const THROTTLED_PERCENT: u8 = 10;
+
 #[derive(Default)]
 pub(super) struct Cgroups {
     mounts: CgroupMounts,
     reader: CgroupUsageReader,
     /// By container and its first process.
     known: BTreeMap<(ContainerId, u32), Cgroup>,
+    neighbours: Neighbours,
 }
 
 #[derive(Default)]
@@ -49,6 +54,18 @@ impl Cgroups {
                 cgroup.measure(&container.id, &mut self.reader, now, round);
             }
             self.known.insert(key, cgroup);
+        }
+        if round.due.is_none() {
+            let containers = self.known.iter().filter_map(|((id, _), cgroup)| Some((id, cgroup.dirs.as_ref()?)));
+            let is_throttled = |id: &ContainerId| {
+                round
+                    .usage
+                    .get(&(Some(id.clone()), Limit::Cpu, String::new()))
+                    .is_some_and(|usage| usage.percent >= THROTTLED_PERCENT)
+            };
+            let host = (proc_root, graph.host.cpus.max(1).into());
+            let starved = self.neighbours.measure(host, now, containers, &mut self.reader, is_throttled);
+            round.signals.extend(starved);
         }
     }
 }

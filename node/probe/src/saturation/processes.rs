@@ -55,7 +55,7 @@ impl Processes {
                 round.add(Holder::Process(id), Limit::OpenFiles, &process.name, reading.open_files, max);
             }
             if reading.is_stopped {
-                round.frozen.push(Signal::Frozen(id));
+                round.signals.push(Signal::Frozen(id));
                 round.next.insert(container.cloned());
             }
         }

@@ -1,5 +1,6 @@
 //! Tests of the probes, on recorded trees and on this machine.
 
+mod classifier;
 mod host;
 mod names;
 mod needs_root;

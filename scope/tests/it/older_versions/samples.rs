@@ -159,6 +159,8 @@ fn symptoms() -> impl Iterator<Item = Fact> {
     });
     let degraded = [Worse::Errors(50, 1), Worse::Latency(900, 10), Worse::Rejections(90, 1)].map(|worse| {
         SymptomKind::Degraded(Box::new(Degradation {
+            error: None,
+            waiting: None,
             client: "shop/api".to_owned(),
             server: Some(endpoint("shop/db")),
             port: 5432,
@@ -230,6 +232,7 @@ fn workload_report() -> WorkloadReport {
         },
     ];
     WorkloadReport {
+        certificates: Vec::new(),
         subject: endpoint("shop/api"),
         servers: states.map(dependency).into(),
         ports_serving_outside: vec![443],

@@ -343,7 +343,10 @@ impl<'g> Description<'g> {
         }
         // A client knows less about a server than its own host does. DNS and networks have no place on the map.
         let has_container = parties.iter().any(|party| party.container.is_some());
-        let is_between = matches!(self.lead.statement.kind, Kind::DnsFailed | Kind::NetworkFailed | Kind::NoEndpoints);
+        let is_between = matches!(
+            self.lead.statement.kind,
+            Kind::DnsFailed | Kind::NetworkFailed | Kind::PacketLoss | Kind::NoEndpoints
+        );
         parties.retain(|party| (party.container.is_some() || !has_container) && !(is_between && party.host.is_none()));
         parties
     }

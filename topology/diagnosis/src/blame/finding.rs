@@ -2,9 +2,10 @@
 
 use topology::Timestamp;
 use topology::model::fact::{Degradation, Limit, Symptom, SymptomEndpoint, SymptomKind, Worse};
+use topology::model::metrics::{ErrorClass, ErrorCode};
 
 use super::facts::{Facts, Replica, Reported};
-use super::{connections, objects};
+use super::{connections, objects, pairs};
 use crate::problem::{ProblemEdge, Severity};
 use crate::statement::{Kind, Statement, Weight};
 
@@ -33,6 +34,8 @@ pub(super) enum Detail {
     FileSystem(u64),
     /// Clients outside the cluster are refused.
     RefusedOutside,
+    /// The hosts at both ends of a path that loses packets.
+    Path(Box<[SymptomEndpoint; 2]>),
 }
 
 impl Finding {
@@ -92,6 +95,11 @@ impl Finding {
         if let Detail::Requests(degradation) = &self.detail { Some(degradation) } else { None }
     }
 
+    /// The class of the errors of its requests, if it names their cause.
+    pub(super) fn error_class(&self) -> Option<ErrorClass> {
+        self.requests().and_then(class_of)
+    }
+
     pub(super) fn edge(&self) -> Option<&ProblemEdge> {
         if let Detail::Connections(edge, _) = &self.detail { Some(edge) } else { None }
     }
@@ -112,19 +120,28 @@ impl Finding {
     }
 }
 
+/// The class of the errors, if it names their cause.
+fn class_of(degradation: &Degradation) -> Option<ErrorClass> {
+    degradation.error.map(ErrorCode::class).filter(|class| !matches!(class, ErrorClass::Expected | ErrorClass::Other))
+}
+
 /// The findings of all symptoms, lost hosts and orchestrators.
 pub(super) fn all<'a>(facts: &'a Facts<'a>) -> Vec<Finding> {
     let mut findings: Vec<Finding> = facts.lost.iter().map(|lost| lost.finding(facts)).collect();
     findings.extend(objects::troubles(facts));
     for reported in &facts.symptoms {
         match &reported.symptom.kind {
-            SymptomKind::Failing(_) => {}
+            SymptomKind::Failing(_)
+            | SymptomKind::Stalled { .. }
+            | SymptomKind::PacketLoss { .. }
+            | SymptomKind::Starved(_) => {}
             SymptomKind::Degraded(degradation) => findings.extend(of_requests(facts, reported, degradation)),
             SymptomKind::PortClosed(port) => findings.push(of_closed_port(facts, &reported.symptom, *port)),
             _ => findings.extend(of_own_state(facts, reported)),
         }
     }
     findings.extend(connections::findings(facts, &findings));
+    findings.extend(pairs::findings(facts, &findings));
     findings
 }
 
@@ -140,11 +157,15 @@ fn of_requests(facts: &Facts<'_>, reported: &Reported<'_>, degradation: &Degrada
     if facts.lost_with(server).is_some() {
         return None;
     }
-    let mut statement = Statement::of_symptom(&symptom.kind, None);
+    let mut statement = Statement::of_requests(degradation, client.as_deref());
     let name = facts.container_of(server).map_or_else(|| server.name.clone(), Replica::name);
     let mut text = format!("{name} {} on port {}", statement.predicate, degradation.port);
-    if let Worse::Errors(_, usual) | Worse::Rejections(_, usual) = degradation.worse {
-        text = format!("{text}, and usually {usual} %");
+    match degradation.worse {
+        Worse::Errors(share, usual) if class_of(degradation).is_some() => {
+            text = format!("{text}: {share} % fail, and usually {usual} %");
+        }
+        Worse::Errors(_, usual) | Worse::Rejections(_, usual) => text = format!("{text}, and usually {usual} %"),
+        Worse::Latency(..) => {}
     }
     if degradation.server.is_some() {
         text = format!("{} sees that {text}", symptom.subject.name);

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::net::SocketAddr;
 
-use topology::Timestamp;
 use topology::cluster::HostEntry;
-use topology::model::fact::{Dependency, SymptomEndpoint, SymptomKind, Traffic, Visibility};
+use topology::model::fact::{Degradation, Dependency, SymptomEndpoint, SymptomKind, Traffic, Visibility};
+use topology::{HostId, Timestamp};
 
 use super::facts::{Facts, Reported, reports};
-use super::finding::Finding;
+use super::finding::{Detail, Finding};
 use super::rules::EFFECT_LATER_MS;
 use super::{BEFORE_CHANGE_MS, is_within};
 use crate::endpoint;
@@ -54,10 +54,12 @@ pub(super) struct KnownChange {
 pub(super) struct Edge {
     /// Whether a finding about the server names this client.
     pub(super) is_harmed: bool,
+    /// Whether one names the host of this client. A server often cannot tell the clients on another host apart.
+    pub(super) is_host_harmed: bool,
     /// Whether scope cannot see the errors on some port, and whether not even the time of the responses.
     pub(super) is_opaque: bool,
     pub(super) hides_latency: bool,
-    /// Whether the server is the host of the client.
+    /// Whether the server is the host of the client, or a path that its packets take.
     pub(super) is_placement: bool,
     /// When steady traffic has last ended.
     ended_at: Option<Timestamp>,
@@ -94,15 +96,22 @@ pub(super) struct Graph<'a> {
     nodes: HashMap<String, Node>,
     /// The findings about container runtimes that are down.
     pub(super) runtimes: Vec<Finding>,
+    /// The names of the paths that lose packets, by the hosts at their ends.
+    lossy_paths: HashMap<[Option<HostId>; 2], String>,
 }
 
 impl<'a> Graph<'a> {
     pub(super) fn of(facts: &'a Facts<'a>, findings: Vec<Finding>) -> Self {
         let runtimes = findings.iter().filter(|finding| finding.statement.kind == Kind::RuntimeDown).cloned().collect();
-        let mut graph = Self { facts, nodes: HashMap::new(), runtimes };
+        let mut graph = Self { facts, nodes: HashMap::new(), runtimes, lossy_paths: HashMap::new() };
         // Large clusters always have some harmless findings, which need no graph.
         let has_harm =
             findings.iter().any(|finding| finding.severity.is_some() && finding.statement.weight < Weight::Harmless);
+        let paths = findings.iter().filter_map(|finding| {
+            let Detail::Path(ends) = &finding.detail else { return None };
+            Some((ends.each_ref().map(|end| end.host.clone()), finding.subject.name.clone()))
+        });
+        graph.lossy_paths = paths.collect();
         findings.into_iter().for_each(|finding| graph.add_finding(finding));
         if has_harm {
             facts.cluster.hosts().for_each(|(_, host)| graph.add_workloads_of(host));
@@ -239,8 +248,17 @@ impl<'a> Graph<'a> {
             return;
         }
         self.add_node(client);
-        self.add_node(&server);
+        let names_host =
+            |requests: &Degradation| requests.client == host.graph.name() && requests.port == dependency.port;
+        let is_host_harmed = self.add_node(&server).findings.iter().filter_map(Finding::requests).any(names_host);
+        // Lost packets slow down the client, and make the server look slow.
+        let ends = [client.host.clone(), server.host.clone()];
+        let reversed = [server.host.clone(), client.host.clone()];
+        if let Some(path) = self.lossy_paths.get(&ends).or_else(|| self.lossy_paths.get(&reversed)).cloned() {
+            [client, &server].into_iter().for_each(|end| self.add_edge(&end.name, &path).is_placement = true);
+        }
         let edge = self.add_edge(&client.name, &server.name);
+        edge.is_host_harmed |= is_host_harmed;
         edge.is_opaque |= dependency.visibility != Visibility::Errors;
         edge.hides_latency |= dependency.visibility == Visibility::Connections;
         edge.ports.insert(dependency.port);
@@ -335,7 +353,9 @@ impl Node {
             let is_lasting = matches!(statement.kind, Kind::DiskFull | Kind::InodesFull);
             // A crash loop says more than its newest crash, and a server knows more than its clients.
             let explanation = (is_old_warning, statement.weight, is_lasting, !statement.harms_clients);
-            (explanation, !finding.is_critical(), finding.is_from_client(), finding.since, statement.predicate.clone())
+            // But a server on another host often cannot name the client whose login it refuses.
+            let source = (finding.error_class().is_some() && finding.client.is_none(), finding.is_from_client());
+            (explanation, !finding.is_critical(), source, finding.since, statement.predicate.clone())
         });
         self.findings.truncate(FINDINGS_MAX);
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use topology::Timestamp;
 use topology::model::fact::{Dependency, Failure, SymptomEndpoint, Visibility};
 use topology::model::image_name::image_name;
+use topology::model::metrics::ErrorClass;
 
 use super::connections::network_between;
 use super::finding::{Detail, Finding};
@@ -18,7 +19,7 @@ pub(super) const TOGETHER_MS: u64 = 60_000;
 /// An effect begins at most this many milliseconds after its cause. Later harm is a problem of its own.
 pub(super) const EFFECT_LATER_MS: u64 = 300_000;
 
-const RULES: [for<'g> fn(&Case<'g>) -> Option<Verdict<'g>>; 12] = [
+const RULES: [for<'g> fn(&Case<'g>) -> Option<Verdict<'g>>; 13] = [
     is_harmless_or_over,
     has_ended_with_its_runtime,
     uses_full_file_system_of_its_host,
@@ -28,6 +29,7 @@ const RULES: [for<'g> fn(&Case<'g>) -> Option<Verdict<'g>>; 12] = [
     is_near_a_change,
     depends_on_earlier_harm,
     fails_only_for_some_clients,
+    names_the_cause_of_its_errors,
     mirrors_an_opaque_server,
     has_only_an_opaque_server,
     waits_for_its_last_opaque_server,
@@ -144,7 +146,8 @@ fn is_near_a_change<'g>(case: &Case<'g>) -> Option<Verdict<'g>> {
     // A client cannot close the port of a server, or crash it by any likely change.
     let may_be_caused_by_client =
         !case.best.is_fault() && case.best.edge().is_none_or(|edge| edge.failure != Failure::Refused);
-    let clients = case.graph.clients_of(case.name, |edge| edge.is_harmed && may_be_caused_by_client);
+    let clients =
+        case.graph.clients_of(case.name, |edge| (edge.is_harmed || edge.is_host_harmed) && may_be_caused_by_client);
     let with_change = |other: &Reached<'g>| {
         let own = other.node.since().filter(|since| is_within(*since, case.since, [TOGETHER_MS; 2]));
         let change = change_before(other.node, case.since).or_else(|| own_change(other.node, own?))?;
@@ -165,8 +168,11 @@ fn fails_only_for_some_clients<'g>(case: &Case<'g>) -> Option<Verdict<'g>> {
     let harmed: BTreeSet<&str> =
         findings().filter_map(|finding| finding.client.as_deref()).filter(|client| *client != case.name).collect();
     let harms_outside = findings().any(|finding| finding.requests().is_some_and(|requests| requests.client.is_empty()));
-    // A finding without a client is about the server as a whole.
-    let is_general = |finding: &Finding| finding.requests().is_none() && finding.edge().is_none();
+    // A finding without a client is about the server as a whole. So are errors such as "out of memory".
+    let is_general = |finding: &Finding| {
+        let is_of_server = finding.is_fault() || finding.error_class() == Some(ErrorClass::TooManyConnections);
+        finding.edge().is_none() && (finding.requests().is_none() || is_of_server)
+    };
     if harms_outside
         || findings().any(is_general)
         || case.best.requests().is_some_and(|requests| requests.has_good_replica)
@@ -195,6 +201,11 @@ fn fails_only_for_some_clients<'g>(case: &Case<'g>) -> Option<Verdict<'g>> {
         ref several => case.network_from(several, &witnesses)?.name,
     };
     Some(Verdict::Cause(Cause { subject, reason: Reason::Comparison(witnesses), seen_at: case.name }))
+}
+
+/// The code of the errors says what is wrong, so the servers behind the subject are no suspects.
+fn names_the_cause_of_its_errors<'g>(case: &Case<'g>) -> Option<Verdict<'g>> {
+    case.best.error_class().map(|_| case.blame(case.name, Reason::Fault))
 }
 
 /// The subject fails one request for each request that it sends to a server whose errors scope cannot see.

@@ -7,14 +7,18 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use topology::model::clock_offset::OFFSET_MAX_MS;
-use topology::model::fact::{Container, ContainerHealth, ContainerState, Limit, Symptom, SymptomEndpoint, SymptomKind};
+use topology::model::fact::{
+    Container, ContainerHealth, ContainerState, Limit, Stall, Symptom, SymptomEndpoint, SymptomKind,
+};
 use topology::model::graph::HostGraph;
 use topology::model::signal::{Holder, Signal};
 
+use super::certificates::Certificates;
 use super::closed_ports::ClosedPorts;
 use super::crashes::Crashes;
 use super::past_use::PastUse;
 use super::runtimes::Runtimes;
+use super::transport::Transport;
 use super::{Round, Serials, Verdict};
 use crate::Moment;
 
@@ -44,6 +48,9 @@ pub(super) enum Topic {
     /// The growth of a file system.
     Filling(String),
     Frozen,
+    Starved,
+    /// The connections to the host or workload with this name: their stall, or else their loss.
+    Path(String, Option<Stall>),
     /// A state of one replica, or of the host. It is observed in each round.
     State(&'static str),
     /// The same for a whole workload, because Kubernetes and Swarm create a new container for each restart.
@@ -88,7 +95,9 @@ pub(super) struct Conditions {
     delayed_interval: Option<Duration>,
     crashes: Crashes,
     runtimes: Runtimes,
+    transport: Transport,
     pub(super) closed_ports: ClosedPorts,
+    pub(super) certificates: Certificates,
 }
 
 impl Conditions {
@@ -120,13 +129,15 @@ impl Conditions {
             graph.containers.values().filter_map(|container| of_container(graph, container, now)).collect();
         observations.extend(self.crashes.round(round, past));
         observations.extend(self.closed_ports.round(round, signals));
+        observations.extend(self.transport.round(round, signals));
+        observations.extend(self.certificates.round(round, signals));
         observations.extend(self.runtimes.round(round, past));
         observations.into_iter().for_each(|observation| self.note(observation, now));
 
         let grace = self.delayed_interval.unwrap_or(SAMPLE_INTERVAL).mul_f32(GRACE_INTERVALS);
         self.conditions.retain(|(_, topic), condition| match topic {
             Topic::State(_) | Topic::WorkloadState(_) => condition.bad_at == now.uptime,
-            Topic::Limit(..) | Topic::Filling(_) | Topic::Frozen => now.uptime - condition.bad_at <= grace,
+            _ => now.uptime - condition.bad_at <= grace,
         });
         self.conditions.values_mut().filter_map(|condition| condition.verdict(round, serials)).collect()
     }
@@ -160,6 +171,10 @@ impl Conditions {
                 SymptomKind::Frozen,
                 now,
             )),
+            Signal::Starved { victim, neighbour } => {
+                let [victim, neighbour] = [victim, neighbour].map(|id| subject(graph, &Holder::Container(id.clone())));
+                Some(Observation::new(victim?, Topic::Starved, SymptomKind::Starved(neighbour?), now))
+            }
             Signal::SamplesDelayed(interval) => {
                 self.delayed_interval = Some(*interval);
                 None
@@ -171,7 +186,13 @@ impl Conditions {
                 (!old.is_some_and(|old| has_stepped(old.observation.since, now))).then_some(observation)
             }
             Signal::LargePacketsLost => Some(of_host("packets", SymptomKind::LargePacketsLost)),
-            Signal::Attempts { .. } | Signal::Refused { .. } | Signal::Requests { .. } | Signal::RequestsPaused => None,
+            Signal::Attempts { .. }
+            | Signal::Certificate { .. }
+            | Signal::Refused { .. }
+            | Signal::Stalled { .. }
+            | Signal::Segments { .. }
+            | Signal::Requests { .. }
+            | Signal::RequestsPaused => None,
         }
     }
 

@@ -155,6 +155,7 @@ impl Call {
         if now - self.halved_at >= HALF_LIFE && self.past.counts.requests() >= 4 * PAST_MIN {
             self.past.counts.halve();
             self.past.time /= 2;
+            self.past.time_with_pauses /= 2;
             self.halved_at = now;
         }
         let sums: Vec<RequestCounts> =
@@ -169,7 +170,7 @@ impl Call {
         let mut good = Vec::new();
         for (position, (subject, replica)) in self.replicas.iter_mut().enumerate() {
             let others = sums.iter().enumerate().filter(|(other, _)| *other != position).map(|(_, counts)| counts);
-            let of_others = (!has_past).then(|| Usual { counts: sum(others), time: WINDOW });
+            let of_others = (!has_past).then(|| Usual { counts: sum(others), time: WINDOW, time_with_pauses: WINDOW });
             let comparison = Comparison {
                 recent: &sums[position],
                 of_all_replicas: &all,
@@ -185,11 +186,14 @@ impl Call {
             };
             replica.judge(round, &comparison, first_trouble, serials);
             let window_max = if is_gone(subject, &round.host.graph) { WINDOW } else { WINDOW_MAX };
-            good.extend(replica.take_old(now, sums[position].requests(), window_max));
+            good.extend(replica.take_old(now, sums[position].attempts(), window_max));
         }
         if !good.is_empty() {
             self.past.counts.add(&sum(&good));
             self.past.time += Judge::INTERVAL;
+        }
+        if !self.past.time.is_zero() && self.replicas.values().all(|replica| replica.trouble.is_none()) {
+            self.past.time_with_pauses += Judge::INTERVAL;
         }
         self.replicas.retain(|_, replica| !replica.recent.is_empty());
     }
@@ -213,12 +217,14 @@ impl Call {
                 client: if is_server { key.other.clone() } else { key.own.clone() },
                 server,
                 port: key.port,
-                is_severe: deviation.level == Level::Gross && !self.may_poll(key),
+                is_severe: deviation.level == Level::Gross && (!self.may_poll(key) || deviation.is_of_handshakes()),
                 makes_wait: deviation.makes_wait,
                 is_from_start: since.uptime.saturating_sub(replica.began_at) < RECOVERY,
                 has_good_replica: is_server && !is_gone(subject, graph) && self.replicas.iter().any(is_good),
                 worse: deviation.worse,
                 mirrors: deviation.mirrors.clone(),
+                error: deviation.error,
+                waiting: deviation.waiting,
             };
             Some(Verdict {
                 subject: subject.clone(),
@@ -286,7 +292,7 @@ impl Replica {
     /// Removes the requests that have left the window. Returns those that belong to the past, which has only requests without trouble.
     fn take_old(&mut self, now: Duration, mut requests: u64, window_max: Duration) -> Vec<RequestCounts> {
         let mut is_old = |(at, counts): &mut (Moment, RequestCounts)| {
-            requests = requests.saturating_sub(counts.requests());
+            requests = requests.saturating_sub(counts.attempts());
             now - at.uptime >= if requests < WINDOW_REQUESTS { window_max } else { WINDOW }
         };
         let mut good = Vec::new();
@@ -322,7 +328,7 @@ impl Trouble {
             }
             self.serial = Some(serials.next());
             self.deviation = found;
-        } else if self.serial.is_none() && !is_same_level {
+        } else if self.serial.is_none() && (!is_same_level || self.deviation.error != found.error) {
             self.deviation = found;
         }
     }

@@ -8,3 +8,4 @@ mod reports;
 mod requests;
 mod shop;
 mod tracker;
+mod wire_evidence;

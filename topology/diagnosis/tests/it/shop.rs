@@ -295,7 +295,7 @@ impl Shop {
         let owner = FlowOwner::Process(service.process());
         let is_earlier = |signal: &Signal| matches!(signal, Signal::Requests { owner: old, flow: old_flow, .. } if (*old, *old_flow) == (owner, flow));
         self.signals.retain(|(_, signal)| !is_earlier(signal));
-        if counts.requests() > 0 {
+        if counts.attempts() > 0 {
             self.signals.push((
                 service.0,
                 Signal::Requests { owner, netns: service.netns(), direction, port: 80, protocol, flow, counts },

@@ -306,8 +306,7 @@ const REQUEST_COLUMN: usize = 8;
 fn request_row(sample: &RequestSample) -> [u64; 6] {
     let figures = sample.figures();
     let rates = sample.rates();
-    let protocol =
-        RequestProtocol::ALL.iter().position(|protocol| *protocol == sample.protocol).map_or(0, |at| at as u64 + 1);
+    let protocol = sample.protocol as u64 + 1;
     let [p50, p99] =
         [figures.p50_micros, figures.p99_micros].map(|micros| micros.map(ByteRate::new).unwrap_or_default());
     let [rate, errors, p50, p95, p99] = [rates.rate, rates.errors, p50, rates.latency, p99].map(|rate| rate.0.into());
@@ -316,7 +315,7 @@ fn request_row(sample: &RequestSample) -> [u64; 6] {
 
 /// Makes up counts with the figures of a row.
 fn request_sample([protocol, values @ ..]: [u64; 6]) -> Option<RequestSample> {
-    let protocol = *RequestProtocol::ALL.get(usize::try_from(protocol.checked_sub(1)?).ok()?)?;
+    let protocol = RequestProtocol::from_number(u8::try_from(protocol.checked_sub(1)?).ok()?)?;
     let [rate, errors, p50, p95, p99] = values.map(|code| ByteRate(code as u16).bytes_per_second());
     // So that the sum of several flows weighs each by its rate.
     let weight = (rate.unwrap_or(0) / 100).clamp(1, 20_000) as u32;

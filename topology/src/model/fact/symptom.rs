@@ -5,9 +5,10 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Container, ContainerExit, Process};
+use super::{Certificate, Container, ContainerExit, Process};
 use crate::model::graph::HostGraph;
 use crate::model::id::{ContainerId, HostId, Timestamp};
+use crate::model::metrics::ErrorCode;
 use crate::model::text;
 use crate::model::workload::Workload;
 use crate::model::workload::programs::program_name;
@@ -81,6 +82,12 @@ impl Symptom {
                 texts.extend(degraded.server.iter_mut().chain(&mut degraded.mirrors).map(|server| &mut server.name));
             }
             SymptomKind::Exhausted { object, .. } | SymptomKind::Filling { object, .. } => texts.push(object),
+            SymptomKind::Stalled { other, .. }
+            | SymptomKind::PacketLoss { to: other, .. }
+            | SymptomKind::Starved(other) => {
+                texts.push(&mut other.name);
+            }
+            SymptomKind::CertificateOverdue { certificate, .. } => texts.push(&mut certificate.name),
             _ => {}
         }
         texts.into_iter().for_each(text::limit);
@@ -114,6 +121,31 @@ pub enum SymptomKind {
     },
     /// This port of the host was in use and has closed, and clients outside the cluster are refused.
     PortClosed(u16),
+    /// An open connection of the subject cannot send its data.
+    Stalled {
+        /// The other end.
+        other: SymptomEndpoint,
+        /// Whether the subject is the client.
+        is_client: bool,
+        /// The reason.
+        stall: Stall,
+    },
+    /// The connections from the host to another one lose packets.
+    PacketLoss {
+        /// The other host.
+        to: SymptomEndpoint,
+        /// The share of retransmitted segments, at the beginning of the symptom.
+        percent: u8,
+    },
+    /// The subject waits for the CPU, while this neighbour uses most of it.
+    Starved(SymptomEndpoint),
+    /// A certificate of the subject is [overdue](Certificate::overdue_at).
+    CertificateOverdue {
+        /// The one that ends first.
+        certificate: Certificate,
+        /// Whether its end has passed.
+        has_expired: bool,
+    },
     /// A container has failed, and does not run.
     Crashed(ContainerExit),
     /// The containers fail again and again. This is the first of these exits.
@@ -186,6 +218,12 @@ pub struct Degradation {
     /// A server of the subject whose errors scope cannot see, if the subject fails one request for each request that it sends there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mirrors: Option<SymptomEndpoint>,
+    /// The code that most of the bad requests have, or the alert of the failed handshakes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<ErrorCode>,
+    /// The number of requests that still wait, if these are the bad ones. [`Worse::Latency`] then has the age of the oldest one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waiting: Option<u32>,
 }
 
 /// A figure of requests. The first value is the present one, and the second one is the usual one.
@@ -198,6 +236,16 @@ pub enum Worse {
     Latency(u64, u64),
     /// The share of responses with the status 4xx, in percent. They have taken the place of successful ones.
     Rejections(u8, u8),
+}
+
+/// Why an open TCP connection cannot send its data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Stall {
+    /// The other end acknowledges nothing, so the network loses the packets.
+    Unacknowledged,
+    /// The receive window of the other end is zero, so its program does not read.
+    Unread,
 }
 
 /// How a connection or a look-up has failed.

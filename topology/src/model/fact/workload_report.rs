@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Change, Symptom, SymptomEndpoint};
+use super::{Certificate, Change, Symptom, SymptomEndpoint};
 use crate::model::id::Timestamp;
 use crate::model::text::{self, stable_hash};
 
@@ -29,6 +29,9 @@ pub struct WorkloadReport {
     /// Failing connections and requests that have not lasted long enough for a symptom. They can explain a problem, but open none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending: Vec<Symptom>,
+    /// Those of its TLS listeners, the first to end first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub certificates: Vec<Certificate>,
 }
 
 /// One port of a server that a workload uses.
@@ -55,7 +58,7 @@ pub enum Visibility {
     Errors,
     /// That they arrive, as with TLS or an unknown protocol.
     Responses,
-    /// Nothing but the connection, as with gRPC or a Unix socket.
+    /// Nothing but the connection, as with HTTP/2 in TLS or a Unix socket.
     #[serde(other)]
     Connections,
 }
@@ -95,6 +98,7 @@ impl WorkloadReport {
             ports_serving_outside: Vec::new(),
             changes: Vec::new(),
             pending: Vec::new(),
+            certificates: Vec::new(),
         }
     }
 
@@ -112,6 +116,8 @@ impl WorkloadReport {
         self.changes.truncate(Self::CHANGES_MAX);
         self.changes.iter_mut().for_each(|change| change.differences.truncate(DIFFERENCES_MAX));
         self.pending = self.pending.into_iter().take(Self::PENDING_MAX).map(Symptom::bounded).collect();
+        self.certificates.truncate(Certificate::PER_WORKLOAD_MAX);
+        self.certificates.iter_mut().for_each(|certificate| text::limit(&mut certificate.name));
         text::limit(&mut self.subject.name);
         self.servers.iter_mut().for_each(|dependency| text::limit(&mut dependency.server.name));
         self

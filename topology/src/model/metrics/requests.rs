@@ -3,53 +3,79 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{ByteRate, RequestRates};
+use super::{ByteRate, ErrorClass, ErrorCode, RequestDetails, RequestRates};
 use crate::model::fact::Protocol;
 
-/// How a client and a server talk.
+/// How a client and a server talk. Stored samples and the BPF programs have the numbers, so these never change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum RequestProtocol {
     /// HTTP/1 in clear text.
-    Http,
+    Http = 1,
     /// PostgreSQL in clear text.
-    Postgres,
+    Postgres = 2,
     /// MySQL or MariaDB in clear text.
-    Mysql,
+    Mysql = 3,
     /// Redis in clear text. A pipeline counts as one request.
-    Redis,
+    Redis = 4,
     /// DNS over UDP.
-    Dns,
+    Dns = 5,
     /// Anything inside TLS. Errors are unknown.
-    Tls,
-    /// Several requests at a time, as in HTTP/2 and gRPC. They are not counted.
-    Multiplexed,
+    Tls = 6,
+    /// Several requests at a time, as in HTTP/2 inside TLS. They are not counted.
+    Multiplexed = 7,
     /// A WebSocket or another stream. It has no requests.
-    Stream,
+    Stream = 8,
+    /// HTTP/2 in clear text. Most errors are unknown, because their status is compressed.
+    Http2 = 9,
+    /// gRPC in clear text. A call has failed if it ends without a result.
+    Grpc = 10,
+    /// FastCGI.
+    Fastcgi = 11,
+    /// MongoDB in clear text.
+    Mongodb = 12,
+    /// memcached in clear text.
+    Memcached = 13,
     /// An unknown protocol, or several. Errors can be unknown.
     #[default]
     #[serde(other)]
-    Other,
+    Other = 0,
 }
 
 impl RequestProtocol {
-    /// All protocols. The BPF program and the recording use their positions.
-    pub const ALL: [Self; 9] = [
-        Self::Other,
-        Self::Http,
-        Self::Postgres,
-        Self::Mysql,
-        Self::Redis,
-        Self::Dns,
-        Self::Tls,
-        Self::Multiplexed,
-        Self::Stream,
-    ];
+    /// The protocol with a number. `None` for one of a later version.
+    #[must_use]
+    pub fn from_number(number: u8) -> Option<Self> {
+        use RequestProtocol::*;
+        let all = [
+            Other,
+            Http,
+            Postgres,
+            Mysql,
+            Redis,
+            Dns,
+            Tls,
+            Multiplexed,
+            Stream,
+            Http2,
+            Grpc,
+            Fastcgi,
+            Mongodb,
+            Memcached,
+        ];
+        all.into_iter().find(|protocol| *protocol as u8 == number)
+    }
+
+    /// Whether it is that of a database, whose clients never wait on purpose.
+    #[must_use]
+    pub fn has_no_long_polls(self) -> bool {
+        matches!(self, Self::Postgres | Self::Mysql | Self::Dns | Self::Mongodb | Self::Memcached)
+    }
 
     /// Whether scope can read the status of a response.
     #[must_use]
     pub fn has_status(self) -> bool {
-        matches!(self, Self::Http | Self::Postgres | Self::Mysql | Self::Redis | Self::Dns)
+        !matches!(self, Self::Other | Self::Tls | Self::Multiplexed | Self::Stream | Self::Http2)
     }
 
     /// TCP or UDP.
@@ -62,6 +88,8 @@ impl RequestProtocol {
     #[must_use]
     pub fn joined(self, other: Self) -> Self {
         match (self.is_counted(), other.is_counted()) {
+            // A call can end before its first message has shown that it is gRPC.
+            _ if matches!((self, other), (Self::Http2, Self::Grpc) | (Self::Grpc, Self::Http2)) => Self::Grpc,
             (true, true) if self != other => Self::Other,
             (false, true) => other,
             _ => self,
@@ -143,15 +171,36 @@ pub struct RequestCounts {
     pub checked: u32,
     /// Of these, the errors: the status 5xx, an error of a database, or a DNS error such as SERVFAIL.
     pub server_errors: u32,
-    /// Responses with the status 4xx, or NXDOMAIN.
+    /// Errors that clients cause in normal work: the status 4xx, NXDOMAIN, or a duplicate key.
     pub client_errors: u32,
     /// Requests whose connection ended without a response.
     pub unanswered: u32,
     /// The times to the first byte of the responses. Commands of Redis that block have none.
     pub latency: Histogram,
+    /// What is wrong with them.
+    #[serde(default, skip_serializing_if = "RequestDetails::is_empty")]
+    pub details: RequestDetails,
 }
 
 impl RequestCounts {
+    /// Responses that all have the same code.
+    #[must_use]
+    pub fn of_responses(responses: u32, code: ErrorCode) -> Self {
+        let is_checked = code.number != ErrorCode::UNKNOWN_STATUS
+            && (code.protocol.has_status() || code.protocol == RequestProtocol::Http2);
+        let checked = if is_checked { responses } else { 0 };
+        let errors = if code.number == ErrorCode::SUCCESS { 0 } else { checked };
+        let (client_errors, server_errors) = if code.is_expected() { (errors, 0) } else { (0, errors) };
+        let details = RequestDetails { errors: vec![(code, errors)], ..RequestDetails::default() }.bounded();
+        Self { responses, checked, server_errors, client_errors, details, ..Self::default() }
+    }
+
+    /// Number of requests that have ended or wait, and of the handshakes that had none.
+    #[must_use]
+    pub fn attempts(&self) -> u64 {
+        self.requests() + u64::from(self.details.waiting) + u64::from(self.details.failed_handshakes)
+    }
+
     /// Number of requests that have ended.
     #[must_use]
     pub fn requests(&self) -> u64 {
@@ -166,13 +215,14 @@ impl RequestCounts {
 
     /// Adds the requests of another period or connection.
     pub fn add(&mut self, other: &Self) {
-        *self = self.zip(other, u32::saturating_add, [&self.latency.0[..], &other.latency.0].concat());
+        let latency = [&self.latency.0[..], &other.latency.0].concat();
+        *self = Self { details: self.details.joined(&other.details), ..self.zip(other, u32::saturating_add, latency) };
     }
 
     /// Halves all counts, so that old requests count less.
     pub fn halve(&mut self) {
-        *self =
-            self.zip(self, |count, _| count / 2, self.latency.0.iter().map(|(at, count)| (*at, count / 2)).collect());
+        let latency = self.latency.0.iter().map(|(at, count)| (*at, count / 2)).collect();
+        *self = Self { details: self.details.halved(), ..self.zip(self, |count, _| count / 2, latency) };
     }
 
     fn zip(&self, other: &Self, join: fn(u32, u32) -> u32, latency: Vec<(u8, u32)>) -> Self {
@@ -183,6 +233,7 @@ impl RequestCounts {
             client_errors: join(self.client_errors, other.client_errors),
             unanswered: join(self.unanswered, other.unanswered),
             latency: latency.into(),
+            details: RequestDetails::default(),
         }
     }
 }
@@ -216,7 +267,8 @@ impl From<RequestSample> for Encoded {
 impl From<Encoded> for RequestSample {
     fn from((protocol, counts, latency, rate, totals, is_sampled): Encoded) -> Self {
         let [responses, checked, server_errors, client_errors, unanswered] = counts;
-        let recent = RequestCounts { responses, checked, server_errors, client_errors, unanswered, latency };
+        let details = RequestDetails::default();
+        let recent = RequestCounts { responses, checked, server_errors, client_errors, unanswered, latency, details };
         Self { protocol, recent, rate, totals, is_sampled }
     }
 }
@@ -225,7 +277,9 @@ impl RequestSample {
     /// Limits the rows of a block to about 100 KB in their encoding, so that the block fits into a message. Returns whether it has
     /// removed rows.
     pub fn keep_busiest(rows: &mut Vec<(u32, Self)>) -> bool {
-        let bytes = |(_, sample): &(u32, Self)| 40 + 5 * sample.recent.latency.0.len();
+        let bytes = |(_, sample): &(u32, Self)| {
+            40 + 5 * sample.recent.latency.0.len() + sample.recent.details.encoded_bytes_max()
+        };
         let mut room = Some(100_000_usize);
         let is_full = Some(rows.iter().map(bytes).sum()) > room;
         if is_full {
@@ -278,7 +332,10 @@ impl RequestSample {
         let hundredths = |value: u64| value as f64 / 100.0;
         // The recording has neither totals nor the status 4xx.
         let has_totals = is_counted && total > 0;
-        let has_client_errors = has_totals && matches!(protocol, RequestProtocol::Http | RequestProtocol::Dns);
+        let has_client_errors =
+            has_totals && (client_errors > 0 || matches!(protocol, RequestProtocol::Http | RequestProtocol::Dns));
+        let details = &recent.details;
+        let error = details.most_frequent().map(|(code, _)| code);
         RequestFigures {
             protocol,
             rate: is_counted.then(|| hundredths(rate)),
@@ -291,12 +348,18 @@ impl RequestSample {
             total_errors: (has_totals && protocol.has_status()).then_some(failures),
             total_client_errors: has_client_errors.then_some(client_errors),
             sampled: is_sampled,
+            error_class: error.map(ErrorCode::class),
+            error_code: error.map(|code| code.to_string()),
+            waiting: details.waiting,
+            waited_micros: (details.waiting > 0).then_some(details.waited_micros),
+            failed_handshakes: details.failed_handshakes,
+            incomplete: details.lost_places > 0,
         }
     }
 }
 
 /// Requests of about the last 15 seconds. An unknown figure is `null`.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RequestFigures {
     /// It says why figures are unknown.
@@ -305,7 +368,7 @@ pub struct RequestFigures {
     pub rate: Option<f64>,
     /// The share of requests with the status 5xx, with an error of a database or DNS server, or without a response.
     pub error_percent: Option<f64>,
-    /// The share of requests with the status 4xx, or NXDOMAIN.
+    /// The share of errors that clients cause in normal work: the status 4xx, NXDOMAIN, or a duplicate key.
     pub client_error_percent: Option<f64>,
     /// The median of the time to the first byte of the response.
     pub p50_micros: Option<u64>,
@@ -321,6 +384,24 @@ pub struct RequestFigures {
     pub total_client_errors: Option<u64>,
     /// Whether the host counts only for a part of the time, to stay within its CPU budget. The totals are too low then.
     pub sampled: bool,
+    /// The class of the most frequent error. Errors that clients cause in normal work count only if there is no other one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error_class: Option<ErrorClass>,
+    /// Its code, such as `error 1045`, `SQLSTATE 42703`, `OOM` or `status 502`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error_code: Option<String>,
+    /// Number of requests that have waited for a second or more, and still have no response.
+    #[serde(default)]
+    pub waiting: u32,
+    /// The age of the oldest of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waited_micros: Option<u64>,
+    /// Number of TLS handshakes that have ended without a request, if their client has sent requests before.
+    #[serde(default)]
+    pub failed_handshakes: u32,
+    /// Whether requests are missing, because scope has lost its place in a connection of HTTP/2.
+    #[serde(default)]
+    pub incomplete: bool,
 }
 
 /// All figures are finite.

@@ -9,39 +9,39 @@ use std::time::Duration;
 
 use aya::maps::{Array, HashMap as BpfMap, MapData, PerCpuArray};
 use aya::programs::cgroup_skb::CgroupSkbLink;
-use aya::programs::{CgroupAttachMode, CgroupSkb, CgroupSkbAttachType};
+use aya::programs::{CgroupAttachMode, CgroupSkb, CgroupSkbAttachType, CgroupSock};
 use aya::sys::{Stats, enable_stats};
 use aya::{Btf, Ebpf};
 use rustix::time::{ClockId, clock_gettime};
 use topology::Netns;
 use topology::model::fact::Direction;
-use topology::model::metrics::{Histogram, RequestCounts, RequestProtocol};
+use topology::model::metrics::{ErrorCode, Histogram, RequestCounts, RequestDetails, RequestProtocol};
 
 use super::account::Account;
-use super::decode::{address, at};
+use super::decode::address;
 use super::load_error::chain;
 use super::loader::{Failure, load, take};
-use super::{LoadError, ReadError};
+use super::{LoadError, ReadError, shared};
 
 /// The compiled programs. Empty if they could not be compiled.
 const OBJECT: &[u8] = aya::include_bytes_aligned!(concat!(env!("OUT_DIR"), "/requests.bpf.o"));
 
-/// In the order of their counters of runs.
-const PROGRAMS: [(&str, CgroupSkbAttachType); 2] =
-    [("ingress", CgroupSkbAttachType::Ingress), ("egress", CgroupSkbAttachType::Egress)];
+/// The same without the parts that need more of the kernel.
+const BASIC_OBJECT: &[u8] = aya::include_bytes_aligned!(concat!(env!("OUT_DIR"), "/basic-requests.bpf.o"));
 
-/// The number of the counter `LOST_ROWS`.
-const LOST_ROWS: u32 = 2;
+/// A request counts as waiting after this time.
+const WAITING_AFTER: Duration = Duration::from_secs(1);
+
+/// Each with its counter of runs.
+const PROGRAMS: [(&str, CgroupSkbAttachType, usize); 2] = [
+    ("ingress", CgroupSkbAttachType::Ingress, shared::INGRESS_RUNS),
+    ("egress", CgroupSkbAttachType::Egress, shared::EGRESS_RUNS),
+];
 
 /// The assumed time of a run, if the kernel does not measure it.
 const RUN_TIME: Duration = Duration::from_nanos(400);
 
-/// As in the program. An iteration begins again if its key is removed, so it needs a limit.
-const QUERIES_MAX: usize = 4096;
-
-/// `struct key` and `struct row`.
-type KeyBytes = [u8; 24];
-type RowWords = [u32; 5 + Histogram::BUCKETS];
+const _: () = assert!(shared::BUCKETS == Histogram::BUCKETS);
 
 /// One end of all connections with the same addresses, server port and protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -67,18 +67,31 @@ pub struct RequestRow {
     pub counts: RequestCounts,
     /// Number of small packets that followed a small packet of the same side. Known protocols have none.
     pub out_of_turn: u32,
+    /// Whether a connection has begun with a TLS handshake that has succeeded. Such a row has no counts.
+    pub shows_tls: bool,
+}
+
+impl RequestRow {
+    /// A row without packets out of turn.
+    #[must_use]
+    pub fn new(key: RequestKey, counts: RequestCounts) -> Self {
+        Self { key, counts, out_of_turn: 0, shows_tls: false }
+    }
 }
 
 /// The loaded programs. They are detached when this value is dropped or the process is killed.
 pub struct RequestCounter {
     cgroup: File,
     links: Vec<CgroupSkbLink>,
-    rows: BpfMap<MapData, KeyBytes, RowWords>,
+    rows: BpfMap<MapData, shared::key, shared::row>,
     visitors: BpfMap<MapData, [u8; 16], u32>,
     /// The rows at the last read.
-    read: HashMap<KeyBytes, RowWords>,
-    /// From `struct query_key` to `struct query`.
-    queries: BpfMap<MapData, [u8; 12], [u8; 32]>,
+    read: HashMap<shared::key, shared::row>,
+    queries: BpfMap<MapData, shared::query_key, shared::open_request>,
+    /// `None` for the basic programs, which do not notice the end of every request.
+    waiting: Option<Array<MapData, [shared::open_request; shared::PAGE_SLOTS]>>,
+    /// Why the kernel has refused the programs with all protocols, if it has.
+    basic_because: Option<LoadError>,
     attached_at: Array<MapData, u64>,
     counters: PerCpuArray<MapData, u64>,
     /// For each program, with its runs so far.
@@ -98,20 +111,49 @@ impl RequestCounter {
     /// # Errors
     /// [`LoadError`] says what is missing.
     pub fn load(cgroup: &Path) -> Result<Self, LoadError> {
-        load(OBJECT, &[], |mut programs: Ebpf, _: &Btf| {
+        Self::load_object(OBJECT, cgroup)
+            .or_else(|error| Ok(Self { basic_because: Some(error), ..Self::load_basic(cgroup)? }))
+    }
+
+    /// Like [`Self::load`], but without HTTP/2, FastCGI, MongoDB and the requests that wait.
+    ///
+    /// # Errors
+    /// [`LoadError`] says what is missing.
+    pub fn load_basic(cgroup: &Path) -> Result<Self, LoadError> {
+        Self::load_object(BASIC_OBJECT, cgroup)
+    }
+
+    /// Why [`Self::load`] has fallen back to [`Self::load_basic`].
+    #[must_use]
+    pub fn basic_because(&self) -> Option<&LoadError> {
+        self.basic_because.as_ref()
+    }
+
+    fn load_object(object: &[u8], cgroup: &Path) -> Result<Self, LoadError> {
+        load(object, &[], |mut programs: Ebpf, _: &Btf| {
+            let cgroup = File::open(cgroup)?;
+            let mut waiting = None;
+            if let Some(release) = programs.program_mut("release") {
+                let release: &mut CgroupSock = release.try_into()?;
+                release.load()?;
+                release.attach(&cgroup, CgroupAttachMode::Single)?;
+                waiting = Some(take(&mut programs, "waiting")?);
+            }
             let mut accounts = Vec::new();
-            for (name, _) in PROGRAMS {
+            for (name, ..) in PROGRAMS {
                 let program = program(&mut programs, name)?;
                 program.load()?;
                 accounts.push((Account::of(program.fd()?.as_fd(), || enable_stats(Stats::RunTime).ok()), 0));
             }
             let mut counter = Self {
-                cgroup: File::open(cgroup)?,
+                cgroup,
                 links: Vec::new(),
                 rows: take(&mut programs, "rows")?,
                 visitors: take(&mut programs, "visitors")?,
                 read: HashMap::new(),
                 queries: take(&mut programs, "queries")?,
+                waiting,
+                basic_because: None,
                 attached_at: take(&mut programs, "attached_at")?,
                 counters: take(&mut programs, "counters")?,
                 accounts,
@@ -144,7 +186,7 @@ impl RequestCounter {
     fn attach(&mut self) -> Result<(), Failure> {
         self.attached_at.set(0, u64::try_from(monotonic().as_nanos())?, 0)?;
         self.take_unanswered(Duration::ZERO);
-        let attach = |(name, kind)| {
+        let attach = |(name, kind, _)| {
             let program = program(&mut self.programs, name)?;
             // A link always allows the programs of others, such as systemd. The kernel accepts no other mode for it.
             let link = program.attach(&self.cgroup, kind, CgroupAttachMode::Single)?;
@@ -161,15 +203,18 @@ impl RequestCounter {
             .for_each(|key| drop(self.visitors.remove(key)));
         let before = std::mem::take(&mut self.read);
         let mut rows = Vec::new();
-        for (key, words) in Vec::from_iter(self.rows.iter().flatten()) {
+        for (key, row) in Vec::from_iter(self.rows.iter().flatten()) {
             let old = before.get(&key);
-            if old != Some(&words) {
-                let gain = std::array::from_fn(|at| words[at].wrapping_sub(old.map_or(0, |old| old[at])));
-                rows.extend(decode(&key, &gain));
+            if old != Some(&row) {
+                let counts = gain(row.counts, old.map(|old| old.counts));
+                rows.extend(decode(
+                    &key,
+                    &shared::row { counts, buckets: gain(row.buckets, old.map(|old| old.buckets)) },
+                ));
             } else if self.rows.remove(&key).is_ok() {
                 continue;
             }
-            self.read.insert(key, words);
+            self.read.insert(key, row);
         }
         rows
     }
@@ -177,29 +222,53 @@ impl RequestCounter {
     /// Takes the DNS queries that have waited for `age`. Only a client knows that it has got no response.
     pub fn take_unanswered(&mut self, age: Duration) -> Vec<RequestRow> {
         let now = monotonic();
-        let mut counts = HashMap::<KeyBytes, u32>::new();
-        for (id, query) in Vec::from_iter(self.queries.iter().take(QUERIES_MAX).flatten()) {
-            let asked = Duration::from_nanos(u64::from_ne_bytes(at(&query, 0)));
-            if asked + age <= now && self.queries.remove(&id).is_ok() {
-                *counts.entry(at(&query, 8)).or_default() += 1;
+        let mut counts = HashMap::<shared::key, u32>::new();
+        // An iteration begins again if its key is removed, so it needs a limit.
+        for (id, query) in Vec::from_iter(self.queries.iter().take(shared::QUERIES_MAX).flatten()) {
+            if Duration::from_nanos(query.asked_ns) + age <= now && self.queries.remove(&id).is_ok() {
+                *counts.entry(query.key).or_default() += 1;
             }
         }
         let row = |(key, unanswered)| {
             let key = decode_key(&key).filter(|key| key.direction == Direction::Outgoing)?;
-            Some(RequestRow { key, counts: RequestCounts { unanswered, ..RequestCounts::default() }, out_of_turn: 0 })
+            Some(RequestRow::new(key, RequestCounts { unanswered, ..RequestCounts::default() }))
         };
         counts.into_iter().filter_map(row).collect()
     }
 
+    /// The requests that have waited for their response for at least a second.
+    #[must_use]
+    pub fn waiting(&self) -> Vec<RequestRow> {
+        let attached_ns = self.attached_at.get(&0, 0).unwrap_or_default();
+        let now = monotonic();
+        let mut all = HashMap::<shared::key, RequestDetails>::new();
+        for page in self.waiting.iter().flat_map(Array::iter).flatten() {
+            for request in page.iter().filter(|request| request.owner != 0 && request.asked_ns >= attached_ns) {
+                let waited = now.saturating_sub(Duration::from_nanos(request.asked_ns));
+                if waited >= WAITING_AFTER {
+                    let details = all.entry(request.key).or_default();
+                    details.waiting += 1;
+                    details.waited_micros = details.waited_micros.max(waited.as_micros() as u64);
+                }
+            }
+        }
+        let row = |(key, details)| {
+            let counts = RequestCounts { details, ..RequestCounts::default() };
+            Some(RequestRow::new(decode_key(&key)?, counts))
+        };
+        all.into_iter().filter_map(row).collect()
+    }
+
     /// The CPU time of the programs since the last call, and the number of all events for which the map had no room.
     pub fn take_costs(&mut self) -> (Duration, u64) {
-        let sum = |counter| self.counters.get(&counter, 0).map_or(0, |values| values.iter().sum());
-        let cpu_time = |(counter, (account, before)): (u32, &mut (Account, u64))| {
+        let sum = |counter| self.counters.get(&(counter as u32), 0).map_or(0, |values| values.iter().sum());
+        let cpu_time = |(counter, (account, before)): (usize, &mut (Account, u64))| {
             let all = sum(counter);
             let runs = all.saturating_sub(std::mem::replace(before, all));
             account.update(runs).cpu_time.unwrap_or_else(|| RUN_TIME.mul_f64(runs as f64))
         };
-        ((0..).zip(&mut self.accounts).map(cpu_time).sum(), sum(LOST_ROWS))
+        let counters = PROGRAMS.into_iter().map(|(.., counter)| counter);
+        (counters.zip(&mut self.accounts).map(cpu_time).sum(), sum(shared::LOST_ROWS))
     }
 }
 
@@ -211,22 +280,44 @@ fn monotonic() -> Duration {
     clock_gettime(ClockId::Monotonic).try_into().unwrap_or_default()
 }
 
-fn decode_key(key: &KeyBytes) -> Option<RequestKey> {
+/// What counters have gained. They wrap around.
+fn gain<const COUNT: usize>(new: [u32; COUNT], old: Option<[u32; COUNT]>) -> [u32; COUNT] {
+    std::array::from_fn(|at| new[at].wrapping_sub(old.map_or(0, |old| old[at])))
+}
+
+/// Stored samples have the numbers of the protocols, so the C code takes those of [`RequestProtocol`].
+macro_rules! assert_same_numbers {
+    ($($variant:ident $constant:ident),*) => {
+        $(const _: () = assert!(RequestProtocol::$variant as usize == shared::$constant);)*
+        const _: fn(RequestProtocol) = |protocol| match protocol { $(RequestProtocol::$variant => {})* };
+    };
+}
+
+assert_same_numbers! {
+    Other OTHER, Http HTTP, Postgres POSTGRES, Mysql MYSQL, Redis REDIS, Dns DNS, Tls TLS, Multiplexed MULTIPLEXED, Stream STREAM,
+    Http2 HTTP2, Grpc GRPC, Fastcgi FASTCGI, Mongodb MONGODB, Memcached MEMCACHED
+}
+
+fn decode_key(key: &shared::key) -> Option<RequestKey> {
     Some(RequestKey {
-        remote: address(at(key, 0)),
-        netns: Netns(u32::from_ne_bytes(at(key, 16)).into()),
-        port: u16::from_be_bytes(at(key, 20)),
-        direction: if key[22] == 0 { Direction::Outgoing } else { Direction::Incoming },
-        protocol: *RequestProtocol::ALL.get(usize::from(key[23]))?,
+        remote: address(key.remote),
+        netns: Netns(key.netns.into()),
+        port: u16::from_be(key.port),
+        direction: if usize::from(key.side) == shared::CLIENT { Direction::Outgoing } else { Direction::Incoming },
+        protocol: RequestProtocol::from_number(key.protocol)?,
     })
 }
 
-fn decode(key: &KeyBytes, words: &RowWords) -> Option<RequestRow> {
-    let [successes, client_errors, server_errors, unanswered, out_of_turn, buckets @ ..] = *words;
+fn decode(key: &shared::key, row: &shared::row) -> Option<RequestRow> {
+    let number = key.code;
     let key = decode_key(key)?;
-    let responses = successes.saturating_add(client_errors).saturating_add(server_errors);
-    let checked = if key.protocol.has_status() { responses } else { 0 };
-    let latency = Vec::from_iter((0..).zip(buckets)).into();
-    let counts = RequestCounts { responses, checked, server_errors, client_errors, unanswered, latency };
-    Some(RequestRow { key, counts, out_of_turn })
+    let code = ErrorCode { protocol: key.protocol, number };
+    let mut counts = RequestCounts::of_responses(row.counts[shared::RESPONSE], code);
+    counts.unanswered = row.counts[shared::UNANSWERED];
+    counts.latency = Vec::from_iter((0..).zip(row.buckets)).into();
+    counts.details.add_failed_handshakes(row.counts[shared::FAILED_HANDSHAKE], code);
+    counts.details.lost_places = row.counts[shared::LOST_PLACE];
+    let shows_tls = matches!(key.protocol, RequestProtocol::Tls | RequestProtocol::Multiplexed)
+        && number as usize == shared::DIRECT_TLS;
+    Some(RequestRow { key, counts, out_of_turn: row.counts[shared::OUT_OF_TURN], shows_tls })
 }

@@ -14,7 +14,9 @@ typedef long long s64;
 
 struct seq_file;
 
+#ifdef __bpf__
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
+#endif
 
 struct ns_common {
 	u32 inum;
@@ -121,7 +123,9 @@ struct bpf_iter__task_file {
 	struct file *file;
 };
 
+#ifdef __bpf__
 #pragma clang attribute pop
+#endif
 
 /* linux/bpf.h: these layouts never change. */
 struct bpf_sock {
@@ -180,19 +184,26 @@ enum {
 #define BPF_RB_NO_WAKEUP 1
 #define BPF_SK_STORAGE_GET_F_CREATE 1
 
-static void *(*const bpf_map_lookup_elem)(void *map, const void *key) = (void *)1;
-static long (*const bpf_map_update_elem)(void *map, const void *key, const void *value, u64 flags) = (void *)2;
-static long (*const bpf_map_delete_elem)(void *map, const void *key) = (void *)3;
-static u64 (*const bpf_ktime_get_ns)(void) = (void *)5;
-static long (*const bpf_skb_load_bytes)(const void *skb, u32 offset, void *to, u32 size) = (void *)26;
-static struct task_struct *(*const bpf_get_current_task)(void) = (void *)35;
-static struct bpf_sock *(*const bpf_sk_fullsock)(struct bpf_sock *sk) = (void *)95;
-static void *(*const bpf_sk_storage_get)(void *map, void *sk, void *value, u64 flags) = (void *)107;
-static long (*const bpf_probe_read_kernel)(void *to, u32 size, const void *from) = (void *)113;
-static u64 (*const bpf_ktime_get_boot_ns)(void) = (void *)125;
-static long (*const bpf_seq_write)(struct seq_file *to, const void *data, u32 size) = (void *)127;
-static long (*const bpf_ringbuf_output)(void *ring, void *data, u64 size, u64 flags) = (void *)130;
-static struct tcp_sock *(*const bpf_skc_to_tcp_sock)(void *sk) = (void *)137;
+/* On the host, the tests define the helpers as functions. */
+#ifdef __bpf__
+#define HELPER(number, result, name, parameters) static result(*const name) parameters = (void *)number
+#else
+#define HELPER(number, result, name, parameters) result name parameters
+#endif
+
+HELPER(1, void *, bpf_map_lookup_elem, (void *map, const void *key));
+HELPER(2, long, bpf_map_update_elem, (void *map, const void *key, const void *value, u64 flags));
+HELPER(3, long, bpf_map_delete_elem, (void *map, const void *key));
+HELPER(5, u64, bpf_ktime_get_ns, (void));
+HELPER(26, long, bpf_skb_load_bytes, (const void *skb, u32 offset, void *to, u32 size));
+HELPER(35, struct task_struct *, bpf_get_current_task, (void));
+HELPER(95, struct bpf_sock *, bpf_sk_fullsock, (struct bpf_sock *sk));
+HELPER(107, void *, bpf_sk_storage_get, (void *map, void *sk, void *value, u64 flags));
+HELPER(113, long, bpf_probe_read_kernel, (void *to, u32 size, const void *from));
+HELPER(125, u64, bpf_ktime_get_boot_ns, (void));
+HELPER(127, long, bpf_seq_write, (struct seq_file *to, const void *data, u32 size));
+HELPER(130, long, bpf_ringbuf_output, (void *ring, void *data, u64 size, u64 flags));
+HELPER(137, struct tcp_sock *, bpf_skc_to_tcp_sock, (void *sk));
 
 /* Reads a field through a pointer whose type the verifier does not know. The result is 0 if the address is invalid. */
 #define READ(field)                                                                                                    \
@@ -207,6 +218,9 @@ static struct tcp_sock *(*const bpf_skc_to_tcp_sock)(void *sk) = (void *)137;
 #define NUMBER(name, number) int(*name)[number]
 #define TYPE(name, of) typeof(of) *name
 #define INLINE static inline __attribute__((always_inline))
+/* The verifier checks such a function only once, however often a loop calls it. Its arguments are the context and numbers. */
+#define SEPARATE __attribute__((noinline))
+#define UNUSED __attribute__((unused))
 
 /* Converts between the byte orders of the network and of this machine. */
 #if __BYTE_ORDER__ == __ORDER_BIG_ENDIAN__

@@ -4,7 +4,7 @@ use flows::TcpInfo;
 use netlink_packet_core::{NLMSG_ERROR, NlasIterator, Parseable};
 use netlink_packet_sock_diag::constants::{INET_DIAG_INFO, INET_DIAG_SKV6ONLY, TCP_SYN_SENT};
 use netlink_packet_sock_diag::inet::InetResponseHeader;
-use topology::model::fact::Protocol;
+use topology::model::fact::{Protocol, Stall};
 use topology::model::metrics::Counters;
 
 use super::handshake::{BYTES_ACKED_AT, SendCounters};
@@ -97,9 +97,18 @@ impl SocketAttributes {
 }
 
 /// Offsets in `struct tcp_info`, `linux/tcp.h`. New versions of Linux only add fields at its end.
+const RETRANSMITS_AT: usize = 2;
+const PROBES_AT: usize = 3;
+const BACKOFF_AT: usize = 4;
 const RTT_AT: usize = 68;
 const TOTAL_RETRANS_AT: usize = 100;
 const BYTES_RECEIVED_AT: usize = 128;
+const NOTSENT_BYTES_AT: usize = 144;
+const DATA_SEGS_OUT_AT: usize = 156;
+const DSACK_DUPS_AT: usize = 216;
+
+/// After this number of timeouts in a row, a connection has stalled for at least three seconds.
+const TIMEOUTS_MIN: u8 = 4;
 
 /// `None` if `info` is too short to contain the byte counts, which is the case before Linux 4.1.
 fn figures(info: &[u8]) -> Option<TcpInfo> {
@@ -110,5 +119,17 @@ fn figures(info: &[u8]) -> Option<TcpInfo> {
         received: whole(BYTES_RECEIVED_AT)?,
         rtt_micros: half(RTT_AT)?,
         counters: Counters { retransmits: half(TOTAL_RETRANS_AT)? },
+        segments: half(DATA_SEGS_OUT_AT).unwrap_or(0),
+        duplicates: half(DSACK_DUPS_AT).unwrap_or(0) as u16,
+        stall: stall(info[RETRANSMITS_AT].max(info[PROBES_AT]), info[BACKOFF_AT], half(NOTSENT_BYTES_AT).unwrap_or(0)),
     })
+}
+
+/// The timer backs off while the other end acknowledges nothing, and also while it responds to each probe with a window of zero.
+fn stall(unanswered: u8, backoff: u8, unsent_bytes: u32) -> Option<Stall> {
+    match (unanswered, backoff) {
+        (TIMEOUTS_MIN.., _) => Some(Stall::Unacknowledged),
+        (0, TIMEOUTS_MIN..) if unsent_bytes > 0 => Some(Stall::Unread),
+        _ => None,
+    }
 }

@@ -1,6 +1,6 @@
 //! The programs that count requests, in this machine's kernel. Each test has its own network namespace.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::os::unix::fs::MetadataExt as _;
@@ -8,18 +8,23 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use probe::cgroup::CgroupMounts;
-use probe::connections::ebpf::RequestCounter;
+use probe::connections::ebpf::{LoadError, RequestCounter};
 use topology::Netns;
 use topology::model::fact::Direction;
-use topology::model::metrics::RequestCounts;
+use topology::model::metrics::{RequestCounts, RequestProtocol};
 
 use crate::new_netns::enter_new_netns;
 
 fn start() -> (RequestCounter, Netns) {
+    let (counter, netns) = start_with(RequestCounter::load);
+    assert!(counter.basic_because().is_none(), "{:?}", counter.basic_because());
+    (counter, netns)
+}
+
+fn start_with(load: fn(&Path) -> Result<RequestCounter, LoadError>) -> (RequestCounter, Netns) {
     enter_new_netns();
     let root = CgroupMounts::read(Path::new("/proc")).unified_root().expect("cgroup v2");
-    let counter =
-        RequestCounter::load(&root).expect("these tests load BPF programs: run them as root, built with clang");
+    let counter = load(&root).expect("these tests load BPF programs: run them as root, built with clang");
     (counter, Netns(std::fs::metadata("/proc/thread-self/ns/net").expect("a namespace").ino()))
 }
 
@@ -45,7 +50,15 @@ const OK: &[u8] = b"<HTTP/1.1 200 OK\r\n\r\n";
 
 #[test]
 fn both_ends_count_the_same_requests() {
-    let (mut counter, netns) = start();
+    check_conversations(start());
+}
+
+#[test]
+fn the_programs_for_kernels_that_refuse_the_others_count_the_same() {
+    check_conversations(start_with(RequestCounter::load_basic));
+}
+
+fn check_conversations((mut counter, netns): (RequestCounter, Netns)) {
     let query = &b">Q\0\0\0\x06x\0"[..];
     let get = &b">*2\r\n$3\r\nGET\r\n$1\r\nk\r\n"[..];
     // The protocol; the numbers of responses, of 4xx, of errors, without a response, and with a time.
@@ -61,7 +74,7 @@ fn both_ends_count_the_same_requests() {
         (&[b">POST / HTTP/1.1\r\n", b"<HTTP/1.1 100 Continue\r\n", b">BODY", OK], "Http 1 0 0 0 1"),
         (&[GET, OK, GET], "Http 1 0 0 1 1"),
         (&[GET, b"<HTTP/1.1 101 Switching\r\n", b">ping", b"<pong"], "Stream 0 0 0 0 0"),
-        (&[b">PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", b"<settings", b">headers", b"<data"], "Multiplexed 0 0 0 0 0"),
+        (&[b"<\x03\0\0\0\xff\x10\x04"], "Mysql 1 0 1 0 0"),
         (
             &[get, b"<-ERR no\r\n", get, b"<-MOVED 1\r\n", b">*3\r\n$5\r\nBLPOP\r\n$1\r\n", b"<*-1\r\n"],
             "Redis 3 0 1 0 2",
@@ -107,16 +120,58 @@ fn both_ends_count_the_same_requests() {
         assert_eq!(client.read(&mut [0]).expect("the end"), 0);
         let rows =
             counter.take_rows().into_iter().filter(|row| (row.key.netns, row.key.port) == (netns, address.port()));
-        let lines = rows.map(|row| {
-            let counts = &row.counts;
-            let timed = row.counts.latency.count();
+        let mut sums = BTreeMap::<_, RequestCounts>::new();
+        rows.for_each(|row| sums.entry((row.key.direction, row.key.protocol)).or_default().add(&row.counts));
+        let lines = sums.into_iter().map(|((_, protocol), counts)| {
+            let timed = counts.latency.count();
             format!(
                 "{:?} {} {} {} {} {timed}",
-                row.key.protocol, counts.responses, counts.client_errors, counts.server_errors, counts.unanswered
+                protocol, counts.responses, counts.client_errors, counts.server_errors, counts.unanswered
             )
         });
         assert_eq!(Vec::from_iter(lines), [want; 2], "{address}");
     }
+}
+
+#[test]
+fn requests_without_a_response_are_listed_with_their_age() {
+    let (mut counter, netns) = start();
+    let listener = TcpListener::bind("127.0.0.1:80").expect("a port");
+    let [http, http2] = [(); 2].map(|()| connect(&listener, (Ipv4Addr::LOCALHOST, 80).into()));
+    // A frame HEADERS that ends its stream. Its block is `:status 200` in a response.
+    let frame = |arrow: u8, stream: u8| [arrow, 0, 0, 1, 1, 5, 0, 0, 0, stream, 0x88];
+    let abandoned = connect(&listener, (Ipv4Addr::LOCALHOST, 80).into());
+    talk(&abandoned, &[GET]);
+    // Its client gives up, so only its server still has this request.
+    let [client, _server] = abandoned;
+    drop(client);
+    talk(&http, &[GET]);
+    talk(
+        &http2,
+        &[b">PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", &frame(b'>', 1), &frame(b'>', 3), &frame(b'>', 5), &frame(b'<', 3)],
+    );
+    let waiting = |counter: &RequestCounter| {
+        let rows = counter.waiting().into_iter().filter(|row| row.key.netns == netns);
+        let mut found = Vec::from_iter(rows.map(|row| (row.key.protocol, row.counts.details.waiting)));
+        found.sort();
+        found
+    };
+    let want = [
+        (RequestProtocol::Http, 1),
+        (RequestProtocol::Http, 2),
+        (RequestProtocol::Http2, 2),
+        (RequestProtocol::Http2, 2),
+    ];
+    let began = Instant::now();
+    while waiting(&counter) != want {
+        assert!(began.elapsed() < Duration::from_secs(60), "{:?}", waiting(&counter));
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    talk(&http, &[OK]);
+    talk(&http2, &[&frame(b'<', 1), &frame(b'<', 5)]);
+    assert_eq!(waiting(&counter), [(RequestProtocol::Http, 1)]);
+    let rows = counter.take_rows().into_iter().filter(|row| row.key.netns == netns);
+    assert_eq!(rows.map(|row| row.counts.latency.count_from(900_000)).sum::<u64>(), 6);
 }
 
 #[test]

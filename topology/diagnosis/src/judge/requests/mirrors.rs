@@ -1,6 +1,6 @@
 //! Finds the servers whose errors scope cannot see, but whose client fails one request for each request that it sends there.
 //!
-//! A proxy passes on the errors of a FastCGI server, for example. Both numbers then agree in each round, which chance does not do.
+//! A proxy passes on the errors of a server behind TLS, for example. Both numbers then agree in each round, which chance does not do.
 
 use std::collections::BTreeMap;
 

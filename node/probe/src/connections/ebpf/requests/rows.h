@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0 OR GPL-2.0-only */
+/* The sums that user space reads. */
+
+/* Maximum number of clients with public addresses that get their own rows between two reads. */
+#define VISITORS_MAX 512
+
+struct {
+	NUMBER(type, HASH);
+	NUMBER(map_flags, BPF_F_NO_PREALLOC);
+	NUMBER(max_entries, ROWS_MAX);
+	TYPE(key, struct key);
+	TYPE(value, struct row);
+} rows SECTION(".maps");
+
+/* User space empties it. */
+struct {
+	NUMBER(type, HASH);
+	NUMBER(max_entries, VISITORS_MAX);
+	TYPE(key, u8[16]);
+	TYPE(value, u32);
+} visitors SECTION(".maps");
+
+/* Its only element stays zero. A row is too large for the stack. */
+struct {
+	NUMBER(type, ARRAY);
+	NUMBER(max_entries, 1);
+	TYPE(key, u32);
+	TYPE(value, struct row);
+} empty_row SECTION(".maps");
+
+struct {
+	NUMBER(type, PERCPU_ARRAY);
+	NUMBER(max_entries, COUNTERS);
+	TYPE(key, u32);
+	TYPE(value, u64);
+} counters SECTION(".maps");
+
+INLINE void count(u32 counter)
+{
+	u64 *value = bpf_map_lookup_elem(&counters, &counter);
+
+	if (value)
+		*value += 1;
+}
+
+INLINE u32 bucket_of(u64 nanoseconds)
+{
+	u64 value = nanoseconds / 16000, bucket = 1;
+
+	if (value < 4)
+		return 0;
+#pragma clang loop unroll(full)
+	for (int shift = 16; shift; shift /= 2) {
+		/* Without a branch, so that the verifier has one path. */
+		u64 step = (((8ULL << (shift - 1)) - 1 - value) >> 63) * shift;
+
+		value >>= step;
+		bucket += 4 * step;
+	}
+	return bucket + (value & 3);
+}
+
+INLINE void add(struct key *key, const struct event *event)
+{
+	u32 zero = 0;
+
+	key->code = event->code;
+	if (key->side == SERVER && !is_private(key->remote) && !bpf_map_lookup_elem(&visitors, key->remote) &&
+	    bpf_map_update_elem(&visitors, key->remote, &zero, BPF_ANY))
+		__builtin_memset(key->remote, 0, sizeof(key->remote));
+	struct row *row = bpf_map_lookup_elem(&rows, key);
+
+	if (!row) {
+		struct row *empty = bpf_map_lookup_elem(&empty_row, &zero);
+
+		if (empty)
+			bpf_map_update_elem(&rows, key, empty, BPF_NOEXIST);
+		row = bpf_map_lookup_elem(&rows, key);
+	}
+	if (!row) {
+		count(LOST_ROWS);
+		return;
+	}
+#pragma clang loop unroll(full)
+	for (int outcome = 0; outcome < OUTCOMES; outcome++)
+		if (event->counts[outcome])
+			__sync_fetch_and_add(&row->counts[outcome], event->counts[outcome]);
+	if (!event->waited_ns)
+		return;
+	u64 bucket = bucket_of(event->waited_ns);
+
+	asm volatile("" : "+r"(bucket));
+	if (bucket < BUCKETS)
+		__sync_fetch_and_add(&row->buckets[bucket], 1);
+	else
+		__sync_fetch_and_add(&row->buckets[BUCKETS - 1], 1);
+}
+
+INLINE struct bpf_sock *full_socket(struct __sk_buff *skb)
+{
+	struct bpf_sock *sk = skb->sk;
+
+	return sk ? bpf_sk_fullsock(sk) : 0;
+}
+
+INLINE struct tcp_sock *tcp_socket(struct __sk_buff *skb)
+{
+	struct bpf_sock *sk = full_socket(skb);
+
+	return sk ? bpf_skc_to_tcp_sock(sk) : 0;
+}
+
+/* An accepted socket inherits the backlog of its listener. This also works for connections that are older than the programs. */
+INLINE u32 side_of(struct tcp_sock *tcp)
+{
+	return tcp->inet_conn.icsk_inet.sk.sk_max_ack_backlog ? SERVER : CLIENT;
+}
+
+INLINE void read_key(struct tcp_sock *tcp, struct key *key)
+{
+	struct sock_common *socket = &tcp->inet_conn.icsk_inet.sk.__sk_common;
+	u32 *remote = (u32 *)key->remote;
+	u16 ports[2] = { socket->skc_dport, tcp->inet_conn.icsk_inet.inet_sport };
+	u32 v4 = socket->skc_daddr;
+
+	/* Both fields are read, because the verifier accepts only one offset for each instruction. */
+	asm volatile("" : "+r"(ports[0]), "+r"(ports[1]), "+r"(v4));
+	key->side = side_of(tcp);
+	key->netns = socket->skc_net.net->ns.inum;
+	key->port = key->side == SERVER ? ports[1] : ports[0];
+	if (socket->skc_family == AF_INET6) {
+#pragma clang loop unroll(full)
+		for (int i = 0; i < 4; i++)
+			remote[i] = socket->skc_v6_daddr.in6_u.u6_addr32[i];
+	} else {
+		remote[2] = BIG32(0xffff);
+		remote[3] = v4;
+	}
+}
+
+INLINE void add_to_tcp(struct tcp_sock *tcp, u8 protocol, const struct event *event)
+{
+	struct key key = { .protocol = protocol };
+
+	read_key(tcp, &key);
+	add(&key, event);
+}
+
+INLINE void add_to_socket(struct __sk_buff *skb, u8 protocol, const struct event *event)
+{
+	struct tcp_sock *tcp = tcp_socket(skb);
+
+	if (tcp)
+		add_to_tcp(tcp, protocol, event);
+}

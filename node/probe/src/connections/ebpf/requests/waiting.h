@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 OR GPL-2.0-only */
+/*
+ * The requests that have no response yet, for user space. Each request passes through here, so this is an array and not a hash map. A
+ * request whose slot is taken is left out, so that the old ones stay.
+ */
+
+struct {
+	NUMBER(type, ARRAY);
+	NUMBER(max_entries, WAITING_PAGES);
+	TYPE(key, u32);
+	TYPE(value, struct open_request[PAGE_SLOTS]);
+} waiting SECTION(".maps");
+
+/* When the programs were last attached, by the monotonic clock. Older requests may have missed their response. */
+struct {
+	NUMBER(type, ARRAY);
+	NUMBER(max_entries, 1);
+	TYPE(key, u32);
+	TYPE(value, u64);
+} attached_at SECTION(".maps");
+
+INLINE u64 attached_ns(void)
+{
+	u32 zero = 0;
+	u64 *time = bpf_map_lookup_elem(&attached_at, &zero);
+
+	return time ? *time : 0;
+}
+
+/* A number for a new connection. The multiplication spreads the times of a coarse clock over all slots. */
+INLINE u32 new_owner(u64 now, u32 side)
+{
+	return ((now + side) * 0x9e3779b97f4a7c15ULL >> 33) + 1;
+}
+
+INLINE struct open_request *slot_of(u32 owner)
+{
+	u32 number = owner / PAGE_SLOTS % WAITING_PAGES;
+	struct open_request *page = bpf_map_lookup_elem(&waiting, &number);
+
+	return page ? &page[owner % PAGE_SLOTS] : 0;
+}
+
+INLINE void start_waiting(struct tcp_sock *tcp, u32 owner, u8 protocol, u64 now)
+{
+	struct open_request *slot = slot_of(owner);
+	struct key key = { .protocol = protocol };
+
+	if (!slot || (slot->owner && slot->owner != owner && slot->asked_ns >= attached_ns()))
+		return;
+	read_key(tcp, &key);
+	slot->asked_ns = now;
+	slot->key = key;
+	slot->owner = owner;
+}
+
+INLINE void stop_waiting(u32 owner)
+{
+	struct open_request *slot = slot_of(owner);
+
+	if (slot && slot->owner == owner)
+		slot->owner = 0;
+}

@@ -1,0 +1,72 @@
+//! The findings of the symptoms that have two ends: stalled connections, lost packets and noisy neighbours. They are about another subject
+//! than the one that has reported them.
+
+use topology::model::fact::{Stall, Symptom, SymptomEndpoint, SymptomKind};
+
+use super::facts::Facts;
+use super::finding::{Detail, Finding};
+use crate::statement::{Kind, Statement, Weight};
+
+/// `others` are the findings of all other symptoms.
+pub(super) fn findings(facts: &Facts<'_>, others: &[Finding]) -> Vec<Finding> {
+    let is_slow =
+        |subject: &SymptomEndpoint| others.iter().any(|other| other.subject.name == subject.name && other.makes_wait());
+    let of_symptom = |symptom: &Symptom| match &symptom.kind {
+        SymptomKind::Stalled { other, is_client, stall } => {
+            Some(of_stall(symptom, other, *is_client, *stall)).filter(|_| facts.lost_with(other).is_none())
+        }
+        SymptomKind::PacketLoss { to, percent } => Some(of_loss(symptom, to, *percent)),
+        // Pressure alone is no problem.
+        SymptomKind::Starved(neighbour) if is_slow(&symptom.subject) => {
+            let predicate = format!("probably takes the CPU that {} waits for", symptom.subject.name);
+            let statement = Statement::new(Kind::NoisyNeighbour, Weight::CauseOrEffect, predicate);
+            Some(explanation(neighbour, statement, &symptom.subject, symptom))
+        }
+        _ => None,
+    };
+    facts.symptoms.iter().filter_map(|reported| of_symptom(&reported.symptom)).collect()
+}
+
+/// Backpressure can be intended, and a pool can hold a dead connection. So a stall only explains other harm.
+fn of_stall(symptom: &Symptom, other: &SymptomEndpoint, is_client: bool, stall: Stall) -> Finding {
+    let own = &symptom.subject;
+    // Both ends can notice that their packets are lost. The subject is the server for both.
+    let (subject, harmed) = if stall == Stall::Unacknowledged && !is_client { (own, other) } else { (other, own) };
+    let (kind, predicate) = match stall {
+        Stall::Unread => {
+            (Kind::NotReading, format!("does not read what {} sends: its TCP window is full", harmed.name))
+        }
+        Stall::Unacknowledged => (
+            Kind::Unacknowledged,
+            format!("is cut off from {}: the network loses all packets of an open connection", harmed.name),
+        ),
+    };
+    explanation(subject, Statement::new(kind, Weight::CauseOrEffect, predicate), harmed, symptom)
+}
+
+/// The path has one name for both of its directions.
+fn of_loss(symptom: &Symptom, to: &SymptomEndpoint, percent: u8) -> Finding {
+    let from = &symptom.subject;
+    let [first, second] = [from.min(to), from.max(to)];
+    let path = SymptomEndpoint::outside(format!("the network between {} and {}", first.name, second.name));
+    let statement = Statement::new(Kind::PacketLoss, Weight::Cause, "loses packets");
+    Finding {
+        evidence: vec![format!("{} retransmits {percent} % of its TCP segments to {}", from.name, to.name)],
+        detail: Detail::Path(Box::new([first.clone(), second.clone()])),
+        ..Finding::new(path, statement, symptom.since)
+    }
+}
+
+/// A finding that opens no problem.
+fn explanation(
+    subject: &SymptomEndpoint,
+    statement: Statement,
+    harmed: &SymptomEndpoint,
+    symptom: &Symptom,
+) -> Finding {
+    Finding {
+        severity: None,
+        client: Some(harmed.name.clone()),
+        ..Finding::of_replica(subject.clone(), None, statement, symptom.since)
+    }
+}
