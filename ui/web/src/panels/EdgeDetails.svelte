@@ -39,6 +39,8 @@
     [
       row("services", panelStrings.edgeServices, [...services].join(", ")),
       row("protocol", panelStrings.edgeProtocol, requests ? panelStrings.requestProtocol(requests) : ""),
+      row("error", panelStrings.edgeErrorCode, requests ? panelStrings.errorCode(requests) : ""),
+      row("waiting", panelStrings.edgeWaiting, requests ? panelStrings.waiting(requests) : ""),
       figure(panelStrings.edgeLatency(50), requests?.percentiles[0], formatMicros),
       figure(panelStrings.edgeLatency(99), requests?.percentiles[2], formatMicros),
       figure(panelStrings.edgeClientErrors(requests?.protocol), requests?.clientErrorPercent, formatPercent),

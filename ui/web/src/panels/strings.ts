@@ -12,7 +12,12 @@ const REQUEST_PROTOCOLS: Readonly<Record<string, string>> = {
   redis: "Redis; a pipeline is one request",
   dns: "DNS",
   tls: "TLS, which hides errors",
-  multiplexed: "multiplexed, like HTTP/2: requests cannot be counted",
+  http2: "HTTP/2, which hides most errors",
+  grpc: "gRPC; an error is a call without a result",
+  fastcgi: "FastCGI",
+  mongodb: "MongoDB",
+  memcached: "memcached",
+  multiplexed: "multiplexed, like HTTP/2 in TLS: requests cannot be counted",
   stream: "a stream, like WebSocket: it has no requests",
 };
 
@@ -98,13 +103,25 @@ export const panelStrings = {
   edgeRtt: "Round trip time",
   edgeErrors: "Errors",
   edgeErrorsUnknown: "unknown",
-  edgeClientErrors: (protocol = ""): string => (protocol === "dns" ? "No such name" : "Status 4xx"),
+  edgeClientErrors: (protocol = ""): string =>
+    protocol === "dns" ? "No such name" : /^http|fastcgi/.test(protocol) ? "Status 4xx" : "Expected errors",
+  edgeErrorCode: "Most frequent error",
+  errorCode: ({ errorClass, errorCode }: Requests): string =>
+    ["", "other", "expected"].includes(errorClass)
+      ? errorCode
+      : `${errorClass.replaceAll("-", " ")} (${errorCode})`,
+  edgeWaiting: "Waiting",
+  waiting: ({ waiting, waitedMicros }: Requests): string =>
+    waitedMicros === null
+      ? ""
+      : `${plural(waiting, "request", "requests")}, for up to ${formatMicros(waitedMicros)}`,
   edgeLatency: (percent: number): string => `Latency (p${percent})`,
   edgeRequestsTotal: "Requests in total",
   edgeErrorsTotal: "Errors in total",
   edgeProtocol: "Protocol",
-  requestProtocol: ({ protocol, isSampled }: { protocol: string; isSampled: boolean }): string =>
-    (REQUEST_PROTOCOLS[protocol] ?? "unknown, or several") + (isSampled ? "; sampled" : ""),
+  requestProtocol: ({ protocol, isSampled, isIncomplete }: Requests): string =>
+    (REQUEST_PROTOCOLS[protocol] ?? "unknown, or several") +
+    (isSampled ? "; sampled" : isIncomplete ? "; some requests are not counted" : ""),
   requestNote,
   viaService,
   edgeServices: "Kubernetes Service",

@@ -13,6 +13,14 @@ export interface Requests {
   total: number | null;
   totalErrors: number | null;
   isSampled: boolean;
+  /** Whether the peer has lost its place in a connection of HTTP/2. */
+  isIncomplete: boolean;
+  /** Those of the most frequent error, or empty. */
+  errorClass: string;
+  errorCode: string;
+  /** The requests that still have no response, and the age of the oldest one. */
+  waiting: number;
+  waitedMicros: number | null;
 }
 
 export function parseRequests(raw: unknown): Requests | null {
@@ -27,5 +35,10 @@ export function parseRequests(raw: unknown): Requests | null {
     total: quantity(f.total),
     totalErrors: quantity(f.totalErrors),
     isSampled: f.sampled === true,
+    isIncomplete: f.incomplete === true,
+    errorClass: shownText(f.errorClass),
+    errorCode: shownText(f.errorCode),
+    waiting: quantity(f.waiting) ?? 0,
+    waitedMicros: quantity(f.waitedMicros),
   };
 }
