@@ -36,6 +36,7 @@ export KUBE_BIN
 
 WEB := ui/web
 FUZZ := scope/fuzz
+CLASSIFIER := node/probe/tests/classifier
 FUZZ_TARGETS := $(basename $(notdir $(wildcard $(FUZZ)/fuzz_targets/*.rs)))
 # For `make fuzz`: seconds per fuzz target.
 FUZZ_SECONDS ?= 5
@@ -219,7 +220,12 @@ unit: setup-unit $(PAGE) ## run the unit, property and simulation tests; needs n
 	$(call run-tests,$(AS_USER),--workspace --tests,not $(NEEDS_ROOT))
 
 .PHONY: fuzz
-fuzz: setup ## fuzz the decoders of messages from other peers, for FUZZ_SECONDS each
+fuzz: setup ## fuzz the classifier of packets and the decoders of messages from other peers, for FUZZ_SECONDS each
+	@scripts/setup.sh fuzz
+	mkdir -p $(FUZZ)/artifacts $(FUZZ)/corpus/classifier
+	clang -O1 -g -DFUZZER -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=all $(CLASSIFIER)/replay.c -o $(TARGET)/fuzz-classifier
+	$(TARGET)/fuzz-classifier -artifact_prefix=$(FUZZ)/artifacts/classifier- -max_total_time=$(FUZZ_SECONDS) -max_len=8192 \
+		-print_final_stats=1 -verbosity=0 $(FUZZ)/corpus/classifier $(CLASSIFIER)
 	$(LINTING_CARGO) build --locked --quiet --workspace --example fuzz-seeds
 	$(TARGET)/debug/examples/fuzz-seeds $(FUZZ)/corpus
 	RUSTC_WORKSPACE_WRAPPER=$(CURDIR)/$(FUZZ)/rustc-with-coverage \
@@ -227,7 +233,6 @@ fuzz: setup ## fuzz the decoders of messages from other peers, for FUZZ_SECONDS 
 	@# An input that fails is stored in `artifacts`. To run it again, pass its path to the program.
 	for target in $(FUZZ_TARGETS); do \
 		echo "fuzz-$$target"; \
-		mkdir -p $(FUZZ)/artifacts; \
 		$(TARGET)/debug/fuzz-$$target -artifact_prefix=$(FUZZ)/artifacts/$$target- -max_total_time=$(FUZZ_SECONDS) -max_len=4096 \
 			-rss_limit_mb=1024 -print_final_stats=1 -verbosity=0 $(FUZZ)/corpus/$$target; \
 	done

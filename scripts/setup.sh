@@ -6,6 +6,7 @@
 #   scripts/setup.sh unit    installs what the unit tests need
 #   scripts/setup.sh test    installs what `make test` needs
 #   scripts/setup.sh vm      also installs what `make test-vm` needs
+#   scripts/setup.sh fuzz    also installs what `make fuzz` needs
 #   scripts/setup.sh labs    also installs what `make record-incidents` needs
 #   scripts/setup.sh openapi installs schemathesis, for `make test-openapi`
 #   scripts/setup.sh kubernetes  installs Kubernetes, etcd, CoreDNS and Helm from conda-forge, unless $KUBE_BIN has them
@@ -147,6 +148,10 @@ need_for_vm() {
     need mmdebstrap "installs Debian on the disk of a virtual machine" has mmdebstrap
 }
 
+need_for_fuzz() {
+    need libclang-rt-dev "has the fuzzer for C" compgen -G "$(clang -print-resource-dir)/lib/*/libclang_rt.fuzzer*"
+}
+
 need_for_labs() {
     need_for_test
     need debootstrap "builds the images of the labs" has debootstrap
@@ -232,12 +237,13 @@ dist) need_for_dist ;;
 unit) need_for_unit ;;
 test) need_for_test ;;
 vm) need_for_vm ;;
+fuzz) need_for_fuzz ;;
 labs) need_for_labs ;;
 openapi) need_for_openapi ;;
 clang) need_newest_clang ;;
 deny) need_tool cargo-deny 0.19.0 "checks the licences and sources of dependencies" ;;
 kubernetes) install_kubernetes 1.34.3 ;;
-*) fail "usage: scripts/setup.sh run, dist, unit, test, vm, labs, openapi, kubernetes, clang or deny" ;;
+*) fail "usage: scripts/setup.sh run, dist, unit, test, vm, fuzz, labs, openapi, kubernetes, clang or deny" ;;
 esac
 
 if [ ${#packages[@]} -gt 0 ]; then install "${packages[@]}"; fi
