@@ -213,7 +213,8 @@ fn customer(host: &Host, port: u16) -> Process {
     repeat(&format!("curl --silent --noproxy '*' http://{}:{port}/", host.address()))
 }
 
-fn repeat(command: &str) -> Process {
+/// Runs a command outside the cluster again and again.
+pub(crate) fn repeat(command: &str) -> Process {
     let mut shell = Command::new("sh");
     shell.args(["-c", &format!("while sleep 0.3; do {command} >/dev/null 2>&1; done")]);
     Process::spawn(shell)
@@ -239,7 +240,7 @@ fn wait_clients(api: &Api, server: &str) {
 }
 
 #[track_caller]
-fn wait_problems(api: &Api, wanted: &[&str]) {
+pub(crate) fn wait_problems(api: &Api, wanted: &[&str]) {
     wait_for(&format!("the problems {wanted:?}"), PROBLEM_BOUND, || has_problems(api, wanted));
 }
 

@@ -65,4 +65,5 @@ mod stock_debian;
 mod strangers;
 mod upgrade;
 mod views;
+mod wire_evidence;
 mod workload_charts;

@@ -13,8 +13,19 @@ use testkit::runtimes::image::IMAGE;
 use testkit::servers::tls::CertificateAuthority;
 use testkit::wait::{ensure, holds_for, wait_for};
 
-const SOURCES: [&str; 10] =
-    ["connections", "conntrack", "docker", "ebpf", "host", "limits", "names", "process", "requests", "systemd"];
+const SOURCES: [&str; 11] = [
+    "certificates",
+    "connections",
+    "conntrack",
+    "docker",
+    "ebpf",
+    "host",
+    "limits",
+    "names",
+    "process",
+    "requests",
+    "systemd",
+];
 
 /// A second run upgrades the packages, as far as their scripts can tell.
 const INSTALL_SERVERS: &str = "DEBIAN_FRONTEND=noninteractive dpkg --install /srv/packages/*.deb";

@@ -2,6 +2,7 @@
 
 use std::io::{Read, Write};
 use std::net::Ipv4Addr;
+use std::ops::Range;
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -41,11 +42,21 @@ impl CertificateAuthority {
 
     /// Like [`Self::issue`], for a server with several addresses.
     pub fn issue_for_all(&self, addresses: &[Ipv4Addr]) -> ui::Tls {
+        self.issue_for_years(addresses, -1..2)
+    }
+
+    /// A certificate that was valid only in the last year.
+    pub fn issue_expired(&self, address: Ipv4Addr) -> ui::Tls {
+        self.issue_for_years(&[address], -1..0)
+    }
+
+    /// The present year is 0.
+    fn issue_for_years(&self, addresses: &[Ipv4Addr], years: Range<i32>) -> ui::Tls {
         let names = Vec::from_iter(addresses.iter().map(Ipv4Addr::to_string));
         let year = i32::from(Timestamp::now().to_zoned(TimeZone::UTC).year());
         let mut parameters = CertificateParams::new(names).expect("an address is a valid name");
-        parameters.not_before = date_time_ymd(year - 1, 1, 1);
-        parameters.not_after = date_time_ymd(year + 2, 1, 1);
+        parameters.not_before = date_time_ymd(year + years.start, 1, 1);
+        parameters.not_after = date_time_ymd(year + years.end, 1, 1);
         let key = new_key();
         let certificate = parameters.signed_by(&key, &self.0).expect("the parameters are valid");
         ui::Tls { certificate: certificate.pem(), key: key.serialize_pem() }
