@@ -303,7 +303,9 @@ mod all {
         shop.wait_critical(&[]);
         shop.docker(&["rm", "--force", "api"]);
         deploy(500);
-        shop.wait_critical(&["shop/api fails 100 % of requests since it was replaced: variables changed: STATUS"]);
+        shop.wait_critical(&[
+            "shop/api fails 100 % of requests (status 500) since it was replaced: variables changed: STATUS",
+        ]);
     }
 
     /// Clients on the first host use two servers on the second one, by names in DNS.
