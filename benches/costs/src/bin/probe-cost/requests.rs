@@ -8,7 +8,7 @@ use std::time::Duration;
 use testkit::hosts::host::Host;
 use testkit::hosts::lab::Lab;
 use testkit::peers::api::MAP_BOUND;
-use testkit::peers::peer::Peer;
+use testkit::peers::peer::{Peer, program};
 use testkit::process::Process;
 use testkit::wait::{ensure, wait_for};
 
@@ -16,13 +16,19 @@ use crate::cost;
 use crate::table::{megabytes, percent};
 
 const NGINX: &str = "daemon off; pid /run/nginx.pid; events {}
-    http { access_log off; keepalive_requests 1000000000; server { listen 80; return 200 ok; } }";
+    http { access_log off; keepalive_requests 1000000000; server { listen 80; return 200 ok; }
+        server { listen 81 http2; add_trailer grpc-status 0; return 200 ok; } }";
 
-/// The title of each load, and a script that prints its requests per second. `$T` is its time in seconds.
-const LOADS: [(&str, &str); 3] = [
+/// The title of each load, and a script that prints its requests per second. `$T` is its time in seconds. Port 81 exchanges the frames of a
+/// unary call of gRPC.
+const LOADS: [(&str, &str); 4] = [
     (
         "nginx, 10,000 requests/s at one end",
         "h2load --h1 -c 100 --rps 50 -D $T http://127.0.0.1 | awk '/^finished/ { print $4 }'",
+    ),
+    (
+        "gRPC, 5,000 calls/s at one end",
+        "h2load -d /etc/debian_version -c 50 --rps 50 -D $T http://127.0.0.1:81 | awk '/^finished/ { print $4 }'",
     ),
     ("nginx, saturated", "h2load --h1 -c 100 -D $T http://127.0.0.1 | awk '/^finished/ { print $4 }'"),
     (
@@ -47,9 +53,12 @@ pub(crate) fn measure(duration: Duration) {
         "| load | peer | requests/s | CPU of the source, with the kernel | CPU of the peer | memory of the peer + BPF | mode |"
     );
     println!("|{}", " --- |".repeat(7));
+    let mut peers = vec![("--no-requests", program(), Some("--no-requests")), ("default", program(), None)];
+    peers.extend(std::env::var("OLD").ok().map(|old| ("old build", old, None)));
     for (title, script) in LOADS {
-        for flags in [&["--no-docker", "--no-requests"][..], &["--no-docker"]] {
-            let mut peer = Peer::launch(&host, flags);
+        for (name, program, flag) in &peers {
+            let flags = Vec::from_iter(flag.iter().copied().chain(["--no-docker"]));
+            let mut peer = Peer::launch_program(&host, program, &flags);
             peer.api().wait_source("ebpf", &["ok"]);
             let run = |time: Duration| host.run("bash", &["-c", &format!("T={}; {script}", time.as_secs())]);
             // The source reports the mean of ten seconds, and may use more at first.
@@ -62,7 +71,6 @@ pub(crate) fn measure(duration: Duration) {
             let source = percent(cost.sources.get("requests").copied().unwrap_or_default());
             let memory = format!("{} + {}", megabytes(cost.resident_bytes), megabytes(bpf_bytes(&mut peer)));
             let status = peer.api().source("requests").expect("the peer runs");
-            let name = flags.get(1).unwrap_or(&"default");
             let mode = status["mode"].as_str().unwrap_or_default();
             println!("| {title} | {name} | {rate} | {source} | {} | {memory} | {mode} |", percent(cost.cpu_percent));
         }
