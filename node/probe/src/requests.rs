@@ -10,6 +10,7 @@
 mod owners;
 mod tally;
 
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -21,7 +22,7 @@ use topology::model::fact::{Direction, SourceState, SourceStatus};
 use topology::model::graph::HostGraph;
 use topology::model::metrics::{ContainerMetrics, ContainerSample, RequestProtocol, RequestRates, RequestSample};
 use topology::model::signal::Signal;
-use topology::{Cluster, HostId};
+use topology::{Cluster, HostId, ProcessId};
 
 use crate::certificates::{OWN_ADDRESS, TlsNews, TlsPorts};
 use crate::cgroup::CgroupMounts;
@@ -118,6 +119,10 @@ pub fn spawn(
 struct RequestProbe {
     counter: RequestCounter,
     tally: Tally,
+    proc_root: PathBuf,
+    mounts: CgroupMounts,
+    /// The cgroups of the processes that use the same server as another process of their network namespace.
+    cgroups: HashMap<ProcessId, Option<u32>>,
     tls_ports: TlsPorts,
     read_at: Instant,
     /// CPU time in seconds that the programs may still use. They pause while it is negative.
@@ -132,12 +137,16 @@ impl RequestProbe {
         // In its own cgroup namespace, a peer would see only its own sockets.
         let is_inside =
             std::fs::read_to_string(proc_root.join("1/cgroup")).is_ok_and(|cgroups| cgroups.contains("0::/.."));
-        let cgroup = CgroupMounts::read(proc_root).unified_root().filter(|_| !is_inside);
+        let mounts = CgroupMounts::read(proc_root);
+        let cgroup = mounts.unified_root().filter(|_| !is_inside);
         let cgroup = cgroup.ok_or("the root of cgroup v2 is not mounted, or is outside the cgroup namespace")?;
         let counter = RequestCounter::load(&cgroup).map_err(|error| error.to_string())?;
         Ok(Self {
             counter,
             tally: Tally::default(),
+            proc_root: proc_root.to_owned(),
+            mounts,
+            cgroups: HashMap::new(),
             tls_ports,
             read_at: Instant::now(),
             saved: SAVED_MAX,
@@ -167,7 +176,11 @@ impl RequestProbe {
                 self.tls_ports.note((row.key.netns, row.key.port), TlsNews::Succeeded);
             }
             rows.retain(|row| !(row.shows_tls && row.key.protocol == RequestProtocol::Tls));
-            signals = self.tally.take(graph, rows, period);
+            self.cgroups.retain(|process, _| graph.processes.contains_key(process));
+            let mut cgroup_of = |process: ProcessId| {
+                *self.cgroups.entry(process).or_insert_with(|| self.mounts.inode_of(&self.proc_root, process.pid))
+            };
+            signals = self.tally.take(graph, &mut cgroup_of, rows, period);
             for signal in &signals {
                 if let Signal::Requests { netns, port, direction: Direction::Incoming, counts, .. } = signal
                     && counts.details.failed_handshakes > 0

@@ -77,6 +77,27 @@ fn units_are_workloads_and_each_of_their_failures_is_one_problem() {
 }
 
 #[test]
+fn units_that_use_the_same_server_have_their_own_requests() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let systemd = boot(&host);
+    let api = install(&systemd, &host, &[]);
+    systemd.run("systemd-run", &["--unit=faulty", "redis-cli", "-r", "-1", "-i", "0.3", "get"]);
+
+    wait_for("errors only for one client", PROBLEM_BOUND, || {
+        let view = api.view("workloads")?;
+        let id = |name| view.find(name).map(|node| node["id"].as_str().unwrap_or_default());
+        let share_of_errors = |client| {
+            let edge = api.edge("workloads", id(client)?, id("redis")?)?;
+            let count = |field: &str| edge["relations"][0]["requests"][field].as_f64().filter(|count| *count > 0.0);
+            Ok::<_, String>(count("total").map(|total| count("totalErrors").unwrap_or_default() / total))
+        };
+        let shares = [share_of_errors("worker")?, share_of_errors("faulty")?];
+        ensure(shares == [Some(0.0), Some(1.0)], || format!("{shares:?}"))
+    });
+}
+
+#[test]
 fn the_controls_of_units_need_the_role_host_unless_the_host_has_opted_in() {
     let lab = lab!();
     let host = lab.host("alpha");

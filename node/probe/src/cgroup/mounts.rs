@@ -1,6 +1,7 @@
 //! Mount points of the cgroup hierarchies, from `/proc/self/mountinfo` (proc_pid_mountinfo(5)).
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use procfs::process::MountInfo;
@@ -80,6 +81,13 @@ impl CgroupMounts {
     #[must_use]
     pub fn unified_root(&self) -> Option<PathBuf> {
         self.directory(CgroupHierarchy::Unified, "/")
+    }
+
+    /// The lower half of the inode of a process's directory in cgroup v2, which is how the kernel names the cgroup of a socket.
+    pub(crate) fn inode_of(&self, proc_root: &Path, pid: u32) -> Option<u32> {
+        let cgroups = fs::read_to_string(proc_root.join(format!("{pid}/cgroup"))).ok()?;
+        let path = cgroups.lines().find_map(|line| line.strip_prefix("0::"))?;
+        Some(fs::metadata(self.directory(CgroupHierarchy::Unified, path)?).ok()?.ino() as u32)
     }
 
     /// The directories of a container's own cgroups in all mounted hierarchies.

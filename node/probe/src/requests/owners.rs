@@ -7,20 +7,24 @@ use topology::cluster::aggregates::is_aggregate;
 use topology::model::address::is_private;
 use topology::model::fact::{Direction, Flow, FlowKey, FlowOwner, Process, Protocol};
 use topology::model::graph::HostGraph;
-use topology::{ContainerId, Netns};
+use topology::{ContainerId, Netns, ProcessId};
 
 use crate::connections::ebpf::RequestKey;
 
 /// One end of connections. `None` stands for aggregates, and for flows whose sockets can have a translated remote address.
 type End = (Netns, Protocol, Direction, Option<IpAddr>, u16);
 
+/// Returns the cgroup of a process, like [`RequestKey::cgroup`]. `None` if it is unknown.
+pub(super) type CgroupOf<'a> = &'a mut dyn FnMut(ProcessId) -> Option<u32>;
+
 pub(super) struct Owners<'a> {
     graph: &'a HostGraph,
+    cgroup_of: CgroupOf<'a>,
     flows: HashMap<End, Vec<&'a Flow>>,
 }
 
 impl<'a> Owners<'a> {
-    pub(super) fn of(graph: &'a HostGraph) -> Self {
+    pub(super) fn of(graph: &'a HostGraph, cgroup_of: CgroupOf<'a>) -> Self {
         let mut flows = HashMap::<End, Vec<_>>::new();
         for flow in graph.flows.values() {
             let FlowKey { protocol, direction, remote, port, .. } = flow.key;
@@ -35,18 +39,21 @@ impl<'a> Owners<'a> {
                 add(None, port);
             }
         }
-        Self { graph, flows }
+        Self { graph, cgroup_of, flows }
     }
 
-    /// `None` if no flow fits, or if the flows of different servers, containers, or programs of the host fit. Of the processes of one
+    /// `None` if no flow fits, or if the flows of different servers, or of different programs in one cgroup fit. Of the processes of one
     /// container or program, the oldest flow gets all requests.
-    pub(super) fn flow(&self, key: &RequestKey) -> Option<&'a Flow> {
+    pub(super) fn flow(&mut self, key: &RequestKey) -> Option<&'a Flow> {
         let with = |remote| self.flows.get(&(key.netns, key.protocol.transport(), key.direction, remote, key.port));
         let is_public = !(key.remote.is_loopback() || is_private(key.remote));
         let mut fitting = match with(Some(key.remote)) {
             Some(exact) => exact.clone(),
             None => with(None)?.iter().copied().filter(|flow| is_aggregate(flow.key.remote) == is_public).collect(),
         };
+        if key.direction == Direction::Outgoing && fitting.len() > 1 {
+            self.keep_those_of_cgroup(&mut fitting, key.cgroup);
+        }
         if fitting.iter().any(|flow| flow.open) {
             fitting.retain(|flow| flow.open);
         }
@@ -58,6 +65,20 @@ impl<'a> Owners<'a> {
         let identity = |flow: &Flow| (flow.key.remote, self.program(flow.key.owner));
         let oldest = fitting.iter().copied().min_by_key(|flow| flow.serial)?;
         fitting.iter().all(|flow| identity(flow) == identity(oldest)).then_some(oldest)
+    }
+
+    /// Keeps the flows of a cgroup, or else those whose process has ended. Keeps all if there are none, because a process can move, and
+    /// because sockets have no cgroup on older kernels that use `net_cls` of cgroup v1.
+    fn keep_those_of_cgroup(&mut self, flows: &mut Vec<&Flow>, cgroup: u32) {
+        let mut cgroup_of = |flow: &Flow| match flow.key.owner {
+            FlowOwner::Process(process) => (self.cgroup_of)(process),
+            _ => None,
+        };
+        if let Some(wanted) =
+            [Some(cgroup), None].into_iter().find(|wanted| flows.iter().any(|flow| cgroup_of(flow) == *wanted))
+        {
+            flows.retain(|flow| cgroup_of(flow) == wanted);
+        }
     }
 
     /// A process that listens on the port of an incoming row. `None` if different programs do.

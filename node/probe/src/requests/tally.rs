@@ -9,7 +9,7 @@ use topology::model::metrics::{RequestCounts, RequestProtocol, RequestSample};
 use topology::model::signal::Signal;
 
 use super::RequestReport;
-use super::owners::Owners;
+use super::owners::{CgroupOf, Owners};
 use crate::connections::ebpf::{RequestKey, RequestRow};
 
 /// Number of rounds that count as recent.
@@ -49,7 +49,13 @@ pub(super) struct Tally {
 
 impl Tally {
     /// Takes the rows of a period.
-    pub(super) fn take(&mut self, graph: &HostGraph, rows: Vec<RequestRow>, period: Duration) -> Vec<Signal> {
+    pub(super) fn take(
+        &mut self,
+        graph: &HostGraph,
+        cgroup_of: CgroupOf<'_>,
+        rows: Vec<RequestRow>,
+        period: Duration,
+    ) -> Vec<Signal> {
         if rows.is_empty() && self.waiting.is_empty() && self.flows.is_empty() && self.containers.is_empty() {
             return Vec::new();
         }
@@ -59,7 +65,7 @@ impl Tally {
         });
         let serials: HashSet<u32> = graph.flows.values().map(|flow| flow.serial).collect();
         let prefixes: HashSet<u64> = graph.containers.keys().map(topology::ContainerId::prefix).collect();
-        let owners = Owners::of(graph);
+        let mut owners = Owners::of(graph, cgroup_of);
         let mut signals = Vec::new();
         // Another flow can take the place of a flow, for example when its process becomes known.
         for (_, series) in Vec::from_iter(self.flows.extract_if(.., |serial, _| !serials.contains(serial))) {
@@ -210,7 +216,7 @@ mod tests {
         let row = |&(remote, responses, out_of_turn): &(&str, u32, u32)| {
             let remote = remote.parse().unwrap();
             let protocol = RequestProtocol::Tls;
-            let key = RequestKey { netns: Netns(1), direction, remote, port: 443, protocol };
+            let key = RequestKey { netns: Netns(1), cgroup: 0, direction, remote, port: 443, protocol };
             RequestRow {
                 key,
                 counts: RequestCounts { responses, ..RequestCounts::default() },
@@ -220,6 +226,7 @@ mod tests {
         };
         tally.take(
             &writer.cluster().host(&host).unwrap().graph,
+            &mut |_| None,
             rows.iter().map(row).collect(),
             Duration::from_secs(2),
         );

@@ -106,6 +106,11 @@ long bpf_probe_read_kernel(void *to, u32 size, const void *from)
 	return 0;
 }
 
+u64 bpf_sk_cgroup_id(UNUSED void *sk)
+{
+	return 1;
+}
+
 struct tcp_sock *bpf_skc_to_tcp_sock(void *sk)
 {
 	return &((struct end *)sk)->tcp;

@@ -48,6 +48,8 @@ const _: () = assert!(shared::BUCKETS == Histogram::BUCKETS);
 pub struct RequestKey {
     /// The network namespace of this end.
     pub netns: Netns,
+    /// The cgroup of a client, as the lower half of the inode of its directory in cgroup v2. 0 for a server.
+    pub cgroup: u32,
     /// Outgoing for a client.
     pub direction: Direction,
     /// The other end, before any translation. Unspecified for the public clients beyond the first 512.
@@ -302,6 +304,7 @@ fn decode_key(key: &shared::key) -> Option<RequestKey> {
     Some(RequestKey {
         remote: address(key.remote),
         netns: Netns(key.netns.into()),
+        cgroup: key.cgroup,
         port: u16::from_be(key.port),
         direction: if usize::from(key.side) == shared::CLIENT { Direction::Outgoing } else { Direction::Incoming },
         protocol: RequestProtocol::from_number(key.protocol)?,

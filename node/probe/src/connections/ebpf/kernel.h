@@ -202,6 +202,7 @@ HELPER(107, void *, bpf_sk_storage_get, (void *map, void *sk, void *value, u64 f
 HELPER(113, long, bpf_probe_read_kernel, (void *to, u32 size, const void *from));
 HELPER(125, u64, bpf_ktime_get_boot_ns, (void));
 HELPER(127, long, bpf_seq_write, (struct seq_file *to, const void *data, u32 size));
+HELPER(128, u64, bpf_sk_cgroup_id, (void *sk));
 HELPER(130, long, bpf_ringbuf_output, (void *ring, void *data, u64 size, u64 flags));
 HELPER(137, struct tcp_sock *, bpf_skc_to_tcp_sock, (void *sk));
 

@@ -40,6 +40,7 @@ INLINE void observe_udp(struct __sk_buff *skb, struct bpf_sock *sk, u32 offset, 
 		.id = head[8] << 8 | head[9],
 	};
 
+	query.key.cgroup = side == CLIENT ? bpf_sk_cgroup_id(sk) : 0;
 	if (is_v4) {
 		query.key.remote[10] = query.key.remote[11] = 0xff;
 		bpf_skb_load_bytes(skb, is_egress ? 16 : 12, &query.key.remote[12], 4);

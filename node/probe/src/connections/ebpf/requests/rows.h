@@ -127,6 +127,7 @@ INLINE void read_key(struct tcp_sock *tcp, struct key *key)
 	asm volatile("" : "+r"(ports[0]), "+r"(ports[1]), "+r"(v4));
 	key->side = side_of(tcp);
 	key->netns = socket->skc_net.net->ns.inum;
+	key->cgroup = key->side == CLIENT ? bpf_sk_cgroup_id(tcp) : 0;
 	key->port = key->side == SERVER ? ports[1] : ports[0];
 	if (socket->skc_family == AF_INET6) {
 #pragma clang loop unroll(full)

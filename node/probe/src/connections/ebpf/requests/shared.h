@@ -59,6 +59,7 @@ enum counter {
 struct key {
 	u8 remote[16]; /* zero for the public clients that do not fit into `visitors` */
 	u32 netns;
+	u32 cgroup; /* of a client: the inode of its directory in cgroup v2 */
 	u32 code; /* of an error, see `ErrorCode`. 0 for successes */
 	u16 port; /* of the server, in network byte order */
 	u8 side;  /* of this socket */
@@ -82,4 +83,5 @@ struct open_request {
 	u64 asked_ns;
 	struct key key;
 	u32 owner; /* in `waiting`: the number of its connection or stream, or 0 if the slot is free */
+	u32 padding;
 };
