@@ -24,9 +24,11 @@ mod units;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use diagnosis::Quote;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use gossip::identity::state_dir::StateDir;
+use logs::QuotedMessage;
 use probe::orchestrators::kubernetes;
 use probe::{RuntimeContainers, SourceId};
 use tokio::sync::watch;
@@ -65,6 +67,7 @@ pub struct Controls {
     /// The containers of each runtime.
     runtime_containers: watch::Receiver<RuntimeContainers>,
     sessions: TerminalSessions,
+    quotes: watch::Receiver<Vec<Quote>>,
 }
 
 impl Controls {
@@ -83,7 +86,8 @@ impl Controls {
         secret_files: &[PathBuf],
     ) -> Self {
         let sessions = TerminalSessions::new(Arc::new(HostProcesses::new(proc_root)), state_dir, secret_files);
-        Self { docker, cri, kubernetes: None, units: None, runtime_containers, sessions }
+        let (_, quotes) = watch::channel(Vec::new());
+        Self { docker, cri, kubernetes: None, units: None, runtime_containers, sessions, quotes }
     }
 
     /// The same controls, which also change the objects of a Kubernetes cluster.
@@ -95,6 +99,11 @@ impl Controls {
     /// The same controls, which also act on systemd units.
     pub(crate) fn with_units(self, units: UnitControls) -> Self {
         Self { units: Some(units), ..self }
+    }
+
+    /// The same controls, which also know the quotes of the judge.
+    pub(crate) fn with_quotes(self, quotes: watch::Receiver<Vec<Quote>>) -> Self {
+        Self { quotes, ..self }
     }
 
     /// Kills all processes of terminal sessions. Call it when the peer stops. Otherwise, these processes run until the peer starts
@@ -233,6 +242,10 @@ impl HostControls for Controls {
             let (runtime, id) = self.container(&id).await?;
             runtime.logs(id, options).await
         })
+    }
+
+    fn quote(&self, id: &str, number: u64) -> Option<Vec<QuotedMessage>> {
+        self.quotes.borrow().iter().find(|quote| quote.is_called(id, number)).map(|quote| quote.messages.clone())
     }
 
     fn terminal(&self, request: TerminalRequest, host_access: HostAccess) -> ControlFuture<'_, Terminal> {

@@ -15,9 +15,9 @@ use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::mpsc;
 use topology::HostId;
 use tracing::warn;
+use ui::control::HostControls;
 use ui::{AuditLog, CertificateError, KnownTokens, RevokedTokens, SilenceStore, Tls};
 
-use crate::control::Controls;
 use crate::{Config, Membership, PemCertificate};
 
 /// Name of the socket in the state directory, for the commands of this host. Anyone who can open it can do everything on this
@@ -106,7 +106,7 @@ impl ControlSetup {
     pub(crate) fn finish(
         self,
         config: &Config,
-        host: Option<Arc<Controls>>,
+        host: Option<Arc<dyn HostControls>>,
         peers: Arc<dyn PeerStreams>,
         http: Option<TcpListener>,
         from_peers: Option<mpsc::Receiver<IncomingStream>>,

@@ -1,5 +1,7 @@
 //! Shows a synthetic cluster instead of the hosts of the mesh.
 
+mod logs;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +12,8 @@ use topology::{Cluster, HostLiveness, Timestamp};
 
 use api::peers::{LocalPeerReport, MeshReport, PeerReport, ReportedLiveness};
 use probe::schedule::read_clocks;
+
+pub(crate) use self::logs::DemoLogs;
 
 /// Everybody sees the same demo, so that people can talk about it and tests can rely on it.
 const SEED: u64 = 1;

@@ -1,6 +1,7 @@
 //! Connects the [`Judge`] of this host with the probes, the hub and the disk.
 
 mod files;
+mod log_reader;
 mod recording_file;
 
 use std::collections::BTreeMap;
@@ -9,7 +10,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use diagnosis::{Judge, Moment};
+use diagnosis::{Judge, Moment, Quote};
 use gossip::identity::state_dir::StateDir;
 use probe::refusals::Refusals;
 use probe::schedule::read_clocks;
@@ -20,8 +21,10 @@ use tokio::time::{Instant, sleep};
 use topology::model::fact::{Fact, SourceState, SourceStatus};
 use topology::model::signal::Signal;
 use topology::{Cluster, FactKey, HostId, Timing};
+use ui::control::HostControls;
 
 use files::JudgeFiles;
+use log_reader::LogReader;
 use recording_file::RecordingFile;
 
 /// For this time after a limit was reached, the status says so.
@@ -38,6 +41,9 @@ pub(crate) struct JudgeTask {
     /// Where the judge keeps what must outlast a restart. `None` if this peer stores nothing about its host.
     pub(crate) state_dir: Option<StateDir>,
     pub(crate) updates: UpdateSender,
+    /// Reads the logs of suspects. `None` if the operator has turned off all access to logs.
+    pub(crate) controls: Option<Arc<dyn HostControls>>,
+    pub(crate) quotes: watch::Sender<Vec<Quote>>,
     /// Gets the inputs of each round.
     pub(crate) recording: Option<Arc<File>>,
 }
@@ -56,7 +62,9 @@ impl JudgeTask {
         let mut judge = Judge::new(self.own.clone(), self.timing);
         let mut files =
             self.state_dir.map(|directory| JudgeFiles::restore(directory, self.timing, &mut judge, read_clocks().at));
+        self.quotes.send_replace(judge.quotes().to_vec());
         let mut recording = self.recording.map(|file| RecordingFile::new(self.own, file));
+        let mut reader = self.controls.map(LogReader::new);
         let mut published_facts = BTreeMap::new();
         let mut published_status = None;
         let mut overloaded_at = None;
@@ -66,13 +74,20 @@ impl JudgeTask {
             let (mut signals, dropped) = self.signals.take();
             signals.extend(self.faults.borrow().signals());
             let refusals_error = self.refusals.take(&judge.closed_ports()).map(|refused| signals.extend(refused)).err();
-            judge.round(now, &cluster, &signals);
+            let logs = reader.as_mut().map(LogReader::take_finished).unwrap_or_default();
+            judge.round(now, &cluster, &signals, &logs);
+            if let Some(reader) = &mut reader {
+                judge.log_requests().iter().cloned().for_each(|request| reader.start(request));
+            }
+            if !logs.is_empty() {
+                self.quotes.send_replace(judge.quotes().to_vec());
+            }
             if let Some(recording) = &mut recording {
-                recording.record(now.at, &cluster, &signals).await;
+                recording.record(now.at, &cluster, &signals, &logs).await;
             }
             drop(cluster);
             if let Some(files) = &mut files {
-                files.save(&mut judge, now);
+                files.save(&mut judge, now, !logs.is_empty());
             }
             if dropped > 0 || judge.is_overloaded() {
                 overloaded_at = Some(now.uptime);

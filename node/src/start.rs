@@ -9,7 +9,9 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use access::Role as AccessRole;
 use api::peers::MeshReport;
+use diagnosis::Quote;
 use gossip::mesh::Role;
 use probe::connections::{AggregateChannels, FlowsToMark, UsageQueue};
 use probe::refusals::Refusals;
@@ -22,10 +24,11 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use topology::{Cluster, ClusterId, HostId};
+use ui::control::HostControls;
 
 use crate::control::{Controls, UnitControls};
 use crate::control_setup::ControlSetup;
-use crate::demo::{DemoChannels, DemoTask};
+use crate::demo::{DemoChannels, DemoLogs, DemoTask};
 use crate::history_thread::{self, HistoryThread};
 use crate::hub::{FirstFacts, Hub, HubChannels, MapChannels, RevokedTokenSync};
 use crate::judge::{HostFaults, JudgeTask};
@@ -86,7 +89,7 @@ impl<'a> Peer<'a> {
         let (viewed_at, viewers) = watch::channel(None);
         let (addresses, aggregated_addresses) = watch::channel(Arc::default());
         let (assignments, assigned) = watch::channel(BTreeSet::new());
-        let mut host_controls = None;
+        let mut host_controls: Option<Arc<dyn HostControls>> = None;
         if let Some(probes) = &config.probes {
             let (runtime_containers, known_containers) = watch::channel(RuntimeContainers::default());
             let (units, known_units) = watch::channel(None);
@@ -109,10 +112,12 @@ impl<'a> Peer<'a> {
                 signals: SignalQueue::default(),
             };
             self.start_orchestrators(probes, &mesh, assigned);
-            self.start_judge(probes, &mesh, channels.signals.clone(), &stores);
+            let (quotes, known_quotes) = watch::channel(Vec::new());
+            let controls = self.start_controls(probes, known_containers, unit_controls, known_quotes);
+            self.start_judge(probes, &mesh, channels.signals.clone(), &stores, controls.clone(), quotes);
             self.tasks.spawn_until_stopped(notify::publish_silences(setup.silences.clone(), mesh.updates.clone()));
             self.start_probes(probes, &mesh, channels)?;
-            host_controls = Some(self.start_controls(probes, known_containers, unit_controls));
+            host_controls = Some(controls);
         }
 
         let MapChannels { metrics, clock_requests, cluster, peers } = mesh.map;
@@ -120,6 +125,9 @@ impl<'a> Peer<'a> {
             Some(containers) => self.start_demo(containers, peers),
             None => (cluster, peers),
         };
+        if config.demo.is_some() {
+            host_controls = Some(Arc::new(DemoLogs(cluster.clone())));
+        }
         self.start_history(HistoryThread { stores: stores.clone(), cluster: cluster.clone(), usage })?;
 
         let (listeners, controls) = setup.finish(config, host_controls, mesh.streams, listener, mesh.incoming);
@@ -204,7 +212,15 @@ impl<'a> Peer<'a> {
         probes::start_orchestrators(probes, &hostname(self.config), task, &mut self.tasks);
     }
 
-    fn start_judge(&mut self, probes: &ProbeConfig, mesh: &MeshChannels, signals: SignalQueue, stores: &ui::History) {
+    fn start_judge(
+        &mut self,
+        probes: &ProbeConfig,
+        mesh: &MeshChannels,
+        signals: SignalQueue,
+        stores: &ui::History,
+        controls: Arc<dyn HostControls>,
+        quotes: watch::Sender<Vec<Quote>>,
+    ) {
         let judge = JudgeTask {
             own: self.id.clone(),
             cluster: mesh.map.cluster.clone(),
@@ -214,6 +230,8 @@ impl<'a> Peer<'a> {
             faults: mesh.faults.clone(),
             state_dir: stores.relations.is_some().then(|| self.config.state_dir.clone()),
             updates: mesh.updates.clone(),
+            controls: Some(controls).filter(|_| self.config.control.limit >= AccessRole::Logs),
+            quotes,
             recording: probes.diagnosis_recording.clone(),
         };
         self.tasks.spawn_until_stopped(judge.run());
@@ -236,6 +254,7 @@ impl<'a> Peer<'a> {
         probes: &ProbeConfig,
         containers: watch::Receiver<RuntimeContainers>,
         units: UnitControls,
+        quotes: watch::Receiver<Vec<Quote>>,
     ) -> Arc<Controls> {
         let controls = Controls::new(
             probes.proc_root.clone(),
@@ -245,7 +264,8 @@ impl<'a> Peer<'a> {
             self.config.state_dir.clone(),
             &self.config.control.secret_files,
         );
-        let controls = Arc::new(controls.with_kubernetes(probes.kubernetes.clone()).with_units(units));
+        let controls =
+            Arc::new(controls.with_kubernetes(probes.kubernetes.clone()).with_units(units).with_quotes(quotes));
         let ending = controls.clone();
         let stop = self.tasks.stop();
         self.tasks.spawn(async move {

@@ -1,6 +1,7 @@
 //! The actions on the containers and processes of this host. The crate `node` implements [`HostControls`]. This crate checks the
 //! permissions, and transfers input and output.
 
+pub(crate) mod log_lines;
 pub(crate) mod no_controls;
 
 use std::collections::BTreeMap;
@@ -8,12 +9,14 @@ use std::io;
 use std::pin::Pin;
 
 use futures_util::Stream;
+use logs::QuotedMessage;
 use serde::Serialize;
 use tokio::io::AsyncWrite;
 use topology::{ContainerId, ProcessId};
 
 pub use api::control::Environment;
 pub use api::terminal::{Output, OutputChannel, TerminalSize};
+pub use log_lines::{LastLines, last_lines};
 
 /// Maximum number of terminal sessions on a host at the same time. Each needs a connection, up to 400 KB of memory, and processes.
 pub const SESSIONS_MAX: usize = 16;
@@ -44,14 +47,18 @@ pub enum ControlError {
 /// Whether the caller may control the whole host, and not only containers. The error says why not, for people.
 pub type HostAccess = Result<(), String>;
 
-/// Acts on the containers and processes of this host. Containers are identified by their full ID.
+/// Acts on the containers and processes of this host. Containers are identified by their full ID. By default, all is refused.
 pub trait HostControls: Send + Sync + 'static {
     /// The current state of a container, from its runtime.
-    fn container(&self, id: &str) -> ControlFuture<'_, ContainerState>;
+    fn container(&self, _id: &str) -> ControlFuture<'_, ContainerState> {
+        refuse()
+    }
 
     /// Changes the state of a container. Returns when the runtime has done it. Stopping a stopped container and starting a running
     /// one succeed.
-    fn change(&self, id: &str, change: ContainerChange) -> ControlFuture<'_, ()>;
+    fn change(&self, _id: &str, _change: ContainerChange) -> ControlFuture<'_, ()> {
+        refuse()
+    }
 
     /// Changes an object of Kubernetes, given by its cluster, its namespace and its name. Returns when the API server has accepted the change.
     fn change_object(&self, _object: [String; 3], _change: ObjectChange) -> ControlFuture<'_, ()> {
@@ -59,23 +66,45 @@ pub trait HostControls: Send + Sync + 'static {
     }
 
     /// Everything that the runtime knows of a container, as JSON, with masked secrets.
-    fn inspect(&self, id: &str) -> ControlFuture<'_, serde_json::Value>;
+    fn inspect(&self, _id: &str) -> ControlFuture<'_, serde_json::Value> {
+        refuse()
+    }
 
     /// The environment variables of a container, with masked secrets.
-    fn environment(&self, id: &str) -> ControlFuture<'_, Environment>;
+    fn environment(&self, _id: &str) -> ControlFuture<'_, Environment> {
+        refuse()
+    }
 
     /// The logs of a container. With [`LogOptions::follow`], the stream ends when the container is removed.
-    fn logs(&self, id: &str, options: LogOptions) -> ControlFuture<'_, OutputStream>;
+    fn logs(&self, _id: &str, _options: LogOptions) -> ControlFuture<'_, OutputStream> {
+        refuse()
+    }
+
+    /// The messages from the log of a container that explain a problem. They outlast both. See [`diagnosis::QuotedLog`].
+    fn quote(&self, _id: &str, _number: u64) -> Option<Vec<QuotedMessage>> {
+        None
+    }
 
     /// Starts a terminal session. On the host, and in containers with [`ContainerState::controls_host`], this needs `host_access`.
-    fn terminal(&self, request: TerminalRequest, host_access: HostAccess) -> ControlFuture<'_, Terminal>;
+    fn terminal(&self, _request: TerminalRequest, _host_access: HostAccess) -> ControlFuture<'_, Terminal> {
+        refuse()
+    }
 
     /// The running process with this pid.
-    fn process(&self, pid: u32) -> ControlFuture<'_, ProcessState>;
+    fn process(&self, _pid: u32) -> ControlFuture<'_, ProcessState> {
+        refuse()
+    }
 
     /// Sends a signal to a process. If it does not run in a container, this needs `host_access`. If another process has its pid now,
     /// the result is [`ControlError::NotFound`].
-    fn signal(&self, process: ProcessId, signal: Signal, host_access: HostAccess) -> ControlFuture<'_, ()>;
+    fn signal(&self, _process: ProcessId, _signal: Signal, _host_access: HostAccess) -> ControlFuture<'_, ()> {
+        refuse()
+    }
+}
+
+fn refuse<'a, T: Send + 'a>() -> ControlFuture<'a, T> {
+    let reason = "this peer does not observe its host, so it cannot control it; start it without --no-probe";
+    Box::pin(std::future::ready(Err(ControlError::Unavailable(reason.to_owned()))))
 }
 
 /// A running process, with what is needed to decide who may send signals to it.

@@ -5,6 +5,7 @@ mod changes;
 mod container_states;
 mod error;
 mod forward;
+mod log_search;
 mod log_socket;
 mod logs;
 mod objects;
@@ -43,8 +44,8 @@ use crate::http::error::{ApiError, RequestError, bad_parameter, quoted};
 use crate::http::fair_limit::FairLimit;
 use crate::http::params::{Params, flag, path_parameters};
 use crate::http::shared_params::WithSignal;
-use crate::server::Server;
-use actions::{container_actions, host_actions, process_actions};
+use crate::server::{MapHosts, Server};
+use actions::{container_actions, demo_actions, host_actions, process_actions};
 use terminal::TerminalPermits;
 
 /// Time until an unfinished change is answered with the status 202. Stopping a container takes ten seconds if it ignores the signal
@@ -94,6 +95,11 @@ impl HostApi {
         }
     }
 
+    /// The containers of a demo are invented. This peer responds for their hosts, and their logs are no secret.
+    fn is_demo(&self) -> bool {
+        self.server.hosts == MapHosts::Demo
+    }
+
     /// Checks that the caller has the role `host`, if the ID is that of a unit which needs it.
     async fn check_unit(&self, id: &str, host_access: HostAccess) -> Result<(), ControlError> {
         let Some(refusal) = host_access.err().filter(|_| is_host_workload(id)) else { return Ok(()) };
@@ -111,7 +117,12 @@ pub(crate) async fn access(State(api): State<Arc<HostApi>>, caller: Caller) -> J
 /// A number for one signed request.
 #[utoipa::path(get, path = "/api/hosts/{host}/nonce", responses((status = 200, body = Nonce)))]
 pub(crate) async fn nonce(State(api): State<Arc<HostApi>>) -> Json<Nonce> {
-    Json(Nonce { nonce: api.auth.nonces.create(), accepts_delegation: true, accepts_exec_options: true })
+    Json(Nonce {
+        nonce: api.auth.nonces.create(),
+        accepts_delegation: true,
+        accepts_exec_options: true,
+        accepts_log_search: true,
+    })
 }
 
 /// The actions that are possible with a host.
@@ -139,7 +150,7 @@ pub(crate) async fn of_container(
     path: ContainerPath,
 ) -> Result<Json<Vec<Action>>, ApiError> {
     let state = api.container_states.get(&*api.host, &container_id(path)?).await?;
-    Ok(Json(container_actions(&api.auth, &caller, &state)))
+    Ok(Json(if api.is_demo() { demo_actions() } else { container_actions(&api.auth, &caller, &state) }))
 }
 
 /// Everything that the runtime knows of a container, with masked secrets.

@@ -68,7 +68,7 @@ fn cut(lines: &str, period: &Range<Timestamp>) -> Result<Vec<Round>> {
             // All hosts of a lab share one kernel, so a peer also sees the failed connections of the others.
             round.signals.retain(|signal| !matches!(signal, Signal::Attempts { netns, .. } if !own.contains(netns)));
             let recorder = recorders.entry(round.peer.clone()).or_insert_with(|| Recorder::new(round.peer.clone()));
-            rounds.push(recorder.round(round.at, &cluster, &round.signals));
+            rounds.push(recorder.round(round.at, &cluster, &round.signals, &round.logs));
         }
     }
     Ok(rounds)

@@ -64,7 +64,7 @@ pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
         let now = Moment { uptime: Duration::from_millis(round.at.0 - peer.started_at.0), at: round.at };
         round.apply(&mut peer.cluster);
         let cluster = peer.receive(now.at);
-        peer.judge.round(now, &cluster, &round.signals);
+        peer.judge.round(now, &cluster, &round.signals, &round.logs);
         let changes = peer.publish();
         for other in peers.iter_mut().filter(|other| other.id != round.peer && !changes.is_empty()) {
             other.inbox.push_back((Timestamp(now.at.0 + variant.mesh_delay_ms()), round.peer.clone(), changes.clone()));
@@ -74,7 +74,8 @@ pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
         }
         let cluster = peers[0].cluster.cluster();
         tracker.observe(now, &cluster, &diagnose(&cluster));
-        let current = tracker.current();
+        let mut current = tracker.current();
+        current.iter_mut().for_each(|problem| add_quotes(problem, &peers));
         let seconds = recording.times.broken.seconds_until(now.at);
         let critical = current.iter().filter(|problem| is_critical(problem)).count();
         outcome.critical_after_s = outcome.critical_after_s.or((critical > 0).then_some(seconds));
@@ -130,6 +131,16 @@ impl Peer {
         let changes: Vec<FactChange> = removed.chain(changed).collect();
         self.cluster.apply(&self.id, changes.clone());
         changes
+    }
+}
+
+/// Adds what a reader with the role `logs` gets from the hosts.
+fn add_quotes(problem: &mut Problem, peers: &[Peer]) {
+    for log in &problem.logs {
+        let quotes = peers.iter().filter(|peer| peer.id == log.host).flat_map(|peer| peer.judge.quotes());
+        let messages =
+            quotes.filter(|quote| quote.is_called(log.container.as_str(), log.quote)).flat_map(|quote| &quote.messages);
+        problem.evidence.extend(messages.map(|message| log.evidence(message)));
     }
 }
 

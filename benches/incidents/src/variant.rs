@@ -3,8 +3,11 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt;
+use std::time::Duration;
 
+use diagnosis::LogReading;
 use diagnosis::recording::Round;
+use logs::Line;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -62,6 +65,7 @@ impl Variant {
                 at: edited(&round.at, change),
                 hosts: edited(&round.hosts, change),
                 signals: round.signals.iter().map(signal).collect(),
+                logs: round.logs.iter().map(|log| self.of_log(log)).collect(),
             };
             let peers = recording.peers.iter().map(|rounds| rounds.iter().map(round).collect());
             Cow::Owned(Recording { times: edited(&recording.times, change), peers: peers.collect() })
@@ -83,6 +87,12 @@ impl Variant {
                 })
             }
         }
+    }
+
+    fn of_log(self, log: &LogReading) -> LogReading {
+        let shift = Duration::from_millis(if self == Self::ShiftedTimes { SHIFT_MS } else { 0 });
+        let lines = log.lines.iter().map(|line| Line { time: line.time + shift, ..line.clone() });
+        LogReading { container: log.container.clone(), lines: lines.collect(), ..*log }
     }
 
     pub(crate) fn mesh_delay_ms(self) -> u64 {

@@ -1,5 +1,5 @@
 //! The files with which an outage outlasts a restart of the peer: the destinations that have worked, the reports about
-//! the workloads, and the current symptoms.
+//! the workloads, the current symptoms, and the quotes from logs.
 
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use tracing::{debug, warn};
 const DESTINATIONS_FILE: &str = "destinations.json";
 const REPORTS_FILE: &str = "workloads.json";
 const SYMPTOMS_FILE: &str = "symptoms.json";
+const QUOTES_FILE: &str = "quotes.json";
 
 /// Maximum size of a file that is read.
 const BYTES_MAX: u64 = 32 << 20;
@@ -35,6 +36,7 @@ pub(super) struct JudgeFiles {
     destinations_due: Duration,
     reports_due: Duration,
     symptoms_due: Duration,
+    has_unsaved_quotes: bool,
     /// The content of the files.
     symptoms: Vec<Symptom>,
     reports: Vec<WorkloadReport>,
@@ -53,20 +55,23 @@ impl JudgeFiles {
             reports.clone(),
             if is_recent { symptoms.clone() } else { Vec::new() },
         );
+        judge.restore_quotes(read(&directory, QUOTES_FILE));
         Self {
             directory,
             symptoms_saved_every: timing.symptoms_saved_every,
             destinations_due: Duration::from_mins(1),
             reports_due: REPORTS_EVERY,
             symptoms_due: Duration::ZERO,
+            has_unsaved_quotes: false,
             symptoms,
             reports,
             writer: None,
         }
     }
 
-    /// Writes the files that are due.
-    pub(super) fn save(&mut self, judge: &mut Judge, now: Moment) {
+    /// Writes the files that are due. The quotes change only in a round that `has_read_logs`.
+    pub(super) fn save(&mut self, judge: &mut Judge, now: Moment, has_read_logs: bool) {
+        self.has_unsaved_quotes |= has_read_logs;
         if self.writer.as_ref().is_some_and(|writer| !writer.is_finished()) {
             return;
         }
@@ -88,6 +93,9 @@ impl JudgeFiles {
             self.reports = judge.reports().to_vec();
             self.reports_due = now.uptime + REPORTS_EVERY;
             files.push((REPORTS_FILE, json(&self.reports)));
+        }
+        if std::mem::take(&mut self.has_unsaved_quotes) && !judge.quotes().is_empty() {
+            files.push((QUOTES_FILE, json(&judge.quotes())));
         }
         if !files.is_empty() {
             self.write(files);
@@ -134,7 +142,7 @@ mod tests {
         let symptom = Symptom::new(1, SymptomEndpoint::outside("db".to_owned()), SymptomKind::Paused, Timestamp(1));
         let (mut judge, mut files) = start(0);
         judge.restore(Default::default(), Vec::new(), vec![symptom.clone()]);
-        files.save(&mut judge, Moment { uptime: Duration::ZERO, at: Timestamp(100_000) });
+        files.save(&mut judge, Moment { uptime: Duration::ZERO, at: Timestamp(100_000) }, false);
         files.writer.unwrap().await.unwrap();
 
         assert_eq!(start(105_000).0.symptoms(), [symptom]);

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::Write as _;
 use std::sync::Arc;
 
+use diagnosis::LogReading;
 use diagnosis::recording::Recorder;
 use tokio::task::spawn_blocking;
 use topology::model::signal::Signal;
@@ -26,9 +27,9 @@ impl RecordingFile {
     }
 
     /// Appends one round. An error or the limit ends the recording, with a warning.
-    pub(super) async fn record(&mut self, at: Timestamp, cluster: &Cluster, signals: &[Signal]) {
+    pub(super) async fn record(&mut self, at: Timestamp, cluster: &Cluster, signals: &[Signal], logs: &[LogReading]) {
         let Some(file) = self.file.take() else { return };
-        let mut line = serde_json::to_vec(&self.recorder.round(at, cluster, signals)).expect("plain data");
+        let mut line = serde_json::to_vec(&self.recorder.round(at, cluster, signals, logs)).expect("plain data");
         line.push(b'\n');
         self.written_bytes += line.len();
         if self.written_bytes > BYTES_MAX {

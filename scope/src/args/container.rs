@@ -1,6 +1,7 @@
 //! The flags of `scope logs`, `scope exec` and `scope container`.
 
 use clap::{Args, Subcommand};
+use logs::{BadPattern, Filter, Level, UnknownLevel};
 
 use super::key::KeyArgs;
 use super::running_peer::RunningPeerArgs;
@@ -19,9 +20,19 @@ pub(crate) struct ReachArgs {
 /// Flags of `scope logs`.
 #[derive(Debug, Args)]
 pub(crate) struct LogsArgs {
-    /// A container, or all replicas of a workload: a name such as `api`, `shop/api` or `db1/shop-api-1`, or the beginning of an ID
+    /// A container, a workload, a project or a namespace, such as `db1/shop-api-1`, `shop/api` or `shop`, or the beginning of an ID
+    ///
+    /// The reference of a problem means all its workloads. `shop/` means the project also if a container has the same name.
     #[arg(value_name = "NODE")]
     pub(crate) node: String,
+
+    /// Only lines that match this regular expression, in upper or lower case; the hosts search
+    #[arg(short, long, value_name = "PATTERN", value_parser = pattern)]
+    pub(crate) grep: Option<String>,
+
+    /// Only messages with at least this level, with their stack traces: debug, info, warning, error or fatal
+    #[arg(short, long, value_name = "LEVEL", value_parser = level)]
+    pub(crate) level: Option<String>,
 
     /// Only the containers with this name, if NODE is a pod or a workload of Kubernetes
     #[arg(short, long, value_name = "NAME")]
@@ -39,7 +50,7 @@ pub(crate) struct LogsArgs {
     #[arg(long, value_name = "TIME", value_parser = past)]
     pub(crate) since: Option<i64>,
 
-    /// Only this number of lines from the end of each log
+    /// Only this number of lines from the end of each log, before --grep and --level select among them
     #[arg(short = 'n', long, value_name = "LINES")]
     pub(crate) tail: Option<u32>,
 
@@ -49,6 +60,14 @@ pub(crate) struct LogsArgs {
 
     #[command(flatten)]
     pub(crate) reach: ReachArgs,
+}
+
+fn pattern(text: &str) -> Result<String, BadPattern> {
+    Filter::new(Some(text), None).map(|_| text.to_owned())
+}
+
+fn level(text: &str) -> Result<String, UnknownLevel> {
+    text.parse::<Level>().map(|_| text.to_owned())
 }
 
 /// Flags of `scope exec`.

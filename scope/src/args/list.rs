@@ -86,12 +86,12 @@ pub(crate) struct ProblemsArgs {
     #[arg(long, value_name = "TIME", value_parser = past_time)]
     pub(crate) since: Option<PastTime>,
 
-    /// Print the response of the API as a JSON document
+    /// Print the response of the API as a JSON document, with the lines from logs in `evidence`
     #[arg(long)]
     pub(crate) json: bool,
 
     #[command(flatten)]
-    pub(crate) running: RunningPeerArgs,
+    pub(crate) reach: super::ReachArgs,
 }
 
 /// Flags of `scope silence`.

@@ -90,10 +90,10 @@ impl HostRequests {
         }
         if self.about.open_mesh {
             anyhow!(
-                "a mesh without a secret has no key for controls of other hosts: run this command on the host itself"
+                "a mesh without a secret has no key for the controls and logs of other hosts: run this command on the host itself"
             )
         } else {
-            anyhow!("controls of other hosts need the operator key: use --key FILE or $SCOPE_KEY")
+            anyhow!("the controls and logs of other hosts need the operator key: use --key FILE or $SCOPE_KEY")
         }
     }
 }

@@ -19,8 +19,17 @@ const LISTED_MAX: usize = 20;
 
 /// All meanings of a name.
 pub(crate) async fn meanings(peer: &LocalPeer, wanted: &str) -> Result<Vec<NameMatch>> {
+    ask(peer, format!("/api/containers?name={}", encoded(wanted))).await
+}
+
+/// Like [`meanings`], but the name can also be a project or a problem. Only commands that change nothing accept these.
+pub(crate) async fn meanings_or_group(peer: &LocalPeer, wanted: &str) -> Result<Vec<NameMatch>> {
+    ask(peer, format!("/api/containers?name={}&groups=1", encoded(wanted))).await
+}
+
+async fn ask(peer: &LocalPeer, path: String) -> Result<Vec<NameMatch>> {
     // `LocalPeer::get` never frees a response, and `scope logs --follow` asks again and again.
-    let response = peer.read(ApiRequest::new(Method::GET, format!("/api/containers?name={}", encoded(wanted)))).await?;
+    let response = peer.read(ApiRequest::new(Method::GET, path)).await?;
     serde_json::from_slice(response.body()).context("cannot read the response of /api/containers")
 }
 
@@ -36,7 +45,11 @@ pub(crate) fn keep_called(all: &mut Vec<NamedContainer>, container: Option<&str>
 
 /// Like [`find`], with only the containers that have the name `container` in their pods.
 pub(crate) async fn find_in_pods(peer: &LocalPeer, wanted: &str, container: Option<&str>) -> Result<NameMatch> {
-    let mut found = find(peer, wanted).await?;
+    in_pods(find(peer, wanted).await?, wanted, container)
+}
+
+/// Keeps the containers that have the name `container` in their pods. Fails if there is none.
+pub(crate) fn in_pods(mut found: NameMatch, wanted: &str, container: Option<&str>) -> Result<NameMatch> {
     let all = listed(&found.containers);
     keep_called(&mut found.containers, container);
     if found.containers.is_empty() {

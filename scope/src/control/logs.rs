@@ -1,4 +1,4 @@
-//! `scope logs`: prints the logs of a container or a workload on any host.
+//! `scope logs`: prints the logs of a container, a workload, a project or a problem, from all hosts.
 
 mod color_filter;
 mod merge;
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Error, Result, anyhow, ensure};
 use api::client::{ApiRequest, ClientError, encoded};
-use api::control::MULTIPLEXED;
+use api::control::{MULTIPLEXED, Nonce};
 use api::printable::fitted;
 use futures_util::future::join_all;
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _};
@@ -44,8 +44,8 @@ const SUCCESSOR_DEADLINE: Duration = Duration::from_secs(10);
 pub(crate) fn logs(args: &LogsArgs) -> Result<()> {
     let printed = block_on(async {
         let requests = HostRequests::new(&args.reach).await?;
-        let NameMatch { name, mut containers } =
-            target::find_in_pods(&requests.peer, &args.node, args.container.as_deref()).await?;
+        let found = target::only(target::meanings_or_group(&requests.peer, &args.node).await?, &args.node)?;
+        let NameMatch { name, mut containers } = target::in_pods(found, &args.node, args.container.as_deref())?;
         if args.previous {
             containers = containers
                 .into_iter()
@@ -59,7 +59,7 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<()> {
         }
         ensure!(
             containers.len() <= LOGS_MAX,
-            "scope reads at most {LOGS_MAX} logs at once: name a host or one of these replicas\n{}",
+            "scope reads at most {LOGS_MAX} logs at once: name a host, a workload or one of these containers\n{}",
             target::listed(&containers)
         );
         let is_merged = containers.len() > 1;
@@ -73,6 +73,7 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<()> {
             merge: LogMerge::new(options, is_merged),
             query: query(args, options.has_times),
             follow: args.follow,
+            is_search: args.grep.is_some() || args.level.is_some(),
             known: VecDeque::new(),
             failure: None,
         };
@@ -92,7 +93,14 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<()> {
 fn query(args: &LogsArgs, has_times: bool) -> Vec<String> {
     let switches = [("follow", args.follow), ("timestamps", has_times)];
     let switches = switches.iter().filter(|(_, is_on)| *is_on).map(|(name, _)| format!("{name}=1"));
-    switches.chain(args.since.map(|since| format!("since={since}"))).collect()
+    let values = [
+        ("since", args.since.map(|since| since.to_string())),
+        ("grep", args.grep.clone()),
+        ("level", args.level.clone()),
+    ];
+    switches
+        .chain(values.iter().filter_map(|(name, value)| Some(format!("{name}={}", encoded(value.as_ref()?)))))
+        .collect()
 }
 
 struct LogReader {
@@ -106,6 +114,7 @@ struct LogReader {
     query: Vec<String>,
     /// Whether to wait for new lines, successors and new replicas.
     follow: bool,
+    is_search: bool,
     /// The containers whose logs were requested.
     known: VecDeque<ContainerId>,
     /// Why the output is incomplete.
@@ -166,7 +175,7 @@ impl LogReader {
 
     /// Opens the logs of successors and new replicas, from their beginning.
     async fn search(&mut self) -> Result<()> {
-        let mut meanings = target::meanings(&self.requests.peer, &self.name).await?;
+        let mut meanings = target::meanings_or_group(&self.requests.peer, &self.name).await?;
         // While the containers are missing, the name can mean other ones.
         meanings.retain(|meaning| meaning.name == self.name);
         let Ok([NameMatch { mut containers, .. }]) = <[_; 1]>::try_from(meanings) else { return Ok(()) };
@@ -204,6 +213,10 @@ impl LogReader {
     }
 
     async fn request(&self, container: &NamedContainer, tail: Option<u32>) -> Result<LogBody> {
+        if self.is_search {
+            let nonce: Nonce = self.requests.peer.get(&format!("/api/hosts/{}/nonce", container.host)).await?;
+            ensure!(nonce.accepts_log_search, "its host needs a newer version of scope for --grep and --level");
+        }
         let query: Vec<String> = self.query.iter().cloned().chain(tail.map(|tail| format!("tail={tail}"))).collect();
         let path = format!("containers/{}/logs?{}", encoded(container.id.as_str()), query.join("&"));
         let request = self.requests.request(Method::GET, container.host.as_str(), path.trim_end_matches('?')).await?;

@@ -2,33 +2,47 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, anyhow, ensure};
 use api::client::encoded;
 use api::map::Problems;
 use api::printable::{escaped, fitted};
-use diagnosis::{Problem, Severity};
+use diagnosis::{Problem, QuotedLog, Severity};
+use futures_util::{StreamExt as _, stream};
+use hyper::Method;
+use logs::QuotedMessage;
 use node::probe::schedule::read_clocks;
 use serde_json::json;
+use tokio::time::timeout;
 use topology::Timestamp;
 
 use crate::args::ProblemsArgs;
+use crate::client::host_requests::HostRequests;
 use crate::client::host_responses::note;
-use crate::client::local_peer::{self, block_on};
+use crate::client::local_peer::block_on;
 use crate::output::age::age;
 use crate::output::stdout::print_line;
 
 /// Maximum width of a sentence.
-const SENTENCE_COLUMNS_MAX: usize = 400;
+const SENTENCE_COLUMNS_MAX: usize = 700;
+
+/// Maximum number of quotes that are requested at the same time, and the time limit of each. A silent host must not delay the list.
+const REQUESTS_MAX: usize = 16;
+const QUOTE_DEADLINE: Duration = Duration::from_secs(3);
 
 /// Prints the problems with their evidence.
 pub(crate) fn problems(args: &ProblemsArgs) -> Result<()> {
-    let peer = local_peer::find(&args.running)?;
     let query = match (&args.reference, args.since) {
         (Some(reference), _) => format!("?reference={}", encoded(reference)),
         (None, Some(since)) => format!("?since={since}"),
         (None, None) => String::new(),
     };
-    let response: Problems = block_on(async { Ok(peer.get(&format!("/api/problems{query}")).await?) })?;
+    let response = block_on(async {
+        let requests = HostRequests::new(&args.reach).await?;
+        let mut response: Problems = requests.peer.get(&format!("/api/problems{query}")).await?;
+        let problems = stream::iter(&mut response.problems);
+        problems.for_each_concurrent(REQUESTS_MAX, |problem| add_quotes(&requests, problem)).await;
+        Ok(response)
+    })?;
     if let Some(reference) = &args.reference {
         // A peer of 0.2.0 ignores the parameter.
         let is_found = matches!(&response.problems[..], [only] if !only.reference.is_empty());
@@ -50,6 +64,26 @@ pub(crate) fn problems(args: &ProblemsArgs) -> Result<()> {
     paragraphs.join(&String::new()).iter().try_for_each(print_line)
 }
 
+/// Adds the lines from logs to the evidence, or the reason why they are missing.
+async fn add_quotes(requests: &HostRequests, problem: &mut Problem) {
+    for log in &problem.logs {
+        let silent = |_| Err(anyhow!("its host does not respond"));
+        match timeout(QUOTE_DEADLINE, quote(requests, log)).await.unwrap_or_else(silent) {
+            Ok(messages) => problem.evidence.extend(messages.iter().map(|message| log.evidence(message))),
+            Err(error) => {
+                let reason = requests.explain(log.host.as_str(), error);
+                problem.evidence.push(format!("the line from the log of {} is not shown: {reason:#}", log.name));
+            }
+        }
+    }
+}
+
+async fn quote(requests: &HostRequests, log: &QuotedLog) -> Result<Vec<QuotedMessage>> {
+    let path = format!("containers/{}/quotes/{}", encoded(log.container.as_str()), log.quote);
+    let request = requests.request(Method::GET, log.host.as_str(), &path).await?;
+    Ok(serde_json::from_slice(requests.peer.read(request).await?.body())?)
+}
+
 fn lines(problem: &Problem, now: Timestamp) -> Vec<String> {
     let text = |text: &str| fitted(text, SENTENCE_COLUMNS_MAX);
     let severity = if problem.severity == Severity::Critical { "CRITICAL" } else { "WARNING " };
@@ -68,7 +102,8 @@ fn lines(problem: &Problem, now: Timestamp) -> Vec<String> {
     };
     let suspects = list("suspects", &problem.suspects, ", ");
     let path = list("path", &problem.path, " ← ");
-    let reference = (problem.until.is_some() && !problem.reference.is_empty())
+    let has_use = problem.until.is_some() || !problem.logs.is_empty();
+    let reference = (has_use && !problem.reference.is_empty())
         .then(|| format!("          reference: {}", text(&problem.reference)));
     [head].into_iter().chain(silence).chain(evidence).chain(suspects).chain(path).chain(reference).collect()
 }

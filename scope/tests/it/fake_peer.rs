@@ -111,7 +111,7 @@ fn map(target: &str, is_open: bool) -> Option<Value> {
         let named = |id: &str, host: &str, name: &str| json!({ "id": id, "host": host, "name": name, "place": name, "state": "running", "isStale": false });
         let web = named("aaaa1111", OWN_HOST, "alpha/web");
         let db = named("bbbb2222", OTHER_HOST, "beta/db");
-        return Some(match wanted {
+        return Some(match wanted.trim_end_matches("&groups=1") {
             "web" => json!([{ "name": "alpha/web", "containers": [web] }]),
             "db" => json!([{ "name": "beta/db", "containers": [db] }]),
             _ => json!([]),

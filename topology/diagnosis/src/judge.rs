@@ -6,7 +6,8 @@
 //! requests ─────────────────────────▶ requests ──────┼──▶ symptoms
 //! usage of limits, containers ──────▶ conditions ────┘
 //! own edges, requests ──────────────▶ dependencies ──┬──▶ reports
-//! containers ───────────────────────▶ changes ───────┘
+//! containers ───────────────────────▶ changes ───────┤
+//! the logs of suspects ─────────────▶ quotes ────────┘
 //! ```
 //!
 //! A signal must be bad for [`Timing::signal_hold`] before it can be critical, so a redeployment causes no alarm.
@@ -20,6 +21,7 @@ mod dependencies;
 mod exchanges;
 mod failing_edges;
 mod past_use;
+mod quotes;
 mod requests;
 mod runtimes;
 mod transport;
@@ -41,6 +43,8 @@ use dependencies::Dependencies;
 use failing_edges::FailingEdges;
 pub use past_use::Destinations;
 use past_use::PastUse;
+use quotes::Quotes;
+pub use quotes::{LogReading, LogRequest, Quote};
 use requests::Requests;
 
 /// A use or a crash of a workload matters for a symptom that begins within this time.
@@ -99,6 +103,7 @@ pub struct Judge {
     requests: Requests,
     dependencies: Dependencies,
     changes: Changes,
+    quotes: Quotes,
     serials: Serials,
     symptoms: Vec<Symptom>,
     reports: Vec<WorkloadReport>,
@@ -123,6 +128,7 @@ impl Judge {
             requests: Requests::default(),
             dependencies: Dependencies::default(),
             changes: Changes::default(),
+            quotes: Quotes::default(),
             serials: Serials::default(),
             symptoms: Vec::new(),
             reports: Vec::new(),
@@ -142,8 +148,14 @@ impl Judge {
         self.symptoms.clone_from(&self.restored);
     }
 
-    /// Takes the signals since the last round. Call this every [`Self::INTERVAL`], and then publish [`Self::facts`].
-    pub fn round(&mut self, now: Moment, cluster: &Cluster, signals: &[Signal]) {
+    /// Continues with the [quotes](Self::quotes) from before a restart.
+    pub fn restore_quotes(&mut self, quotes: Vec<Quote>) {
+        self.quotes.all = quotes;
+    }
+
+    /// Takes the signals and the logs since the last round. Call this every [`Self::INTERVAL`], then publish [`Self::facts`], and read the
+    /// logs of [`Self::log_requests`].
+    pub fn round(&mut self, now: Moment, cluster: &Cluster, signals: &[Signal], logs: &[LogReading]) {
         let Some(host) = cluster.host(&self.own) else { return };
         let timing = self.timing;
         let round = Round { now, cluster, host, timing: &timing };
@@ -151,6 +163,7 @@ impl Judge {
         self.past.follow(round);
         self.changes.follow(round);
         self.dependencies.follow(round, &exchanges);
+        self.quotes.round(round, logs);
 
         let mut verdicts = self.conditions.round(round, signals, &self.past, &mut self.serials);
         verdicts.extend(self.failing.round(round, signals, &self.past, &mut self.serials));
@@ -161,7 +174,7 @@ impl Judge {
         self.restored.retain(|_| now.uptime < RESTORED_KEPT);
         symptoms.extend(self.restored.iter().cloned());
         sort_by_importance(&mut symptoms);
-        self.reports = self.new_reports(pending);
+        self.reports = self.new_reports(round, pending);
         self.is_overloaded = symptoms.len() > Symptom::PER_HOST_MAX
             || self.reports.len() > WorkloadReport::PER_HOST_MAX
             || self.failing.is_full()
@@ -188,6 +201,18 @@ impl Judge {
     pub fn facts(&self) -> impl Iterator<Item = Fact> {
         let symptoms = self.symptoms.iter().cloned().map(Fact::Symptom);
         symptoms.chain(self.reports.iter().cloned().map(Fact::Workload))
+    }
+
+    /// The logs that a later round needs. There are none without a problem.
+    #[must_use]
+    pub fn log_requests(&self) -> &[LogRequest] {
+        &self.quotes.requests
+    }
+
+    /// The messages that explain current and ended problems. They must stay on this host, unless somebody with the role `logs` asks.
+    #[must_use]
+    pub fn quotes(&self) -> &[Quote] {
+        &self.quotes.all
     }
 
     /// The ports of this host that were in use and have closed. The next round needs a [`Signal::Refused`] for each client that they
@@ -243,11 +268,12 @@ impl Judge {
         }
     }
 
-    fn new_reports(&self, pending: Vec<Verdict>) -> Vec<WorkloadReport> {
+    fn new_reports(&self, round: Round<'_>, pending: Vec<Verdict>) -> Vec<WorkloadReport> {
         let mut reports = Reports::default();
         self.dependencies.add_to(&mut reports);
         self.changes.add_to(&mut reports);
         self.conditions.certificates.add_to(&mut reports);
+        self.quotes.add_to(&mut reports, round);
         for Verdict { subject, kind, since, .. } in pending {
             let report = reports.of(&subject);
             if report.pending.len() < WorkloadReport::PENDING_MAX {

@@ -23,9 +23,9 @@ mod wording;
 
 use std::time::Duration;
 
-pub use blame::diagnose;
-pub use judge::{Destinations, Judge};
-pub use problem::{Basis, PROBLEMS_MAX, Problem, ProblemEdge, Severity};
+pub use blame::{diagnose, qualified};
+pub use judge::{Destinations, Judge, LogReading, LogRequest, Quote};
+pub use problem::{Basis, PROBLEMS_MAX, Problem, ProblemEdge, QuotedLog, Severity};
 pub use silences::{ActiveSilence, Silences};
 pub use statement::{Kind, KindClass};
 use topology::Timestamp;

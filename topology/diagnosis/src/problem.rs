@@ -2,11 +2,12 @@
 
 use std::cmp::Ordering;
 
+use logs::QuotedMessage;
 use serde::{Deserialize, Serialize};
-use topology::model::fact::{Failure, SymptomEndpoint};
+use topology::model::fact::{Failure, LogClass, SymptomEndpoint};
 use topology::model::rfc3339;
 use topology::model::text::stable_hash;
-use topology::{HostId, Timestamp};
+use topology::{ContainerId, HostId, Timestamp};
 use utoipa::ToSchema;
 
 use crate::silences::ActiveSilence;
@@ -46,6 +47,9 @@ pub struct Problem {
     pub impact: String,
     /// The observations of the hosts, one sentence each. An inference contains the word "probably".
     pub evidence: Vec<String>,
+    /// The logs that probably say why, that of the subject first. Their hosts give the lines to callers with the role `logs`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub logs: Vec<QuotedLog>,
     /// Up to three names that can be the cause, beginning with the subject. Empty if scope is sure.
     #[serde(default)]
     pub suspects: Vec<String>,
@@ -87,6 +91,7 @@ impl Problem {
             summary: String::new(),
             impact: String::new(),
             evidence: Vec::new(),
+            logs: Vec::new(),
             suspects: Vec::new(),
             path: Vec::new(),
             affected: Vec::new(),
@@ -115,6 +120,20 @@ impl Problem {
     #[must_use]
     pub fn explains(&self, other: &Self) -> bool {
         self.severity <= other.severity && self.explains.contains(&other.subject)
+    }
+
+    /// Whether a text has the form of an [ID](Self::id) or a [reference](Self::reference).
+    #[must_use]
+    pub fn is_reference(text: &str) -> bool {
+        let id = text.split('-').next().unwrap_or_default();
+        id.len() == 16 && id.bytes().all(|byte| byte.is_ascii_hexdigit())
+    }
+
+    /// Whether a workload is its subject, a suspect, or an effect.
+    #[must_use]
+    pub fn involves(&self, name: &str) -> bool {
+        self.subject == name
+            || [&self.suspects, &self.path, &self.explains].into_iter().flatten().any(|other| other == name)
     }
 
     /// Puts the worst and then the oldest problem first.
@@ -165,6 +184,31 @@ pub enum Basis {
     #[default]
     #[serde(other)]
     DeepestHarm,
+}
+
+/// A log with messages that can explain a problem. They are at `/api/hosts/{host}/containers/{container}/quotes/{quote}`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct QuotedLog {
+    /// The name of the workload.
+    pub name: String,
+    /// The peer ID of its host.
+    pub host: HostId,
+    /// The container, which can have been removed since.
+    pub container: ContainerId,
+    /// Identifies the messages.
+    pub quote: u64,
+    /// The kind of the best message.
+    pub class: LogClass,
+    /// How often it is in the lines that the host has read.
+    pub count: u32,
+}
+
+impl QuotedLog {
+    /// The sentence for the evidence of a reader who may see a message.
+    #[must_use]
+    pub fn evidence(&self, message: &QuotedMessage) -> String {
+        format!("{} logs: {}", self.name, message.headline)
+    }
 }
 
 /// The failing connections or look-ups of one client. They never count as use of the server.

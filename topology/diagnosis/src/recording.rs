@@ -1,6 +1,6 @@
 //! The inputs of the diagnosis on one peer, round by round, so that they can be replayed in virtual time.
 //!
-//! A [`Round`] has the signals of the peer, and the changes of the facts of all hosts as this peer has received them. It lacks the results
+//! A [`Round`] has the signals and the logs that the peer has read, and the changes of the facts of all hosts as this peer has received them. It lacks the results
 //! of the diagnosis, and the texts that it does not read: command lines, variables, mounts and most labels.
 
 use std::collections::{BTreeMap, HashMap};
@@ -14,6 +14,8 @@ use topology::model::redaction::Redaction;
 use topology::model::signal::Signal;
 use topology::model::workload::labels;
 use topology::{ClockOffset, Cluster, ContainerId, HostId, HostLiveness, Timestamp};
+
+use crate::LogReading;
 
 /// The prefixes of the labels that a recording keeps.
 const KEPT_LABELS: [&str; 7] = [
@@ -39,6 +41,9 @@ pub struct Round {
     /// The signals since the last round.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub signals: Vec<Signal>,
+    /// The parts of logs that the peer has read since the last round, with masked secrets.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub logs: Vec<LogReading>,
 }
 
 /// The changes of one host between two rounds.
@@ -118,7 +123,7 @@ impl Recorder {
     }
 
     /// Records the arguments of one round of the judge.
-    pub fn round(&mut self, at: Timestamp, cluster: &Cluster, signals: &[Signal]) -> Round {
+    pub fn round(&mut self, at: Timestamp, cluster: &Cluster, signals: &[Signal], logs: &[LogReading]) -> Round {
         let previous = std::mem::replace(&mut self.previous, cluster.clone());
         let departed = previous.hosts().filter(|(peer, _)| cluster.host(peer).is_none());
         let mut hosts: BTreeMap<_, _> = departed.map(|(peer, _)| (peer.clone(), None)).collect();
@@ -128,7 +133,7 @@ impl Recorder {
                 hosts.insert(peer.clone(), Some(changes));
             }
         }
-        Round { peer: self.own.clone(), at, hosts, signals: signals.to_vec() }
+        Round { peer: self.own.clone(), at, hosts, signals: signals.to_vec(), logs: logs.to_vec() }
     }
 
     fn changes(&mut self, old: Option<&HostEntry>, new: &HostEntry) -> HostChanges {

@@ -165,11 +165,10 @@ impl Tracker {
     /// The outage that a [`Problem::reference`] of any peer names. For an ID or a subject, this is its last outage.
     #[must_use]
     pub fn find(&self, reference: &str) -> Option<Problem> {
-        let is_id = |text: &str| text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
         let (id, seconds) = match reference.split_once('-') {
-            Some((id, seconds)) if is_id(id) => (id.to_owned(), Some(seconds.parse::<u64>().ok()?)),
-            _ if is_id(reference) => (reference.to_owned(), None),
-            _ => (id_of(reference), None),
+            _ if !Problem::is_reference(reference) => (id_of(reference), None),
+            Some((id, seconds)) => (id.to_owned(), Some(seconds.parse::<u64>().ok()?)),
+            None => (reference.to_owned(), None),
         };
         let is_then = |outage: &&Outage| {
             let period = (outage.best.since.min(outage.first_since).0 / 1000).saturating_sub(REFERENCE_SLACK_S)
@@ -339,6 +338,10 @@ impl Outage {
         let best = &mut self.best;
         if other.severity <= best.severity {
             best.since = best.since.min(other.since);
+        }
+        // A log is read some seconds after the beginning, when the first symptoms can have gone already.
+        if best.logs.is_empty() && other.id == best.id {
+            best.logs.clone_from(&other.logs);
         }
         for name in other.explains.iter().chain([&other.subject]) {
             if *name != best.subject && !best.explains.contains(name) && best.explains.len() < 2 * LIST_MAX {

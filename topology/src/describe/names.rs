@@ -15,9 +15,9 @@ use utoipa::ToSchema;
 use crate::cluster::Cluster;
 use crate::describe::metadata;
 use crate::describe::summary::container_label;
-use crate::model::fact::{Container, Host};
+use crate::model::fact::{Container, Host, SymptomEndpoint};
 use crate::model::id::{ContainerId, HostId};
-use crate::model::workload::{Orchestrator, Workload, WorkloadKind, is_sandbox, labels, replica_name};
+use crate::model::workload::{Orchestrator, Workload, WorkloadKind, has_log, is_sandbox, labels, replica_name};
 
 /// One meaning of a name: a container, or replicas of one workload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -69,11 +69,42 @@ enum NameKind {
 pub fn resolve(cluster: &Cluster, wanted: &str) -> Vec<NameMatch> {
     // Docker writes a slash before names, and the IDs of nodes have an ending.
     let wanted = wanted.trim_start_matches('/').trim_end_matches(";<container>");
+    meanings(cluster, wanted, |names| names.matched(wanted))
+}
+
+/// The containers with logs in a project or a namespace: `shop`, or `shop/` if the name has another meaning too.
+#[must_use]
+pub fn resolve_project(cluster: &Cluster, wanted: &str) -> Vec<NameMatch> {
+    let project = wanted.trim_end_matches('/');
+    resolve_group(cluster, wanted, |names| !project.is_empty() && names.workload.project == project)
+}
+
+/// The containers with logs of some subjects of problems, as one meaning with the name `name`.
+#[must_use]
+pub fn resolve_subjects(cluster: &Cluster, name: &str, is_wanted: impl Fn(&SymptomEndpoint) -> bool) -> Vec<NameMatch> {
+    resolve_group(cluster, name, |names| {
+        let name = names.workload.subject(names.host);
+        is_wanted(&SymptomEndpoint { name, host: Some(names.peer.clone()), container: None })
+    })
+}
+
+fn resolve_group(cluster: &Cluster, name: &str, is_member: impl Fn(&ContainerNames<'_>) -> bool) -> Vec<NameMatch> {
+    meanings(cluster, name, |names| {
+        (has_log(names.container) && is_member(names)).then(|| (NameKind::Workload, name.to_owned()))
+    })
+}
+
+/// `matched` gives the kind of the name and the [longer name](NameMatch::name) for each container that it means.
+fn meanings(
+    cluster: &Cluster,
+    wanted: &str,
+    matched: impl Fn(&ContainerNames<'_>) -> Option<(NameKind, String)>,
+) -> Vec<NameMatch> {
     let mut found = Vec::new();
     for (peer, entry) in cluster.hosts() {
         for container in entry.graph.containers.values() {
             let names = ContainerNames::of(peer, &entry.graph.host, container);
-            found.extend(names.matched(wanted).map(|(kind, name)| (kind, name, names, !entry.life.is_live())));
+            found.extend(matched(&names).map(|(kind, name)| (kind, name, names, !entry.life.is_live())));
         }
     }
     let best = found.iter().map(|(kind, ..)| *kind).min();

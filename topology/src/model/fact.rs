@@ -8,6 +8,7 @@
 mod certificate;
 mod change;
 mod container;
+mod log_note;
 mod object;
 mod silence;
 mod symptom;
@@ -28,6 +29,7 @@ use crate::model::services::{NAME_BYTES_MAX, ServiceRule};
 pub use certificate::Certificate;
 pub use change::{Change, ChangeAction, ComparedSettings, Difference, Edit, SettingList};
 pub use container::{ContainerExit, ExitCause, NetworkSettings, ResourceLimits, SettingHashes};
+pub use log_note::{LogClass, LogNote};
 pub use object::{
     CompleteSet, Dialled, IngressRoute, Member, Object, ObjectKind, PodOwner, PodStatus, ServicePort, ServiceSpec,
     Trouble, TroubleKind, WatchOffer,

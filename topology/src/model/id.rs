@@ -237,13 +237,19 @@ impl Timestamp {
     pub fn seconds_until(self, now: Self) -> u64 {
         now.0.saturating_sub(self.0) / 1000
     }
+
+    /// The same time in the type of jiff, which has nanoseconds. It ends with the year 9999.
+    #[must_use]
+    pub fn exact(self) -> jiff::Timestamp {
+        let time = i64::try_from(self.0).ok().and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
+        time.unwrap_or(jiff::Timestamp::MAX)
+    }
 }
 
 /// Writes the time as RFC 3339, in UTC.
 impl fmt::Display for Timestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let time = i64::try_from(self.0).ok().and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
-        write!(f, "{}", time.unwrap_or(jiff::Timestamp::MAX))
+        write!(f, "{}", self.exact())
     }
 }
 

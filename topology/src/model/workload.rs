@@ -163,6 +163,12 @@ pub fn is_sandbox(container: &Container) -> bool {
     container.labels.get(label).is_some_and(|kind| kind == value)
 }
 
+/// Whether the container can have a log. A program outside of containers and units has none that scope knows.
+#[must_use]
+pub fn has_log(container: &Container) -> bool {
+    !is_sandbox(container) && container.runtime != programs::PROGRAM
+}
+
 /// Whether a Kubernetes namespace contains infrastructure.
 #[must_use]
 pub fn is_system_namespace(namespace: &str) -> bool {

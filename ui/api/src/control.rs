@@ -28,6 +28,9 @@ pub struct Nonce {
     /// Whether `exec` has the parameters `user`, `workdir` and `env`. Version 0.1.0 ignores them.
     #[serde(default)]
     pub accepts_exec_options: bool,
+    /// Whether `logs` has the parameters `grep`, `level`, `until` and `outline`. Version 0.2.0 ignores them.
+    #[serde(default)]
+    pub accepts_log_search: bool,
 }
 
 /// An action that is possible in the current state.
@@ -69,3 +72,6 @@ pub struct StillWorking {
 /// Media type of logs that keep standard output and standard error apart. Each piece has a header of eight bytes: the channel, three
 /// zeros, and the length. <https://docs.docker.com/reference/api/engine/version/v1.47/#tag/Container/operation/ContainerAttach>
 pub const MULTIPLEXED: &str = "application/vnd.docker.multiplexed-stream";
+
+/// With the parameter `outline`, pieces of this channel say how far a search is: the time of the last line, a space, and the bytes so far.
+pub const PROGRESS_CHANNEL: u8 = 4;

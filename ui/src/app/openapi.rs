@@ -77,6 +77,7 @@ fn path_parameter(name: &str) -> Value {
         "host" => ("A peer ID. The peer forwards the request to this host.", text),
         "pid" => ("The ID of a process.", json!({ "type": "integer", "minimum": 0 })),
         "object" => ("An object of Kubernetes, as in the row `object_id` of its node.", text),
+        "quote" => ("The field `quote` in the `logs` of a problem.", json!({ "type": "integer", "minimum": 0 })),
         "change" => ("What to do.", one_of(&["start", "stop", "restart", "pause", "unpause", "kill", "remove"])),
         _ => panic!("describe the parameter {name} here"),
     };

@@ -63,6 +63,12 @@ pub(crate) fn container_actions(auth: &Auth, caller: &Caller, state: &ContainerS
     possible.iter().map(action).collect()
 }
 
+/// The actions with a container of a demo.
+pub(crate) fn demo_actions() -> Vec<Action> {
+    let Kind(id, label, _, needs_confirmation) = LOGS;
+    vec![Action { id, label, is_allowed: true, reason: String::new(), needs_confirmation, started: None }]
+}
+
 /// The actions that are possible with a process.
 pub(crate) fn process_actions(auth: &Auth, caller: &Caller, process: ProcessState) -> Vec<Action> {
     let role = if process.is_contained { Role::Exec } else { Role::Host };

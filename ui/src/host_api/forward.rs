@@ -88,8 +88,9 @@ pub(crate) async fn forward_to_host(
     let parameter = |wanted: &str| parameters.iter().find_map(|(name, value)| (name == wanted).then_some(value));
     let host = parameter("host");
     let container = parameter("id");
+    let is_for_demo = api.is_demo() && (container.is_some() || request.uri().path().ends_with("/nonce"));
     match host {
-        Some(host) if host != api.server.about.id => {
+        Some(host) if host != api.server.about.id && !is_for_demo => {
             let host = HostId::new(host).map_err(|_| HostApiError::NoHost(quoted(host)))?;
             let (parts, body) = request.into_parts();
             let (caller, credential) = check(&api, &host, &parts)?;

@@ -30,7 +30,11 @@ pub(crate) fn routes(api: &Arc<HostApi>, reading: OpenApiRouter) -> OpenApiRoute
         .routes(routes!(terminal::attach))
         .routes(routes!(super::signal));
     guarded(limited(actions.merge(reading), &api.server), &api.auth, Role::View)
-        .merge(needs(Role::Logs, OpenApiRouter::new().routes(routes!(logs::logs)).routes(routes!(super::environment))))
+        .merge(needs(
+            if api.is_demo() { Role::View } else { Role::Logs },
+            OpenApiRouter::new().routes(routes!(logs::logs)),
+        ))
+        .merge(needs(Role::Logs, OpenApiRouter::new().routes(routes!(logs::quote)).routes(routes!(super::environment))))
         .merge(needs(
             Role::Lifecycle,
             OpenApiRouter::new()

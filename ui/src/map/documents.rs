@@ -1,25 +1,28 @@
 //! The handlers that return one document. They read the parameters, get the result from [`topology`] and convert it.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use api::map::{Edges, NodeDetails, Nodes, TopologyEntry};
 use axum::Json;
-use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, State};
 use axum::http::header::ETAG;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
+use diagnosis::{Problem, qualified};
 use topology::cluster::aggregates::FetchedAddresses;
 use topology::describe::detail::EdgeDetail;
 use topology::describe::names::{self, NameMatch};
 use topology::search::{FieldCompletion, Search, SearchResult};
-use topology::{NodeId, ViewKind, ViewOptions};
+use topology::{Cluster, NodeId, ViewKind, ViewOptions};
 
 use crate::http::encoding::etag;
 use crate::http::encoding::shared_json::SharedJson;
 use crate::http::error::{ApiError, quoted};
-use crate::http::params::{Params, path_parameters};
+use crate::http::params::{Params, flag, path_parameters};
 use crate::http::shared_params::{At, Filters, Matching, OfView};
+use crate::map::MapApi;
 use crate::map::shown::Shown;
 use crate::map::topologies::topologies;
 use crate::views::error::ViewError;
@@ -84,10 +87,29 @@ pub(crate) async fn search_fields(
 
 /// The containers that a name means. The name is ambiguous if the list has several entries.
 #[utoipa::path(get, path = "/api/containers", responses((status = 200, body = Vec<NameMatch>)),
-    params(At, ("name" = Option<String>, Query, description = "A container or a workload, such as `shop/api`, or the beginning of an ID.")))]
-pub(crate) async fn containers(shown: Shown, Params(query): Params) -> Json<Vec<NameMatch>> {
-    let name = query.get("name").map_or("", String::as_str);
-    Json(shown.server().renders.run(|| names::resolve(&shown.cluster(), name)).await)
+    params(At, ("name" = Option<String>, Query, description = "A container or a workload, such as `shop/api`, or the beginning of an ID."),
+        ("groups" = Option<bool>, Query, description = "The name can also be a project, a namespace, or the reference of a problem.")))]
+pub(crate) async fn containers(State(api): State<Arc<MapApi>>, shown: Shown, query: Params) -> Json<Vec<NameMatch>> {
+    let name = query.0.get("name").map_or("", String::as_str);
+    let resolve = || {
+        let cluster = shown.cluster();
+        let meanings = names::resolve(&cluster, name);
+        if meanings.is_empty() && flag(&query, "groups") { group(&api, &cluster, name) } else { meanings }
+    };
+    Json(shown.server().renders.run(resolve).await)
+}
+
+/// The containers of a project, or those of the workloads of a problem.
+fn group(api: &MapApi, cluster: &Cluster, name: &str) -> Vec<NameMatch> {
+    let project = names::resolve_project(cluster, name);
+    let problem = api.stored_problems.as_ref().unwrap_or(&api.problems).tracker().find(name);
+    // The tracker also accepts a subject. But a workload without containers must not mean other ones.
+    match problem.filter(|_| project.is_empty() && Problem::is_reference(name)) {
+        Some(problem) => names::resolve_subjects(cluster, name, |subject| {
+            problem.involves(&qualified(cluster, subject.clone()).name)
+        }),
+        None => project,
+    }
 }
 
 /// The edges of a view, with their metrics.

@@ -67,7 +67,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 79] = [
+const ROWS: [Row; 80] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -122,6 +122,7 @@ const ROWS: [Row; 79] = [
     get("/api/hosts/{host}/containers/{id}/actions"),
     get("/api/hosts/{host}/processes/{pid}/actions"),
     get("/api/hosts/{host}/containers/{id}/environment"),
+    get("/api/hosts/{host}/containers/{id}/quotes/{quote}"),
     get("/api/hosts/{host}/containers/{id}/logs"),
     row("GET", "/api/hosts/{host}/containers/{id}/logs", Kind::Socket),
     post("/api/hosts/{host}/containers/{id}/start"),
@@ -268,6 +269,7 @@ impl Sender {
             ("{id}", node),
             ("{object}", if pattern.ends_with("scale") { "one:Deployment:shop:web" } else { "one:Pod:shop:web-0" }),
             ("{pid}", &CONTAINED_PID.to_string()),
+            ("{quote}", "1"),
             ("{pid outside of containers}", "30"),
         ];
         values.iter().fold(pattern.to_owned(), |path, (name, value)| path.replace(name, value))

@@ -291,6 +291,10 @@ fn piece(channel: OutputChannel, text: &'static str) -> std::io::Result<Output> 
 }
 
 impl HostControls for FakeHost {
+    fn quote(&self, _: &str, _: u64) -> Option<Vec<logs::QuotedMessage>> {
+        Some(Vec::new())
+    }
+
     fn container(&self, id: &str) -> ControlFuture<'_, ContainerState> {
         self.queries.fetch_add(1, Ordering::Relaxed);
         let phase = if id == OLD { ContainerPhase::Exited } else { ContainerPhase::Running };

@@ -14,7 +14,7 @@ const KEYS: &str = "/run/keys";
 pub const OPERATOR_KEY: &str = "/run/keys/operator.key";
 
 /// Path of the secret on each host.
-const JOIN_SECRET: &str = "/run/join.secret";
+pub const JOIN_SECRET: &str = "/run/join.secret";
 
 /// Creates a secret on the machine of the `operator`, which can be one of the hosts, and starts peers with it.
 #[track_caller]

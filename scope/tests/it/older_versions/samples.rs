@@ -233,6 +233,7 @@ fn workload_report() -> WorkloadReport {
     ];
     WorkloadReport {
         certificates: Vec::new(),
+        logs: Vec::new(),
         subject: endpoint("shop/api"),
         servers: states.map(dependency).into(),
         ports_serving_outside: vec![443],
@@ -269,6 +270,7 @@ pub(super) fn problem() -> Problem {
         summary: "shop/db is paused".to_owned(),
         impact: "shop/api cannot reach it".to_owned(),
         evidence: vec!["shop/db is paused".to_owned()],
+        logs: Vec::new(),
         affected: vec![client.name.clone()],
         since: from,
         until,

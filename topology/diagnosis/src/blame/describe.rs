@@ -4,14 +4,14 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use topology::Timestamp;
-use topology::model::fact::SymptomEndpoint;
+use topology::model::fact::{LogClass, LogNote, SymptomEndpoint};
 
 use super::finding::{Detail, Finding};
-use super::graph::{Graph, Node, Reached};
+use super::graph::{Graph, KnownLog, Node, Reached};
 use super::incident::Incident;
 use super::rules::{EFFECT_LATER_MS, Reason, hides};
 use super::{BEFORE_CHANGE_MS, is_within};
-use crate::problem::{LIST_MAX, Problem, ProblemEdge, Severity};
+use crate::problem::{LIST_MAX, Problem, ProblemEdge, QuotedLog, Severity};
 use crate::statement::{Kind, KindClass, Weight};
 use crate::wording::{cut, listed};
 
@@ -41,6 +41,7 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
 
     let severity = incident.severity(graph).unwrap_or(Severity::Warning);
     let suspects = description.suspects();
+    let logs = description.logs(&suspects);
     let (kind, summary) = description.summary(&suspects);
     let affected = description.affected(severity);
     let path = description.path();
@@ -49,9 +50,10 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
     );
     Problem {
         basis: incident.cause.basis(),
-        summary: cut(summary),
+        summary: cut(summary + &description.cause_in_log(kind).unwrap_or_default()),
         impact: cut(description.impact(&edges, &affected, &path)),
-        evidence: names(description.evidence()),
+        evidence: names(description.evidence(&logs)),
+        logs: logs.iter().map(|(name, log)| quoted(name, log)).collect(),
         suspects: names(suspects),
         path: names(path),
         affected: names(affected),
@@ -59,6 +61,22 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
         parties: description.parties().into_iter().take(LIST_MAX).collect(),
         edges: edges.into_iter().take(LIST_MAX).cloned().collect(),
         ..Problem::new(&cut(subject.clone()), kind, severity, since)
+    }
+}
+
+fn quoted(name: &str, KnownLog { host, note, .. }: &KnownLog) -> QuotedLog {
+    let LogNote { container, since, class, count, .. } = note.clone();
+    QuotedLog { name: cut(name.to_owned()), host: host.clone(), container, quote: since.0, class, count }
+}
+
+fn log_evidence(name: &str, note: &LogNote) -> String {
+    match (note.is_before_crash, note.class, note.count) {
+        (true, LogClass::Other, _) => format!("the last lines in the log of {name} probably say why it ended"),
+        (true, class, _) => format!("the log of {name} reports {class} just before the end"),
+        (false, LogClass::Other, 1) => format!("the log of {name} has a new error"),
+        (false, LogClass::Other, count) => format!("the log of {name} has a new error, at least {count} times"),
+        (false, class, 1) => format!("the log of {name} now reports {class}"),
+        (false, class, count) => format!("the log of {name} now reports {class}, at least {count} times"),
     }
 }
 
@@ -106,10 +124,11 @@ impl<'g> Description<'g> {
                     ),
                 }
             }
+            (Reason::Log, _) if seen_at == subject => (kind, format!("{subject} {seen}")),
             (Reason::OpaqueEdge, _) if lead.makes_wait() => {
                 (probable_kind, format!("{subject} probably does not respond in time: its client {seen_at} {seen}"))
             }
-            (Reason::OpaqueEdge, _) => {
+            (Reason::OpaqueEdge | Reason::Log, _) => {
                 (probable_kind, format!("{subject} is probably the cause: its client {seen_at} {seen}"))
             }
             (Reason::Fault | Reason::DeepestHarm, _) if !self.incident.fellows.is_empty() => {
@@ -126,10 +145,30 @@ impl<'g> Description<'g> {
         }
     }
 
+    /// The logs of the subject and of the suspects that have something to say.
+    fn logs(&self, suspects: &[&'g str]) -> Vec<(&'g str, &'g KnownLog)> {
+        let names = if suspects.is_empty() { &[self.subject][..] } else { suspects };
+        names.iter().filter_map(|name| Some((*name, self.graph.find(name)?.1.log(self.since)?))).collect()
+    }
+
+    /// The end of the summary, if it only says that the subject fails, and the log says why.
+    fn cause_in_log(&self, kind: Kind) -> Option<String> {
+        let lacks_cause = matches!(
+            kind,
+            Kind::Crashed | Kind::CrashLoop | Kind::FailedStart | Kind::StartLimit | Kind::Failing | Kind::Unhealthy
+        );
+        let class = self.node?.log(self.since)?.note.class;
+        let owner =
+            if self.seen_at == self.subject { "its log".to_owned() } else { format!("the log of {}", self.subject) };
+        (lacks_cause && self.lead.error_class().is_none() && class != LogClass::Other)
+            .then(|| format!("; {owner} reports {class}"))
+    }
+
     /// Empty if the evidence does not end at an opaque edge or at a comparison.
     fn suspects(&self) -> Vec<&'g str> {
         let is_sure = self.seen_at == self.subject
-            && (self.lead.requests().is_none() || !matches!(self.incident.cause.reason, Reason::DeepestHarm));
+            && (self.lead.requests().is_none()
+                || !matches!(self.incident.cause.reason, Reason::DeepestHarm | Reason::Log));
         if is_sure {
             return Vec::new();
         }
@@ -139,7 +178,11 @@ impl<'g> Description<'g> {
             server.node.servers.values().chain([server.edge]).any(|edge| edge.has_just_ended(self.since))
         };
         hidden.sort_by_key(|server| {
-            (!has_lost_traffic(server), !server.node.servers.values().any(|edge| edge.is_opaque))
+            (
+                server.node.log(self.since).is_none(),
+                !has_lost_traffic(server),
+                !server.node.servers.values().any(|edge| edge.is_opaque),
+            )
         });
         let mut suspects = vec![self.subject];
         for name in [self.seen_at].into_iter().chain(hidden.iter().map(|server| server.name)) {
@@ -151,7 +194,7 @@ impl<'g> Description<'g> {
     }
 
     /// The observations about the cause, its changes, and one sentence for each effect.
-    fn evidence(&self) -> Vec<String> {
+    fn evidence(&self, logs: &[(&str, &KnownLog)]) -> Vec<String> {
         let fellows = self.incident.fellows.iter().flat_map(|fellow| &self.graph.node(fellow).findings);
         let of_lead = self.graph.node(self.seen_at).findings.iter().filter(|_| self.seen_at != self.subject);
         let findings: Vec<&Finding> = self.own_findings().iter().chain(fellows).chain(of_lead).collect();
@@ -166,6 +209,7 @@ impl<'g> Description<'g> {
             !(is_pending && with_lasting.contains(name) || finding.is_from_client() && with_own_figures.contains(name))
         });
         let mut evidence: Vec<String> = needed.flat_map(|finding| finding.evidence.clone()).collect();
+        evidence.extend(logs.iter().map(|(name, log)| log_evidence(name, &log.note)));
         evidence.extend(self.change());
         evidence.extend(self.reasoning());
         let effects = self

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::net::SocketAddr;
 
 use topology::cluster::HostEntry;
-use topology::model::fact::{Degradation, Dependency, SymptomEndpoint, SymptomKind, Traffic, Visibility};
+use topology::model::fact::{
+    Degradation, Dependency, LogClass, LogNote, SymptomEndpoint, SymptomKind, Traffic, Visibility,
+};
 use topology::{HostId, Timestamp};
 
 use super::facts::{Facts, Reported, reports};
@@ -31,6 +33,7 @@ pub(super) struct Node {
     pub(super) findings: Vec<Finding>,
     /// The oldest is first.
     pub(super) changes: Vec<KnownChange>,
+    pub(super) logs: Vec<KnownLog>,
     /// One of its replicas. `None` if it is known only as the client in a symptom.
     pub(super) endpoint: Option<SymptomEndpoint>,
     pub(super) servers: BTreeMap<String, Edge>,
@@ -47,6 +50,15 @@ pub(super) struct KnownChange {
     pub(super) predicate: String,
     /// All its parts.
     pub(super) text: String,
+}
+
+/// A log of a workload that can explain a problem.
+#[derive(Debug)]
+pub(super) struct KnownLog {
+    pub(super) host: HostId,
+    /// The beginning of that problem, by the clock of this peer.
+    pub(super) since: Timestamp,
+    pub(super) note: LogNote,
 }
 
 /// The use of one node by another one, on all hosts.
@@ -232,6 +244,11 @@ impl<'a> Graph<'a> {
             let subject = self.facts.own(host, &report.subject);
             let node = self.add_node(&subject);
             node.ports_serving_outside.extend(&report.ports_serving_outside);
+            node.logs.extend(report.logs.iter().map(|note| KnownLog {
+                host: host.graph.peer.clone(),
+                since: host.clock.ours(note.since),
+                note: note.clone(),
+            }));
             node.changes.extend(report.changes.iter().map(|change| KnownChange {
                 at: host.clock.ours(change.at),
                 predicate: main_part(change),
@@ -335,6 +352,12 @@ impl Node {
     pub(super) fn since(&self) -> Option<Timestamp> {
         let critical = self.findings.iter().filter(|finding| finding.is_critical()).map(|finding| finding.since).min();
         critical.or(self.best().map(|best| best.since))
+    }
+
+    /// The log that says the most about harm that began at a time.
+    pub(super) fn log(&self, harm: Timestamp) -> Option<&KnownLog> {
+        let logs = self.logs.iter().filter(|log| is_within(log.since, harm, [EFFECT_LATER_MS; 2]));
+        logs.min_by_key(|log| (!log.note.is_before_crash, log.note.class == LogClass::Other, &log.note.container))
     }
 
     pub(super) fn has(&self, kind: Kind) -> bool {

@@ -93,7 +93,7 @@ impl Cause<'_> {
             Reason::Fault => Basis::Fault,
             Reason::Change(_) => Basis::Change,
             Reason::Comparison(_) => Basis::Comparison,
-            Reason::OpaqueEdge => Basis::OpaqueEdge,
+            Reason::OpaqueEdge | Reason::Log => Basis::OpaqueEdge,
             Reason::DeepestHarm => Basis::DeepestHarm,
         }
     }

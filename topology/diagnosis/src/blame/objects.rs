@@ -86,7 +86,8 @@ fn subject(cluster: &Cluster, object: &Object, name: &str) -> String {
 }
 
 /// Adds the cluster to the name of a pod's workload, if the mesh has several Kubernetes clusters.
-pub(super) fn qualified(cluster: &Cluster, endpoint: SymptomEndpoint) -> SymptomEndpoint {
+#[must_use]
+pub fn qualified(cluster: &Cluster, endpoint: SymptomEndpoint) -> SymptomEndpoint {
     let name = || {
         let graph = &cluster.host(endpoint.host.as_ref()?)?.graph;
         let (namespace, name) = endpoint.name.split_once('/').filter(|(project, _)| *project != graph.name())?;

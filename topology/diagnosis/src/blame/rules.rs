@@ -19,7 +19,7 @@ pub(super) const TOGETHER_MS: u64 = 60_000;
 /// An effect begins at most this many milliseconds after its cause. Later harm is a problem of its own.
 pub(super) const EFFECT_LATER_MS: u64 = 300_000;
 
-const RULES: [for<'g> fn(&Case<'g>) -> Option<Verdict<'g>>; 13] = [
+const RULES: [for<'g> fn(&Case<'g>) -> Option<Verdict<'g>>; 14] = [
     is_harmless_or_over,
     has_ended_with_its_runtime,
     uses_full_file_system_of_its_host,
@@ -30,6 +30,7 @@ const RULES: [for<'g> fn(&Case<'g>) -> Option<Verdict<'g>>; 13] = [
     depends_on_earlier_harm,
     fails_only_for_some_clients,
     names_the_cause_of_its_errors,
+    one_suspect_logs_new_errors,
     mirrors_an_opaque_server,
     has_only_an_opaque_server,
     waits_for_its_last_opaque_server,
@@ -60,6 +61,8 @@ pub(super) enum Reason<'g> {
     /// With the names of the clients that succeed.
     Comparison(Vec<&'g str>),
     OpaqueEdge,
+    /// Of the suspects at opaque edges, its log has new errors.
+    Log,
     DeepestHarm,
 }
 
@@ -206,6 +209,25 @@ fn fails_only_for_some_clients<'g>(case: &Case<'g>) -> Option<Verdict<'g>> {
 /// The code of the errors says what is wrong, so the servers behind the subject are no suspects.
 fn names_the_cause_of_its_errors<'g>(case: &Case<'g>) -> Option<Verdict<'g>> {
     case.best.error_class().map(|_| case.blame(case.name, Reason::Fault))
+}
+
+/// Of the suspects at opaque edges, the deepest one with new errors in its log is the cause. Its clients log errors as an effect, so the
+/// subject itself counts only if they are about its own code or files.
+fn one_suspect_logs_new_errors<'g>(case: &Case<'g>) -> Option<Verdict<'g>> {
+    case.best.requests()?;
+    let hidden_behind = |name| case.graph.servers_of(name, |edge| hides(edge, case.best));
+    let logs_errors = |server: &Reached<'_>| server.node.log(case.since).is_some();
+    let hidden = hidden_behind(case.name);
+    let subject = if hidden.iter().any(logs_errors) {
+        let is_deepest = |server: &&Reached<'g>| !hidden_behind(server.name).iter().any(logs_errors);
+        only(hidden.iter().filter(|server| logs_errors(server)).filter(is_deepest))?.name
+    } else {
+        case.node
+            .log(case.since)
+            .filter(|log| log.note.class.is_own_fault() && !hidden.is_empty())
+            .map(|_| case.name)?
+    };
+    Some(case.blame(subject, Reason::Log))
 }
 
 /// The subject fails one request for each request that it sends to a server whose errors scope cannot see.

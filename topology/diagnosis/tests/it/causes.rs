@@ -3,6 +3,7 @@
 mod changes;
 mod comparisons;
 mod faults;
+mod logs;
 mod opaque_edges;
 
 use std::net::Ipv4Addr;

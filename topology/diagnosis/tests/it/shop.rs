@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use diagnosis::{Judge, Moment, Problem, Severity, diagnose};
+use diagnosis::{Judge, LogReading, Moment, Problem, Severity, diagnose};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
     Container, ContainerExit, ContainerState, Direction, ExitCause, Fact, Failure, Flow, FlowKey, FlowOwner, Host,
@@ -89,6 +89,9 @@ pub(crate) struct Shop {
     pub(crate) now: Moment,
     /// The signals that each round repeats, with their hosts.
     pub(crate) signals: Vec<(&'static str, Signal)>,
+    /// What the judges get when they ask for a log, and how often they have asked.
+    pub(crate) logs: Vec<LogReading>,
+    pub(crate) log_readings: usize,
     /// The serial number of a flow is its position, from 1.
     flows: Vec<FlowKey>,
     /// Whether the judges publish only symptoms, as those of 0.2.0 do.
@@ -117,6 +120,8 @@ impl Shop {
             judges,
             now,
             signals: Vec::new(),
+            logs: Vec::new(),
+            log_readings: 0,
             flows: Vec::new(),
             lacks_reports: false,
             was_critical: false,
@@ -217,7 +222,10 @@ impl Shop {
                 let signals: Vec<Signal> =
                     self.signals.iter().filter(|(at, _)| at == host).map(|(_, signal)| signal.clone()).collect();
                 let own = self.own_facts.as_mut().and_then(|all| all.get_mut(*host)).map(ClusterWriter::cluster);
-                judge.round(self.now, own.as_ref().unwrap_or(&cluster), &signals);
+                let is_wanted = |log: &&LogReading| judge.log_requests().iter().any(|it| it.container == log.container);
+                let logs: Vec<LogReading> = self.logs.iter().filter(is_wanted).cloned().collect();
+                self.log_readings += judge.log_requests().len();
+                judge.round(self.now, own.as_ref().unwrap_or(&cluster), &signals, &logs);
                 let new = judge.facts().filter(|fact| !(self.lacks_reports && matches!(fact, Fact::Workload(_))));
                 self.writer.apply(&peer(host), old.map(FactChange::Remove).chain(new.map(FactChange::put)));
             }

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Certificate, Change, Symptom, SymptomEndpoint};
+use super::{Certificate, Change, LogNote, Symptom, SymptomEndpoint};
 use crate::model::id::Timestamp;
 use crate::model::text::{self, stable_hash};
 
@@ -32,6 +32,9 @@ pub struct WorkloadReport {
     /// Those of its TLS listeners, the first to end first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificates: Vec<Certificate>,
+    /// The logs of its containers that can explain a current problem.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub logs: Vec<LogNote>,
 }
 
 /// One port of a server that a workload uses.
@@ -99,6 +102,7 @@ impl WorkloadReport {
             changes: Vec::new(),
             pending: Vec::new(),
             certificates: Vec::new(),
+            logs: Vec::new(),
         }
     }
 
@@ -118,6 +122,7 @@ impl WorkloadReport {
         self.pending = self.pending.into_iter().take(Self::PENDING_MAX).map(Symptom::bounded).collect();
         self.certificates.truncate(Certificate::PER_WORKLOAD_MAX);
         self.certificates.iter_mut().for_each(|certificate| text::limit(&mut certificate.name));
+        self.logs.truncate(LogNote::PER_WORKLOAD_MAX);
         text::limit(&mut self.subject.name);
         self.servers.iter_mut().for_each(|dependency| text::limit(&mut dependency.server.name));
         self

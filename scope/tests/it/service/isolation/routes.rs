@@ -55,7 +55,7 @@ pub(super) fn path(route: &str, kind: ViewKind, host: PeerId) -> String {
         // The first process of this container has a flow to the first container.
         "{source}" => node(&ids[2]),
         "{object}" => "one:Deployment:shop:web".to_owned(),
-        "{pid}" => "100".to_owned(),
+        "{pid}" | "{quote}" => "100".to_owned(),
         "{change}" => "stop".to_owned(),
         "{*path}" => "unknown".to_owned(),
         _ if part.starts_with('{') => panic!("{route} has the new placeholder {part}; give it a value here"),

@@ -1,0 +1,227 @@
+//! Decides which logs of this host a problem needs, and keeps the messages that explain it. Their text never becomes a fact.
+//!
+//! A log is read a few times after the beginning of a problem, and never without one.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
+
+use logs::{Excerpt, Line, QuotedMessage, explain};
+use serde::{Deserialize, Serialize};
+use topology::model::fact::{Container, ContainerExit, ExitCause, LogNote, SymptomEndpoint};
+use topology::model::workload::has_log;
+use topology::{ContainerId, Timestamp};
+
+use super::{RECENT, Reports, Round};
+use crate::blame::{diagnose, qualified};
+use crate::problem::Problem;
+
+/// The first errors can be this many milliseconds older than the first symptom, because hosts sample at intervals.
+const EARLIER_MS: u64 = 20_000;
+
+/// The beginning of a problem moves when its symptoms change. After this many milliseconds, it is another problem.
+const SAME_PROBLEM_MS: u64 = 300_000;
+
+/// The diagnosis of a large mesh is expensive. So it runs only at this interval, and when this host has a new symptom.
+const DIAGNOSIS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// A workload stays a suspect for this time after the last problem has named it.
+const SUSPECTED_FOR: Duration = Duration::from_secs(30);
+
+/// The pauses between the readings of a log. A later crash leads to a further reading, after the last of these pauses.
+const PAUSES: [Duration; 3] = [Duration::from_secs(10), Duration::from_secs(30), Duration::from_secs(60)];
+
+/// Maximum number of suspected workloads, and of logs that one round asks for.
+const SUSPECTS_MAX: usize = 64;
+const REQUESTS_MAX: usize = 8;
+
+/// Maximum number of quotes, each of at most 17 KB. The oldest is forgotten. A single workload cannot displace all others.
+const QUOTES_MAX: usize = 256;
+const PER_WORKLOAD_MAX: usize = 16;
+
+/// The judge wants the lines of a log from before and after a time.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LogRequest {
+    /// A container or a unit of this host.
+    pub container: ContainerId,
+    /// The time before which the log shows what is usual.
+    pub beginning: Timestamp,
+}
+
+/// The response to a [`LogRequest`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogReading {
+    /// The container of the request.
+    pub container: ContainerId,
+    /// See [`Excerpt::lines`].
+    pub lines: Vec<Line>,
+    /// See [`Excerpt::has_start`].
+    pub has_start: bool,
+}
+
+/// The messages of one log that explain one problem.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Quote {
+    /// The name of the workload.
+    workload: String,
+    /// What other hosts learn about it.
+    note: LogNote,
+    /// The best one is first.
+    pub messages: Vec<QuotedMessage>,
+}
+
+impl Quote {
+    /// Whether a [`QuotedLog`](crate::QuotedLog) with this container and this number means it.
+    #[must_use]
+    pub fn is_called(&self, container: &str, number: u64) -> bool {
+        self.note.container.as_str() == container && self.note.since.0 == number
+    }
+}
+
+/// A workload of this host that a problem names as its subject or as a suspect.
+#[derive(Debug)]
+struct Suspect {
+    /// The beginning of the problem.
+    since: Timestamp,
+    named_at: Duration,
+    /// The containers whose logs matter.
+    logs: HashMap<ContainerId, Schedule>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Schedule {
+    readings: usize,
+    due_at: Duration,
+    /// The last crash that a reading has covered.
+    crash: Option<Timestamp>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Quotes {
+    /// By the name of the workload.
+    suspects: BTreeMap<String, Suspect>,
+    /// The oldest is first.
+    pub(super) all: Vec<Quote>,
+    /// The serial number of the newest symptom of this host.
+    newest_symptom: Option<u32>,
+    diagnosis_due: Duration,
+    /// Those of the last round.
+    pub(super) requests: Vec<LogRequest>,
+}
+
+impl Quotes {
+    pub(super) fn round(&mut self, round: Round<'_>, readings: &[LogReading]) {
+        self.requests.clear();
+        self.suspects.retain(|_, suspect| round.now.uptime - suspect.named_at <= SUSPECTED_FOR);
+        let newest = round.host.graph.symptoms.keys().max().copied();
+        if std::mem::replace(&mut self.newest_symptom, newest) != newest || round.now.uptime >= self.diagnosis_due {
+            self.diagnosis_due = round.now.uptime + DIAGNOSIS_INTERVAL;
+            let problems = diagnose(round.cluster);
+            if !problems.is_empty() {
+                self.find_suspects(round, &problems);
+            }
+        }
+        for reading in readings {
+            self.quote(round, reading);
+        }
+    }
+
+    pub(super) fn add_to(&self, reports: &mut Reports, round: Round<'_>) {
+        for quote in self.all.iter().rev() {
+            if self.suspects.get(&quote.workload).is_some_and(|suspect| suspect.since == quote.note.since) {
+                let host = Some(round.host.graph.peer.clone());
+                let container = Some(quote.note.container.clone());
+                let notes = &mut reports.of(&SymptomEndpoint { name: quote.workload.clone(), host, container }).logs;
+                notes.extend((notes.len() < LogNote::PER_WORKLOAD_MAX).then(|| quote.note.clone()));
+            }
+        }
+    }
+
+    fn find_suspects(&mut self, round: Round<'_>, problems: &[Problem]) {
+        let graph = &round.host.graph;
+        let mut problem_of = HashMap::new();
+        for problem in problems.iter().rev() {
+            problem_of.extend(problem.suspects.iter().chain([&problem.subject]).map(|name| (name.as_str(), problem)));
+        }
+        let mut workloads = BTreeMap::<String, (&Problem, Vec<&Container>)>::new();
+        for container in graph.containers.values().filter(|container| has_log(container)) {
+            let endpoint = SymptomEndpoint::of_container(graph, container);
+            if let Some(problem) = problem_of.get(&*qualified(round.cluster, endpoint.clone()).name) {
+                workloads.entry(endpoint.name).or_insert((problem, Vec::new())).1.push(container);
+            }
+        }
+        for (name, (problem, mut containers)) in workloads {
+            let is_party = |id| problem.parties.iter().any(|party| party.container.as_ref() == Some(id));
+            containers.sort_by_key(|container| {
+                let crash = crash_of(container, problem.since);
+                Reverse((crash, is_party(&container.id), container.state.has_processes(), container.created_at))
+            });
+            containers.truncate(LogNote::PER_WORKLOAD_MAX);
+            self.suspect(round, name, problem.since, &containers);
+        }
+    }
+
+    /// Notes a suspect, and asks for those of its logs that are due.
+    fn suspect(&mut self, round: Round<'_>, name: String, since: Timestamp, containers: &[&Container]) {
+        let now = round.now.uptime;
+        let known = self.suspects.remove(&name).filter(|known| known.since.0.abs_diff(since.0) <= SAME_PROBLEM_MS);
+        // The peer can have restarted during the problem.
+        let is_same = |quote: &&Quote| quote.workload == name && quote.note.since.0.abs_diff(since.0) <= EARLIER_MS;
+        let since = self.all.iter().find(is_same).map_or(since, |quote| quote.note.since);
+        let mut suspect = known.unwrap_or_else(|| Suspect { since, named_at: now, logs: HashMap::new() });
+        if self.suspects.len() == SUSPECTS_MAX {
+            return;
+        }
+        suspect.named_at = now;
+        suspect.logs.retain(|id, _| containers.iter().any(|container| container.id == *id));
+        // The errors of today say nothing about a warning from last week.
+        let is_recent = suspect.since.seconds_until(round.now.at) <= RECENT.as_secs();
+        for container in containers {
+            let schedule = suspect.logs.entry(container.id.clone()).or_default();
+            let crash = crash_of(container, suspect.since);
+            let is_wanted = (is_recent && schedule.readings <= PAUSES.len()) || crash > schedule.crash;
+            if is_wanted && now >= schedule.due_at && self.requests.len() < REQUESTS_MAX {
+                let pause = PAUSES[schedule.readings.min(PAUSES.len() - 1)];
+                *schedule = Schedule { readings: schedule.readings + 1, due_at: now + pause, crash };
+                self.requests.push(LogRequest { container: container.id.clone(), beginning: beginning(suspect.since) });
+            }
+        }
+        self.suspects.insert(name, suspect);
+    }
+
+    /// Keeps the result of a reading. If it has none, an earlier one stays.
+    fn quote(&mut self, round: Round<'_>, LogReading { container, lines, has_start }: &LogReading) -> Option<()> {
+        let (workload, suspect) = self.suspects.iter().find(|(_, suspect)| suspect.logs.contains_key(container))?;
+        let since = suspect.since;
+        let crash = suspect.logs[container].crash.map(Timestamp::exact);
+        let messages = explain(Excerpt {
+            lines,
+            has_start: *has_start,
+            beginning: beginning(since).exact(),
+            now: round.now.at.exact(),
+            crash,
+        });
+        let QuotedMessage { class, count, .. } = *messages.first()?;
+        let note = LogNote { container: container.clone(), since, class, count, is_before_crash: crash.is_some() };
+        self.all.retain(|old| (&old.note.container, old.note.since) != (container, since));
+        self.all.push(Quote { workload: workload.clone(), note, messages });
+        let mut of_workload = self.all.iter().enumerate().filter(|(_, quote)| quote.workload == *workload);
+        let (oldest, _) = of_workload.next()?;
+        if of_workload.count() >= PER_WORKLOAD_MAX {
+            self.all.remove(oldest);
+        } else if self.all.len() > QUOTES_MAX {
+            self.all.remove(0);
+        }
+        Some(())
+    }
+}
+
+fn beginning(since: Timestamp) -> Timestamp {
+    Timestamp(since.0.saturating_sub(EARLIER_MS))
+}
+
+/// When a container has last ended by itself during a problem. A program that is killed has no last words.
+fn crash_of(container: &Container, since: Timestamp) -> Option<Timestamp> {
+    let exit = container.last_exit.filter(|exit| exit.is_failure() && exit.at >= beginning(since))?;
+    (exit.cause != ExitCause::OutOfMemory && exit.code != ContainerExit::KILLED).then_some(exit.at)
+}

@@ -1,0 +1,68 @@
+//! Logs that explain a problem.
+
+use ::logs::Line;
+use diagnosis::LogReading;
+use topology::model::fact::{ExitCause, LogClass};
+
+use super::*;
+
+/// Lets a service write a line now.
+fn write(shop: &mut Shop, service: Service, text: &str) {
+    let line = Line { time: shop.now.at.exact(), text: text.to_owned(), ..Line::default() };
+    shop.logs.push(LogReading { container: service.container().id, lines: vec![line], has_start: true });
+}
+
+/// `api` fails, and scope cannot see the errors of its servers `payment` and `admin`.
+fn fail_in_front_of_opaque_servers(logs: &[(Service, &str)]) -> Shop {
+    let mut shop = busy_shop();
+    shop.open(API, Direction::Outgoing, ADMIN_AT);
+    shop.see_api();
+    shop.fail_api();
+    logs.iter().for_each(|(service, text)| write(&mut shop, *service, text));
+    shop.pass(60);
+    shop
+}
+
+#[test]
+fn a_log_is_read_only_a_few_times_and_opens_no_problem() {
+    let mut shop = busy_shop();
+    write(&mut shop, DB, "FATAL out of memory");
+    shop.pass(120);
+    assert_eq!((shop.lines().len(), shop.log_readings), (0, 0));
+    shop.exit(DB, 1, ExitCause::Unknown);
+    shop.pass(1200);
+    assert_eq!(shop.log_readings, 4);
+}
+
+#[test]
+fn the_facts_have_the_class_of_the_last_words_and_only_the_judge_has_their_text() {
+    let mut shop = busy_shop();
+    write(&mut shop, DB, "FATAL unknown option \"zebra\"");
+    shop.lose_db(1, ExitCause::Unknown);
+    shop.pass(60);
+    let problem = shop.problem();
+    assert_eq!(problem.summary, "shop/db has crashed: exit code 1; its log reports an invalid configuration");
+    let [log] = &problem.logs[..] else { panic!("{problem:?}") };
+    assert_eq!((&*log.name, log.class), ("shop/db", LogClass::InvalidConfiguration));
+    let judge = &shop.judges["a"];
+    assert!(!format!("{problem:?} {:?}", Vec::from_iter(judge.facts())).contains("zebra"));
+    let quote = judge.quotes().iter().find(|quote| quote.is_called(log.container.as_str(), log.quote)).unwrap();
+    assert_eq!(log.evidence(&quote.messages[0]), "shop/db logs: FATAL unknown option \"zebra\"");
+}
+
+#[test]
+fn a_new_error_decides_between_suspects() {
+    let effect = (API, "ERROR the request to a server has timed out");
+    let cases: [(&[_], _); 5] = [
+        (&[effect], ("shop/api", Basis::DeepestHarm)),
+        (&[effect, (ADMIN, "ERROR no price")], ("shop/admin", Basis::OpaqueEdge)),
+        (&[effect, (PAYMENT, "ERROR no price")], ("shop/payment", Basis::OpaqueEdge)),
+        (&[(ADMIN, "ERROR no price"), (PAYMENT, "ERROR no price")], ("shop/api", Basis::DeepestHarm)),
+        (&[(API, "TypeError: price is not a function")], ("shop/api", Basis::OpaqueEdge)),
+    ];
+    for (logs, want) in cases {
+        let problem = fail_in_front_of_opaque_servers(logs).problem();
+        assert_eq!((&*problem.subject, problem.basis), want, "{problem:#?}");
+        assert_eq!(problem.logs.len(), logs.len(), "{problem:#?}");
+    }
+}

@@ -1,0 +1,57 @@
+//! Selects the lines of a search.
+
+use regex::{Regex, RegexBuilder};
+
+use crate::{Level, Line, without_escapes};
+
+/// Maximum size of a compiled pattern. The time of a search is at most proportional to it.
+const COMPILED_BYTES_MAX: usize = 1 << 20;
+
+/// The pattern of a search is no regular expression, or too large.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct BadPattern(String);
+
+/// The lines that somebody wants to see. The default accepts all.
+#[derive(Clone, Debug, Default)]
+pub struct Filter {
+    pattern: Option<Regex>,
+    level: Option<Level>,
+}
+
+impl Filter {
+    /// Accepts the lines that match a regular expression, in upper or lower case, and have at least a level.
+    ///
+    /// # Errors
+    /// If the pattern is not valid in the [syntax of the crate regex](https://docs.rs/regex/1/regex/#syntax), which guarantees linear time.
+    pub fn new(pattern: Option<&str>, level: Option<Level>) -> Result<Self, BadPattern> {
+        let compile = |source| RegexBuilder::new(source).case_insensitive(true).size_limit(COMPILED_BYTES_MAX).build();
+        // The lines before the last one draw the position of the mistake.
+        let reason = |error: regex::Error| error.to_string().lines().last().unwrap_or_default().replace("error: ", "");
+        Ok(Self { pattern: pattern.map(compile).transpose().map_err(|error| BadPattern(reason(error)))?, level })
+    }
+
+    /// Whether it accepts all lines.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.pattern.is_none() && self.level.is_none()
+    }
+
+    /// Whether it needs the levels of the lines.
+    #[must_use]
+    pub fn has_level(&self) -> bool {
+        self.level.is_some()
+    }
+
+    /// Whether a line matches the pattern. Colours do not count.
+    #[must_use]
+    pub fn accepts_text(&self, line: &Line) -> bool {
+        self.pattern.as_ref().is_none_or(|pattern| pattern.is_match(&without_escapes(&line.text)))
+    }
+
+    /// Whether a level is high enough. A message without one counts as [`Level::Info`].
+    #[must_use]
+    pub fn accepts_level(&self, level: Option<Level>) -> bool {
+        Some(level.unwrap_or(Level::Info)) >= self.level
+    }
+}

@@ -1,0 +1,34 @@
+//! Understands the text of logs. It does no IO and reads no clock. All its input is hostile: anybody who can send a request to an
+//! application can write into its log.
+//!
+//! ```text
+//!                                    ┌─▶ Filter ───▶ the lines of a search
+//! bytes ─▶ LineSplitter ─▶ Outliner ─┤
+//!                                    └─▶ explain ──▶ the messages that explain a problem
+//! ```
+//!
+//! - A *line* has the time at which the container runtime has received it.
+//! - A *message* is a line with those that continue it, such as a stack trace. It has a [`Level`] and a headline.
+//! - A *template* is what similar messages have in common. [`explain`] uses templates to find the messages that are new.
+#![forbid(unsafe_code)]
+
+mod class;
+mod explanation;
+mod filter;
+mod level;
+mod line;
+mod message;
+mod outline;
+mod record;
+mod template;
+
+pub use explanation::{Excerpt, QuotedMessage, explain};
+pub use filter::{BadPattern, Filter};
+pub use level::{Level, UnknownLevel};
+pub use line::{Line, LineSplitter, cleaned, without_escapes};
+pub use outline::{Outline, Outliner, Part};
+
+/// Compiles one of our own patterns. They need only ASCII, which is much faster at word boundaries.
+fn pattern(source: &str) -> regex::bytes::Regex {
+    regex::bytes::RegexBuilder::new(source).unicode(false).build().expect("tests use each pattern")
+}

@@ -1,0 +1,96 @@
+//! Problems of programs that keep running.
+
+use logs::{Excerpt, Line, QuotedMessage, explain};
+use topology::model::fact::LogClass;
+
+use crate::{at, written};
+
+/// The problem begins at 1,000 s, and the log is read 40 s later. `#` in a text becomes its time.
+fn quotes(log: &[(std::ops::Range<i64>, &str)]) -> Vec<QuotedMessage> {
+    let repeated = |(times, text): &(std::ops::Range<i64>, &str)| -> Vec<Line> {
+        times.clone().flat_map(|time| written(time, &text.replace('#', &time.to_string()))).collect()
+    };
+    let mut lines: Vec<Line> = log.iter().flat_map(repeated).collect();
+    lines.sort_by_key(|line| line.time);
+    explain(Excerpt {
+        lines: &lines,
+        beginning: at(1000),
+        has_start: lines[0].time >= at(1000),
+        now: at(1040),
+        crash: None,
+    })
+}
+
+fn headlines(log: &[(std::ops::Range<i64>, &str)]) -> Vec<String> {
+    quotes(log).into_iter().map(|quote| quote.headline).collect()
+}
+
+#[test]
+fn errors_that_are_usual_are_not_quoted_although_their_words_differ() {
+    let log = [
+        (900..1000, "ERROR cannot send the newsletter to alice in request #"),
+        (1000..1040, "ERROR cannot send the newsletter to bob in request #"),
+        (1010..1040, "INFO job # waits"),
+        (1020..1030, "ERROR job # has no price"),
+    ];
+    let [quote] = &quotes(&log)[..] else { panic!("{:?}", headlines(&log)) };
+    assert_eq!((&*quote.headline, quote.count, quote.time), ("ERROR job 1020 has no price", 10, at(1020)));
+}
+
+#[test]
+fn an_error_is_new_again_after_a_long_silence_if_it_is_frequent() {
+    assert_eq!(headlines(&[(100..200, "ERROR no price"), (1010..1040, "ERROR no price")]), ["ERROR no price"]);
+    assert_eq!(headlines(&[(100..101, "ERROR no price"), (1010..1011, "ERROR no price")]), [""; 0]);
+}
+
+#[test]
+fn a_short_baseline_proves_nothing_about_a_rare_error() {
+    let busy = |errors| headlines(&[(990..1040, "INFO a\nINFO b"), (errors, "ERROR no price")]);
+    assert_eq!((busy(1010..1012).len(), busy(1010..1040).len()), (0, 1));
+}
+
+#[test]
+fn structured_lines_give_their_message_and_their_error() {
+    let cases = [
+        (
+            r#"{"level":"error","msg":"cannot save","error":"open /data/x: permission denied","id":#}"#,
+            "cannot save: open /data/x: permission denied",
+            LogClass::PermissionDenied,
+        ),
+        (
+            r#"{"level":50,"err":{"message":"connect ECONNREFUSED"},"msg":"failed"}"#,
+            "failed: connect ECONNREFUSED",
+            LogClass::ConnectionFailed,
+        ),
+        (
+            r#"{"levelname":"ERROR","message":"oops","exc_info":"Traceback (most recent call last):\n  File \"a.py\"\nKeyError: 'x'"}"#,
+            "oops: KeyError: 'x'",
+            LogClass::ProgramError,
+        ),
+        (r#"ts=# level=error msg="no \"orders\"" err="i/o timeout""#, r#"no "orders": i/o timeout"#, LogClass::Timeout),
+    ];
+    for (line, headline, class) in cases {
+        let quotes = quotes(&[(1010..1012, line)]);
+        assert_eq!(
+            quotes.iter().map(|it| (&*it.headline, it.class, it.count)).collect::<Vec<_>>(),
+            [(headline, class, 2)]
+        );
+    }
+}
+
+#[test]
+fn a_stack_trace_is_one_message_whose_headline_is_the_innermost_exception() {
+    let trace = "12:00 ERROR [main] c.s.Orders : cannot save order #\n\
+                 org.example.StoreException: cannot save\n\tat org.example.Store.save(Store.java:12)\n\
+                 Caused by: java.io.IOException: No space left on device\n\t... 3 more";
+    let [quote] = &quotes(&[(1010..1020, trace)])[..] else { panic!("not one message") };
+    assert_eq!(quote.headline, "Caused by: java.io.IOException: No space left on device");
+    assert_eq!((quote.class, quote.count, quote.lines.len()), (LogClass::DiskFull, 10, 5));
+}
+
+#[test]
+fn hostile_text_gives_a_short_quote_without_control_characters() {
+    let line = format!(r#"{{"level":"error","msg":"a\u001b[2J\rb\u0007{}\nCRITICAL forged"}}"#, "é".repeat(5000));
+    let [quote] = &quotes(&[(1010..1011, &line)])[..] else { panic!("not one message") };
+    assert!(quote.headline.len() <= 600 && !quote.headline.contains(char::is_control), "{quote:?}");
+}
