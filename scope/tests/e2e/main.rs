@@ -31,6 +31,7 @@ mod large_packets;
 mod launch;
 mod link_local_peers;
 mod logins;
+mod logs;
 mod matrix;
 mod mesh;
 mod metrics;

@@ -203,8 +203,9 @@ test("logs are followed, searched and downloaded, and continue after an interrup
   assert.equal(await logLine("first new line").locator("mark").textContent(), "line");
   await page.keyboard.press("Enter");
   await pane("Logs: web").getByText("1 of 1").waitFor();
-  await pane("Logs: web").getByRole("button", { name: "Show only lines that contain the text" }).click();
-  await logLine("INFO").waitFor({ state: "hidden" });
+  assert.equal(await logLine("INFO").count(), 0);
+  await pane("Logs: web").getByLabel("Search in the text").fill("");
+  await logLine("INFO").waitFor();
 
   const downloading = page.waitForEvent("download");
   await pane("Logs: web").getByRole("button", { name: "Download" }).click();

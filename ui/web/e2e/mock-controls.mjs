@@ -252,7 +252,8 @@ export class MockControls {
   /** The lines that a request wants. */
   linesOf({ searchParams }) {
     const since = Number(searchParams.get("since") ?? 0) * 1000;
-    const lines = this.lines.filter(([, time]) => Date.parse(time) >= since);
+    const pattern = new RegExp(searchParams.get("grep") ?? "", "i");
+    const lines = this.lines.filter(([, time, text]) => Date.parse(time) >= since && pattern.test(text));
     return lines.slice(-(searchParams.get("tail") ?? lines.length));
   }
 
@@ -273,6 +274,7 @@ export class MockControls {
       }
     };
     for (const line of this.linesOf(url)) write(line);
+    if (!url.searchParams.has("follow")) return ws.close(1000);
     const reader = { write, ws };
     this.readers.add(reader);
     ws.on("close", () => this.readers.delete(reader));

@@ -3,6 +3,7 @@ import { parseAnsi } from "../src/control/logs/ansi";
 import { FrameReader, type Channel } from "../src/control/logs/frames";
 import { LINE_CHARS_MAX, LineReader, type LogLine } from "../src/control/logs/lines";
 import { Resume } from "../src/control/logs/resume";
+import { parseStructured } from "../src/control/logs/structured";
 
 const AT = "2026-12-21T10:00:00.000000001Z";
 
@@ -30,7 +31,14 @@ test("lines are joined again, wherever the network or the other channel has spli
     ...frame("stderr", `${AT} écht\r\n`),
     ...frame("stdout", `ng line\n${AT} 2026-12-21T10:00:00Z is part of the text\nwithout a time`),
   ];
-  const line = (channel: Channel, text: string, time = AT): LogLine => ({ channel, time, text, omitted: 0 });
+  const line = (channel: Channel, text: string, time = AT): LogLine => ({
+    channel,
+    time,
+    text,
+    omitted: 0,
+    level: "",
+    isFrame: false,
+  });
   const want = [
     line("stdout", "first"),
     line("stderr", "écht"),
@@ -46,6 +54,19 @@ test("the rest of a line without an end is only counted", () => {
   expect([line?.text.length, line?.omitted]).toEqual([LINE_CHARS_MAX, 5]);
 });
 
+test("a structured line begins with its level and its message, and keeps long numbers", () => {
+  const shown = (line: string, level: string): string | undefined =>
+    parseStructured(line, level)
+      ?.spans.map((span) => span.text)
+      .join("");
+  expect(shown('{"id":12345678901234567890,"level":40,"msg":"a\\u202e"}', "warning")).toBe(
+    "WARNING a\\u202e id=12345678901234567890",
+  );
+  expect(shown('ts=1 level=info msg="a \\"b\\"" n=2', "info")).toBe('INFO a "b" n=2');
+  for (const plain of ["a=1", "sets a=1 b=2", "a=1 b=2 and more", "{not json}"])
+    expect(shown(plain, "")).toBeUndefined();
+});
+
 test("another stream is refused", () => {
   expect(() => read([1, 0, 0, 9, 0, 0, 0, 1, 65], 9)).toThrow("malformed log stream");
 });
@@ -56,6 +77,8 @@ test("after an interruption, known lines are left out", () => {
     time: `2026-12-21T10:00:00.${fraction}Z`,
     text,
     omitted: 0,
+    level: "",
+    isFrame: false,
   });
   const log = [at("1", "a"), at("2", "b"), at("2", "c"), at("2", "d"), at("3", "e")];
   for (let known = 1; known <= log.length; known++) {

@@ -38,7 +38,7 @@
 </script>
 
 {#if pane.action === "logs"}
-  <LogPane target={pane.target} {frame} />
+  <LogPane target={pane.target} problem={pane.problem} {frame} />
 {:else if pane.action === "inspect"}
   <InspectPane target={pane.target} {frame} />
 {:else}

@@ -19,6 +19,16 @@ export interface Pane {
   target: Target;
   /** The command for `exec`, with its arguments. If it is empty, the host starts the shell of the container's user. */
   command: readonly string[];
+  /** For logs that a problem has opened. */
+  problem?: ProblemPlace;
+}
+
+/** Where a log shows a problem. */
+export interface ProblemPlace {
+  /** Finds all its workloads. */
+  reference: string;
+  /** The time of the quoted line, or the beginning of the problem, in RFC 3339. */
+  time: string;
 }
 
 /** What the URL of a pane in its own window contains. */

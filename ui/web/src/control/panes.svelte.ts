@@ -49,13 +49,14 @@ export class Panes {
 
   readonly isFull = $derived(this.list.length >= PANES_MAX);
 
-  /** Opens a pane. Logs and descriptions that are already open only get the focus. */
+  /** Opens a pane. Logs and descriptions that are already open only get the focus, unless they have to show a problem. */
   open(pane: Pane): void {
     const isShared = pane.action === "logs" || pane.action === "inspect";
     const same = this.list.find(
       (open) => open.action === pane.action && targetKey(open.target) === targetKey(pane.target),
     );
-    if (isShared && same) {
+    if (same && pane.problem) this.list = this.list.filter((open) => open !== same);
+    else if (isShared && same) {
       // The focus moves only when `newest` changes, but this pane can already be the newest. So the value is reset first.
       this.newest = 0;
       void tick().then(() => (this.newest = same.key));

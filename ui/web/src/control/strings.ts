@@ -20,6 +20,10 @@ export const paneStrings = {
   lineOnlyFound: "Show only lines that contain the text",
   lineFound: (current: number, lines: number): string =>
     current > 0 ? `${current} of ${lines}` : plural(lines, "line", "lines"),
+  linePattern: "Regular expression",
+  lineContext: "Context",
+  lineFields: "Fields",
+  lineFolded: (lines: number): string => plural(lines, "more line", "more lines"),
   lineOmitted: (characters: number): string =>
     ` … ${plural(characters, "more character", "more characters")}`,
   wrap: "Wrap long lines",
@@ -32,7 +36,7 @@ export const paneStrings = {
   logFollow: "Follow new lines",
   logRange: "Range",
   logRanges: {
-    recent: "Last 1,000 lines",
+    recent: "Latest lines",
     minutes: "Last 10 minutes",
     hour: "Last hour",
     day: "Last day",
@@ -40,8 +44,19 @@ export const paneStrings = {
   },
   logEmpty: "No lines yet.",
   logStderr: "Lines with a bar at the left come from standard error.",
-  logRemoved: (lines: number): string =>
-    `${plural(lines, "older line is", "older lines are")} not shown. Download the logs to see all.`,
+  logRemoved: (lines: number): string => `${plural(lines, "older line is", "older lines are")} not shown.`,
+  logLevel: "Level",
+  logLevels: { "": "All levels", info: "Without debug", warning: "Warnings and errors", error: "Errors" },
+  logSearching: (size: string, time: string): string =>
+    time === "" ? "Searching on the host…" : `Searching on the host: ${size} so far, up to ${time}…`,
+  logCancel: "Cancel",
+  logCancelled: "The search was cancelled, so lines can be missing.",
+  logNoMatch: (range: string): string => `No line matches (${range.toLowerCase()}). New ones appear here.`,
+  logBack: "Back to the results",
+  logOlder: "Loading older lines…",
+  logOldHost: "its host needs a newer version of scope to search its logs",
+  logProject: (project: string): string => `All of ${project}`,
+  logProblem: "Whole problem",
   logGone: "The container was removed. If it gets a successor, its lines follow here.",
   logAllReplicas: (replicas: number): string => `All replicas (${replicas})`,
   logOfReplica: (replica: string, problem: string): string => `Replica ${replica}: ${problem}`,

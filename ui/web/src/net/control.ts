@@ -12,6 +12,11 @@ export interface LogRange {
   sinceSeconds: number | null;
   /** Number of lines from the end of the log. `null`: no limit. */
   tail: number | null;
+  /** No lines after this time. `tail` then counts from there. */
+  until?: string;
+  /** Only the lines that match this regular expression, and have at least this level. The host searches. */
+  grep?: string;
+  level?: string;
 }
 
 /** The actions that are possible now. */
@@ -32,14 +37,28 @@ export function changeUrl(
   return targetUrl(page, target, change, options);
 }
 
-/** The logs of a container, each line with its time. */
-export function logsUrl(page: string, target: Target, range: LogRange, follow: boolean): string {
+/** The logs of a container, each line with its time. With `outline`, they are in frames that have the level of each line. */
+export function logsUrl(
+  page: string,
+  target: Target,
+  range: LogRange,
+  { follow = false, outline = false } = {},
+): string {
   return targetUrl(page, target, "logs", {
     timestamps: "1",
     follow: follow ? "1" : "",
+    outline: outline ? "1" : "",
+    until: range.until ?? "",
+    grep: range.grep ?? "",
+    level: range.level ?? "",
     since: range.sinceSeconds === null ? "" : String(range.sinceSeconds),
     tail: range.tail === null ? "" : String(range.tail),
   });
+}
+
+/** What the peer of the target's host can do. */
+export function nonceUrl(page: string, target: Target): string {
+  return targetUrl(page, { ...target, kind: "host" }, "nonce", {});
 }
 
 /** The values of a container's environment variables. */

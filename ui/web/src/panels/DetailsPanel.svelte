@@ -65,7 +65,7 @@
   const replicas = $derived(nodeCard && node && replicasOf(nodeCard.topologyId, node));
   /** A workload of Kubernetes has both. */
   const targets = $derived([replicas, target].filter((it) => it !== null));
-  /** The hosts of `scope launch --demo` do not exist, so they have no controls. */
+  /** The hosts of `scope launch --demo` do not exist, so they have only logs. */
   const isDemo = $derived(
     session.state.probes?.some(({ id, sources }) => id === targets[0]?.host && sources[0]?.mode === "demo"),
   );
@@ -195,8 +195,8 @@
           <Icon name="map" size={13} />{panelStrings.showIn(elsewhere.name)}
         </button>
       {/if}
-      {#if !session.isPast && !isDemo && !account.isHosted && session.screen === "" && detail.status === "shown"}
-        {#each targets as target (target.kind)}
+      {#if !session.isPast && !account.isHosted && session.screen === "" && detail.status === "shown"}
+        {#each targets.filter(({ kind }) => !isDemo || kind === "container") as target (target.kind)}
           <ActionBar
             {target}
             {jobs}

@@ -7,6 +7,7 @@
   import { MINUTE_MS, rfc3339 } from "../history/times";
   import Prose from "../kit/Prose.svelte";
   import { parseActions, type Action, type Target } from "../control/control";
+  import { containerOf, readQuote } from "./logs";
   import type { Problem } from "./problems";
   import { get, pathUrl, poll, request } from "../net/api";
   import { actionsUrl } from "../net/control";
@@ -30,14 +31,9 @@
   const BEFORE_MS = MINUTE_MS;
 
   /** The container of the subject, if the page can control it. */
-  const target = $derived.by((): Target | null => {
+  const target = $derived.by(() => {
     const party = problem.parties.find(({ container }) => container !== "");
-    const probe = session.state.probes?.find(({ id }) => id === party?.host);
-    if (!party || !probe || probe.stale || probe.sources[0]?.mode === "demo") return null;
-    if (session.isPast || account.isHosted || problem.kind === "removed") return null;
-    const { host, container: id, name } = party;
-    const run = { state: "", uptimeSeconds: null };
-    return { kind: "container", host, hostName: probe.hostname, id, name, run };
+    return party && problem.kind !== "removed" ? containerOf(party, session, account) : null;
   });
   const url = $derived(target ? actionsUrl(document.baseURI, target) : "");
   const job = $derived(target ? jobs.of(target) : undefined);
@@ -62,9 +58,19 @@
     });
   });
 
-  function openLogs(target: Target): void {
+  /** Opens the log at the quoted line, or else at the beginning of the problem. */
+  async function openLogs(subject: Target): Promise<void> {
+    const log = problem.logs.find(({ name }) => name === problem.subject);
+    const target = (log && containerOf(log, session, account)) ?? subject;
+    const { reference, sinceMs } = problem;
+    const quoted = log && (await readQuote(log)).messages[0];
     onleave?.();
-    panes.open({ action: "logs", target, command: [] });
+    panes.open({
+      action: "logs",
+      target,
+      command: [],
+      problem: { reference, time: quoted?.time ?? rfc3339(sinceMs) },
+    });
   }
 
   /** The history can begin after the problem. Only the peer knows its first and its last moment. */

@@ -10,6 +10,7 @@
   import { formatAge } from "../model/format";
   import type { Problem } from "./problems";
   import type { Session } from "../session";
+  import LogQuote from "./LogQuote.svelte";
   import ProblemActions from "./ProblemActions.svelte";
   import SilenceControl from "./SilenceControl.svelte";
   import { problemStrings } from "./strings";
@@ -97,6 +98,10 @@
               <dd>{formatMoment(problem.sinceMs, nowMs)}</dd>
               <dt>{problemStrings.evidence}</dt>
               {#each problem.evidence as line, k (k)}<dd>{line}</dd>{:else}<dd>{problem.summary}</dd>{/each}
+              {#each problem.logs as log (log.name)}
+                <dt>{problemStrings.log(log.name)}</dt>
+                <dd><LogQuote {session} {account} {panes} {problem} {log} onleave={close} /></dd>
+              {/each}
               {#if problem.suspects.length > 0}
                 <dt>{problemStrings.suspects}</dt>
                 <dd>{problem.suspects.join(", ")}</dd>

@@ -1,5 +1,5 @@
 /** The problems of the cluster, as `GET api/problems` sends them. All their texts contain names from other hosts. */
-import { fields, list, shownText, text, timestamp, withId, type Fields } from "../protocol/parse";
+import { fields, list, number, shownText, text, timestamp, withId, type Fields } from "../protocol/parse";
 
 /** A workload, a program, a host, or a server outside the cluster. */
 export interface SymptomEndpoint {
@@ -31,8 +31,16 @@ export interface Silence {
   person: string;
 }
 
+/** A log with messages that probably explain a problem. Its host gives them only to a reader with the role `logs`. */
+export interface QuotedLog extends SymptomEndpoint {
+  /** Identifies the messages on their host. */
+  quote: number;
+  count: number;
+}
+
 export interface Problem {
   id: string;
+  reference: string;
   isCritical: boolean;
   /** For example `out-of-memory`. */
   kind: string;
@@ -43,6 +51,7 @@ export interface Problem {
   summary: string;
   impact: string;
   evidence: string[];
+  logs: QuotedLog[];
   /** The names that can be the cause, beginning with the subject. Empty if scope is sure. */
   suspects: string[];
   affected: string[];
@@ -79,8 +88,17 @@ const parseSilence = withId("subject", (f: Fields<"ActiveSilence">): Silence => 
   person: shownText(f.person),
 }));
 
+const parseLog = withId("name", (f: Fields<"QuotedLog">): QuotedLog => ({
+  name: shownText(f.name),
+  host: text(f.host),
+  container: text(f.container),
+  quote: number(f.quote),
+  count: number(f.count),
+}));
+
 const parseOne = withId("id", (f: Fields<"Problem">, id): Problem => ({
   id,
+  reference: text(f.reference) || id,
   isCritical: f.severity === "critical",
   kind: shownText(f.kind),
   kindClass: text(f.class),
@@ -88,6 +106,7 @@ const parseOne = withId("id", (f: Fields<"Problem">, id): Problem => ({
   summary: shownText(f.summary),
   impact: shownText(f.impact),
   evidence: list(f.evidence, shownText),
+  logs: list(f.logs, parseLog),
   suspects: list(f.suspects, shownText),
   affected: list(f.affected, shownText),
   sinceMs: timestamp(f.since) ?? 0,

@@ -8,7 +8,7 @@
   import IconButton from "../../kit/IconButton.svelte";
   import Prose from "../../kit/Prose.svelte";
   import { saveFile } from "../logs/download";
-  import type { Found, LineView, ViewLine } from "../logs/line-view";
+  import { literalPattern, type Found, type LineView, type ViewLine } from "../logs/line-view";
   import Lines from "../logs/Lines.svelte";
   import LineTools from "../logs/LineTools.svelte";
   import PaneFrame, { type Frame } from "../PaneFrame.svelte";
@@ -63,7 +63,7 @@
 
   function search(next: string): void {
     query = next;
-    view?.search(query);
+    view?.search(literalPattern(query));
     found = query === "" ? null : (view?.found ?? null);
     if (query === "") onlyFound = false;
   }

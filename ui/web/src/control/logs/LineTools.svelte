@@ -7,7 +7,10 @@
   interface Props {
     /** Result of the search. `null` if nothing is searched. */
     found: Found | null;
-    onlyFound: boolean;
+    /** Missing if the view has only the found lines anyway. */
+    onlyFound?: boolean;
+    /** Whether the text is a regular expression. Missing if it cannot be one. */
+    isPattern?: boolean;
     isWrapped: boolean;
     /** Where the enter key goes: 1 to the next line, -1 to the previous one. With shift, it goes the other way. */
     enterStep: 1 | -1;
@@ -18,6 +21,7 @@
   let {
     found,
     onlyFound = $bindable(),
+    isPattern = $bindable(),
     isWrapped = $bindable(),
     enterStep,
     onsearch,
@@ -48,10 +52,22 @@
   oninput={(event) => onsearch(event.currentTarget.value)}
   {onkeydown}
 />
+{#if isPattern !== undefined}
+  <button
+    type="button"
+    class="button pattern"
+    aria-label={paneStrings.linePattern}
+    title={paneStrings.linePattern}
+    aria-pressed={isPattern}
+    onclick={() => (isPattern = !isPattern)}>.*</button
+  >
+{/if}
 {#if found}
   <span class="minor" role="status">{paneStrings.lineFound(found.current, found.lines)}</span>
   <IconButton icon="up" label={paneStrings.linePrevious} keys={keys[0]} size={14} onclick={() => ongo(-1)} />
   <IconButton icon="chevron" label={paneStrings.lineNext} keys={keys[1]} size={14} onclick={() => ongo(1)} />
+{/if}
+{#if found && onlyFound !== undefined}
   <IconButton
     icon="filter"
     label={paneStrings.lineOnlyFound}
@@ -73,6 +89,13 @@
     flex: 0 1 130px;
     min-inline-size: 70px;
     block-size: 24px;
+  }
+
+  .pattern {
+    block-size: 24px;
+    min-block-size: 0;
+    padding-inline: 5px;
+    font-family: var(--mono);
   }
 
   span {

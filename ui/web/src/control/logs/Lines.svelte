@@ -6,7 +6,7 @@
     label: string;
     isWrapped: boolean;
     /** Hides all lines without the searched text. */
-    onlyFound: boolean;
+    onlyFound?: boolean;
     /** Hides the prefix of each line, for example its time. */
     hidesPrefix?: boolean;
     /**
@@ -16,15 +16,21 @@
     isFollowing?: boolean;
     /** Called once, when lines can be added. The returned function is called when the view is removed. */
     onready: (view: LineView) => () => void;
+    /** Called when the user scrolls up near the first line. */
+    ontop?: () => void;
   }
   let {
     label,
     isWrapped,
-    onlyFound,
+    onlyFound = false,
     hidesPrefix = false,
     isFollowing = $bindable(false),
     onready,
+    ontop,
   }: Props = $props();
+
+  /** Older lines are requested at this distance from the top, in pixels. */
+  const NEAR_TOP = 400;
 
   let scroller = $state.raw<HTMLElement>();
   let lastTop = 0;
@@ -33,7 +39,10 @@
 
   function prepare(host: HTMLElement): () => void {
     // `scroller` is not set yet, so the element around the lines comes from `host`.
-    const [stop, around] = [untrack(() => onready(new LineView(host))), host.parentElement];
+    const [stop, around] = [
+      untrack(() => onready(new LineView(host, () => (isTouched = false)))),
+      host.parentElement,
+    ];
     const observer = new ResizeObserver(() => isFollowing && scrollToEnd());
     observer.observe(host);
     if (around) observer.observe(around);
@@ -60,9 +69,20 @@
 
   function onscroll({ currentTarget }: { currentTarget: HTMLElement }): void {
     const { scrollTop, scrollHeight, clientHeight } = currentTarget;
-    if (isTouched && scrollTop < lastTop - 1) isFollowing = false;
+    if (isTouched && scrollTop < lastTop - 1) goUp(scrollTop);
+    else if (isTouched && scrollTop + clientHeight >= scrollHeight - 2) isFollowing = true;
     lastTop = scrollTop;
-    if (scrollTop + clientHeight >= scrollHeight - 2) isFollowing = true;
+  }
+
+  function goUp(scrollTop: number): void {
+    isFollowing = false;
+    if (scrollTop < NEAR_TOP) ontop?.();
+  }
+
+  /** At the very top, the wheel causes no scroll event. */
+  function onwheel({ currentTarget, deltaY }: WheelEvent & { currentTarget: HTMLElement }): void {
+    touch();
+    if (deltaY < 0 && currentTarget.scrollTop === 0) ontop?.();
   }
 </script>
 
@@ -77,7 +97,7 @@
   aria-label={label}
   bind:this={scroller}
   {onscroll}
-  onwheel={touch}
+  {onwheel}
   onpointerdown={touch}
   ontouchmove={touch}
   onkeydown={touch}
@@ -123,11 +143,47 @@
     border-inline-start-color: var(--warn);
   }
 
-  .lines :global(.match) {
-    background: var(--accent-soft);
+  .lines :global(.debug) {
+    color: var(--muted);
+  }
+
+  .lines :global(.warning) {
+    color: light-dark(#8a5a00, #f5b454);
+  }
+
+  .lines :global(:is(.error, .fatal)) {
+    color: var(--danger);
+  }
+
+  .lines :global(.fatal) {
+    font-weight: 700;
+  }
+
+  .lines :global(button) {
+    margin-inline-start: 1ch;
+    padding: 0 4px;
+    border: 1px solid var(--line);
+    border-radius: 4px;
+    background: var(--surface);
+    color: var(--muted);
+    font: inherit;
+    font-weight: 400;
+    line-height: 14px;
+    text-indent: 0;
+    cursor: pointer;
+    user-select: none;
+  }
+
+  .lines :global(.details) {
+    display: block;
+    padding: 2px 0 4px 2ch;
+    color: var(--text);
+    font-weight: 400;
+    text-indent: 0;
   }
 
   .lines :global(.current) {
+    background: var(--accent-soft);
     box-shadow: inset 0 0 0 1px var(--accent);
   }
 

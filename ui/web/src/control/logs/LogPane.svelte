@@ -1,145 +1,81 @@
 <script lang="ts">
-  import { onDestroy } from "svelte";
+  import { onDestroy, untrack } from "svelte";
   import type { Target } from "../control";
-  import { formatLogTime, sentence } from "../../model/format";
-  import type { LogRange } from "../../net/control";
+  import { formatBytes, formatLogTime, sentence } from "../../model/format";
   import { actionStrings } from "../action-strings";
+  import type { ProblemPlace } from "../pane";
   import { paneStrings } from "../strings";
   import IconButton from "../../kit/IconButton.svelte";
   import Prose from "../../kit/Prose.svelte";
   import PaneFrame, { type Frame } from "../PaneFrame.svelte";
-  import { parseAnsi } from "./ansi";
   import { saveFile } from "./download";
-  import type { Found, LineView, ViewLine } from "./line-view";
   import Lines from "./Lines.svelte";
   import LineTools from "./LineTools.svelte";
-  import { readLogs, ReplicaLogs, type ReplicaLine, type Workload } from "./replicas";
-  import type { LogState } from "./stream";
+  import { readLogs } from "./replicas";
+  import { LogViewer } from "./viewer.svelte";
 
   interface Props {
     target: Target;
+    problem: ProblemPlace | undefined;
     frame: Frame;
   }
-  let { target, frame }: Props = $props();
+  let { target, problem, frame }: Props = $props();
 
-  type RangeName = keyof typeof paneStrings.logRanges;
-  /** Start of each range, in seconds before now. */
-  const SINCE: Partial<Record<RangeName, number>> = { minutes: 600, hour: 3600, day: 86_400 };
-  const RECENT_LINES = 1000;
-  const COLOURS_MAX = 100;
+  /** A search reads whole logs, so it waits for a pause in the typing. */
+  const TYPING_PAUSE_MS = 400;
 
-  let view: LineView | undefined;
-  let stream: ReplicaLogs | undefined;
-  let workload = $state.raw<Workload>();
-  /** The names of the replicas, in the order of their colours. */
-  let colours: string[] = [];
-  let status = $state.raw<LogState>({ type: "loading" });
-  let found = $state.raw<Found | null>(null);
-  let query = "";
-  /** Time of the first line, in whole seconds since 1970. `null` if the line has no time. */
-  let firstSecond: number | null = null;
-  let lines = $state(0);
-  let removed = $state(0);
-  let hasStderr = $state(false);
-  let rangeName = $state<RangeName>("recent");
-  let isFollowing = $state(true);
+  const viewer = new LogViewer(untrack(() => target));
   let isWrapped = $state(true);
   let hidesTimes = $state(false);
-  let onlyFound = $state(false);
+  let typing: ReturnType<typeof setTimeout> | undefined;
   let download = $state.raw<AbortController | null>(null);
   let downloadProblem = $state("");
-  /** Continue the streams that wait because the view is full. */
-  const waiting: (() => void)[] = [];
 
+  const { workload, status } = $derived(viewer);
+  /** The larger sets of logs that the pane can show. The slash tells a project from a container with its name. */
+  const groups = $derived([
+    ...(workload?.project
+      ? [{ name: `${workload.project}/`, label: paneStrings.logProject(workload.project) }]
+      : []),
+    ...(problem ? [{ name: problem.reference, label: paneStrings.logProblem }] : []),
+  ]);
+  const name = $derived(
+    groups.find(({ name }) => name === viewer.group)?.label ??
+      (workload?.isMerged ? workload.name : target.name),
+  );
   const title = $derived(
-    workload?.isMerged ? paneStrings.paneTitle(paneStrings.paneNames.logs, workload.name) : frame.title,
+    workload?.isMerged ? paneStrings.paneTitle(paneStrings.paneNames.logs, name) : frame.title,
   );
 
   $effect(() => {
-    if (isFollowing) for (const readOn of waiting.splice(0)) readOn();
+    if (viewer.isFollowing) untrack(() => viewer.follow());
   });
-  onDestroy(() => download?.abort());
+  onDestroy(() => {
+    clearTimeout(typing);
+    download?.abort();
+  });
 
-  function start(next: LineView): () => void {
-    view = next;
-    restart();
-    return () => stream?.close();
+  function select(group: string, isMerged: boolean | undefined): void {
+    viewer.group = group;
+    viewer.isMerged = isMerged;
+    viewer.restart(viewer.around);
   }
 
-  function restart(): void {
-    stream?.close();
-    view?.clear();
-    [lines, removed, hasStderr, isFollowing, firstSecond] = [0, 0, false, true, null];
-    status = { type: "loading" };
-    stream = new ReplicaLogs(target, range(), workload?.isMerged, {
-      onLines: add,
-      onState: (next) => (status = next),
-      onWorkload: (next) => (workload = next),
-      whenReady,
-    });
+  function search(query: string): void {
+    clearTimeout(typing);
+    typing = setTimeout(() => {
+      if (query === viewer.query) return;
+      viewer.query = query;
+      viewer.restart();
+    }, TYPING_PAUSE_MS);
   }
 
-  function toggleReplicas(): void {
-    if (workload) workload = { ...workload, isMerged: !workload.isMerged };
-    restart();
+  function setPattern(isPattern: boolean | undefined): void {
+    viewer.isPattern = isPattern === true;
+    if (viewer.query !== "") viewer.restart();
   }
 
-  function range(): LogRange {
-    const seconds = SINCE[rangeName];
-    return {
-      sinceSeconds: seconds === undefined ? null : -seconds,
-      tail: rangeName === "recent" ? RECENT_LINES : null,
-    };
-  }
-
-  /** While somebody reads older lines, no line is removed. So the stream waits when the view is full. */
-  async function whenReady(): Promise<void> {
-    if (!isFollowing && view?.isFull) await new Promise<void>((done) => waiting.push(done));
-  }
-
-  function add(next: readonly ReplicaLine[]): void {
-    if (!view) return;
-    view.append(next.map(viewLine));
-    if (lines === 0) firstSecond = Math.floor(Date.parse(next[0]?.time ?? "") / 1000) || null;
-    lines += next.length;
-    removed = view.removed;
-    hasStderr ||= next.some((line) => line.channel === "stderr");
-    if (query !== "") found = view.found;
-  }
-
-  function viewLine({ channel, time, text, omitted, replica }: ReplicaLine): ViewLine {
-    const name = replica === "" ? [] : [{ text: `${replica} | `, style: colourOf(replica) }];
-    return {
-      prefix: formatLogTime(time),
-      spans: [...name, ...parseAnsi(text)],
-      suffix: omitted > 0 ? paneStrings.lineOmitted(omitted) : "",
-      style: channel === "stderr" ? "stderr" : "",
-    };
-  }
-
-  /** One of five colours. Red would look like an error. */
-  function colourOf(replica: string): string {
-    if (!colours.includes(replica)) colours = [...(colours.length < COLOURS_MAX ? colours : []), replica];
-    return `ansi-${6 - (colours.indexOf(replica) % 5)}`;
-  }
-
-  function search(next: string): void {
-    query = next;
-    view?.search(query);
-    found = query === "" ? null : (view?.found ?? null);
-    if (query === "") onlyFound = false;
-  }
-
-  function go(step: 1 | -1): void {
-    isFollowing = false;
-    view?.go(step);
-    if (query !== "") found = view?.found ?? null;
-  }
-
-  /**
-   * Downloads all lines since the first one, also those that were removed from the view. A second call stops the
-   * download.
-   */
+  /** A second call stops the download. */
   async function save(): Promise<void> {
     if (download) {
       download.abort();
@@ -149,10 +85,10 @@
     download = off;
     downloadProblem = "";
     try {
-      const whole = firstSecond === null ? range() : { sinceSeconds: firstSecond, tail: null };
-      const logs = await readLogs(stream?.targets.length ? stream.targets : [target], whole, off.signal);
+      const { targets, range } = viewer.download;
+      const logs = await readLogs(targets, range, off.signal);
       if (typeof logs === "string") downloadProblem = actionStrings.actionFailed(paneStrings.download, logs);
-      else saveFile(`${workload?.isMerged ? workload.name : target.name}.log`, logs);
+      else saveFile(`${name}.log`, logs);
     } catch {
       if (!off.signal.aborted) downloadProblem = actionStrings.actionFailed(paneStrings.download, "");
     }
@@ -160,14 +96,41 @@
   }
 </script>
 
+{#snippet options(labels: Record<string, string>)}
+  {#each Object.entries(labels) as [value, label] (value)}<option {value}>{label}</option>{/each}
+{/snippet}
+
+{#snippet action(label: string, onclick: () => void)}
+  <button type="button" class="button small" {onclick}>{label}</button>
+{/snippet}
+
 <PaneFrame frame={workload?.isMerged ? { ...frame, title, note: "" } : frame}>
   {#snippet tools()}
-    {#if workload && (workload.replicas > 1 || workload.isMerged)}
-      <button type="button" class="button replicas" aria-pressed={workload.isMerged} onclick={toggleReplicas}
-        >{paneStrings.logAllReplicas(workload.replicas)}</button
+    {#if workload && viewer.group === "" && (workload.replicas > 1 || workload.isMerged)}
+      <button
+        type="button"
+        class="button small"
+        aria-pressed={workload.isMerged}
+        onclick={() => select("", !workload.isMerged)}>{paneStrings.logAllReplicas(workload.replicas)}</button
       >
     {/if}
-    <LineTools {found} bind:onlyFound bind:isWrapped enterStep={-1} onsearch={search} ongo={go} />
+    {#each groups as { name, label } (name)}
+      {@const isOn = viewer.group === name}
+      <button
+        type="button"
+        class="button small"
+        aria-pressed={isOn}
+        onclick={() => select(isOn ? "" : name, undefined)}>{label}</button
+      >
+    {/each}
+    <LineTools
+      found={viewer.found}
+      bind:isPattern={() => viewer.isPattern, setPattern}
+      bind:isWrapped
+      enterStep={-1}
+      onsearch={search}
+      ongo={(step) => viewer.go(step)}
+    />
     <IconButton
       icon="clock"
       label={paneStrings.logTimes}
@@ -179,13 +142,27 @@
       icon="follow"
       label={paneStrings.logFollow}
       size={15}
-      aria-pressed={isFollowing}
-      onclick={() => (isFollowing = !isFollowing)}
+      aria-pressed={viewer.isFollowing}
+      onclick={() =>
+        viewer.around === "" || viewer.isFollowing
+          ? (viewer.isFollowing = !viewer.isFollowing)
+          : viewer.restart()}
     />
-    <select class="field" aria-label={paneStrings.logRange} bind:value={rangeName} onchange={restart}>
-      {#each Object.entries(paneStrings.logRanges) as [name, label] (name)}<option value={name}
-          >{label}</option
-        >{/each}
+    <select
+      class="field"
+      aria-label={paneStrings.logLevel}
+      bind:value={viewer.level}
+      onchange={() => viewer.restart()}
+    >
+      {@render options(paneStrings.logLevels)}
+    </select>
+    <select
+      class="field"
+      aria-label={paneStrings.logRange}
+      bind:value={viewer.rangeName}
+      onchange={() => viewer.restart()}
+    >
+      {@render options(paneStrings.logRanges)}
     </select>
     <IconButton
       icon="download"
@@ -199,32 +176,61 @@
   {#if status.type === "refused"}
     <p class="banner caution" role="alert">
       <Prose text={sentence(status.reason) || paneStrings.logGone} />
-      {#if status.reason !== ""}
-        <button type="button" class="button" onclick={restart}>{paneStrings.loadAgain}</button>
-      {/if}
+      {#if status.reason !== ""}{@render action(paneStrings.loadAgain, () =>
+          viewer.restart(viewer.around),
+        )}{/if}
     </p>
   {:else if status.type === "lost"}
     <p class="banner caution" role="status">
       {sentence(status.reason) || paneStrings.logLost}
       {paneStrings.logAgain}
     </p>
-  {:else if lines === 0}
-    <p class="banner" role="status">
-      {status.type === "loading" ? paneStrings.paneLoading : paneStrings.logEmpty}
+  {:else if status.type === "searching"}
+    {@const reached = status.reachedMs > 0 ? formatLogTime(new Date(status.reachedMs).toISOString()) : ""}
+    <p class="banner">
+      {paneStrings.logSearching(formatBytes(status.bytes), reached)}
+      {@render action(paneStrings.logCancel, () => viewer.cancel())}
     </p>
+  {:else if status.type === "cancelled"}
+    <p class="banner caution" role="status">
+      {paneStrings.logCancelled}
+      {@render action(paneStrings.loadAgain, () => viewer.restart())}
+    </p>
+  {:else if viewer.lines === 0}
+    {@const range = paneStrings.logRanges[viewer.rangeName === "recent" ? "all" : viewer.rangeName]}
+    {@const empty = viewer.found ? paneStrings.logNoMatch(range) : paneStrings.logEmpty}
+    <p class="banner" role="status">{status.type === "loading" ? paneStrings.paneLoading : empty}</p>
+  {/if}
+  {#if viewer.hasFilter && viewer.around !== ""}
+    <p class="banner">{@render action(paneStrings.logBack, () => viewer.restart())}</p>
   {/if}
   {#if downloadProblem !== ""}<p class="banner caution" role="alert">{downloadProblem}</p>{/if}
-  {#if removed > 0}<p class="banner">{paneStrings.logRemoved(removed)}</p>{/if}
-  <Lines label={title} {isWrapped} {onlyFound} hidesPrefix={hidesTimes} bind:isFollowing onready={start} />
-  {#if hasStderr}<p class="legend banner"><i></i>{paneStrings.logStderr}</p>{/if}
+  {#if viewer.removed > 0}<p class="banner">{paneStrings.logRemoved(viewer.removed)}</p>{/if}
+  <Lines
+    label={title}
+    {isWrapped}
+    hidesPrefix={hidesTimes}
+    bind:isFollowing={viewer.isFollowing}
+    onready={(view) => viewer.attach(view, problem?.time ?? "")}
+    ontop={() => void viewer.loadOlder()}
+  />
+  {#if viewer.isLoadingOlder}
+    <p class="legend banner" role="status">{paneStrings.logOlder}</p>
+  {:else if viewer.hasStderr}
+    <p class="legend banner"><i></i>{paneStrings.logStderr}</p>
+  {/if}
 </PaneFrame>
 
 <style>
   select,
-  .replicas {
+  .small {
     block-size: 24px;
     min-block-size: 0;
     padding-inline: 4px;
+  }
+
+  .small {
+    padding-inline: 8px;
   }
 
   .legend {

@@ -2,6 +2,7 @@
  * Shows many lines of text. It changes the document itself, without Svelte, because a log can have thousands of new lines per
  * second. All texts of other programs become text nodes, never HTML.
  */
+import { paneStrings } from "../strings";
 import type { Span } from "./ansi";
 
 export interface ViewLine {
@@ -12,6 +13,16 @@ export interface ViewLine {
   suffix: string;
   /** Class of the whole line. */
   style: string;
+  /** Its exact time, if it has one. */
+  time?: string;
+  /** Its log and its channel. */
+  source?: string;
+  /** Whether it is folded into the line before it, as the frames of a stack trace are. That line must have the same source. */
+  isFolded?: boolean;
+  /** A longer text that a button shows below the line. */
+  details?: () => string;
+  /** Shows the line among its neighbours. */
+  onopen?: () => void;
 }
 
 /** Maximum number of lines and characters in a view. The oldest lines are removed. */
@@ -28,6 +39,11 @@ interface Row {
   line: ViewLine;
   text: string;
   element: HTMLElement;
+  /** The rows that are folded into this one, or the row into which it is folded. */
+  folded: Row[];
+  head?: Row;
+  /** Whether its details and its folded rows are shown. */
+  isOpen: boolean;
 }
 
 export interface Found {
@@ -44,10 +60,17 @@ export class LineView {
   /** Number of lines that were removed because there were too many. */
   removed = 0;
 
-  constructor(private readonly host: HTMLElement) {}
+  constructor(
+    private readonly host: HTMLElement,
+    private readonly onclear: () => void,
+  ) {}
 
   get isFull(): boolean {
     return this.rows.length >= LINES_MAX || this.chars >= CHARS_MAX;
+  }
+
+  get lines(): ViewLine[] {
+    return this.rows.map(({ line }) => line);
   }
 
   get found(): Found {
@@ -56,15 +79,34 @@ export class LineView {
   }
 
   append(lines: readonly ViewLine[]): void {
-    for (const line of lines) {
-      const text = line.spans.map((span) => span.text).join("");
-      const row = { line, text, element: document.createElement("div") };
+    for (const row of this.newRows(lines, this.rows.at(-1))) {
       this.rows.push(row);
-      this.chars += text.length;
-      this.render(row);
-      this.block().append(row.element);
+      lastBlock(this.host).append(row.element);
     }
-    this.removeOldest();
+    this.removed += this.removeExcess(0);
+  }
+
+  /** Adds older lines, and keeps the visible ones in their place. Returns whether the newest lines had to make room. */
+  prepend(lines: readonly ViewLine[]): boolean {
+    const first = this.rows[0]?.element;
+    const top = first?.getBoundingClientRect().top ?? 0;
+    const rows = this.newRows(lines, undefined);
+    const blocks = document.createDocumentFragment();
+    for (const row of rows) lastBlock(blocks).append(row.element);
+    this.host.prepend(blocks);
+    this.rows = [...rows, ...this.rows];
+    this.removed = Math.max(0, this.removed - rows.length);
+    if (first) this.host.parentElement?.scrollBy(0, first.getBoundingClientRect().top - top);
+    return this.removeExcess(-1) > 0;
+  }
+
+  /** Marks a line, and scrolls to it. */
+  reveal(line: ViewLine | undefined): void {
+    const before = this.current;
+    this.current = this.rows.find((row) => row.line === line) ?? null;
+    if (this.current?.head?.isOpen === false) this.toggle(this.current.head);
+    for (const row of [before, this.current]) if (row) this.render(row);
+    this.current?.element.scrollIntoView({ block: "center" });
   }
 
   clear(): void {
@@ -73,12 +115,13 @@ export class LineView {
     this.removed = 0;
     this.current = null;
     this.host.replaceChildren();
+    this.onclear();
   }
 
-  /** Marks all lines that contain `query`. Upper and lower case are the same. An empty query marks nothing. */
-  search(query: string): void {
+  /** Marks all lines that match a regular expression. Upper and lower case are the same. An empty one marks nothing. */
+  search(source: string): void {
     const before = new Set(this.matches());
-    this.pattern = query === "" ? null : new RegExp(query.replace(/[$()*+.?[\\\]^{|}]/g, "\\$&"), "gi");
+    this.pattern = source === "" ? null : new RegExp(source, "gi");
     this.current = null;
     for (const row of this.rows) if (before.has(row) || this.isMatch(row)) this.render(row);
   }
@@ -87,18 +130,60 @@ export class LineView {
   go(step: 1 | -1): void {
     const matches = this.matches();
     const at = this.current ? matches.indexOf(this.current) + step : Math.min(step, 0);
-    const before = this.current;
-    this.current = matches.at(at % matches.length) ?? null;
-    for (const row of [before, this.current]) if (row) this.render(row);
-    this.current?.element.scrollIntoView({ block: "center" });
+    this.reveal(matches.at(at % matches.length)?.line);
+  }
+
+  private newRows(lines: readonly ViewLine[], last: Row | undefined): Row[] {
+    const changed = new Set<Row>();
+    const rows = lines.map((line) => {
+      const text = line.spans.map((span) => span.text).join("");
+      const row: Row = { line, text, element: document.createElement("div"), folded: [], isOpen: false };
+      // An empty line alone is not worth a button.
+      const head =
+        line.isFolded && last?.line.source === line.source
+          ? (last?.head ?? (text === "" ? undefined : last))
+          : undefined;
+      if (head) {
+        row.head = head;
+        row.element.hidden = !head.isOpen;
+        head.folded.push(row);
+        changed.add(head);
+      }
+      this.chars += text.length;
+      changed.add(row);
+      last = row;
+      return row;
+    });
+    for (const row of changed) this.render(row);
+    return rows;
+  }
+
+  private toggle(row: Row): void {
+    row.isOpen = !row.isOpen;
+    for (const { element } of row.folded) element.hidden = !row.isOpen;
+    this.render(row);
+  }
+
+  private buttons(row: Row): HTMLElement[] {
+    const { line, folded, isOpen } = row;
+    const buttons = line.onopen ? [button(paneStrings.lineContext, line.onopen)] : [];
+    if (folded.length === 0 && !line.details) return buttons;
+    const label = line.details ? paneStrings.lineFields : paneStrings.lineFolded(folded.length);
+    const toggle = button(label, () => {
+      this.toggle(row);
+      row.element.querySelector("button")?.focus({ preventScroll: true });
+    });
+    toggle.ariaExpanded = String(isOpen);
+    return [toggle, ...buttons];
   }
 
   private matches(): Row[] {
-    return this.pattern ? this.rows.filter((row) => this.isMatch(row)) : [];
+    return this.rows.filter((row) => this.isMatch(row));
   }
 
-  private isMatch({ text }: Row): boolean {
-    return this.pattern !== null && text.search(this.pattern) >= 0;
+  /** A line that can be opened is the result of a search on its host. */
+  private isMatch({ text, line }: Row): boolean {
+    return line.onopen !== undefined || (this.pattern !== null && text.search(this.pattern) >= 0);
   }
 
   private render(row: Row): void {
@@ -109,6 +194,8 @@ export class LineView {
       ...(line.prefix === "" ? [] : [styled("prefix", line.prefix)]),
       ...line.spans.flatMap((span) => this.marked(span)),
       ...(line.suffix === "" ? [] : [styled("suffix", line.suffix)]),
+      ...this.buttons(row),
+      ...(row.isOpen && line.details ? [styled("details", line.details())] : []),
     );
     // An empty element would have no height.
     if (!element.firstChild) element.append("\u200b");
@@ -129,29 +216,44 @@ export class LineView {
     return style === "" ? parts : [styled(style, ...parts)];
   }
 
-  private block(): Element {
-    const last = this.host.lastElementChild;
-    if (last && last.childElementCount < BLOCK_LINES) return last;
-    const block = document.createElement("div");
-    block.className = "block";
-    this.host.append(block);
-    return block;
-  }
-
-  private removeOldest(): void {
+  /** Removes lines at the start (0) or at the end (-1) until the rest fits. Returns their number. */
+  private removeExcess(end: 0 | -1): number {
     let count = 0;
     while (this.rows.length - count > LINES_MAX || (this.chars > CHARS_MAX && count < this.rows.length - 1)) {
-      const row = this.rows[count];
+      const row = this.rows.at(end === 0 ? count : -1 - count);
       if (!row) break;
       const block = row.element.parentElement;
       row.element.remove();
       if (block?.childElementCount === 0) block.remove();
+      for (const child of row.folded.splice(0)) {
+        child.element.hidden = false;
+        delete child.head;
+      }
       this.chars -= row.text.length;
       count += 1;
     }
-    this.rows.splice(0, count);
-    this.removed += count;
+    this.rows.splice(end === 0 ? 0 : this.rows.length - count, count);
+    return count;
   }
+}
+
+/** A regular expression that matches exactly this text, in JavaScript and on a host. */
+export function literalPattern(text: string): string {
+  return text.replace(/[$()*+.?[\\\]^{|}]/g, "\\$&");
+}
+
+/** The block that has room for the next line. */
+function lastBlock(parent: ParentNode): Element {
+  const last = parent.lastElementChild;
+  if (last && last.childElementCount < BLOCK_LINES) return last;
+  const block = document.createElement("div");
+  block.className = "block";
+  parent.append(block);
+  return block;
+}
+
+function button(label: string, onclick: () => void): HTMLElement {
+  return Object.assign(document.createElement("button"), { type: "button", textContent: label, onclick });
 }
 
 function styled(style: string, ...content: (Node | string)[]): HTMLElement {

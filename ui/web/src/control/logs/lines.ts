@@ -1,7 +1,7 @@
 /** Joins pieces of output to lines. Each line begins with the time at which the container runtime received it. */
-import type { Channel, Piece } from "./frames";
+import type { Channel, Outline, Piece } from "./frames";
 
-export interface LogLine {
+export interface LogLine extends Outline {
   channel: Channel;
   /**
    * Time in the format of the container runtime, for example `2026-11-22T10:00:00.123456789Z`. Empty if the line has
@@ -26,6 +26,7 @@ class OpenLine {
   readonly decoder = new TextDecoder();
   text = "";
   omitted = 0;
+  outline: Outline = { level: "", isFrame: false };
 
   add(part: string): void {
     const room = Math.max(0, LINE_CHARS_MAX - this.text.length);
@@ -36,7 +37,7 @@ class OpenLine {
   end(channel: Channel): LogLine {
     const time = TIME.exec(this.text)?.[1] ?? "";
     const text = this.text.slice(time === "" ? 0 : time.length + 1).replace(/\r$/, "");
-    const line = { channel, time, text, omitted: this.omitted };
+    const line = { channel, time, text, omitted: this.omitted, ...this.outline };
     this.text = "";
     this.omitted = 0;
     return line;
@@ -44,11 +45,16 @@ class OpenLine {
 }
 
 export class LineReader {
-  private readonly open: Record<Channel, OpenLine> = { stdout: new OpenLine(), stderr: new OpenLine() };
+  private readonly open: Record<Channel, OpenLine> = {
+    stdout: new OpenLine(),
+    stderr: new OpenLine(),
+    progress: new OpenLine(),
+  };
 
   /** Returns the lines that end in this piece. */
-  read({ channel, bytes }: Piece): LogLine[] {
+  read({ channel, outline, bytes }: Piece): LogLine[] {
     const open = this.open[channel];
+    if (open.text === "") open.outline = outline;
     const text = open.decoder.decode(bytes, { stream: true });
     const lines: LogLine[] = [];
     let from = 0;

@@ -1,5 +1,5 @@
 /**
- * Reads the logs of a container or of all its replicas, and those of their successors. The peer finds these containers, as it does
+ * Reads the logs of a container, of all its replicas or of a group, and those of their successors. The peer finds these containers, as it does
  * for `scope logs`.
  */
 import type { Target } from "../control";
@@ -10,8 +10,8 @@ import { authorization } from "../../net/token";
 import { paneStrings } from "../strings";
 import { LINES_MAX } from "./line-view";
 import type { LogLine } from "./lines";
-import { byTime } from "./resume";
-import { LogStream, type LogEvents, type LogState } from "./stream";
+import { byTime, sortKey } from "./resume";
+import { LogStream, readOlder, type LogEvents, type LogState } from "./stream";
 
 /** Interval of the search for successors and new replicas. */
 const SEARCH_MS = 2000;
@@ -35,6 +35,8 @@ interface Replica {
 
 export interface Workload {
   name: string;
+  /** Its project or namespace. Empty if it has none. */
+  project: string;
   replicas: number;
   /** Whether the logs of all replicas are read. */
   isMerged: boolean;
@@ -46,7 +48,15 @@ export interface ReplicaEvents extends Omit<LogEvents, "onLines"> {
 }
 
 /** `replica` is empty unless the logs are merged. */
-export type ReplicaLine = LogLine & { replica: string };
+export type ReplicaLine = LogLine & { replica: string; container: string };
+
+/** Which logs are read. */
+export interface Selection {
+  /** A project, or the reference of a problem. Empty for the workload of the container. */
+  group: string;
+  /** If it is undefined, the logs are merged if the container is one of several replicas, and runs. */
+  isMerged: boolean | undefined;
+}
 
 export class ReplicaLogs {
   private readonly streams = new Map<string, { target: Target; stream: LogStream; state: LogState }>();
@@ -57,14 +67,17 @@ export class ReplicaLogs {
   private held: ReplicaLine[] | null = null;
   private timer: ReturnType<typeof setTimeout> | undefined;
   private readonly stopSearch: () => void;
+  private readonly group: string;
+  private isMerged: boolean | undefined;
 
-  /** If `isMerged` is undefined, the logs are merged if the container is one of several replicas, and runs. */
   constructor(
     private readonly target: Target,
     private readonly range: LogRange,
-    private isMerged: boolean | undefined,
+    { group, isMerged }: Selection,
     private readonly events: ReplicaEvents,
   ) {
+    this.group = group;
+    this.isMerged = group === "" ? isMerged : true;
     this.stopSearch = poll(SEARCH_MS, (signal) => this.search(signal));
   }
 
@@ -72,6 +85,15 @@ export class ReplicaLogs {
   get targets(): Target[] {
     const exists = (state: LogState): boolean => state.type !== "refused" || state.reason !== "";
     return [...this.streams.values()].filter(({ state }) => exists(state)).map(({ target }) => target);
+  }
+
+  /** The last `count` lines of all logs up to a time. `null` if no host gives them now. */
+  async older(until: string, count: number, signal: AbortSignal): Promise<ReplicaLine[] | null> {
+    const read = async (target: Target): Promise<ReplicaLine[]> =>
+      this.named(await readOlder(target, until, count, signal), target);
+    const results = await Promise.allSettled(this.targets.map(read));
+    const logs = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+    return logs.length === 0 ? null : byTime(logs.flat()).slice(-count);
   }
 
   close(): void {
@@ -82,8 +104,8 @@ export class ReplicaLogs {
 
   private async search(signal: AbortSignal): Promise<void> {
     this.own ??= (await find(this.target.id, signal))?.containers[0];
-    const name = this.own?.workload || this.own?.place;
-    const found = name ? await find(name, signal) : undefined;
+    const name = this.group || this.own?.workload || this.own?.place;
+    const found = name ? await find(name, signal, this.group !== "") : undefined;
     if (signal.aborted) return;
     // While the containers are missing, the name can mean other ones.
     const all = found && found.name === name ? found.containers : [];
@@ -92,13 +114,14 @@ export class ReplicaLogs {
     this.isMerged ??= all.length > 1 && this.own?.state === "running";
     if (isFirst && this.isMerged) {
       this.held = [];
-      this.timer = setTimeout(() => this.release(), ORDER_MS);
+      this.timer = setTimeout(() => this.releaseUnlessSearching(), ORDER_MS);
     } else if (isFirst) this.open(this.target, this.range);
     const wanted = all.filter(
       ({ place, state }) => state !== "created" && (this.isMerged || place === this.own?.place),
     );
     this.follow(wanted, isFirst ? this.range : { ...this.range, tail: null });
-    this.events.onWorkload({ name: shownText(name), replicas: all.length, isMerged: this.isMerged });
+    const project = /^(.*)\//.exec(this.own?.workload ?? "")?.[1] ?? "";
+    this.events.onWorkload({ name: shownText(name), project, replicas: all.length, isMerged: this.isMerged });
     this.events.onState(this.state());
   }
 
@@ -117,9 +140,8 @@ export class ReplicaLogs {
   }
 
   private open(target: Target, range: LogRange): void {
-    const replica = this.isMerged ? target.name : "";
     const stream = new LogStream(target, range, {
-      onLines: (lines) => this.add(lines.map((line) => ({ ...line, replica }))),
+      onLines: (lines) => this.add(this.named(lines, target)),
       onState: (state) => {
         entry.state = state;
         this.events.onState(this.state());
@@ -130,14 +152,25 @@ export class ReplicaLogs {
     this.streams.set(target.id, entry);
   }
 
+  private named(lines: readonly LogLine[], { id, name }: Target): ReplicaLine[] {
+    return lines.map((line) => ({ ...line, replica: this.isMerged ? name : "", container: id }));
+  }
+
   private add(lines: readonly ReplicaLine[]): void {
     if (!this.held) return this.events.onLines(lines);
     this.held = this.held.concat(lines);
     if (this.held.length > LINES_MAX) this.release();
   }
 
-  private release(): void {
-    const lines = byTime(this.held ?? []);
+  private releaseUnlessSearching(): void {
+    const isSearching = [...this.streams.values()].some(({ state }) => state.type === "searching");
+    if (isSearching) this.timer = setTimeout(() => this.releaseUnlessSearching(), ORDER_MS);
+    else this.release();
+  }
+
+  /** Passes on the lines that wait for those of other logs. */
+  release(): void {
+    const lines = withoutGaps(byTime(this.held ?? []), this.range.tail);
     this.held = null;
     if (lines.length > 0) this.events.onLines(lines);
     this.events.onState(this.state());
@@ -152,9 +185,25 @@ export class ReplicaLogs {
           ? { ...state, reason: paneStrings.logOfReplica(target.name, state.reason || paneStrings.logLost) }
           : state;
     if (this.hasTooMany) return { type: "refused", reason: paneStrings.logTooMany(STREAMS_MAX) };
-    if (this.held) return { type: "loading" };
+    const searches = all.flatMap(({ state }) => (state.type === "searching" ? [state] : []));
+    if (searches.length > 0) {
+      const bytes = searches.reduce((sum, search) => sum + search.bytes, 0);
+      return { type: "searching", bytes, reachedMs: Math.min(...searches.map((search) => search.reachedMs)) };
+    }
+    if (this.held || all.some(({ state }) => state.type === "loading")) return { type: "loading" };
     return all.find(({ state }) => state.type !== "refused")?.state ?? { type: "refused", reason: "" };
   }
+}
+
+/** The last lines of a busy log begin later than those of a quiet one. Before that, the merged log would lack some of its lines. */
+function withoutGaps(lines: ReplicaLine[], tail: number | null): ReplicaLine[] {
+  const counts = new Map<string, number>();
+  const start = lines.findLastIndex(({ container }) => {
+    counts.set(container, (counts.get(container) ?? 0) + 1);
+    return counts.get(container) === tail;
+  });
+  const oldest = sortKey(lines[start]?.time ?? "");
+  return lines.filter(({ time }) => sortKey(time) >= oldest);
 }
 
 /** The logs of containers as one file, or the reason of a refusal. With several containers, each line begins with a name. */
@@ -165,7 +214,7 @@ export async function readLogs(
 ): Promise<Blob | string> {
   const lines: { time: string; text: string }[] = [];
   for (const target of targets) {
-    const response = await fetch(logsUrl(document.baseURI, target, range, false), {
+    const response = await fetch(logsUrl(document.baseURI, target, range), {
       headers: authorization(),
       signal,
     });
@@ -181,6 +230,7 @@ export async function readLogs(
 async function find(
   name: string,
   signal: AbortSignal,
+  isGroup = false,
 ): Promise<{ name: string; containers: Replica[] } | undefined> {
   const replica = withId("id", (f: Fields<"NamedContainer">, id) => ({
     id,
@@ -194,7 +244,10 @@ async function find(
     name,
     containers: list(f.containers, replica),
   }));
-  const response = await get(pathUrl(document.baseURI, "api/containers", { name }), signal);
+  const response = await get(
+    pathUrl(document.baseURI, "api/containers", isGroup ? { name, groups: "1" } : { name }),
+    signal,
+  );
   const meanings = response.type === "ok" ? list(response.body, meaning) : [];
   return meanings.length === 1 ? meanings[0] : undefined;
 }

@@ -49,7 +49,7 @@ const SECONDS_DIGITS = 12;
 const FRACTION_DIGITS = 9;
 
 /** Seconds since 1970 and nanoseconds as digits of a fixed length, so that two keys can be compared as texts. */
-function sortKey(time: string): string {
+export function sortKey(time: string): string {
   const [, fraction = ""] = /\.(\d+)/.exec(time) ?? [];
   const atMs = Date.parse(time.replace(/\.\d+/, ""));
   if (!Number.isFinite(atMs) || atMs < 0) return "";

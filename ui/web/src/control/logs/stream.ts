@@ -5,19 +5,23 @@
  * So a few followed logs would block all other requests.
  */
 import type { Target } from "../control";
-import { errorOf } from "../../net/api";
-import { logsUrl, type LogRange } from "../../net/control";
+import { errorOf, get } from "../../net/api";
+import { logsUrl, nonceUrl, type LogRange } from "../../net/control";
 import { retryDelayMs } from "../../net/retry";
 import { authorization, optionalProtocols } from "../../net/token";
+import { fields } from "../../protocol/parse";
+import { paneStrings } from "../strings";
 import { FrameReader } from "./frames";
 import { LineReader, type LogLine } from "./lines";
-import { Resume } from "./resume";
+import { Resume, sortKey } from "./resume";
 
 /** The peer closes the WebSocket with this code when it has sent the whole log. */
 const COMPLETE = 1000;
 
 export type LogState =
   | { type: "loading" }
+  /** The host searches the old lines. It has read this many bytes, up to this time. */
+  | { type: "searching"; bytes: number; reachedMs: number }
   | { type: "live" }
   /** The connection is lost and will be opened again. */
   | { type: "lost"; reason: string }
@@ -31,16 +35,46 @@ export interface LogEvents {
   whenReady(): Promise<void>;
 }
 
+export function isSearch({ grep, level }: LogRange): boolean {
+  return Boolean(grep) || Boolean(level);
+}
+
+/** The last lines of a log up to a time. Throws if the host does not give them. */
+export async function readOlder(
+  target: Target,
+  until: string,
+  tail: number,
+  signal: AbortSignal,
+): Promise<LogLine[]> {
+  const url = logsUrl(document.baseURI, target, { sinceSeconds: null, tail, until }, { outline: true });
+  const response = await fetch(url, { headers: authorization(), signal });
+  if (!response.ok) throw new Error(await errorOf(response));
+  const lines = new LineReader();
+  const pieces = new FrameReader().read(new Uint8Array(await response.arrayBuffer()));
+  // Version 0.2.0 ignores `until`.
+  return pieces.flatMap((piece) => lines.read(piece)).filter(({ time }) => sortKey(time) <= sortKey(until));
+}
+
+/** Version 0.2.0 would ignore a search, and send all lines. */
+async function isOldHost(target: Target, signal: AbortSignal): Promise<boolean> {
+  const response = await get(nonceUrl(document.baseURI, target), signal);
+  return response.type === "ok" && fields<"Nonce">(response.body)?.acceptsLogSearch !== true;
+}
+
 export class LogStream {
   private readonly off = new AbortController();
   private readonly resume = new Resume();
   private attempt = 0;
+  /** A search reads the old lines in a request of their own, whose end shows that the result is complete. */
+  private isSearching: boolean;
+  private reachedMs = 0;
 
   constructor(
     private readonly target: Target,
     private readonly range: LogRange,
     private readonly events: LogEvents,
   ) {
+    this.isSearching = isSearch(range);
     void this.run();
   }
 
@@ -50,6 +84,10 @@ export class LogStream {
 
   private async run(): Promise<void> {
     let state: LogState = { type: "loading" };
+    if (this.isSearching && (await isOldHost(this.target, this.off.signal))) {
+      if (!this.off.signal.aborted) this.events.onState({ type: "refused", reason: paneStrings.logOldHost });
+      return;
+    }
     while (!this.off.signal.aborted && state.type !== "refused") {
       state = await this.read();
       if (this.off.signal.aborted) return;
@@ -61,11 +99,11 @@ export class LogStream {
 
   /** Reads until the stream ends. Returns why it has ended. */
   private async read(): Promise<LogState> {
-    const { sinceSeconds } = this.resume;
-    const range = sinceSeconds === null ? this.range : { sinceSeconds, tail: null };
+    const sinceSeconds = Math.max(this.resume.sinceSeconds ?? 0, Math.floor(this.reachedMs / 1000));
+    const range = sinceSeconds === 0 ? this.range : { ...this.range, sinceSeconds, tail: null };
     this.resume.restart();
-    const url = logsUrl(document.baseURI, this.target, range, true).replace(/^http/, "ws");
-    const socket = new WebSocket(url, optionalProtocols());
+    const url = logsUrl(document.baseURI, this.target, range, { follow: !this.isSearching, outline: true });
+    const socket = new WebSocket(url.replace(/^http/, "ws"), optionalProtocols());
     const close = (): void => socket.close();
     this.off.signal.addEventListener("abort", close);
     const end = await this.readMessages(socket);
@@ -88,7 +126,9 @@ export class LogStream {
     socket.binaryType = "arraybuffer";
     socket.onopen = () => {
       isOpen = true;
-      this.events.onState({ type: "live" });
+      this.events.onState(
+        this.isSearching ? { type: "searching", bytes: 0, reachedMs: 0 } : { type: "live" },
+      );
     };
     socket.onmessage = ({ data }) => {
       if (!(data instanceof ArrayBuffer)) return;
@@ -101,6 +141,7 @@ export class LogStream {
         const end = (): void => {
           // The log also ends if the container is removed. Then the next request for the log is refused.
           if (code === COMPLETE) this.add(lines.finish());
+          this.isSearching &&= code !== COMPLETE;
           const state: LogState = code === COMPLETE ? { type: "live" } : { type: "lost", reason: "" };
           done(isOpen ? state : null);
         };
@@ -110,7 +151,11 @@ export class LogStream {
   }
 
   private add(complete: readonly LogLine[]): void {
-    const fresh = complete.filter((line) => this.resume.accept(line));
+    const progress = complete.findLast((line) => line.channel === "progress");
+    if (progress) this.reachedMs = Date.parse(progress.time) || 0;
+    if (progress && this.isSearching && !this.off.signal.aborted)
+      this.events.onState({ type: "searching", bytes: Number(progress.text), reachedMs: this.reachedMs });
+    const fresh = complete.filter((line) => line.channel !== "progress" && this.resume.accept(line));
     // After `close`, the view may show other logs.
     if (fresh.length === 0 || this.off.signal.aborted) return;
     this.attempt = 0;
@@ -122,7 +167,7 @@ export class LogStream {
    * refused for the same reason.
    */
   private async refusal(): Promise<LogState> {
-    const url = logsUrl(document.baseURI, this.target, { sinceSeconds: null, tail: 0 }, false);
+    const url = logsUrl(document.baseURI, this.target, { ...this.range, sinceSeconds: null, tail: 0 });
     try {
       const response = await fetch(url, { headers: authorization(), signal: this.off.signal });
       if (response.ok) return { type: "lost", reason: "" };

@@ -1,0 +1,46 @@
+/** The way from a problem to the logs that explain it. */
+import type { Account } from "../account.svelte";
+import type { Target } from "../control/control";
+import { pathUrl, request } from "../net/api";
+import { list, shownText, text, withId, type Fields } from "../protocol/parse";
+import type { Session } from "../session";
+import type { QuotedLog, SymptomEndpoint } from "./problems";
+
+export interface QuotedMessage {
+  /** That of its line in the log. */
+  time: string;
+  headline: string;
+  /** Its stack trace, if it has one. */
+  lines: string[];
+}
+
+export interface Quote {
+  /** The best one is first. Empty if the host has not given them. */
+  messages: QuotedMessage[];
+  /** Why not, in the words of the peer. They say how to log in. */
+  refusal: string;
+}
+
+const parseMessage = withId("headline", (f: Fields<"QuotedMessage">): QuotedMessage => ({
+  time: text(f.time),
+  headline: shownText(f.headline),
+  lines: list(f.lines, shownText),
+}));
+
+/** Fetches the messages from their host, with the rights of the reader. */
+export async function readQuote({ host, container, quote }: QuotedLog): Promise<Quote> {
+  const path = ["api", "hosts", host, "containers", container, "quotes", quote].map(encodeURIComponent);
+  const outcome = await request("GET", pathUrl(document.baseURI, path.join("/")));
+  return outcome.ok
+    ? { messages: list(outcome.body, parseMessage), refusal: "" }
+    : { messages: [], refusal: outcome.message };
+}
+
+/** The container of a subject, if the page can control it. */
+export function containerOf(subject: SymptomEndpoint, session: Session, account: Account): Target | null {
+  const { host, container: id, name } = subject;
+  const probe = session.state.probes?.find((probe) => probe.id === host);
+  if (!probe || probe.stale || session.isPast || account.isHosted) return null;
+  const run = { state: "", uptimeSeconds: null };
+  return { kind: "container", host, hostName: probe.hostname, id, name, run };
+}
