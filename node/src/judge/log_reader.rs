@@ -18,9 +18,6 @@ const PART: LastLines = LastLines { until: Timestamp::MAX, count: 400, bytes_max
 /// The first errors are within this time after the beginning of a request.
 const FIRST_ERRORS_WITHIN: SignedDuration = SignedDuration::from_secs(25);
 
-/// Longer lines are cut. A line of JSON can contain a whole stack trace.
-const LINE_BYTES_MAX: usize = 16 << 10;
-
 /// Time limit of a reading.
 const DEADLINE: Duration = Duration::from_secs(10);
 
@@ -78,7 +75,7 @@ async fn read(
 }
 
 fn harmless(line: &Line) -> Line {
-    Line { text: cleaned(&line.text[..line.text.floor_char_boundary(LINE_BYTES_MAX)], masked), ..*line }
+    Line { text: cleaned(&line.text, masked), ..*line }
 }
 
 #[cfg(test)]
@@ -105,6 +102,7 @@ mod tests {
             r#"FATAL:  password authentication failed for user "app""#,
             "Access denied for user 'wp'@'10.0.0.7'",
             "KeyError: 'STRIPE_API_KEY'",
+            "Failed to write to cookie file '/var/lib/rabbitmq/.erlang.cookie': enospc",
             r#"{"level":"error","msg":"invalid token","error":"token is expired"}"#,
         ];
         for text in cases {

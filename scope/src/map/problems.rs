@@ -102,8 +102,7 @@ fn lines(problem: &Problem, now: Timestamp) -> Vec<String> {
     };
     let suspects = list("suspects", &problem.suspects, ", ");
     let path = list("path", &problem.path, " ← ");
-    let has_use = problem.until.is_some() || !problem.logs.is_empty();
-    let reference = (has_use && !problem.reference.is_empty())
-        .then(|| format!("          reference: {}", text(&problem.reference)));
+    let reference =
+        (!problem.reference.is_empty()).then(|| format!("          reference: {}", text(&problem.reference)));
     [head].into_iter().chain(silence).chain(evidence).chain(suspects).chain(path).chain(reference).collect()
 }

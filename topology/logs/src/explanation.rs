@@ -54,7 +54,8 @@ static CLOSING: LazyLock<Regex> = LazyLock::new(|| {
     pattern(
         r"(?ix) \b(aborting|exiting|shutting\ down|terminated\ abnormally)\W*$ | exit\ (status|code) | exited\ with
         | process\ exited | failed\ with\ result | failed\ to\ (start|boot) | see\ (above|the\ log) | ^\W*(\w+\ ){0,3}error\W*$ | ^\*\*\*
-        | (cannot|could\ not|failed\ to)\ load\ \S*conf\S*(\ file)?$",
+        | (cannot|could\ not|failed\ to)\ load\ \S*conf\S*(\ file)?$ | (checks|initiali[sz]ation)\ failed\W*$ | check\ the\ logs?\b
+        | error\ starting\ ApplicationContext | database\ system\ is\ (starting|shutting) | (:|\)-|\[error\])$",
     )
 });
 
@@ -99,6 +100,8 @@ struct Series<'a> {
     class: LogClass,
     last_before: Option<Timestamp>,
     is_new: bool,
+    /// Whether it has once followed a sentence such as "checks failed" or "Description:".
+    is_announced: bool,
     /// Those since the beginning, with their headlines.
     since: Vec<(&'a Message<'a>, String)>,
 }
@@ -131,11 +134,13 @@ pub fn explain(excerpt: Excerpt<'_>) -> Vec<QuotedMessage> {
 /// Groups the messages that can be errors, in the order in which they first occur since the beginning.
 fn series<'a>(messages: &'a [Message<'a>], beginning: Timestamp) -> Vec<Series<'a>> {
     let mut all: Vec<Series<'a>> = Vec::new();
+    let mut last_is_closing = false;
     for message in messages {
         let headline = message.headline();
         if headline.is_empty() || (message.level < Some(Level::Warning) && REQUEST.is_match(headline.as_bytes())) {
             continue;
         }
+        let is_announced = std::mem::replace(&mut last_is_closing, CLOSING.is_match(headline.as_bytes()));
         let template = Template::of(&headline);
         let class = class_of(&headline);
         let is_same = |series: &Series<'_>| {
@@ -149,9 +154,11 @@ fn series<'a>(messages: &'a [Message<'a>], beginning: Timestamp) -> Vec<Series<'
                 class,
                 last_before: None,
                 is_new: false,
+                is_announced: false,
                 since: Vec::new(),
             });
         }
+        all[position].is_announced |= is_announced && !last_is_closing;
         if message.time() < beginning {
             all[position].last_before = Some(message.time());
         } else {
@@ -185,8 +192,9 @@ fn last_words<'s, 'a>(all: &'s [Series<'a>], exit: Timestamp) -> Vec<&'s Series<
     if errors.iter().any(|series| series.is_error()) {
         return errors;
     }
-    let last = recent.max_by_key(|series| last_time(series)).filter(|series| series.level.is_none());
-    Vec::from_iter(errors.first().copied().or(last))
+    let telling = recent.filter(|series| !CLOSING.is_match(series.since[0].1.as_bytes()));
+    let last = telling.max_by_key(|series| last_time(series)).filter(|series| series.level.is_none());
+    Vec::from_iter(errors.into_iter().find(|series| series.weight() > 1).or(last))
 }
 
 impl Baseline {
@@ -229,8 +237,9 @@ impl Series<'_> {
         let names_cause = self.has_telling_class() || is_exception;
         let names_failure = names_cause || FAILURE.is_match(headline.as_bytes());
         let seriousness = match self.level {
+            Some(Level::Fatal) if !names_cause => 6,
             Some(Level::Error | Level::Fatal) => 4,
-            None if names_failure => 3,
+            None if names_failure || self.is_announced => 3,
             Some(Level::Warning) if names_failure => 2,
             _ => return 0,
         };

@@ -43,10 +43,13 @@ impl Filter {
         self.level.is_some()
     }
 
-    /// Whether a line matches the pattern. Colours do not count.
+    /// Whether a line matches the pattern. Colours do not count, and `status=201` also finds this field in JSON.
     #[must_use]
     pub fn accepts_text(&self, line: &Line) -> bool {
-        self.pattern.as_ref().is_none_or(|pattern| pattern.is_match(&without_escapes(&line.text)))
+        let Some(pattern) = &self.pattern else { return true };
+        let as_pairs = || line.text.replace("\": ", "=").replace("\":", "=").replace(",\"", " ").replace('"', "");
+        pattern.is_match(&without_escapes(&line.text))
+            || (line.text.starts_with('{') && pattern.as_str().contains('=') && pattern.is_match(&as_pairs()))
     }
 
     /// Whether a level is high enough. A message without one counts as [`Level::Info`].

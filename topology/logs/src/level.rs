@@ -118,7 +118,7 @@ fn words(text: &str) -> impl Iterator<Item = (usize, &str)> {
 fn is_label(text: &str, start: usize, word: &str) -> bool {
     let before = &text[..start];
     let after = &text[start + word.len()..];
-    let is_in_name = before.ends_with(['/', '=', '?']) || after.starts_with(['/', '=', '.']);
+    let is_in_name = before.ends_with(['/', '=', '?', '.']) || after.starts_with(['/', '=', '.']);
     let is_upper_case = word.bytes().all(|byte| byte.is_ascii_uppercase());
     let is_set_apart = after.starts_with([']', '>', ':', '\t']) || after.starts_with(" error:");
     !is_in_name && (is_upper_case || is_set_apart || start == 0)

@@ -108,5 +108,7 @@ pub fn cleaned(text: &str, masked: impl Fn(&str) -> Cow<'_, str>) -> String {
         Ok(value) if found[0].contains('\\') => Value::from(masked(&without_escapes(&value))).to_string(),
         _ => found[0].to_owned(),
     };
-    masked(&QUOTED.replace_all(&without_escapes(text), of_value)).into_owned()
+    // A progress bar overwrites its line again and again.
+    let visible = text.trim_end().rsplit('\r').next().unwrap_or_default();
+    masked(&QUOTED.replace_all(&without_escapes(visible), of_value)).into_owned()
 }

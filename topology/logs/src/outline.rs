@@ -11,13 +11,14 @@ use crate::{Level, Line, pattern, without_escapes};
 /// The lines of one message arrive within this time of each other.
 const GAP_MAX: SignedDuration = SignedDuration::from_secs(1);
 
-/// The first line of an exception in Java, JavaScript, Python, .NET, Ruby and Rust.
+/// The first line of an exception in Java, JavaScript, Python, .NET, Ruby, Elixir and Rust.
 static EXCEPTION: LazyLock<Regex> = LazyLock::new(|| {
     pattern(
         r"(?x)
         ^(?:Uncaught\ |Unhandled\ exception\.\ )? [\w.$]* (?:Error|Exception) (?:\ \[\w+\])? (?::|$)
         | ^Exception\ in\ thread\ 
         | ^\S+:\d+:in\ .*\([A-Z][\w:]+\)$
+        | ^\*\*\ \([A-Z][\w.]*\)
         | ^thread\ .*\ panicked\ at\ ",
     )
 });
@@ -32,8 +33,9 @@ static FRAME: LazyLock<Regex> = LazyLock::new(|| {
     )
 });
 
-/// An exception that has caused the one before it, in Java, JavaScript and .NET.
-static CAUSE: LazyLock<Regex> = LazyLock::new(|| pattern(r"^(?:Caused by:|\s*\[cause\]:|\s*--->) \S"));
+/// An exception that has caused the one before it, in Java, JavaScript and .NET. The logger of .NET also indents the first one.
+static CAUSE: LazyLock<Regex> =
+    LazyLock::new(|| pattern(r"^(?:Caused by:|\s*\[cause\]:|\s*--->) \S|^ +System\.[\w.]*Exception: "));
 
 /// A line in which PostgreSQL adds something to its last message.
 static DETAIL: LazyLock<Regex> = LazyLock::new(|| pattern(r" (?:DETAIL|HINT|CONTEXT|STATEMENT):  "));
@@ -90,7 +92,7 @@ impl Outliner {
         message.last_time = line.time;
         message.has_trace |= matches!(part, Part::Frame | Part::Exception);
         message.awaits_exception &= part != Part::Exception;
-        message.awaits_exception |= text == TRACEBACK || (text.ends_with(':') && text.starts_with("thread '"));
+        message.awaits_exception |= text.ends_with(TRACEBACK) || (text.ends_with(':') && text.starts_with("thread '"));
         *slot = Some(message);
         Outline { level: message.level, part }
     }

@@ -7,8 +7,9 @@ use serde_json::Value;
 use crate::Level;
 
 /// The names that loggers use for a field. The first one that a line has counts.
-const LEVEL_FIELDS: [&str; 8] = ["level", "lvl", "severity", "levelname", "log.level", "LogLevel", "@l", "s"];
-const MESSAGE_FIELDS: [&str; 5] = ["msg", "message", "Message", "event", "@m"];
+const LEVEL_FIELDS: [&str; 10] =
+    ["level_name", "level", "severity_text", "lvl", "severity", "levelname", "log.level", "LogLevel", "@l", "s"];
+const MESSAGE_FIELDS: [&str; 6] = ["msg", "message", "body", "Message", "event", "@m"];
 const ERROR_FIELDS: [&str; 10] = [
     "error",
     "err",

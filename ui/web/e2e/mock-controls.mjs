@@ -28,6 +28,7 @@ const HOST = "tokyo";
 
 /** Method, path below `api/hosts/{host}/`, role and handler: `router.rs`. */
 const ROUTES = [
+  ["GET", /^nonce$/, "view", "nonce"],
   ["GET", /^actions$/, "view", "hostActions"],
   ["GET", /^containers\/([^/]+)\/actions$/, "view", "containerActions"],
   ["GET", /^containers\/([^/]+)\/logs$/, "logs", "logs"],
@@ -245,8 +246,13 @@ export class MockControls {
   logs(response, { url, ids: [id] }) {
     this.container(id);
     response.writeHead(200, { "content-type": "text/plain; charset=utf-8" });
-    const lines = this.linesOf(url).map(([, time, text]) => `${time} ${text}\n`);
-    response.end(lines.join(""));
+    const lines = this.linesOf(url);
+    if (url.searchParams.has("outline")) response.end(Buffer.concat(lines.flatMap(frames)));
+    else response.end(lines.map(([, time, text]) => `${time} ${text}\n`).join(""));
+  }
+
+  nonce(response, { request }) {
+    sendJson(request, response, 200, { nonce: "1", acceptsLogSearch: true });
   }
 
   /** The lines that a request wants. */
@@ -263,16 +269,7 @@ export class MockControls {
    */
   follow(ws, url) {
     this.logRequests.push(url.search);
-    const write = ([channel, time, text]) => {
-      const content = Buffer.from(`${time} ${text}\n`);
-      // Like a real peer, this splits a line after 64 KiB.
-      for (let from = 0; from < content.length; from += 65_536) {
-        const part = content.subarray(from, from + 65_536);
-        const header = Buffer.from([channel, 0, 0, 0, 0, 0, 0, 0]);
-        header.writeUInt32BE(part.length, 4);
-        ws.send(Buffer.concat([header, part]));
-      }
-    };
+    const write = (line) => frames(line).forEach((frame) => ws.send(frame));
     for (const line of this.linesOf(url)) write(line);
     if (!url.searchParams.has("follow")) return ws.close(1000);
     const reader = { write, ws };
@@ -379,4 +376,15 @@ export function selectProtocol(offered) {
 
 function stateOf(node) {
   return node.metadata.find(({ id }) => id === "docker_container_state_human").value;
+}
+
+/** The pieces of a line in Docker's format. Like a real peer, this splits a line after 64 KiB. */
+function frames([channel, time, text]) {
+  const content = Buffer.from(`${time} ${text}\n`);
+  return Array.from({ length: Math.ceil(content.length / 65_536) }, (_, i) => {
+    const part = content.subarray(i * 65_536, (i + 1) * 65_536);
+    const header = Buffer.from([channel, 0, 0, 0, 0, 0, 0, 0]);
+    header.writeUInt32BE(part.length, 4);
+    return Buffer.concat([header, part]);
+  });
 }

@@ -69,6 +69,7 @@ impl Meaning {
             // The hash of a password is enough to guess the password. Keys and tokens are too long for this.
             b"checksum" | b"digest" | b"md" | b"sha" if meaning >= Self::Secret && is_guessable => meaning,
             b"auth" if !previous.is_empty() => Self::Secret, // `BASIC_AUTH`
+            b"error" | b"exception" => Self::Unknown,        // `KeyError: 'DATABASE_URL'`
             b"pin" => Self::Password,
             b"root" if previous == b"db" => Self::Password,
             _ if IS_PROPERTY.contains(last) => Self::Public,
@@ -180,12 +181,14 @@ const PROPERTIES: &str = "
 static IS_PROPERTY: LazyLock<HashSet<&[u8]>> =
     LazyLock::new(|| PROPERTIES.split_ascii_whitespace().map(str::as_bytes).collect());
 
-/// Whether the value is a switch, a path, a mask or the name of a variable. Then even the value of `password` is no secret.
+/// Whether the value is a switch, a path, a mask, an error of a file or the name of a variable. Then even the value of `password` is no secret.
 fn is_setting(value: &str) -> bool {
     const SWITCHES: [&str; 14] =
         ["", "0", "1", "disabled", "enabled", "false", "nil", "no", "none", "null", "off", "on", "true", "yes"];
+    const ERRORS: [&str; 5] = ["eacces", "enoent", "enospc", "eperm", "erofs"];
     let value = value.trim();
     value == MASK
+        || ERRORS.contains(&value)
         || (value.len() <= 8 && SWITCHES.iter().any(|switch| value.eq_ignore_ascii_case(switch)))
         || is_reference(value)
         || is_path(value)

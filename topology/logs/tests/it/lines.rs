@@ -22,6 +22,8 @@ fn the_level_comes_from_the_prefix_or_from_a_field() {
         (r#"{"s":"W","msg":"slow"}"#, Some(Warning)),
         (r#"{"log":{"level":"ERROR"}}"#, Some(Error)),
         (r#"time="a b" level=warning msg="ERROR""#, Some(Warning)),
+        (r#"{"level":400,"level_name":"ERROR"}"#, Some(Error)),
+        ("[10:00] [uvicorn.error] [INFO] started", Some(Info)),
         ("TypeError: x is not a function", Some(Error)),
         (r#"10.0.0.1 - - [01/Dec/2026:10:00:00 +0000] "GET /?x= ERROR HTTP/1.1" 200"#, None),
         ("opening /var/log/error.log without an error so far", None),
@@ -59,6 +61,13 @@ fn the_channels_do_not_mix_and_a_long_line_is_split() {
     let shapes: Vec<_> = lines.iter().map(|line| (line.time, &line.text[..3], line.is_cut, line.is_rest)).collect();
     assert_eq!(shapes, [(at(2), "two", false, false), (at(1), "one", true, false), (at(1), "xxx", false, true)]);
     assert_eq!(lines[1].text.len() + lines[2].text.len(), 60_004);
+}
+
+#[test]
+fn a_field_of_json_is_found_in_the_form_that_the_viewer_shows() {
+    let line = Line { text: r#"{"status":201,"path": "/cart"}"#.to_owned(), ..Line::default() };
+    let accepts = |pattern| Filter::new(Some(pattern), None).unwrap().accepts_text(&line);
+    assert_eq!(["status=201", "path=/cart", "status=5"].map(accepts), [true, true, false]);
 }
 
 #[test]

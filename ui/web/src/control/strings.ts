@@ -42,6 +42,7 @@ export const paneStrings = {
     day: "Last day",
     all: "Everything",
   },
+  logWhole: "Whole log",
   logEmpty: "No lines yet.",
   logStderr: "Lines with a bar at the left come from standard error.",
   logRemoved: (lines: number): string => `${plural(lines, "older line is", "older lines are")} not shown.`,

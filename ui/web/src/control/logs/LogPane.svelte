@@ -162,7 +162,10 @@
       bind:value={viewer.rangeName}
       onchange={() => viewer.restart()}
     >
-      {@render options(paneStrings.logRanges)}
+      {@render options({
+        ...paneStrings.logRanges,
+        ...(viewer.hasFilter && { recent: paneStrings.logWhole }),
+      })}
     </select>
     <IconButton
       icon="download"

@@ -176,12 +176,12 @@ export class ReplicaLogs {
     this.events.onState(this.state());
   }
 
-  /** The first problem of a replica. The removal of a container is none while another one exists. */
+  /** The first problem of a replica, with its name unless all have it. The removal of a container is none while another one exists. */
   private state(): LogState {
     const all = [...this.streams.values()];
     for (const { target, state } of all)
       if (state.type === "lost" || (state.type === "refused" && state.reason !== ""))
-        return this.isMerged
+        return this.isMerged && !all.every((other) => JSON.stringify(other.state) === JSON.stringify(state))
           ? { ...state, reason: paneStrings.logOfReplica(target.name, state.reason || paneStrings.logLost) }
           : state;
     if (this.hasTooMany) return { type: "refused", reason: paneStrings.logTooMany(STREAMS_MAX) };

@@ -3,16 +3,19 @@ import { visible } from "../../model/format";
 import { record } from "../../protocol/parse";
 import type { Span } from "./ansi";
 
-const MESSAGE_FIELDS = ["msg", "message", "Message", "event", "@m"];
+const MESSAGE_FIELDS = ["msg", "message", "body", "Message", "event", "@m"];
 
 /** The viewer shows the time and the level anyway. */
-const SHOWN_FIELDS = /^(time|timestamp|@timestamp|ts|t|@t|level|lvl|severity|levelname|log\.level|@l|s)$/;
+const SHOWN_FIELDS =
+  /^(time|timestamp|@timestamp|ts|t|@t|level|level_name|lvl|severity|severity_text|levelname|log\.level|@l|s)$/;
 
 /** Maximum length of a value in the short and in the long form. */
 const VALUE_CHARS_MAX = 200;
 const DETAIL_CHARS_MAX = 50_000;
 
 const PAIR = /([^\s="]+)=("(?:[^"\\]|\\.)*"|[^\s"]*)(?:\s+|$)/gy;
+
+const TEXT_OR_LONG_NUMBER = /"(?:[^"\\]|\\.)*"?|-?\d[\d.eE+-]{15,}/g;
 
 export interface Structured {
   spans: Span[];
@@ -67,12 +70,9 @@ function ofLogfmt(line: string): [string, string][] | null {
 
 /** Numbers that JavaScript would round, such as long IDs, stay as they are written. */
 function parseJson(text: string): unknown {
-  const exact = (_: string, value: unknown, context?: { source?: string }): unknown =>
-    typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER
-      ? (context?.source ?? value)
-      : value;
+  const exact = text.replace(TEXT_OR_LONG_NUMBER, (token) => (token.startsWith('"') ? token : `"${token}"`));
   try {
-    return JSON.parse(text, exact);
+    return JSON.parse(exact);
   } catch {
     return null;
   }
