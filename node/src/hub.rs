@@ -289,7 +289,7 @@ impl Hub {
         self.send_cluster();
         self.metrics.observe_mesh(&peers, self.mesh.counters());
         self.mesh_status.problems = Vec::from_iter(self.copied_key.problem(now));
-        self.links.update(&peers, &mut self.mesh_status);
+        self.links.update(&peers, |peer| self.map.has_departed(peer), &mut self.mesh_status);
         self.mesh_status.backlog = self.publisher.backlog(now);
         self.mesh_status.reached_limits = self.mesh.reached_limits().collect();
         self.map.send_report(now, &peers, &self.mesh_status);

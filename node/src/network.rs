@@ -5,6 +5,7 @@ mod former_neighbours;
 mod join_history;
 mod join_problem;
 mod links;
+mod lost_neighbours;
 mod own_addresses;
 mod refusals;
 mod status;
@@ -17,6 +18,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::thread;
 use std::time::Instant;
 
+use gossip::PeerId;
 use gossip::identity::key_conflict::KeyConflict;
 use gossip::mesh::{Input, Output, PeerStatus};
 use gossip_net::swarm::{NetworkCommand, NetworkEvent};
@@ -153,11 +155,16 @@ impl NetworkChannels {
     }
 
     /// Takes the current peers of the mesh, and writes the state of the network to `status`.
-    pub(crate) fn update(&mut self, peers: &[PeerStatus], status: &mut LocalMeshStatus) {
+    pub(crate) fn update(
+        &mut self,
+        peers: &[PeerStatus],
+        has_left: impl Fn(PeerId) -> bool,
+        status: &mut LocalMeshStatus,
+    ) {
         match &mut self.route {
             Route::Direct(direct) => {
                 direct.update_discovery(peers);
-                direct.update_former_neighbours(peers, &self.links);
+                direct.update_former_neighbours(peers, has_left, &self.links);
                 direct.refusals.update(Instant::now(), peers);
                 direct.describe(status);
             }

@@ -143,6 +143,11 @@ impl MeshMap {
         self.reported = Time::ZERO; // sends a report at once
     }
 
+    /// Whether a peer has announced its leave, or was replaced.
+    pub(crate) fn has_departed(&self, peer: PeerId) -> bool {
+        self.departures.contains(peer)
+    }
+
     /// Removes a peer that the mesh has forgotten.
     pub(crate) fn forget(&mut self, peer: PeerId) {
         self.unread.remove(&peer);

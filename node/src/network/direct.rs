@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
+use gossip::PeerId;
 use gossip::identity::secret::ClusterSecret;
 use gossip::identity::state_dir::StateDir;
 use gossip::mesh::{PeerLiveness, PeerStatus};
@@ -17,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 use super::former_neighbours::FormerNeighbours;
 use super::join_history::JoinHistory;
 use super::join_problem::JoinProblem;
+use super::lost_neighbours::LostNeighbours;
 use super::own_addresses::{OwnAddresses, read_interfaces};
 use super::refusals::Refusals;
 use super::{Links, LocalMeshStatus, Zones};
@@ -61,6 +63,7 @@ pub(crate) struct DirectNetwork {
     join_problem: JoinProblem,
     /// `None` if the peer stays on this machine.
     former_neighbours: Option<FormerNeighbours>,
+    lost_neighbours: LostNeighbours,
     pub(super) zones: Zones,
     listens: watch::Receiver<Vec<SocketAddr>>,
     view: watch::Sender<MeshAddresses>,
@@ -110,6 +113,7 @@ impl DirectNetwork {
             history: Some(JoinHistory::read(state_dir.clone())),
             former_neighbours: (!is_local)
                 .then(|| FormerNeighbours::read(Instant::now(), state_dir.clone(), &config.discovery)),
+            lost_neighbours: LostNeighbours::default(),
             join_problem: JoinProblem::new(Instant::now()),
             zones: Zones::default(),
             listens,
@@ -132,6 +136,7 @@ impl DirectNetwork {
             found: mpsc::channel(1).1,
             history: None,
             former_neighbours: None,
+            lost_neighbours: LostNeighbours::default(),
             join_problem: JoinProblem::new(Instant::now()),
             zones: Zones::default(),
             listens: watch::channel(Vec::new()).1,
@@ -248,10 +253,17 @@ impl DirectNetwork {
         self.view.send_if_modified(|old| std::mem::replace(old, view.clone()) != view);
     }
 
-    /// Stores the neighbours for the next run, and dials those of the last run if discovery leads to no peer.
-    pub(super) fn update_former_neighbours(&mut self, peers: &[PeerStatus], links: &Links) {
-        let Some(former) = &mut self.former_neighbours else { return };
-        for (peer, addresses) in former.update(Instant::now(), peers) {
+    /// Stores the neighbours for the next run, and dials those of the last run if discovery leads to no peer. Also dials those that a
+    /// partition has cut off.
+    pub(super) fn update_former_neighbours(
+        &mut self,
+        peers: &[PeerStatus],
+        has_left: impl Fn(PeerId) -> bool,
+        links: &Links,
+    ) {
+        let now = Instant::now();
+        let of_last_run = self.former_neighbours.iter_mut().flat_map(|former| former.update(now, peers));
+        for (peer, addresses) in of_last_run.chain(self.lost_neighbours.update(now, peers, has_left)) {
             // If the queue is full, the next round repeats the dial.
             links.try_send(NetworkCommand::Dial { peer: Some(peer), addresses });
         }

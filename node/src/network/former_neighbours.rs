@@ -32,7 +32,7 @@ const WRITE_BACKOFF_MIN: Duration = Duration::from_millis(500);
 const WRITE_BACKOFF_MAX: Duration = Duration::from_secs(600);
 
 /// A peer and its addresses.
-type Neighbour = (PeerId, Vec<SocketAddr>);
+pub(super) type Neighbour = (PeerId, Vec<SocketAddr>);
 
 /// The content of the file, and when to dial and to write. Errors do not matter, because discovery usually finds the mesh.
 #[derive(Debug)]
@@ -100,7 +100,7 @@ impl FormerNeighbours {
 }
 
 /// The peer with its best addresses, if it has a link. The address of an incoming link has a temporary port.
-fn neighbour(peer: &PeerStatus) -> Option<Neighbour> {
+pub(super) fn neighbour(peer: &PeerStatus) -> Option<Neighbour> {
     let link = peer.link?;
     let mut addresses = peer.addresses.clone();
     if link.dialed && !addresses.contains(&link.address) {
