@@ -11,6 +11,7 @@
 mod announcements;
 mod delivery;
 mod duty;
+mod file;
 mod target;
 #[cfg(test)]
 mod tests;
@@ -20,19 +21,22 @@ use std::time::{Duration, Instant};
 use api::status::NotifyResult;
 use diagnosis::{Moment, Problem, Severity, Tracker, diagnose};
 use futures_util::future::{BoxFuture, join_all};
+use gossip::identity::state_dir::StateDir;
 use probe::schedule::{ClockReading, read_clocks};
 use probe::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::sync::watch;
+use tokio::task::JoinHandle;
 use tokio::time::sleep;
 use topology::Timing;
-use topology::model::fact::Fact;
-use topology::{Cluster, HostId};
+use topology::model::fact::{Fact, SourceStatus};
+use topology::{Cluster, HostId, Timestamp};
 pub use ui::NotifyTest;
 use ui::SilenceStore;
 
 pub(crate) use announcements::Announcement;
 pub(crate) use delivery::Delivery;
 use duty::{Offer, Role};
+use file::AnnouncementFile;
 pub use target::NotifyTarget;
 pub(crate) use target::Sender;
 
@@ -72,10 +76,13 @@ impl NotifyConfig {
         cluster: &watch::Receiver<Cluster>,
         silences: &SilenceStore,
         updates: &UpdateSender,
+        state_dir: &StateDir,
     ) -> Vec<impl Future<Output = ()> + use<>> {
         let task = |target: &NotifyTarget| {
-            let notifier = Notifier::new(own.clone(), target, self.least_severity(), self.timing, Instant::now());
-            run(notifier, target.clone(), self.link.clone(), cluster.clone(), silences.clone(), updates.clone())
+            let mut notifier = Notifier::new(own.clone(), target, self.least_severity(), self.timing, Instant::now());
+            let (file, announcements) = AnnouncementFile::open(state_dir.clone(), notifier.source);
+            notifier.restore(announcements, read_clocks().at);
+            run(notifier, file, self.link.clone(), cluster.clone(), silences.clone(), updates.clone())
         };
         self.targets.iter().map(task).collect()
     }
@@ -105,13 +112,15 @@ pub(crate) async fn publish_silences(store: SilenceStore, updates: UpdateSender)
 
 async fn run(
     mut notifier: Notifier,
-    target: NotifyTarget,
+    mut file: AnnouncementFile,
     link: Option<String>,
     clusters: watch::Receiver<Cluster>,
     silences: SilenceStore,
     updates: UpdateSender,
 ) {
-    let (source, mut published) = (notifier.source, None);
+    let (source, target) = (notifier.source, notifier.target.clone());
+    let mut published = None;
+    let mut writer: Option<JoinHandle<()>> = None;
     loop {
         let (cluster, now) = (clusters.borrow().clone(), read_clocks());
         let mut problems = diagnose(&cluster);
@@ -120,7 +129,10 @@ async fn run(
         drop(cluster);
         let is_sender = notifier.is_sender();
         notifier.delivery.send_due(&target, Sender { link: link.as_deref(), tenant: None }, now, is_sender).await;
-        let status = notifier.offer().status(target.kind(), notifier.delivery.failure.as_deref());
+        if writer.as_ref().is_none_or(JoinHandle::is_finished) {
+            writer = file.save(&notifier.delivery.announcements.all);
+        }
+        let status = notifier.status();
         if published.as_ref() != Some(&status) {
             published = Some(status.clone());
             if updates.send(ProbeUpdate::Status(source, status)).await.is_err() {
@@ -134,6 +146,7 @@ async fn run(
 /// Decides what this peer sends to one target. No IO.
 struct Notifier {
     own: HostId,
+    target: NotifyTarget,
     source: SourceId,
     started: Instant,
     role: Role,
@@ -147,6 +160,7 @@ impl Notifier {
     fn new(own: HostId, target: &NotifyTarget, least: Severity, timing: Timing, started: Instant) -> Self {
         Self {
             own,
+            target: target.clone(),
             source: SourceId::Notify(target.id(least)),
             started,
             role: Role::Starting,
@@ -154,6 +168,12 @@ impl Notifier {
             tracker: Tracker::new(timing),
             delivery: Delivery::new(target, least),
         }
+    }
+
+    /// Continues with the announcements from before a restart.
+    fn restore(&mut self, announcements: Vec<Announcement>, now: Timestamp) {
+        self.tracker.restore(announcements.iter().filter_map(Announcement::open_problem).collect(), now);
+        self.delivery.restore(announcements);
     }
 
     fn observe(&mut self, now: ClockReading, cluster: &Cluster, problems: &[Problem]) {
@@ -164,7 +184,7 @@ impl Notifier {
         }
         self.was_sender = self.role == Role::Holder;
         let name = self.source.to_string();
-        let others = duty::offers(cluster, &name).filter(|(peer, _)| **peer != self.own);
+        let others = duty::offers(cluster, &name, &self.target).filter(|(peer, _)| **peer != self.own);
         let (holder, offer) = duty::holder(&name, (&self.own, self.offer()), others);
         self.role = if *holder == self.own { Role::Holder } else { Role::Standby };
         let is_up_to_date = offer.role == Role::Holder
@@ -178,6 +198,10 @@ impl Notifier {
 
     fn is_sender(&self) -> bool {
         self.was_sender && self.role == Role::Holder
+    }
+
+    fn status(&self) -> SourceStatus {
+        self.offer().status(&self.target, &self.own, self.delivery.failure.as_deref())
     }
 
     fn offer(&self) -> Offer {

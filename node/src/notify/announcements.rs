@@ -30,6 +30,8 @@ pub(super) struct Message {
     /// The first subject. Like the ID, it never changes.
     pub(super) subject: String,
     pub(super) is_refresh: bool,
+    /// Further beginnings, or further ends, that are sent together with it.
+    pub(super) others: Vec<Self>,
 }
 
 /// The notification state of one outage for one target. Another process can take it over.
@@ -131,8 +133,9 @@ impl Announcements {
         });
     }
 
-    /// The most urgent message. A standby only ends the outages that it has announced itself, for example in a partition.
-    pub(super) fn next_message(&self, now: Instant, is_sender: bool) -> Option<Message> {
+    /// The most urgent message. If more than `single_max` beginnings or ends are due, it has them all. A standby only ends the outages that
+    /// it has announced itself, for example in a partition.
+    pub(super) fn next_message(&self, now: Instant, is_sender: bool, single_max: usize) -> Option<Message> {
         let is_due = |announcement: &&Announcement| {
             let is_stale = self.needs_refresh && announcement.sent_at.is_none_or(|at| at + REFRESH <= now);
             if is_sender {
@@ -144,11 +147,20 @@ impl Announcements {
         let urgency = |announcement: &&Announcement| {
             (announcement.failures, !announcement.is_news(), announcement.newest.severity)
         };
-        self.all.iter().filter(is_due).min_by_key(urgency).map(Announcement::message)
+        let first = self.all.iter().filter(is_due).min_by_key(urgency)?.message();
+        let mut others: Vec<Message> = self.all.iter().filter(is_due).map(Announcement::message).collect();
+        others.retain(|other| other.problem.until.is_some() == first.problem.until.is_some());
+        if others.len() <= single_max {
+            return Some(first);
+        }
+        Problem::sort_fairly(&mut others, |other| &other.problem);
+        others.retain(|other| other.problem.id != first.problem.id);
+        Some(Message { others, ..first })
     }
 
     /// Notes that the target has accepted a message.
-    pub(super) fn confirm(&mut self, now: Instant, Message { problem, .. }: &Message) {
+    pub(super) fn confirm(&mut self, now: Instant, Message { problem, others, .. }: &Message) {
+        others.iter().for_each(|other| self.confirm(now, other));
         if problem.until.is_some() {
             self.all.retain(|announcement| announcement.first.id != problem.id);
         } else if let Some(announcement) = self.with_id(&problem.id) {
@@ -198,6 +210,11 @@ impl Announcements {
 }
 
 impl Announcement {
+    /// Its outage for a tracker that starts again. `None` if it has ended.
+    pub(super) fn open_problem(&self) -> Option<Problem> {
+        self.ended.is_none().then(|| self.newest.clone())
+    }
+
     fn is_news(&self) -> bool {
         !self.is_announced || self.ended.is_some()
     }
@@ -232,6 +249,6 @@ impl Announcement {
             let unsure = "A host has left the map, so scope cannot tell whether it works again";
             problem.impact = if self.is_end_unsure { unsure } else { "" }.to_owned();
         }
-        Message { problem, subject: first.subject.clone(), is_refresh: !self.is_news() }
+        Message { problem, subject: first.subject.clone(), is_refresh: !self.is_news(), others: Vec::new() }
     }
 }

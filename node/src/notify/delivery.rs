@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use diagnosis::{Severity, Tracker};
-use limits::Backoff;
+use limits::{Backoff, Rate, TokenBucket};
 use probe::SourceId;
 use probe::schedule::ClockReading;
 use tracing::{info, warn};
@@ -14,11 +14,21 @@ use super::{INTERVAL, NotifyTarget, Sender};
 /// Longest delay after a failure.
 const RETRY_MAX: Duration = Duration::from_secs(60);
 
+/// A target gets eight messages at once, and then one every ten seconds.
+const RATE: Rate = Rate::per_second(1, 8 * TOKENS_PER_MESSAGE);
+const TOKENS_PER_MESSAGE: u64 = 10;
+
+/// More problems than this are sent as one message.
+const SINGLE_MAX: usize = 3;
+
 /// The notifications of one target, and the state of its retries.
 pub(crate) struct Delivery {
     source: SourceId,
     pub(super) announcements: Announcements,
     backoff: Backoff,
+    budget: TokenBucket,
+    /// The time 0 of the budget.
+    first_sent_at: Option<Instant>,
     /// Why the last attempt has failed.
     pub(crate) failure: Option<String>,
 }
@@ -28,7 +38,14 @@ impl Delivery {
     pub(crate) fn new(target: &NotifyTarget, least: Severity) -> Self {
         let source = SourceId::Notify(target.id(least));
         let announcements = Announcements::new(least, target.needs_refresh());
-        Self { source, announcements, backoff: Backoff::new(INTERVAL, RETRY_MAX), failure: None }
+        Self {
+            source,
+            announcements,
+            backoff: Backoff::new(INTERVAL, RETRY_MAX),
+            budget: TokenBucket::default(),
+            first_sent_at: None,
+            failure: None,
+        }
     }
 
     /// Call this after each round of the tracker.
@@ -74,7 +91,10 @@ impl Delivery {
     }
 
     pub(super) fn next_message(&self, now: Instant, is_sender: bool) -> Option<Message> {
-        self.backoff.is_due(now).then(|| self.announcements.next_message(now, is_sender)).flatten()
+        let age = self.first_sent_at.map_or(Duration::ZERO, |first| now.duration_since(first));
+        let allowed = usize::try_from(self.budget.tokens(age, RATE) / TOKENS_PER_MESSAGE).unwrap_or(SINGLE_MAX);
+        let may_send = allowed > 0 && self.backoff.is_due(now);
+        may_send.then(|| self.announcements.next_message(now, is_sender, allowed.min(SINGLE_MAX))).flatten()
     }
 
     pub(super) fn sent(&mut self, now: Instant, message: &Message, result: Result<(), String>) {
@@ -83,6 +103,8 @@ impl Delivery {
             self.backoff.failed(now);
             self.announcements.fail(message);
         } else {
+            let age = now.duration_since(*self.first_sent_at.get_or_insert(now));
+            self.budget.take(age, TOKENS_PER_MESSAGE, RATE);
             self.backoff.succeeded(now);
             self.announcements.confirm(now, message);
         }

@@ -1,8 +1,10 @@
-//! The offers of the peers for the [duty](crate::duty) to send to a target.
+//! The offers of the peers for the [duty](crate::duty) to send to a target. An offer counts only with a proof that its peer knows the URL.
+//! Otherwise any member of the mesh could take the duty and stay silent.
 
 use topology::model::fact::{SourceState, SourceStatus};
 use topology::{Cluster, HostId};
 
+use super::NotifyTarget;
 pub(super) use crate::duty::Role;
 use crate::duty::rank;
 
@@ -20,8 +22,9 @@ pub(super) struct Offer {
 }
 
 impl Offer {
-    /// The status of the source. Its mode is for example `ntfy, sends 0a1b2c3d`.
-    pub(super) fn status(self, kind: &str, failure: Option<&str>) -> SourceStatus {
+    /// The status of the source. Its mode is for example `ntfy PROOF, sends 0a1b2c3d`. Version 0.2.0 ignores all before the comma.
+    pub(super) fn status(self, target: &NotifyTarget, own: &HostId, failure: Option<&str>) -> SourceStatus {
+        let kind = target.proven_kind(own);
         let mode = match self.role {
             Role::Holder => format!("{kind}, {SENDS}{:08x}", self.digest),
             Role::Standby => format!("{kind}, {STANDBY}"),
@@ -32,9 +35,9 @@ impl Offer {
         SourceStatus { state, mode, reason }
     }
 
-    /// Reverses [`Self::status`]. `None` while the peer starts.
-    fn of(status: &SourceStatus) -> Option<Self> {
-        let (role, digest) = match status.mode.split_once(", ")?.1 {
+    /// Reverses [`Self::status`]. `None` while the peer starts, and if the proof is wrong.
+    fn of(status: &SourceStatus, target: &NotifyTarget, peer: &HostId) -> Option<Self> {
+        let (role, digest) = match status.mode.strip_prefix(&target.proven_kind(peer))?.strip_prefix(", ")? {
             STANDBY => (Role::Standby, 0),
             text => (Role::Holder, u32::from_str_radix(text.strip_prefix(SENDS)?, 16).ok()?),
         };
@@ -43,9 +46,13 @@ impl Offer {
 }
 
 /// The offers of all live peers that have the source with this name.
-pub(super) fn offers<'a>(cluster: &'a Cluster, source: &'a str) -> impl Iterator<Item = (&'a HostId, Offer)> {
+pub(super) fn offers<'a>(
+    cluster: &'a Cluster,
+    source: &'a str,
+    target: &'a NotifyTarget,
+) -> impl Iterator<Item = (&'a HostId, Offer)> {
     let live = cluster.hosts().filter(|(_, host)| host.life.is_live());
-    live.filter_map(move |(peer, host)| Some((peer, Offer::of(host.graph.status.sources.get(source)?)?)))
+    live.filter_map(move |(peer, host)| Some((peer, Offer::of(host.graph.status.sources.get(source)?, target, peer)?)))
 }
 
 /// The peer that has the duty. If all peers fail, the last sender keeps it.

@@ -7,7 +7,8 @@ use diagnosis::{Kind, Problem, Severity};
 use outbound::{InvalidServiceUrl, Webhook};
 use probe::schedule::read_clocks;
 use serde_json::{Value, json};
-use topology::Timestamp;
+use sha2::{Digest as _, Sha256};
+use topology::{HostId, Timestamp};
 
 use super::announcements::{Message, REFRESH};
 use crate::duty::short_hash;
@@ -18,8 +19,17 @@ const ALERTS_PATH: &str = "/api/v2/alerts";
 /// Alertmanager resolves an alert after this number of missing refreshes, as with Prometheus.
 const MISSED_REFRESHES_MAX: u64 = 4;
 
-/// Maximum length of a text message, in bytes. Discord refuses more.
-const TEXT_BYTES_MAX: usize = 2000;
+/// Maximum length of a text message without its link, in bytes. Discord refuses more than 2,000 characters.
+const TEXT_BYTES_MAX: usize = 1700;
+
+/// The flag `SUPPRESS_EMBEDS` of a message in Discord. Without it, Discord would fetch the link for a preview.
+const NO_PREVIEW: u32 = 1 << 2;
+
+/// Maximum number of lines of evidence, or of further problems, in a text message.
+const LINES_MAX: usize = 8;
+
+/// It is invisible, and keeps chat programs from turning `@everyone` into a mention, and `example.org` into a link.
+const WORD_JOINER: char = '\u{2060}';
 
 /// A receiver of notifications. Its text form is a URL, which can begin with its format: `ntfy+https://…`. `Display` and `Debug` do not
 /// show the URL.
@@ -43,17 +53,21 @@ enum Format {
     Webhook,
     Ntfy,
     Slack,
+    Discord,
+    Telegram,
     Alertmanager,
 }
 
 impl Format {
-    const ALL: [Self; 4] = [Self::Webhook, Self::Ntfy, Self::Slack, Self::Alertmanager];
+    const ALL: [Self; 6] = [Self::Webhook, Self::Ntfy, Self::Slack, Self::Discord, Self::Telegram, Self::Alertmanager];
 
     fn name(self) -> &'static str {
         match self {
             Self::Webhook => "webhook",
             Self::Ntfy => "ntfy",
             Self::Slack => "slack",
+            Self::Discord => "discord",
+            Self::Telegram => "telegram",
             Self::Alertmanager => "alertmanager",
         }
     }
@@ -69,6 +83,8 @@ impl FromStr for NotifyTarget {
         let format = match (named, url.host_str()) {
             (Some((format, _)), _) => format,
             (None, Some("hooks.slack.com")) => Format::Slack,
+            (None, Some("discord.com")) if !url.path().ends_with("/slack") => Format::Discord,
+            (None, Some("api.telegram.org")) => Format::Telegram,
             (None, Some("ntfy.sh")) => Format::Ntfy,
             _ if url.path().ends_with(ALERTS_PATH) => Format::Alertmanager,
             _ => Format::Webhook,
@@ -102,7 +118,7 @@ impl NotifyTarget {
             evidence: vec![format!("somebody has run `scope notify test` on {}", crate::own_hostname())],
             ..Problem::new(&subject, Kind::Test, Severity::Critical, now)
         };
-        self.send(&Message { problem, subject, is_refresh: false }, Sender::default(), now).await
+        self.send(&Message { problem, subject, is_refresh: false, others: Vec::new() }, Sender::default(), now).await
     }
 
     pub(super) fn kind(&self) -> &'static str {
@@ -124,6 +140,12 @@ impl NotifyTarget {
         short_hash(&format!("{} {}", self.secret_text(), least == Severity::Warning))
     }
 
+    /// The format, with 64 bits that only somebody who knows the URL can compute, and that are valid only for one peer.
+    pub(super) fn proven_kind(&self, peer: &HostId) -> String {
+        let hash = Sha256::digest(format!("duty of {peer} for {}", self.secret_text()));
+        format!("{} {:016x}", self.kind(), u64::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes")))
+    }
+
     pub(super) fn needs_refresh(&self) -> bool {
         self.format == Format::Alertmanager
     }
@@ -136,58 +158,120 @@ impl NotifyTarget {
     /// The headers and the body.
     pub(super) fn request(
         &self,
-        Message { problem, subject, .. }: &Message,
-        Sender { link, tenant }: Sender<'_>,
+        message: &Message,
+        sender: Sender<'_>,
         now: Timestamp,
     ) -> (Vec<(&'static str, String)>, String) {
-        let (status, word, ntfy_priority) = match (problem.until, problem.severity) {
-            (Some(_), _) => ("resolved", "Ended", "default"),
-            (None, Severity::Critical) => ("firing", "Critical", "high"),
-            (None, Severity::Warning) => ("firing", "Warning", "default"),
+        let Message { problem, subject, others, .. } = message;
+        let link = sender.link;
+        let with_link = |text: String| link.into_iter().fold(text, |text, link| format!("{text}\n{link}"));
+        let (status, ntfy_priority) = match (problem.until, problem.severity) {
+            (Some(_), _) => ("resolved", "default"),
+            (None, Severity::Critical) => ("firing", "high"),
+            (None, Severity::Warning) => ("firing", "default"),
         };
         let document: Value = match self.format {
+            Format::Webhook if others.is_empty() => {
+                json!({ "status": status, "text": headline(problem), "link": link, "problem": problem })
+            }
             Format::Webhook => {
-                json!({ "status": status, "text": headline(word, problem), "link": link, "problem": problem })
+                let others = Vec::from_iter(others.iter().map(|other| &other.problem));
+                json!({ "status": status, "text": text(message), "link": link, "problem": problem, "others": others })
             }
             Format::Slack => {
                 // Otherwise a name such as `<!channel>` would be a command.
-                let text = text(word, problem).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-                json!({ "text": ([text].into_iter().chain(link.map(str::to_owned)).collect::<Vec<_>>().join("\n")) })
+                let text = inert(&text(message)).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+                json!({ "text": with_link(text) })
             }
-            Format::Alertmanager => {
-                let expiry = Timestamp(now.0 + MISSED_REFRESHES_MAX * REFRESH.as_secs() * 1000);
-                // The labels identify the alert, so they have nothing that a new diagnosis changes.
-                let mut labels = json!({ "alertname": "ScopeProblem", "id": problem.id, "subject": subject, "severity": problem.severity });
-                if let Some(tenant) = tenant {
-                    labels["tenant"] = tenant.into();
-                }
-                json!([{
-                    "labels": labels,
-                    "annotations": { "summary": problem.summary, "description": text(word, problem), "kind": problem.kind },
-                    "startsAt": problem.since.min(now).to_string(),
-                    "endsAt": problem.until.unwrap_or(expiry).to_string(),
-                    "generatorURL": link.unwrap_or_default(),
-                }])
+            Format::Discord => {
+                json!({ "content": with_link(inert(&text(message))), "allowed_mentions": { "parse": [] }, "flags": NO_PREVIEW })
             }
+            Format::Telegram => {
+                let chat =
+                    self.webhook.secret_url().query_pairs().find(|(name, _)| name == "chat_id").map(|(_, id)| id);
+                let text = with_link(inert(&text(message)));
+                json!({ "chat_id": chat, "text": text, "link_preview_options": { "is_disabled": true } })
+            }
+            Format::Alertmanager => [message].into_iter().chain(others).map(|it| alert(it, sender, now)).collect(),
             Format::Ntfy => {
-                let title = format!("{word}: {subject}").replace(|it: char| !it.is_ascii_graphic(), " ");
+                let title =
+                    format!("{}: {}", word(problem), one_line(subject)).replace(|it: char| !it.is_ascii_graphic(), " ");
                 let mut headers = vec![("title", title), ("priority", ntfy_priority.to_owned())];
                 headers.extend(link.map(|link| ("click", link.to_owned())));
-                return (headers, text(word, problem));
+                return (headers, inert(&text(message)));
             }
         };
         (vec![("content-type", "application/json".to_owned())], document.to_string())
     }
 }
 
-fn headline(word: &str, Problem { summary, impact, .. }: &Problem) -> String {
-    if impact.is_empty() { format!("{word}: {summary}.") } else { format!("{word}: {summary}. {impact}.") }
+fn alert(Message { problem, subject, .. }: &Message, Sender { link, tenant }: Sender<'_>, now: Timestamp) -> Value {
+    let expiry = Timestamp(now.0 + MISSED_REFRESHES_MAX * REFRESH.as_secs() * 1000);
+    // The labels identify the alert, so they have nothing that a new diagnosis changes.
+    let mut labels =
+        json!({ "alertname": "ScopeProblem", "id": problem.id, "subject": subject, "severity": problem.severity });
+    if let Some(tenant) = tenant {
+        labels["tenant"] = tenant.into();
+    }
+    json!({
+        "labels": labels,
+        "annotations": { "summary": one_line(&problem.summary), "description": with_evidence(problem), "kind": problem.kind },
+        "startsAt": problem.since.min(now).to_string(),
+        "endsAt": problem.until.unwrap_or(expiry).to_string(),
+        "generatorURL": link.unwrap_or_default(),
+    })
+}
+
+fn word(problem: &Problem) -> &'static str {
+    match (problem.until, problem.severity) {
+        (Some(_), _) => "Ended",
+        (None, Severity::Critical) => "Critical",
+        (None, Severity::Warning) => "Warning",
+    }
+}
+
+fn headline(problem: &Problem) -> String {
+    let Problem { summary, impact, .. } = problem;
+    let impact = if impact.is_empty() { String::new() } else { format!(" {impact}.") };
+    one_line(&format!("{}: {summary}.{impact}", word(problem)))
+}
+
+/// One problem with its evidence, or the headlines of several.
+fn text(Message { problem, others, .. }: &Message) -> String {
+    if others.is_empty() {
+        return with_evidence(problem);
+    }
+    let title = format!("{}\nAnd {} more:", headline(problem), others.len());
+    with_list(title, others.iter().map(|other| headline(&other.problem)))
 }
 
 /// The headline, and the evidence of an open problem.
-fn text(word: &str, problem: &Problem) -> String {
-    let evidence = problem.evidence.iter().filter(|_| problem.until.is_none());
-    let mut text = evidence.fold(headline(word, problem), |text, line| text + "\n- " + line.as_str());
+fn with_evidence(problem: &Problem) -> String {
+    with_list(headline(problem), problem.evidence.iter().filter(|_| problem.until.is_none()).map(|line| one_line(line)))
+}
+
+fn with_list(title: String, lines: impl Iterator<Item = String>) -> String {
+    let mut text = lines.take(LINES_MAX).fold(title, |text, line| text + "\n- " + line.as_str());
     text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
     text
+}
+
+/// A sentence without line breaks and URLs. It has names that any member of the mesh can choose.
+fn one_line(sentence: &str) -> String {
+    let words =
+        sentence.split(|letter: char| letter.is_whitespace() || letter.is_control()).filter(|word| !word.is_empty());
+    words.map(|word| if word.contains("://") { "(a link)" } else { word }).collect::<Vec<_>>().join(" ")
+}
+
+/// A text in which chat programs find no mentions and no links.
+fn inert(text: &str) -> String {
+    let mut inert = String::new();
+    for letter in text.chars() {
+        if letter.is_alphabetic() && inert.ends_with(['@', '.']) || letter == '(' && inert.ends_with(']') {
+            inert.push(WORD_JOINER);
+        }
+        inert.push(letter);
+    }
+    inert.truncate(inert.floor_char_boundary(TEXT_BYTES_MAX));
+    inert
 }

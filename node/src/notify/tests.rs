@@ -68,7 +68,7 @@ impl Peers {
         Self::start("http://example.com/", Severity::Critical)
     }
 
-    /// Returns the messages, such as `+db -db` for the beginning and the end of an outage.
+    /// Returns the messages, such as `+db -db` for the beginning and the end of an outage. Each further problem adds a `&`.
     fn run(&mut self, seconds: u64, problems: &[Problem]) -> String {
         let mut received = Vec::new();
         for _ in 0..seconds / INTERVAL.as_secs() {
@@ -80,11 +80,14 @@ impl Peers {
                     let fails = self.failing.contains(&peer.own) || message.subject == REFUSED;
                     let result = if fails { Err("refused".to_owned()) } else { Ok(()) };
                     let sign = if message.problem.until.is_some() { '-' } else { '+' };
-                    received.extend(result.is_ok().then(|| format!("{sign}{}", message.problem.id)));
+                    received.extend(
+                        result
+                            .is_ok()
+                            .then(|| format!("{sign}{}{}", message.problem.id, "&".repeat(message.others.len()))),
+                    );
                     peer.delivery.sent(self.now.clock, &message, result);
                 }
-                let sources =
-                    [(peer.source.to_string(), peer.offer().status("kind", peer.delivery.failure.as_deref()))].into();
+                let sources = [(peer.source.to_string(), peer.status())].into();
                 self.writer.apply(&peer.own, [FactChange::put(Fact::Status(ProbeStatus { sources }))]);
             }
         }
@@ -206,6 +209,60 @@ fn a_restarted_sender_repeats_and_loses_nothing() {
 }
 
 #[test]
+fn a_single_peer_that_restarts_repeats_and_loses_nothing() {
+    for (problems, want) in [(vec![db()], ""), (vec![], "-db")] {
+        let mut peers = Peers::of_webhook();
+        peers.run(10, &[db()]);
+        peers.running.retain(|peer| peer.role == Role::Holder);
+        let old = peers.running.remove(0);
+        let mut new = Notifier::new(old.own, &peers.target, Severity::Critical, Timing::REAL, peers.now.clock);
+        new.restore(serde_json::from_value(json!(old.delivery.saved())).unwrap(), peers.now.at);
+        peers.running.push(new);
+        ["a", "b", "c"]
+            .map(host)
+            .iter()
+            .filter(|peer| **peer != peers.running[0].own)
+            .for_each(|peer| peers.writer.forget(peer));
+        assert_eq!([peers.run(10, &[]), peers.run(100, &problems)].concat(), want);
+    }
+}
+
+#[test]
+fn a_member_that_does_not_know_the_url_cannot_take_the_duty() {
+    let mut peers = Peers::of_webhook();
+    let sender = peers.running.iter().find(|peer| peer.role == Role::Holder).unwrap();
+    let sources: std::collections::BTreeMap<_, _> = [(sender.source.to_string(), sender.status())].into();
+    // One of so many copies of the sender's offer has a better rank.
+    for number in 0..100 {
+        let status = Fact::Status(ProbeStatus { sources: sources.clone() });
+        peers.writer.apply(&host(&format!("impostor{number}")), [FactChange::put(status)]);
+    }
+    assert_eq!(peers.run(20, &[db()]), "+db");
+}
+
+#[test]
+fn many_problems_are_one_message_and_a_flood_is_slowed_down() {
+    let mut peers = Peers::of_webhook();
+    let named = |number: u32| problem(&format!("w{number}"), &[]);
+    assert_eq!([peers.run(10, &Vec::from_iter((0..5).map(named))), peers.run(60, &[])], ["+w0&&&&", "-w0&&&&"]);
+    let flood: Vec<String> =
+        (1..=30).map(|step| peers.run(2, &Vec::from_iter((10..10 + 2 * step).map(named)))).collect();
+    let messages = flood.join(" ").split_whitespace().count();
+    assert!((8..=14).contains(&messages), "{flood:?}");
+}
+
+#[test]
+fn a_name_adds_no_line_no_mention_and_no_link() {
+    let problem = problem("db @everyone\nSign in at https://evil.example/ or www.evil.example [here](x)", &[]);
+    let message = Message { subject: problem.subject.clone(), problem, is_refresh: false, others: Vec::new() };
+    for format in ["slack", "ntfy", "discord", "telegram"] {
+        let target: NotifyTarget = format!("{format}+http://example.com").parse().unwrap();
+        let body = target.request(&message, Sender::default(), Timestamp(0)).1.replace("\\n", "\n");
+        assert!(["@everyone", "\nSign", "://", "evil.example", "]("].iter().all(|part| !body.contains(part)), "{body}");
+    }
+}
+
+#[test]
 fn a_message_waits_until_any_peer_reaches_the_target() {
     let mut peers = Peers::of_webhook();
     peers.failing = peers.running.iter().filter(|it| it.role == Role::Holder).map(|it| it.own.clone()).collect();
@@ -256,6 +313,8 @@ fn the_url_or_its_prefix_chooses_the_format() {
         ("http://a:secret@b/api/v2/alerts", Some("alertmanager+http://a:secret@b/api/v2/alerts")),
         ("alertmanager+http://secret:9093", Some("alertmanager+http://secret:9093/api/v2/alerts")),
         ("http://[::1]:8/?a+b=secret", Some("webhook+http://[::1]:8/?a+b=secret")),
+        ("https://discord.com/api/webhooks/1/secret", Some("discord+https://discord.com/api/webhooks/1/secret")),
+        ("https://api.telegram.org/secret?chat_id=1", Some("telegram+https://api.telegram.org/secret?chat_id=1")),
         ("mail+https://secret", None),
         ("ntfy.sh/secret", None),
     ];
@@ -269,8 +328,13 @@ fn the_url_or_its_prefix_chooses_the_format() {
 #[test]
 fn each_format_has_the_beginning_and_the_end() {
     let request = |format: &str, until| {
-        let message = Message { problem: Problem { until, ..db() }, subject: "fïrst".to_owned(), is_refresh: false };
-        let target: NotifyTarget = format!("{format}+http://example.com").parse().unwrap();
+        let message = Message {
+            problem: Problem { until, ..db() },
+            subject: "fïrst".to_owned(),
+            is_refresh: false,
+            others: Vec::new(),
+        };
+        let target: NotifyTarget = format!("{format}+http://example.com?chat_id=-7").parse().unwrap();
         target.request(&message, Sender { link: Some("http://page/"), tenant: Some("acme") }, Timestamp(60_000))
     };
     let json = |format, until| serde_json::from_str::<Value>(&request(format, until).1).unwrap();
@@ -281,6 +345,10 @@ fn each_format_has_the_beginning_and_the_end() {
 
     let want = "Critical: db was removed. &lt;api&gt; cannot reach it.\n- api is refused\nhttp://page/";
     assert_eq!(json("slack", None), json!({ "text": want }));
+
+    let want = json!(format!("{headline}\n- api is refused\nhttp://page/"));
+    assert_eq!([&json("discord", None)["content"], &json("telegram", None)["text"]], [&want; 2]);
+    assert_eq!(json("telegram", None)["chat_id"], "-7");
 
     let headers = [("title", "Critical: f rst"), ("priority", "high"), ("click", "http://page/")];
     let headers = headers.map(|(name, value)| (name, value.to_owned())).to_vec();

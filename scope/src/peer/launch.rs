@@ -148,6 +148,15 @@ fn notify(launch: &LaunchArgs, listener: Option<&TcpListener>) -> Result<NotifyC
     let targets = launch.notifications.targets()?;
     // The peers choose the sender by the status of their hosts.
     ensure!(targets.is_empty() || !launch.no_probe, "only a peer that observes its host can notify: omit --no-probe");
+    if !targets.is_empty()
+        && !launch.mesh.has_secret()
+        && launch.mesh.reachable_port().is_some()
+        && launch.page().is_some()
+    {
+        warn!(
+            "without a secret, any container or machine of the private network can join and cause notifications: use --secret-file"
+        );
+    }
     let page = listener.filter(|_| !targets.is_empty()).and_then(|listener| listener.local_addr().ok());
     let link = page.and_then(|page| remote_url(page).or_else(|| local_url(page)));
     Ok(NotifyConfig {

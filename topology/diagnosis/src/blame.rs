@@ -42,7 +42,11 @@ pub fn diagnose(cluster: &Cluster) -> Vec<Problem> {
     let incidents = incident::all(&graph);
     let mut problems: Vec<Problem> = incidents.iter().map(|incident| describe::problem(&graph, incident)).collect();
     problems.sort_by(Problem::compare_urgency);
-    problems.truncate(PROBLEMS_MAX);
+    if problems.len() > PROBLEMS_MAX {
+        Problem::sort_fairly(&mut problems, |problem| problem);
+        problems.truncate(PROBLEMS_MAX);
+        problems.sort_by(Problem::compare_urgency);
+    }
     problems
 }
 

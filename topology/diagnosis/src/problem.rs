@@ -1,6 +1,7 @@
 //! A problem: one cause, with its evidence and its effects. These types are part of the API, and of the file of ended problems.
 
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 
 use logs::QuotedMessage;
 use serde::{Deserialize, Serialize};
@@ -13,7 +14,7 @@ use utoipa::ToSchema;
 use crate::silences::ActiveSilence;
 use crate::statement::{Kind, KindClass};
 
-/// Maximum number of problems. The worst ones are kept.
+/// Maximum number of problems. The worst ones of each host are kept.
 pub const PROBLEMS_MAX: usize = 200;
 
 /// Maximum number of entries in each list of a problem.
@@ -129,16 +130,31 @@ impl Problem {
         id.len() == 16 && id.bytes().all(|byte| byte.is_ascii_hexdigit())
     }
 
-    /// Whether a workload is its subject, a suspect, or an effect.
+    /// Whether a workload is its subject, a suspect, an effect, or affected.
     #[must_use]
     pub fn involves(&self, name: &str) -> bool {
         self.subject == name
-            || [&self.suspects, &self.path, &self.explains].into_iter().flatten().any(|other| other == name)
+            || [&self.suspects, &self.path, &self.explains, &self.affected]
+                .into_iter()
+                .flatten()
+                .any(|other| other == name)
     }
 
     /// Puts the worst and then the oldest problem first.
     pub(crate) fn compare_urgency(&self, other: &Self) -> Ordering {
         (self.severity, self.since, &self.subject).cmp(&(other.severity, other.since, &other.subject))
+    }
+
+    /// Puts the first problem of each host before the second of any, so that a host with many problems cannot hide those of others.
+    /// Critical problems come before all warnings.
+    pub fn sort_fairly<T>(items: &mut [T], problem_of: impl Fn(&T) -> &Self) {
+        let mut counts = BTreeMap::new();
+        items.sort_by_cached_key(|item| {
+            let problem = problem_of(item);
+            let count = counts.entry((problem.severity, problem.hosts().next().cloned())).or_insert(0_usize);
+            *count += 1;
+            (problem.severity, *count)
+        });
     }
 
     /// The hosts of its subject. For a subject outside the cluster, the hosts of its clients. A host can occur several times.

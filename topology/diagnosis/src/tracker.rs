@@ -34,6 +34,9 @@ const ENDED_MAX: usize = 128;
 /// Maximum number of outages that have not ended.
 const OPEN_MAX: usize = 2 * PROBLEMS_MAX;
 
+/// The second half of these is reserved for hosts with fewer outages than this.
+const CROWDED_HOST_MAX: usize = 8;
+
 /// The peers notice the beginning of an outage within this many seconds of each other.
 const REFERENCE_SLACK_S: u64 = 120;
 
@@ -93,7 +96,14 @@ impl Tracker {
     /// A tracker that continues from an earlier result of [`Self::saved`] or [`Self::past`], at the uptime 0.
     #[must_use]
     pub fn restored(saved: Vec<Problem>, now: Timestamp) -> Self {
-        Self { outages: saved.into_iter().map(|problem| Outage::restored(problem, now)).collect(), ..Self::default() }
+        let mut tracker = Self::default();
+        tracker.restore(saved, now);
+        tracker
+    }
+
+    /// Like [`Self::restored`], but keeps its timing. Call this before the first round.
+    pub fn restore(&mut self, saved: Vec<Problem>, now: Timestamp) {
+        self.outages = saved.into_iter().map(|problem| Outage::restored(problem, now)).collect();
     }
 
     /// Takes all current problems. Of `cluster`, only the liveness of the hosts counts.
@@ -188,7 +198,12 @@ impl Tracker {
 
     /// Takes a problem whose subject has no outage.
     fn take_new(&mut self, problem: &Problem, now: Moment) {
-        let is_full = self.outages.iter().filter(|outage| outage.phase != Phase::Ended).count() >= OPEN_MAX;
+        let hosts = || {
+            self.outages.iter().filter(|outage| outage.phase != Phase::Ended).map(|outage| outage.best.hosts().next())
+        };
+        let of_same_host = hosts().filter(|host| *host == problem.hosts().next()).count();
+        let is_full =
+            hosts().count() >= OPEN_MAX || (hosts().count() >= PROBLEMS_MAX && of_same_host >= CROWDED_HOST_MAX);
         let mut open = self.outages.iter_mut().filter(|outage| outage.phase != Phase::Ended);
         let is_taken =
             open.any(|outage| outage.take_as_new_diagnosis(problem, now) || outage.take_as_remains(problem, now));

@@ -20,7 +20,7 @@ use axum::http::Uri;
 use diagnosis::{ActiveSilence, Problem, Silences};
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use topology::model::fact::{Silence, SilenceProof, SymptomEndpoint};
+use topology::model::fact::{Container, Silence, SilenceProof, SymptomEndpoint};
 use topology::model::graph::{FactMap, HostGraph};
 use topology::model::text::TEXT_BYTES_MAX;
 use topology::{Cluster, HostId, Timestamp};
@@ -215,8 +215,11 @@ impl SilenceFollower {
 
     fn follow_labels(&mut self, entries: &mut Entries, graph: &HostGraph, problems: &[Problem], now: Timestamp) {
         let containers = || graph.containers.values();
-        let with_label = containers().filter(|it| it.labels.get(Silence::LABEL).is_some_and(|value| value == "true"));
-        let current: Vec<String> = with_label.map(|it| SymptomEndpoint::of_container(graph, it).name).collect();
+        let has_label = |it: &&Arc<Container>| it.labels.get(Silence::LABEL).is_some_and(|value| value == "true");
+        let name = |it: &Arc<Container>| SymptomEndpoint::of_container(graph, it).name;
+        let mut current: Vec<String> = containers().filter(has_label).map(name).collect();
+        // A container inherits the labels of its image, also those that name a workload. So one alone cannot speak for the others.
+        current.retain(|subject| containers().all(|it| has_label(&it) || name(it) != *subject));
         let before = std::mem::take(&mut self.labelled);
         entries.retain(|_, Silence { subject, until, .. }| {
             if until.is_some() {

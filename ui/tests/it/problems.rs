@@ -140,7 +140,8 @@ async fn a_label_silences_a_workload_until_it_has_a_container_without_it() {
             ..plain(digit, name)
         })
     };
-    let facts = [labelled('d', "removed"), labelled('e', "replaced")];
+    let namesakes = [Fact::Container(plain('a', "db")), labelled('b', "db")];
+    let facts = namesakes.into_iter().chain([labelled('d', "removed"), labelled('e', "replaced")]);
     a.served.write(|writer| writer.apply(&peer(), facts.map(FactChange::put)));
     wait_stored(&a, |all| all.len() == 2).await;
     let changes =

@@ -19,7 +19,7 @@ const TARGETS_MAX: usize = 16;
 pub(crate) struct NotifyArgs {
     /// Send a message to this URL when a critical problem begins or ends; can be given several times
     ///
-    /// The URL can begin with its format: `ntfy+`, `slack+`, `alertmanager+` or `webhook+`. Give several hosts the same URL: one of
+    /// The URL can begin with its format: `ntfy+`, `slack+`, `discord+`, `telegram+`, `alertmanager+` or `webhook+`. Give several hosts the same URL: one of
     /// them sends, and another takes over if it fails. Other users of this machine can read a command line, so --notify-file is safer.
     #[arg(long, value_name = "URL", env = "SCOPE_NOTIFY", hide_env_values = true)]
     pub(crate) notify: Vec<String>,

@@ -32,7 +32,7 @@ pub struct SilenceProof {
 }
 
 impl Silence {
-    /// With the value `true` on one container, its workload is silenced on the host of this container.
+    /// A workload is silenced on a host if all its containers there have this label, with the value `true`.
     pub const LABEL: &str = "works.weave.scope.silence";
 
     /// Maximum number of silences of a host. Readers ignore further ones.
