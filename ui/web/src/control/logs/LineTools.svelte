@@ -103,4 +103,11 @@
     white-space: nowrap;
     font-variant-numeric: tabular-nums;
   }
+
+  @media (pointer: coarse) {
+    .pattern {
+      min-block-size: 36px;
+      min-inline-size: 36px;
+    }
+  }
 </style>

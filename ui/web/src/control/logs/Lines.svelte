@@ -262,4 +262,10 @@
   .lines :global(.ansi-6) {
     color: light-dark(#0a6f7f, #5fd0dd);
   }
+
+  @media (pointer: coarse) {
+    .lines :global(button) {
+      min-block-size: 36px;
+    }
+  }
 </style>

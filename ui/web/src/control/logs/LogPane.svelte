@@ -250,4 +250,10 @@
     block-size: 12px;
     background: var(--warn);
   }
+
+  @media (pointer: coarse) {
+    .small {
+      min-block-size: 36px;
+    }
+  }
 </style>
