@@ -61,8 +61,9 @@ impl Lab {
         move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))
             .expect("root may enter a namespace");
         ip("link set lo up");
-        // Without a delay, a new port of the bridge forwards at once.
-        ip("link add lab0 type bridge forward_delay 0 mcast_snooping 0");
+        // Without a delay, a new port of the bridge forwards at once. Without its own MAC address, the bridge would take that of a port, and
+        // the other hosts could not reach it for half a minute after that port has gone.
+        ip("link add lab0 address 02:00:00:00:77:01 type bridge forward_delay 0 mcast_snooping 0");
         ip(&format!("address add {OUTSIDE}/16 dev lab0"));
         ip(&format!("address add {}/64 dev lab0 nodad", v6(1)));
         ip("link set lab0 up");
