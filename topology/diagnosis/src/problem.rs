@@ -215,7 +215,7 @@ pub struct QuotedLog {
     pub quote: u64,
     /// The kind of the best message.
     pub class: LogClass,
-    /// How often it is in the lines that the host has read.
+    /// Number of similar messages in the lines that the host has read.
     pub count: u32,
 }
 

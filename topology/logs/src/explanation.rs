@@ -83,11 +83,11 @@ pub struct Excerpt<'a> {
 pub struct QuotedMessage {
     /// The time of the line with the headline.
     pub time: Timestamp,
-    /// What it says, in one line of at most 600 bytes. For a stack trace, this is the exception with the cause.
+    /// The main line, with at most 600 bytes. For a stack trace, this is the exception with the cause.
     pub headline: String,
     /// Its first 20 lines, each of at most 240 bytes. Empty if the headline is its only line.
     pub lines: Vec<String>,
-    /// How often a similar message is in the lines that were read since the beginning of the problem.
+    /// Number of similar messages since the beginning of the problem, in the lines that the host has read.
     pub count: u32,
     /// The kind of error.
     pub class: LogClass,
@@ -229,7 +229,7 @@ impl Series<'_> {
         }
     }
 
-    /// How much it says about a failure, or 0 for a routine message. One that names a cause beats a more serious one that does not.
+    /// The score for the ranking: 0 for a routine message, and highest for an error that names a cause.
     fn weight(&self) -> u8 {
         let (message, headline) = &self.since[0];
         let is_closing = CLOSING.is_match(headline.as_bytes());

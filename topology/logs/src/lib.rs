@@ -9,7 +9,7 @@
 //!
 //! - A *line* has the time at which the container runtime has received it.
 //! - A *message* is a line with those that continue it, such as a stack trace. It has a [`Level`] and a headline.
-//! - A *template* is what similar messages have in common. [`explain`] uses templates to find the messages that are new.
+//! - A *template* is a message without its variable values. [`explain`] uses templates to find the messages that are new.
 #![forbid(unsafe_code)]
 
 mod class;

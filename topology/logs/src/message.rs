@@ -50,7 +50,7 @@ impl Message<'_> {
         self.main_line.time
     }
 
-    /// What it says, in one line. For JSON and logfmt, these are the fields with the message and the error.
+    /// The text of the main line. For JSON and logfmt, it consists of the fields with the message and the error.
     pub(crate) fn headline(&self) -> String {
         let Record { message, error, .. } = Record::of(self.main_line.text.trim());
         let message = main_text(&message);

@@ -23,7 +23,7 @@ const ERROR_FIELDS: [&str; 10] = [
     "stack",
 ];
 
-/// What one line says.
+/// The level, the message and the error of one line.
 #[derive(Debug)]
 pub(crate) struct Record<'a> {
     pub(crate) level: Option<Level>,

@@ -1,4 +1,4 @@
-//! What similar messages have in common.
+//! Templates, which group messages that differ only in values such as IDs and names.
 //!
 //! This follows Drain (He et al., ICWS 2017): two messages have the same template if they have as many words, and most of these are
 //! equal. Drain's tree only saves time, which does not matter for a few thousand lines.

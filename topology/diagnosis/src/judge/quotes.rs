@@ -64,7 +64,7 @@ pub struct LogReading {
 pub struct Quote {
     /// The name of the workload.
     workload: String,
-    /// What other hosts learn about it.
+    /// The part without text, which the judge publishes as a fact.
     note: LogNote,
     /// The best one is first.
     pub messages: Vec<QuotedMessage>,

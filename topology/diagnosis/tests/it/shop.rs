@@ -89,7 +89,7 @@ pub(crate) struct Shop {
     pub(crate) now: Moment,
     /// The signals that each round repeats, with their hosts.
     pub(crate) signals: Vec<(&'static str, Signal)>,
-    /// What the judges get when they ask for a log, and how often they have asked.
+    /// The responses to the log requests of the judges, and the number of these requests.
     pub(crate) logs: Vec<LogReading>,
     pub(crate) log_readings: usize,
     /// The serial number of a flow is its position, from 1.

@@ -1,4 +1,4 @@
-//! What other hosts learn about a log that explains a problem. The text stays on its host, because reading it needs the role `logs`.
+//! The class and the count of a log message that explains a problem. Its text stays on its host, because it needs the role `logs`.
 
 use std::fmt;
 
