@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use access::Role;
 use gossip::identity::secret::OperatorKey;
-use ui::ProxyLogin;
 
 /// The limits of what people can do on this host, and the ways to log in.
 #[derive(Clone, Debug)]
@@ -17,8 +16,6 @@ pub struct ControlConfig {
     pub view_without_login: bool,
     /// The certificate of the web page. `None`: the peer creates one.
     pub certificate: Option<PemCertificate>,
-    /// How people log in at a reverse proxy. `None`: they cannot.
-    pub proxy_login: Option<ProxyLogin>,
     /// How people sign in at an identity provider, and the role of each member.
     pub single_sign_on: Option<(ui::SingleSignOn, Vec<(Role, access::Member)>)>,
     /// The operator key, if this peer belongs to one person. The peer then signs the requests of this person to other

@@ -131,7 +131,6 @@ impl ControlSetup {
             view_without_login: config.control.view_without_login
                 || (config.mesh.is_open() && single_sign_on.is_none()),
             single_sign_on,
-            proxy_login: config.control.proxy_login.clone(),
             operator,
             revoked: self.revoked,
             known: KnownTokens::open(config.state_dir.path_of(KNOWN_FILE)),

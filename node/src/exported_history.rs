@@ -71,7 +71,6 @@ impl ExportedHistory {
             key,
             limit: Role::View,
             view_without_login: false,
-            proxy_login: None,
             single_sign_on: None,
             operator: None,
             silences: ui::SilenceStore::default(),

@@ -44,8 +44,7 @@ pub use probes::ProbeConfig;
 pub use topology::demo::CONTAINERS_MAX as DEMO_CONTAINERS_MAX;
 pub use topology::model::redaction::Redaction;
 pub use ui::{
-    Access, ClientId, EmbedOrigin, IdentityProvider, IssuerUrl, ProxyLogin, RedirectUrl, RevokedTokens, SingleSignOn,
-    has_page,
+    Access, ClientId, EmbedOrigin, IdentityProvider, IssuerUrl, RedirectUrl, RevokedTokens, SingleSignOn, has_page,
 };
 
 use std::io;

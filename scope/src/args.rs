@@ -402,13 +402,10 @@ mod tests {
     #[test]
     fn flags_of_launch_that_need_each_other_are_refused_alone() {
         let parse = |arguments: &[&str]| Cli::try_parse_from([&["scope", "launch"], arguments].concat());
-        let cases: [(&[&str], bool); 7] = [
+        let cases: [(&[&str], bool); 4] = [
             (&["--tls-cert", "a"], false),
             (&["--tls-key", "a"], false),
             (&["--tls-cert", "a", "--tls-key", "b"], true),
-            (&["--proxy-user-header", "X-User"], false),
-            (&["--proxy-user-header", "X-User", "--trusted-proxy", "10.0.0.1"], true),
-            (&["--proxy-user-header", "X User", "--trusted-proxy", "10.0.0.1"], false),
             (&["--controls", "root"], false),
         ];
         for (arguments, want) in cases {

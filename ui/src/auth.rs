@@ -1,7 +1,7 @@
 //! Tokens, and the actions that they allow on this host.
 //!
 //! ```text
-//! request ─▶ Caller::of ─ source, token, proxy ─▶ Caller ─▶ require(role) ─▶ handler
+//! request ─▶ Caller::of ─ source and token ─────▶ Caller ─▶ require(role) ─▶ handler
 //!                                                            └ limit of the host, origin, one-time use
 //! ```
 //!
@@ -22,7 +22,6 @@ pub(crate) mod identity_provider;
 pub(crate) mod known_tokens;
 pub(crate) mod nonces;
 pub(crate) mod one_time_codes;
-pub(crate) mod proxy_login;
 pub(crate) mod refusals;
 pub(crate) mod revoked;
 pub(crate) mod routes;
@@ -66,7 +65,6 @@ use failed_logins::FailedLogins;
 use known_tokens::KnownTokens;
 use nonces::Nonces;
 use one_time_codes::OneTimeCodes;
-use proxy_login::ProxyLogin;
 use revoked::RevokedTokens;
 
 /// Names the address of the client in a forwarded request. The target host uses it only for its audit log, because a peer can write any
@@ -88,7 +86,6 @@ pub(crate) struct Auth {
     pub(crate) key: TokenKey,
     pub(crate) limit: Role,
     pub(crate) view_without_login: bool,
-    pub(crate) proxy_login: Option<ProxyLogin>,
     pub(crate) single_sign_on: Option<single_sign_on::SingleSignOn>,
     pub(crate) revoked: RevokedTokens,
     pub(crate) known: KnownTokens,
@@ -154,6 +151,7 @@ fn is_too_late(expires: Timestamp) -> bool {
 
 /// The identity of the caller, and how the caller has proved it.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(clippy::large_enum_variant, reason = "each request has only one")]
 pub(crate) enum Identity {
     /// The caller has proved no identity.
     Nobody,
@@ -161,19 +159,11 @@ pub(crate) enum Identity {
     Root,
     /// The caller has sent a valid token.
     Token(VerifiedToken),
-    /// A trusted proxy has named the user.
-    ProxyUser(String),
 }
 
 impl Identity {
-    fn without_token(auth: &Auth, request: &Parts) -> Self {
-        match (Source::of(&request.extensions), &auth.proxy_login) {
-            (Source::LocalSocket, _) => Self::Root,
-            (source, Some(proxy)) => {
-                proxy.user(&auth.server.proxies, source, &request.headers).map_or(Self::Nobody, Self::ProxyUser)
-            }
-            (_, None) => Self::Nobody,
-        }
+    fn without_token(request: &Parts) -> Self {
+        if *Source::of(&request.extensions) == Source::LocalSocket { Self::Root } else { Self::Nobody }
     }
 }
 
@@ -183,7 +173,7 @@ pub(crate) struct Caller {
     pub(crate) source: Source,
     pub(crate) client: Client,
     pub(crate) identity: Identity,
-    /// The name in the token, the user of the proxy, or the user who has called `sudo`.
+    /// The name in the token, or the user who has called `sudo`.
     pub(crate) person: Option<String>,
     /// The role of the caller, before the limit of this host. `None` if the caller may do nothing.
     pub(crate) granted: Option<Role>,
@@ -206,7 +196,7 @@ impl Caller {
         let headers = &request.headers;
         let source = Source::of(&request.extensions);
         let identity = match (source, credentials::token(headers)?) {
-            (Source::LocalSocket, _) | (_, None) => Identity::without_token(auth, request),
+            (Source::LocalSocket, _) | (_, None) => Identity::without_token(request),
             (_, Some(token)) => {
                 let verified = auth.verify(&token, source.client(&auth.server.proxies, headers))?;
                 if verified.claims.role > Role::View {
@@ -227,13 +217,11 @@ impl Caller {
         let granted = match &identity {
             Identity::Root => Some(Role::Host),
             Identity::Token(verified) => Some(verified.claims.role),
-            Identity::ProxyUser(_) => auth.proxy_login.as_ref().map(|proxy| proxy.role),
             Identity::Nobody => anonymous_role(auth, &source).filter(|_| stranger.is_none()),
         };
         let person = match &identity {
             Identity::Root => request.headers.get(PERSON_HEADER).and_then(|name| name.to_str().ok()),
             Identity::Token(verified) => verified.claims.person.as_deref(),
-            Identity::ProxyUser(user) => Some(user.as_str()),
             Identity::Nobody => None,
         };
         let person = person.map(|name| name.chars().take(PERSON_CHARS_MAX).collect());
@@ -312,7 +300,6 @@ impl Caller {
         match &self.identity {
             Identity::Nobody => "nobody".to_owned(),
             Identity::Root => "root".to_owned(),
-            Identity::ProxyUser(user) => format!("proxy user {user}"),
             Identity::Token(VerifiedToken { claims, authority, .. }) => match authority {
                 Authority::Host => format!("login {}", claims.id),
                 Authority::Operator => format!("login {} of the operator", claims.id),

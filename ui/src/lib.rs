@@ -68,7 +68,6 @@ pub use app::serve::{Listeners, serve};
 pub use auth::audit::AuditLog;
 pub use auth::identity_provider::{Fetch, IdentityProvider};
 pub use auth::known_tokens::KnownTokens;
-pub use auth::proxy_login::ProxyLogin;
 pub use auth::revoked::{RevokedToken, RevokedTokens};
 pub use auth::single_sign_on::SingleSignOn;
 pub use control::no_controls::NoControls;

@@ -32,9 +32,6 @@ const EXCLUDED_BY_TOKEN: [(&[&str], &str); 4] = [
             "view_without_login",
             "tls_cert",
             "tls_key",
-            "proxy_user_header",
-            "proxy_secret_file",
-            "proxy_role",
             "oidc_issuer",
             "oidc_client_id",
             "oidc_groups_claim",
@@ -49,6 +46,10 @@ const EXCLUDED_BY_TOKEN: [(&[&str], &str); 4] = [
 
 /// The message for `scope command`. clap does not know this command, because completions would offer even a hidden one.
 const COMMAND_REMOVED: &str = "`scope command` was removed: start the container with `scope launch --container`, or adapt deploy/compose.yaml if you need other options";
+
+/// The flags and variables of the login through a proxy header. A peer that ignored them would lock its users out without a hint.
+const PROXY_LOGIN_FLAGS: [&str; 4] = ["--proxy-user-header", "--proxy-secret-file", "--proxy-level", "--proxy-role"];
+const PROXY_LOGIN_VARIABLES: [&str; 3] = ["SCOPE_PROXY_USER_HEADER", "SCOPE_PROXY_SECRET_FILE", "SCOPE_PROXY_LEVEL"];
 
 impl Cli {
     /// Parses a command line that begins with the name of the program.
@@ -67,6 +68,13 @@ pub(super) fn matches(command_line: impl IntoIterator<Item = impl Into<OsString>
     if command_line.get(1).is_some_and(|name| name == "command") {
         return Err(command.error(ErrorKind::InvalidSubcommand, COMMAND_REMOVED));
     }
+    if let Some(setting) = proxy_login_setting(&command_line) {
+        let message = format!(
+            "the login through a proxy header was removed, so remove {setting}. People can use single sign-on (--oidc-issuer), or a \
+             link from `scope login`. --trusted-proxy still works"
+        );
+        return Err(command.error(ErrorKind::UnknownArgument, message));
+    }
     if let Ok(matches) = command.try_get_matches_from_mut(&command_line)
         && let Some((name, given)) = matches.subcommand()
         && given.ids().any(|id| id == service::TOKEN)
@@ -84,6 +92,14 @@ pub(super) fn matches(command_line: impl IntoIterator<Item = impl Into<OsString>
         refuse_excluded(&mut command, name, given, "--local", &[(OF_MESH, "the peer connects to no other peer")])?;
     }
     Ok(matches)
+}
+
+/// The removed flag or variable with which somebody tries to start a peer.
+fn proxy_login_setting(command_line: &[OsString]) -> Option<&'static str> {
+    command_line.get(1).filter(|name| *name == "launch")?;
+    let has_flag = |flag: &&str| command_line.iter().any(|word| word.to_string_lossy().split('=').next() == Some(flag));
+    let is_set = |variable: &&str| std::env::var_os(variable).is_some_and(|value| !value.is_empty());
+    PROXY_LOGIN_FLAGS.into_iter().find(has_flag).or_else(|| PROXY_LOGIN_VARIABLES.into_iter().find(is_set))
 }
 
 /// The command line, in which the `selected` flags ignore their variable if it is empty.
@@ -125,6 +141,14 @@ fn given_as(argument: &Arg, given: &ArgMatches) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_flags_of_the_proxy_login_name_their_replacement() {
+        for flag in ["--proxy-user-header=X-User", "--proxy-role"] {
+            let error = Cli::read(["scope", "launch", "--trusted-proxy=10.0.0.1", flag]).expect_err("a removed flag");
+            assert!(error.to_string().contains("single sign-on"), "{error}");
+        }
+    }
 
     #[test]
     fn local_excludes_other_peers() {

@@ -58,7 +58,6 @@ async fn run(args: OpenArgs) -> Result<()> {
             // Other users of this machine can reach the port too.
             view_without_login: false,
             certificate: None,
-            proxy_login: None,
             single_sign_on: None,
             operator: operator.clone(),
             secret_files: Vec::new(),

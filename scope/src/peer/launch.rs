@@ -107,7 +107,7 @@ async fn run(launch: LaunchArgs) -> Result<()> {
         hostname: launch.hostname.clone(),
         probes,
         access: access(&launch, &hostname, &strangers),
-        control: launch.control.config(&launch.access.trusted_proxy, secret_files)?,
+        control: launch.control.config(secret_files)?,
         mesh: match launch.service.config()? {
             Some(service) => Membership::Service(service),
             None => Membership::Peers(mesh(&launch, &hostname, strangers)?),

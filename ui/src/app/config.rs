@@ -9,7 +9,6 @@ use rpc::streams::PeerStreams;
 use crate::PeerAbout;
 use crate::auth::audit::AuditLog;
 use crate::auth::known_tokens::KnownTokens;
-use crate::auth::proxy_login::ProxyLogin;
 use crate::auth::revoked::RevokedTokens;
 use crate::control::HostControls;
 use crate::control::no_controls::NoControls;
@@ -30,8 +29,6 @@ pub struct Controls {
     pub limit: Role,
     /// Whether everybody who can reach the web page can see the map, except strangers. Set this in a mesh without a secret.
     pub view_without_login: bool,
-    /// How people log in at a reverse proxy. `None`: they cannot.
-    pub proxy_login: Option<ProxyLogin>,
     /// How people sign in at an identity provider. `verifier` must accept its tokens.
     pub single_sign_on: Option<crate::SingleSignOn>,
     /// The operator key, if this peer belongs to one person. The peer then signs each request of this person to another host. The
@@ -61,7 +58,6 @@ impl Controls {
             key,
             limit: Role::View,
             view_without_login: true,
-            proxy_login: None,
             single_sign_on: None,
             operator: None,
             revoked: RevokedTokens::default(),
@@ -77,7 +73,6 @@ impl fmt::Debug for Controls {
         f.debug_struct("Controls")
             .field("limit", &self.limit)
             .field("view_without_login", &self.view_without_login)
-            .field("proxy_login", &self.proxy_login)
             .finish_non_exhaustive()
     }
 }

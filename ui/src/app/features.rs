@@ -163,15 +163,13 @@ impl Features {
 }
 
 fn auth(server: Arc<Server>, controls: Controls) -> Auth {
-    let Controls { verifier, key, limit, view_without_login, proxy_login, operator, revoked, known, audit, .. } =
-        controls;
+    let Controls { verifier, key, limit, view_without_login, operator, revoked, known, audit, .. } = controls;
     Auth {
         server,
         verifier,
         key,
         limit,
         view_without_login,
-        proxy_login,
         single_sign_on: controls.single_sign_on,
         revoked,
         known,

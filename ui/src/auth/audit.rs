@@ -328,7 +328,7 @@ fn account(caller: &Caller) -> Option<String> {
     match caller.identity {
         Identity::Root => None,
         Identity::Nobody => Some(caller.client.address().to_string()),
-        Identity::Token(_) | Identity::ProxyUser(_) => Some(caller.name()),
+        Identity::Token(_) => Some(caller.name()),
     }
 }
 

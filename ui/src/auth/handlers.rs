@@ -137,7 +137,7 @@ pub(crate) async fn revoke(
     let token = credentials::token(&request.headers)?;
     let statement = token.as_deref().and_then(|token| read_statement(token, &auth.verifier).ok());
     let (caller, revoked) = match statement {
-        Some(revoked) => (Caller::new(&auth, &request, Identity::without_token(&auth, &request)), revoked),
+        Some(revoked) => (Caller::new(&auth, &request, Identity::without_token(&request)), revoked),
         None => {
             let caller = Caller::of(&auth, &request)?;
             if caller.identity != Identity::Root {

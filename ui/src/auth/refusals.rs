@@ -27,7 +27,7 @@ pub(crate) async fn record_refusals(State(auth): State<Arc<Auth>>, request: Requ
             Ok(Some(token)) => auth.verifier.verify(&token, Timestamp::MIN).ok(),
             _ => None,
         };
-        let identity = verified.map_or_else(|| Identity::without_token(&auth, &parts), Identity::Token);
+        let identity = verified.map_or_else(|| Identity::without_token(&parts), Identity::Token);
         // The query can contain the arguments of a command.
         let target = format!("{} {}", parts.method, parts.uri.path());
         AuditedAction::unlimited(&auth, &Caller::new(&auth, &parts, identity), "refuse", &target)

@@ -28,7 +28,7 @@ impl TokenEnd {
     pub(crate) fn of(caller: &Caller, auth: &Auth) -> Self {
         let claims = match &caller.identity {
             Identity::Token(verified) => Some(verified.claims.clone()),
-            Identity::Nobody | Identity::Root | Identity::ProxyUser(_) => None,
+            Identity::Nobody | Identity::Root => None,
         };
         Self { claims, revoked: auth.revoked.clone() }
     }

@@ -79,7 +79,6 @@ pub(super) async fn actions(
     let is_of_host = matches!(
         caller.identity,
         Identity::Token(VerifiedToken { authority: Authority::Host | Authority::Provider, .. })
-            | Identity::ProxyUser(_)
     );
     let action = kind.map(|kind| match offer(&kind, &api.auth, &caller) {
         action if action.is_allowed && is_of_host => {

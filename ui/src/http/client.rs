@@ -44,14 +44,8 @@ pub(crate) struct TrustedProxies(pub(crate) Vec<IpNet>);
 
 impl TrustedProxies {
     fn contains(&self, address: IpAddr) -> bool {
-        address.to_canonical().is_loopback() || self.is_configured(address)
-    }
-
-    /// Whether the operator has configured this proxy. Other proxies on this machine may name the address of a client, but not a
-    /// user.
-    pub(crate) fn is_configured(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
-        self.0.iter().any(|network| network.contains(&address))
+        address.is_loopback() || self.0.iter().any(|network| network.contains(&address))
     }
 
     /// The client that sent a request over a connection from `from`. If `from` is a trusted proxy, the client is the last

@@ -139,7 +139,6 @@ impl TestHost {
             key: host_key(id),
             limit,
             view_without_login,
-            proxy_login: None,
             single_sign_on: None,
             operator: has_operator_key.then_some(operator),
             revoked: revoked.clone(),

@@ -55,10 +55,8 @@ export class Account {
   /** The response of the identity provider, until it is used. */
   private signInReturn = takeSignInReturn();
 
-  /** Whether the browser has a token. A login by a reverse proxy has no ID, so a role above `view` counts too. */
-  readonly isLoggedIn = $derived(
-    this.status !== null && (this.status.id !== "" || includes(this.status.level, "logs")),
-  );
+  /** Whether the browser has a token. */
+  readonly isLoggedIn = $derived(this.status !== null && this.status.id !== "");
   /** Whether this browser may not even see the map. */
   readonly isShutOut = $derived(this.status !== null && this.status.level === null);
   /** Whether a service hosts this page. Then nobody can control hosts here. */

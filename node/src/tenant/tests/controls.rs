@@ -37,7 +37,6 @@ impl RunningPeer {
             limit: Role::Host,
             view_without_login: false,
             certificate: None,
-            proxy_login: None,
             single_sign_on: None,
             operator,
             secret_files: Vec::new(),

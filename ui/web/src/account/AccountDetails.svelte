@@ -23,16 +23,10 @@
       <dt>{viewStrings.loginExpires}</dt>
       <dd>{formatDate(status.expiresMs)}</dd>
     {/if}
-    {#if status.id !== ""}
-      <dt>{account.isHosted ? viewStrings.invitationId : viewStrings.loginId}</dt>
-      <dd><code>{status.id}</code></dd>
-    {/if}
+    <dt>{account.isHosted ? viewStrings.invitationId : viewStrings.loginId}</dt>
+    <dd><code>{status.id}</code></dd>
   </dl>
-  {#if status.id !== ""}
-    <button type="button" class="button" onclick={() => account.logOut()}>{viewStrings.logout}</button>
-  {:else}
-    <p>{viewStrings.loginByProxy}</p>
-  {/if}
+  <button type="button" class="button" onclick={() => account.logOut()}>{viewStrings.logout}</button>
 {:else}
   <LoginForm {account} />
 {/if}

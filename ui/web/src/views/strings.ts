@@ -52,7 +52,6 @@ export const viewStrings = {
   loginPerson: "Person",
   loginMay: "This browser",
   loginMayNothing: "may not see the map",
-  loginByProxy: "The proxy in front of this peer has logged you in.",
   loginHow:
     "To control containers, run `sudo scope login` on the host that serves this page, or `scope login --key operator.key` for all hosts. Open the link, or paste it here.",
   loginHowView: "Run `sudo scope login` on the host that serves this page. Open the link, or paste it here.",
