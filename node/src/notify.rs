@@ -12,6 +12,7 @@ mod announcements;
 mod delivery;
 mod duty;
 mod file;
+mod heartbeat;
 mod target;
 #[cfg(test)]
 mod tests;
@@ -22,6 +23,7 @@ use api::status::NotifyResult;
 use diagnosis::{Moment, Problem, Severity, Tracker, diagnose};
 use futures_util::future::{BoxFuture, join_all};
 use gossip::identity::state_dir::StateDir;
+use outbound::Webhook;
 use probe::schedule::{ClockReading, read_clocks};
 use probe::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::sync::watch;
@@ -37,8 +39,9 @@ pub(crate) use announcements::Announcement;
 pub(crate) use delivery::Delivery;
 use duty::{Offer, Role};
 use file::AnnouncementFile;
-pub use target::NotifyTarget;
+pub(crate) use heartbeat::send_heartbeats;
 pub(crate) use target::Sender;
+pub use target::{InvalidNotifyTarget, NotifyTarget};
 
 /// Time between two rounds.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -55,6 +58,8 @@ pub struct NotifyConfig {
     pub with_warnings: bool,
     /// The URL of the page of this peer, if it has one.
     pub link: Option<String>,
+    /// The monitor that expects regular calls from this peer.
+    pub heartbeat: Option<Webhook>,
     /// When an outage ends.
     pub timing: Timing,
 }
@@ -62,7 +67,8 @@ pub struct NotifyConfig {
 impl NotifyConfig {
     /// The names of the servers. They are parts of secret URLs, so their failed look-ups must not become symptoms.
     pub(crate) fn dns_names(&self) -> Vec<String> {
-        self.targets.iter().filter_map(NotifyTarget::secret_host).collect()
+        let monitor = self.heartbeat.as_ref().and_then(|monitor| monitor.secret_url().host_str());
+        self.targets.iter().filter_map(NotifyTarget::secret_host).chain(monitor.map(str::to_owned)).collect()
     }
 
     fn least_severity(&self) -> Severity {
@@ -92,7 +98,7 @@ impl NotifyTest for NotifyConfig {
     fn send_samples(&self) -> BoxFuture<'_, Vec<NotifyResult>> {
         Box::pin(join_all(self.targets.iter().map(|target| {
             let name = format!("{}, {target}", SourceId::Notify(target.id(self.least_severity())));
-            async { NotifyResult { target: name, error: target.send_sample().await.err() } }
+            async { NotifyResult { target: name, error: target.send_sample(self.link.as_deref()).await.err() } }
         })))
     }
 }

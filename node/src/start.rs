@@ -80,6 +80,9 @@ impl<'a> Peer<'a> {
         let setup = ControlSetup::open(config, &identity.lock(), &self.id)?;
         let joined = self.join_mesh(identity, &setup, network).await?;
         let mesh = self.start_hub(identity, joined, PeerMetrics::new(&mut registry), stopped_by_user);
+        if let Some(monitor) = config.notify.heartbeat.clone() {
+            self.tasks.spawn_until_stopped(notify::send_heartbeats(monitor, mesh.updates.clone()));
+        }
         for task in config.notify.tasks(&self.id, &mesh.map.cluster, &setup.silences, &mesh.updates, &config.state_dir)
         {
             self.tasks.spawn_until_stopped(task);

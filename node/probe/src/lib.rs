@@ -80,6 +80,8 @@ pub enum SourceId {
     SwarmObjects,
     /// The target of notifications with this ID. It has only a status.
     Notify(u32),
+    /// The regular calls to an external monitor. It has only a status.
+    Heartbeat,
     /// podman of the user with this id, without root permissions.
     UserPodman(u32),
     /// Docker of the user with this id, without root permissions.
@@ -132,6 +134,7 @@ impl fmt::Display for SourceId {
             Self::KubernetesObjects => "kubernetes-objects",
             Self::Swarm => "swarm",
             Self::SwarmObjects => "swarm-objects",
+            Self::Heartbeat => "heartbeat",
             Self::Notify(target) => return write!(f, "notify-{target:08x}"),
             Self::UserPodman(user) => return write!(f, "podman-{user}"),
             Self::UserDocker(user) => return write!(f, "docker-{user}"),

@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use diagnosis::{Kind, Problem, Severity};
-use outbound::{InvalidServiceUrl, Webhook};
+use outbound::{InvalidMailUrl, InvalidServiceUrl, Mailer, Url, Webhook};
 use probe::schedule::read_clocks;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
@@ -34,9 +34,30 @@ const WORD_JOINER: char = '\u{2060}';
 /// A receiver of notifications. Its text form is a URL, which can begin with its format: `ntfy+https://…`. `Display` and `Debug` do not
 /// show the URL.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NotifyTarget {
+pub struct NotifyTarget(Channel);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Channel {
+    Web(WebTarget),
+    Mail(Mailer),
+}
+
+/// A receiver that accepts HTTP requests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct WebTarget {
     format: Format,
     webhook: Webhook,
+}
+
+/// Why a text is not a [`NotifyTarget`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidNotifyTarget {
+    /// It is no URL of a web server.
+    #[error(transparent)]
+    Web(#[from] InvalidServiceUrl),
+    /// It begins with `smtp`, but is no URL of a mail server.
+    #[error(transparent)]
+    Mail(#[from] InvalidMailUrl),
 }
 
 /// The page and the tenant that a notification names.
@@ -46,6 +67,18 @@ pub(crate) struct Sender<'a> {
     pub(crate) link: Option<&'a str>,
     /// The tenant of a hosted service. Several tenants can have the same problem and the same target.
     pub(crate) tenant: Option<&'a str>,
+}
+
+impl Sender<'_> {
+    /// The address that opens a problem, also after its end. A sample has no problem to open.
+    fn link_to(self, problem: &Problem) -> Option<String> {
+        let page = self.link?;
+        Some(if problem.kind == Kind::Test {
+            page.to_owned()
+        } else {
+            format!("{page}#/?problem={}", problem.reference)
+        })
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,6 +107,14 @@ impl Format {
 }
 
 impl FromStr for NotifyTarget {
+    type Err = InvalidNotifyTarget;
+
+    fn from_str(text: &str) -> Result<Self, InvalidNotifyTarget> {
+        Ok(Self(if text.starts_with("smtp") { Channel::Mail(text.parse()?) } else { Channel::Web(text.parse()?) }))
+    }
+}
+
+impl FromStr for WebTarget {
     type Err = InvalidServiceUrl;
 
     fn from_str(text: &str) -> Result<Self, InvalidServiceUrl> {
@@ -105,11 +146,11 @@ impl fmt::Display for NotifyTarget {
 }
 
 impl NotifyTarget {
-    /// Sends a sample message.
+    /// Sends a sample message, with the address of the page in `link`.
     ///
     /// # Errors
     /// The reason as text for people, without the URL.
-    pub async fn send_sample(&self) -> Result<(), String> {
+    pub async fn send_sample(&self, link: Option<&str>) -> Result<(), String> {
         let (now, subject) = (read_clocks().at, "scope/test".to_owned());
         let problem = Problem {
             id: format!("{:016x}", now.0),
@@ -118,21 +159,36 @@ impl NotifyTarget {
             evidence: vec![format!("somebody has run `scope notify test` on {}", crate::own_hostname())],
             ..Problem::new(&subject, Kind::Test, Severity::Critical, now)
         };
-        self.send(&Message { problem, subject, is_refresh: false, others: Vec::new() }, Sender::default(), now).await
+        self.send(
+            &Message { problem, subject, is_refresh: false, others: Vec::new() },
+            Sender { link, tenant: None },
+            now,
+        )
+        .await
     }
 
     pub(super) fn kind(&self) -> &'static str {
-        self.format.name()
+        match &self.0 {
+            Channel::Web(target) => target.format.name(),
+            Channel::Mail(_) => "e-mail",
+        }
+    }
+
+    fn secret_url(&self) -> &Url {
+        match &self.0 {
+            Channel::Web(target) => target.webhook.secret_url(),
+            Channel::Mail(mailer) => mailer.secret_url(),
+        }
     }
 
     /// The name of the server. It can be a secret too.
     #[must_use]
     pub fn secret_host(&self) -> Option<String> {
-        self.webhook.secret_url().host_str().map(str::to_owned)
+        self.secret_url().host_str().map(str::to_owned)
     }
 
     pub(super) fn secret_text(&self) -> String {
-        format!("{}+{}", self.kind(), self.webhook.secret_url())
+        format!("{}+{}", self.kind(), self.secret_url())
     }
 
     /// Peers with the same ID share the duty. A peer that sends no warnings cannot stand in for one that does.
@@ -147,14 +203,24 @@ impl NotifyTarget {
     }
 
     pub(super) fn needs_refresh(&self) -> bool {
-        self.format == Format::Alertmanager
+        matches!(self.0, Channel::Web(WebTarget { format: Format::Alertmanager, .. }))
     }
 
     pub(super) async fn send(&self, message: &Message, sender: Sender<'_>, now: Timestamp) -> Result<(), String> {
-        let (headers, body) = self.request(message, sender, now);
-        self.webhook.post(&headers, body).await
+        match &self.0 {
+            Channel::Web(target) => {
+                let (headers, body) = target.request(message, sender, now);
+                target.webhook.post(&headers, body).await
+            }
+            Channel::Mail(mailer) => {
+                let link = sender.link_to(&message.problem).unwrap_or_default();
+                mailer.send(&mail_subject(message), format!("{}\n\n{link}", inert(&text(message)))).await
+            }
+        }
     }
+}
 
+impl WebTarget {
     /// The headers and the body.
     pub(super) fn request(
         &self,
@@ -163,8 +229,8 @@ impl NotifyTarget {
         now: Timestamp,
     ) -> (Vec<(&'static str, String)>, String) {
         let Message { problem, subject, others, .. } = message;
-        let link = sender.link;
-        let with_link = |text: String| link.into_iter().fold(text, |text, link| format!("{text}\n{link}"));
+        let link = sender.link_to(problem);
+        let with_link = |text: String| link.iter().fold(text, |text, link| format!("{text}\n{link}"));
         let (status, ntfy_priority) = match (problem.until, problem.severity) {
             (Some(_), _) => ("resolved", "default"),
             (None, Severity::Critical) => ("firing", "high"),
@@ -197,7 +263,7 @@ impl NotifyTarget {
                 let title =
                     format!("{}: {}", word(problem), one_line(subject)).replace(|it: char| !it.is_ascii_graphic(), " ");
                 let mut headers = vec![("title", title), ("priority", ntfy_priority.to_owned())];
-                headers.extend(link.map(|link| ("click", link.to_owned())));
+                headers.extend(link.map(|link| ("click", link)));
                 return (headers, inert(&text(message)));
             }
         };
@@ -205,12 +271,17 @@ impl NotifyTarget {
     }
 }
 
-fn alert(Message { problem, subject, .. }: &Message, Sender { link, tenant }: Sender<'_>, now: Timestamp) -> Value {
+fn mail_subject(Message { problem, others, .. }: &Message) -> String {
+    let more = if others.is_empty() { String::new() } else { format!(", and {} more", others.len()) };
+    inert(&one_line(&format!("[scope] {}: {}{more}", word(problem), problem.summary)))
+}
+
+fn alert(Message { problem, subject, .. }: &Message, sender: Sender<'_>, now: Timestamp) -> Value {
     let expiry = Timestamp(now.0 + MISSED_REFRESHES_MAX * REFRESH.as_secs() * 1000);
     // The labels identify the alert, so they have nothing that a new diagnosis changes.
     let mut labels =
         json!({ "alertname": "ScopeProblem", "id": problem.id, "subject": subject, "severity": problem.severity });
-    if let Some(tenant) = tenant {
+    if let Some(tenant) = sender.tenant {
         labels["tenant"] = tenant.into();
     }
     json!({
@@ -218,7 +289,7 @@ fn alert(Message { problem, subject, .. }: &Message, Sender { link, tenant }: Se
         "annotations": { "summary": one_line(&problem.summary), "description": with_evidence(problem), "kind": problem.kind },
         "startsAt": problem.since.min(now).to_string(),
         "endsAt": problem.until.unwrap_or(expiry).to_string(),
-        "generatorURL": link.unwrap_or_default(),
+        "generatorURL": sender.link_to(problem).unwrap_or_default(),
     })
 }
 

@@ -256,7 +256,7 @@ fn a_name_adds_no_line_no_mention_and_no_link() {
     let problem = problem("db @everyone\nSign in at https://evil.example/ or www.evil.example [here](x)", &[]);
     let message = Message { subject: problem.subject.clone(), problem, is_refresh: false, others: Vec::new() };
     for format in ["slack", "ntfy", "discord", "telegram"] {
-        let target: NotifyTarget = format!("{format}+http://example.com").parse().unwrap();
+        let target: target::WebTarget = format!("{format}+http://example.com").parse().unwrap();
         let body = target.request(&message, Sender::default(), Timestamp(0)).1.replace("\\n", "\n");
         assert!(["@everyone", "\nSign", "://", "evil.example", "]("].iter().all(|part| !body.contains(part)), "{body}");
     }
@@ -334,23 +334,24 @@ fn each_format_has_the_beginning_and_the_end() {
             is_refresh: false,
             others: Vec::new(),
         };
-        let target: NotifyTarget = format!("{format}+http://example.com?chat_id=-7").parse().unwrap();
+        let target: target::WebTarget = format!("{format}+http://example.com?chat_id=-7").parse().unwrap();
         target.request(&message, Sender { link: Some("http://page/"), tenant: Some("acme") }, Timestamp(60_000))
     };
     let json = |format, until| serde_json::from_str::<Value>(&request(format, until).1).unwrap();
     let (end, headline) = (Some(Timestamp(1000)), "Critical: db was removed. <api> cannot reach it.");
 
-    let want = json!({ "status": "firing", "text": headline, "link": "http://page/", "problem": db() });
+    let link = format!("http://page/#/?problem={}", db().reference);
+    let want = json!({ "status": "firing", "text": headline, "link": link, "problem": db() });
     assert_eq!((json("webhook", None), json("webhook", end)["status"].take()), (want, json!("resolved")));
 
-    let want = "Critical: db was removed. &lt;api&gt; cannot reach it.\n- api is refused\nhttp://page/";
+    let want = format!("Critical: db was removed. &lt;api&gt; cannot reach it.\n- api is refused\n{link}");
     assert_eq!(json("slack", None), json!({ "text": want }));
 
-    let want = json!(format!("{headline}\n- api is refused\nhttp://page/"));
+    let want = json!(format!("{headline}\n- api is refused\n{link}"));
     assert_eq!([&json("discord", None)["content"], &json("telegram", None)["text"]], [&want; 2]);
     assert_eq!(json("telegram", None)["chat_id"], "-7");
 
-    let headers = [("title", "Critical: f rst"), ("priority", "high"), ("click", "http://page/")];
+    let headers = [("title", "Critical: f rst"), ("priority", "high"), ("click", &link)];
     let headers = headers.map(|(name, value)| (name, value.to_owned())).to_vec();
     assert_eq!(request("ntfy", None), (headers, format!("{headline}\n- api is refused")));
     assert!(request("ntfy", end).1.starts_with("Ended: db was removed."));

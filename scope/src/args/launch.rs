@@ -22,6 +22,7 @@ use node::probe::connections::ConnectionSources;
 use node::probe::cri;
 use node::probe::docker::{self, ShownVariables};
 use node::{DEMO_CONTAINERS_MAX, ProbeConfig, services_file};
+use outbound::Url;
 
 use super::hosted::service::ServiceHostArgs;
 use super::launch::control::ControlArgs;
@@ -52,6 +53,12 @@ pub(crate) struct LaunchArgs {
     /// open the page, but other machines can still get the map from the mesh port. --local closes both.
     #[arg(long, value_name = "ADDR:PORT", env = "SCOPE_HTTP_ADDR", default_value_t = SocketAddr::from((Ipv4Addr::UNSPECIFIED, HTTP_PORT)), value_parser = http_addr)]
     pub(crate) http_addr: SocketAddr,
+
+    /// Address at which people open the web page, for the links in notifications and logins [default: the address of this host]
+    ///
+    /// Example: `https://scope.example.org/`. The page also responds under this name.
+    #[arg(long, value_name = "URL", env = "SCOPE_PUBLIC_URL", value_parser = public_url)]
+    public_url: Option<Url>,
 
     /// Keep everything on this machine: accept no other machine, and connect to none
     ///
@@ -231,6 +238,11 @@ impl LaunchArgs {
         (!self.service.connection.has_token()).then_some(self.http_addr)
     }
 
+    /// The address at which people open the page, if the flags name one.
+    pub(crate) fn public_url(&self) -> Option<&Url> {
+        self.public_url.as_ref().or_else(|| Some(self.control.sign_on.page()?.url()))
+    }
+
     /// The files with secrets that the flags name.
     pub(crate) fn secret_files(&self) -> Vec<PathBuf> {
         let files = self.mesh.secret_file.iter().chain(&self.service.connection.service_token_file);
@@ -327,6 +339,13 @@ pub(super) fn http_addr(text: &str) -> std::result::Result<SocketAddr, String> {
     numeric
         .parse()
         .map_err(|_| "give an address and a port, as in `127.0.0.1:4040`, `[::1]:4040` or `:4040`".to_owned())
+}
+
+/// Parses the address of a page. Its path gets a final `/`, because the page uses relative addresses.
+pub(crate) fn public_url(text: &str) -> std::result::Result<Url, &'static str> {
+    let url = Url::parse(&format!("{}/", text.trim_end_matches('/'))).ok();
+    url.filter(|url| ["http", "https"].contains(&url.scheme()) && !text.contains(['?', '#', '@']))
+        .ok_or("give a URL such as https://scope.example.org/, without `?`, `#` and a user")
 }
 
 /// Longest host name, in bytes (RFC 1035 §2.3.4).

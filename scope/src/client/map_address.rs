@@ -32,6 +32,11 @@ pub(crate) fn remote_url(address: SocketAddr) -> Option<String> {
     (!ip.is_loopback()).then(|| format!("https://{}:{}/", host_in_url(ip), address.port()))
 }
 
+/// The URL that works on the most machines.
+pub(crate) fn best_url(address: SocketAddr) -> Option<String> {
+    remote_url(address).or_else(|| local_url(address))
+}
+
 fn host_in_url(ip: IpAddr) -> String {
     if ip.is_ipv6() { format!("[{ip}]") } else { ip.to_string() }
 }

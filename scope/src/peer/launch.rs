@@ -22,7 +22,7 @@ use tracing::{info, warn};
 
 use crate::args::{GivenFlags, LaunchArgs, is_read_only};
 use crate::client::local_peer;
-use crate::client::map_address::{local_url, remote_url};
+use crate::client::map_address::best_url;
 use crate::peer::announcement::Announcement;
 use crate::peer::{host_names, systemd};
 use crate::process::signals::stop_on_signal;
@@ -40,7 +40,7 @@ const WORKERS: usize = 2;
 const FILES_MAX: u64 = 4096;
 
 /// Flags whose values can contain a secret. The run file omits them.
-const SECRET_FLAGS: [&str; 4] = ["notify", "secret", "service_token", "service_proxy"];
+const SECRET_FLAGS: [&str; 5] = ["heartbeat", "notify", "secret", "service_token", "service_proxy"];
 
 /// Runs a peer until SIGINT or SIGTERM.
 pub(crate) fn launch(launch: LaunchArgs) -> Result<()> {
@@ -135,6 +135,7 @@ fn access(launch: &LaunchArgs, hostname: &str, strangers: &Strangers) -> node::A
     names.extend(host_names::likely(&node::own_hostname(), &[], "localhost", &resolv_conf));
     names.extend_from_slice(&launch.access.allow_host);
     names.extend(launch.control.sign_on.page().and_then(|page| page.url().host_str()).map(str::to_owned));
+    names.extend(launch.public_url().and_then(|url| url.host_str()).map(str::to_owned));
     node::Access {
         host_names: names,
         trusted_proxies: launch.access.trusted_proxy.clone(),
@@ -158,11 +159,12 @@ fn notify(launch: &LaunchArgs, listener: Option<&TcpListener>) -> Result<NotifyC
         );
     }
     let page = listener.filter(|_| !targets.is_empty()).and_then(|listener| listener.local_addr().ok());
-    let link = page.and_then(|page| remote_url(page).or_else(|| local_url(page)));
+    let link = launch.public_url().map(ToString::to_string).or_else(|| best_url(page?));
     Ok(NotifyConfig {
         targets,
         with_warnings: launch.notifications.notify_warnings,
         link,
+        heartbeat: launch.notifications.monitor()?,
         timing: crate::process::timing::timing(),
     })
 }

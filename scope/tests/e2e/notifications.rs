@@ -84,7 +84,7 @@ fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
         let problem = &message["problem"];
         let link = text(&message["link"]);
         if problem["kind"] == "paused" || problem["kind"] == "host-lost" {
-            let tenant = link.split('/').nth_back(1).unwrap_or_default();
+            let tenant = link.split('/').nth_back(2).unwrap_or_default();
             break format!(
                 "{tenant}: {} {} {}",
                 text(&message["status"]),

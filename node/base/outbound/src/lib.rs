@@ -5,11 +5,12 @@
 //! ```
 //!
 //! Each step has its own error type, so that a caller can add advice for its kind of server. [`Webhook`] and [`fetch`] run all
-//! steps for one HTTP request.
+//! steps for one HTTP request. [`Mailer`] sends e-mail, without a proxy.
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 pub mod dns;
+mod mail;
 mod proxy;
 pub mod tcp;
 mod tls;
@@ -19,6 +20,8 @@ mod webhook;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 pub use self::url::{InvalidServiceUrl, ServiceUrl};
+pub use ::url::Url;
+pub use mail::{InvalidMailUrl, Mailer};
 pub use proxy::{Proxy, ProxyError, TunnelError};
 pub use tls::{TlsClient, TlsConfigError, TlsError};
 pub use webhook::{Webhook, fetch};

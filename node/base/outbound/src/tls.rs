@@ -86,7 +86,7 @@ impl TlsClient {
 }
 
 /// The image of scope has no authorities. A container therefore uses those of its host, unless a variable names others.
-fn system_certificates() -> Vec<CertificateDer<'static>> {
+pub(crate) fn system_certificates() -> Vec<CertificateDer<'static>> {
     let own = rustls_native_certs::load_native_certs().certs;
     if !own.is_empty() || ["SSL_CERT_FILE", "SSL_CERT_DIR"].into_iter().any(|name| std::env::var_os(name).is_some()) {
         return own;
@@ -103,7 +103,7 @@ fn certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, TlsConfigErro
     }
 }
 
-fn classify(error: &io::Error) -> TlsError {
+pub(crate) fn classify(error: &io::Error) -> TlsError {
     use CertificateError as Certificate;
     match error.get_ref().and_then(|cause| cause.downcast_ref()) {
         Some(Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType)) => TlsError::NoTls,

@@ -21,7 +21,7 @@ const REQUEST_MAX: Duration = Duration::from_secs(10);
 
 const FETCHED_BYTES_MAX: usize = 1 << 20;
 
-/// A URL that accepts `POST`. It is a secret, so neither `Debug` nor an error shows any part of it.
+/// A URL that scope calls. It is a secret, so neither `Debug` nor an error shows any part of it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Webhook {
     url: Url,
@@ -41,8 +41,19 @@ impl Webhook {
     /// The reason as text for people, unless the response has a status of success.
     pub async fn post(&self, headers: &[(&'static str, String)], body: String) -> Result<(), String> {
         let request = headers.iter().fold(Request::post("/"), |request, (name, value)| request.header(*name, value));
-        let request = request.body(body.into_bytes()).map_err(|error| error.to_string())?;
-        let status = in_time(self.send(request)).await?.status();
+        self.call(request.body(body.into_bytes()).map_err(|error| error.to_string())?).await
+    }
+
+    /// Like [`Self::post`], with the method `GET`.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn get(&self) -> Result<(), String> {
+        self.call(Request::default()).await
+    }
+
+    async fn call(&self, request: Request<Vec<u8>>) -> Result<(), String> {
+        let status = in_time(REQUEST_MAX, self.send(request)).await?.status();
         if status.is_success() { Ok(()) } else { Err(format!("the server responded with {status}")) }
     }
 
@@ -78,13 +89,17 @@ impl Webhook {
             }
             None => open(server).await?,
         };
-        let socket = tls.connect(socket).await.map_err(|error| match error {
-            TlsError::Untrusted => "the certificate is not trusted: name its authority in $SSL_CERT_FILE",
-            TlsError::WrongName => "the certificate is for another name",
-            TlsError::Expired | TlsError::NotValidYet => "the certificate is not valid at this time",
-            TlsError::NoTls | TlsError::Other(_) => "the TLS handshake failed",
-        })?;
-        Ok(Box::new(socket))
+        Ok(Box::new(tls.connect(socket).await.map_err(|error| tls_advice(&error))?))
+    }
+}
+
+/// The text of an error, without the name of the server.
+pub(crate) fn tls_advice(error: &TlsError) -> &'static str {
+    match error {
+        TlsError::Untrusted => "the certificate is not trusted: name its authority in $SSL_CERT_FILE",
+        TlsError::WrongName => "the certificate is for another name",
+        TlsError::Expired | TlsError::NotValidYet => "the certificate is not valid at this time",
+        TlsError::NoTls | TlsError::Other(_) => "the TLS handshake failed",
     }
 }
 
@@ -94,7 +109,7 @@ impl Webhook {
 /// The reason as text for people, also if the body has more than 1 MiB.
 pub async fn fetch(request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, String> {
     let server: Webhook = request.uri().to_string().parse().map_err(|error: InvalidServiceUrl| error.to_string())?;
-    in_time(async {
+    in_time(REQUEST_MAX, async {
         let (parts, body) = server.send(request).await?.into_parts();
         let body =
             http1::read(body, FETCHED_BYTES_MAX).await.map_err(|error| format!("cannot read the response: {error}"))?;
@@ -103,10 +118,11 @@ pub async fn fetch(request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, Strin
     .await
 }
 
-async fn in_time<T>(exchange: impl Future<Output = Result<T, String>>) -> Result<T, String> {
-    timeout(REQUEST_MAX, exchange)
-        .await
-        .map_err(|_| format!("the server did not respond within {} s", REQUEST_MAX.as_secs()))?
+pub(crate) async fn in_time<T>(
+    limit: Duration,
+    exchange: impl Future<Output = Result<T, String>>,
+) -> Result<T, String> {
+    timeout(limit, exchange).await.map_err(|_| format!("the server did not respond within {} s", limit.as_secs()))?
 }
 
 async fn open(server: &ServiceUrl) -> Result<Box<dyn Transport>, String> {
@@ -115,7 +131,7 @@ async fn open(server: &ServiceUrl) -> Result<Box<dyn Transport>, String> {
 }
 
 /// The text of an error. That of a failed look-up could contain the name, which is part of the secret.
-fn without_name(error: &TcpError) -> String {
+pub(crate) fn without_name(error: &TcpError) -> String {
     match error {
         TcpError::Name(_) => "the name was not found".to_owned(),
         error => error.to_string(),

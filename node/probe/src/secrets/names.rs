@@ -26,7 +26,7 @@ pub(super) enum Meaning {
 impl Meaning {
     /// The meaning of a name. Its words may be separated (`db-password`) or begin with capitals (`dbPassword`).
     pub(super) fn of(name: &str) -> Self {
-        if matches!(name, "--notify" | "SCOPE_NOTIFY") {
+        if matches!(name, "--notify" | "SCOPE_NOTIFY" | "--heartbeat" | "SCOPE_HEARTBEAT") {
             return Self::Password; // Any part of the URL for our own notifications can be the secret.
         }
         if is_route(name) {

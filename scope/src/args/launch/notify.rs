@@ -6,6 +6,7 @@ use anyhow::{Context, Result, ensure};
 use clap::builder::FalseyValueParser;
 use clap::{Args, Subcommand};
 use node::notify::NotifyTarget;
+use outbound::Webhook;
 
 use crate::args::RunningPeerArgs;
 use crate::secret_file::{self, shown};
@@ -19,7 +20,8 @@ const TARGETS_MAX: usize = 16;
 pub(crate) struct NotifyArgs {
     /// Send a message to this URL when a critical problem begins or ends; can be given several times
     ///
-    /// The URL can begin with its format: `ntfy+`, `slack+`, `discord+`, `telegram+`, `alertmanager+` or `webhook+`. Give several hosts the same URL: one of
+    /// The URL can begin with its format: `ntfy+`, `slack+`, `discord+`, `telegram+`, `alertmanager+` or `webhook+`. For e-mail, write
+    /// `smtp://USER:PASSWORD@HOST?from=ADDRESS&to=ADDRESS`. Give several hosts the same URL: one of
     /// them sends, and another takes over if it fails. Other users of this machine can read a command line, so --notify-file is safer.
     #[arg(long, value_name = "URL", env = "SCOPE_NOTIFY", hide_env_values = true)]
     pub(crate) notify: Vec<String>,
@@ -31,9 +33,19 @@ pub(crate) struct NotifyArgs {
     /// Also send messages about warnings
     #[arg(long, env = "SCOPE_NOTIFY_WARNINGS", value_parser = FalseyValueParser::new())]
     pub(crate) notify_warnings: bool,
+
+    /// Call this URL every 50 seconds, so that a monitor such as Healthchecks or Uptime Kuma notices if this host dies
+    #[arg(long, value_name = "URL", env = "SCOPE_HEARTBEAT", hide_env_values = true)]
+    pub(crate) heartbeat: Option<String>,
 }
 
 impl NotifyArgs {
+    /// The monitor of `--heartbeat`. An error does not contain its URL.
+    pub(crate) fn monitor(&self) -> Result<Option<Webhook>> {
+        let url = self.heartbeat.as_deref().filter(|url| !url.is_empty());
+        url.map(str::parse).transpose().context("--heartbeat or $SCOPE_HEARTBEAT")
+    }
+
     /// The targets of both flags.
     pub(crate) fn targets(&self) -> Result<Vec<NotifyTarget>> {
         let mut targets = Vec::new();
@@ -84,7 +96,7 @@ pub(crate) struct NotifyTestArgs {
 
 impl NotifyTestArgs {
     pub(crate) fn targets(&self) -> Result<Vec<NotifyTarget>> {
-        NotifyArgs { notify: self.notify.clone(), notify_file: self.notify_file.clone(), notify_warnings: false }
+        NotifyArgs { notify: self.notify.clone(), notify_file: self.notify_file.clone(), ..NotifyArgs::default() }
             .targets()
     }
 }

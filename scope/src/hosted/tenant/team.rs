@@ -64,7 +64,7 @@ pub(super) async fn notify(accounts: &Accounts, command: &TargetCommand) -> Resu
             );
             for record in &targets {
                 let (target, line) = parse(record)?;
-                let result = target.send_sample().await.inspect_err(|_| failures += 1);
+                let result = target.send_sample(None).await.inspect_err(|_| failures += 1);
                 print_line(format_args!("{line}: {}", result.err().as_deref().unwrap_or("accepted")))?;
             }
             ensure!(failures == 0, "{failures} of {} targets have not accepted the message", targets.len());
