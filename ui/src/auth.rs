@@ -23,6 +23,7 @@ pub(crate) mod known_tokens;
 pub(crate) mod nonces;
 pub(crate) mod one_time_codes;
 pub(crate) mod refusals;
+mod renewals;
 pub(crate) mod revoked;
 pub(crate) mod routes;
 pub(crate) mod single_sign_on;
@@ -65,6 +66,7 @@ use failed_logins::FailedLogins;
 use known_tokens::KnownTokens;
 use nonces::Nonces;
 use one_time_codes::OneTimeCodes;
+use renewals::Renewals;
 use revoked::RevokedTokens;
 
 /// Names the address of the client in a forwarded request. The target host uses it only for its audit log, because a peer can write any
@@ -89,6 +91,7 @@ pub(crate) struct Auth {
     pub(crate) single_sign_on: Option<single_sign_on::SingleSignOn>,
     pub(crate) revoked: RevokedTokens,
     pub(crate) known: KnownTokens,
+    pub(crate) renewals: Renewals,
     pub(crate) silences: SilenceStore,
     pub(crate) codes: OneTimeCodes,
     pub(crate) nonces: Nonces,
@@ -132,6 +135,7 @@ impl Auth {
                 return Err(AccessError::TooLong);
             }
             self.known.note(&verified.claims, verified.authority, Some(now));
+            self.renewals.note(&verified, now);
         }
         Ok(verified)
     }

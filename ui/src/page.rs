@@ -5,12 +5,12 @@ pub(crate) mod embedding;
 pub(crate) mod routes;
 
 use std::io::Write as _;
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{LazyLock, OnceLock};
 
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::header::{CACHE_CONTROL, CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, VARY};
-use axum::http::{HeaderMap, StatusCode, Uri};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -18,7 +18,6 @@ use flate2::write::GzEncoder;
 use crate::http::encoding::accept_encoding::accepts_gzip;
 use crate::http::encoding::etag;
 use crate::http::error::{ApiError, missing};
-use crate::page::embedding::EmbedOrigin;
 
 /// Allows resources of the same origin and `data:` images. Forbids inline scripts, inline styles and embedding in frames. In current
 /// browsers `connect-src 'self'` includes `ws:` to the same origin (CSP 3, §6.7.2.8). The policy has its own file, because the tests of
@@ -49,13 +48,13 @@ pub fn has_page() -> bool {
 
 /// `GET /`. This is the only response that another site can show in a frame.
 pub(crate) async fn page(
-    State(embed_origins): State<Arc<[EmbedOrigin]>>,
+    State(policy): State<HeaderValue>,
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let mut page = respond("index.html", uri, &headers).await?;
     // A 304 has the policy too, so it replaces the policy that a browser has stored.
-    page.headers_mut().insert(CONTENT_SECURITY_POLICY, embedding::page_policy(&embed_origins));
+    page.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
     Ok(page)
 }
 

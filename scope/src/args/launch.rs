@@ -248,6 +248,7 @@ impl LaunchArgs {
         let files = self.mesh.secret_file.iter().chain(&self.service.connection.service_token_file);
         files
             .chain(&self.control.tls_key)
+            .chain(&self.control.sign_on.provider.oidc_client_secret_file)
             .chain(&self.mesh.dns_update_key_file)
             .chain(&self.notifications.notify_file)
             .cloned()

@@ -34,6 +34,7 @@ const EXCLUDED_BY_TOKEN: [(&[&str], &str); 4] = [
             "tls_key",
             "oidc_issuer",
             "oidc_client_id",
+            "oidc_client_secret_file",
             "oidc_groups_claim",
             "oidc_scopes",
             "oidc_role",

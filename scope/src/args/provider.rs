@@ -1,10 +1,14 @@
 //! The flags for single sign-on. `scope launch` and `scope serve` name the identity provider in the same way.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use access::{Member, ProviderSettings, Role};
+use anyhow::{Context, Result};
 use clap::Args;
 use node::{ClientId, IdentityProvider, IssuerUrl, RedirectUrl, SingleSignOn};
+
+use crate::secret_file::{shared_secret, shown};
 
 /// Flags that name an identity provider.
 #[derive(Debug, Args)]
@@ -14,9 +18,12 @@ pub(crate) struct ProviderArgs {
     /// URL of an OpenID Connect provider, exactly as in the claim `iss` of its tokens
     #[arg(long, value_name = "URL", env = "SCOPE_OIDC_ISSUER", requires = "oidc_client_id", value_parser = issuer)]
     oidc_issuer: Option<IssuerUrl>,
-    /// ID of a public client at this provider, with the authorization code flow and PKCE
+    /// ID of the client at this provider, with the authorization code flow and PKCE
     #[arg(long, value_name = "ID", env = "SCOPE_OIDC_CLIENT_ID", requires = "oidc_issuer")]
     oidc_client_id: Option<String>,
+    /// File with the secret of the client, if it has one. Only the host on which people sign in needs it
+    #[arg(long, value_name = "FILE", env = "SCOPE_OIDC_CLIENT_SECRET_FILE", requires = "oidc_issuer")]
+    pub(super) oidc_client_secret_file: Option<PathBuf>,
     /// Claim of the ID token that lists the groups of a person [default: groups]
     #[arg(long, value_name = "NAME", env = "SCOPE_OIDC_GROUPS_CLAIM", requires = "oidc_issuer")]
     oidc_groups_claim: Option<String>,
@@ -30,12 +37,12 @@ pub(crate) struct ProviderArgs {
 #[command(mut_arg("oidc_issuer", |issuer| issuer.requires("oidc_role")))]
 pub(crate) struct SignOnArgs {
     #[command(flatten)]
-    provider: ProviderArgs,
+    pub(super) provider: ProviderArgs,
     /// Gives a role on this host to a group or a verified e-mail address; can be given several times
     ///
     /// Examples: `exec=group:ops`, `view=alice@example.org`. Everybody else is refused, and the map needs a login.
     #[arg(long, value_name = "ROLE=MEMBER", env = "SCOPE_OIDC_ROLE", value_delimiter = ',', requires = "oidc_issuer", value_parser = role_of_member)]
-    oidc_role: Vec<(Role, Member)>,
+    pub(super) oidc_role: Vec<(Role, Member)>,
     /// HTTPS address of the page of this peer, if people sign in here. Register it as a redirect URI at the provider
     ///
     /// This peer can then act as these people on all hosts, so choose a host that you trust. The other hosts need only the other flags.
@@ -44,14 +51,22 @@ pub(crate) struct SignOnArgs {
 }
 
 impl ProviderArgs {
-    pub(crate) fn provider(&self) -> Option<IdentityProvider> {
+    /// # Errors
+    /// If the client secret cannot be read.
+    pub(crate) fn provider(&self) -> Result<Option<IdentityProvider>> {
+        let Some((issuer, client_id)) = self.oidc_issuer.clone().zip(self.oidc_client_id.clone()) else {
+            return Ok(None);
+        };
         let settings = ProviderSettings {
-            issuer: self.oidc_issuer.clone()?,
-            client_id: ClientId::new(self.oidc_client_id.clone()?),
+            issuer,
+            client_id: ClientId::new(client_id),
             groups_claim: self.oidc_groups_claim.as_deref().unwrap_or("groups").to_owned(),
             scopes: self.oidc_scopes.clone(),
         };
-        Some(IdentityProvider::new(settings, |request| Box::pin(outbound::fetch(request))))
+        let read =
+            |path| shared_secret::<String>(path).with_context(|| format!("--oidc-client-secret-file {}", shown(path)));
+        let secret = self.oidc_client_secret_file.as_deref().map(read).transpose()?.map(|text| text.trim().to_owned());
+        Ok(Some(IdentityProvider::new(settings, secret, |request| Box::pin(outbound::fetch(request)))))
     }
 }
 
@@ -65,12 +80,11 @@ impl SignOnArgs {
         self.oidc_page.as_ref()
     }
 
-    /// The value for [`node::ControlConfig::single_sign_on`].
-    pub(crate) fn config(&self) -> Option<(SingleSignOn, Vec<(Role, Member)>)> {
-        Some((
-            SingleSignOn { provider: Arc::new(self.provider.provider()?), redirect: self.oidc_page.clone() },
-            self.oidc_role.clone(),
-        ))
+    /// # Errors
+    /// If the client secret cannot be read.
+    pub(crate) fn config(&self) -> Result<Option<SingleSignOn>> {
+        let provider = self.provider.provider()?;
+        Ok(provider.map(|provider| SingleSignOn { provider: Arc::new(provider), redirect: self.oidc_page.clone() }))
     }
 }
 

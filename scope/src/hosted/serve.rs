@@ -62,7 +62,7 @@ async fn run(args: ServeArgs) -> Result<()> {
         url.is_tls() || tls.is_none(),
         "the service has a certificate, so its address must begin with https: see --url"
     );
-    let provider = args.provider.provider();
+    let provider = args.provider.provider()?;
     let is_local = matches!(url.host(), "localhost" | "127.0.0.1" | "::1");
     ensure!(
         provider.is_none() || url.is_tls() || is_local,

@@ -16,8 +16,7 @@ use pasetors::keys::{AsymmetricPublicKey, SymmetricKey};
 use pasetors::token::{Local, Public, UntrustedToken};
 use pasetors::version4::{LocalToken, PublicToken, V4};
 
-use crate::IdToken;
-use crate::{Issuer, TokenClaims, TokenError, TokenKey};
+use crate::{AccessTokenId, IdToken, Issuer, TokenClaims, TokenError, TokenKey};
 
 /// Separates a certificate from the evidence. Tokens do not contain it, and it is allowed in URLs and in bearer tokens (RFC 6750).
 pub(crate) const SEPARATOR: char = '~';
@@ -50,7 +49,13 @@ impl DelegatedKey {
     /// Whether an ID token was issued for this key.
     #[must_use]
     pub fn is_named_by(&self, token: &IdToken) -> bool {
-        self.public_half() == token.nonce
+        self.public_half() == token.delegate
+    }
+
+    /// The nonce for an ID token that continues the session with this ID.
+    #[must_use]
+    pub fn renewal_nonce(&self, session: AccessTokenId) -> String {
+        format!("{}.{}", self.public_half(), session.created().as_second())
     }
 }
 
@@ -80,6 +85,12 @@ impl Delegation {
     #[must_use]
     pub fn of_id_token(id_token: String, key: DelegatedKey) -> Self {
         Self { certificate: id_token, key }
+    }
+
+    /// The private key.
+    #[must_use]
+    pub fn key(&self) -> DelegatedKey {
+        self.key
     }
 
     /// The code for a login link. It contains the private key.

@@ -2,6 +2,9 @@
 //!
 //! The nonce of an ID token is the public half of a [delegated key](crate::Delegation). So the token takes the place of a certificate of
 //! the operator: it is worthless without the private half, and a host that sees it cannot use it on another one.
+//!
+//! A renewal is a new ID token for the same key. Its nonce also has the time of the first sign-in, so all tokens of a session have one ID,
+//! and a revocation ends them all.
 
 use std::time::SystemTime;
 
@@ -22,10 +25,10 @@ use crate::{AccessTokenId, TokenError};
 /// Start of each JSON Web Token: `{"` in Base64.
 pub const ID_TOKEN_START: &str = "eyJ";
 
-/// Maximum length of an ID token, in bytes. Each request contains it, and proxies often refuse headers of more than 8 KB.
-const ID_TOKEN_BYTES_MAX: usize = 5600;
+/// Maximum length of an ID token, in bytes. It has room for the 200 groups that Entra lists at most.
+const ID_TOKEN_BYTES_MAX: usize = 14_000;
 
-/// Only algorithms with a public key. A public client has no secret.
+/// Only algorithms with a public key. With a client secret as the key, the host of the page could forge tokens.
 const ALGORITHMS: [Algorithm; 9] = [
     Algorithm::RsaSsaPkcs1V15Sha256,
     Algorithm::RsaSsaPkcs1V15Sha384,
@@ -43,7 +46,7 @@ const ALGORITHMS: [Algorithm; 9] = [
 pub struct ProviderSettings {
     /// The claim `iss` of its tokens.
     pub issuer: IssuerUrl,
-    /// The ID of a public client.
+    /// The ID of the client.
     pub client_id: ClientId,
     /// The claim that lists the groups of a person.
     pub groups_claim: String,
@@ -60,9 +63,23 @@ pub struct IdToken {
     pub person: String,
     /// Its end. [`IdTokenVerifier::verify`] does not check it.
     pub expires: Timestamp,
-    pub(crate) nonce: String,
+    /// The public half of the key for which it was issued.
+    pub(crate) delegate: String,
     pub(crate) verified_address: Option<String>,
     pub(crate) groups: Vec<String>,
+}
+
+impl IdToken {
+    /// The end of a refusal that says which claims are missing. Providers often leave them out by default.
+    #[must_use]
+    pub fn missing_claims(&self) -> &'static str {
+        match (self.groups.is_empty(), self.verified_address.is_none()) {
+            (true, true) => "; the ID token has no groups and no verified address, see docs/guides/single-sign-on.md",
+            (true, false) => "; the ID token has no groups",
+            (false, true) => "; the ID token has no verified address",
+            (false, false) => "",
+        }
+    }
 }
 
 /// Verifies the ID tokens of one provider. It has no keys until the caller has fetched them.
@@ -136,11 +153,20 @@ impl IdTokenVerifier {
             return Err(TokenError::OtherProvider);
         }
         let time = |seconds| Timestamp::from_second(seconds).map_err(|_| TokenError::Invalid);
-        let nonce = claims.nonce().ok_or(TokenError::Invalid)?.secret().clone();
-        let hash = Sha256::digest(&nonce);
+        let nonce = claims.nonce().ok_or(TokenError::Invalid)?.secret();
+        let issued = claims.issue_time().timestamp();
+        let (delegate, signed_in) = match nonce.split_once('.') {
+            // A later time would escape a revocation of all tokens.
+            Some((delegate, first)) => {
+                (delegate, issued.min(first.parse::<u32>().map_err(|_| TokenError::Invalid)?.into()))
+            }
+            None => (nonce.as_str(), issued),
+        };
+        let hash = Sha256::digest(delegate);
         let subject = claims.subject().as_str();
-        let verified_address =
-            claims.email().filter(|_| claims.email_verified() == Some(true)).map(|email| email.to_string());
+        // Entra has a claim of its own, "e-mail domain owner verified".
+        let is_verified = claims.email_verified().or_else(|| claims.additional_claims().0.get("xms_edov")?.as_bool());
+        let verified_address = claims.email().filter(|_| is_verified == Some(true)).map(|email| email.to_string());
         let with_name =
             || claims.preferred_username().map_or(subject.to_owned(), |name| format!("{subject} ({})", **name));
         let groups = match claims.additional_claims().0.get(groups_claim) {
@@ -148,10 +174,10 @@ impl IdTokenVerifier {
             single => single.map(std::slice::from_ref).unwrap_or_default(),
         };
         Ok(IdToken {
-            id: AccessTokenId::new(time(claims.issue_time().timestamp())?, [hash[0], hash[1]]),
+            id: AccessTokenId::new(time(signed_in)?, [hash[0], hash[1]]),
             person: verified_address.clone().unwrap_or_else(with_name),
             expires: time(claims.expiration().timestamp())?,
-            nonce,
+            delegate: delegate.to_owned(),
             verified_address,
             groups: groups.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
         })

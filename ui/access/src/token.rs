@@ -13,7 +13,7 @@ use crate::{Delegation, Role, SignedRequest, TokenClaims};
 use crate::{ID_TOKEN_START, IdTokenVerifier, Member};
 
 /// Maximum length of a token in bytes. Longer ones are refused without decoding them.
-pub const MAX_TOKEN_BYTES: usize = 8000;
+pub const MAX_TOKEN_BYTES: usize = 16_000;
 
 /// Which key has signed a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -127,11 +127,11 @@ pub enum TokenError {
         "this host cannot reach the identity provider, so it cannot check a sign-in; see its log, or use `sudo scope login`"
     )]
     NoProviderKeys,
-    /// The ID token is valid, but nothing in it gives this person a role.
+    /// The ID token is valid, but nothing in it gives this person a role. With its [missing claims](crate::IdToken::missing_claims).
     #[error(
-        "the account {0} has no role on this host; --oidc-role must name a group or the verified e-mail address in the ID token"
+        "the account {0} has no role on this host; --oidc-role must name one of its groups or its verified e-mail address{1}"
     )]
-    NoRole(String),
+    NoRole(String, &'static str),
     /// The ID token is too long.
     #[error("the ID token is too long; let the identity provider list only the groups that scope needs")]
     TooManyGroups,
@@ -339,9 +339,12 @@ impl TokenVerifier {
             return Err(TokenError::SignInEnded);
         }
         let role = self.roles.iter().filter(|(_, member)| member.includes(&token)).map(|(role, _)| *role).max();
-        let claims =
-            TokenClaims::new(token.id, role.ok_or_else(|| TokenError::NoRole(token.person.clone()))?, token.expires);
-        let claims = TokenClaims { person: Some(token.person), delegate: Some(token.nonce), ..claims };
+        let claims = TokenClaims::new(
+            token.id,
+            role.ok_or_else(|| TokenError::NoRole(token.person.clone(), token.missing_claims()))?,
+            token.expires,
+        );
+        let claims = TokenClaims { person: Some(token.person), delegate: Some(token.delegate), ..claims };
         Ok(VerifiedToken { claims, authority: Authority::Provider, form: TokenForm::Direct })
     }
 

@@ -26,6 +26,9 @@ pub struct LoginStatus {
     pub id: Option<AccessTokenId>,
     /// The end of the token.
     pub expires: Option<Timestamp>,
+    /// The seconds until then, on a page with single sign-on. The clock of a client can be wrong.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_in: Option<i64>,
     /// Whether this connection accepts roles above `view`.
     pub is_encrypted: bool,
     /// The port for HTTPS.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::http::HeaderValue;
 use rpc::Rpc;
 use rpc::aggregated_addresses::AggregatedAddressLists;
 use rpc::clocks::{self, ClockRequests};
@@ -21,6 +22,7 @@ use crate::http::fair_limit::FairLimit;
 use crate::map::MapApi;
 use crate::map::problem_log::ProblemLog;
 use crate::map::silences::SilenceFollower;
+use crate::page::embedding;
 use crate::past::PastApi;
 use crate::peer_api::{METRIC_READERS_MAX, PeerApi};
 use crate::queries::QueryApi;
@@ -51,6 +53,13 @@ pub(crate) struct Features {
 }
 
 impl Features {
+    /// The content security policy of the page.
+    pub(crate) fn page_policy(&self) -> HeaderValue {
+        let sign_on = self.auth.single_sign_on.as_ref().filter(|sign_on| sign_on.redirect.is_some());
+        let issuer = sign_on.map(|sign_on| &sign_on.provider.verifier().settings().issuer);
+        embedding::page_policy(&self.status.embed_origins, issuer)
+    }
+
     pub(crate) fn new(app: App, https: Option<Https>, stop: CancellationToken) -> Self {
         let App { about, cluster, mut registry, access, controls, history, limits, .. } = app;
         let file_period = history.file_period();
@@ -174,6 +183,7 @@ fn auth(server: Arc<Server>, controls: Controls) -> Auth {
         revoked,
         known,
         silences: controls.silences,
+        renewals: Default::default(),
         codes: Default::default(),
         nonces: Default::default(),
         failed: Default::default(),

@@ -72,7 +72,7 @@ pub(crate) fn reading_routes(features: &Features) -> OpenApiRouter {
         .merge(removed::routes());
     guarded(routes, &features.auth, Role::View)
         .merge(status::routes::open_routes(&features.status))
-        .merge(page::routes::routes(&features.status.embed_origins).into())
+        .merge(page::routes::routes(features.page_policy()).into())
 }
 
 /// Adds the responses to unknown paths and methods.

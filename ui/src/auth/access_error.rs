@@ -71,7 +71,7 @@ impl From<AccessError> for ApiError {
             AccessError::BadToken(TokenError::NoOperator | TokenError::OtherOperator | TokenError::NotSigned) => {
                 ErrorCode::OperatorRefused
             }
-            AccessError::BadToken(TokenError::OtherProvider | TokenError::NoRole(_) | TokenError::TooManyGroups) => {
+            AccessError::BadToken(TokenError::OtherProvider | TokenError::NoRole(..) | TokenError::TooManyGroups) => {
                 ErrorCode::SignInRefused
             }
             AccessError::BadToken(TokenError::NoProviderKeys) => ErrorCode::Unavailable,

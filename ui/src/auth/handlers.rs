@@ -40,16 +40,20 @@ pub(crate) async fn status(State(auth): State<Arc<Auth>>, request: Parts) -> Res
         Identity::Token(verified) => (Some(&verified.claims), verified.authority != Authority::Host),
         _ => (None, false),
     };
+    let sign_in_origin = auth.single_sign_on.as_ref().and_then(SingleSignOn::origin);
     let is_valid_elsewhere = is_of_mesh || auth.operator.is_some();
     Ok(Json(LoginStatus {
         role: if is_valid_elsewhere { caller.granted } else { caller.role(&auth) },
         id: claims.map(|claims| claims.id),
         expires: claims.map(|claims| claims.expires),
+        expires_in: claims
+            .filter(|_| sign_in_origin.is_some())
+            .map(|claims| claims.expires.duration_since(token_time()).as_secs()),
         is_encrypted: caller.source.is_private(&auth.server.proxies, &request.headers),
         https_port: auth.server.https.as_ref().map(|https| https.port),
         hosted: false,
         person: caller.person.clone(),
-        sign_in_origin: auth.single_sign_on.as_ref().and_then(SingleSignOn::origin),
+        sign_in_origin,
     }))
 }
 

@@ -1,7 +1,8 @@
-//! Talks to an identity provider: discovery, its keys, and the authorization code flow with PKCE (RFC 7636) for a public client.
+//! Talks to an identity provider: discovery, its keys, and the authorization code flow with PKCE (RFC 7636).
 //!
 //! This peer stores nothing between the two steps of a sign-in. The browser keeps a [`DelegatedKey`], and the state, the code verifier
-//! and the nonce follow from it. The provider is asked only while people sign in or use their ID tokens.
+//! and the nonce follow from it. In a renewal, the nonce follows from the key of the session instead.
+//! The provider is asked only while people sign in or use their ID tokens.
 
 use std::error::Error;
 use std::io;
@@ -11,10 +12,10 @@ use std::time::Duration;
 use access::{DelegatedKey, IdToken, IdTokenVerifier, ProviderSettings, TokenError};
 use data_encoding::BASE64URL_NOPAD;
 use futures_util::future::BoxFuture;
-use openidconnect::core::{CoreAuthenticationFlow, CoreClient, CoreProviderMetadata};
+use openidconnect::core::{CoreAuthenticationFlow, CoreClient, CoreClientAuthMethod, CoreProviderMetadata};
 use openidconnect::{
-    AuthorizationCode, CsrfToken, HttpRequest, HttpResponse, Nonce, PkceCodeChallenge, PkceCodeVerifier, RedirectUrl,
-    RequestTokenError, Scope, TokenResponse as _,
+    AuthType, AuthorizationCode, ClientSecret, CsrfToken, HttpRequest, HttpResponse, Nonce, PkceCodeChallenge,
+    PkceCodeVerifier, RedirectUrl, RequestTokenError, Scope, TokenResponse as _,
 };
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
@@ -44,11 +45,13 @@ pub(crate) enum SignInError {
     #[error("the identity provider is not available: {0}")]
     Unavailable(String),
     #[error(
-        "the identity provider has refused the code ({0}); sign in again, and check that the client is a public one"
+        "the identity provider has refused the code ({0}); sign in again, or check the client: a confidential one needs --oidc-client-secret-file"
     )]
     Refused(String),
     #[error("this browser tab has not begun this sign-in; sign in again")]
     OtherBrowser,
+    #[error("this is not the account of the current session; log out to change the account")]
+    OtherAccount,
     #[error(transparent)]
     BadToken(#[from] TokenError),
 }
@@ -57,6 +60,7 @@ pub(crate) enum SignInError {
 #[derive(Debug)]
 pub struct IdentityProvider {
     verifier: Arc<IdTokenVerifier>,
+    client_secret: Option<ClientSecret>,
     fetch: Fetch,
     fetches: Mutex<Fetches>,
     /// Held during a fetch.
@@ -82,11 +86,12 @@ impl Fetches {
 }
 
 impl IdentityProvider {
-    /// Sends no request yet, so a peer also starts while the provider is down.
+    /// Sends no request yet, so a peer also starts while the provider is down. `client_secret` is only for the exchange of codes.
     #[must_use]
-    pub fn new(settings: ProviderSettings, fetch: Fetch) -> Self {
+    pub fn new(settings: ProviderSettings, client_secret: Option<String>, fetch: Fetch) -> Self {
         Self {
             verifier: Arc::new(IdTokenVerifier::new(settings)),
+            client_secret: client_secret.map(ClientSecret::new),
             fetch,
             fetches: Mutex::default(),
             turn: tokio::sync::Mutex::default(),
@@ -113,6 +118,7 @@ impl IdentityProvider {
         &self,
         key: DelegatedKey,
         redirect: &RedirectUrl,
+        nonce: String,
         suffix: &str,
     ) -> Result<String, SignInError> {
         let metadata = self.metadata(Duration::ZERO).await?;
@@ -130,7 +136,7 @@ impl IdentityProvider {
             .filter(|scope| scope != "openid")
             .map(Scope::new);
         let state = CsrfToken::new(derived(key, "state") + suffix);
-        let nonce = Nonce::new(key.public_half());
+        let nonce = Nonce::new(nonce);
         let client = CoreClient::from_provider_metadata(metadata, self.verifier.settings().client_id.clone(), None)
             .set_redirect_uri(redirect.clone());
         let request =
@@ -138,7 +144,7 @@ impl IdentityProvider {
         Ok(request.set_pkce_challenge(PkceCodeChallenge::from_code_verifier_sha256(&code_verifier(key))).url().0.into())
     }
 
-    /// Exchanges an authorization code. Returns the text and the content of the ID token. It may have expired.
+    /// Exchanges an authorization code. Returns the text and the content of the ID token. The caller must check its end and its nonce.
     pub(crate) async fn redeem(
         &self,
         key: DelegatedKey,
@@ -149,12 +155,15 @@ impl IdentityProvider {
         if !state.starts_with(&derived(key, "state")) {
             return Err(SignInError::OtherBrowser);
         }
-        let client = CoreClient::from_provider_metadata(
-            self.metadata(KEYS_KEPT).await?,
-            self.verifier.settings().client_id.clone(),
-            None,
-        )
-        .set_redirect_uri(redirect.clone());
+        let metadata = self.metadata(KEYS_KEPT).await?;
+        let auth_type = match metadata.token_endpoint_auth_methods_supported() {
+            Some(methods) if !methods.contains(&CoreClientAuthMethod::ClientSecretBasic) => AuthType::RequestBody,
+            _ => AuthType::BasicAuth,
+        };
+        let client_id = self.verifier.settings().client_id.clone();
+        let client = CoreClient::from_provider_metadata(metadata, client_id, self.client_secret.clone())
+            .set_auth_type(auth_type)
+            .set_redirect_uri(redirect.clone());
         let request = client
             .exchange_code(AuthorizationCode::new(code))
             .map_err(|error| SignInError::Unavailable(with_causes(&error)))?;
@@ -170,7 +179,7 @@ impl IdentityProvider {
             .to_string();
         self.prepare_for(&text).await;
         let token = self.verifier.verify(&text)?;
-        if key.is_named_by(&token) { Ok((text, token)) } else { Err(SignInError::OtherBrowser) }
+        Ok((text, token))
     }
 
     /// The result of a fetch that has begun at most `age_max` before this call. Callers that wait share one fetch.
@@ -279,7 +288,7 @@ mod tests {
         let issuer = IssuerUrl::new(ISSUER.into()).expect("a URL");
         let client_id = ClientId::new("scope".into());
         let settings = ProviderSettings { issuer, client_id, groups_claim: "groups".into(), scopes: None };
-        let provider = IdentityProvider::new(settings, |_| Box::pin(respond()));
+        let provider = IdentityProvider::new(settings, None, |_| Box::pin(respond()));
         let token = BASE64URL_NOPAD.encode(br#"{"kid":"old"}"#);
         provider.prepare_for(&token).await;
         assert!(provider.verifier.has_key_of(&token));

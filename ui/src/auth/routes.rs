@@ -13,11 +13,10 @@ use crate::auth::single_sign_on;
 pub(crate) fn routes(auth: &Arc<Auth>) -> OpenApiRouter {
     OpenApiRouter::new()
         .routes(routes!(handlers::status, handlers::exchange))
-        .routes(routes!(single_sign_on::begin))
-        .routes(routes!(single_sign_on::finish))
         .routes(routes!(handlers::create))
         .routes(routes!(handlers::revoke))
         .with_state(auth.clone())
+        .merge(sign_in_routes(auth))
 }
 
 /// The routes of the hosted service, which creates no tokens.
@@ -25,10 +24,11 @@ pub(crate) fn hosted_routes(auth: &Arc<Auth>) -> OpenApiRouter {
     OpenApiRouter::new().route("/api/login", get(handlers::hosted_status)).with_state(auth.clone())
 }
 
-/// The routes with which people sign in at a tenant of the hosted service.
-pub(crate) fn hosted_sign_in_routes(auth: &Arc<Auth>) -> OpenApiRouter {
+/// The routes with which people sign in, on a peer or at a tenant of the hosted service.
+pub(crate) fn sign_in_routes(auth: &Arc<Auth>) -> OpenApiRouter {
     OpenApiRouter::new()
         .routes(routes!(single_sign_on::begin))
+        .routes(routes!(single_sign_on::begin_renewal))
         .routes(routes!(single_sign_on::finish))
         .with_state(auth.clone())
 }

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{
-    AccessTokenId, DelegatedKey, Delegation, ID_TOKEN_START, IdToken, Member, Role, TokenClaims, TokenError, TokenKey,
+    AccessTokenId, Authority, DelegatedKey, Delegation, ID_TOKEN_START, IdToken, Member, Role, TokenClaims, TokenError,
+    TokenForm, TokenKey, VerifiedToken,
 };
 use api::ErrorCode;
 use api::auth::{NewToken, SignInCode, SignInStart};
@@ -29,6 +30,9 @@ use crate::server::random::random_bytes;
 /// Longest time for which a member of a tenant stays signed in, even if the ID token lasts longer.
 pub const MEMBER_SESSION_MAX: Duration = Duration::from_hours(24);
 
+/// Part of the state of each renewal. `ui/web/src/net/sign-in.ts` recognises it too.
+const RENEWAL_MARK: &str = ".renewal.";
+
 /// The single sign-on of a host or of the hosted service.
 #[derive(Clone, Debug)]
 pub struct SingleSignOn {
@@ -48,6 +52,33 @@ pub struct TenantMembers {
     pub members: Vec<(AccessTokenId, Member)>,
 }
 
+/// A sign-in that is still valid.
+struct Session {
+    key: DelegatedKey,
+    claims: TokenClaims,
+}
+
+impl Session {
+    /// The session of the caller. `None` at a tenant: its tokens have no key, so a renewal is a new sign-in.
+    fn of(auth: &Auth, request: &Parts) -> Result<Option<Self>, ApiError> {
+        if tenant_of(request).is_some() {
+            return Ok(None);
+        }
+        match Caller::of(auth, request)?.identity {
+            Identity::Token(VerifiedToken {
+                claims,
+                authority: Authority::Provider,
+                form: TokenForm::Session(delegation),
+            }) => Ok(Some(Self { key: delegation.key(), claims })),
+            _ => Err(AccessError::BadToken(TokenError::SignInEnded).into()),
+        }
+    }
+
+    fn continues_with(&self, id_token: &IdToken) -> bool {
+        self.claims.id == id_token.id && self.claims.person.as_ref() == Some(&id_token.person)
+    }
+}
+
 impl SingleSignOn {
     /// The origin of the page on which people sign in.
     pub(crate) fn origin(&self) -> Option<String> {
@@ -58,14 +89,35 @@ impl SingleSignOn {
 /// Begins a single sign-on. Only the page at `signInOrigin` may do this.
 #[utoipa::path(post, path = "/api/sign-in", responses((status = 200, body = SignInStart)))]
 pub(crate) async fn begin(State(auth): State<Arc<Auth>>, request: Parts) -> Result<Json<SignInStart>, ApiError> {
-    let (provider, redirect) = admit(&auth, &request)?;
-    let key = DelegatedKey(random_bytes());
-    // All tenants have the same redirect address, so the state says where the browser goes from there.
-    let suffix = tenant_of(&request).map(|tenant| format!(".{}", tenant.name)).unwrap_or_default();
-    Ok(Json(SignInStart { url: provider.authorization_url(key, redirect, &suffix).await?, key: key.reveal() }))
+    authorize(&auth, &request, None, "").await
 }
 
-/// Exchanges the code of the identity provider for a token. It ends with the ID token.
+/// Begins the renewal of the caller's session. Its terminals and logs then last until the end of the new ID token.
+#[utoipa::path(post, path = "/api/sign-in/renewal", responses((status = 200, body = SignInStart)))]
+pub(crate) async fn begin_renewal(
+    State(auth): State<Arc<Auth>>,
+    request: Parts,
+) -> Result<Json<SignInStart>, ApiError> {
+    admit(&auth, &request)?;
+    authorize(&auth, &request, Session::of(&auth, &request)?, RENEWAL_MARK).await
+}
+
+async fn authorize(
+    auth: &Auth,
+    request: &Parts,
+    session: Option<Session>,
+    mark: &str,
+) -> Result<Json<SignInStart>, ApiError> {
+    let (provider, redirect) = admit(auth, request)?;
+    let key = DelegatedKey(random_bytes());
+    let nonce = session.map_or_else(|| key.public_half(), |session| session.key.renewal_nonce(session.claims.id));
+    // All tenants have the same redirect address, so the state says where the browser goes from there.
+    let tenant = tenant_of(request).map(|tenant| format!(".{}", tenant.name)).unwrap_or_default();
+    let url = provider.authorization_url(key, redirect, nonce, &format!("{mark}{tenant}")).await?;
+    Ok(Json(SignInStart { url, key: key.reveal() }))
+}
+
+/// Exchanges the code of the identity provider for a token. It ends with the ID token. A renewal needs the token of its session.
 #[utoipa::path(post, path = "/api/sign-in/code", request_body = SignInCode, responses((status = 200, body = NewToken)))]
 pub(crate) async fn finish(
     State(auth): State<Arc<Auth>>,
@@ -79,11 +131,19 @@ pub(crate) async fn finish(
         return Err(AccessError::TooManyFailures.into());
     }
     let key = DelegatedKey::parse(&key).ok_or(SignInError::OtherBrowser)?;
+    let session = if state.contains(RENEWAL_MARK) { Session::of(&auth, &request)? } else { None };
     let (text, id_token) = provider.redeem(key, redirect, code, &state).await.inspect_err(|error| {
         if !matches!(error, SignInError::Unavailable(_)) {
             auth.failed.count(client);
         }
     })?;
+    let key = session.as_ref().map_or(key, |session| session.key);
+    if !key.is_named_by(&id_token) {
+        return Err(SignInError::OtherBrowser.into());
+    }
+    if session.as_ref().is_some_and(|session| !session.continues_with(&id_token)) {
+        return Err(SignInError::OtherAccount.into());
+    }
     if let Some(tenant) = tenant_of(&request) {
         return Ok(Json(NewToken { token: tenant.token_for(id_token)? }));
     }
@@ -91,8 +151,10 @@ pub(crate) async fn finish(
     let verified = auth
         .verify(&token, client)
         .inspect_err(|reason| info!(person = id_token.person, %reason, "sign-in refused"))?;
-    AuditedAction::new(&auth, &Caller::new(&auth, &request, Identity::Token(verified)), "sign in", "this host")?
-        .end(Ok(()));
+    if session.is_none() {
+        AuditedAction::new(&auth, &Caller::new(&auth, &request, Identity::Token(verified)), "sign in", "this host")?
+            .end(Ok(()));
+    }
     Ok(Json(NewToken { token }))
 }
 
@@ -136,7 +198,8 @@ impl TenantMembers {
         let Some((id, member)) = self.members.iter().find(|(_, member)| member.includes(&id_token)) else {
             info!(tenant, person, "sign-in refused");
             let text = format_args!(
-                "the account {person} is not a member of this tenant; ask the people who run this service"
+                "the account {person} is not a member of this tenant; ask the people who run this service{}",
+                id_token.missing_claims()
             );
             return Err(ApiError::new(ErrorCode::SignInRefused, &text));
         };
@@ -151,7 +214,9 @@ impl From<SignInError> for ApiError {
         match error {
             SignInError::BadToken(error) => AccessError::BadToken(error).into(),
             SignInError::Unavailable(_) => Self::new(ErrorCode::Unavailable, &error),
-            SignInError::Refused(_) | SignInError::OtherBrowser => Self::new(ErrorCode::TokenInvalid, &error),
+            SignInError::Refused(_) | SignInError::OtherBrowser | SignInError::OtherAccount => {
+                Self::new(ErrorCode::TokenInvalid, &error)
+            }
         }
     }
 }

@@ -2,13 +2,16 @@
 
 use std::future::pending;
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use access::{TokenClaims, TokenError};
 use futures_util::{Stream, StreamExt as _, stream};
 use jiff::Timestamp;
 use tokio::time::sleep;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
+use super::renewals::Renewals;
 use super::revoked::RevokedTokens;
 use super::{AccessError, Auth, Caller, Identity};
 use crate::server::clock::token_time;
@@ -17,11 +20,14 @@ use crate::server::clock::token_time;
 const CLOCK_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 /// The end of a caller's token.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct TokenEnd {
     /// `None` if the caller has no token.
     claims: Option<TokenClaims>,
     revoked: RevokedTokens,
+    renewals: Renewals,
+    /// See [`Self::unused`].
+    in_use: Option<Arc<DropGuard>>,
 }
 
 impl TokenEnd {
@@ -30,15 +36,26 @@ impl TokenEnd {
             Identity::Token(verified) => Some(verified.claims.clone()),
             Identity::Nobody | Identity::Root => None,
         };
-        Self { claims, revoked: auth.revoked.clone() }
+        Self { claims, revoked: auth.revoked.clone(), renewals: auth.renewals.clone(), in_use: None }
     }
 
-    /// Waits until the token has expired or was revoked. Returns the reason. Waits for ever if the caller has no token.
+    /// Returns a signal that is cancelled when nobody waits for this end any more.
+    pub(crate) fn unused(&mut self) -> CancellationToken {
+        let unused = CancellationToken::new();
+        self.in_use = Some(Arc::new(unused.clone().drop_guard()));
+        unused
+    }
+
+    /// Waits until the token was revoked, or has expired without a renewal. Returns the reason. Waits for ever if the caller has no token.
     pub(crate) async fn reached(self) -> AccessError {
-        let Some(claims) = self.claims else { return pending().await };
-        tokio::select! {
-            () = expiry(claims.expires) => AccessError::BadToken(TokenError::Expired(claims.expires)),
-            () = self.revoked.wait_for(&claims) => AccessError::Revoked,
+        let Some(mut claims) = self.claims else { return pending().await };
+        loop {
+            claims.expires = tokio::select! {
+                biased;
+                () = self.revoked.wait_for(&claims) => return AccessError::Revoked,
+                renewed = self.renewals.next(&claims) => renewed.claims.expires,
+                () = expiry(claims.expires) => return AccessError::BadToken(TokenError::Expired(claims.expires)),
+            };
         }
     }
 }
@@ -78,7 +95,7 @@ mod tests {
         let expires = Timestamp::now() + SignedDuration::from_millis(50);
         let end = TokenEnd {
             claims: Some(TokenClaims::new(Auth::new_id(), access::Role::View, expires)),
-            revoked: RevokedTokens::default(),
+            ..TokenEnd::default()
         };
         assert_eq!(end.reached().await, AccessError::BadToken(TokenError::Expired(expires)));
         assert!(Timestamp::now() >= expires);

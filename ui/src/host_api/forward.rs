@@ -16,6 +16,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use access::{AccessTokenId, Authority, Delegation, Role, SignedRequest, TokenClaims, TokenError, TokenForm, TokenKey};
 use api::control::{MULTIPLEXED, Nonce};
@@ -38,6 +39,7 @@ use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use rpc::connection::PeerConnection;
 use tokio::io::copy_bidirectional_with_sizes;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use topology::{ContainerId, HostId, HostLiveness};
 use tracing::debug;
@@ -58,6 +60,9 @@ use crate::server::clock::token_time;
 
 /// Size of the buffers for each direction of an upgraded connection.
 const COPY_BYTES: usize = 32 * 1024;
+
+/// Time limit for showing a renewal to a host, and the delay before the next attempt.
+const RENEWAL_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Headers of a request that the other host needs. Others can contain secrets, for example cookies or the password for a proxy.
 const OF_REQUESTS: [HeaderName; 3] = [ACCEPT, CONTENT_TYPE, HOST];
@@ -105,7 +110,7 @@ pub(crate) async fn forward_to_host(
 
 /// Sends the request of a checked caller to a host. The response ends when the token of the caller does.
 pub(super) async fn forward(
-    api: &HostApi,
+    api: &Arc<HostApi>,
     host: &HostId,
     caller: &Caller,
     credential: Credential<'_>,
@@ -122,6 +127,7 @@ pub(super) async fn forward(
     parts.headers =
         selected(&parts.headers, |name, _| OF_REQUESTS.contains(name) || (is_upgrade && OF_WEBSOCKETS.contains(name)));
     credentials::remove_token(&mut parts.headers);
+    let is_delegated = matches!(credential, Credential::Signed(Signer::Delegate(_), _));
     match credential {
         Credential::Nothing => {}
         Credential::Role(role) => {
@@ -154,7 +160,11 @@ pub(super) async fn forward(
     RequestConnection::of(&parts.extensions).write_limit.set(IDLE_MAX);
     parts.extensions.clear();
     let mut response = peer.send(Request::from_parts(parts, body)).await?;
-    let token_end = TokenEnd::of(caller, &api.auth);
+    let mut token_end = TokenEnd::of(caller, &api.auth);
+    if is_delegated && let Identity::Token(token) = &caller.identity {
+        let renewals = pass_renewals(api.clone(), host.clone(), token.claims.clone());
+        tokio::spawn(token_end.unused().run_until_cancelled_owned(renewals));
+    }
     match permit {
         Some(permit) if response.status() == StatusCode::SWITCHING_PROTOCOLS => {
             let peer_upgrade = hyper::upgrade::on(&mut response);
@@ -170,6 +180,34 @@ pub(super) async fn forward(
         }
     }
     Ok(response)
+}
+
+/// Shows each renewal of a session to a host, which would otherwise close its terminals and logs. The host checks the new ID token itself.
+async fn pass_renewals(api: Arc<HostApi>, host: HostId, mut claims: TokenClaims) {
+    loop {
+        let renewed = api.auth.renewals.next(&claims).await;
+        let TokenForm::Session(key) = &renewed.form else { return };
+        if timeout(RENEWAL_TIME_MAX, show_session(&api, &host, key, &renewed.claims)).await == Ok(Ok(StatusCode::OK)) {
+            claims.expires = renewed.claims.expires;
+        } else {
+            sleep(RENEWAL_TIME_MAX).await;
+        }
+    }
+}
+
+/// Sends a signed request that changes nothing.
+async fn show_session(
+    api: &HostApi,
+    host: &HostId,
+    key: &Delegation,
+    claims: &TokenClaims,
+) -> Result<StatusCode, ApiError> {
+    let mut peer = PeerConnection::open(&api.rpc, host).await?;
+    let path = format!("/api/hosts/{host}/access");
+    let signed = SignedRequest::new(&peer.nonce().await?.nonce, "GET", &path);
+    let proof = key.sign(&TokenClaims::proof(claims.id, claims.role, host.as_str(), signed));
+    let request = Request::get(path).header(HOST, "localhost").header(AUTHORIZATION, authorization(&proof)?);
+    Ok(peer.send(request.body(Body::empty()).expect("a peer ID is valid in a path")).await?.status())
 }
 
 /// Adds [`DATA_CSP`].

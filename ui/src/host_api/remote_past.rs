@@ -60,7 +60,7 @@ pub(super) async fn forward_past(
 }
 
 /// A recording has no signatures, so the hosts that the user has named come first. Then come neighbours, which are probably reachable.
-async fn longest_recording(api: &HostApi, caller: &Caller, request: &Parts) -> Option<HostId> {
+async fn longest_recording(api: &Arc<HostApi>, caller: &Caller, request: &Parts) -> Option<HostId> {
     let mesh = api.server.peers.borrow().clone();
     let mut hosts: Vec<_> =
         mesh.peers.iter().filter(|peer| !peer.is_self && peer.life == ReportedLiveness::Live).collect();
@@ -78,7 +78,7 @@ async fn longest_recording(api: &HostApi, caller: &Caller, request: &Parts) -> O
     None
 }
 
-async fn recorded_since(api: &HostApi, host: &HostId, caller: &Caller, mut request: Parts) -> Option<Timestamp> {
+async fn recorded_since(api: &Arc<HostApi>, host: &HostId, caller: &Caller, mut request: Parts) -> Option<Timestamp> {
     request.uri = Uri::from_static("/api/history?step=31536000");
     request.headers.remove(UPGRADE);
     let body = to_bytes(send(api, host, caller, request).await.ok()?.into_body(), OVERVIEW_BYTES_MAX).await.ok()?;
@@ -86,7 +86,7 @@ async fn recorded_since(api: &HostApi, host: &HostId, caller: &Caller, mut reque
     Some(recorded.from.unwrap_or(recorded.now))
 }
 
-async fn send(api: &HostApi, host: &HostId, caller: &Caller, request: Parts) -> Result<Response, ApiError> {
+async fn send(api: &Arc<HostApi>, host: &HostId, caller: &Caller, request: Parts) -> Result<Response, ApiError> {
     let signer = Signer::Operator(api.auth.operator.as_ref().ok_or(HostApiError::NoRecording)?);
     forward(api, host, caller, Credential::Signed(signer, Role::View), Request::from_parts(request, Body::empty()))
         .await

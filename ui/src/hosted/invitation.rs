@@ -72,7 +72,7 @@ pub(super) fn verify(
         | TokenError::SignInEnded
         | TokenError::OtherProvider
         | TokenError::NoProviderKeys
-        | TokenError::NoRole(_)
+        | TokenError::NoRole(..)
         | TokenError::TooManyGroups
         | TokenError::NoOperator
         | TokenError::OtherOperator

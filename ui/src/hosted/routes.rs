@@ -21,8 +21,8 @@ pub(super) fn of_tenant(features: &Features) -> Router {
 /// The routes for requests without a token. They are the same for all tenants.
 pub(super) fn public(features: &Features) -> Router {
     let closed = ["/api", "/api/{*path}", "/metrics", "/healthz"];
-    let routes = page::routes::routes(&features.status.embed_origins).merge(Router::from(
-        auth::routes::hosted_routes(&features.auth).merge(auth::routes::hosted_sign_in_routes(&features.auth)),
+    let routes = page::routes::routes(features.page_policy()).merge(Router::from(
+        auth::routes::hosted_routes(&features.auth).merge(auth::routes::sign_in_routes(&features.auth)),
     ));
     with_fallbacks(closed.into_iter().fold(routes, |routes, path| routes.route(path, any(needs_invitation))))
 }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use axum::http::HeaderValue;
+use openidconnect::IssuerUrl;
 use serde::Serialize;
 
 use crate::page::CSP;
@@ -63,12 +64,19 @@ impl fmt::Display for EmbedOrigin {
 }
 
 /// The content security policy of the page, with which only `origins` can embed it.
-pub(crate) fn page_policy(origins: &[EmbedOrigin]) -> HeaderValue {
-    if origins.is_empty() {
-        return HeaderValue::from_static(CSP);
+///
+/// With single sign-on, the page renews a session in a frame, which visits the provider and then returns to the page. The provider may
+/// redirect to other sites, so the frame can have any address with the scheme of `issuer`.
+pub(crate) fn page_policy(origins: &[EmbedOrigin], issuer: Option<&IssuerUrl>) -> HeaderValue {
+    let mut policy = CSP.to_owned();
+    let mut ancestors: Vec<&str> = origins.iter().map(|origin| origin.0.as_str()).collect();
+    if let Some(issuer) = issuer {
+        ancestors.push("'self'");
+        policy = format!("{policy}; frame-src 'self' {}:", issuer.url().scheme());
     }
-    let origins: Vec<&str> = origins.iter().map(|origin| origin.0.as_str()).collect();
-    let policy = CSP.replace(NO_FRAMES, &format!("frame-ancestors {}", origins.join(" ")));
+    if !ancestors.is_empty() {
+        policy = policy.replace(NO_FRAMES, &format!("frame-ancestors {}", ancestors.join(" ")));
+    }
     HeaderValue::try_from(policy).expect("the policy and the origins are printable ASCII")
 }
 

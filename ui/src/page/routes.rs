@@ -1,12 +1,10 @@
 //! The routes of the page. They need no token.
 
-use std::sync::Arc;
-
 use axum::Router;
+use axum::http::HeaderValue;
 use axum::routing::get;
 
-use crate::page::embedding::EmbedOrigin;
-
-pub(crate) fn routes(embed_origins: &Arc<[EmbedOrigin]>) -> Router {
-    Router::new().route("/", get(super::page)).route("/{*path}", get(super::asset)).with_state(embed_origins.clone())
+/// `policy` is the content security policy of the page.
+pub(crate) fn routes(policy: HeaderValue) -> Router {
+    Router::new().route("/", get(super::page)).route("/{*path}", get(super::asset)).with_state(policy)
 }

@@ -67,7 +67,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 80] = [
+const ROWS: [Row; 81] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -107,6 +107,7 @@ const ROWS: [Row; 80] = [
     row("POST", "/api/login", Kind::Code),
     post("/api/sign-in"),
     post("/api/sign-in/code"),
+    post("/api/sign-in/renewal"),
     post("/api/logins"),
     post("/api/notify/test"),
     row("POST", "/api/logins/revoked", Kind::AccessTokenId),

@@ -204,6 +204,11 @@
     {/await}
   {/if}
   <NoticeLine />
+  {#if account.isRenewable}
+    {#await import("./account/SessionRenewal.svelte") then { default: SessionRenewal }}
+      <SessionRenewal {account} />
+    {/await}
+  {/if}
 </div>
 {#if screen !== "embed"}
   {#await import("./commands/Shortcuts.svelte") then { default: Shortcuts }}

@@ -32,6 +32,7 @@ const SHUT_OUT: LoginStatus = {
   level: null,
   id: "",
   expiresMs: null,
+  leftMs: 0,
   isSecure: false,
   httpsPort: 0,
   isHosted: false,
@@ -61,6 +62,12 @@ export class Account {
   readonly isShutOut = $derived(this.status !== null && this.status.level === null);
   /** Whether a service hosts this page. Then nobody can control hosts here. */
   readonly isHosted = $derived(this.status?.isHosted === true);
+  /** Whether the token comes from single sign-on on this page. On a host, such a token begins with the ID token. */
+  readonly isRenewable = $derived(
+    this.status?.signInOrigin === location.origin &&
+      this.status.person !== "" &&
+      (this.isHosted ? screenToken === "" : currentToken().startsWith("eyJ")),
+  );
   /** The address of this page over HTTPS, if the peer accepts tokens only there. Otherwise empty. */
   readonly httpsAddress = $derived(
     this.status === null || this.isHosted || this.mayLogIn(this.status)

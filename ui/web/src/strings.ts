@@ -69,6 +69,10 @@ export const strings = {
   loginInsecure: "The login link was not used, because this connection is not encrypted.",
   signIn: "Sign in with single sign-on",
   signInAt: "Single sign-on is at",
+  signInEnds: "Your sign-in ends soon, and with it your terminals and logs.",
+  renewalWindow:
+    "Leave this window open in the background, and scope renews your sign-in without asking again.",
+  staySignedIn: "Stay signed in",
   signInFailed: "The sign-in did not work. Try again.",
   signInNoStorage: "Single sign-on needs the session storage of this browser.",
   signInRefused: (reason: string): string => `The identity provider has not signed you in: ${reason}`,

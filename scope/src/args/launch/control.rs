@@ -60,7 +60,7 @@ impl ControlArgs {
             covers_units: self.control_units,
             view_without_login: self.view_without_login,
             certificate,
-            single_sign_on: self.sign_on.config(),
+            single_sign_on: self.sign_on.config()?.map(|sign_on| (sign_on, self.sign_on.oidc_role.clone())),
             operator: None,
             secret_files,
         })

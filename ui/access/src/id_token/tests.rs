@@ -55,7 +55,7 @@ fn proof(id_token: String, key: DelegatedKey, host: &str) -> String {
 
 #[test]
 fn the_host_that_acts_checks_each_claim_and_its_own_roles() {
-    let no_role = |person: &str| Err(TokenError::NoRole(person.to_owned()));
+    let no_role = |person: &str| Err(TokenError::NoRole(person.to_owned(), ""));
     let cases = [
         (json!({}), Ok(Role::Exec)),
         (json!({ "groups": "ops", "email_verified": false }), Ok(Role::Exec)),
@@ -71,12 +71,28 @@ fn the_host_that_acts_checks_each_claim_and_its_own_roles() {
         (json!({ "aud": ["scope", "wiki"], "azp": "scope" }), Ok(Role::Exec)),
         (json!({ "exp": NOW.as_second() }), Err(TokenError::SignInEnded)),
         (json!({ "nonce": null }), Err(TokenError::Invalid)),
-        (json!({ "groups": vec!["ops"; 750] }), Err(TokenError::TooManyGroups)),
+        (json!({ "groups": [], "email_verified": null, "xms_edov": true }), Ok(Role::Logs)),
+        (json!({ "groups": [], "email_verified": null, "xms_edov": false }), no_role("17")),
+        (json!({ "groups": vec!["0".repeat(36); 200] }), Ok(Role::Logs)),
+        (json!({ "groups": vec!["ops"; 1800] }), Err(TokenError::TooManyGroups)),
     ];
     for (changes, want) in cases {
         let verified = host("b").verify(&proof(token(1, &changes), BROWSER, "b"), NOW);
-        assert_eq!(verified.map(|verified| verified.claims.role), want, "{changes}");
+        let role = match verified {
+            Err(TokenError::NoRole(person, missing)) if missing.contains("no groups") => no_role(&person),
+            verified => verified.map(|verified| verified.claims.role),
+        };
+        assert_eq!(role, want, "{changes}");
     }
+}
+
+#[test]
+fn a_renewal_keeps_the_id_of_its_session_and_cannot_choose_a_later_one() {
+    let id_of = |changes| host("b").verify(&proof(token(1, &changes), BROWSER, "b"), NOW).unwrap().claims.id;
+    let first = id_of(json!({ "iat": NOW.as_second() - 300 }));
+    assert_eq!(id_of(json!({ "nonce": BROWSER.renewal_nonce(first) })), first);
+    let later = AccessTokenId::new(Timestamp::constant(1_900_000_000, 0), [0; 2]);
+    assert_eq!(id_of(json!({ "nonce": BROWSER.renewal_nonce(later) })).created(), NOW);
 }
 
 #[test]

@@ -12,6 +12,8 @@ export interface LoginStatus {
   /** ID of the token. Empty if nobody is logged in. */
   id: string;
   expiresMs: number | null;
+  /** The time that the token had left, on a page with single sign-on. Otherwise 0. */
+  leftMs: number;
   /**
    * Whether the peer accepts tokens of all roles on this connection. If not, it accepts only tokens with the role
    * `view`.
@@ -49,6 +51,7 @@ export function parseLoginStatus(raw: unknown): LoginStatus | null {
       level: parseLevel(f.level),
       id: text(f.id),
       expiresMs: timestamp(f.expires),
+      leftMs: wholeNumber(f.expiresIn) * 1000,
       isSecure: f.isEncrypted === true,
       httpsPort: wholeNumber(f.httpsPort),
       isHosted: f.hosted === true,
@@ -112,6 +115,8 @@ export function httpsAddress(page: string, httpsPort: number, link: LoginLink | 
   // runtime forwards it to another port. If the address has no port, the page came from port 80. Then HTTPS is on the
   // port that the peer has reported.
   if (url.port === "" && httpsPort > 0) url.port = String(httpsPort);
-  url.hash = link ? ("code" in link ? `login=${link.code}` : `token=${link.token}`) : "";
+  const login = link ? ("code" in link ? `login=${link.code}` : `token=${link.token}`) : "";
+  const view = url.hash.includes("?") ? withoutLogin(url.hash) : "";
+  url.hash = [view, login].filter(Boolean).join(view.includes("?") ? "&" : "?");
   return url.href;
 }

@@ -14,18 +14,34 @@ export interface SignInReturn {
   key: string;
 }
 
+/** Part of the state of each renewal, see `ui/src/auth/single_sign_on.rs`. */
+const RENEWAL_MARK = ".renewal.";
+
+/** The frame or window of a renewal sends the response of the provider over the broadcast channel with this name. */
+export const RENEWAL_CHANNEL = "scope.renewal";
+
+/** Asks the peer for the address of the provider, and for the key that finishes the sign-in. */
+export async function prepareSignIn(
+  path: string,
+  login: Record<string, string>,
+): Promise<{ url: string; key: string } | { problem: string }> {
+  const outcome = await request("POST", pathUrl(document.baseURI, path), undefined, login);
+  if (!outcome.ok) return { problem: outcome.message || strings.signInFailed };
+  const start = fields<"SignInStart">(outcome.body);
+  const url = text(start?.url);
+  return /^https?:/.test(url) ? { url, key: text(start?.key) } : { problem: strings.signInFailed };
+}
+
 /** Leads the browser to the provider. Returns why that is not possible, or an empty text. */
 export async function beginSignIn(): Promise<string> {
-  const outcome = await request("POST", pathUrl(document.baseURI, "api/sign-in"), undefined, {});
-  if (!outcome.ok) return outcome.message || strings.signInFailed;
-  const start = fields<"SignInStart">(outcome.body);
-  if (!/^https?:/.test(text(start?.url))) return strings.signInFailed;
+  const start = await prepareSignIn("api/sign-in", {});
+  if ("problem" in start) return start.problem;
   try {
-    sessionStorage.setItem(STORAGE_KEY, JSON.stringify({ key: start?.key, hash: location.hash }));
+    sessionStorage.setItem(STORAGE_KEY, JSON.stringify({ key: start.key, hash: location.hash }));
   } catch {
     return strings.signInNoStorage;
   }
-  location.assign(text(start?.url));
+  location.assign(start.url);
   return "";
 }
 
@@ -38,19 +54,26 @@ export function takeSignInReturn(): SignInReturn | null {
   if (!query.has("state")) return null;
   const kept = takeKept();
   history.replaceState(null, "", location.pathname + text(kept?.hash));
-  const error = query.get("error_description") ?? query.get("error") ?? "";
-  return (
-    kept && { code: query.get("code") ?? "", state: query.get("state") ?? "", error, key: text(kept.key) }
-  );
+  return kept && parseSignInReturn(query, text(kept.key));
 }
 
-/** Exchanges the code for a token. */
-export async function finishSignIn({
-  error,
-  ...body
-}: SignInReturn): Promise<{ token: string } | { problem: string }> {
+export function parseSignInReturn(query: URLSearchParams, key: string): SignInReturn {
+  const error = query.get("error_description") ?? query.get("error") ?? "";
+  return { code: query.get("code") ?? "", state: query.get("state") ?? "", error, key };
+}
+
+/** Whether this is the frame or window of a renewal, which has returned from the provider. */
+export function isRenewalReturn(): boolean {
+  return new URLSearchParams(location.search).get("state")?.includes(RENEWAL_MARK) ?? false;
+}
+
+/** Exchanges the code for a token. A renewal needs the `login` of its session. */
+export async function finishSignIn(
+  { error, ...body }: SignInReturn,
+  login: Record<string, string> = {},
+): Promise<{ token: string } | { problem: string }> {
   if (body.code === "") return { problem: strings.signInRefused(error) };
-  const outcome = await request("POST", pathUrl(document.baseURI, "api/sign-in/code"), body, {});
+  const outcome = await request("POST", pathUrl(document.baseURI, "api/sign-in/code"), body, login);
   return outcome.ok
     ? { token: text(fields<"NewToken">(outcome.body)?.token) }
     : { problem: outcome.message || strings.signInFailed };
