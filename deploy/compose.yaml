@@ -19,6 +19,9 @@ services:
       SCOPE_PEERS:
     volumes:
       - /var/lib/scope:/var/lib/scope
+      # The settings file, and the secrets that it names.
+      - /etc/default:/etc/default:ro
+      - /etc/scope:/etc/scope:ro
       - /sys/fs/cgroup:/sys/fs/cgroup:ro
     read_only: true
     # docs/guides/install.md explains each capability. On Linux 5.10, add SYS_RESOURCE.

@@ -46,10 +46,9 @@ peers=("${@#*@}")
 peers=("${peers[@]:0:3}")
 options=${secret:+--secret-file /etc/scope/join.secret }${peers[*]}
 
-# Without systemd, the peer runs until the next boot. The command has no line breaks, because some shells do not allow them in quotes.
 scope=/usr/local/bin/scope
-start="if [ -d /run/systemd/system ]; then $scope install --yes $options; "
-start+="else $scope stop 2>/dev/null; $scope launch --detach $options; fi"
+# Without systemd, the peer of an older version is stopped first, because its flags are not in the settings file.
+start="[ -d /run/systemd/system ] || $scope stop 2>/dev/null; $scope install --yes $options"
 
 for host in "$@"; do
     echo "== $host"

@@ -98,6 +98,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: spec.nodeName
+            - name: SCOPE_CONTROLS
+              value: lifecycle
           ports:
             - name: mesh
               containerPort: 4030

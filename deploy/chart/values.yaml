@@ -7,7 +7,7 @@ imagePullSecrets: []
 # of their runs would create a new secret.
 existingSecret: ""
 
-# Whether the ClusterRole of scope also allows it to scale Deployments and StatefulSets, and to delete pods.
+# Whether people can open shells in containers, scale Deployments and StatefulSets, and delete pods.
 controls: false
 
 # Further flags of `scope launch`.

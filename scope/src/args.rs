@@ -3,17 +3,17 @@
 
 mod container;
 pub(crate) mod hosted;
+mod install;
 mod key;
 mod launch;
 mod list;
 mod login;
 mod map;
-mod parse;
+pub(crate) mod parse;
 pub(crate) mod provider;
 mod queries;
 mod role;
 mod running_peer;
-mod systemd;
 mod time;
 
 use std::path::PathBuf;
@@ -26,8 +26,8 @@ pub(crate) use hosted::service::ServiceArgs;
 pub(crate) use hosted::tenant::{
     InviteArgs, LimitArgs, MemberArgs, MemberCommand, TargetCommand, TenantArgs, TenantCommand, TokenArgs,
 };
+pub(crate) use install::{InstallArgs, UninstallArgs};
 pub(crate) use launch::control::read_certificate;
-pub(crate) use launch::given::GivenFlags;
 pub(crate) use launch::notify::{NotifyCommand, NotifyTestArgs};
 pub(crate) use launch::stored_history::ShowArgs;
 pub(crate) use launch::{HTTP_PORT, LaunchArgs, LogFormat};
@@ -37,8 +37,7 @@ pub(crate) use map::MapArgs;
 pub(crate) use queries::{
     AskArgs, ChangesArgs, EventsArgs, ExportArgs, PolicyArgs, PolicyFormat, PortsArgs, UnusedArgs,
 };
-pub(crate) use running_peer::{RunningPeerArgs, SYSTEM_STATE_DIR, is_read_only};
-pub(crate) use systemd::{InstallArgs, UninstallArgs};
+pub(crate) use running_peer::{RunningPeerArgs, SYSTEM_STATE_DIR, default_state_dir, is_read_only};
 pub(crate) use time::PastTime;
 
 /// A live map of your containers, processes and hosts, and of the connections between them
@@ -54,6 +53,7 @@ Examples:
   sudo scope launch --detach      the same in the background
   sudo scope launch --container   the same in a container, which starts again with this machine
   sudo scope launch db1           show this host, the host db1 and all hosts that db1 knows
+  sudo scope init                 start a secured mesh; `sudo scope join db1` adds a host to it
   sudo scope login                print a link with which you can control this host
   sudo scope status               show what works, what does not, and why
   sudo scope doctor db1           check this host and the network between it and db1
@@ -77,16 +77,34 @@ pub(crate) enum CliCommand {
     /// Example: `sudo scope launch db1` shows this host, the host db1 and all hosts that db1 knows. Each of them must
     /// run scope, and port 4030 must be open between them.
     ///
+    /// Flags override the settings in /etc/default/scope, which `scope install` writes.
+    ///
     /// With a service token, this host only sends its observations to a hosted service, and opens no port: `sudo scope
     /// launch --service-token-file FILE`.
     Launch(Box<LaunchArgs>),
+    /// Start the first host of a secured mesh, and print how to add others and how to log in
+    ///
+    /// This creates the secret and the operator key in /etc/scope, and then works like `scope install`. It takes all flags of
+    /// `scope launch`.
+    ///
+    /// Example: `sudo scope init`.
+    #[command(mut_args(install::hide_most), mut_arg("secret_file", |flag| flag.hide(true)))]
+    Init(Box<LaunchArgs>),
+    /// Add this host to a secured mesh
+    ///
+    /// This asks for the secret from `scope init`, or reads it from standard input or --secret-file. It stores the secret in /etc/scope,
+    /// and then works like `scope install`. It takes all flags of `scope launch`. The exit code is 1 if no PEER accepts this host.
+    ///
+    /// Examples: `sudo scope join db1`; `ssh db1 sudo cat /etc/scope/join.secret | sudo scope join db1`.
+    #[command(mut_args(install::hide_most))]
+    Join(Box<LaunchArgs>),
     /// Stop the peer that runs on this host
     ///
     /// Returns when the peer has ended. Example: `sudo scope stop`.
     Stop(RunningPeerArgs),
     /// Show the state of the peer that runs on this host
     ///
-    /// Prints the addresses of the map, the other peers, the size of each view, and for each source of data whether it
+    /// Prints the addresses of the map, the settings, the other peers, the size of each view, and for each source of data whether it
     /// works, or why not. Example: `sudo scope status`.
     Status(StatusArgs),
     /// Check this host and the network to other hosts, and explain each problem
@@ -247,12 +265,14 @@ pub(crate) enum CliCommand {
     ///
     /// Example: `scope serve --url https://scope.example.com --http-addr :443 --tls-cert cert.pem --tls-key key.pem`.
     Serve(Box<ServeArgs>),
-    /// Start scope at each boot, as a systemd service
+    /// Save settings, and start scope with them now and at each boot
     ///
-    /// Shows the service and asks before it creates it. Settings belong into /etc/default/scope: each flag of `scope
-    /// launch` has a variable, for example SCOPE_CONTROLS=lifecycle.
+    /// This takes all flags of `scope launch`, and adds them to /etc/default/scope. Earlier settings stay; edit the file to remove one.
+    /// A running peer is restarted. The first time, this shows a systemd service and asks before it creates it. Without systemd, the
+    /// peer runs in the background until the next boot.
     ///
-    /// Examples: `sudo scope install db1`; `sudo scope install --service-token-file /etc/scope/token`.
+    /// Examples: `sudo scope install db1`; `sudo scope install --controls lifecycle`.
+    #[command(mut_args(install::hide_most))]
     Install(Box<InstallArgs>),
     /// Stop and remove the service that `scope install` has created
     Uninstall(UninstallArgs),
@@ -330,7 +350,7 @@ pub(crate) struct StatusArgs {
     #[command(flatten)]
     pub(crate) running: RunningPeerArgs,
 
-    /// Print the responses of the API as one JSON document with the fields `about`, `peers` and `probes`
+    /// Print the responses of the API as one JSON document with the fields `about`, `history`, `peers`, `probes` and `settings`
     #[arg(long)]
     pub(crate) json: bool,
 }

@@ -13,42 +13,59 @@ mod peer;
 mod process;
 mod run_file;
 mod secret_file;
+mod settings;
 mod version;
 
-use std::io::{self, Write};
 use std::process::ExitCode;
 
 use anyhow::Result;
 
-use api::printable::escaped_lines;
 use args::{Cli, CliCommand, NotifyCommand, SecretCommand};
+use output::stdout::print_notice;
+use settings::{RawCommand, SettingsFile};
 
 fn main() -> ExitCode {
     process::name_service::use_only_built_in_sources();
-    let command = Cli::read(std::env::args_os()).unwrap_or_else(|error| error.exit()).command;
+    let command_line = Vec::from_iter(std::env::args_os());
+    // SAFETY: no other thread runs yet.
+    let settings = match unsafe { settings::load(RawCommand(&command_line)) } {
+        Ok(settings) => settings,
+        Err(error) => return report(&error, ExitCode::FAILURE),
+    };
+    let command = match Cli::read(&command_line) {
+        Ok(cli) => cli.command,
+        Err(error) => {
+            let _ = error.print();
+            if RawCommand(&command_line).starts_peer() && !settings.variables().is_empty() {
+                print_notice(&format!("The settings in {} apply too.", settings.path.display()));
+            }
+            std::process::exit(error.exit_code())
+        }
+    };
     // `scope exec` returns the exit code of its command, which is often 1. So errors of scope itself have another exit
     // code.
     let failed =
         if matches!(command, CliCommand::Exec(_)) { ExitCode::from(control::exec::FAILED) } else { ExitCode::FAILURE };
-    run(command).unwrap_or_else(|error| {
-        // The whole message is one write. `podman logs --tail` omits text if a container has written a line in pieces.
-        let message = format!("scope: {}\n", escaped_lines(&format!("{error:#}")));
-        // If standard error is closed, the exit code still reports the failure.
-        let _ = io::stderr().write_all(message.as_bytes());
-        failed
-    })
+    run(command, settings).unwrap_or_else(|error| report(&error, failed))
 }
 
-fn run(command: CliCommand) -> Result<ExitCode> {
+fn report(error: &anyhow::Error, code: ExitCode) -> ExitCode {
+    print_notice(&format!("scope: {error:#}"));
+    code
+}
+
+fn run(command: CliCommand, settings: SettingsFile) -> Result<ExitCode> {
     match command {
         CliCommand::Launch(launch) => match launch.with_implied_flags() {
-            launch if launch.container => peer::peer_container::launch(&launch)?,
-            launch if launch.detach => peer::detach::detach(&launch)?,
-            launch => peer::launch::launch(launch)?,
+            launch if launch.container => peer::peer_container::launch(&peer::prepare(launch, &settings)?, &settings)?,
+            launch if launch.detach => peer::detach::detach(&peer::prepare(launch, &settings)?)?,
+            launch => peer::launch::launch(launch, &settings)?,
         },
+        CliCommand::Init(launch) => peer::secure::init(*launch, settings)?,
+        CliCommand::Join(launch) => peer::secure::join(*launch, settings)?,
         CliCommand::Stop(running) => peer::stop::stop(&running)?,
         CliCommand::Status(wanted) => peer::status::status(&wanted)?,
-        CliCommand::Doctor(launch) => return peer::doctor::doctor(&launch.with_implied_flags()),
+        CliCommand::Doctor(launch) => return peer::doctor::doctor(launch.with_implied_flags(), &settings),
         CliCommand::Login(login) => auth::login::login(&login)?,
         CliCommand::Open(open) => map::open::open(*open)?,
         CliCommand::Silence(wanted) => map::silence::silence(&wanted)?,
@@ -74,7 +91,7 @@ fn run(command: CliCommand) -> Result<ExitCode> {
         CliCommand::Secret(SecretCommand::Public(wanted)) => auth::secret::public(&wanted)?,
         CliCommand::Tenant(wanted) => hosted::tenant::tenant(&wanted)?,
         CliCommand::Serve(service) => hosted::serve::serve(*service)?,
-        CliCommand::Install(wanted) => peer::systemd::install(&wanted)?,
+        CliCommand::Install(wanted) => peer::install::install(*wanted, settings)?,
         CliCommand::Uninstall(wanted) => peer::systemd::uninstall(&wanted)?,
         CliCommand::Version => version::version()?,
         CliCommand::Manual(wanted) => manual::write(&wanted.dir)?,

@@ -2,12 +2,14 @@
 
 use std::fs;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use node::state_dir::{StateDir, StateDirError};
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
 use serde::{Deserialize, Serialize};
+
+use crate::settings::ShownSetting;
 
 const FILE: &str = "run.json";
 
@@ -31,9 +33,22 @@ pub(crate) struct RunFile {
     /// Whether the peer is connected to a hosted service instead of other peers.
     #[serde(default)]
     pub(crate) uses_service: bool,
-    /// The arguments of `scope launch`, including those from the environment. Texts that can contain a secret are left out.
-    #[serde(default)]
+    #[serde(flatten)]
+    pub(crate) settings: RunSettings,
+}
+
+/// The settings of `scope launch`, without secrets. Other commands that run a peer have none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct RunSettings {
+    /// All settings as arguments.
     pub(crate) arguments: Vec<String>,
+    /// The settings with their origins. Version 0.2.0 has none.
+    pub(crate) origins: Vec<ShownSetting>,
+    /// The file may be missing.
+    pub(crate) settings_file: Option<PathBuf>,
+    /// See `--public-url`.
+    pub(crate) public_url: Option<String>,
 }
 
 /// Start time of a process, field 22 of `/proc/PID/stat` (proc_pid_stat(5)).
@@ -49,10 +64,10 @@ impl RunFile {
         state_dir: StateDir,
         http_addr: Option<SocketAddr>,
         uses_service: bool,
-        arguments: Vec<String>,
+        settings: RunSettings,
     ) -> Result<RunFileGuard, StateDirError> {
         let pid = rustix::process::getpid().as_raw_nonzero().get();
-        let run = Self { pid, start: start_time(pid).unwrap_or(0), http_addr, uses_service, arguments };
+        let run = Self { pid, start: start_time(pid).unwrap_or(0), http_addr, uses_service, settings };
         // A killed peer leaves its run file. That file is the spare then.
         let _ = state_dir.rename(FILE, SPARE_FILE);
         state_dir.write_or_overwrite(SPARE_FILE, &serde_json::to_vec(&run).expect("plain data"))?;
@@ -74,6 +89,12 @@ impl RunFile {
         let run = serde_json::from_slice(&file.bytes.unwrap_or_default());
         let run: Self = run.with_context(|| format!("{} is invalid", state_dir.path_of(FILE).display()))?;
         Ok((start_time(run.pid) == Some(run.start)).then_some(run))
+    }
+
+    /// The last peer with this state directory, whether it still runs or not.
+    pub(crate) fn last(state_dir: &StateDir) -> Option<Self> {
+        let read = |name| serde_json::from_slice(&state_dir.read(name, BYTES_MAX).ok()??.bytes?).ok();
+        read(FILE).or_else(|| read(SPARE_FILE))
     }
 
     /// Opens a pidfd, which never refers to another process, even if the pid is reused. `None`: the process has ended.
@@ -107,7 +128,7 @@ mod tests {
         assert_eq!(RunFile::find(dir.path()).expect("no file is no error"), None);
         let address = Some(SocketAddr::from(([127, 0, 0, 1], 4040)));
         let state_dir = StateDir::create(dir.path()).expect("a directory of this user");
-        let guard = RunFile::write(state_dir, address, false, Vec::new()).expect("writes");
+        let guard = RunFile::write(state_dir, address, false, RunSettings::default()).expect("writes");
         let run = RunFile::find(dir.path()).expect("reads").expect("this process runs");
         assert_eq!((run.http_addr, run.process().is_some()), (address, true));
 
@@ -127,7 +148,7 @@ mod tests {
     fn a_run_file_that_another_user_may_have_written_is_an_error() {
         let dir = tempfile::tempdir().expect("a directory");
         let state_dir = StateDir::create(dir.path()).expect("a directory of this user");
-        let _guard = RunFile::write(state_dir, None, true, Vec::new()).expect("writes");
+        let _guard = RunFile::write(state_dir, None, true, RunSettings::default()).expect("writes");
         fs::set_permissions(dir.path(), Permissions::from_mode(0o777)).expect("the owner may change the mode");
         let error = RunFile::find(dir.path()).expect_err("others can write to the directory");
         assert!(error.to_string().contains("chmod go-w"), "{error}");

@@ -13,7 +13,7 @@ use node::service::ServiceToken;
 use tracing::warn;
 
 /// Maximum number of bytes that are read from a file.
-const BYTES_MAX: u64 = 4096;
+pub(crate) const BYTES_MAX: u64 = 4096;
 
 /// Reads a secret that all hosts have: the secret of a mesh, or a service token. Logs a warning if other users can read the file.
 pub(crate) fn shared_secret<Secret>(path: &Path) -> Result<Secret>

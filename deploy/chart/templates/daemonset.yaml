@@ -44,6 +44,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: spec.nodeName
+            - name: SCOPE_CONTROLS
+              value: {{ ternary "exec" "lifecycle" .Values.controls }}
           ports:
             - name: mesh
               containerPort: 4030

@@ -1,7 +1,6 @@
 //! The flags of `scope launch`. Every flag except `--detach` and `--container` can also be set by an environment variable.
 
 pub(super) mod control;
-pub(super) mod given;
 pub(super) mod mesh;
 pub(super) mod notify;
 pub(super) mod stored_history;
@@ -188,7 +187,7 @@ pub(crate) struct LaunchArgs {
     #[arg(long, value_name = "FORMAT", env = "SCOPE_LOG_FORMAT", default_value = "text")]
     pub(crate) log_format: LogFormat,
 
-    /// Run in the background; the log is scope.log in the state directory
+    /// Run in the background; the log is scope.log in the state directory, with at most 10 MB and one older file
     ///
     /// The command returns when the peer works. `scope stop` stops the peer.
     // `--detach` has no environment variable, because the background peer would inherit it and start yet another peer.
@@ -343,7 +342,7 @@ pub(super) fn http_addr(text: &str) -> std::result::Result<SocketAddr, String> {
 }
 
 /// Parses the address of a page. Its path gets a final `/`, because the page uses relative addresses.
-pub(crate) fn public_url(text: &str) -> std::result::Result<Url, &'static str> {
+fn public_url(text: &str) -> std::result::Result<Url, &'static str> {
     let url = Url::parse(&format!("{}/", text.trim_end_matches('/'))).ok();
     url.filter(|url| ["http", "https"].contains(&url.scheme()) && !text.contains(['?', '#', '@']))
         .ok_or("give a URL such as https://scope.example.org/, without `?`, `#` and a user")

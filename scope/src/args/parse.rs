@@ -14,6 +14,7 @@ use clap::{Arg, ArgMatches, Command, CommandFactory as _, FromArgMatches as _};
 
 use super::Cli;
 use super::hosted::service;
+use crate::settings::RawCommand;
 
 /// The arguments for connections to other peers.
 const OF_MESH: &[&str] =
@@ -63,13 +64,13 @@ impl Cli {
 }
 
 /// Like [`Cli::read`], but returns the values with their sources.
-pub(super) fn matches(command_line: impl IntoIterator<Item = impl Into<OsString>>) -> Result<ArgMatches, Error> {
+pub(crate) fn matches(command_line: impl IntoIterator<Item = impl Into<OsString>>) -> Result<ArgMatches, Error> {
     let command_line: Vec<OsString> = command_line.into_iter().map(Into::into).collect();
     let mut command = ignoring_empty_variables(|_| true);
     if command_line.get(1).is_some_and(|name| name == "command") {
         return Err(command.error(ErrorKind::InvalidSubcommand, COMMAND_REMOVED));
     }
-    if let Some(setting) = proxy_login_setting(&command_line) {
+    if let Some(setting) = proxy_login_setting(RawCommand(&command_line)) {
         let message = format!(
             "the login through a proxy header was removed, so remove {setting}. People can use single sign-on (--oidc-issuer), or a \
              link from `scope login`. --trusted-proxy still works"
@@ -96,11 +97,10 @@ pub(super) fn matches(command_line: impl IntoIterator<Item = impl Into<OsString>
 }
 
 /// The removed flag or variable with which somebody tries to start a peer.
-fn proxy_login_setting(command_line: &[OsString]) -> Option<&'static str> {
-    command_line.get(1).filter(|name| *name == "launch")?;
-    let has_flag = |flag: &&str| command_line.iter().any(|word| word.to_string_lossy().split('=').next() == Some(flag));
-    let is_set = |variable: &&str| std::env::var_os(variable).is_some_and(|value| !value.is_empty());
-    PROXY_LOGIN_FLAGS.into_iter().find(has_flag).or_else(|| PROXY_LOGIN_VARIABLES.into_iter().find(is_set))
+fn proxy_login_setting(command: RawCommand<'_>) -> Option<&'static str> {
+    let flag = PROXY_LOGIN_FLAGS.into_iter().find(|flag| command.has(flag));
+    flag.or_else(|| PROXY_LOGIN_VARIABLES.into_iter().find(|variable| command.sets(variable)))
+        .filter(|_| command.starts_peer())
 }
 
 /// The command line, in which the `selected` flags ignore their variable if it is empty.
@@ -169,6 +169,6 @@ mod tests {
         let flags = launch.get_arguments().filter(|flag| headings.contains(&flag.get_help_heading()));
         let is_excluded = |id: &&str| EXCLUDED_BY_TOKEN.iter().any(|(ids, _)| ids.contains(id));
         let allowed: Vec<_> = flags.map(|flag| flag.get_id().as_str()).filter(|id| !is_excluded(id)).collect();
-        assert_eq!(allowed, ["controls", "control_units", "no_dns"]);
+        assert_eq!(allowed, ["controls", "control_units", "no_secret", "no_dns"]);
     }
 }

@@ -101,7 +101,7 @@ impl RunningPeerArgs {
     }
 }
 
-fn default_state_dir() -> Option<PathBuf> {
+pub(crate) fn default_state_dir() -> Option<PathBuf> {
     if rustix::process::geteuid().is_root() {
         let [system, volatile] = [SYSTEM_STATE_DIR, VOLATILE_STATE_DIR].map(Path::new);
         // A disk can become read-only while its peer runs. Commands must still find that peer.

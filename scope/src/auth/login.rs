@@ -13,7 +13,7 @@ use api::auth::{LoginLink, NewLogin, NewToken, OneTimeCode};
 use api::client::{ApiRequest, LocalPeer};
 use node::secret::OperatorKey;
 
-use crate::args::{HTTP_PORT, LoginArgs, LoginCommand, NewLoginArgs};
+use crate::args::{HTTP_PORT, LoginArgs, LoginCommand, NewLoginArgs, TOKEN_DURATION};
 use crate::client::host_requests::{new_token_id, random_bytes, token_key};
 use crate::client::local_peer;
 use crate::client::local_peer::block_on;
@@ -37,7 +37,8 @@ fn new(args: &NewLoginArgs) -> Result<()> {
     if let Some(key) = args.key.read()? {
         return signed_by_operator(args, &key);
     }
-    let address = args.running.find()?.http_addr.context(
+    let run = args.running.find()?;
+    let address = run.http_addr.context(
         "this host has no web page, because it reports to a hosted service: `scope tenant invite` on the service creates a link \
          to the map, and `scope open` controls hosts",
     )?;
@@ -46,7 +47,7 @@ fn new(args: &NewLoginArgs) -> Result<()> {
     if args.token {
         return token_of_this_host(&login, &peer);
     }
-    let lines = block_on(login_links(&peer, address, &login))?;
+    let lines = block_on(login_links(&peer, address, run.settings.public_url, &login))?;
     print_line("Open one of these links in a browser to log in. Each works once, within 24 hours:")?;
     lines.iter().try_for_each(print_line)
 }
@@ -85,6 +86,12 @@ fn signed_by_operator(args: &NewLoginArgs, key: &OperatorKey) -> Result<()> {
         login.expires
     ))?;
     print_line(format_args!("  scope login revoke {} --key FILE", login.id))
+}
+
+/// The code of a link that logs in on all hosts, with the usual role and duration.
+pub(crate) fn code_for_all_hosts(key: &OperatorKey) -> Result<String> {
+    let login = TokenClaims::new(new_token_id()?, Role::Exec, end_of_token(TOKEN_DURATION)?);
+    Ok(Delegation::new(&token_key(key), login, random_bytes()?).reveal())
 }
 
 /// Prints a token that only this host accepts.

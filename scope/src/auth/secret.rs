@@ -14,16 +14,13 @@ use crate::output::stdout::print_line;
 use crate::secret_file;
 
 /// The file for every host.
-const JOIN_FILE: &str = "join.secret";
+pub(crate) const JOIN_FILE: &str = "join.secret";
 
 /// The file for every host during a rotation.
 const OVERLAP_FILE: &str = "overlap.secret";
 
-/// The place of the secret on a host, as in `deploy/install.sh`.
-const INSTALLED: &str = "/etc/scope/join.secret";
-
 /// The file for people.
-const OPERATOR_FILE: &str = "operator.key";
+pub(crate) const OPERATOR_FILE: &str = "operator.key";
 
 /// The file for the hosts of a hosted service.
 const PUBLIC_FILE: &str = "operator.pub";
@@ -54,10 +51,9 @@ fn new_files(dir: &Path) -> Result<()> {
     let [join, operator, public] = [JOIN_FILE, OPERATOR_FILE, PUBLIC_FILE].map(|name| argument(dir, name));
     let steps = format!(
         "\
-Created {join} for the hosts. Copy it to each HOST, and start its peer there. PEER is another host:
+Created {join} for the hosts. Copy it to each HOST, and start its peer there. Omit PEER on the first host:
   scp {join} HOST:
-  sudo install -D -m 600 {JOIN_FILE} {INSTALLED} && rm {JOIN_FILE}
-  sudo scope launch --secret-file {INSTALLED} PEER
+  sudo scope join --secret-file {JOIN_FILE} PEER && rm {JOIN_FILE}
 Created {operator} for people. It can control all hosts, so keep it on this machine. Open the map here:
   scope open HOST --key {operator}
 Or create a link to the page of any host, for you or a colleague:
@@ -92,7 +88,7 @@ fn argument(dir: &Path, name: &str) -> String {
 }
 
 /// Writes the files of a key. `replaced` is the secret of the previous generation.
-fn write_keys(dir: &Path, key: &OperatorKey, replaced: Option<&ClusterSecret>) -> Result<()> {
+pub(crate) fn write_keys(dir: &Path, key: &OperatorKey, replaced: Option<&ClusterSecret>) -> Result<()> {
     let created = DirBuilder::new().recursive(true).mode(0o700).create(dir);
     created.with_context(|| format!("cannot create the directory {}", dir.display()))?;
     let join = key.join_secret().reveal();

@@ -1,12 +1,18 @@
 //! Finds the peer that runs on this host, and runs the requests of a command.
 
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use api::client::LocalPeer;
+use api::peers::MeshReport;
 use node::CONTROL_SOCKET;
+use tokio::time::{Instant, sleep};
 
 use crate::args::RunningPeerArgs;
+
+/// Interval at which a command asks the peer while it waits.
+const ASK_EVERY: Duration = Duration::from_millis(50);
 
 /// Finds the running peer.
 ///
@@ -31,6 +37,22 @@ pub(crate) fn in_state_dir(state_dir: &Path) -> LocalPeer {
 /// Whether this user may open the socket of the peer.
 pub(crate) fn is_accessible(peer: &LocalPeer) -> bool {
     rustix::fs::access(&peer.socket, rustix::fs::Access::WRITE_OK).is_ok()
+}
+
+/// Asks the peer about its mesh until `is_final` accepts the response, or the time is over. Returns the last response.
+pub(crate) async fn wait_mesh(
+    peer: &LocalPeer,
+    limit: Duration,
+    is_final: impl Fn(&MeshReport) -> bool,
+) -> Result<MeshReport> {
+    let deadline = Instant::now() + limit;
+    loop {
+        let report = peer.get("/api/peers").await?;
+        if is_final(&report) || Instant::now() > deadline {
+            return Ok(report);
+        }
+        sleep(ASK_EVERY).await;
+    }
 }
 
 /// Runs the work of a command. Does not wait for threads that are blocked, for example because they read from a

@@ -6,15 +6,12 @@ use anyhow::{Context, Result};
 use api::client::LocalPeer;
 use api::peers::{LocalPeerReport, MeshReport};
 use api::printable::{REASON_COLUMNS_MAX, fitted};
-use tokio::time::{Instant, sleep};
 
+use crate::client::local_peer::wait_mesh;
 use crate::output::stdout::print_line;
 
 /// Maximum time to wait for the result of the first attempt. If a firewall drops the packets, the attempt itself needs most of it.
 const FIRST_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// Interval at which the peer is asked for the result.
-const ASK_EVERY: Duration = Duration::from_millis(50);
 
 /// The state of the connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,17 +37,10 @@ impl ServiceConnection {
     /// # Errors
     /// If the peer does not respond, or uses no service.
     pub(crate) async fn after_first_attempt(peer: &LocalPeer) -> Result<Self> {
-        let deadline = Instant::now() + FIRST_ATTEMPT_TIMEOUT;
-        loop {
-            let connection = Self::of(&peer.get::<MeshReport>("/api/peers").await?.mesh);
-            let has_result = connection
-                .as_ref()
-                .is_some_and(|connection| connection.is_connected || !connection.problems.is_empty());
-            if has_result || Instant::now() > deadline {
-                return connection.context("the peer uses no service");
-            }
-            sleep(ASK_EVERY).await;
-        }
+        let has_result = |report: &MeshReport| {
+            Self::of(&report.mesh).is_some_and(|connection| connection.is_connected || !connection.problems.is_empty())
+        };
+        Self::of(&wait_mesh(peer, FIRST_ATTEMPT_TIMEOUT, has_result).await?.mesh).context("the peer uses no service")
     }
 
     /// Prints whether the peer is connected, and its problems.

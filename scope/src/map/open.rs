@@ -26,7 +26,7 @@ use crate::client::service_connection::ServiceConnection;
 use crate::output::stdout::print_line;
 use crate::peer::launch::{block_on_peer, serve};
 use crate::process::log;
-use crate::run_file::RunFile;
+use crate::run_file::{RunFile, RunSettings};
 
 /// Time until the token of the browser ends. The peer usually ends earlier.
 const TOKEN_DURATION: Duration = Duration::from_secs(24 * 60 * 60);
@@ -78,7 +78,7 @@ async fn run(args: OpenArgs) -> Result<()> {
         version: env!("CARGO_PKG_VERSION"),
     };
     let opens_browser = !args.no_browser;
-    serve(config, Some(listener), Vec::new(), move |peer, _| async move {
+    serve(config, Some(listener), RunSettings::default, move |peer, _| async move {
         let greeting = async {
             if uses_service {
                 ServiceConnection::after_first_attempt(&peer).await?.print()?;

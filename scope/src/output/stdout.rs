@@ -6,6 +6,12 @@ use std::io::{self, ErrorKind, Write};
 use anyhow::{Context, Result};
 use api::printable::escaped;
 
+/// Prints an error, a warning or progress to standard error. If that is closed, nobody needs the text.
+pub(crate) fn print_notice(text: &str) {
+    // The whole text is one write. `podman logs --tail` omits text if a container has written a line in pieces.
+    let _ = io::stderr().write_all(format!("{}\n", api::printable::escaped_lines(text)).as_bytes());
+}
+
 /// Prints a line, which may contain text of other hosts. A closed pipe (`scope status | head -1`) is no error. `println!`
 /// would panic on a closed pipe and end the peer.
 pub(crate) fn print_line(line: impl Display) -> Result<()> {

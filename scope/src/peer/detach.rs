@@ -3,12 +3,16 @@
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
+use std::os::fd::AsRawFd as _;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
+use node::state_dir::StateDir;
+use rustix::fs::{Stat, fstat, stat};
+use tracing::warn;
 
 use crate::args::LaunchArgs;
 use crate::client::local_peer;
@@ -25,6 +29,11 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// The log of a peer in the background.
 const LOG_FILE: &str = "scope.log";
+
+/// A larger log replaces [`OLDER_LOG_FILE`].
+const LOG_BYTES_MAX: u64 = 10_000_000;
+const OLDER_LOG_FILE: &str = "scope.log.1";
+const LOG_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Maximum number of bytes of the log that are searched for its last lines.
 const TAIL_BYTES_MAX: u64 = 16 * 1024;
@@ -48,7 +57,7 @@ pub(crate) fn detach(launch: &LaunchArgs) -> Result<()> {
             && run.pid == pid
         {
             let peer = local_peer::in_state_dir(state_dir.path());
-            block_on(Announcement::new(launch).print(&peer, run.http_addr))?;
+            block_on(Announcement::new(launch).print_with_lookups(&peer, run.http_addr))?;
             let sudo = if rustix::process::geteuid().is_root() { "sudo " } else { "" };
             return print_line(format_args!("The log is {}. Stop the peer with `{sudo}{stop}`.", log_path.display()));
         }
@@ -73,6 +82,34 @@ fn start(log: &File) -> Result<Child> {
     // SAFETY: setsid is async-signal-safe, and the closure neither allocates memory nor takes locks.
     unsafe { command.pre_exec(|| Ok(rustix::process::setsid().map(drop)?)) };
     command.spawn().context("cannot start the peer")
+}
+
+/// Rotates the log of this process, if it was started with `--detach`.
+pub(super) async fn limit_log(state_dir: StateDir) {
+    let is_log = |own: &Stat| {
+        stat(state_dir.path_of(LOG_FILE)).is_ok_and(|log| (log.st_dev, log.st_ino) == (own.st_dev, own.st_ino))
+    };
+    if !fstat(io::stderr()).is_ok_and(|own| is_log(&own)) {
+        return;
+    }
+    loop {
+        tokio::time::sleep(LOG_CHECK_INTERVAL).await;
+        let is_full = fstat(io::stderr()).is_ok_and(|log| log.st_size.unsigned_abs() > LOG_BYTES_MAX);
+        if is_full && let Err(error) = rotate_log(&state_dir) {
+            warn!(error = format!("{error:#}"), "cannot rotate the log");
+        }
+    }
+}
+
+fn rotate_log(state_dir: &StateDir) -> Result<()> {
+    // Somebody may have removed the log.
+    let _ = state_dir.rename(LOG_FILE, OLDER_LOG_FILE);
+    let log = state_dir.append(LOG_FILE)?;
+    for output in [libc::STDOUT_FILENO, libc::STDERR_FILENO] {
+        // SAFETY: both descriptors are open, and `output` stays open.
+        ensure!(unsafe { libc::dup2(log.as_raw_fd(), output) } >= 0, io::Error::last_os_error());
+    }
+    Ok(())
 }
 
 /// The last five lines of a log after the byte `start`.

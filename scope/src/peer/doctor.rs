@@ -26,16 +26,24 @@ use crate::peer::launch::{block_on_peer, listen};
 use crate::peer::status::{count, history};
 use crate::process::log;
 use crate::run_file::RunFile;
+use crate::settings::{self, SettingsFile, kept_secret};
 
 /// Maximum number of names and known peers that are checked at the same time.
 const PEERS_AT_ONCE: usize = 8;
 
 /// Runs all checks. The exit code is 1 if one has failed.
-pub(crate) fn doctor(launch: &LaunchArgs) -> Result<ExitCode> {
+pub(crate) fn doctor(mut launch: LaunchArgs, file: &SettingsFile) -> Result<ExitCode> {
     // The probes and the network would log what the checks print.
     log::start(launch.log_format, LevelFilter::OFF);
     let mut report = Report::default();
-    block_on_peer(run(launch, &mut report))?;
+    let mut warnings = settings::warnings(file);
+    if let Err(error) = kept_secret::restore(&mut launch)
+        && launch.running.find().is_err()
+    {
+        warnings.push(error.to_string());
+    }
+    report.print(warnings.into_iter().map(|warning| Verdict::Warning.of("settings", warning)))?;
+    block_on_peer(run(&launch, &mut report))?;
     report.finish()
 }
 
@@ -175,7 +183,7 @@ impl RunningPeer {
         let peer = local_peer::in_state_dir(state_dir);
         Some(RunningPeer {
             pid: run.pid,
-            flags: LaunchArgs::from_arguments(&run.arguments),
+            flags: LaunchArgs::from_arguments(&run.settings.arguments),
             mesh: peer.get("/api/peers").await.ok()?,
             probes: peer.get("/api/probes").await.ok()?,
             history: peer.get("/api/history").await.unwrap_or_default(),

@@ -20,14 +20,15 @@ use tokio_util::sync::CancellationToken;
 use tracing::level_filters::LevelFilter;
 use tracing::{info, warn};
 
-use crate::args::{GivenFlags, LaunchArgs, is_read_only};
+use crate::args::{LaunchArgs, is_read_only};
 use crate::client::local_peer;
 use crate::client::map_address::best_url;
 use crate::peer::announcement::Announcement;
-use crate::peer::{host_names, systemd};
+use crate::peer::{detach, host_names, systemd};
 use crate::process::signals::stop_on_signal;
 use crate::process::{capabilities, log, memory};
-use crate::run_file::{RunFile, RunFileGuard};
+use crate::run_file::{RunFile, RunFileGuard, RunSettings};
+use crate::settings::{self, Origin, Setting, SettingsFile, ShownSetting, kept_secret};
 
 /// Time between two attempts to write the run file.
 const RUN_FILE_RETRY: Duration = Duration::from_secs(2);
@@ -39,18 +40,36 @@ const WORKERS: usize = 2;
 /// systems start programs with a limit of 1,024, which clients could use up.
 const FILES_MAX: u64 = 4096;
 
-/// Flags whose values can contain a secret. The run file omits them.
-const SECRET_FLAGS: [&str; 5] = ["heartbeat", "notify", "secret", "service_token", "service_proxy"];
-
 /// Runs a peer until SIGINT or SIGTERM.
-pub(crate) fn launch(launch: LaunchArgs) -> Result<()> {
+pub(crate) fn launch(mut launch: LaunchArgs, file: &SettingsFile) -> Result<()> {
+    let kept = kept_secret::restore(&mut launch)?;
     join_host_cgroups(&launch.proc_root);
     let dropped = capabilities::keep_only(capabilities::needed(&launch));
     log::start(launch.log_format, LevelFilter::INFO);
     if let Err(error) = dropped {
         warn!(%error, "cannot drop unneeded capabilities: allow the system calls capset and prctl");
     }
-    block_on_peer(run(launch))
+    for warning in super::warnings(&launch, file) {
+        warn!(warning, "check the settings");
+    }
+    // A peer also works with a path that is not UTF-8. It then shows no settings.
+    let given = settings::given(std::env::args_os(), file).unwrap_or_default();
+    let mut settings = RunSettings {
+        arguments: settings::arguments(&given),
+        origins: given.iter().map(Setting::shown).collect(),
+        settings_file: Some(file.path.clone()),
+        public_url: launch.public_url().map(ToString::to_string),
+    };
+    if let Some(kept) = kept {
+        info!("using the secret of the last start; --no-secret starts without it");
+        let value = kept.display().to_string();
+        settings.origins.push(ShownSetting {
+            variable: settings::SECRET_FILE.to_owned(),
+            value,
+            origin: Origin::EarlierStart,
+        });
+    }
+    block_on_peer(run(launch, settings))
 }
 
 /// The threads and files of a long-running command.
@@ -83,7 +102,7 @@ pub(crate) fn block_on(resources: Resources, work: impl Future<Output = Result<(
     result
 }
 
-async fn run(launch: LaunchArgs) -> Result<()> {
+async fn run(launch: LaunchArgs, settings: RunSettings) -> Result<()> {
     check_container(&launch.running.state_dir()?)?;
     let state_dir = launch.running.create_state_dir()?;
     if launch.running.is_volatile() {
@@ -101,7 +120,7 @@ async fn run(launch: LaunchArgs) -> Result<()> {
     let hostname = launch.hostname.clone().unwrap_or_else(node::own_hostname);
     let strangers = launch.mesh.strangers();
     let mut secret_files = launch.secret_files();
-    secret_files.extend(Path::new(systemd::SETTINGS_FILE).exists().then(|| systemd::SETTINGS_FILE.into()));
+    secret_files.extend(Path::new(settings::SYSTEM_FILE).exists().then(|| settings::SYSTEM_FILE.into()));
     let config = node::Config {
         state_dir,
         hostname: launch.hostname.clone(),
@@ -117,10 +136,19 @@ async fn run(launch: LaunchArgs) -> Result<()> {
         demo: launch.demo,
         version: env!("CARGO_PKG_VERSION"),
     };
-    // Only `scope doctor` reads the arguments, and it works without them too.
-    let arguments = GivenFlags::read(std::env::args_os(), &SECRET_FLAGS).unwrap_or_default().arguments;
     let announcement = Announcement::new(&launch);
-    serve(config, listener, arguments, |peer, page| async move {
+    let state_dir = config.state_dir.clone();
+    let secret = if let Membership::Peers(mesh) = &config.mesh { mesh.secret.clone() } else { None };
+    tokio::spawn(detach::limit_log(state_dir.clone()));
+    let keep_secret = || {
+        if launch.demo.is_none()
+            && let Err(error) = kept_secret::store(&state_dir, secret.as_ref())
+        {
+            warn!(error = format!("{:#}", anyhow!(error)), "cannot keep the secret for the next start");
+        }
+        settings
+    };
+    serve(config, listener, keep_secret, |peer, page| async move {
         if let Err(error) = announcement.print(&peer, page).await {
             warn!(error = format!("{error:#}"), "cannot print how to open the map");
         }
@@ -149,15 +177,6 @@ fn notify(launch: &LaunchArgs, listener: Option<&TcpListener>) -> Result<NotifyC
     let targets = launch.notifications.targets()?;
     // The peers choose the sender by the status of their hosts.
     ensure!(targets.is_empty() || !launch.no_probe, "only a peer that observes its host can notify: omit --no-probe");
-    if !targets.is_empty()
-        && !launch.mesh.has_secret()
-        && launch.mesh.reachable_port().is_some()
-        && launch.page().is_some()
-    {
-        warn!(
-            "without a secret, any container or machine of the private network can join and cause notifications: use --secret-file"
-        );
-    }
     let page = listener.filter(|_| !targets.is_empty()).and_then(|listener| listener.local_addr().ok());
     let link = launch.public_url().map(ToString::to_string).or_else(|| best_url(page?));
     Ok(NotifyConfig {
@@ -174,8 +193,7 @@ fn mesh(launch: &LaunchArgs, hostname: &str, strangers: Strangers) -> Result<nod
     let secret = launch.mesh.secret()?;
     if secret.is_none() && launch.mesh.reachable_port().is_some() {
         info!(
-            "open mesh: everyone with a private or allowed address can join and see everything; `scope secret new` creates a \
-             secret, --secret-file gives it to a peer"
+            "open mesh: everyone with a private or allowed address can join and see everything; `sudo scope init` secures it"
         );
     }
     Ok(node::MeshConfig {
@@ -188,11 +206,11 @@ fn mesh(launch: &LaunchArgs, hostname: &str, strangers: Strangers) -> Result<nod
 }
 
 /// Runs a peer until SIGINT or SIGTERM. When the peer works, calls `greet` with the address of its page, if it has one.
-/// `arguments` go into the [`RunFile`].
+/// Before that, when the state directory is locked, `on_start` returns the settings for the [`RunFile`].
 pub(crate) async fn serve<Greeting>(
     config: node::Config,
     listener: Option<TcpListener>,
-    arguments: Vec<String>,
+    on_start: impl FnOnce() -> RunSettings,
     greet: impl FnOnce(LocalPeer, Option<SocketAddr>) -> Greeting,
 ) -> Result<()>
 where
@@ -210,7 +228,8 @@ where
     node::run(config, listener, stop, |peer| {
         info!(%peer, address = address.map(display), "serving");
         let local_peer = local_peer::in_state_dir(state_dir.path());
-        let write = move || RunFile::write(state_dir.clone(), address, uses_service, arguments.clone());
+        let settings = on_start();
+        let write = move || RunFile::write(state_dir.clone(), address, uses_service, settings.clone());
         match write() {
             Ok(written) => guard = Some(written),
             Err(error) => {

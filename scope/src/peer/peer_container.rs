@@ -18,8 +18,8 @@ mod service;
 mod upgrade;
 
 use std::fs;
-use std::io::{self, ErrorKind, Write as _};
-use std::path::Path;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -27,13 +27,14 @@ use api::printable::escaped_lines;
 use node::state_dir::StateDir;
 use tokio::time::{Instant, sleep};
 
-use crate::args::{GivenFlags, LaunchArgs};
+use crate::args::LaunchArgs;
 use crate::client::local_peer::block_on;
-use crate::output::stdout::print_line;
+use crate::output::stdout::{print_line, print_notice};
 use crate::peer::announcement::Announcement;
 use crate::peer::launch::listen;
 use crate::run_file::RunFile;
 use crate::secret_file::shown;
+use crate::settings::{self, MEMBERSHIP, Origin, STATE_DIR, SettingsFile};
 
 use crate::client::local_peer;
 use crate::process::capabilities::RESERVED_PORTS;
@@ -54,17 +55,23 @@ const READY_TIMEOUT: Duration = Duration::from_secs(20);
 /// Interval between two attempts to reach the peer.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// Flags that the container does not get, or gets with another value.
-const OMITTED: [&str; 7] = ["container", "detach", "operator", "secret", "service_proxy", "service_token", "state_dir"];
+/// Settings that reach the container in another form, like those of [`MEMBERSHIP`].
+const CONVERTED: [&str; 3] = ["SCOPE_OPERATOR", "SCOPE_SERVICE_PROXY", STATE_DIR];
+
+/// The arguments of the peer in the container, and the files that it reads.
+struct ContainerFlags {
+    arguments: Vec<String>,
+    paths: Vec<PathBuf>,
+}
 
 /// Starts the container, and returns when its peer works.
-pub(crate) fn launch(launch: &LaunchArgs) -> Result<()> {
+pub(crate) fn launch(launch: &LaunchArgs, file: &SettingsFile) -> Result<()> {
     ensure!(launch.http_addr.port() != 0, "a container needs a fixed port: choose one with --http-addr");
     let socket = RuntimeSocket::find(launch.docker_host.as_deref())?;
     let daemon = ContainerDaemon::at(&socket.path)?;
     let image = PeerImage::of_this_program()?;
     let state_dir = std::path::absolute(launch.running.state_dir_of_root())?;
-    let mut flags = flags(launch)?;
+    let mut flags = flags(launch, file)?;
     let secret_file = secret_file(image.name());
     let secret = secret_text(launch);
     if let Some((file_flag, _)) = secret {
@@ -102,7 +109,7 @@ pub(crate) fn launch(launch: &LaunchArgs) -> Result<()> {
             Err(reason) => Err(upgrade.undo(reason).await),
         }
     })?;
-    block_on(Announcement::new(launch).print(&peer, launch.page()))?;
+    block_on(Announcement::new(launch).print_with_lookups(&peer, launch.page()))?;
     print_line(format_args!(
         "`{} logs {NAME}` prints the log. Stop the peer with `sudo {}`.",
         socket.program(),
@@ -116,13 +123,22 @@ fn secret_text(launch: &LaunchArgs) -> Option<(&'static str, &str)> {
     secret.or_else(|| Some(("--service-token-file", launch.service.connection.token_text()?)))
 }
 
-/// The flags for the peer in the container.
-fn flags(launch: &LaunchArgs) -> Result<GivenFlags> {
-    ensure!(
-        launch.notifications.notify.iter().all(String::is_empty),
-        "every user can read the command line of a container: put the URLs into a file, and use --notify-file"
-    );
-    let mut flags = GivenFlags::read(std::env::args_os(), &OMITTED)?;
+/// The flags for the peer in the container. It reads the settings file itself.
+fn flags(launch: &LaunchArgs, file: &SettingsFile) -> Result<ContainerFlags> {
+    let mut given = settings::given(std::env::args_os(), file)?;
+    given.retain(|setting| !CONVERTED.contains(&setting.variable.as_str()) && !setting.value().is_empty());
+    let own = || given.iter().filter(|setting| setting.origin != Origin::File);
+    if let Some(secret) = own().find(|setting| setting.is_secret() && !MEMBERSHIP.contains(&setting.variable.as_str()))
+    {
+        bail!(
+            "every user can read the command line of a container: use `scope install --container`, which writes {} to {}",
+            secret.variable,
+            file.path.display()
+        );
+    }
+    let paths = given.iter().filter(|setting| setting.is_path()).flat_map(|setting| &setting.values).map(PathBuf::from);
+    let mut flags = ContainerFlags { arguments: settings::arguments(own()), paths: paths.collect() };
+    flags.paths.extend((file.is_of_system() && file.path.exists()).then(|| file.path.clone()));
     // The container gets the text of the public key, so that it needs no file.
     flags.arguments.extend(launch.service.operator()?.map(|key| format!("--operator={key}")));
     for path in &flags.paths {
@@ -195,6 +211,5 @@ async fn wait_until_serving(daemon: &ContainerDaemon, endpoint: &PeerEndpoint) -
 
 /// Prints the next step to standard error, because standard output contains only the result.
 fn progress(step: &str) {
-    // If standard error is closed, nobody needs this.
-    let _ = writeln!(io::stderr(), "{}…", escaped_lines(step));
+    print_notice(&format!("{step}…"));
 }

@@ -19,6 +19,9 @@ use crate::client::local_peer;
 use crate::client::local_peer::block_on;
 use crate::client::map_address::urls;
 use crate::output::stdout::print_line;
+use crate::output::table::indented;
+use crate::run_file::RunSettings;
+use crate::settings::{Origin, ShownSetting};
 
 /// Maximum width of a host name and of other names in a table.
 const NAME_COLUMNS_MAX: usize = 32;
@@ -36,7 +39,9 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<()> {
         Ok((about, probes, peers, topologies, peer.get::<Overview>("/api/history").await.ok()))
     })?;
     if wanted.json {
-        return print_line(json!({ "about": about, "history": history, "peers": peers, "probes": probes }));
+        return print_line(
+            json!({ "about": about, "history": history, "peers": peers, "probes": probes, "settings": run.settings.origins }),
+        );
     }
     print_line(format_args!(
         "scope {} on {}, process {}",
@@ -49,6 +54,7 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<()> {
         Some(address) => print_line(format_args!("map    {}", urls(address).join(" ")))?,
         None => print_line("map    on the service; this host has no page")?,
     }
+    settings_lines(&run.settings).iter().try_for_each(print_line)?;
     mesh::lines(&peers).iter().try_for_each(print_line)?;
     for TopologyEntry { name, stats, .. } in topologies {
         let figures = format!("{}, {}", count(stats.node_count as u64, "node"), count(stats.edge_count as u64, "edge"));
@@ -56,6 +62,23 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<()> {
     }
     history::lines(&history.unwrap_or_default()).iter().try_for_each(print_line)?;
     sources::lines(&probes, &about.id).iter().try_for_each(print_line)
+}
+
+/// The settings that do not have their default, each with its origin.
+fn settings_lines(settings: &RunSettings) -> Vec<String> {
+    let Some(file) = &settings.settings_file else { return Vec::new() };
+    let row = |ShownSetting { variable, value, origin }: &ShownSetting| {
+        let origin = match origin {
+            Origin::CommandLine => "from the command line".to_owned(),
+            Origin::Environment => "from the environment".to_owned(),
+            Origin::File => format!("from {}", file.display()),
+            Origin::EarlierStart => "kept from an earlier start".to_owned(),
+        };
+        [printable_text(&format!("{variable}={value}")), origin]
+    };
+    let rows = Vec::from_iter(settings.origins.iter().map(row));
+    let title = format!("settings file {}{}", file.display(), if file.exists() { "" } else { " (none yet)" });
+    [title].into_iter().chain(indented(&rows)).collect()
 }
 
 pub(crate) fn count(number: u64, thing: &str) -> String {

@@ -18,7 +18,7 @@ fi
 mkdir -p /run/machine/changes /run/machine/work "$root"
 mount -t overlay -o lowerdir=/,upperdir=/run/machine/changes,workdir=/run/machine/work overlay "$root"
 # scope may have run on this machine. The test host must not inherit its key, settings or program. This changes only the overlay.
-rm -rf "${root:?}"/{var/lib,etc/default,usr/local/bin}/scope
+rm -rf "${root:?}"/{var/lib,etc,etc/default,usr/local/bin}/scope
 mount --rbind /dev "$root/dev"
 mount -t proc proc "$root/proc"
 # systemd must not change the settings of the kernel, which all hosts share.

@@ -59,6 +59,7 @@ mod secret;
 mod service;
 mod service_failover;
 mod service_problems;
+mod settings;
 mod shop;
 mod single_sign_on;
 mod slow_dns;

@@ -72,7 +72,7 @@ fn an_installed_service_runs_with_few_permissions_and_all_sources() {
     let systemd = Systemd::boot(&host);
     let api = Api::at(host.address());
     fs::copy(binary(), systemd.path("/usr/local/bin/scope")).expect("the file system of the host has room");
-    assert!(systemd.run("scope", &["install", "--print", "db1"]).contains("scope launch db1:4030\n"));
+    assert!(systemd.run("scope", &["install", "--print", "db1"]).contains("SCOPE_PEERS=db1"));
 
     let printed = systemd.run("scope", &["install", "--yes", "127.0.0.1"]);
     assert!(printed.contains("NoNewPrivileges=yes"), "people see the service: {printed}");

@@ -123,7 +123,7 @@ fn assert_status(host: &Host, open: bool) {
     wait_for("the mesh in `scope status`", MEET_BOUND, || {
         let status = peer::run(host, "status", &[]);
         let text = String::from_utf8_lossy(&status.stdout).into_owned();
-        let wanted = if open { "scope secret new" } else { "protected by a secret" };
+        let wanted = if open { "scope init" } else { "protected by a secret" };
         ensure(status.status.success() && text.contains(wanted) && open == text.contains("mesh   open"), || text)
     });
 }

@@ -245,7 +245,7 @@ fn wrong_flags_are_refused_with_the_reason_and_without_the_secret() {
 }
 
 #[test]
-fn the_unit_of_systemd_names_the_token_file_and_contains_no_secret() {
+fn the_unit_of_systemd_and_the_printed_settings_contain_no_secret() {
     let directory = tempfile::tempdir().expect("a directory");
     let key = OperatorKey::generate().expect("random bytes").public().to_string();
     let [token_file, key_file] =
@@ -253,18 +253,14 @@ fn the_unit_of_systemd_names_the_token_file_and_contains_no_secret() {
     let install = |arguments: &[&str]| {
         printed(&run(Command::new(env!("CARGO_BIN_EXE_scope"))
             .env_clear()
-            .args(["install", "--print"])
+            .args(["install", "--print", "--detach", "--state-dir"])
+            .arg(directory.path())
             .args(arguments)))
     };
     let unit = install(&["--service-token-file", &token_file, "--operator", &key_file, "--service-redact", "env,args"]);
-    let command = format!(" launch --service-token-file {token_file} --operator {key} --service-redact env,args\n");
-    assert!(unit.contains(&command), "{unit}");
-    for secret in [
-        &["--service-token", &token()][..],
-        &["--service-token-file", &token_file, "--service-proxy", "http://a:b@c:1"],
-    ] {
-        assert!(install(secret).contains("every user can read"), "{}", install(secret));
-    }
+    assert!(unit.contains(" launch\n") && unit.contains(&format!("SCOPE_SERVICE_TOKEN_FILE={token_file}\n")), "{unit}");
+    let unit = install(&["--service-token", &token(), "--service-proxy", "http://a:b@c:1"]);
+    assert!(unit.contains("SCOPE_SERVICE_TOKEN=***") && !unit.contains(&token()) && !unit.contains("a:b@"), "{unit}");
 }
 
 #[test]

@@ -76,8 +76,10 @@ impl JoinCommand {
             ("", _) => Self::default(),
             (peers, true) => Self { command: format!("sudo scope launch {peers}"), hint: None },
             (peers, false) => Self {
-                command: format!("sudo scope launch --secret-file join.secret {peers}"),
-                hint: Some("First copy the secret of this mesh to the machine, as the file join.secret."),
+                command: format!("sudo scope join {peers}"),
+                hint: Some(
+                    "It asks for the secret of this mesh. On any host of the mesh, `sudo scope status` names its file, usually /etc/scope/join.secret.",
+                ),
             },
         }
     }

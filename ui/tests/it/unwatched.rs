@@ -75,7 +75,7 @@ async fn the_command_for_an_unwatched_machine_names_the_file_of_the_secret_or_to
     let served = start().await;
     let with_service = LocalPeerReport { service: Some(ServiceReport::default()), ..LocalPeerReport::default() };
     let cases = [
-        (LocalPeerReport::default(), "sudo scope launch --secret-file join.secret 10.9.0.2", "join.secret"),
+        (LocalPeerReport::default(), "sudo scope join 10.9.0.2", "join.secret"),
         (with_service, "sudo scope launch --service-token-file service.token", "service.token"),
     ];
     for (mesh, command, file) in cases {

@@ -49,9 +49,15 @@ pub(crate) struct MeshArgs {
     #[arg(long, value_name = "SECRET", env = "SCOPE_SECRET", hide_env_values = true, conflicts_with = "secret_file")]
     secret: Option<String>,
 
-    /// File that contains the secret: `join.secret` from `scope secret new DIR`
+    /// File that contains the secret: `join.secret` from `scope init` or `scope secret new DIR`
     #[arg(long, value_name = "FILE", env = "SCOPE_SECRET_FILE")]
-    pub(super) secret_file: Option<PathBuf>,
+    pub(crate) secret_file: Option<PathBuf>,
+
+    /// Forget the secret of this host, and show its map to the network again
+    ///
+    /// Without this flag, a peer keeps the secret of its last start.
+    #[arg(long, env = "SCOPE_NO_SECRET", value_parser = FalseyValueParser::new())]
+    pub(crate) no_secret: bool,
 
     /// DNS name that leads to the peers
     ///
@@ -85,7 +91,7 @@ impl MeshArgs {
         self.advertise_addr.clear();
     }
 
-    pub(super) fn remove_secret(&mut self) {
+    pub(crate) fn remove_secret(&mut self) {
         (self.secret, self.secret_file) = (None, None);
     }
 

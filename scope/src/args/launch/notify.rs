@@ -46,6 +46,11 @@ impl NotifyArgs {
         url.map(str::parse).transpose().context("--heartbeat or $SCOPE_HEARTBEAT")
     }
 
+    /// Whether a target is given, valid or not.
+    pub(crate) fn has_targets(&self) -> bool {
+        self.notify_file.is_some() || self.notify.iter().any(|url| !url.is_empty())
+    }
+
     /// The targets of both flags.
     pub(crate) fn targets(&self) -> Result<Vec<NotifyTarget>> {
         let mut targets = Vec::new();

@@ -33,13 +33,18 @@ pub(crate) fn link_at(url: &str, link: &LoginLink) -> String {
 
 /// Creates a link for browsers on this machine, and a link for browsers on other machines. Leaves out a link if these
 /// browsers cannot reach the page. Returns lines to print.
-pub(crate) async fn login_links(peer: &LocalPeer, address: SocketAddr, login: &NewLogin) -> Result<Vec<String>> {
+pub(crate) async fn login_links(
+    peer: &LocalPeer,
+    address: SocketAddr,
+    public_url: Option<String>,
+    login: &NewLogin,
+) -> Result<Vec<String>> {
     let mut lines = Vec::new();
     if let Some(url) = local_url(address) {
         let code = create_link(peer, login).await?;
         lines.push(format!("  on this machine:      {}", link_at(&url, &code)));
     }
-    if let Some(url) = remote_url(address) {
+    if let Some(url) = public_url.or_else(|| remote_url(address)) {
         let code = create_link(peer, login).await?;
         lines.push(format!("  on another machine:   {}", link_at(&url, &code)));
         if let Some(fingerprint) = code.fingerprint {

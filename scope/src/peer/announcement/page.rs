@@ -25,6 +25,7 @@ pub(super) struct PageAnnouncement {
     limit: Role,
     /// The command that creates new links.
     login_command: String,
+    public_url: Option<String>,
 }
 
 impl PageAnnouncement {
@@ -34,6 +35,7 @@ impl PageAnnouncement {
                 || !(launch.mesh.has_secret() || launch.control.sign_on.is_on()),
             audience: audience(launch),
             limit: launch.control.controls,
+            public_url: launch.public_url().map(ToString::to_string),
             login_command: format!("sudo {}", launch.running.command("login")),
         }
     }
@@ -41,7 +43,7 @@ impl PageAnnouncement {
     /// Prints the URLs of the map, and who can see it.
     pub(super) fn print_urls(&self, address: SocketAddr) -> Result<()> {
         print_line("Open the map in a browser:")?;
-        urls(address).iter().try_for_each(|url| print_line(format_args!("  {url}")))?;
+        self.public_url.iter().chain(&urls(address)).try_for_each(|url| print_line(format_args!("  {url}")))?;
         self.audience.iter().try_for_each(print_line)
     }
 
@@ -59,7 +61,13 @@ impl PageAnnouncement {
         if !io::stdout().is_terminal() || is_in_container() || !local_peer::is_accessible(peer) {
             return print_line(format_args!("To {purpose}, log in with a link from `{command}`."));
         }
-        let lines = login_links(peer, address, &new_login(self.limit, TOKEN_DURATION, peer.person.clone())?).await?;
+        let lines = login_links(
+            peer,
+            address,
+            self.public_url.clone(),
+            &new_login(self.limit, TOKEN_DURATION, peer.person.clone())?,
+        )
+        .await?;
         print_line(format_args!(
             "To {purpose}, log in with a link. Each works once, within 24 hours; `{command}` prints new ones:"
         ))?;
@@ -83,7 +91,7 @@ fn audience(launch: &LaunchArgs) -> Vec<String> {
     if !ports.is_empty() {
         lines.extend([
             format!("Everyone with a private or allowed address who can reach {ports} {SEES}."),
-            "To prevent it, use `scope launch --local`, or a secret from `scope secret new`.".to_owned(),
+            "To prevent it, use `scope launch --local`, or secure the mesh with `sudo scope init`.".to_owned(),
             "Public addresses are refused unless you name or allow them: `scope launch PEER`, `scope launch --allow-from CIDR`.".to_owned(),
         ]);
     } else if !launch.peers.is_empty() {

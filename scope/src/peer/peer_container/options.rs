@@ -9,8 +9,8 @@ use bollard::models::{
 
 use super::daemon::RuntimeSocket;
 use super::image::PROGRAM;
-use super::service;
-use crate::args::{GivenFlags, LaunchArgs};
+use super::{ContainerFlags, service};
+use crate::args::LaunchArgs;
 use crate::process::capabilities;
 
 /// These options switch off AppArmor and SELinux for the container, because they would hide the processes of the host.
@@ -48,7 +48,7 @@ pub(super) struct ContainerOptions {
 impl ContainerOptions {
     /// # Errors
     /// If a path is not UTF-8.
-    pub(super) fn new(launch: &LaunchArgs, flags: GivenFlags, socket: &RuntimeSocket, image: &str) -> Result<Self> {
+    pub(super) fn new(launch: &LaunchArgs, flags: ContainerFlags, socket: &RuntimeSocket, image: &str) -> Result<Self> {
         let text = |path: &Path| {
             path.to_str().map(ToOwned::to_owned).with_context(|| format!("{} is not UTF-8", path.display()))
         };
@@ -64,7 +64,8 @@ impl ContainerOptions {
         let variable = |name| Some(format!("{name}={}", std::env::var(name).ok()?));
         let mut variables: Vec<String> = VARIABLES.into_iter().filter_map(variable).collect();
         if launch.service.connection.has_token()
-            || launch.notifications.notify_file.is_some()
+            || launch.notifications.has_targets()
+            || launch.notifications.heartbeat.is_some()
             || launch.control.sign_on.is_on()
         {
             if let Some(file) = service::authorities_file() {

@@ -29,7 +29,7 @@ pub(super) fn lines(report: &MeshReport) -> Vec<String> {
     let door = if mesh.open { "open" } else { "protected by a secret" };
     let mut lines = vec![format!("mesh   {door}, listens on {}; {}", listen.join(" "), counts(report))];
     if mesh.open {
-        lines.push("    every private or allowed address can join: protect the mesh with `scope secret new`".into());
+        lines.push("    every private or allowed address can join: protect the mesh with `sudo scope init`".into());
     }
     lines.extend(mesh.problems.iter().map(|problem| format!("    {}", printable_text(problem))));
     let others = report.peers.iter().filter(|peer| !peer.is_self);
@@ -164,7 +164,7 @@ mod tests {
         };
         let want = [
             "mesh   open, listens on 0.0.0.0:4030 [::]:4030; 2 peers live, 1 suspect, 1 gone",
-            "    every private or allowed address can join: protect the mesh with `scope secret new`",
+            "    every private or allowed address can join: protect the mesh with `sudo scope init`",
             "    another machine uses this key",
             "  beta                 …lebeta  192.0.2.2:4030  live                          12 versions behind  0.4 ms",
             "  gamma-long           …legamm  192.0.2.7:4030  suspect, last heard 12 s ago",

@@ -95,10 +95,13 @@ fn the_controls_need_their_cluster_role() {
 
     let refusal = scope("scale shop/web 3").expect_err("the role is off by default");
     assert!(refusal.contains("--set controls=true"), "{refusal}");
+    let limit = || alpha.run(binary(), &["status"]);
+    assert!(limit().contains("SCOPE_CONTROLS=lifecycle"), "shells are off too: {}", limit());
     install(&cluster, ",existingSecret=keys,controls=true");
     wait_for("the new role", CLUSTER_BOUND, || scope("scale shop/web 3"));
     wait_row(&api, "workloads", "web", "state", "3 of 3 ready");
 
+    assert!(limit().contains("SCOPE_CONTROLS=exec"), "{}", limit());
     let pod = pod_of(plane, "client");
     scope(&format!("pod delete shop/{pod}")).expect("the role allows it");
     plane.wait(&format!("--namespace shop wait --for delete pod/{pod}"));

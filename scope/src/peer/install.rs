@@ -1,0 +1,249 @@
+//! `scope install`: adds the flags to the settings file, and starts the peer again with that file. If the peer does not start, the
+//! earlier settings return.
+
+use std::process::{Command, Stdio};
+
+use anyhow::{Context, Result, anyhow, ensure};
+use rustix::process::geteuid;
+
+use super::announcement::Announcement;
+use super::peer_container::container_of;
+use super::{stop, systemd};
+use crate::args::{InstallArgs, LaunchArgs};
+use crate::client::local_peer::{self, block_on};
+use crate::output::confirm::agrees;
+use crate::output::stdout::{print_line, print_notice};
+use crate::run_file::RunFile;
+use crate::settings::{
+    self, MEMBERSHIP, NO_SECRET, Origin, STATE_DIR, Setting, SettingsFile, ShownSetting, kept_secret,
+};
+
+/// Shows the changes, asks, and applies them.
+pub(crate) fn install(InstallArgs { mut launch, print, yes }: InstallArgs, file: SettingsFile) -> Result<()> {
+    kept_secret::restore(&mut launch)?;
+    let installation = Installation::plan(launch, file)?;
+    if print {
+        print_line(format_args!("# {}", systemd::SERVICE_FILE))?;
+        systemd::unit(&installation.launch)?.lines().try_for_each(print_line)?;
+        return installation.print_changes();
+    }
+    installation.check()?;
+    if let Runner::Systemd { unit } = &installation.runner
+        && systemd::installed_unit().is_none()
+    {
+        unit.lines().try_for_each(print_line)?;
+        if !yes
+            && !agrees(&format!(
+                "Create {} with this text, and start scope now and at each boot?",
+                systemd::SERVICE_FILE
+            ))?
+        {
+            return print_line("Nothing has changed.");
+        }
+    }
+    installation.print_changes()?;
+    let launch = installation.apply()?;
+    let peer = local_peer::find(&launch.running)?;
+    block_on(Announcement::new(&launch).print_with_lookups(&peer, launch.running.find()?.http_addr))
+}
+
+/// New settings that are not written yet.
+pub(super) struct Installation {
+    pub(super) launch: LaunchArgs,
+    pub(super) file: SettingsFile,
+    changes: Vec<ShownSetting>,
+    runner: Runner,
+    /// The peer that runs now.
+    running: Option<RunFile>,
+}
+
+/// The program that keeps the peer running.
+enum Runner {
+    Systemd {
+        unit: String,
+    },
+    Container,
+    /// None does, so the peer runs until the next boot.
+    Background,
+}
+
+impl Installation {
+    pub(super) fn plan(launch: LaunchArgs, mut file: SettingsFile) -> Result<Self> {
+        let launch = launch.with_implied_flags();
+        let running = launch.running.find().ok();
+        let is_in_container =
+            |run: &RunFile| block_on(async { container_of(run.pid).await.context("no container") }).is_ok();
+        let runner = if launch.container || (!launch.detach && running.as_ref().is_some_and(is_in_container)) {
+            Runner::Container
+        } else if launch.detach || !systemd::is_booted() {
+            Runner::Background
+        } else {
+            Runner::Systemd { unit: systemd::unit(&launch)? }
+        };
+        let mut given = if matches!(runner, Runner::Systemd { .. }) { flags_of_unit(&file)? } else { Vec::new() };
+        given.extend(settings::given(std::env::args_os(), &file)?);
+        given
+            .retain(|setting| setting.origin != Origin::File && (file.is_of_system() || setting.variable != STATE_DIR));
+        for setting in &given {
+            file.set(&setting.variable, &setting.value());
+        }
+        // The flag can be a relative path.
+        if let Some(key) = launch.service.operator()? {
+            file.set("SCOPE_OPERATOR", &key.to_string());
+        }
+        Ok(Self { launch, file, changes: given.iter().map(Setting::shown).collect(), runner, running })
+    }
+
+    fn print_changes(&self) -> Result<()> {
+        if !self.changes.is_empty() {
+            print_line(format_args!("# New in {}:", self.file.path.display()))?;
+        }
+        self.changes
+            .iter()
+            .try_for_each(|ShownSetting { variable, value, .. }| print_line(format_args!("#   {variable}={value}")))
+    }
+
+    /// Finds the usual mistakes before a running peer is stopped.
+    pub(super) fn check(&self) -> Result<()> {
+        let launch = &self.launch;
+        ensure!(geteuid().is_root() || launch.detach, "only root can install scope: use `sudo scope`");
+        if let Runner::Systemd { .. } = self.runner {
+            systemd::check()?;
+        }
+        launch.mesh.secret()?;
+        launch.service.config()?;
+        launch.control.config(Vec::new())?;
+        launch.notifications.targets()?;
+        launch.notifications.monitor()?;
+        launch.probes()?;
+        if self.runs_as_service() {
+            let keeps_runner = matches!(self.runner, Runner::Systemd { .. });
+            ensure!(
+                keeps_runner,
+                "the peer runs as a service of systemd: omit --detach and --container, or run `sudo scope uninstall`"
+            );
+            return Ok(());
+        }
+        self.running.as_ref().map_or(Ok(()), |run| self.check_nothing_is_lost(run))
+    }
+
+    fn runs_as_service(&self) -> bool {
+        self.file.is_of_system() && systemd::is_booted() && systemd::is_active()
+    }
+
+    /// A peer that somebody has launched with flags would lose them in the restart. It keeps only its secret.
+    fn check_nothing_is_lost(&self, run: &RunFile) -> Result<()> {
+        let stop = self.launch.running.command("stop");
+        ensure!(
+            run.settings.settings_file.is_some(),
+            "a peer already runs, process {}: stop it with `sudo {stop}`",
+            run.pid
+        );
+        let is_lost = |ShownSetting { variable, origin, .. }: &&ShownSetting| {
+            *origin != Origin::File
+                && self.file.get(variable).is_none()
+                && variable != STATE_DIR
+                && !MEMBERSHIP.contains(&variable.as_str())
+        };
+        let lost = Vec::from_iter(
+            run.settings.origins.iter().filter(is_lost).map(|lost| format!("{}={}", lost.variable, lost.value)),
+        );
+        ensure!(
+            lost.is_empty(),
+            "the running peer would lose {}: add these flags to this command, or first run `sudo {stop}`",
+            lost.join(", ")
+        );
+        Ok(())
+    }
+
+    /// Returns when the peer works with the new settings.
+    pub(super) fn apply(mut self) -> Result<LaunchArgs> {
+        for warning in super::warnings(&self.launch, &self.file) {
+            print_notice(&format!("Warning: {warning}"));
+        }
+        self.launch.running.create_state_dir()?;
+        let (old_file, old_unit) = (SettingsFile::read(self.file.path.clone())?, systemd::installed_unit());
+        let was_service = self.runs_as_service();
+        self.file.write()?;
+        if self.running.is_some() && !was_service {
+            stop::stop(&self.launch.running)?;
+        }
+        if let Err(error) = self.start() {
+            return Err(match self.undo(&old_file, old_unit.as_deref(), was_service) {
+                Ok(outcome) => anyhow!("{error:#}\n{outcome}"),
+                Err(second) => anyhow!("{error:#}\nThe earlier state cannot be restored: {second:#}"),
+            });
+        }
+        // The peer has forgotten its secret. It must not forget the next one too.
+        if self.file.get(NO_SECRET).is_some() {
+            self.file.retain(|name, _| name != NO_SECRET);
+            self.file.write()?;
+        }
+        let how = match self.runner {
+            Runner::Systemd { .. } => "It also starts at each boot, and `journalctl -u scope` prints its log",
+            Runner::Container => "Its container also starts at each boot",
+            Runner::Background => {
+                "It runs in the background until the next boot, so let the init system run `scope launch`"
+            }
+        };
+        print_line(format_args!("Started scope with the settings in {}. {how}.", self.file.path.display()))?;
+        Ok(self.launch)
+    }
+
+    /// Returns a sentence about the result.
+    fn undo(&self, file: &SettingsFile, unit: Option<&str>, was_service: bool) -> Result<&'static str> {
+        file.write()?;
+        let is_systemd = matches!(self.runner, Runner::Systemd { .. });
+        if is_systemd {
+            systemd::write_unit(unit)?;
+        }
+        // Without its flags, a peer could allow more than before.
+        let had_only_file = |run: &RunFile| {
+            run.settings
+                .origins
+                .iter()
+                .all(|it| matches!(it.origin, Origin::File | Origin::EarlierStart) || it.variable == STATE_DIR)
+        };
+        if was_service {
+            systemd::restart()?;
+        } else if !is_systemd && self.running.as_ref().is_some_and(had_only_file) {
+            self.start()?;
+        } else {
+            return Ok("The settings are as before, and no peer runs.");
+        }
+        Ok("The peer runs with its earlier settings.")
+    }
+
+    fn start(&self) -> Result<()> {
+        let flag = match &self.runner {
+            Runner::Systemd { unit } => return systemd::write_unit(Some(unit)).and_then(|()| systemd::restart()),
+            Runner::Container => "--container",
+            Runner::Background => "--detach",
+        };
+        let mut launch = Command::new(std::env::current_exe().context("cannot find this program")?);
+        launch.args(["launch", flag]).stdin(Stdio::null());
+        if !self.file.is_of_system() {
+            launch.arg("--state-dir").arg(self.launch.running.state_dir()?);
+        }
+        // The environment of this process still has the earlier settings.
+        for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("SCOPE_")) {
+            launch.env_remove(name);
+        }
+        let output = launch.output().context("cannot start the peer")?;
+        ensure!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stderr).trim().trim_start_matches("scope: ")
+        );
+        Ok(())
+    }
+}
+
+/// The settings in the command of the installed service. The new service has none.
+fn flags_of_unit(file: &SettingsFile) -> Result<Vec<Setting>> {
+    let command_line =
+        systemd::installed_unit().and_then(|unit| systemd::command_line(&unit)).filter(|words| words.len() > 2);
+    let Some(command_line) = command_line else { return Ok(Vec::new()) };
+    settings::given(command_line, file)
+        .with_context(|| format!("cannot take over the flags in {}", systemd::SERVICE_FILE))
+}

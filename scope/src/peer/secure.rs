@@ -1,0 +1,162 @@
+//! `scope init` and `scope join`: one command for each host of a secured mesh. Both store the secret, and continue like `scope install`.
+
+use std::io::{self, IsTerminal as _, Read as _};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use api::peers::{MeshReport, PeerReport};
+use node::discovery::MESH_PORT;
+use node::secret::{ClusterSecret, OperatorKey};
+use node::state_dir::StateDir;
+use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
+
+use super::install::Installation;
+use crate::args::LaunchArgs;
+use crate::auth::login::code_for_all_hosts;
+use crate::auth::secret::{JOIN_FILE, OPERATOR_FILE, write_keys};
+use crate::client::local_peer::{self, block_on};
+use crate::client::map_address::{best_url, main_address};
+use crate::output::stdout::{print_line, print_notice};
+use crate::secret_file;
+use crate::settings::{self, MEMBERSHIP, Origin, SECRET_FILE, SettingsFile, kept_secret};
+
+/// The directory with the keys of the peer of the host. Other peers use their state directory.
+const SYSTEM_KEYS: &str = "/etc/scope";
+
+/// The secret that `scope join` has replaced.
+const REPLACED_FILE: &str = "replaced.secret";
+
+/// Maximum time until a host has joined. After ten seconds, the peer says why it has not.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Creates the keys of a new mesh, starts its first peer, and prints the next steps. A second call uses the same keys.
+pub(crate) fn init(mut launch: LaunchArgs, file: SettingsFile) -> Result<()> {
+    kept_secret::restore(&mut launch)?;
+    let (installation, directory) = plan(launch, file)?;
+    let key_file = directory.join(OPERATOR_FILE);
+    let old_key = key_file.exists().then(|| secret_file::operator_key(&key_file)).transpose();
+    let key = match (old_key.with_context(|| secret_file::shown(&key_file))?, installation.launch.mesh.secret()?) {
+        (Some(key), secret) if secret.as_ref().is_none_or(|secret| secret == key.join_secret()) => key,
+        (None, None) => {
+            let key = OperatorKey::generate()?;
+            write_keys(&directory, &key, None)?;
+            key
+        }
+        _ => bail!(
+            "this host already has a secret: `sudo scope status` shows where. Give it to `sudo scope join` on a further host"
+        ),
+    };
+    let launch = start(installation, &directory, key.join_secret())?;
+    let page =
+        launch.public_url().map(ToString::to_string).or_else(|| best_url(launch.running.find().ok()?.http_addr?));
+    let steps = format!(
+        "
+To add a host, run this there:
+  sudo scope join {address}
+It asks for this secret, which is also in {secret_file}:
+  {secret}
+
+This link logs you in on all hosts for 30 days, so keep it private:
+  {page}#login={code}
+If the browser warns about the certificate, compare it with the fingerprint from `sudo {login}`.
+
+The operator key is {key_file}. Move it to your laptop: it controls all hosts, and so would an intruder on this one.
+No host needs it. On the laptop, `scope login --key {OPERATOR_FILE}` creates further links.",
+        address = mesh_address(&launch).unwrap_or_else(|| "THIS-HOST".to_owned()),
+        secret_file = directory.join(JOIN_FILE).display(),
+        secret = key.join_secret().reveal(),
+        page = page.unwrap_or_default(),
+        code = code_for_all_hosts(&key)?,
+        login = launch.running.command("login"),
+        key_file = key_file.display(),
+    );
+    steps.lines().try_for_each(print_line)
+}
+
+/// Reads the secret of a mesh, starts the peer, and waits until it is connected.
+pub(crate) fn join(mut launch: LaunchArgs, file: SettingsFile) -> Result<()> {
+    let given = settings::given(std::env::args_os(), &file)?;
+    let is_given =
+        given.iter().any(|setting| setting.origin != Origin::File && MEMBERSHIP.contains(&setting.variable.as_str()));
+    let secret = if is_given { launch.mesh.secret()? } else { None };
+    // The file can be a pipe, which can be read only once.
+    launch.mesh.remove_secret();
+    let (installation, directory) = plan(launch, file)?;
+    let launch = start(installation, &directory, &secret.map_or_else(read_secret, Ok)?)?;
+    let Some(first) = launch.peers.first() else {
+        return print_line("No PEER was given, so this host waits for the others, and looks for them in DNS.");
+    };
+    print_notice(&format!("Connecting to {first}…"));
+    let is_linked = |peer: &PeerReport| peer.link.is_some() && !peer.is_self;
+    let has_joined = |report: &MeshReport| report.peers.iter().any(is_linked);
+    let report = block_on(local_peer::wait_mesh(&local_peer::find(&launch.running)?, JOIN_TIMEOUT, has_joined))?;
+    let lookups =
+        report.discovery.iter().filter(|lookup| report.mesh.problems.is_empty() && lookup.name == first.to_string());
+    let reasons =
+        report.mesh.problems.iter().cloned().chain(lookups.map(|lookup| format!("{}: {}", lookup.name, lookup.state)));
+    ensure!(
+        has_joined(&report),
+        "this host has not joined yet, and keeps trying. `sudo {}` checks the way.\n{}",
+        launch.running.command("doctor"),
+        Vec::from_iter(reasons).join("\n")
+    );
+    print_line("This host has joined the mesh. The login link from `scope init` covers it too.")
+}
+
+/// Returns a checked installation, and the directory for the keys.
+fn plan(launch: LaunchArgs, file: SettingsFile) -> Result<(Installation, PathBuf)> {
+    ensure!(
+        launch.page().is_some() && launch.demo.is_none(),
+        "a host of a hosted service and a demo have no secret: use `scope install`"
+    );
+    let directory =
+        if file.is_of_system() { SYSTEM_KEYS.into() } else { std::path::absolute(launch.running.state_dir()?)? };
+    let installation = Installation::plan(launch, file)?;
+    installation.check()?;
+    Ok((installation, directory))
+}
+
+/// Stores the secret, and starts the peer with it.
+fn start(mut installation: Installation, directory: &Path, secret: &ClusterSecret) -> Result<LaunchArgs> {
+    let keys = StateDir::create(directory)?;
+    let path = keys.path_of(JOIN_FILE);
+    if secret_file::shared_secret::<ClusterSecret>(&path).is_ok_and(|old| old != *secret) {
+        keys.rename(JOIN_FILE, REPLACED_FILE)?;
+        print_line(format_args!(
+            "The earlier secret of this host is now in {}.",
+            keys.path_of(REPLACED_FILE).display()
+        ))?;
+    }
+    keys.write(JOIN_FILE, 0o600, format!("{}\n", secret.reveal()).as_bytes())?;
+    installation.file.set(SECRET_FILE, &path.to_string_lossy());
+    installation.launch.mesh.secret_file = Some(path);
+    installation.apply()
+}
+
+/// The address at which other hosts reach this one. It has a port only if that is unusual.
+fn mesh_address(launch: &LaunchArgs) -> Option<String> {
+    let listen = launch.mesh.advertise_addr.first().or(launch.mesh.mesh_addr.first())?;
+    let ip = if listen.ip().is_unspecified() { main_address()? } else { listen.ip() };
+    Some(if listen.port() == MESH_PORT { ip.to_string() } else { SocketAddr::new(ip, listen.port()).to_string() })
+}
+
+/// Reads the secret from standard input. A terminal does not show it.
+fn read_secret() -> Result<ClusterSecret> {
+    let stdin = io::stdin();
+    let mut text = String::new();
+    if stdin.is_terminal() {
+        let usual = tcgetattr(&stdin)?;
+        let mut hidden = usual.clone();
+        hidden.local_modes.remove(LocalModes::ECHO);
+        tcsetattr(&stdin, OptionalActions::Now, &hidden)?;
+        print_notice("Paste the secret from `scope init`, and press Enter. It is not shown.");
+        let read = stdin.read_line(&mut text);
+        tcsetattr(&stdin, OptionalActions::Now, &usual)?;
+        read?;
+    } else {
+        stdin.take(secret_file::BYTES_MAX).read_to_string(&mut text)?;
+    }
+    text.parse().context("this command reads the secret of `scope init` from standard input, or from --secret-file")
+}
