@@ -193,7 +193,7 @@ fn fails_only_for_some_clients<'g>(case: &Case<'g>) -> Option<Verdict<'g>> {
     // The members of a cluster only exchange their state.
     let succeeds = |client: &&str| {
         let edge = edge_of(client);
-        !edge.is_harmed && edge.steady.iter().any(is_proof) && !have_same_image(case.graph, client, case.name)
+        !edge.is_harmed && edge.steady.iter().any(is_proof) && !run_same_program(case.graph, client, case.name)
     };
     let witnesses: Vec<&str> = case.node.clients.iter().map(String::as_str).filter(succeeds).collect();
     if witnesses.is_empty() && !case.node.ports_serving_outside.iter().any(is_same_port) {
@@ -325,7 +325,16 @@ fn own_change(node: &Node, harm: Timestamp) -> Option<&KnownChange> {
     change_before(node, harm).or_else(before_slow_start)
 }
 
-/// Whether two workloads run the same program, as the members of a cluster do.
+/// One image often has several programs, such as a server and its workers. If the main process is unknown, the image decides.
+fn run_same_program(graph: &Graph<'_>, one: &str, other: &str) -> bool {
+    let program_of = |name: &str| {
+        graph.facts.replicas(name).iter().find_map(|replica| replica.host.graph.process(replica.container.init_pid?))
+    };
+    have_same_image(graph, one, other)
+        && program_of(one).zip(program_of(other)).is_none_or(|(one, other)| one.name == other.name)
+}
+
+/// Whether two workloads have the same image, as the members of a cluster do.
 pub(super) fn have_same_image(graph: &Graph<'_>, one: &str, other: &str) -> bool {
     let image_of = |name: &str| graph.facts.replicas(name).first().map(|replica| image_name(&replica.container.image));
     image_of(one).is_some_and(|image| !image.is_empty() && Some(image) == image_of(other))

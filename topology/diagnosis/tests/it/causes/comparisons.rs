@@ -1,5 +1,7 @@
 //! Clients and networks that fail while others succeed.
 
+use topology::model::fact::{Fact, Process};
+
 use super::*;
 
 #[test]
@@ -34,6 +36,20 @@ fn a_client_is_suspected_if_the_others_succeed() {
                 shop.call(WORKER, DB_AT, Postgres, fast(4, 4));
             },
             &["Critical db failing [api worker]"],
+        ),
+        (
+            "the other client runs another program of the same image",
+            |shop| {
+                shop.change(API, |api| api.image = "db:1".to_owned());
+                let process = Process {
+                    netns: Some(API.netns()),
+                    container: Some(API.container().id),
+                    ..Process::new(API.process())
+                };
+                shop.put("a", Fact::Process(Process { name: "python3".into(), ..process }));
+                shop.call(WORKER, DB_AT, Postgres, fast(4, 4));
+            },
+            &["Critical worker failing-client []"],
         ),
         (
             "the server fails its health check",
