@@ -2,6 +2,7 @@
 
 use std::io::{Read, Write as _};
 use std::net::SocketAddr;
+use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use http_body_util::BodyExt as _;
@@ -21,10 +22,13 @@ use tokio_tungstenite::tungstenite::protocol::Role;
 
 use super::in_time;
 
+/// The server closes idle connections. A busy test can miss that, so it does not use an older one again.
+const IDLE_MAX: Duration = Duration::from_secs(4);
+
 /// Sends requests over one connection. It opens a new one only if the server has closed it, or if a stream uses it.
 pub struct Client {
     address: SocketAddr,
-    sender: Option<SendRequest<String>>,
+    sender: Option<(SendRequest<String>, Instant)>,
     /// Number of connections that this client has opened.
     pub connections: usize,
 }
@@ -80,12 +84,13 @@ impl Client {
         request.headers_mut().entry(HOST).or_insert(self.address.to_string().parse().expect("a valid header"));
         let mut sender = self.ready_sender().await;
         let response = exchange(&mut sender, request).await;
-        self.sender = response.stream.is_none().then_some(sender);
+        self.sender = response.stream.is_none().then(|| (sender, Instant::now()));
         response
     }
 
     async fn ready_sender(&mut self) -> SendRequest<String> {
-        if let Some(mut sender) = self.sender.take()
+        if let Some((mut sender, used)) = self.sender.take()
+            && used.elapsed() < IDLE_MAX
             && sender.ready().await.is_ok()
         {
             return sender;
