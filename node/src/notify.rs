@@ -33,7 +33,7 @@ use topology::Timing;
 use topology::model::fact::{Fact, SourceStatus};
 use topology::{Cluster, HostId, Timestamp};
 pub use ui::NotifyTest;
-use ui::SilenceStore;
+use ui::{Notified, SilenceStore};
 
 pub(crate) use announcements::Announcement;
 pub(crate) use delivery::Delivery;
@@ -83,12 +83,13 @@ impl NotifyConfig {
         silences: &SilenceStore,
         updates: &UpdateSender,
         state_dir: &StateDir,
+        notified: &Notified,
     ) -> Vec<impl Future<Output = ()> + use<>> {
         let task = |target: &NotifyTarget| {
             let mut notifier = Notifier::new(own.clone(), target, self.least_severity(), self.timing, Instant::now());
             let (file, announcements) = AnnouncementFile::open(state_dir.clone(), notifier.source);
             notifier.restore(announcements, read_clocks().at);
-            run(notifier, file, self.link.clone(), cluster.clone(), silences.clone(), updates.clone())
+            run(notifier, file, self.link.clone(), cluster.clone(), silences.clone(), updates.clone(), notified.clone())
         };
         self.targets.iter().map(task).collect()
     }
@@ -123,6 +124,7 @@ async fn run(
     clusters: watch::Receiver<Cluster>,
     silences: SilenceStore,
     updates: UpdateSender,
+    notified: Notified,
 ) {
     let (source, target) = (notifier.source, notifier.target.clone());
     let mut published = None;
@@ -135,6 +137,10 @@ async fn run(
         drop(cluster);
         let is_sender = notifier.is_sender();
         notifier.delivery.send_due(&target, Sender { link: link.as_deref(), tenant: None }, now, is_sender).await;
+        let announced = notifier.delivery.announcements.times(now.at);
+        if !announced.is_empty() {
+            notified.send_replace(announced);
+        }
         if writer.as_ref().is_none_or(JoinHandle::is_finished) {
             writer = file.save(&notifier.delivery.announcements.all);
         }

@@ -46,6 +46,7 @@ pub(crate) struct Peer<'a> {
     config: &'a Config,
     pub(crate) id: HostId,
     pub(crate) tasks: Tasks,
+    notified: ui::Notified,
 }
 
 /// The channels of the hub and the network, for the other parts.
@@ -64,7 +65,7 @@ struct MeshChannels {
 
 impl<'a> Peer<'a> {
     pub(crate) fn new(config: &'a Config, identity: &SharedIdentity, stop: CancellationToken) -> Self {
-        Self { config, id: host_id(identity.lock().peer()), tasks: Tasks::new(stop) }
+        Self { config, id: host_id(identity.lock().peer()), tasks: Tasks::new(stop), notified: ui::Notified::default() }
     }
 
     /// Starts all parts. Returns the web server, which responds once it is polled.
@@ -83,8 +84,14 @@ impl<'a> Peer<'a> {
         if let Some(monitor) = config.notify.heartbeat.clone() {
             self.tasks.spawn_until_stopped(notify::send_heartbeats(monitor, mesh.updates.clone()));
         }
-        for task in config.notify.tasks(&self.id, &mesh.map.cluster, &setup.silences, &mesh.updates, &config.state_dir)
-        {
+        for task in config.notify.tasks(
+            &self.id,
+            &mesh.map.cluster,
+            &setup.silences,
+            &mesh.updates,
+            &config.state_dir,
+            &self.notified,
+        ) {
             self.tasks.spawn_until_stopped(task);
         }
 
@@ -141,7 +148,7 @@ impl<'a> Peer<'a> {
             .reporting_viewers(viewed_at)
             .measuring_clocks(clock_requests)
             .with_history(stores)
-            .with_notify_test(Arc::new(config.notify.clone()))
+            .with_notifications(Arc::new(config.notify.clone()), self.notified.clone())
             .taking_assignments(assignments)
             .with_aggregated_addresses(aggregated_addresses);
         // The hosts of a demo have no peers that could send metrics or respond to queries.

@@ -72,7 +72,7 @@ pub use auth::revoked::{RevokedToken, RevokedTokens};
 pub use auth::single_sign_on::SingleSignOn;
 pub use control::no_controls::NoControls;
 pub use http::certificate::{CertificateError, Tls, VALID_DAYS as CERTIFICATE_DAYS};
-pub use map::problem_log::ProblemLog;
+pub use map::problem_log::{Notified, ProblemLog};
 pub use map::silences::SilenceStore;
 pub use openidconnect::{ClientId, IssuerUrl, RedirectUrl};
 pub use page::embedding::{EmbedOrigin, EmbedOriginError};
@@ -124,6 +124,7 @@ pub struct App {
     fetched_metrics: Option<mpsc::Sender<FetchedMetrics>>,
     viewed_at: watch::Sender<Option<std::time::Instant>>,
     clock_requests: Option<ClockRequests>,
+    notified: Notified,
     notify_test: Option<Arc<dyn NotifyTest>>,
     history: History,
     stored_problems: Option<Arc<ProblemLog>>,
@@ -156,6 +157,7 @@ impl App {
             fetched_metrics: None,
             viewed_at: watch::Sender::default(),
             clock_requests: None,
+            notified: Notified::default(),
             notify_test: None,
             history: History::default(),
             stored_problems: None,
@@ -188,10 +190,10 @@ impl App {
         Self { clock_requests: Some(requests), ..self }
     }
 
-    /// Lets root test the notifications.
+    /// Lets root test the notifications, and gives problems the time of theirs.
     #[must_use]
-    pub fn with_notify_test(self, test: Arc<dyn NotifyTest>) -> Self {
-        Self { notify_test: Some(test), ..self }
+    pub fn with_notifications(self, test: Arc<dyn NotifyTest>, notified: Notified) -> Self {
+        Self { notify_test: Some(test), notified, ..self }
     }
 
     /// Passes on the clusters that a hosted service tells this host to watch.

@@ -186,6 +186,12 @@ impl Announcements {
         });
     }
 
+    /// The reference of each outage that the target knows, and since when. For a new one, that is `now`.
+    pub(super) fn times(&mut self, now: Timestamp) -> Vec<(String, Timestamp)> {
+        let announced = self.all.iter_mut().filter(|announcement| announcement.is_announced);
+        announced.map(|it| (it.newest.reference.clone(), *it.first.notified.get_or_insert(now))).collect()
+    }
+
     /// A hash of the outages that the target knows as open.
     pub(super) fn announced_digest(&self) -> u32 {
         self.digest(|announcement| announcement.is_announced)

@@ -25,7 +25,7 @@ use std::time::Duration;
 
 pub use blame::{diagnose, qualified};
 pub use judge::{Destinations, Judge, LogReading, LogRequest, Quote};
-pub use problem::{Basis, PROBLEMS_MAX, Problem, ProblemEdge, QuotedLog, Severity};
+pub use problem::{Basis, PROBLEMS_MAX, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity};
 pub use silences::{ActiveSilence, Silences};
 pub use statement::{Kind, KindClass};
 use topology::Timestamp;

@@ -1,7 +1,7 @@
 //! A problem: one cause, with its evidence and its effects. These types are part of the API, and of the file of ended problems.
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use logs::QuotedMessage;
 use serde::{Deserialize, Serialize};
@@ -19,6 +19,9 @@ pub const PROBLEMS_MAX: usize = 200;
 
 /// Maximum number of entries in each list of a problem.
 pub(crate) const LIST_MAX: usize = 32;
+
+/// Maximum number of changes of a problem.
+const CHANGES_MAX: usize = 8;
 
 /// One cause, with its evidence and the workloads that it affects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -57,6 +60,15 @@ pub struct Problem {
     /// The names from the subject to the outermost affected client. Each one depends on the one before it.
     #[serde(default)]
     pub path: Vec<String>,
+    /// The path, with the harm of each name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub steps: Vec<PathStep>,
+    /// The changes of the path and of the suspects in the last day. The one nearest to the beginning is first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<ProblemChange>,
+    /// When its first notification was sent. Only the peers that have a target for notifications know this.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "rfc3339::option")]
+    pub notified: Option<Timestamp>,
     /// The names of the clients of the subject.
     pub affected: Vec<String>,
     /// The other names whose symptoms belong to this problem, and its earlier subjects.
@@ -77,6 +89,25 @@ pub struct Problem {
     pub silence: Option<ActiveSilence>,
 }
 
+/// One name on the path of a problem.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct PathStep {
+    /// The name, with one of its replicas.
+    pub endpoint: SymptomEndpoint,
+    /// What is wrong with it, as a sentence without its subject: `fails 100 % of requests`. Empty if it has no symptom of its own.
+    pub harm: String,
+}
+
+/// A deployment, or new settings of a workload.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ProblemChange {
+    /// Its time.
+    #[serde(with = "rfc3339")]
+    pub at: Timestamp,
+    /// One sentence without a final dot: `shop/db was updated: memory limit 256 MB → 48 MB`.
+    pub text: String,
+}
+
 impl Problem {
     /// An open problem with empty texts and lists.
     #[must_use]
@@ -95,6 +126,9 @@ impl Problem {
             logs: Vec::new(),
             suspects: Vec::new(),
             path: Vec::new(),
+            steps: Vec::new(),
+            changes: Vec::new(),
+            notified: None,
             affected: Vec::new(),
             explains: Vec::new(),
             since,
@@ -103,6 +137,15 @@ impl Problem {
             edges: Vec::new(),
             silence: None,
         }
+    }
+
+    /// Keeps the changes that are nearest to its beginning. A rollout on several hosts counts once.
+    pub(crate) fn add_changes(&mut self, changes: impl IntoIterator<Item = ProblemChange>) {
+        self.changes.extend(changes);
+        self.changes.sort_by_key(|change| change.at.0.abs_diff(self.since.0));
+        let mut seen = BTreeSet::new();
+        self.changes.retain(|change| seen.insert(change.text.clone()));
+        self.changes.truncate(CHANGES_MAX);
     }
 
     /// Whether its cause is that hosts do not respond.

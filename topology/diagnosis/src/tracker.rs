@@ -175,6 +175,18 @@ impl Tracker {
     /// The outage that a [`Problem::reference`] of any peer names. For an ID or a subject, this is its last outage.
     #[must_use]
     pub fn find(&self, reference: &str) -> Option<Problem> {
+        let outage = &self.outages[self.position_of(reference)?];
+        Some(outage.current.clone().unwrap_or_else(|| outage.in_hindsight()))
+    }
+
+    /// Notes the first notification about an outage.
+    pub fn note_notification(&mut self, reference: &str, at: Timestamp) {
+        if let Some(position) = self.position_of(reference) {
+            self.outages[position].best.notified.get_or_insert(at);
+        }
+    }
+
+    fn position_of(&self, reference: &str) -> Option<usize> {
         let (id, seconds) = match reference.split_once('-') {
             _ if !Problem::is_reference(reference) => (id_of(reference), None),
             Some((id, seconds)) => (id.to_owned(), Some(seconds.parse::<u64>().ok()?)),
@@ -189,11 +201,11 @@ impl Tracker {
             outage.best.id == id
                 || outage.best.explains.iter().chain(&outage.best.suspects).any(|name| id_of(name) == id)
         };
-        let candidates = self.outages.iter().rev().filter(is_then).filter(has_id);
-        let outage = candidates.min_by_key(|outage| {
+        let candidates = self.outages.iter().enumerate().rev().filter(|(_, outage)| is_then(outage) && has_id(outage));
+        let (position, _) = candidates.min_by_key(|(_, outage)| {
             seconds.map(|seconds| (outage.best.id != id, seconds.abs_diff(outage.best.since.0 / 1000)))
         })?;
-        Some(outage.current.clone().unwrap_or_else(|| outage.in_hindsight()))
+        Some(position)
     }
 
     /// Takes a problem whose subject has no outage.
@@ -341,7 +353,9 @@ impl Outage {
         let is_recovering = was_fault && problem.basis != Basis::Fault && problem.severity == Severity::Critical;
         self.current = Some(match is_recovering {
             true => self.recovering(&problem.subject, problem),
-            false => Problem { reference: self.best.reference.clone(), ..problem.clone() },
+            false => {
+                Problem { reference: self.best.reference.clone(), notified: self.best.notified, ..problem.clone() }
+            }
         });
         self.has_cause = true;
         self.cause_seen_at = now.at;
@@ -354,6 +368,8 @@ impl Outage {
         if other.severity <= best.severity {
             best.since = best.since.min(other.since);
         }
+        best.notified = best.notified.or(other.notified);
+        best.add_changes(other.changes.iter().cloned());
         // A log is read some seconds after the beginning, when the first symptoms can have gone already.
         if best.logs.is_empty() && other.id == best.id {
             best.logs.clone_from(&other.logs);

@@ -127,6 +127,9 @@ pub struct Problems {
     /// All silences that last, also those without a problem.
     #[serde(default)]
     pub silences: Vec<diagnosis::ActiveSilence>,
+    /// The start of this peer. It does not know the problems of times at which it did not run. Only with the parameter `since`.
+    #[serde(default, rename = "watchedSince", skip_serializing_if = "Option::is_none")]
+    pub watched_since: Option<String>,
 }
 
 /// The response to a request for a silence.

@@ -42,6 +42,7 @@ const SWEEP: Duration = Duration::from_secs(10);
 /// The state of each feature. A feature gets only the parts that it uses.
 #[derive(Clone)]
 pub(crate) struct Features {
+    notified: crate::Notified,
     pub(crate) server: Arc<Server>,
     pub(crate) auth: Arc<Auth>,
     pub(crate) rpc: Arc<Rpc>,
@@ -108,6 +109,7 @@ impl Features {
         let past = Arc::new(PastApi::new(&auth, &rpc, history.clone(), problems.clone()));
         let embed_origins = access.embed_origins.into();
         Self {
+            notified: app.notified,
             queries: Arc::new(QueryApi::new(&auth, &rpc, history.relations.clone())),
             host_api: Arc::new(HostApi::new(&auth, &rpc, host)),
             peer_api: Arc::new(PeerApi {
@@ -154,6 +156,7 @@ impl Features {
             () = self.sweep() => {}
             () = metrics::follow_demand(&self.map.metrics) => {}
             () = self.map.problems.follow(self.server.cluster.clone(), follow_silences) => {}
+            () = self.map.problems.follow_notifications(&self.notified) => {}
             () = clocks::measure_requested(&self.rpc, clock_requests) => {}
         }
     }

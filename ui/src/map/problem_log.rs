@@ -23,6 +23,9 @@ const FILE: &str = "problems.json";
 /// Minimum time between two looks at the cluster.
 const INTERVAL: Duration = Duration::from_secs(2);
 
+/// The references of the open outages that a target of notifications knows, each with the time of its first message.
+pub type Notified = watch::Sender<Vec<(String, Timestamp)>>;
+
 /// The problems that this peer has seen.
 pub struct ProblemLog {
     /// With the beginning of its uptime.
@@ -79,6 +82,16 @@ impl ProblemLog {
             sleep(INTERVAL).await;
             if clusters.changed().await.is_err() {
                 return pending().await;
+            }
+        }
+    }
+
+    /// Notes the times of notifications. Runs until it is dropped.
+    pub(crate) async fn follow_notifications(&self, notified: &Notified) {
+        let mut notified = notified.subscribe();
+        while notified.changed().await.is_ok() {
+            for (reference, at) in notified.borrow().iter() {
+                self.tracker.lock().0.note_notification(reference, *at);
             }
         }
     }

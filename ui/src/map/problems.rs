@@ -48,7 +48,7 @@ fn list(api: &MapApi, shown: &Shown, ended_since: Option<Timestamp>, reference: 
         let open = found
             .as_ref()
             .and_then(|found| problems.into_iter().find(|open| found.until.is_none() && open.id == found.id));
-        return Problems { problems: open.or(found).into_iter().collect(), silences };
+        return Problems { problems: open.or(found).into_iter().collect(), silences, watched_since: None };
     }
     if let Some(since) = ended_since {
         problems.extend(
@@ -59,5 +59,7 @@ fn list(api: &MapApi, shown: &Shown, ended_since: Option<Timestamp>, reference: 
         );
     }
     problems.sort_by_key(|problem| problem.severity);
-    Problems { problems, silences }
+    // A tenant is also watched while its page does not run.
+    let knows_start = ended_since.is_some() && api.stored_problems.is_none();
+    Problems { problems, silences, watched_since: knows_start.then(|| api.server.started.to_string()) }
 }

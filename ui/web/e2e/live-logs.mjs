@@ -13,7 +13,7 @@ const { page, close } = await openBrowser({
   ignoreHTTPSErrors: true,
   viewport: { width: 1440, height: 900 },
 });
-const problems = page.getByRole("dialog", { name: "All problems" });
+const problems = page.getByRole("article");
 const pane = page.getByRole("region", { name: /^Logs: / });
 const line = (text) => pane.locator(".line", { hasText: text });
 const picture = (name) => page.screenshot({ path: screenshot.replace(/\.png$/, `-${name}.png`) });
@@ -21,9 +21,10 @@ const picture = (name) => page.screenshot({ path: screenshot.replace(/\.png$/, `
 async function openProblem(link) {
   await page.goto("about:blank");
   await page.goto(link);
-  await page.getByRole("region", { name: "Problems" }).locator(".more").click();
-  const sentence = problems.getByRole("button", { name: /shop\/api has crashed/ });
-  if ((await sentence.getAttribute("aria-expanded")) === "false") await sentence.click();
+  await page
+    .getByRole("region", { name: "Problems" })
+    .getByRole("button", { name: /shop\/api has crashed/ })
+    .click();
 }
 
 /** Waits until a line is marked, and in the visible part of the pane. */

@@ -28,9 +28,10 @@ import { clickText, waitForTexts } from "./map-texts.mjs";
 import { mock, open, url } from "./mock-fixture.mjs";
 import { MINUTE_MS, MockHistory } from "./mock-history.mjs";
 
-const list = () => page.getByRole("region", { name: "Problems" });
+const list = () => page.getByRole("region", { name: "Problems", exact: true });
 const button = (name) => list().getByRole("button", { name });
-const all = () => page.getByRole("dialog", { name: "All problems" });
+const problemPage = () => page.getByRole("article");
+const part = (name) => page.getByRole("region", { name, exact: true });
 const ago = (minutes) => new Date(Date.now() - minutes * MINUTE_MS).toISOString();
 
 /** The node `redis` was removed, and `api` cannot reach it. */
@@ -83,7 +84,7 @@ test("a problem comes first, and its dead server keeps its place on the map whil
   problems = [removal, warning(removal, "one"), warning(removal, "two")];
   live.remove(live.named(REDIS));
   await refresh();
-  await list().getByText("shop/redis was removed, 5 min ago. shop/api cannot reach it.").waitFor();
+  await list().getByText("shop/redis was removed. shop/api cannot reach it. Began 5 min ago.").waitFor();
   assert.match(await page.title(), /^1 problem, 2 warnings · Containers/);
   await waitForTexts(page, ["redis", "removed", "refused"]);
   await node(API).getByText("redis (refused)").waitFor({ state: "attached" });
@@ -91,19 +92,68 @@ test("a problem comes first, and its dead server keeps its place on the map whil
   assert.deepEqual({ ...others, [REDIS]: placeholder }, before);
 
   await clickText(page, "refused");
-  await all().getByText("shop/api cannot connect to <img src=x>: refused").waitFor();
-  await all().getByText("shop/api, shop/web").waitFor();
+  await problemPage().getByText("shop/api cannot connect to <img src=x>: refused").waitFor();
+  await problemPage().getByText("shop/api, shop/web").waitFor();
   await page.keyboard.press("Escape");
   assert.equal(await list().getByText("is paused").count(), 0);
   await button("+ 2 more").click();
-  await all().getByRole("button", { name: "two is paused" }).waitFor();
+  await part("Open").getByRole("button", { name: "two is paused" }).waitFor();
   await assertAccessible();
+  await page.getByRole("button", { name: "Back to the map" }).click();
 
   problems = [];
   await refresh();
   await list().waitFor({ state: "detached" });
   await waitForNodes(SHOP.filter((label) => label !== REDIS));
   assert.match(await page.title(), /^Containers/);
+});
+
+test("the link of a problem tells its story after its end, also as Markdown and on a phone", async () => {
+  const address = await demo();
+  const nodes = await nodesOf(address);
+  const ended = outage(nodes[API], nodes[REDIS], {
+    reference: "redis-1",
+    since: ago(30),
+    notified: ago(29),
+    until: ago(20),
+    suspects: ["shop/redis", "shop/dns"],
+    changes: [{ at: ago(31), text: "shop/redis was updated: memory limit 256 MB → 48 MB" }],
+    steps: [
+      { endpoint: partyOf("shop/redis", nodes[REDIS]), harm: "was removed" },
+      { endpoint: partyOf("shop/api", nodes[API]), harm: "fails 100 % of requests" },
+    ],
+  });
+  await editJson(/api\/problems\?(reference=redis-1|since)/, (body) => (body.problems = [ended]));
+  await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+  await page.goto(`${address}#/?problem=redis-1`);
+  assert.match(await part("Timeline").innerText(), /48 MB[^]*first symptom[^]*notification[^]*ends/);
+  assert.match(await part("From the cause to its users").innerText(), /shop\/redis[^]*shop\/api\s+fails 100/);
+  await assertAccessible();
+  await page.getByRole("button", { name: "Copy as Markdown" }).click();
+  await page.getByText("Copied the problem").waitFor();
+  const markdown = await page.evaluate(() => navigator.clipboard.readText());
+  assert.match(markdown, /^# Critical: shop\/redis was removed\n[^]*\\<img src=x\\>[^]*- shop\/dns\n/);
+
+  await page.setViewportSize({ width: 390, height: 800 });
+  assert.ok(await problemPage().evaluate(({ scrollWidth, clientWidth }) => scrollWidth <= clientWidth));
+  await page.getByRole("button", { name: "Back to the map" }).click();
+  await page.getByRole("button", { name: "All is well" }).click();
+  await page.getByText("has seen no problem since").waitFor();
+  await part("Past problems").getByRole("button", { name: "lasted 10 min" }).waitFor();
+  await page.goto(`${address}#/?problem=0123456789abcdef-1`);
+  await page.getByText("does not know that problem").waitFor();
+});
+
+test("the edges of the whole failing path are marked", async () => {
+  const address = await demo();
+  const nodes = await nodesOf(address);
+  const removal = outage(nodes[API], nodes[REDIS], { explains: ["shop/api"] });
+  await editJson("**/api/problems*", (body) => (body.problems = [removal]));
+  await openDemo("", address);
+  await node(WEB)
+    .getByText(/api.* \(affected\)/)
+    .waitFor({ state: "attached" });
+  assert.doesNotMatch(await node(API).textContent(), /affected/);
 });
 
 test("the details of an affected container have its problem, and not those of others", async () => {
@@ -114,7 +164,7 @@ test("the details of an affected container have its problem, and not those of ot
   await openDemo("", address);
   await select(WEB);
   const problems = panel(WEB).getByRole("list", { name: "Problems" }).getByRole("listitem");
-  assert.match(await problems.innerText(), /shop\/redis was removed, 5 min ago. shop\/api cannot reach it/);
+  assert.match(await problems.innerText(), /shop\/redis was removed. shop\/api cannot reach it/);
   await assertAccessible();
 });
 
@@ -132,7 +182,7 @@ test("a problem offers the logs, and a start only to a role that may start conta
   await button("Start").waitFor({ state: "detached" });
 });
 
-test("the timeline marks problems, the past has its own, and one click compares with the time before", async () => {
+test("the timeline marks problems, the past has its own, and a problem compares with the time before", async () => {
   const [history, ui] = [new MockHistory(mock), historyOf(page)];
   const ended = outageOfMock({ summary: "shop/redis was stopped", since: ago(30), until: ago(20) });
   mock.problems = [outageOfMock(), ended];
@@ -148,9 +198,12 @@ test("the timeline marks problems, the past has its own, and one click compares 
   await list().getByText(ended.summary).waitFor();
   await ui.button("Back to live").click();
   await list().getByText("was removed").waitFor();
-  await button("What changed").click();
+  await button("Details").click();
+  await page.getByRole("button", { name: "Compare the map" }).click();
   await ui.waitForTime(sinceMs - MINUTE_MS);
   await ui.node("redis").and(page.locator('[data-mark="gone"]')).waitFor({ state: "attached" });
+  // The charts have looked for the removed container.
+  ignoreErrors("status of 404");
 });
 
 test("the page works with a peer that knows no problems", async () => {

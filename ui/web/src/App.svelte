@@ -39,7 +39,7 @@
 
   const { isHosted } = $derived(account);
   const hasCharts = $derived(session.setting("charts") !== "");
-  const { mode, screen } = $derived(session);
+  const { mode, screen, openProblem } = $derived(session);
   const context = $derived({ session, map, theme, account, panes });
   const panel = $derived(session.state.view.panel);
 
@@ -108,16 +108,22 @@
     {#if account.isShutOut}<ShutOut {account} />{/if}
   {/if}
   {#if !account.isShutOut}
-    {#if problems.length > 0 && screen !== "embed"}
-      {#await import("./problems/ProblemList.svelte") then { default: ProblemList }}
-        <ProblemList {session} {account} {panes} nowMs={shownMs} />
+    {#if problems.length > 0 && screen !== "embed" && openProblem === ""}
+      {#await import("./problems/ProblemBanner.svelte") then { default: ProblemBanner }}
+        <ProblemBanner {session} {account} {panes} nowMs={shownMs} />
       {:catch}
         <Outdated />
       {/await}
     {/if}
     <!-- The map stays in the page while another view is shown, so that it is the same when the user returns. -->
-    <main class:hides-map={mode !== "map"}>
-      {#if mode === "table"}
+    <main class:hides-map={mode !== "map" || openProblem !== ""}>
+      {#if openProblem !== ""}
+        {#await import("./problems/page/ProblemsPane.svelte") then { default: ProblemsPane }}
+          {#key openProblem}<ProblemsPane {context} nowMs={peerNowMs} />{/key}
+        {:catch}
+          <Outdated />
+        {/await}
+      {:else if mode === "table"}
         {#await import("./table/TablePane.svelte") then { default: TablePane }}
           <TablePane {session} {covered} nowMs={shownMs} />
         {:catch}

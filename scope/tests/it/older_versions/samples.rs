@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::mem::discriminant;
 
-use diagnosis::{ActiveSilence, Basis, Kind, KindClass, Problem, ProblemEdge, Severity};
+use diagnosis::{ActiveSilence, Basis, Kind, KindClass, PathStep, Problem, ProblemChange, ProblemEdge, Severity};
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{
     Change, ChangeAction, CompleteSet, ContainerExit, ContainerHealth, Degradation, Dependency, Difference, Edit,
@@ -265,6 +265,9 @@ pub(super) fn problem() -> Problem {
         basis: Basis::Fault,
         suspects: vec![subject.clone(), client.name.clone()],
         path: vec![subject.clone(), client.name.clone()],
+        steps: vec![PathStep { endpoint: server.clone(), harm: "is paused".to_owned() }],
+        changes: vec![ProblemChange { at: from, text: "shop/db was updated".to_owned() }],
+        notified: Some(from),
         explains: vec![client.name.clone()],
         subject: subject.clone(),
         summary: "shop/db is paused".to_owned(),

@@ -11,7 +11,7 @@ use super::graph::{Graph, KnownLog, Node, Reached};
 use super::incident::Incident;
 use super::rules::{EFFECT_LATER_MS, Reason, hides};
 use super::{BEFORE_CHANGE_MS, is_within};
-use crate::problem::{LIST_MAX, Problem, ProblemEdge, QuotedLog, Severity};
+use crate::problem::{LIST_MAX, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity};
 use crate::statement::{Kind, KindClass, Weight};
 use crate::wording::{cut, listed};
 
@@ -48,20 +48,24 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
     let edges = BTreeSet::from_iter(
         incident.findings(graph).filter(|finding| finding.severity.is_some()).filter_map(Finding::edge),
     );
-    Problem {
+    let changes = Vec::from_iter(path.iter().chain(&suspects).flat_map(|name| description.changes_of(name)));
+    let mut problem = Problem {
         basis: incident.cause.basis(),
         summary: cut(summary + &description.cause_in_log(kind).unwrap_or_default()),
         impact: cut(description.impact(&edges, &affected, &path)),
         evidence: names(description.evidence(&logs)),
         logs: logs.iter().map(|(name, log)| quoted(name, log)).collect(),
         suspects: names(suspects),
+        steps: path.iter().take(LIST_MAX).map(|name| description.step(name)).collect(),
         path: names(path),
         affected: names(affected),
         explains: names(incident.members.iter().copied().filter(|member| member != subject)),
         parties: description.parties().into_iter().take(LIST_MAX).collect(),
         edges: edges.into_iter().take(LIST_MAX).cloned().collect(),
         ..Problem::new(&cut(subject.clone()), kind, severity, since)
-    }
+    };
+    problem.add_changes(changes);
+    problem
 }
 
 fn quoted(name: &str, KnownLog { host, note, .. }: &KnownLog) -> QuotedLog {
@@ -320,6 +324,24 @@ impl<'g> Description<'g> {
             way.insert(0, self.subject);
         }
         way
+    }
+
+    fn step(&self, name: &str) -> PathStep {
+        let effect = self.incident.members.contains(&name).then(|| self.effect(name)).flatten();
+        let replica = effect.map(|effect| &effect.subject).or_else(|| self.graph.find(name)?.1.endpoint.as_ref());
+        let endpoint = SymptomEndpoint {
+            name: cut(name.to_owned()),
+            host: replica.and_then(|replica| replica.host.clone()),
+            container: replica.and_then(|replica| replica.container.clone()),
+        };
+        PathStep { endpoint, harm: effect.map(|effect| cut(effect.statement.predicate.clone())).unwrap_or_default() }
+    }
+
+    fn changes_of(&self, name: &str) -> Vec<ProblemChange> {
+        let changes = self.graph.find(name).into_iter().flat_map(|(_, node)| &node.changes);
+        changes
+            .map(|change| ProblemChange { at: change.at, text: cut(format!("{name} was {}", change.text)) })
+            .collect()
     }
 
     /// The shortest way from a node to each client that is harmed.

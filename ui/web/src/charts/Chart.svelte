@@ -4,7 +4,7 @@
   import { shareOf, type Span } from "../history/axis";
   import { valueTicks } from "../metrics/round";
   import { formatMetric } from "../model/format";
-  import type { Metric } from "../protocol/protocol";
+  import type { Metric, NodeSummary } from "../protocol/protocol";
   import { sampleAt } from "../panels/sparkline";
   import type { Palette } from "../appearance/palette";
   import IconButton from "../kit/IconButton.svelte";
@@ -15,7 +15,7 @@
   import { chartStrings } from "./strings";
 
   interface Props {
-    feed: Feed;
+    feed: Pick<Feed, "isLoaded" | "note" | "marks"> & { node: Pick<NodeSummary, "label" | "parents"> | null };
     metric: Pick<Metric, "label" | "format">;
     series: Series;
     span: Span;
@@ -25,7 +25,7 @@
     /** Whether this chart has the labels of the time axis. */
     hasTimes: boolean;
     onopen: () => void;
-    onclose: () => void;
+    onclose?: () => void;
   }
   let { feed, metric, series, span, cursorMs, palette, hasTimes, onopen, onclose }: Props = $props();
 
@@ -83,13 +83,13 @@
       >{sample ? formatMetric(format, sample.value) : feed.isLoaded ? chartStrings.noValue : ""}</span
     >
     <span class="note truncate" role="status" title={feed.note}>{feed.note}</span>
-    <IconButton
-      icon="close"
-      label={chartStrings.close(metric.label, nodeLabel)}
-      size={13}
-      class="not-on-screens"
-      onclick={onclose}
-    />
+    {#if onclose}<IconButton
+        icon="close"
+        label={chartStrings.close(metric.label, nodeLabel)}
+        size={13}
+        class="not-on-screens"
+        onclick={onclose}
+      />{/if}
   </div>
   <div class="plot" bind:clientWidth={width} bind:clientHeight={height}>
     <div class="canvas" role="img" aria-label={summary} bind:this={parent}></div>

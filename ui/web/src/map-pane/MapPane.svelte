@@ -195,9 +195,9 @@
   function select(what: MapElement | null): void {
     const isCard = what !== null && "id" in what && session.partOfCard(what.id) !== "";
     if (isCard) hovered = null;
-    const problemId = what && !isCard && problemOf(what);
+    const reference = what && !isCard && problemOf(what);
     if (what === null) session.go.closeAll();
-    else if (problemId && !session.isChoosingPath) session.openProblem = problemId;
+    else if (reference && !session.isChoosingPath) session.go.openProblem(reference);
     else if ("id" in what) session.go.choose(what.id);
     else if ("source" in what) selectEdge(what);
     else if (!isOpen(what.title)) session.go.enter(partOf(grouping, what.title));
@@ -208,7 +208,7 @@
     const ends = "source" in what ? [what.source, what.target] : "id" in what ? [what.id] : [];
     const isClicked = (ids: readonly string[]): boolean =>
       ids.length === ends.length && ids.every((id, i) => session.standInOf(id) === ends[i]);
-    return session.overlay?.owners.find(({ ids }) => isClicked(ids))?.problemId;
+    return session.overlay?.owners.find(({ ids }) => isClicked(ids))?.reference;
   }
 
   /** Only edges between single nodes have details of their own. The details of an end list all its connections. */

@@ -49,9 +49,12 @@ export function* foldMarks(marks: ChangeMarks, folding: Folding, graph: Graph): 
     if (from === undefined || to === undefined) return;
     const folded = edgeKey(from, to);
     const reason = marks.reasons?.get(key);
-    if (reason !== undefined) reasons.set(folded, reason);
+    if (reason !== undefined && (reason !== AFFECTED || !reasons.has(folded))) reasons.set(folded, reason);
     const others = edges.get(folded) ?? (folded !== key && hasUnmarkedEdge(from, to) ? "changed" : mark);
     edges.set(folded, [mark, others].includes("missing") ? "missing" : mark === others ? mark : "changed");
   });
   return { nodes, edges, ...(reasons.size > 0 && { reasons }) };
 }
+
+/** The reason of an edge that fails only as a result. It has no label, so that the labels lead to the cause. */
+export const AFFECTED = "affected";

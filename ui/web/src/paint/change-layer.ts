@@ -3,7 +3,7 @@
  * distinguish them. The page loads this file when it has the first marks.
  */
 import { edgeKey, overlap, type Bounds, type Point } from "../layout/geometry";
-import type { ChangeMark, ChangeMarks } from "../model/change-marks";
+import { AFFECTED, type ChangeMark, type ChangeMarks } from "../model/change-marks";
 import type { SceneNode } from "../scene/elements";
 import type { ChangeLayer, Frame } from "./frame";
 import { drawCurves } from "./lines";
@@ -118,7 +118,9 @@ function drawEdgeSymbols(
     return undefined;
   };
   for (const edge of edges.filter((one) => !isPale(frame, one))) {
-    const reason = radius < REASON_RADIUS ? undefined : reasons?.get(edgeKey(edge.from.id, edge.to.id));
+    const failure = reasons?.get(edgeKey(edge.from.id, edge.to.id));
+    if (failure === AFFECTED) continue;
+    const reason = radius < REASON_RADIUS ? undefined : failure;
     const ofReason =
       reason && place(edge, textWidth(ctx, labelFont(REASON_PX), reason) + REASON_PX, REASON_PX + 4);
     const ofSymbol = !ofReason && place(edge, 2 * SYMBOL_PX, 2 * SYMBOL_PX);

@@ -17,10 +17,9 @@
     panes: Panes;
     problem: Problem;
     log: QuotedLog;
-    /** Runs before the log opens. */
-    onleave: () => void;
+    onread: (quote: Quote) => void;
   }
-  let { session, account, panes, problem, log, onleave }: Props = $props();
+  let { session, account, panes, problem, log, onread }: Props = $props();
 
   let quote = $state.raw<Quote>();
   const target = $derived(session.screen === "" ? containerOf(log, session, account) : null);
@@ -32,10 +31,13 @@
     void readQuote(untrack(() => log)).then((next) => asked === version && (quote = next));
   });
 
+  $effect(() => {
+    if (quote) onread(quote);
+  });
+
   function open(target: Target, time: string): void {
     const { reference } = problem;
     panes.open({ action: "logs", target, command: [], problem: { reference, time } });
-    onleave();
   }
 </script>
 

@@ -2,8 +2,8 @@
 <script lang="ts">
   import Icon from "../kit/Icon.svelte";
   import ShowMore from "../kit/ShowMore.svelte";
-  import { formatAge } from "../model/format";
   import type { Problem } from "./problems";
+  import ProblemSentence from "./ProblemSentence.svelte";
   import { problemStrings } from "./strings";
 
   interface Props {
@@ -22,16 +22,10 @@
 {#if problems.length > 0}
   <div>
     <ul aria-label={problemStrings.problems}>
-      {#each all ? problems : problems.slice(0, SHOWN) as { id, isCritical, summary, impact, sinceMs } (id)}
-        <li class="notice caution" class:critical={isCritical}>
+      {#each all ? problems : problems.slice(0, SHOWN) as problem (problem.id)}
+        <li class="notice caution" class:critical={problem.isCritical}>
           <Icon name="warn" size={14} />
-          <span>
-            <span class="hidden-visually"
-              >{isCritical ? problemStrings.critical : problemStrings.warning}</span
-            >
-            <b>{summary}</b>, {problemStrings.ago(formatAge(nowMs - sinceMs))}.
-            {impact && `${impact}.`}
-          </span>
+          <span><ProblemSentence {problem} {nowMs} /></span>
         </li>
       {/each}
     </ul>

@@ -1,34 +1,28 @@
-<!-- The next steps for a problem: its logs, the comparison with the time before, and the start of its container. -->
+<!-- The next steps for a problem: its logs, and the start of its container. -->
 <script lang="ts">
   import type { Account } from "../account.svelte";
   import { jobs } from "../control/jobs.svelte";
   import type { Panes } from "../control/panes.svelte";
-  import { parseOverview } from "../history/overview";
-  import { MINUTE_MS, rfc3339 } from "../history/times";
+  import { rfc3339 } from "../history/times";
   import Prose from "../kit/Prose.svelte";
   import { parseActions, type Action, type Target } from "../control/control";
   import { containerOf, readQuote } from "./logs";
   import type { Problem } from "./problems";
-  import { get, pathUrl, poll, request } from "../net/api";
+  import { get, poll } from "../net/api";
   import { actionsUrl } from "../net/control";
   import type { Session } from "../session";
-  import { problemStrings } from "./strings";
 
   interface Props {
     session: Session;
     account: Account;
     panes: Panes;
     problem: Problem;
-    /** Whether there is room for only two buttons. Then the comparison gives way to the logs and the start. */
+    /** Whether it shares one row with the sentence of the problem. */
     isShort?: boolean;
-    /** Runs before the logs or the comparison open. */
-    onleave?: () => void;
   }
-  let { session, account, panes, problem, isShort = false, onleave }: Props = $props();
+  let { session, account, panes, problem, isShort = false }: Props = $props();
 
   const ACTIONS_INTERVAL_MS = 5000;
-  /** A cause, such as a deployment, comes a moment before the first symptom. */
-  const BEFORE_MS = MINUTE_MS;
 
   /** The container of the subject, if the page can control it. */
   const target = $derived.by(() => {
@@ -64,27 +58,12 @@
     const target = (log && containerOf(log, session, account)) ?? subject;
     const { reference, sinceMs } = problem;
     const quoted = log && (await readQuote(log)).messages[0];
-    onleave?.();
     panes.open({
       action: "logs",
       target,
       command: [],
       problem: { reference, time: quoted?.time ?? rfc3339(sinceMs) },
     });
-  }
-
-  /** The history can begin after the problem. Only the peer knows its first and its last moment. */
-  async function compare(): Promise<void> {
-    onleave?.();
-    const beforeMs = problem.sinceMs - BEFORE_MS;
-    const period = { from: rfc3339(beforeMs), to: rfc3339(problem.sinceMs), step: "60" };
-    const outcome = await request("GET", pathUrl(document.baseURI, "api/history", period));
-    const overview = outcome.ok ? parseOverview(outcome.body, Boolean(session.state.peer?.fileEnd)) : null;
-    const { fromMs = 0, toMs = Date.now() + session.state.clockOffsetMs } = overview?.reach ?? {};
-    session.go.setMoments(
-      { at: rfc3339(Math.max(fromMs, beforeMs)), compare: session.moment || rfc3339(toMs) },
-      "push",
-    );
   }
 </script>
 
@@ -97,11 +76,6 @@
       aria-disabled={isOff}
       title={logs.isAllowed ? undefined : logs.reason}
       onclick={() => isOff || openLogs(target)}>{logs.label}</button
-    >
-  {/if}
-  {#if session.hasPast && !(isShort && target && logs && start)}
-    <button type="button" class="button" title={problemStrings.whatChangedHint} onclick={compare}
-      >{problemStrings.whatChanged}</button
     >
   {/if}
   {#if target && start}

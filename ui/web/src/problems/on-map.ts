@@ -3,7 +3,7 @@
  * adds them, so the layout places them like all others.
  */
 import { edgeKey } from "../layout/geometry";
-import type { ChangeMarks } from "../model/change-marks";
+import { AFFECTED, type ChangeMarks } from "../model/change-marks";
 import { COLLECTION_VIEWS, workloadOf } from "../model/collections";
 import { groupOf } from "../overview/grouping";
 import { CONTAINER, HOST, HOST_WORKLOAD } from "../control/pane";
@@ -23,8 +23,8 @@ export interface ProblemOverlay {
   additions: Map<string, Addition>;
   /** Why each edge fails, by {@link edgeKey}. */
   failures: Map<string, string>;
-  /** The problem of each placeholder, and of each failing edge. `ids` has the placeholder, or both ends of the edge. */
-  owners: { ids: string[]; problemId: string }[];
+  /** The reference of the problem of each placeholder, and of each failing edge. `ids` has the placeholder, or both ends of the edge. */
+  owners: { ids: string[]; reference: string }[];
 }
 
 /** A node of other views is a group, whose other members can be well. */
@@ -78,6 +78,7 @@ export function overlayOf(
     if (host !== "") hostNames.set(host, groupOf(node, "host"));
   }
 
+  const outsiders = [...nodes.values()].filter(({ shape }) => shape === "cloud").map(({ id }) => id);
   const collections = COLLECTION_VIEWS.includes(topologyId) ? new CollectionIndex(nodes) : null;
 
   const find = (party: SymptomEndpoint, withReplicas = true): string[] => {
@@ -104,7 +105,7 @@ export function overlayOf(
       found.length === 0 && placeholderOf(party, hostNames.get(party.host) ?? "", problem.kind, topologyId);
     if (!node) return found;
     overlay.placeholders.set(node.id, node);
-    overlay.owners.push({ ids: [node.id], problemId: problem.id });
+    overlay.owners.push({ ids: [node.id], reference: problem.reference });
     return [node.id];
   };
   /** Only critical problems add a placeholder for their subject. */
@@ -128,6 +129,21 @@ export function overlayOf(
     overlay.additions.set(id, addition);
   };
 
+  /** Marks the edges to each server that fails as a result. */
+  const markEffects = ({ steps, explains, affected }: Problem): void => {
+    const named = (name: string): string[] => find({ name, host: "", container: "" });
+    const mark = (clients: string[], server: string): void => {
+      const servers = new Set(named(server));
+      for (const from of clients)
+        for (const to of nodes.get(from)?.adjacency ?? [])
+          if (servers.has(to) && !overlay.failures.has(edgeKey(from, to)))
+            overlay.failures.set(edgeKey(from, to), AFFECTED);
+    };
+    steps.slice(1).forEach(({ name }, i) => mark(named(name), steps[i]?.name ?? ""));
+    const clients = [...affected.flatMap(named), ...outsiders];
+    for (const server of explains) if (affected.includes(server)) mark(clients, server);
+  };
+
   for (const problem of problems) {
     const troubled = problem.parties.flatMap((party) => findTroubled(party, problem));
     for (const name of isDegraded(problem) ? problem.affected : [])
@@ -146,9 +162,10 @@ export function overlayOf(
         if (overlay.failures.has(edgeKey(from, to))) continue;
         add(from, "adjacency", to);
         overlay.failures.set(edgeKey(from, to), inWords(failure));
-        overlay.owners.push({ ids: [from, to], problemId: problem.id });
+        overlay.owners.push({ ids: [from, to], reference: problem.reference });
       }
     }
+    if (problem.isCritical && topologyId !== "hosts") markEffects(problem);
     for (const id of troubled) add(id, problem.isCritical ? "troubles" : "warnings", inWords(problem.kind));
   }
   return overlay;

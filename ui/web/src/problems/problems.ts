@@ -38,6 +38,18 @@ export interface QuotedLog extends SymptomEndpoint {
   count: number;
 }
 
+/** One name on the way from the cause to the outermost client. */
+export interface PathStep extends SymptomEndpoint {
+  /** What is wrong with it, as a sentence without its subject. Empty if it has no symptom of its own. */
+  harm: string;
+}
+
+/** Something that has happened, as a sentence without a final dot. */
+export interface ProblemEvent {
+  atMs: number;
+  text: string;
+}
+
 export interface Problem {
   id: string;
   reference: string;
@@ -55,6 +67,12 @@ export interface Problem {
   /** The names that can be the cause, beginning with the subject. Empty if scope is sure. */
   suspects: string[];
   affected: string[];
+  /** The other names whose symptoms belong to it. */
+  explains: string[];
+  steps: PathStep[];
+  /** The changes on its path. The one nearest to its beginning is first. */
+  changes: ProblemEvent[];
+  notifiedMs: number | null;
   /** By the peer's clock. */
   sinceMs: number;
   /** `null` while the problem lasts. */
@@ -66,10 +84,24 @@ export interface Problem {
 
 export const NO_PROBLEMS: readonly Problem[] = [];
 
+/** In place of a reference in the address, this opens the list of problems. */
+export const ALL_PROBLEMS = "all";
+
 const parseParty = withId("name", (f: Fields<"SymptomEndpoint">): SymptomEndpoint => ({
   name: shownText(f.name),
   host: text(f.host),
   container: text(f.container),
+}));
+
+function parseStep(raw: unknown): PathStep | null {
+  const f = fields<"PathStep">(raw);
+  const endpoint = parseParty(f?.endpoint);
+  return endpoint && { ...endpoint, harm: shownText(f?.harm) };
+}
+
+const parseChange = withId("text", (f: Fields<"ProblemChange">): ProblemEvent => ({
+  atMs: timestamp(f.at) ?? 0,
+  text: shownText(f.text),
 }));
 
 function parseEdge(raw: unknown): FailingEdge | null {
@@ -109,6 +141,10 @@ const parseOne = withId("id", (f: Fields<"Problem">, id): Problem => ({
   logs: list(f.logs, parseLog),
   suspects: list(f.suspects, shownText),
   affected: list(f.affected, shownText),
+  explains: list(f.explains, shownText),
+  steps: list(f.steps, parseStep),
+  changes: list(f.changes, parseChange),
+  notifiedMs: timestamp(f.notified),
   sinceMs: timestamp(f.since) ?? 0,
   untilMs: timestamp(f.until),
   parties: list(f.parties, parseParty),

@@ -1,5 +1,7 @@
-/** The texts of the list of problems. */
-import { DAY_MS, HOUR_MS } from "../history/times";
+/** The texts about problems. */
+import { DAY_MS, formatMoment, HOUR_MS } from "../history/times";
+import { formatAge } from "../model/format";
+import type { Problem } from "./problems";
 
 export const SILENCE_DURATIONS = [
   ["1 hour", HOUR_MS],
@@ -10,25 +12,47 @@ export const SILENCE_DURATIONS = [
 
 export const problemStrings = {
   problems: "Problems",
-  critical: "Critical:",
-  warning: "Warning:",
-  ago: (age: string): string => `${age} ago`,
+  severity: ({ isCritical }: Problem): string => (isCritical ? "Critical" : "Warning"),
+  when: ({ sinceMs, untilMs }: Problem, nowMs: number): string =>
+    untilMs === null
+      ? `Began ${formatAge(nowMs - sinceMs)} ago`
+      : `Began ${formatMoment(sinceMs, nowMs)}, and lasted ${formatAge(untilMs - sinceMs)}`,
   all: "All problems",
-  ended: "Past problems",
+  close: "Back to the map",
+  open: "Open",
+  silencedTitle: "Silenced",
+  past: "Past problems",
+  ended: "Ended",
+  allWell: "All is well",
+  wellSince: (moment: string): string => `scope has seen no problem since ${moment}.`,
   noneEnded: "No problem has ended yet.",
-  lasted: (start: string, length: string): string => `${start}, for ${length}`,
+  loading: "Loading…",
+  unknown: "This host does not know that problem. It is too old, or the peer did not run at that time.",
+  path: "From the cause to its users",
+  cause: "cause",
+  probableCause: "probable cause",
+  timeline: "Timeline",
+  firstSymptom: "The first symptom appears",
+  notified: "A notification is sent",
+  repaired: "The problem ends",
+  noChanges: "scope has seen no deployment and no new settings on this path in the day before.",
+  distance: (ms: number): string => `${formatAge(Math.abs(ms))} ${ms > 0 ? "after" : "before"}`,
+  charts: "Around its beginning",
+  showOnMap: "Show on the map",
+  copy: "Copy as Markdown",
+  copied: "Copied the problem as Markdown.",
+  notCopied: "The browser does not allow copying.",
   more: (count: number): string => `+ ${count} more`,
   details: "Details",
-  since: "Since",
   evidence: "Evidence",
   log: (name: string): string => `Log of ${name}`,
   logHidden: "A line of this log probably says why, but it cannot be shown.",
   logTrace: "Stack trace",
   logOpen: "Show in the log",
-  suspects: "Suspects",
+  suspects: "Other suspects",
   affected: "Affected",
   whatChanged: "What changed",
-  whatChangedHint: "Compare the map with the time before the problem",
+  compare: "Compare the map with the time before",
   silence: "Silence",
   silenceHint: (subject: string): string => `Send no notifications about ${subject} for a time`,
   silenceFor: "Silence for",

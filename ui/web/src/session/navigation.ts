@@ -41,7 +41,7 @@ export class Navigation {
 
   openTopology(topologyId: string): void {
     const { view } = this.store.state;
-    if (topologyId === view.topologyId) return;
+    if (topologyId === view.topologyId) return this.openProblem("");
     this.remembered = { ...this.remembered, [view.topologyId]: view.options };
     const related =
       this.store.family?.id === topologyId ||
@@ -148,7 +148,7 @@ export class Navigation {
   correctUrl(): void {
     const view = parseHash(location.hash);
     const settled = this.withTopology(view);
-    if (settled !== view) this.navigate(settled, "replace");
+    if (settled !== view) this.navigate(settled, "correct");
   }
 
   /** Replaces the whole view. */
@@ -163,6 +163,13 @@ export class Navigation {
   setSetting(name: Setting, value: string, how: "push" | "replace" = "replace"): void {
     const { view } = this.store.state;
     this.navigate({ ...view, settings: { ...view.settings, [name]: value } }, how);
+  }
+
+  /** Covers the map with a problem. An empty reference shows the map again. */
+  openProblem(reference: string): void {
+    const { view } = this.store.state;
+    if (reference === this.store.openProblem) return;
+    this.navigate({ ...view, cards: [], settings: { ...view.settings, problem: reference } });
   }
 
   /** Changes the order or the columns of the table. */
@@ -229,11 +236,16 @@ export class Navigation {
     this.navigate({ ...this.store.state.view, ...moments }, how);
   }
 
-  private navigate(wanted: View, how: "push" | "replace" = "push"): void {
+  private navigate(wanted: View, how: "push" | "replace" | "correct" = "push"): void {
     // A path belongs to the node at which it begins.
     const pathTo = sameCard(topCard(wanted), this.store.card) ? wanted.pathTo : "";
+    // A problem would cover the result of each of these choices.
+    const leavesProblem = (["topologyId", "mode", "query", "at", "focus"] as const).some(
+      (key) => wanted[key] !== this.store.state.view[key],
+    );
     const view = {
       ...wanted,
+      settings: leavesProblem && how !== "correct" ? { ...wanted.settings, problem: "" } : wanted.settings,
       pathTo,
       onlyUnused: wanted.onlyUnused && !wanted.onlyFound,
       spot: layoutOf(wanted) === layoutOf(this.store.state.view) ? wanted.spot : "",

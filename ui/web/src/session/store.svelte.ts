@@ -103,8 +103,8 @@ export class Store {
   liveMarks = $state.raw<ChangeMarks | null>(null);
   /** What the problems add to the map. */
   readonly overlay = $derived(this.model.overlay);
-  /** The id of the problem whose evidence is open. Empty if there is none. */
-  openProblem = $state("");
+  /** The reference of the problem that covers the map, or `ALL_PROBLEMS`. Empty if there is none. */
+  readonly openProblem = $derived(this.setting("problem"));
   /** The marks that the map shows. */
   readonly marks = $derived(this.changeMarks ?? withFailures(this.liveMarks, this.overlay));
   /** The names of the missing edges. */

@@ -4,6 +4,7 @@
   import Icon from "../kit/Icon.svelte";
   import Outdated from "../kit/Outdated.svelte";
   import Popover from "../kit/Popover.svelte";
+  import { ALL_PROBLEMS } from "../problems/problems";
   import { NO_PEERS } from "../protocol/peer-counts";
   import { sourceProblems } from "../protocol/sources";
   import type { Session } from "../session";
@@ -43,6 +44,9 @@
     ].filter(Boolean);
   });
   const isWrong = $derived(silent > 0 || faults.length > 0);
+  const isAllWell = $derived(
+    link.status === "live" && !session.isPast && silent === 0 && session.state.problems.length === 0,
+  );
   /** The time strip names a past moment. */
   const status = $derived.by(() => {
     if (session.isPast) return "";
@@ -67,6 +71,16 @@
         <button type="button" class="pill caution" onclick={() => session.requests.retryNow()}
           >{viewStrings.retryNow}</button
         >
+      {/if}
+      {#if isAllWell}
+        <button
+          type="button"
+          class="bar-button"
+          title={viewStrings.allWellHint}
+          onclick={() => session.go.openProblem(ALL_PROBLEMS)}
+        >
+          <Icon name="check" size={13} />{viewStrings.allWell}
+        </button>
       {/if}
       {#if session.state.probes}
         <button

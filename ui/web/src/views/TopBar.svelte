@@ -47,10 +47,6 @@
   {#if !account.isShutOut}
     <SearchBox {session} />
     <ViewMenu {context} />
-    {#if account.isHosted}
-      {#await import("../problems/EndedProblems.svelte") then { default: EndedProblems }}<EndedProblems
-        />{/await}
-    {/if}
     {#if session.hasChanges}
       <button
         type="button"

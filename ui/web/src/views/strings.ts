@@ -177,6 +177,8 @@ export const viewStrings = {
   live: "Live",
   liveWithoutSockets: "Live, but a proxy blocks WebSockets, so logs and terminals do not work",
   retryIn: (seconds: number): string => (seconds > 0 ? `Reconnecting in ${seconds} s` : "Reconnecting…"),
+  allWell: "All is well",
+  allWellHint: "No problem is open. Show the past ones",
   retryNow: "Retry now",
 
   hosts: (hosts: number): string => plural(hosts, "host", "hosts"),

@@ -23,6 +23,24 @@ fn a_deployment_behind_opaque_edges_is_probably_the_cause() {
 }
 
 #[test]
+fn a_problem_has_the_harm_and_the_changes_of_its_path() {
+    let mut shop = busy_shop();
+    shop.change(API, |api| api.limits = Some(Default::default()));
+    shop.deploy(ADMIN);
+    shop.pass(200);
+    shop.deploy(PAYMENT);
+    shop.hurt_customers();
+    shop.pass(60);
+    let problem = shop.problem();
+    assert_eq!(
+        Vec::from_iter(problem.changes.iter().map(|change| &change.text)),
+        ["shop/payment was replaced: image payment:1 → payment:2", "shop/api was updated: memory limit 48 MB → none"]
+    );
+    let last = problem.steps.last().expect("a path");
+    assert_eq!((&*last.endpoint.name, &*last.harm), ("shop/web", "fails 50 % of requests"));
+}
+
+#[test]
 fn a_change_explains_only_harm_that_follows_at_once() {
     check(&[
         (

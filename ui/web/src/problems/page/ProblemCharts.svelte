@@ -1,0 +1,61 @@
+<!-- The charts from some minutes before a problem until some minutes after its beginning. -->
+<script lang="ts">
+  import { untrack } from "svelte";
+  import Chart from "../../charts/Chart.svelte";
+  import { STORED_INTERVAL_MS } from "../../history/charts";
+  import { MINUTE_MS } from "../../history/times";
+  import { poll } from "../../net/api";
+  import type { Session } from "../../session";
+  import type { Theme } from "../../theme.svelte";
+  import type { Problem } from "../problems";
+  import { problemStrings } from "../strings";
+  import { chartsOf, type ProblemChart } from "./charts";
+
+  interface Props {
+    session: Session;
+    theme: Theme;
+    problem: Problem;
+    nowMs: number;
+  }
+  let { session, theme, problem, nowMs }: Props = $props();
+
+  const AROUND_MS = 10 * MINUTE_MS;
+
+  let charts = $state.raw<ProblemChart[]>([]);
+  const toMs = $derived(Math.min(nowMs, problem.sinceMs + AROUND_MS));
+  const span = $derived({ fromMs: Math.min(...charts.map(({ period }) => period.fromMs)), toMs });
+
+  async function load(signal: AbortSignal): Promise<void> {
+    charts = await chartsOf(problem, { fromMs: problem.sinceMs - AROUND_MS, toMs }, signal);
+  }
+  $effect(() => untrack(() => poll(STORED_INTERVAL_MS, load)));
+</script>
+
+{#if charts.length > 0}
+  <section aria-label={problemStrings.charts}>
+    <h3>{problemStrings.charts}</h3>
+    <div style:--count={charts.length}>
+      {#each charts as { name, card, metric, marks, samples, period }, i (i)}
+        <Chart
+          feed={{ node: { label: name, parents: [] }, isLoaded: true, note: "", marks }}
+          {metric}
+          series={{ samples, gapMs: period.gapMs }}
+          {span}
+          cursorMs={null}
+          palette={theme.palette}
+          hasTimes={i === charts.length - 1}
+          onopen={() => session.go.open(card, true)}
+        />
+      {/each}
+    </div>
+  </section>
+{/if}
+
+<style>
+  div {
+    display: flex;
+    flex-direction: column;
+    block-size: calc(var(--count) * 88px + 24px);
+    margin-inline: -16px;
+  }
+</style>

@@ -1,0 +1,96 @@
+<!-- The open, silenced and past problems. -->
+<script lang="ts">
+  import { formatMoment } from "../../history/times";
+  import Icon from "../../kit/Icon.svelte";
+  import type { Session } from "../../session";
+  import type { Problem } from "../problems";
+  import ProblemSentence from "../ProblemSentence.svelte";
+  import { problemStrings } from "../strings";
+
+  interface Props {
+    session: Session;
+    problems: readonly Problem[];
+    /** Since when the peer has looked for problems without a pause. */
+    watchedMs: number | null;
+    nowMs: number;
+  }
+  let { session, problems, watchedMs, nowMs }: Props = $props();
+
+  const open = $derived(problems.filter(({ untilMs }) => untilMs === null));
+  const past = $derived(
+    problems.filter(({ untilMs }) => untilMs !== null).sort((a, b) => b.sinceMs - a.sinceMs),
+  );
+  const wellMs = $derived(Math.max(watchedMs ?? 0, ...past.map(({ untilMs }) => untilMs ?? 0)));
+</script>
+
+{#snippet group(title: string, members: readonly Problem[])}
+  {#if members.length > 0}
+    <section aria-label={title}>
+      <h3>{title}</h3>
+      <ul role="list">
+        {#each members as problem, i (i)}
+          <li class:critical={problem.isCritical}>
+            <button type="button" onclick={() => session.go.openProblem(problem.reference)}>
+              <Icon name="warn" /><span><ProblemSentence {problem} {nowMs} /></span>
+            </button>
+          </li>
+        {/each}
+      </ul>
+    </section>
+  {/if}
+{/snippet}
+
+{#if open.length > 0}
+  <h2>{problemStrings.problems}</h2>
+{:else}
+  <h2 class="well"><Icon name="check" size={22} />{problemStrings.allWell}</h2>
+  {#if wellMs > 0}<p>{problemStrings.wellSince(formatMoment(wellMs, nowMs))}</p>{/if}
+{/if}
+{@render group(
+  problemStrings.open,
+  open.filter(({ silence }) => !silence),
+)}
+{@render group(
+  problemStrings.silencedTitle,
+  open.filter(({ silence }) => silence),
+)}
+{@render group(problemStrings.past, past)}
+{#if past.length === 0}<p class="view-empty">{problemStrings.noneEnded}</p>{/if}
+
+<style>
+  .well {
+    display: flex;
+    align-items: center;
+    gap: 8px;
+    color: var(--ok);
+  }
+
+  li + li {
+    border-block-start: 1px solid var(--line);
+  }
+
+  button {
+    display: flex;
+    gap: 10px;
+    inline-size: 100%;
+    padding-block: 10px;
+    text-align: start;
+  }
+
+  button:hover :global(b) {
+    text-decoration: underline;
+  }
+
+  li :global(svg) {
+    color: var(--warn);
+  }
+
+  .critical :global(svg) {
+    color: var(--danger);
+  }
+
+  li :global(.when) {
+    display: block;
+    color: var(--muted);
+  }
+</style>

@@ -1,0 +1,111 @@
+<!-- Covers the map with the problem in the address, or with the list of all problems. -->
+<script lang="ts">
+  import type { CommandContext } from "../../commands/command";
+  import Icon from "../../kit/Icon.svelte";
+  import { get, pathUrl, poll } from "../../net/api";
+  import { fields, timestamp } from "../../protocol/parse";
+  import { ALL_PROBLEMS, parseProblems, type Problem } from "../problems";
+  import { problemStrings } from "../strings";
+  import ProblemList from "./ProblemList.svelte";
+  import ProblemPage from "./ProblemPage.svelte";
+
+  interface Props {
+    context: CommandContext;
+    /** The current time by the peer's clock. */
+    nowMs: number;
+  }
+  let { context, nowMs }: Props = $props();
+
+  const INTERVAL_MS = 3000;
+  const EVER = { since: "2000-01-01T00:00:00Z" };
+
+  const { session } = $derived(context);
+  const reference = $derived(session.openProblem);
+  /** `null` until the peer has responded. */
+  let problems = $state.raw<readonly Problem[] | null>(null);
+  let watchedMs = $state<number | null>(null);
+  let pane = $state<HTMLElement>();
+  /** A past map can have a problem that the peer no longer lists. */
+  const problem = $derived(
+    problems?.[0] ?? session.state.problems.find((one) => one.reference === reference),
+  );
+
+  $effect(() => {
+    const url = pathUrl(document.baseURI, "api/problems", reference === ALL_PROBLEMS ? EVER : { reference });
+    let etag = "";
+    return poll(INTERVAL_MS, async (signal) => {
+      const response = await get(url, signal, etag);
+      if (signal.aborted || response.type !== "ok") return;
+      etag = response.etag;
+      problems = parseProblems(response.body);
+      watchedMs = timestamp(fields<"Problems">(response.body)?.watchedSince);
+    });
+  });
+  $effect(() => pane?.focus());
+</script>
+
+<div class="view" tabindex="-1" bind:this={pane}>
+  <div class="column">
+    <p class="ways">
+      <button type="button" class="bar-button" onclick={() => session.go.openProblem("")}>
+        <Icon name="back" size={14} />{problemStrings.close}
+      </button>
+      {#if reference !== ALL_PROBLEMS}
+        <button type="button" class="bar-button" onclick={() => session.go.openProblem(ALL_PROBLEMS)}>
+          {problemStrings.all}
+        </button>
+      {/if}
+    </p>
+    {#if reference === ALL_PROBLEMS && problems}
+      <ProblemList {session} {problems} {watchedMs} {nowMs} />
+    {:else if problem}
+      <ProblemPage {context} {problem} {nowMs} />
+    {:else}
+      <p class="view-empty" role="status">{problems ? problemStrings.unknown : problemStrings.loading}</p>
+    {/if}
+  </div>
+</div>
+
+<style>
+  .view {
+    display: block;
+    overflow: hidden auto;
+    outline: none;
+    background: var(--bg);
+  }
+
+  .column {
+    max-inline-size: 1180px;
+    margin-inline: auto;
+    padding: 8px 16px 32px;
+    overflow-wrap: anywhere;
+  }
+
+  .ways {
+    display: flex;
+    justify-content: space-between;
+    margin: 0 -8px 8px;
+  }
+
+  .column :global(h2) {
+    font-size: clamp(17px, 2.4vw, 22px);
+    font-weight: 650;
+    letter-spacing: -0.01em;
+    line-height: 1.3;
+  }
+
+  .column :global(section) {
+    margin-block-start: 14px;
+    padding: 14px 16px;
+    border: 1px solid var(--line);
+    border-radius: var(--radius-l);
+    background: var(--surface);
+  }
+
+  .column :global(h3) {
+    margin-block-end: 8px;
+    color: var(--muted);
+    font-size: 12px;
+    font-weight: 600;
+  }
+</style>

@@ -1,0 +1,62 @@
+/** The story of a problem: its timeline, and its text for a post-mortem. */
+import { HOUR_MS, rfc3339 } from "../../history/times";
+import type { Quote } from "../logs";
+import type { Problem, ProblemEvent } from "../problems";
+import { problemStrings } from "../strings";
+
+export interface TimelineEvent extends ProblemEvent {
+  kind: "change" | "symptom" | "notification" | "end";
+}
+
+/** The oldest event is first. Of the changes before the problem, it has only the nearest one, if that is recent. */
+export function timelineOf({ changes, sinceMs, notifiedMs, untilMs }: Problem): TimelineEvent[] {
+  const before = changes.find(({ atMs }) => atMs <= sinceMs && atMs > sinceMs - HOUR_MS);
+  const events: TimelineEvent[] = changes
+    .filter((change) => change === before || change.atMs > sinceMs)
+    .map((change) => ({ ...change, kind: "change" }));
+  events.push({ kind: "symptom", atMs: sinceMs, text: problemStrings.firstSymptom });
+  if (notifiedMs !== null)
+    events.push({ kind: "notification", atMs: notifiedMs, text: problemStrings.notified });
+  if (untilMs !== null) events.push({ kind: "end", atMs: untilMs, text: problemStrings.repaired });
+  return events.sort((a, b) => a.atMs - b.atMs);
+}
+
+/** `quotes` has the lines that the reader may see, by the name of their log. Times are in UTC. */
+export function markdownOf(problem: Problem, quotes: Readonly<Record<string, Quote>>, link: string): string {
+  const dated = ({ atMs, text }: ProblemEvent): string => `${rfc3339(atMs)}: ${text}`;
+  const section = (title: string, lines: readonly string[]): string =>
+    lines.length > 0 ? `## ${escaped(title)}\n\n${lines.join("\n")}` : "";
+  const listed = (title: string, items: readonly string[]): string =>
+    section(
+      title,
+      items.map((item) => `- ${escaped(item)}`),
+    );
+  const logs = Object.entries(quotes).map(([name, { messages }]) => {
+    const lines = messages.flatMap(({ headline, lines }) => [headline, ...lines]);
+    return section(
+      problemStrings.log(name),
+      lines.map((line) => line.replace(/^/gm, "    ")),
+    );
+  });
+  const parts = [
+    `# ${problemStrings.severity(problem)}: ${escaped(problem.summary)}`,
+    problem.impact && `${escaped(problem.impact)}.`,
+    listed(
+      problemStrings.path,
+      problem.steps.map(({ name, harm }) => `${name} ${harm}`.trim()),
+    ),
+    listed(problemStrings.timeline, timelineOf(problem).map(dated)),
+    listed(problemStrings.whatChanged, problem.changes.map(dated)),
+    ...logs,
+    listed(problemStrings.evidence, problem.evidence),
+    listed(problemStrings.suspects, problem.suspects.slice(1)),
+    listed(problemStrings.affected, problem.affected),
+    `<${link}>\n`,
+  ];
+  return parts.filter(Boolean).join("\n\n");
+}
+
+/** Names come from other hosts, and must not become links, images or HTML. */
+function escaped(text: string): string {
+  return text.replace(/[\\`*_[\]<>]/g, "\\$&");
+}
