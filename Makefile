@@ -40,6 +40,8 @@ CLASSIFIER := node/probe/tests/classifier
 FUZZ_TARGETS := $(basename $(notdir $(wildcard $(FUZZ)/fuzz_targets/*.rs)))
 # For `make fuzz`: seconds per fuzz target.
 FUZZ_SECONDS ?= 5
+# For `make fuzz-facts`: cases per recording.
+FUZZ_CASES ?= 10
 # npm writes these files. make compares their times with the times of the sources. If the folder of such a file is deleted, make builds
 # it again.
 MODULES := $(WEB)/node_modules/.package-lock.json
@@ -71,7 +73,7 @@ HAS_VM := $(filter x86_64,$(shell uname -m))
 # Sets of tests, see https://nexte.st/docs/filtersets/.
 NEEDS_ROOT := test(needs_root::)
 OTHER_MODES := test(/^matrix::other_modes::/) - test(/::(short_lived_310|masquerade_320)$$/)
-END_TO_END := binary(e2e) - test(/^(dist|drills::all|kernels|kubernetes|openapi|stock_debian|upgrade)::/) - ($(OTHER_MODES))
+END_TO_END := binary(e2e) - test(/^(dist|drills::all|kernels|kubernetes|openapi|single_sign_on::gitea|stock_debian|upgrade)::/) - ($(OTHER_MODES))
 
 # $(call run-tests,WRAPPER,FLAGS OF CARGO,SET OF TESTS,FLAGS OF NEXTEST): builds tests as the caller, and runs them in the wrapper.
 define run-tests
@@ -136,8 +138,8 @@ install: setup-run $(PAGE) ## build the program with full optimisation, and inst
 page: setup-run $(PAGE) ## build the web page
 
 TEST_STAGES := setup check-format check-features check-page compile unit doc-tests unit-as-root page-e2e e2e $(if $(HAS_VM),test-kernels)
-LONG_STAGES := lint check-docs check-licences test-other-kernels test-clang test-drills test-kubernetes test-modes test-openapi fuzz test-upgrade \
-	test-dist test-vm advisories
+LONG_STAGES := lint check-docs check-licences test-other-kernels test-clang test-drills test-kubernetes test-modes test-openapi test-gitea \
+	fuzz fuzz-facts test-upgrade test-dist test-vm advisories
 
 .PHONY: check
 check: setup-unit $(PAGE) ## check the format, the lints and the unit tests of the crate P
@@ -158,8 +160,8 @@ test-all: ## run `make test` and the long tests
 setup: ## install missing packages that the tests need
 	@scripts/setup.sh test
 
-.PHONY: setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-deny setup-labs
-setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-deny setup-labs: setup-%:
+.PHONY: setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-deny setup-labs setup-gitea
+setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-deny setup-labs setup-gitea: setup-%:
 	@scripts/setup.sh $*
 
 .PHONY: fmt
@@ -237,6 +239,10 @@ fuzz: setup ## fuzz the classifier of packets and the decoders of messages from 
 			-rss_limit_mb=1024 -print_final_stats=1 -verbosity=0 $(FUZZ)/corpus/$$target; \
 	done
 
+.PHONY: fuzz-facts
+fuzz-facts: ## change the facts of recorded outages at random, and look for panics on their way to views and problems
+	@cargo run --locked --quiet --package incidents -- fuzz $(FUZZ_CASES) $(NAME)
+
 .PHONY: simulate
 simulate: ## simulate meshes of 100 and 1,000 peers; takes 40 minutes and 8 GB of memory
 	cargo run --locked --profile optimised --package gossip-sim -- --peers 100 \
@@ -305,6 +311,10 @@ test-modes: setup-e2e ## test each kind of connection without eBPF and without c
 .PHONY: test-openapi
 test-openapi: setup-openapi setup-e2e ## send generated requests to a real peer, and compare the responses with the OpenAPI document
 	$(call run-e2e,test(/^openapi::/),--success-output final)
+
+.PHONY: test-gitea
+test-gitea: setup-gitea setup-e2e ## sign in at Gitea, a second real identity provider
+	$(call run-e2e,test(/^single_sign_on::gitea::/))
 
 .PHONY: test-upgrade
 test-upgrade: setup-e2e ## build the previous release, and upgrade three hosts one by one

@@ -10,6 +10,7 @@
 #   scripts/setup.sh labs    also installs what `make record-incidents` needs
 #   scripts/setup.sh openapi installs schemathesis, for `make test-openapi`
 #   scripts/setup.sh kubernetes  installs Kubernetes, etcd, CoreDNS and Helm from conda-forge, unless $KUBE_BIN has them
+#   scripts/setup.sh gitea   installs Gitea from conda-forge, unless it is on the PATH
 #   scripts/setup.sh clang   installs the newest clang, for `make test-clang`
 #   scripts/setup.sh deny    installs cargo-deny, for `make check-licences` and `make advisories`
 # Tools that Debian lacks go to target/tools.
@@ -135,6 +136,7 @@ need_for_test() {
     need mariadb-server-core "the tests count requests to their own MariaDB" has mariadbd
     need mariadb-client-core "sends these requests" has mariadb
     need nghttp2-client "sends the requests of a benchmark" has h2load
+    need python3-aiosmtpd "receives the e-mail of the tests" /usr/bin/python3 -c 'import aiosmtpd'
     need caddy "the page is tested behind it" has caddy
     # This package has only the program. OpenSSH's package would start a server on this machine.
     need dropbear-bin "deploy/install.sh is tested with this SSH server" has dropbear
@@ -184,6 +186,15 @@ install_kubernetes() {
     echo "setup: installing Kubernetes $1 in $own"
     micromamba create --yes --quiet --prefix "$own" --override-channels --channel conda-forge \
         kubernetes-{server,node,client}="$1" kubernetes-helm etcd coredns
+}
+
+install_gitea() {
+    if has gitea; then return; fi
+    has micromamba || fail "Debian has no Gitea: install micromamba, or put gitea on the PATH"
+    echo "setup: installing Gitea in $TOOLS"
+    micromamba create --yes --quiet --prefix "$TOOLS/gitea" --override-channels --channel conda-forge gitea
+    mkdir -p "$TOOLS/bin"
+    ln --symbolic --force ../gitea/bin/gitea "$TOOLS/bin/"
 }
 
 need_newest_clang() {
@@ -243,7 +254,8 @@ openapi) need_for_openapi ;;
 clang) need_newest_clang ;;
 deny) need_tool cargo-deny 0.19.0 "checks the licences and sources of dependencies" ;;
 kubernetes) install_kubernetes 1.34.3 ;;
-*) fail "usage: scripts/setup.sh run, dist, unit, test, vm, fuzz, labs, openapi, kubernetes, clang or deny" ;;
+gitea) install_gitea ;;
+*) fail "usage: scripts/setup.sh run, dist, unit, test, vm, fuzz, labs, openapi, kubernetes, gitea, clang or deny" ;;
 esac
 
 if [ ${#packages[@]} -gt 0 ]; then install "${packages[@]}"; fi

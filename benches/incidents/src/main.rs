@@ -1,6 +1,7 @@
 //! Replays recorded outages of real applications in virtual time, and checks each diagnosis. See `README.md`.
 
 mod expectation;
+mod fuzz;
 mod recording;
 mod replay;
 mod variant;
@@ -8,7 +9,7 @@ mod variant;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use rayon::prelude::*;
 use topology::Timestamp;
 
@@ -19,6 +20,7 @@ use variant::Variant;
 
 const USAGE: &str = "usage: incidents [NAME]        replays the recordings whose names contain NAME
        incidents show NAME     prints how their diagnoses develop
+       incidents fuzz CASES [NAME]   changes their facts at random, CASES times each, and looks for panics
        incidents cut BEGIN BROKEN MENDED END OUTPUT ROUNDS...   makes a recording from the files of --record-diagnosis; times are in ms";
 
 /// The outcome of a recording as it is, and the verdict about each variant.
@@ -52,6 +54,10 @@ fn main() -> Result<ExitCode> {
                     }
                 }
             }
+        }
+        ["fuzz", cases, ref name @ ..] => {
+            let panics = fuzz::run(&name.concat(), cases.parse()?)?;
+            ensure!(panics.is_empty(), "{} cases have panicked: {}", panics.len(), panics.join("; "));
         }
         [] => return report(""),
         [name] if !name.starts_with('-') => return report(name),

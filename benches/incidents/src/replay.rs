@@ -18,6 +18,8 @@ use crate::variant::Variant;
 pub(crate) struct Outcome {
     /// The problems just before the repair.
     pub(crate) problems: Vec<Problem>,
+    /// The cluster at that time.
+    pub(crate) cluster: Cluster,
     /// From the beginning of the outage to the first critical problem.
     pub(crate) critical_after_s: Option<u64>,
     pub(crate) most_critical_at_once: usize,
@@ -87,6 +89,7 @@ pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
         }
         if now.at < recording.times.mended {
             outcome.problems = current;
+            outcome.cluster = cluster;
         }
     }
     outcome.critical_in_hindsight = tracker.saved().iter().filter(|problem| is_critical(problem)).count();

@@ -1,15 +1,21 @@
-//! Peers and the hosted service notify one webhook.
+//! Peers and the hosted service send notifications and heartbeats.
 
 use std::time::Duration;
 
 use rustix::process::Signal;
 use serde_json::Value;
+use testkit::command::{output, succeed};
 use testkit::hosts::lab::OUTSIDE;
 use testkit::lab;
+use testkit::logs::Log;
+use testkit::peers::browser;
 use testkit::peers::mesh::{MEET_BOUND, Mesh};
 use testkit::peers::peer::{self, Peer, STATE_DIR};
+use testkit::peers::service::write_private;
 use testkit::peers::service_machines::{METRICS_PORT, ServiceMachines};
+use testkit::process::Process;
 use testkit::runtimes::dockerd::Dockerd;
+use testkit::servers::tls::CertificateAuthority;
 use testkit::servers::webhook;
 use testkit::wait::{ensure, wait_for};
 
@@ -129,6 +135,91 @@ fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
         });
         assert_eq!(problems.to_string().contains("gamma/db is paused"), is_listed, "{problems}");
     }
+}
+
+#[test]
+fn the_link_opens_its_problem_after_a_login_and_after_its_end() {
+    peer::at_double_speed();
+    let lab = lab!();
+    let (url, messages) = webhook::start((OUTSIDE, 0), SECRET);
+    let host = lab.host("alpha");
+    let docker = Dockerd::start(&host);
+    docker.run("db", &[], &["sleep", "100000"]);
+    let secret = host.run(peer::binary(), &["secret", "new"]);
+    let page = "http://map.localhost:4040";
+    let _peer = Peer::launch(
+        &host,
+        &["--no-ebpf", "--secret", &secret, "--notify", &url, "--notify-warnings", "--public-url", page],
+    );
+    let mut about_db =
+        std::iter::from_fn(|| messages.recv_timeout(MESSAGE_BOUND).ok()).filter(|it| it["problem"]["kind"] == "paused");
+    docker.docker(&["pause", "db"]);
+    let beginning = about_db.next().expect("a message");
+    docker.docker(&["unpause", "db"]);
+    assert_eq!(about_db.next().expect("a message")["link"], beginning["link"]);
+
+    let link = beginning["link"].as_str().filter(|link| link.starts_with(page)).expect("a link to the public URL");
+    let token = succeed(peer::command(&host, "login").arg("--token"));
+    browser::run(browser::script_on(host.namespaces(), "live-problem-link.mjs").args([
+        link,
+        &token,
+        "alpha/db is paused",
+    ]));
+}
+
+#[test]
+fn e_mail_arrives_only_over_a_connection_that_the_url_allows() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let address = host.address();
+    let authority = CertificateAuthority::new();
+    let tls = authority.issue(address);
+    write_private(&host, "/run/ca.pem", &authority.pem());
+    write_private(&host, "/run/mail.pem", &format!("{}{}", tls.certificate, tls.key));
+    let inbox = Log::create("mail");
+    let mut server = host.namespaces().command("/usr/bin/python3");
+    server.args(["-c", include_str!("mail_server.py"), &address.to_string(), "/run/mail.pem"]);
+    server.stdout(inbox.writer()).stderr(inbox.writer());
+    let _server = Process::spawn(server);
+    wait_for("the mail server", MESSAGE_BOUND, || ensure(inbox.text().contains("ready\n"), || inbox.text()));
+
+    let login = "scope@example.org:pass%2Fword";
+    let cases = [
+        (format!("smtp://{login}@{address}?"), "/run/ca.pem", "sent"),
+        (format!("smtps://{login}@{address}?"), "/run/ca.pem", "sent"),
+        (format!("smtp://{address}:25?tls=off&from=scope@example.org&"), "/dev/null", "sent"),
+        (format!("smtp://{login}@{address}:25?"), "/run/ca.pem", "offers no encryption"),
+        (format!("smtp://{login}@{address}?"), "/dev/null", "the certificate is not trusted"),
+        (format!("smtps://{login}@{address}:587?"), "/run/ca.pem", "use smtp://"),
+        (format!("smtp://{login}2@{address}?"), "/run/ca.pem", "refused the login with the code 535"),
+    ];
+    for (number, (server, trusted, want)) in cases.into_iter().enumerate() {
+        let url = format!("{server}to=ada@example.org,ops+{number}@example.org");
+        let mut sample = host.namespaces().command(&peer::program());
+        let printed = output(sample.args(["notify", "test", "--notify", &url]).env("SSL_CERT_FILE", trusted)).stdout;
+        let printed = String::from_utf8_lossy(&printed);
+        assert!(printed.contains(want), "{url}: {printed}");
+        let message = format!("ada@example.org ops+{number}@example.org\n[scope] Critical: This is a test of scope\n");
+        assert_eq!(inbox.text().contains(&message), want == "sent", "{url}: {}", inbox.text());
+    }
+    assert!(inbox.text().contains("Nothing is broken") && inbox.text().contains("- somebody has run"));
+}
+
+#[test]
+fn the_heartbeat_reaches_a_monitor_that_starts_late() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let url = format!("http://127.0.0.1:8080/{SECRET}");
+    let peer = Peer::launch(&host, &["--no-docker", "--no-ebpf", "--heartbeat", &url]);
+    peer.api().wait_source("heartbeat", &["degraded"]);
+    write_private(&host, &format!("/run/{SECRET}"), "OK");
+    let mut monitor = host.namespaces().command("busybox");
+    monitor.args(["httpd", "-f", "-p", "8080", "-h", "/run"]);
+    let _monitor = Process::spawn(monitor);
+    wait_for("a successful call", MESSAGE_BOUND, || {
+        peer.api().source("heartbeat").and_then(|source| ensure(source["state"] == "ok", || source.to_string()))
+    });
+    assert!(!peer.api().get("/api/report").expect("a response").1.contains(SECRET) && !peer.output().contains(SECRET));
 }
 
 /// The mode of the target in the status of a peer.

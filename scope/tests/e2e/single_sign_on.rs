@@ -97,3 +97,57 @@ fn only_members_see_a_tenant_until_they_are_removed() {
         assert!(process.output().contains(line), "{line}: {}", process.output());
     }
 }
+
+/// `make test-gitea` runs this, because Debian has no Gitea.
+mod gitea {
+    use serde_json::{Value, json};
+    use testkit::command::{output, succeed};
+
+    use super::*;
+
+    const PAGE: &str = "http://localhost:4040/";
+    const PASSWORD: &str = "a-Password-1";
+    const SETTINGS: &str = "\
+        I_AM_BEING_UNSAFE_RUNNING_AS_ROOT = true
+        [server]\nROOT_URL = http://localhost:3000/\nDISABLE_SSH = true
+        [database]\nDB_TYPE = sqlite3
+        [security]\nINSTALL_LOCK = true
+        [oauth2]\nACCESS_TOKEN_EXPIRATION_TIME = 30";
+
+    #[test]
+    fn a_member_of_an_organization_signs_in_with_a_confidential_client() {
+        let lab = lab!();
+        let host = lab.host("alpha");
+        write_private(&host, "/run/gitea.ini", SETTINGS);
+        let gitea = |line: &str| {
+            let mut command = host.namespaces().command("gitea");
+            command.args(["--work-path=/run/gitea", "--config=/run/gitea.ini"]).args(line.split(' '));
+            command
+        };
+        succeed(&mut gitea("migrate"));
+        succeed(&mut gitea(&format!(
+            "admin user create --admin --username alice --email alice@example.org --password {PASSWORD}"
+        )));
+        let log = Log::create("gitea");
+        let mut server = gitea("web");
+        server.stdout(log.writer()).stderr(log.writer());
+        let _server = Process::spawn(server);
+        let ask = |path: &str, flags: &[&str]| {
+            let url = format!("http://alice:{PASSWORD}@localhost:3000/{path}");
+            let response = output(host.namespaces().command("curl").args(["-sf", &url]).args(flags));
+            serde_json::from_slice::<Value>(&response.stdout).map_err(|_| log.text())
+        };
+        let discovery = wait_for("Gitea", MEET_BOUND * 3, || ask(".well-known/openid-configuration", &[]));
+        ask("api/v1/orgs", &["--json", r#"{"username":"ops"}"#]).expect("an organization");
+        let client = json!({ "name": "scope", "confidential_client": true, "redirect_uris": [PAGE] }).to_string();
+        let client = ask("api/v1/user/applications/oauth2", &["--json", &client]).expect("a client");
+        let [issuer, id, secret] = [&discovery["issuer"], &client["client_id"], &client["client_secret"]]
+            .map(|value| value.as_str().expect("a text"));
+        write_private(&host, "/run/client.secret", secret);
+        let flags = format!(
+            "--oidc-issuer {issuer} --oidc-client-id {id} --oidc-client-secret-file /run/client.secret --oidc-page {PAGE} --oidc-role exec=group:ops"
+        );
+        let _peer = Peer::without_probes(&host, &Vec::from_iter(flags.split(' ')));
+        browser::run(browser::script_on(host.namespaces(), "live-gitea.mjs").args([PAGE, PASSWORD]));
+    }
+}

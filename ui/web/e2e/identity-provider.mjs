@@ -14,13 +14,13 @@ function account(_, name) {
 }
 
 /** The request handler of a provider with a new signing key, and the public client `scope`. */
-export function createProvider(issuer, redirect, idTokenSeconds = 3600) {
+export function createProvider(issuer, redirect, idTokenSeconds = () => 3600, sameSite = "lax") {
   const key = generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" });
   return new Provider(issuer, {
     clients: [{ client_id: "scope", token_endpoint_auth_method: "none", redirect_uris: [redirect] }],
     claims: { email: ["email", "email_verified"], groups: ["groups"], profile: ["name"] },
     conformIdTokenClaims: false,
-    cookies: { keys: [randomUUID()] },
+    cookies: { keys: [randomUUID()], long: { sameSite } },
     findAccount: account,
     jwks: { keys: [{ ...key, kid: randomUUID() }] },
     ttl: { IdToken: idTokenSeconds },
@@ -30,9 +30,10 @@ export function createProvider(issuer, redirect, idTokenSeconds = 3600) {
 /** Starts a provider. `tls` has its certificate and key. */
 export async function startProvider(issuer, tls, redirect) {
   let respond;
-  /** Replaces the signing key, and ends all sessions at the provider. ID tokens then last for this number of seconds. */
-  function restart(idTokenSeconds) {
-    respond = createProvider(issuer, redirect, idTokenSeconds);
+  /** Replaces the signing key, and ends all sessions at the provider. The next ID token lasts for this number of seconds. */
+  function restart(firstSeconds, sameSite) {
+    const durations = [firstSeconds];
+    respond = createProvider(issuer, redirect, () => durations.pop() ?? 3600, sameSite);
   }
   restart();
   const server = createServer(tls, (request, response) => respond(request, response));
@@ -44,6 +45,11 @@ export async function startProvider(issuer, tls, redirect) {
 export async function signIn(page, name) {
   await page.context().clearCookies();
   await page.getByRole("button", { name: "Sign in with single sign-on" }).click();
+  await fillForms(page, name);
+}
+
+/** Logs in at the provider, and gives the consent. */
+export async function fillForms(page, name) {
   await page.locator("[name=login]").fill(name);
   await page.locator("[name=password]").fill("any");
   await page.getByRole("button", { name: "Sign-in" }).click();

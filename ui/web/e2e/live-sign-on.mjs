@@ -11,14 +11,14 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { menuButton } from "./bars.mjs";
 import { openBrowser } from "./browser.mjs";
-import { signIn, startProvider } from "./identity-provider.mjs";
+import { fillForms, signIn, startProvider } from "./identity-provider.mjs";
 
 const [check, issuer, directory, url] = process.argv.slice(2);
 const { TLS_CERT: cert, TLS_KEY: key } = process.env;
 const provider = await startProvider(issuer, { cert, key }, check === "mesh" ? url : `${url}/signed-in`);
 const { page, close } = await openBrowser({ ignoreHTTPSErrors: true });
 // The pages of the provider want a font from the Internet.
-await page.route(/fonts\.googleapis/, (route) => route.abort());
+await page.context().route(/fonts\.googleapis/, (route) => route.abort());
 
 const screenshot = (name) => page.screenshot({ path: join(directory, `sign-on-${name}.png`) });
 const node = (label) => page.locator(`[aria-label="Nodes"] [data-label="${label}"]`);
@@ -43,7 +43,33 @@ async function logOut() {
   await page.reload();
 }
 
-async function useShellOnBeta() {
+/** Moves the clock of the page past the time of the next renewal. */
+function skipAnHour() {
+  return page.evaluate(() => {
+    const { now } = Date;
+    Date.now = () => now() + 3_600_000;
+  });
+}
+
+/** Waits until `cause` has led to a renewal, and the page uses the new token. Returns its status. */
+async function renewedBy(cause) {
+  const earlier = token;
+  const isNew = (response) =>
+    response.url().endsWith("api/login") && response.request().headers()["x-scope-token"] !== earlier;
+  const [response] = await Promise.all([page.waitForResponse(isNew), cause()]);
+  assert.equal(response.status(), 200);
+  return response.json();
+}
+
+/** The provider is on another site, so its cookie is missing in a frame. Returns the window. */
+async function staySignedIn() {
+  const button = page.getByRole("button", { name: "Stay signed in" });
+  await skipAnHour();
+  return (await Promise.all([page.waitForEvent("popup"), button.click()]))[0];
+}
+
+/** Calls `meanwhile` while the shell is open. */
+async function useShellOnBeta(meanwhile) {
   await node("beta").getByRole("button").first().focus();
   await page.keyboard.press("Enter");
   await page
@@ -53,6 +79,8 @@ async function useShellOnBeta() {
     .click();
   const line = (text) => page.locator(".xterm-rows > div", { hasText: text }).first().waitFor();
   await line("#");
+  await meanwhile?.();
+  await page.locator(".xterm-helper-textarea").focus();
   await page.keyboard.type("echo $(hostname)-$((6 * 7))\r");
   await line("beta-42");
   await screenshot("shell");
@@ -91,6 +119,22 @@ async function mesh() {
   assert.equal((await ask("api/peers", `${idToken}~${session}`)).status, 401, "the old key is gone");
 
   await logOut();
+  provider.restart(50);
+  await page.goto(`${url}#/hosts`);
+  await signIn(page, "alice");
+  await useShellOnBeta(async () => {
+    const [first, { id }] = [token, (await ask("api/login")).body];
+    assert.equal((await renewedBy(staySignedIn)).id, id, "a revocation covers the whole session");
+    while ((await ask("api/login", first)).status === 200) await page.waitForResponse(/\/api/);
+  });
+  await renewedBy(skipAnHour);
+  await page.waitForResponse(/api\/problems/);
+  await page.context().clearCookies();
+  await fillForms(await staySignedIn(), "carol");
+  await alert("not the account of the current session");
+  await screenshot("renewal");
+
+  await logOut();
   provider.restart(3);
   await signIn(page, "alice");
   await alert("sign-in has expired");
@@ -106,10 +150,13 @@ async function service() {
     await signIn(page, stranger);
     await alert(new RegExp(`${stranger}.* is not a member of this tenant`));
   }
+  provider.restart(600, "none");
   await signIn(page, "carol");
   await node("alpha").waitFor({ state: "attached" });
+  await page.waitForResponse(/api\/problems/);
+  await renewedBy(skipAnHour);
   assert.equal((await ask("/t/other/api/peers")).status, 401);
-  await page.getByRole("button", { name: "Past problems" }).click();
+  await page.goto(`${url}/t/acme/#/hosts?problem=all`);
   await page.getByText("No problem has ended yet.").waitFor();
   await screenshot("member");
   console.log("the member sees the map");
