@@ -15,7 +15,7 @@ pub(crate) mod systemd;
 
 use anyhow::Result;
 
-use crate::args::LaunchArgs;
+use crate::args::{LaunchArgs, SYSTEM_STATE_DIR};
 use crate::output::stdout::print_notice;
 use crate::settings::{self, SettingsFile, kept_secret};
 
@@ -36,6 +36,11 @@ fn warnings(launch: &LaunchArgs, file: &SettingsFile) -> Vec<String> {
     if is_open && launch.notifications.has_targets() {
         warnings.push(
             "without a secret, any container or machine of the private network can join and cause notifications: run `sudo scope init`".to_owned(),
+        );
+    }
+    if is_open && !file.is_of_system() && kept_secret::read(SYSTEM_STATE_DIR.as_ref()).is_some() {
+        warnings.push(
+            "this host has a secret, but a peer with its own --state-dir does not use it: everybody on the network can see its map".to_owned(),
         );
     }
     warnings

@@ -32,12 +32,13 @@ use crate::run_file::RunFile;
 pub(crate) const SYSTEM_FILE: &str = "/etc/default/scope";
 
 pub(crate) const STATE_DIR: &str = "SCOPE_STATE_DIR";
+pub(crate) const SECRET: &str = "SCOPE_SECRET";
 pub(crate) const SECRET_FILE: &str = "SCOPE_SECRET_FILE";
 pub(crate) const NO_SECRET: &str = "SCOPE_NO_SECRET";
 
 /// The settings that say where a peer belongs. Each of them replaces the others.
 pub(crate) const MEMBERSHIP: [&str; 5] =
-    ["SCOPE_SECRET", SECRET_FILE, NO_SECRET, "SCOPE_SERVICE_TOKEN", "SCOPE_SERVICE_TOKEN_FILE"];
+    [SECRET, SECRET_FILE, NO_SECRET, "SCOPE_SERVICE_TOKEN", "SCOPE_SERVICE_TOKEN_FILE"];
 
 /// The commands that write the file, and then start the peer.
 const INSTALLING: [&str; 3] = ["install", "init", "join"];
@@ -74,12 +75,27 @@ impl RawCommand<'_> {
     /// Whether a setting has a value in the environment or as a flag.
     pub(crate) fn sets(self, variable: &str) -> bool {
         let flag = variable.replace("SCOPE_", "--").replace('_', "-").to_lowercase();
-        self.has(&flag) || env::var(variable).is_ok_and(|value| !["", "0", "false"].contains(&value.as_str()))
+        self.has(&flag) || env::var(variable).is_ok_and(|value| !is_off(&value))
     }
 
     fn state_dir(self) -> Option<PathBuf> {
         self.value_of("--state-dir").or_else(|| env::var_os(STATE_DIR)).map(PathBuf::from)
     }
+}
+
+/// Whether clap reads this value of a switch as "off".
+fn is_off(value: &str) -> bool {
+    ["", "0", "f", "false", "n", "no", "off"].contains(&value.to_lowercase().as_str())
+}
+
+/// The settings of the file that the environment turns off. A switch has no flag for this.
+pub(crate) fn turned_off(file: &SettingsFile) -> Vec<String> {
+    let is_turned_off = |name: &str, value: &str| !is_off(value) && env::var(name).is_ok_and(|own| is_off(&own));
+    file.variables()
+        .into_iter()
+        .filter(|(name, value)| is_turned_off(name, value))
+        .map(|(name, _)| name.to_owned())
+        .collect()
 }
 
 /// Finds the settings file, and sets the variables that the command needs from it. Most commands need only the state directory.

@@ -42,7 +42,7 @@ pub(crate) fn install(InstallArgs { mut launch, print, yes }: InstallArgs, file:
         }
     }
     installation.print_changes()?;
-    let launch = installation.apply()?;
+    let launch = installation.apply(|| Ok(()))?;
     let peer = local_peer::find(&launch.running)?;
     block_on(Announcement::new(&launch).print_with_lookups(&peer, launch.running.find()?.http_addr))
 }
@@ -63,7 +63,7 @@ enum Runner {
         unit: String,
     },
     Container,
-    /// None does, so the peer runs until the next boot.
+    /// No program restarts the peer, so it runs until the next boot.
     Background,
 }
 
@@ -84,6 +84,9 @@ impl Installation {
         given.extend(settings::given(std::env::args_os(), &file)?);
         given
             .retain(|setting| setting.origin != Origin::File && (file.is_of_system() || setting.variable != STATE_DIR));
+        for variable in settings::turned_off(&file) {
+            file.retain(|name, _| name != variable);
+        }
         for setting in &given {
             file.set(&setting.variable, &setting.value());
         }
@@ -98,15 +101,20 @@ impl Installation {
         if !self.changes.is_empty() {
             print_line(format_args!("# New in {}:", self.file.path.display()))?;
         }
-        self.changes
-            .iter()
-            .try_for_each(|ShownSetting { variable, value, .. }| print_line(format_args!("#   {variable}={value}")))
+        let old = SettingsFile::read(self.file.path.clone())?;
+        for ShownSetting { variable, value, .. } in &self.changes {
+            let replaces = old.get(variable).is_some_and(|old| Some(old) != self.file.get(variable));
+            let remark = if replaces { "    (replaces the earlier value)" } else { "" };
+            print_line(format_args!("#   {variable}={value}{remark}"))?;
+        }
+        Ok(())
     }
 
     /// Finds the usual mistakes before a running peer is stopped.
     pub(super) fn check(&self) -> Result<()> {
         let launch = &self.launch;
         ensure!(geteuid().is_root() || launch.detach, "only root can install scope: use `sudo scope`");
+        ensure!(launch.demo.is_none(), "a demo would replace the peer of this host: use `scope launch --demo`");
         if let Runner::Systemd { .. } = self.runner {
             systemd::check()?;
         }
@@ -136,14 +144,16 @@ impl Installation {
         let stop = self.launch.running.command("stop");
         ensure!(
             run.settings.settings_file.is_some(),
-            "a peer already runs, process {}: stop it with `sudo {stop}`",
+            "a peer already runs, process {}: stop it with `sudo {stop}`, and give this command its flags and its secret",
             run.pid
         );
-        let is_lost = |ShownSetting { variable, origin, .. }: &&ShownSetting| {
-            *origin != Origin::File
-                && self.file.get(variable).is_none()
-                && variable != STATE_DIR
-                && !MEMBERSHIP.contains(&variable.as_str())
+        let is_given = |variable: &str| self.changes.iter().any(|change| change.variable == variable);
+        let secrets = kept_secret::read(&self.launch.running.state_dir()?).zip(self.launch.mesh.secret()?);
+        let loses_secret = secrets.is_some_and(|(old, new)| old != new) && !MEMBERSHIP.into_iter().any(is_given);
+        let is_lost = |ShownSetting { variable, value, origin }: &&ShownSetting| match variable.as_str() {
+            _ if matches!(origin, Origin::File | Origin::EarlierStart) => false,
+            variable if MEMBERSHIP.contains(&variable) => loses_secret,
+            variable => variable != STATE_DIR && !is_given(variable) && self.file.get(variable) != Some(value),
         };
         let lost = Vec::from_iter(
             run.settings.origins.iter().filter(is_lost).map(|lost| format!("{}={}", lost.variable, lost.value)),
@@ -156,8 +166,8 @@ impl Installation {
         Ok(())
     }
 
-    /// Returns when the peer works with the new settings.
-    pub(super) fn apply(mut self) -> Result<LaunchArgs> {
+    /// Returns when the peer works with the new settings. If it does not start, `restore_keys` runs before the earlier peer returns.
+    pub(super) fn apply(mut self, restore_keys: impl FnOnce() -> Result<()>) -> Result<LaunchArgs> {
         for warning in super::warnings(&self.launch, &self.file) {
             print_notice(&format!("Warning: {warning}"));
         }
@@ -169,12 +179,12 @@ impl Installation {
             stop::stop(&self.launch.running)?;
         }
         if let Err(error) = self.start() {
-            return Err(match self.undo(&old_file, old_unit.as_deref(), was_service) {
+            return Err(match restore_keys().and_then(|()| self.undo(&old_file, old_unit.as_deref(), was_service)) {
                 Ok(outcome) => anyhow!("{error:#}\n{outcome}"),
                 Err(second) => anyhow!("{error:#}\nThe earlier state cannot be restored: {second:#}"),
             });
         }
-        // The peer has forgotten its secret. It must not forget the next one too.
+        // `--no-secret` applies to one start only.
         if self.file.get(NO_SECRET).is_some() {
             self.file.retain(|name, _| name != NO_SECRET);
             self.file.write()?;

@@ -125,6 +125,9 @@ fn secret_text(launch: &LaunchArgs) -> Option<(&'static str, &str)> {
 
 /// The flags for the peer in the container. It reads the settings file itself.
 fn flags(launch: &LaunchArgs, file: &SettingsFile) -> Result<ContainerFlags> {
+    if let Some(variable) = settings::turned_off(file).first() {
+        bail!("the container reads {}: remove {variable} there", file.path.display());
+    }
     let mut given = settings::given(std::env::args_os(), file)?;
     given.retain(|setting| !CONVERTED.contains(&setting.variable.as_str()) && !setting.value().is_empty());
     let own = || given.iter().filter(|setting| setting.origin != Origin::File);

@@ -1,6 +1,7 @@
 //! `scope init` and `scope join`: one command for each host of a secured mesh. Both store the secret, and continue like `scope install`.
 
-use std::io::{self, IsTerminal as _, Read as _};
+use std::fs;
+use std::io::{self, BufRead as _, IsTerminal as _, Read as _};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -10,7 +11,7 @@ use api::peers::{MeshReport, PeerReport};
 use node::discovery::MESH_PORT;
 use node::secret::{ClusterSecret, OperatorKey};
 use node::state_dir::StateDir;
-use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
+use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 
 use super::install::Installation;
 use crate::args::LaunchArgs;
@@ -25,7 +26,7 @@ use crate::settings::{self, MEMBERSHIP, Origin, SECRET_FILE, SettingsFile, kept_
 /// The directory with the keys of the peer of the host. Other peers use their state directory.
 const SYSTEM_KEYS: &str = "/etc/scope";
 
-/// The secret that `scope join` has replaced.
+/// The secrets that `scope join` has replaced, one per line.
 const REPLACED_FILE: &str = "replaced.secret";
 
 /// Maximum time until a host has joined. After ten seconds, the peer says why it has not.
@@ -98,7 +99,7 @@ pub(crate) fn join(mut launch: LaunchArgs, file: SettingsFile) -> Result<()> {
         report.mesh.problems.iter().cloned().chain(lookups.map(|lookup| format!("{}: {}", lookup.name, lookup.state)));
     ensure!(
         has_joined(&report),
-        "this host has not joined yet, and keeps trying. `sudo {}` checks the way.\n{}",
+        "this host has not joined yet, and keeps trying. `sudo {}` checks the way. If the secret or the address was wrong, join again.\n{}",
         launch.running.command("doctor"),
         Vec::from_iter(reasons).join("\n")
     );
@@ -107,10 +108,7 @@ pub(crate) fn join(mut launch: LaunchArgs, file: SettingsFile) -> Result<()> {
 
 /// Returns a checked installation, and the directory for the keys.
 fn plan(launch: LaunchArgs, file: SettingsFile) -> Result<(Installation, PathBuf)> {
-    ensure!(
-        launch.page().is_some() && launch.demo.is_none(),
-        "a host of a hosted service and a demo have no secret: use `scope install`"
-    );
+    ensure!(launch.page().is_some(), "a host of a hosted service has no secret: use `scope install`");
     let directory =
         if file.is_of_system() { SYSTEM_KEYS.into() } else { std::path::absolute(launch.running.state_dir()?)? };
     let installation = Installation::plan(launch, file)?;
@@ -122,17 +120,27 @@ fn plan(launch: LaunchArgs, file: SettingsFile) -> Result<(Installation, PathBuf
 fn start(mut installation: Installation, directory: &Path, secret: &ClusterSecret) -> Result<LaunchArgs> {
     let keys = StateDir::create(directory)?;
     let path = keys.path_of(JOIN_FILE);
-    if secret_file::shared_secret::<ClusterSecret>(&path).is_ok_and(|old| old != *secret) {
-        keys.rename(JOIN_FILE, REPLACED_FILE)?;
-        print_line(format_args!(
-            "The earlier secret of this host is now in {}.",
-            keys.path_of(REPLACED_FILE).display()
-        ))?;
+    let old_file = secret_file::shared_secret::<ClusterSecret>(&path).ok();
+    let in_use = kept_secret::read(&installation.launch.running.state_dir()?);
+    for old in old_file.iter().chain(&in_use).filter(|old| *old != secret) {
+        back_up(&keys, old)?;
     }
-    keys.write(JOIN_FILE, 0o600, format!("{}\n", secret.reveal()).as_bytes())?;
+    let write = |secret: &ClusterSecret| keys.write(JOIN_FILE, 0o600, format!("{}\n", secret.reveal()).as_bytes());
+    write(secret)?;
     installation.file.set(SECRET_FILE, &path.to_string_lossy());
     installation.launch.mesh.secret_file = Some(path);
-    installation.apply()
+    installation.apply(|| Ok(old_file.iter().try_for_each(write)?))
+}
+
+fn back_up(keys: &StateDir, secret: &ClusterSecret) -> Result<()> {
+    let path = keys.path_of(REPLACED_FILE);
+    let earlier = fs::read_to_string(&path).unwrap_or_default();
+    let line = format!("{}\n", secret.reveal());
+    if earlier.contains(&line) {
+        return Ok(());
+    }
+    keys.write(REPLACED_FILE, 0o600, (earlier + &line).as_bytes())?;
+    print_line(format_args!("Added the earlier secret of this host to {}.", path.display()))
 }
 
 /// The address at which other hosts reach this one. It has a port only if that is unusual.
@@ -149,14 +157,19 @@ fn read_secret() -> Result<ClusterSecret> {
     if stdin.is_terminal() {
         let usual = tcgetattr(&stdin)?;
         let mut hidden = usual.clone();
-        hidden.local_modes.remove(LocalModes::ECHO);
+        hidden.local_modes.remove(LocalModes::ECHO | LocalModes::ISIG);
+        // Ctrl-C only ends the line, so that the echo returns.
+        hidden.special_codes[SpecialCodeIndex::VEOL] = usual.special_codes[SpecialCodeIndex::VINTR];
         tcsetattr(&stdin, OptionalActions::Now, &hidden)?;
         print_notice("Paste the secret from `scope init`, and press Enter. It is not shown.");
-        let read = stdin.read_line(&mut text);
+        let read = stdin.lock().fill_buf().map(|line| String::from_utf8_lossy(line).into_owned());
         tcsetattr(&stdin, OptionalActions::Now, &usual)?;
-        read?;
+        text = read?;
+        ensure!(text.ends_with('\n'), "cancelled");
     } else {
         stdin.take(secret_file::BYTES_MAX).read_to_string(&mut text)?;
     }
-    text.parse().context("this command reads the secret of `scope init` from standard input, or from --secret-file")
+    text.parse()
+        .ok()
+        .context("this is not the whole secret of a mesh: copy it from /etc/scope/join.secret on a host of the mesh")
 }

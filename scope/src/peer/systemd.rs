@@ -91,7 +91,7 @@ pub(super) fn restart() -> Result<()> {
 pub(crate) fn uninstall(args: &UninstallArgs) -> Result<()> {
     ensure!(
         Path::new(SERVICE_FILE).exists(),
-        "{SERVICE_FILE} does not exist, so `scope install` has created no service; `apt remove scope` removes a package"
+        "{SERVICE_FILE} does not exist, so `scope install` has created no service; `scope stop` stops a peer, and `apt remove scope` removes a package"
     );
     check_host()?;
     if !args.yes && !agrees(&format!("Stop scope and remove {SERVICE_FILE}?"))? {

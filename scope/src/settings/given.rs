@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::SettingsFile;
 use crate::args::{Cli, parse};
+use crate::secret_file;
 
 /// A flag that does not have its default value.
 #[derive(Clone)]
@@ -108,7 +109,11 @@ impl Setting {
     }
 
     pub(crate) fn shown(&self) -> ShownSetting {
-        let value = if self.is_secret() { "***".to_owned() } else { self.value() };
+        let value = match self.value() {
+            secret if self.is_secret() && !secret.is_empty() => "***".to_owned(),
+            path if self.is_path() => secret_file::shown(path.as_ref()),
+            value => value,
+        };
         ShownSetting { variable: self.variable.clone(), value, origin: self.origin }
     }
 }

@@ -1,7 +1,7 @@
 //! A peer keeps a copy of its secret in its state directory. Otherwise a forgotten flag or a mistyped variable would take the host out
 //! of its mesh, and show its map to everybody. Only `--no-secret` removes the copy.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
 use node::secret::ClusterSecret;
@@ -9,6 +9,7 @@ use node::state_dir::{StateDir, StateDirError};
 
 use crate::args::LaunchArgs;
 use crate::run_file::RunFile;
+use crate::secret_file;
 
 const FILE: &str = "kept.secret";
 
@@ -32,6 +33,10 @@ pub(crate) fn restore(launch: &mut LaunchArgs) -> Result<Option<PathBuf>> {
     let named = || last_run.as_ref()?.settings.arguments.iter().find_map(|word| word.strip_prefix("--secret-file="));
     let Some(file) = kept.or_else(|| named().map(PathBuf::from)) else {
         ensure!(
+            last_run.iter().flat_map(|run| &run.settings.origins).all(|setting| setting.variable != super::SECRET),
+            "this host has had a secret: give it again, or --no-secret to show its map to the network"
+        );
+        ensure!(
             last_run.is_none_or(|run| run.http_addr.is_some()),
             "this host reports to a hosted service: give it --service-token-file again, or --no-secret to show its map to the network"
         );
@@ -44,6 +49,11 @@ pub(crate) fn restore(launch: &mut LaunchArgs) -> Result<Option<PathBuf>> {
     );
     launch.mesh.secret_file = Some(file.clone());
     Ok(Some(file))
+}
+
+/// The secret of the last start of the peer with this state directory.
+pub(crate) fn read(state_dir: &Path) -> Option<ClusterSecret> {
+    secret_file::shared_secret(&state_dir.join(FILE)).ok()
 }
 
 /// Stores the secret of a peer that has started, or removes the copy if it has none.

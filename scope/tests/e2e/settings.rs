@@ -110,6 +110,27 @@ fn a_host_keeps_its_secret_until_somebody_says_otherwise() {
 }
 
 #[test]
+fn a_new_start_changes_only_what_its_command_says() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let run = |line: &str| shell(&host, line).expect(line);
+    let secret = || run("cat $SCOPE_STATE_DIR/kept.secret");
+    run("scope init --no-probe --controls host --view-without-login");
+    let first = secret();
+    run("! scope secret new | scope join --http-addr 192.0.2.1:4040");
+    assert_eq!(secret(), first);
+    assert!(run("! scope install --demo 3").contains("would replace the peer"));
+
+    let status =
+        run("SCOPE_VIEW_WITHOUT_LOGIN=off SCOPE_NO_SECRET=no scope install >/dev/null; cat $SCOPE_STATE_DIR/settings");
+    assert!(!status.contains("VIEW_WITHOUT_LOGIN") && status.contains("join.secret"), "{status}");
+
+    run("scope stop; scope launch --detach --controls view --secret $(scope secret new)");
+    let refusal = run("! scope install");
+    assert!(refusal.contains("SCOPE_CONTROLS=view") && refusal.contains("SCOPE_SECRET=***"), "{refusal}");
+}
+
+#[test]
 fn a_join_with_another_secret_fails_and_says_why() {
     let lab = lab!();
     let [alpha, beta] = ["alpha", "beta"].map(|name| lab.host(name));

@@ -67,6 +67,11 @@ impl NotifyArgs {
 fn add_targets(targets: &mut Vec<NotifyTarget>, text: &str) -> Result<()> {
     let urls = text.lines().filter(|line| !line.trim_start().starts_with('#')).flat_map(str::split_whitespace);
     for (number, url) in (1..).zip(urls) {
+        // Otherwise the first server would get the second URL.
+        ensure!(
+            !url.split_once(',').is_some_and(|(_, rest)| rest.contains("://")),
+            "separate URLs with spaces, not with commas"
+        );
         let target = url.parse().with_context(|| format!("URL number {number}"))?;
         if !targets.contains(&target) {
             targets.push(target);
