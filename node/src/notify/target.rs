@@ -124,7 +124,11 @@ impl FromStr for WebTarget {
         let format = match (named, url.host_str()) {
             (Some((format, _)), _) => format,
             (None, Some("hooks.slack.com")) => Format::Slack,
-            (None, Some("discord.com")) if !url.path().ends_with("/slack") => Format::Discord,
+            (None, Some("discord.com" | "ptb.discord.com" | "canary.discord.com" | "discordapp.com"))
+                if !url.path().ends_with("/slack") =>
+            {
+                Format::Discord
+            }
             (None, Some("api.telegram.org")) => Format::Telegram,
             (None, Some("ntfy.sh")) => Format::Ntfy,
             _ if url.path().ends_with(ALERTS_PATH) => Format::Alertmanager,
@@ -159,12 +163,9 @@ impl NotifyTarget {
             evidence: vec![format!("somebody has run `scope notify test` on {}", crate::own_hostname())],
             ..Problem::new(&subject, Kind::Test, Severity::Critical, now)
         };
-        self.send(
-            &Message { problem, subject, is_refresh: false, others: Vec::new() },
-            Sender { link, tenant: None },
-            now,
-        )
-        .await
+        let message = Message { problem, subject, is_refresh: false, others: Vec::new() };
+        let refusal = self.deliver(&message, Sender { link, tenant: None }, now).await?;
+        refusal.map_or(Ok(()), |refusal| Err(format!("sent, but {refusal}")))
     }
 
     pub(super) fn kind(&self) -> &'static str {
@@ -207,10 +208,18 @@ impl NotifyTarget {
     }
 
     pub(super) async fn send(&self, message: &Message, sender: Sender<'_>, now: Timestamp) -> Result<(), String> {
+        if let Some(refusal) = self.deliver(message, sender, now).await? {
+            tracing::warn!("a notification has not reached everybody: {refusal}");
+        }
+        Ok(())
+    }
+
+    /// Returns a reason if only some of the recipients have got the message.
+    async fn deliver(&self, message: &Message, sender: Sender<'_>, now: Timestamp) -> Result<Option<String>, String> {
         match &self.0 {
             Channel::Web(target) => {
                 let (headers, body) = target.request(message, sender, now);
-                target.webhook.post(&headers, body).await
+                target.webhook.post(&headers, body).await.map(|()| None)
             }
             Channel::Mail(mailer) => {
                 let link = sender.link_to(&message.problem).unwrap_or_default();
@@ -273,7 +282,7 @@ impl WebTarget {
 
 fn mail_subject(Message { problem, others, .. }: &Message) -> String {
     let more = if others.is_empty() { String::new() } else { format!(", and {} more", others.len()) };
-    inert(&one_line(&format!("[scope] {}: {}{more}", word(problem), problem.summary)))
+    one_line(&format!("[scope] {}: {}{more}", word(problem), problem.summary))
 }
 
 fn alert(Message { problem, subject, .. }: &Message, sender: Sender<'_>, now: Timestamp) -> Value {

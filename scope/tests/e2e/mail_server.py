@@ -11,6 +11,12 @@ from aiosmtpd.smtp import AuthResult
 
 
 class Printer:
+    async def handle_RCPT(self, _server, _session, envelope, address, _options):
+        if address.startswith("gone@"):
+            return "550 No such user"
+        envelope.rcpt_tos.append(address)
+        return "250 OK"
+
     async def handle_DATA(self, _server, _session, envelope):
         message = email.message_from_bytes(envelope.content, policy=email.policy.default)
         print(" ".join(envelope.rcpt_tos), message["Subject"], message.get_content(), sep="\n", flush=True)

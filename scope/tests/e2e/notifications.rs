@@ -188,6 +188,11 @@ fn e_mail_arrives_only_over_a_connection_that_the_url_allows() {
         (format!("smtp://{login}@{address}?"), "/run/ca.pem", "sent"),
         (format!("smtps://{login}@{address}?"), "/run/ca.pem", "sent"),
         (format!("smtp://{address}:25?tls=off&from=scope@example.org&"), "/dev/null", "sent"),
+        (
+            format!("smtp://{login}@{address}?to=gone@example.org&"),
+            "/run/ca.pem",
+            "sent, but the mail server has refused recipient 1",
+        ),
         (format!("smtp://{login}@{address}:25?"), "/run/ca.pem", "offers no encryption"),
         (format!("smtp://{login}@{address}?"), "/dev/null", "the certificate is not trusted"),
         (format!("smtps://{login}@{address}:587?"), "/run/ca.pem", "use smtp://"),
@@ -200,7 +205,7 @@ fn e_mail_arrives_only_over_a_connection_that_the_url_allows() {
         let printed = String::from_utf8_lossy(&printed);
         assert!(printed.contains(want), "{url}: {printed}");
         let message = format!("ada@example.org ops+{number}@example.org\n[scope] Critical: This is a test of scope\n");
-        assert_eq!(inbox.text().contains(&message), want == "sent", "{url}: {}", inbox.text());
+        assert_eq!(inbox.text().contains(&message), want.starts_with("sent"), "{url}: {}", inbox.text());
     }
     assert!(inbox.text().contains("Nothing is broken") && inbox.text().contains("- somebody has run"));
 }

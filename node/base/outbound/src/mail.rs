@@ -10,6 +10,7 @@ use lettre::message::header::{ContentType, HeaderName, HeaderValue};
 use lettre::message::{Mailbox, Mailboxes};
 use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
 use lettre::transport::smtp::client::{AsyncSmtpConnection, Certificate, CertificateStore, TlsParameters};
+use lettre::transport::smtp::commands::{Data, Mail, Rcpt};
 use lettre::transport::smtp::extension::ClientId;
 use lettre::transport::smtp::{Error, SUBMISSION_PORT, SUBMISSIONS_PORT};
 use percent_encoding::percent_decode_str;
@@ -66,11 +67,11 @@ impl Mailer {
         &self.url
     }
 
-    /// Sends one message of plain text to all recipients.
+    /// Sends one message of plain text. If the server refuses only some recipients, the others get it, and this returns the reason.
     ///
     /// # Errors
     /// The reason as text for people. Other hosts see it, so it has the code of the server, but not its text, which can repeat addresses.
-    pub async fn send(&self, subject: &str, body: String) -> Result<(), String> {
+    pub async fn send(&self, subject: &str, body: String) -> Result<Option<String>, String> {
         let message = self.message(subject, body).map_err(|error| error.to_string())?;
         let delivery = async {
             let mut connection = self.connect().await?;
@@ -79,14 +80,29 @@ impl Mailer {
                     Credentials::new(decoded(self.url.username()), decoded(self.url.password().unwrap_or_default()));
                 connection.auth(DEFAULT_MECHANISMS, &login).await.map_err(failed("the login"))?;
             }
-            let sent = connection.send(message.envelope(), &message.formatted()).await;
-            sent.map_err(failed("the sender, a recipient or the message"))?;
-            Ok(connection)
+            let refusal = self.send_envelope(&mut connection).await?;
+            connection.command(Data).await.map_err(failed("the message"))?;
+            connection.message(&message.formatted()).await.map_err(failed("the message"))?;
+            Ok((connection, refusal))
         };
-        let mut connection = in_time(MESSAGE_MAX, delivery).await?;
+        let (mut connection, refusal) = in_time(MESSAGE_MAX, delivery).await?;
         // The server has accepted the message, so an error must not cause a second one.
         let _ = timeout(QUIT_MAX, connection.quit()).await;
-        Ok(())
+        Ok(refusal)
+    }
+
+    async fn send_envelope(&self, connection: &mut AsyncSmtpConnection) -> Result<Option<String>, String> {
+        connection.command(Mail::new(Some(self.from.email.clone()), Vec::new())).await.map_err(failed("the sender"))?;
+        let mut refusals = Vec::new();
+        for (number, recipient) in (1..).zip(&self.to) {
+            let response = connection.command(Rcpt::new(recipient.email.clone(), Vec::new())).await;
+            refusals.extend(response.err().map(failed(&format!("recipient {number}"))));
+        }
+        match refusals.len() {
+            0 => Ok(None),
+            some if some < self.to.len() => Ok(Some(refusals.join("; "))),
+            _ => Err(refusals.swap_remove(0)),
+        }
     }
 
     fn message(&self, subject: &str, body: String) -> Result<Message, lettre::error::Error> {
@@ -139,7 +155,7 @@ fn tls(host: &str) -> Result<TlsParameters, String> {
     parameters.build().map_err(|error| error.to_string())
 }
 
-fn failed(step: &'static str) -> impl Fn(Error) -> String {
+fn failed(step: &str) -> impl Fn(Error) -> String {
     move |error| {
         let cause =
             std::iter::successors(error.source(), |&cause| cause.source()).find_map(|cause| cause.downcast_ref());
@@ -148,6 +164,9 @@ fn failed(step: &'static str) -> impl Fn(Error) -> String {
             (None, None | Some(TlsError::Other(_))) => format!("the exchange with the mail server failed: {error}"),
             (None, Some(TlsError::NoTls)) => {
                 "this port does not begin with TLS: use smtp:// instead of smtps://".to_owned()
+            }
+            (None, Some(cause @ TlsError::Untrusted)) => {
+                format!("{}; a self-signed one needs CA:FALSE", tls_advice(&cause))
             }
             (None, Some(cause)) => tls_advice(&cause).to_owned(),
         }
