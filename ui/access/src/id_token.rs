@@ -4,7 +4,7 @@
 //! the operator: it is worthless without the private half, and a host that sees it cannot use it on another one.
 //!
 //! A renewal is a new ID token for the same key. Its nonce also has the time of the first sign-in, so all tokens of a session have one ID,
-//! and a revocation ends them all.
+//! and a revocation covers them all. It does not prevent a new sign-in: only the provider can do that.
 
 use std::time::SystemTime;
 
@@ -165,7 +165,8 @@ impl IdTokenVerifier {
         let hash = Sha256::digest(delegate);
         let subject = claims.subject().as_str();
         // Entra has a claim of its own, "e-mail domain owner verified".
-        let is_verified = claims.email_verified().or_else(|| claims.additional_claims().0.get("xms_edov")?.as_bool());
+        let is_true = |claim: &Value| claim == true || claim == "true" || claim == "1";
+        let is_verified = claims.email_verified().or_else(|| claims.additional_claims().0.get("xms_edov").map(is_true));
         let verified_address = claims.email().filter(|_| is_verified == Some(true)).map(|email| email.to_string());
         let with_name =
             || claims.preferred_username().map_or(subject.to_owned(), |name| format!("{subject} ({})", **name));

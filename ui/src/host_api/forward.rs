@@ -186,7 +186,11 @@ pub(super) async fn forward(
 async fn pass_renewals(api: Arc<HostApi>, host: HostId, mut claims: TokenClaims) {
     loop {
         let renewed = api.auth.renewals.next(&claims).await;
-        let TokenForm::Session(key) = &renewed.form else { return };
+        let TokenForm::Session(key) = &renewed.form else {
+            // Another host has passed this renewal on, so it has come without the key.
+            claims.expires = renewed.claims.expires;
+            continue;
+        };
         if timeout(RENEWAL_TIME_MAX, show_session(&api, &host, key, &renewed.claims)).await == Ok(Ok(StatusCode::OK)) {
             claims.expires = renewed.claims.expires;
         } else {

@@ -153,7 +153,8 @@ async function service() {
   provider.restart(600, "none");
   await signIn(page, "carol");
   await node("alpha").waitFor({ state: "attached" });
-  await page.waitForResponse(/api\/problems/);
+  // A renewal in the second of the sign-in would return the same token.
+  while ((await ask("/t/acme/api/login")).body.expiresIn > 597) await page.waitForResponse(/api\/problems/);
   await renewedBy(skipAnHour);
   assert.equal((await ask("/t/other/api/peers")).status, 401);
   await page.goto(`${url}/t/acme/#/hosts?problem=all`);

@@ -72,6 +72,7 @@ fn the_host_that_acts_checks_each_claim_and_its_own_roles() {
         (json!({ "exp": NOW.as_second() }), Err(TokenError::SignInEnded)),
         (json!({ "nonce": null }), Err(TokenError::Invalid)),
         (json!({ "groups": [], "email_verified": null, "xms_edov": true }), Ok(Role::Logs)),
+        (json!({ "groups": [], "email_verified": null, "xms_edov": "1" }), Ok(Role::Logs)),
         (json!({ "groups": [], "email_verified": null, "xms_edov": false }), no_role("17")),
         (json!({ "groups": vec!["0".repeat(36); 200] }), Ok(Role::Logs)),
         (json!({ "groups": vec!["ops"; 1800] }), Err(TokenError::TooManyGroups)),
