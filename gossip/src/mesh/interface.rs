@@ -149,7 +149,7 @@ pub enum Output {
 /// Why a neighbour is disconnected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DisconnectReason {
-    /// Neither side needs the link, or the neighbour's first message did not arrive in time.
+    /// Neither side needs the link, or one side may be overloaded. The neighbour may connect again at once.
     Unwanted,
     /// The neighbour violated the protocol, now or a short time ago.
     Misbehaved(ProtocolViolation),

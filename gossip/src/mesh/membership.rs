@@ -90,9 +90,15 @@ impl Mesh {
         self.neighbours.choose_again(&mut self.cx);
     }
 
-    /// Disconnects a neighbour that violated the protocol.
+    /// Disconnects a neighbour that violated the protocol, and bans it unless an overload can explain the violation.
     pub(super) fn disconnect_violator(&mut self, ix: PeerIndex, offence: ProtocolViolation) {
         self.cx.counters.count(offence);
+        // A slow neighbour looks mute, and frames that have queued up on either side look like a flood. A ban would not stop an
+        // attacker, who can reset both limits with a new link.
+        if matches!(offence, ProtocolViolation::Mute | ProtocolViolation::Flood) {
+            tracing::warn!(peer = %self.cx.peers[ix].id, ?offence, "disconnected a neighbour; it or this host may be overloaded");
+            return self.hang_up(ix, DisconnectReason::Unwanted);
+        }
         tracing::warn!(peer = %self.cx.peers[ix].id, ?offence, "disconnected a neighbour that violated the protocol");
         self.neighbours.ban(self.cx.now, ix);
         self.hang_up(ix, DisconnectReason::Misbehaved(offence));

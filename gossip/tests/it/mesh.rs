@@ -10,7 +10,7 @@ use bytes::Bytes;
 use gossip::mesh::{Config, DisconnectReason, Input, LAZY_TICK, Mesh, Output, PeerLiveness, ProtocolViolation, Time};
 use gossip::wire::message::{Message, OriginHandle};
 use gossip::wire::signing::{ClusterId, Ed25519};
-use gossip::{EntryKey, Epoch, OriginId, PeerId, ReplicaLimits, wire};
+use gossip::{EntryKey, Epoch, OriginId, PeerId, ReplicaLimits, Version, wire};
 use libp2p_identity::Keypair;
 
 const FORGET_AFTER: Duration = Duration::from_secs(600);
@@ -394,6 +394,49 @@ fn a_neighbour_whose_hello_is_late_is_disconnected_and_may_return_at_once() {
     assert_eq!(hung_up(&mut peer.mesh), None);
 }
 
+/// The neighbour of [`peer_with_slow_neighbour`]. Its own origin has the handle 0.
+const SLOW: OriginId = OriginId { peer: PeerId::from_bytes([9; 32]), epoch: Epoch(1) };
+
+fn peer_with_slow_neighbour() -> Mesh {
+    let mut mesh = start(Keypair::generate_ed25519(), 0, 1, Time::ZERO).mesh;
+    mesh.handle(Time::ZERO, Input::Up { peer: SLOW.peer, address: address(9), dialed: false });
+    receive(&mut mesh, Time::ZERO, &Message::Hello { origin: SLOW, keep: true });
+    let name = Message::Name { handle: OriginHandle(0), origin: SLOW, version: Version(1), silent_ms: 0 };
+    receive(&mut mesh, Time::ZERO, &name);
+    mesh
+}
+
+fn receive(mesh: &mut Mesh, now: Time, message: &Message) {
+    let mut frame = Vec::new();
+    wire::encode(message, &mut frame);
+    mesh.handle(now, Input::Received { from: SLOW.peer, frame: frame.into() });
+}
+
+#[test]
+fn a_slow_neighbour_is_disconnected_and_may_return_at_once() {
+    // Columns: the version that the neighbour announces again and again; milliseconds between its frames; the counted violation.
+    let cases = [
+        (1, 5000, ProtocolViolation::Mute), // its responses are late
+        (1, 1, ProtocolViolation::Flood),   // it does not read, so the requests to it queue up
+        (0, 0, ProtocolViolation::Flood),   // outdated announcements arrive in a burst
+    ];
+    for (version, pause_ms, violation) in cases {
+        let mut mesh = peer_with_slow_neighbour();
+        let have = Message::Have { handle: OriginHandle(0), version: Version(version) };
+        let mut times = (1..100_000).map(|frame| Time::from_millis(frame * pause_ms));
+        let closed = times.find_map(|now| {
+            mesh.handle(now, Input::Tick);
+            receive(&mut mesh, now, &have);
+            Some((now, hung_up(&mut mesh)?))
+        });
+        let (now, why) = closed.expect("the link is closed");
+        assert_eq!(mesh.counters().offences[violation as usize], 1, "pause of {pause_ms} ms");
+        assert_eq!(why, DisconnectReason::Unwanted, "pause of {pause_ms} ms");
+        mesh.handle(now, Input::Up { peer: SLOW.peer, address: address(9), dialed: false });
+        assert_eq!(hung_up(&mut mesh), None, "pause of {pause_ms} ms");
+    }
+}
+
 #[test]
 fn a_neighbour_that_sends_malformed_frames_is_disconnected() {
     let stranger = PeerId::from_bytes([9; 32]);
@@ -425,7 +468,7 @@ fn a_flood_of_roll_calls_is_not_read_to_the_end_of_its_frame() {
     (3..1000).for_each(|id| wire::encode(&Message::RollCall { id }, &mut frame));
     frame.push(0xff); // unreadable
     peer.mesh.handle(Time::from_secs(3), Input::Received { from: stranger, frame: frame.into() });
-    assert_eq!(hung_up(&mut peer.mesh), Some(DisconnectReason::Misbehaved(ProtocolViolation::Flood)));
+    assert_eq!(hung_up(&mut peer.mesh), Some(DisconnectReason::Unwanted));
 }
 
 #[test]
