@@ -18,7 +18,9 @@
 //!  keep-alive   reports it                suspect     peers reported    are suspect
 //! ```
 //!
-//! After many peers have returned at once, a lost peer has ten seconds more. So an overloaded mesh has fewer false alarms.
+//! Two rules reduce the false alarms of an overloaded mesh. A peer that is slow itself waits up to ten seconds longer before it
+//! starts a roll call or suspects another, see [`local_health`]. And after many peers have returned at once, a lost peer has
+//! ten seconds more.
 //!
 //! In addition, a peer sends a heartbeat if it has published nothing for [`BEAT_EVERY`]. So a malicious watcher can delay the
 //! detection, but not prevent it.
@@ -26,6 +28,7 @@
 //! This describes members. A star needs fewer steps, see [`verdicts`].
 
 mod failure_detector;
+mod local_health;
 mod messages;
 mod own_heartbeats;
 mod roll_calls;
@@ -228,6 +231,11 @@ impl Liveness {
     /// The next time at which [`Liveness::check_deadlines`] or [`Liveness::send_due_heartbeat`] has work.
     pub(super) fn timeout(&self) -> Time {
         self.deadlines.next().min(self.detector.next_check()).min(self.own.due_at())
+    }
+
+    /// A timer that was `due` has run `now`.
+    pub(super) fn on_timer(&mut self, now: Time, due: Time) {
+        self.detector.health.on_timer(now, due);
     }
 
     /// Applies the time limits of keep-alives, reports and roll calls.

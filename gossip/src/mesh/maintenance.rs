@@ -22,6 +22,7 @@ impl Mesh {
 
     pub(super) fn run_timers(&mut self) {
         while let Some((at, timer)) = self.cx.timers.pop_due(self.cx.now) {
+            self.liveness.on_timer(self.cx.now, at);
             match timer {
                 Timer::Tree(ix) => self.with_trees(|trees, cx| trees.on_timer(cx, at, ix)),
                 Timer::Link(ix) if self.cx.links.get(&ix).is_some_and(|link| link.due == Some(at)) => {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use limits::{Rate, TokenBucket};
 
+use super::local_health::LocalHealth;
 use super::roll_calls::RollCalls;
 use super::{BEAT_EVERY, KEEP_ALIVE_EVERY, PeerLiveness};
 use crate::OriginId;
@@ -33,7 +34,7 @@ const GONE_AFTER: Duration = Duration::from_secs(30);
 
 /// If peers return faster than this, a partition has ended, or the mesh is too busy to respond in time. Each false suspicion then causes
 /// dials and roll calls, and their load causes further suspicions. So for [`PATIENT_FOR`], a lost peer has [`PATIENCE`] more time
-/// to respond. Compare Lifeguard (Dadgar, Phillips and Currey, 2018).
+/// to respond. In a heavy overload, [`LocalHealth`] alone is not enough.
 const RETURNS: Rate = Rate::per_second(1, 8);
 const PATIENT_FOR: Duration = Duration::from_secs(30);
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -119,9 +120,13 @@ impl Row {
         self.loss.map_or(Time::MAX, |loss| loss.since).min(self.overdue_at())
     }
 
-    fn life_at(&self, now: Time) -> PeerLiveness {
+    /// `extra_time` keeps a live peer live for longer. It does not revive a suspect one.
+    fn life_at(&self, now: Time, extra_time: Duration) -> PeerLiveness {
         match now.saturating_sub(self.missing_since()) {
             missing if missing < SUSPECT_AFTER => PeerLiveness::Live,
+            missing if missing < SUSPECT_AFTER + extra_time && self.life == Some(PeerLiveness::Live) => {
+                PeerLiveness::Live
+            }
             missing if missing < GONE_AFTER => PeerLiveness::Suspect,
             _ => PeerLiveness::Gone,
         }
@@ -134,6 +139,7 @@ pub(super) struct FailureDetector {
     rows: Vec<Row>,
     roll_calls: RollCalls,
     forget_after: Duration,
+    pub(super) health: LocalHealth,
     returns: TokenBucket,
     /// See [`RETURNS`].
     patient_until: Time,
@@ -149,6 +155,7 @@ impl FailureDetector {
             rows,
             roll_calls: RollCalls::default(),
             forget_after,
+            health: LocalHealth::default(),
             returns: TokenBucket::default(),
             patient_until: Time::ZERO,
             next_check: Time::MAX,
@@ -164,7 +171,7 @@ impl FailureDetector {
 
     /// Starts to report the liveness of a peer.
     pub(super) fn track(&mut self, now: Time, ix: PeerIndex) {
-        let life = self.row(ix).life_at(now);
+        let life = self.row(ix).life_at(now, Duration::ZERO);
         self.row_mut(ix).life = Some(life);
         self.events.push_back(DetectorEvent::Changed(ix, life));
     }
@@ -367,7 +374,8 @@ impl FailureDetector {
         self.update_life(now, ix);
         let row = self.row(ix);
         let soon_overdue = Some(row.overdue_at()).filter(|at| *at <= now + KEEP_ALIVE_EVERY);
-        let deadlines = [row.loss.map(|loss| loss.since + SUSPECT_AFTER), row.report_again_at, soon_overdue];
+        let suspect_at = row.loss.map(|loss| loss.since + SUSPECT_AFTER + self.health.extra_time(now));
+        let deadlines = [suspect_at, row.report_again_at, soon_overdue];
         if now.saturating_sub(row.last_seen) > self.forget_after {
             self.events.push_back(DetectorEvent::Expired(ix));
         }
@@ -377,7 +385,8 @@ impl FailureDetector {
     fn needs_roll_call(&mut self, now: Time, ix: PeerIndex) -> bool {
         let Some(Loss { since, cause: LossCause::Link }) = self.row(ix).loss else { return false };
         let is_done = self.roll_calls.has_started_since(since);
-        let due = (since + ROLL_CALL_AFTER).max(self.roll_calls.allowed_at());
+        // A roll call causes work for all peers, so a needless one makes an overload worse.
+        let due = (since + ROLL_CALL_AFTER).max(self.roll_calls.allowed_at()) + self.health.extra_time(now);
         if is_done || due <= now {
             self.row_mut(ix).loss = Some(Loss { since, cause: LossCause::Report });
         } else {
@@ -397,8 +406,8 @@ impl FailureDetector {
     }
 
     fn update_life(&mut self, now: Time, ix: PeerIndex) {
+        let life = self.row(ix).life_at(now, self.health.extra_time(now));
         let row = self.row_mut(ix);
-        let life = row.life_at(now);
         if row.life.is_some_and(|before| before != life) {
             row.life = Some(life);
             self.events.push_back(DetectorEvent::Changed(ix, life));

@@ -55,6 +55,43 @@ fn a_peer_whose_link_failed_causes_a_roll_call_and_becomes_suspect_and_gone() {
 }
 
 #[test]
+fn after_a_late_timer_a_lost_peer_is_suspect_later_but_gone_at_the_same_time() {
+    // Columns, in milliseconds: when the timer runs; its delay; when the peer that is lost at 15 s is suspect.
+    let cases = [
+        (15_500, 19, 16_000), // a normal delay
+        (15_500, 30, 19_000),
+        (20_000, 9_000, 26_000), // the upper limit
+        (5_000, 30, 16_000),     // the delay is forgotten
+    ];
+    for (timer_ms, delay_ms, suspect_ms) in cases {
+        let mut detector = detector(&[A]);
+        detector.on_trusted_report(ms(15_000), A);
+        detector.health.on_timer(ms(timer_ms), ms(timer_ms - delay_ms));
+        assert_eq!(events_until(&mut detector, suspect_ms - 1), [Lost(A)]);
+        assert_eq!(events_until(&mut detector, suspect_ms), [Changed(A, Suspect)]);
+        assert_eq!(events_until(&mut detector, 45_000), [Changed(A, Gone)]);
+    }
+}
+
+#[test]
+fn a_late_timer_delays_the_roll_call() {
+    let mut detector = detector(&[A]);
+    detector.on_link_failed(ms(1000), A);
+    detector.health.on_timer(ms(1030), ms(1000));
+    assert_eq!(events_until(&mut detector, 4400), [Lost(A)]);
+    assert_eq!(events_until(&mut detector, 4600), [RollCallNeeded]);
+}
+
+#[test]
+fn a_late_timer_does_not_revive_a_suspect_peer() {
+    let mut detector = detector(&[A]);
+    detector.on_trusted_report(ms(1000), A);
+    assert_eq!(events_until(&mut detector, 2000), [Lost(A), Changed(A, Suspect)]);
+    detector.health.on_timer(ms(3000), ms(2000));
+    assert_eq!(events_until(&mut detector, 3000), []);
+}
+
+#[test]
 fn a_peer_has_stopped_shortly_before_its_report_or_else_at_its_last_sign_of_life() {
     let mut detector = detector(&[A, B]);
     detector.on_report(ms(30_000), A, ORIGIN, beat(1)).unwrap();
