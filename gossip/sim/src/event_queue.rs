@@ -28,6 +28,8 @@ pub(crate) enum SimulatedEvent {
     Dialled { by: HostRun, peer: Option<PeerId>, addresses: Vec<SocketAddr>, outcome: SimulatedDialOutcome },
     /// The next timeout of a host's mesh may be due.
     Timer { of: HostRun },
+    /// The next host gets a time slice of the shared CPU.
+    Slice,
     /// A host looks up its configured DNS names again.
     Lookup { by: HostRun },
     /// The next recorded change of a host is due, or a change that waits for its budget.

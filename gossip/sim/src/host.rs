@@ -31,6 +31,8 @@ pub(crate) struct SimulatedHost {
     pub(crate) side: u8,
     /// Links by the number of the other host.
     pub(crate) links: BTreeMap<u32, LinkEndId>,
+    /// Whether a link has opened or closed since the last scheduled publication.
+    pub(crate) have_links_changed: bool,
     /// Time at which the host has processed all frames that it has received so far.
     pub(crate) busy_until: Time,
     /// Time at which the host's line has transmitted all frames that the host has sent so far.
@@ -133,6 +135,7 @@ impl SimulatedHost {
             frozen_since: None,
             side: 0,
             links: BTreeMap::new(),
+            have_links_changed: false,
             busy_until: Time::ZERO,
             uplink_busy_until: Time::ZERO,
             downlink_busy_until: Time::ZERO,

@@ -13,6 +13,7 @@
 //! At the end of each scenario, all running hosts must hold the same state.
 #![forbid(unsafe_code)]
 
+mod cpu;
 mod event_queue;
 mod faults;
 mod host;

@@ -15,6 +15,11 @@ pub(crate) struct LivenessMonitor {
     noticed: BTreeMap<(u32, u32), Duration>,
     /// Number of times that a running, reachable host was suspected.
     pub(crate) false_alarms: u64,
+    /// (observer, suspected host) → start of a false alarm that has not ended yet.
+    open_alarms: BTreeMap<(u32, u32), Time>,
+    longest_ended_alarm: Duration,
+    /// When a stopped or unreachable host was last suspected.
+    pub(crate) last_true_alarm: Time,
     /// (observer, forgotten host) → when the observer first forgot the host.
     pub(crate) forgotten: BTreeMap<(u32, u32), Time>,
     pub(crate) forgotten_alive: u64,
@@ -32,6 +37,9 @@ impl LivenessMonitor {
             deaths: BTreeMap::new(),
             noticed: BTreeMap::new(),
             false_alarms: 0,
+            open_alarms: BTreeMap::new(),
+            longest_ended_alarm: Duration::ZERO,
+            last_true_alarm: Time::ZERO,
             forgotten: BTreeMap::new(),
             forgotten_alive: 0,
             accusations: BTreeMap::new(),
@@ -47,13 +55,33 @@ impl LivenessMonitor {
 
     pub(crate) fn life(&mut self, at: u32, of: u32, life: PeerLiveness, well: bool, now: Time) {
         if life == PeerLiveness::Live {
-            return;
+            return self.end_alarm(at, of, now);
         }
         if let Some(died) = self.deaths.get(&of) {
             self.noticed.entry((at, of)).or_insert(now - *died);
         } else if well && life == PeerLiveness::Suspect {
             self.false_alarms += 1;
+            self.open_alarms.insert((at, of), now);
+        } else if life == PeerLiveness::Suspect {
+            self.last_true_alarm = now;
         }
+    }
+
+    /// Ends the false alarms of an observer whose program has stopped.
+    pub(crate) fn stopped(&mut self, at: u32, now: Time) {
+        for of in (0..).take(self.hosts) {
+            self.end_alarm(at, of, now);
+        }
+    }
+
+    fn end_alarm(&mut self, at: u32, of: u32, now: Time) {
+        if let Some(since) = self.open_alarms.remove(&(at, of)) {
+            self.longest_ended_alarm = self.longest_ended_alarm.max(now - since);
+        }
+    }
+
+    pub(crate) fn longest_false_alarm(&self, now: Time) -> Duration {
+        self.open_alarms.values().map(|since| now - *since).fold(self.longest_ended_alarm, Duration::max)
     }
 
     /// For each host in `live` and each measured death, the time until the host noticed the death, in rising order. `None`

@@ -53,6 +53,10 @@ pub enum Scenario {
     Recorded(LoadMix),
     /// The hosts replay all recordings. Links break, the network is split, and programs restart, while changes wait for the budget.
     Delayed,
+    /// The hosts share a few cores. The network is split into halves for 40 seconds.
+    OverloadedPartition,
+    /// The hosts share a few cores. Their programs restart one after another.
+    OverloadedRestart,
 }
 
 /// Which recordings the hosts replay.
@@ -71,7 +75,7 @@ pub enum LoadMix {
 
 impl Scenario {
     /// All scenarios.
-    pub const ALL: [Scenario; 26] = [
+    pub const ALL: [Scenario; 28] = [
         Scenario::Join,
         Scenario::Storm,
         Scenario::Idle,
@@ -98,6 +102,8 @@ impl Scenario {
         Scenario::Recorded(LoadMix::Busy),
         Scenario::Recorded(LoadMix::Mixed),
         Scenario::Delayed,
+        Scenario::OverloadedPartition,
+        Scenario::OverloadedRestart,
     ];
 
     /// Name for tables, baselines and the command line.
@@ -130,6 +136,8 @@ impl Scenario {
             Scenario::Recorded(LoadMix::Busy) => "all busy",
             Scenario::Recorded(LoadMix::Mixed) => "mixed loads",
             Scenario::Delayed => "delayed changes",
+            Scenario::OverloadedPartition => "overloaded partition",
+            Scenario::OverloadedRestart => "overloaded restart",
         }
     }
 

@@ -1,5 +1,6 @@
 //! Runs a scenario: injects its faults and takes the measurements.
 
+mod overloaded;
 mod recorded;
 
 use std::collections::BTreeSet;
@@ -80,6 +81,8 @@ impl ScenarioRun {
             Scenario::Forget => self.forget(),
             Scenario::Recorded(mix) => self.recorded(mix),
             Scenario::Delayed => self.delayed(),
+            Scenario::OverloadedPartition => self.overloaded(Self::short_partition),
+            Scenario::OverloadedRestart => self.overloaded(Self::rolling_restart),
         }
     }
 

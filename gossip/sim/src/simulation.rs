@@ -8,6 +8,7 @@ use std::time::Duration;
 use rand::rngs::ChaCha8Rng;
 use rand::{Rng as _, RngExt as _, SeedableRng as _};
 
+use crate::cpu::SharedCpu;
 use crate::event_queue::{EventQueue, SimulatedEvent};
 use crate::host::{HostRun, MeshTrafficTotals, SimulatedHost};
 use crate::liveness_monitor::LivenessMonitor;
@@ -52,6 +53,8 @@ pub(crate) struct Simulation {
     pub(crate) monitor: ReplicationMonitor,
     pub(crate) witness: LivenessMonitor,
     pub(crate) workload: Workload,
+    /// `None` if CPU time is not simulated.
+    pub(crate) cpu: Option<SharedCpu>,
     secret: [u8; 32],
 }
 
@@ -75,6 +78,7 @@ impl Simulation {
             monitor: ReplicationMonitor::new(hosts.len()),
             witness: LivenessMonitor::new(hosts.len()),
             workload: Workload::new(settings.facts, hosts.len()),
+            cpu: None,
             hosts,
             rng,
             secret,
@@ -136,11 +140,11 @@ impl Simulation {
             let Some((time, event)) = self.queue.next() else { return };
             debug_assert!(time >= self.now, "events are handled in the order of time");
             self.now = time;
-            self.handle_event(event);
+            self.dispatch(event);
         }
     }
 
-    fn handle_event(&mut self, event: SimulatedEvent) {
+    pub(crate) fn handle_event(&mut self, event: SimulatedEvent) {
         match event {
             SimulatedEvent::Arrive { at, departed, frame } => self.arrive(at, departed, frame),
             SimulatedEvent::Process { at, frame } => self.process(at, frame),
@@ -149,6 +153,7 @@ impl Simulation {
             SimulatedEvent::Pong { at } => self.pong(at),
             SimulatedEvent::Dialled { by, peer, addresses, outcome } => self.dialled(by, peer, addresses, outcome),
             SimulatedEvent::Timer { of } => self.timer(of),
+            SimulatedEvent::Slice => self.run_slice(),
             SimulatedEvent::Lookup { by } => self.lookup(by),
             SimulatedEvent::Replay { of } => self.replay_due(of),
             SimulatedEvent::Publish { host, workload } => self.workload_due(host, workload),
@@ -205,6 +210,7 @@ impl Simulation {
             self.close(at);
         }
         self.monitor.stopped(host);
+        self.witness.stopped(host, self.now);
     }
 
     /// Cuts the power of a host. Its connections are not closed, so the other hosts notice the loss only later.
@@ -231,7 +237,7 @@ impl Simulation {
     fn timer(&mut self, of: HostRun) {
         let now = self.now;
         let host = self.host(of.host);
-        if host.runs != of.number || host.timer != Some(now) {
+        if host.runs != of.number || host.timer.is_none_or(|due| due > now) {
             return; // an earlier timer event has replaced this one
         }
         host.timer = None;
@@ -257,6 +263,9 @@ impl Simulation {
 
     /// Passes an input to the mesh of a host and carries out its outputs.
     pub(crate) fn handle_input(&mut self, host: u32, input: Input) {
+        if let Some(cpu) = &mut self.cpu {
+            cpu.charge_input(&input);
+        }
         let now = self.now;
         let fed = self.host(host);
         if fed.frozen_since.is_some() {
@@ -282,6 +291,9 @@ impl Simulation {
     }
 
     fn perform(&mut self, host: u32, output: Output) {
+        if let Some(cpu) = &mut self.cpu {
+            cpu.charge_output(&output);
+        }
         match output {
             Output::Send { to, frame } => self.send(host, to, frame),
             Output::Changed { interval, held, .. } => {

@@ -243,6 +243,7 @@ impl Simulation {
         for (end, host, other) in [(0, dialer, listener), (1, listener, dialer)] {
             let at = LinkEndId { link: number, end };
             self.host(host).links.insert(other, at);
+            self.host(host).have_links_changed = true;
             self.witness.linked(host, self.hosts[host as usize].links.len());
             self.queue.add(self.now + latency * 2, SimulatedEvent::Pong { at });
         }
@@ -288,6 +289,7 @@ impl Simulation {
         let notice = self.now + link.latency;
         let silent = link.silent_since.is_some();
         self.host(host).links.remove(&other);
+        self.host(host).have_links_changed = true;
         if !silent {
             self.queue.add(notice, SimulatedEvent::Down { at: at.other() });
         }

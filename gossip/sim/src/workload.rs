@@ -31,6 +31,8 @@ pub enum PublishSchedule {
     Rotating(Duration),
     /// Each host publishes at this interval. The hosts start at different, random times.
     All(Duration),
+    /// Like `All`, but a host publishes only if its links have changed. The connections of a real peer are among its facts.
+    LinkChanges(Duration),
 }
 
 /// The current schedule and the facts to publish.
@@ -60,7 +62,7 @@ impl Simulation {
             PublishSchedule::Idle => {}
             PublishSchedule::One(host, _) => self.queue.add(self.now, SimulatedEvent::Publish { host, workload }),
             PublishSchedule::Rotating(_) => self.queue.add(self.now, SimulatedEvent::Publish { host: 0, workload }),
-            PublishSchedule::All(every) => {
+            PublishSchedule::All(every) | PublishSchedule::LinkChanges(every) => {
                 for host in 0..self.workload.hosts {
                     let at = self.now + every.mul_f64(self.rng.random());
                     self.queue.add(at, SimulatedEvent::Publish { host, workload });
@@ -75,11 +77,15 @@ impl Simulation {
         }
         let (next, every) = match self.workload.pace {
             PublishSchedule::Idle => return,
-            PublishSchedule::One(_, every) | PublishSchedule::All(every) => (host, every),
+            PublishSchedule::One(_, every) | PublishSchedule::All(every) | PublishSchedule::LinkChanges(every) => {
+                (host, every)
+            }
             PublishSchedule::Rotating(every) => ((host + 1) % self.workload.hosts, every),
         };
         self.queue.add(self.now + every, SimulatedEvent::Publish { host: next, workload });
-        if self.hosts[host as usize].is_live() {
+        let have_links_changed = std::mem::take(&mut self.host(host).have_links_changed);
+        let has_changes = have_links_changed || !matches!(self.workload.pace, PublishSchedule::LinkChanges(_));
+        if has_changes && self.hosts[host as usize].is_live() {
             let WorkloadFacts { keys, changed, .. } = self.workload.facts;
             let first = self.rng.random_range(0..keys);
             self.publish(host, (0..changed).map(|number| (first + number) % keys));
