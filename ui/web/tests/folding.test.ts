@@ -37,14 +37,14 @@ function folded(nodes: Map<string, NodeSummary>, opened: readonly string[] = [])
 const labels = ({ shown }: Folding): string[] =>
   [...shown.values()].map(({ label, box }) => `${titleOf(box)}/${label}`).sort();
 
-test("similar containers with the same neighbours are one node", () => {
+test("replicas are one node, also if their neighbours differ", () => {
   const cases: [string, string, string[]][] = [
     ["workers", "a-w-1:py>a-db a-w-2:py>a-db a-w-3:py>a-db a-db:pg", ["a/db", "a/w ×3"]],
     ["two workers", "a-w-1:py>a-db a-w-2:py>a-db a-db:pg", ["a/db", "a/w ×2"]],
     [
       "another neighbour",
       "a-w-1:py>a-db a-w-2:py>a-db a-w-3:py>a-q a-db:pg a-q:mq",
-      ["a/db", "a/q", "a/w ×2", "a/w-3"],
+      ["a/db", "a/q", "a/w ×3"],
     ],
     ["other names", "a-x-1:py>a-db a-y-1:py>a-db a-z-1:py>a-db a-db:pg", ["a/db", "a/x", "a/y", "a/z"]],
     ["other projects", "a-w-1:py b-w-1:py c-w-1:py", ["a/w", "b/w", "c/w"]],
@@ -61,7 +61,7 @@ test("similar containers with the same neighbours are one node", () => {
     [
       "tasks of a Swarm",
       "a-w.1.x3k4j5h6g7f8d9s0a1q2w3e4r:py>a-db a-w.2.y3k4j5h6g7f8d9s0a1q2w3e4r:py a-db:pg",
-      ["a/db", "a/w.1", "a/w.2"],
+      ["a/db", "a/w ×2"],
     ],
     ["few idle ones", "a-x:sh a-y:sh a-z:sh", ["a/x", "a/y", "a/z"]],
     [

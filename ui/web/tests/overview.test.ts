@@ -210,6 +210,7 @@ test("the edges of DNS servers, monitors and other hubs are common, and those of
   const clients = ["a/x", "a/y", "a/z"];
   const toDns = clients.map((id): [string, string] => [id, "a/dns"]);
   expect(hubsOf("a/x>a/dns a/y>a/dns a/z>a/dns a/scraper>a/dns", toDns)).toEqual(["3>a/dns>0"]);
+  expect(hubsOf("a/x>a/dns", toDns)).toEqual(["1>a/dns>0"]);
   expect(hubsOf(clients.map((id) => `a/prometheus>${id}`).join(" "))).toEqual(["0>a/prometheus>3"]);
   expect(hubsOf(times(12, (i) => `a/s${i}x>a/db a/s${i}x>a/t${i}x`))).toEqual([]);
   expect(hubsOf(times(13, (i) => `a/s${i}x>a/db a/s${i}x>a/t${i}x`))).toEqual(["13>a/db>0"]);

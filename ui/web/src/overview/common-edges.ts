@@ -1,5 +1,5 @@
 /**
- * Finds the edges that nearly everybody has: those to a DNS server, from a metrics scraper or a health checker, and those of any other
+ * Finds the edges that nearly everybody has: those to itself, to a DNS server, from a metrics scraper or a health checker, and those of any other
  * hub. They would hide the structure of the application. So they do not affect the layout, and the map draws them only while they fail
  * or are highlighted. A badge at the hub counts them.
  */
@@ -20,7 +20,7 @@ const LINES_MAX = 40;
 /** It is also a hub if its clients, or its servers, are in more other groups than this. */
 const GROUPS_MAX = 4;
 
-/** DNS servers and monitors are hubs if they have more neighbours than this. */
+/** A monitor is a hub if it has more neighbours than this. */
 const ROUTINE_MAX = 2;
 
 const DNS_PORT = 53;
@@ -52,9 +52,7 @@ export function* commonEdges(
 ): Steps<CommonEdges> {
   const keys = new Set<string>();
   const hubs = new Map<string, Record<keyof Neighbours, number>>();
-  // Nearly every host talks to itself.
-  if (graph.loops.size > Math.max(ROUTINE_MAX, nodes.size / 2))
-    for (const id of graph.loops) keys.add(edgeKey(id, id));
+  for (const id of graph.loops) if (!centres.has(id)) keys.add(edgeKey(id, id));
 
   yield* each(nodes.values(), (node) => {
     const { id } = node;
@@ -76,7 +74,7 @@ export function* commonEdges(
     const [clients, servers] = [graph.of(id).clients.filter(isOther), graph.of(id).servers.filter(isOther)];
     const isLookup = (client: string): boolean =>
       stats.get(edgeKey(client, id))?.ports?.join() === String(DNS_PORT);
-    const from = common(clients, clients.filter(isLookup));
+    const from = [...new Set([...common(clients, []), ...clients.filter(isLookup)])];
     const to = common(servers, isMonitor(node) ? servers : []);
     for (const client of from) keys.add(edgeKey(client, id));
     for (const server of to) keys.add(edgeKey(id, server));

@@ -1,6 +1,6 @@
 /**
- * Reduces the nodes of a topology to those on the map. Similar nodes with the same neighbours become one node, a stack. So five
- * workers that all use redis are `worker ×5`. The nodes of a folded group become one node too, a card: see `overview.ts`.
+ * Reduces the nodes of a topology to those on the map. Replicas, and similar nodes with the same neighbours, become one node, a stack.
+ * So five workers that all use redis are `worker ×5`. The nodes of a folded group become one node too, a card: see `overview.ts`.
  */
 import { boxTitled, FREE, LEFT, RIGHT, titleOf } from "../layout/boxes";
 import { edgeKey } from "../layout/geometry";
@@ -83,12 +83,12 @@ export function* fold(
   const inSeries = new Set(ofSeries.flatMap(({ members }) => members));
   yield;
   const steady = all.filter(({ id }) => !inSeries.has(id) && !inCards.has(id));
-  const similar = yield* groupSimilar(steady, graph, kinds);
+  const replicas = countBy([...kinds.values()].map((kind) => kind.key));
+  const similar = yield* groupSimilar(steady, graph, kinds, replicas);
   const groups: Group[] = [...stacks(similar, kinds, opened), ...ofSeries, ...cards];
   const standIns = new Map<string, string>();
   yield;
   yield* each(groups, ({ id, members }) => members.forEach((member) => standIns.set(member, id)));
-  const replicas = countBy([...kinds.values()].map((kind) => kind.key));
   yield;
   const hosts = yield* hostsOfBoxes(nodes, kinds);
   const shown = new Map<string, MapNode>();
@@ -249,24 +249,26 @@ function* groupSimilar(
   nodes: readonly NodeSummary[],
   graph: Graph,
   kinds: ReadonlyMap<string, Kind>,
+  replicas: ReadonlyMap<string, number>,
 ): Steps<string[][]> {
   const imageOf = (node: NodeSummary): string =>
     [kinds.get(node.id)?.box ?? "", node.rank, workloadOf(node)?.id].join(SEPARATOR);
   const idle = countBy(nodes.filter(({ id }) => graph.degree(id) === 0).map(imageOf));
   const groups = new Map<string, string[]>();
-  yield* each(nodes, (node) => {
-    const { clients, servers } = graph.of(node.id);
-    const kind = kinds.get(node.id)?.key ?? "";
-    const keys = (ids: readonly string[]): string[] =>
-      [...new Set(ids.map((id) => kinds.get(id)?.key ?? ""))].sort();
-    const isIdle = clients.length + servers.length === 0;
+  const kindsOf = (ids: readonly string[]): string[] =>
+    [...new Set(ids.map((id) => kinds.get(id)?.key ?? ""))].sort();
+  const keyOf = (node: NodeSummary): string => {
     // Only processes, containers and pods have parents. Two hosts, workloads or Services are never the same.
-    const key =
-      node.parents.length === 0 || node.stack
-        ? node.id
-        : isIdle && (idle.get(imageOf(node)) ?? 0) > IDLE_MAX
-          ? imageOf(node)
-          : [kind, ...keys(clients), "", ...keys(servers)].join("\u0002");
+    if (node.parents.length === 0 || node.stack) return node.id;
+    const kind = kinds.get(node.id)?.key ?? "";
+    // The edges of replicas differ by chance, for example for the seconds after a DNS query.
+    if ((isOfService(node) || workloadOf(node)) && (replicas.get(kind) ?? 0) >= STACK_MIN) return kind;
+    if (graph.degree(node.id) === 0 && (idle.get(imageOf(node)) ?? 0) > IDLE_MAX) return imageOf(node);
+    const { clients, servers } = graph.of(node.id);
+    return [kind, ...kindsOf(clients), "", ...kindsOf(servers)].join("\u0002");
+  };
+  yield* each(nodes, (node) => {
+    const key = keyOf(node);
     const group = groups.get(key);
     if (group) group.push(node.id);
     else groups.set(key, [node.id]);
