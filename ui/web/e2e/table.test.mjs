@@ -140,3 +140,12 @@ test("axe finds no problem in the table, in both themes", async () => {
   await page.getByRole("complementary").waitFor();
   await assertAccessible();
 });
+
+test("a broken row is the first one, and says what is wrong", async () => {
+  await freezeLive((_, named) => (named("The Internet").troubles = ["unhealthy"]));
+  await open();
+  await chooseInView(page, "Table");
+  await grid().getByRole("gridcell", { name: "unhealthy" }).waitFor();
+  assert.equal((await names())[0], "The Internet");
+  await assertAccessible();
+});

@@ -128,3 +128,15 @@ test("the column of the image has its tag", () => {
   const column = columnsOf(nodes, false).find(({ label }) => label === "Image");
   expect(nodes.map((entry) => column?.valueOf(entry, contextOf(nodes)))).toEqual(["postgres:17", "postgres"]);
 });
+
+test("a disk has a bar, and stands out when it is nearly full", () => {
+  const hosts = [50, 90, 97].map((used) =>
+    node(`host${used}`, { metrics: [{ ...metric("host_disk_usage_percent", used), max: 100 }] }),
+  );
+  const [disk] = columnsOf(hosts, false);
+  expect(hosts.map((host) => `${disk?.shareOf?.(host)} ${disk?.alertOf?.(host)}`)).toEqual([
+    "0.5 ",
+    "0.9 warn",
+    "0.97 danger",
+  ]);
+});

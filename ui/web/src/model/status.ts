@@ -7,7 +7,7 @@ import type { NodeSummary, Stale } from "../protocol/protocol";
 export type RunState = "running" | "paused" | "stopped";
 
 /** `danger` for trouble, `warn` for only warnings. The palette and `app.css` have colours with these names. */
-type Alert = "" | "warn" | "danger";
+export type Alert = "" | "warn" | "danger";
 
 export interface NodeStatus {
   runState: RunState;

@@ -6,7 +6,7 @@
   import { nodeTraffic } from "../model/node-traffic";
   import type { NodeSummary } from "../protocol/protocol";
   import { NAME } from "./sort";
-  import { staleOf, statusOf } from "../model/status";
+  import { alertOf, staleOf, statusOf } from "../model/status";
   import { outlineOf } from "../appearance/shapes";
   import type { Session } from "../session";
   import { fileName } from "../share/file-name";
@@ -18,7 +18,7 @@
   import ColumnMenu from "./ColumnMenu.svelte";
   import { columnsOf, elapsedSince, nodeRows, textOf, type Column, type Context } from "./columns";
   import { csvFile } from "./csv";
-  import { formatOrder, orderOf, sorted } from "./order";
+  import { brokenFirst, formatOrder, orderOf, sorted } from "./order";
   import { tableStrings } from "./strings";
 
   interface Props {
@@ -33,7 +33,7 @@
   const ROW_PX = 32;
   /** Rows above and below the visible ones, so that fast scrolling shows no gaps. */
   const SPARE_ROWS = 10;
-  const WIDTH_PX = { name: 190, number: 92, text: 150, wide: 240 };
+  const WIDTH_PX = { name: 190, number: 92, bar: 100, text: 150, wide: 240 };
 
   let scroller = $state<HTMLElement>();
   let grid = $state<HTMLElement>();
@@ -67,7 +67,8 @@
     const now = untrack(() => context);
     const { topologyId, query } = session.state.view;
     const asked = [topologyId, query].join("\u0000");
-    return steady.apply(sorted(matching, order, available, now), ({ id }) => id, order, asked);
+    const inOrder = sorted(matching, order, available, now);
+    return steady.apply(table.sort === "" ? brokenFirst(inOrder) : inOrder, ({ id }) => id, order, asked);
   });
   const first = $derived(Math.max(0, Math.floor(scrollTop / ROW_PX) - SPARE_ROWS));
   const last = $derived(Math.min(rows.length, Math.ceil((scrollTop + height) / ROW_PX) + SPARE_ROWS));
@@ -79,7 +80,8 @@
     if (session.selected !== null) choose(rows.findIndex(({ id }) => id === session.selected));
   });
 
-  function widthOf({ numeric, isWide }: Column): number {
+  function widthOf({ numeric, isWide, shareOf }: Column): number {
+    if (shareOf) return WIDTH_PX.bar;
     return numeric ? WIDTH_PX.number : isWide ? WIDTH_PX.wide : WIDTH_PX.text;
   }
 
@@ -206,7 +208,7 @@
             aria-selected={node.id === session.selected}
             class:active={node.id === active}
           >
-            <th scope="row" title={node.label}>
+            <th scope="row" data-alert={alertOf(node)} title={node.label}>
               <span class="name">
                 <NodeIcon
                   outline={outlineOf(node.shape)}
@@ -222,7 +224,12 @@
             </th>
             {#each columns as column (column.id)}
               {@const text = textOf(column, node, context, nowMs)}
-              <td class:numeric={column.numeric} title={text}
+              <td
+                class:numeric={column.numeric}
+                class:bar={column.shareOf && text !== ""}
+                data-alert={column.alertOf?.(node)}
+                style:--share={column.shareOf?.(node)}
+                title={text}
                 >{#if column.hasLinks}<Links links={parseLinks(text)} />{:else}{text}{/if}</td
               >
             {/each}
@@ -327,6 +334,26 @@
 
   .name > .silent {
     flex-shrink: 9999;
+  }
+
+  tbody [data-alert="warn"] {
+    --bar: var(--warn);
+    color: var(--warn);
+    font-weight: 600;
+  }
+
+  tbody [data-alert="danger"] {
+    --bar: var(--danger);
+    color: var(--danger);
+    font-weight: 600;
+  }
+
+  .bar::after {
+    content: "";
+    display: block;
+    block-size: 4px;
+    border-radius: 2px;
+    background: linear-gradient(to right, var(--bar, var(--accent)) calc(var(--share) * 100%), var(--line) 0);
   }
 
   table :global(.numeric) {

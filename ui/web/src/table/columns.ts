@@ -1,5 +1,6 @@
 /** The columns that a table of nodes can have, and their values. */
 import { URLS } from "../links/urls";
+import { metricOf } from "../metrics/metrics";
 import { HIDDEN_ROWS } from "../model/collections";
 import { formatMetric, formatNumber, formatRate, formatValue } from "../model/format";
 import type { Graph } from "../model/graph";
@@ -8,6 +9,7 @@ import type { Traffic } from "../model/node-traffic";
 import type { MetadataRow, Metric, NodeSummary } from "../protocol/protocol";
 import { NAME } from "./sort";
 import type { State } from "../model/state";
+import { alertOf, alertText, type Alert } from "../model/status";
 import { strings } from "../strings";
 import { tableStrings } from "./strings";
 
@@ -35,6 +37,10 @@ export interface Column {
   /** Columns are shown by default in this order, as many as fit. 0 if the column is only shown on request. */
   importance: number;
   valueOf: (node: NodeSummary, context: Context) => Value;
+  /** The used part of a capacity, from 0 to 1. The table shows it as a bar. */
+  shareOf?: ((node: NodeSummary) => number) | undefined;
+  /** Whether the value of a node is bad, and how bad. */
+  alertOf?: (node: NodeSummary) => Alert;
   /** Formats a value that is not empty. `nowMs` is the current time by the peer's clock. */
   format: (value: Value, nowMs: number) => string;
 }
@@ -46,16 +52,19 @@ const METADATA_IMPORTANCE: Readonly<Record<string, number>> = {
   state: 10,
   kubernetes_namespace: 11,
   stale_since: 11,
-  trouble: 12,
   kind: 12,
   proxy_urls: 13,
   ports: 31,
   docker_container_uptime: 30,
-  uptime: 30,
+  uptime: 14,
+  host_scope_version: 15,
   docker_container_ports: 31,
   cmdline: 31,
   docker_container_health: 32,
 };
+
+/** The metric with the percentage of failed requests. */
+const ERRORS = "request_errors_percent";
 
 const UNITS: Readonly<Record<string, string>> = {
   percent: "%",
@@ -65,12 +74,32 @@ const UNITS: Readonly<Record<string, string>> = {
   latency: "s",
 };
 
+/** The metrics whose maximum is a capacity, with the shares from which they are high and critical. A busy CPU is not critical. */
+const CAPACITIES: Readonly<Record<string, readonly [number, number]>> = {
+  host_cpu_usage_percent: [0.9, Infinity],
+  host_mem_usage_bytes: [0.85, 0.95],
+  host_disk_usage_percent: [0.85, 0.95],
+};
+
+const PROBLEM: Column = {
+  id: "problem",
+  label: tableStrings.problem,
+  unit: "",
+  numeric: false,
+  importance: 9,
+  valueOf: alertText,
+  alertOf,
+  format: String,
+};
+
 /** All columns for which at least one node has a value, the most important first. */
 export function columnsOf(nodes: Iterable<NodeSummary>, hasTraffic: boolean): Column[] {
   const metrics = new Map<string, Metric>();
   const metadata = new Map<string, MetadataRow>();
   const parents = new Set<string>();
+  let hasProblems = false;
   for (const node of nodes) {
+    hasProblems ||= alertOf(node) !== "";
     for (const metric of node.metrics) if (!metrics.has(metric.id)) metrics.set(metric.id, metric);
     for (const row of node.metadata) if (!metadata.has(row.id)) metadata.set(row.id, row);
     for (const parent of node.parents) parents.add(parent.topologyId);
@@ -78,6 +107,7 @@ export function columnsOf(nodes: Iterable<NodeSummary>, hasTraffic: boolean): Co
   const columns = [
     ...[...metrics.values()].sort((a, b) => a.priority - b.priority).map(metricColumn),
     ...(hasTraffic ? TRAFFIC : []),
+    ...(hasProblems ? [PROBLEM] : []),
     ...NEIGHBOURS,
     ...[...parents]
       .sort()
@@ -117,16 +147,24 @@ export function textOf(column: Column, node: NodeSummary, context: Context, nowM
 }
 
 function metricColumn({ id, label, format }: Metric, place: number): Column {
+  const limits = CAPACITIES[id];
+  const shareOf = (node: NodeSummary): number => {
+    const { value = 0, max = 0 } = metricOf(node, id) ?? {};
+    return max > 0 ? Math.min(1, value / max) : 0;
+  };
   return {
     id,
     label,
     unit: UNITS[format] ?? "",
     numeric: true,
     // Two metrics come first. For containers, these are CPU and memory. Requests follow the state, the image and the host.
-    importance: place < 2 ? 1 + place : id.startsWith("request") ? 12 : 0,
-    valueOf: (node) => {
-      const metric = node.metrics.find((entry) => entry.id === id);
-      return metric && !metric.valueEmpty ? metric.value : "";
+    importance: place < 2 || limits ? 1 + place : id.startsWith("request") ? 12 : 0,
+    valueOf: (node) => metricOf(node, id)?.value ?? "",
+    shareOf: limits && shareOf,
+    alertOf: (node) => {
+      if (id === ERRORS) return (metricOf(node, id)?.value ?? 0) >= 1 ? "danger" : "";
+      const [high = Infinity, critical = Infinity] = limits ?? [];
+      return shareOf(node) >= critical ? "danger" : shareOf(node) >= high ? "warn" : "";
     },
     format: (value) => formatMetric(format, Number(value)),
   };

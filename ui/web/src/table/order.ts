@@ -1,4 +1,5 @@
 /** The order of the rows in a table of nodes. */
+import { alertOf } from "../model/status";
 import type { NodeSummary } from "../protocol/protocol";
 import { NAME, sortRows, type Sort } from "./sort";
 import type { Column, Context } from "./columns";
@@ -28,4 +29,10 @@ export function sorted(
 ): NodeSummary[] {
   const column = columns.find(({ id }) => id === columnId);
   return sortRows(nodes, (node) => (column ? column.valueOf(node, context) : node.label), descending);
+}
+
+/** Moves the broken and the silent nodes to the top, and those with a warning after them. */
+export function brokenFirst(nodes: readonly NodeSummary[]): NodeSummary[] {
+  const places = { danger: 0, warn: 1, "": 2 };
+  return sortRows(nodes, (node) => places[node.stale ? "danger" : alertOf(node)], false);
 }

@@ -2,6 +2,7 @@
 
 export const tableStrings = {
   label: (topology: string): string => `Table of ${topology}`,
+  problem: "Problem",
   clients: "Clients",
   servers: "Uses",
   open: "Open connections",
