@@ -39,9 +39,7 @@ pub(crate) enum AccessError {
         "this needs a token with the role {needed}, and yours has the role {role}; {}", how_to_log_in(.host, *.needed, *.has_operator)
     )]
     RoleTooLow { host: String, needed: Role, role: Role, has_operator: bool },
-    #[error(
-        "{host} allows nobody more than the role {limit}; to change this, start its peer with `--controls {needed}`"
-    )]
+    #[error("{host} limits everybody to the role {limit}; to change this, start its peer with `--controls {needed}`")]
     SwitchedOff { host: String, limit: Role, needed: Role },
     #[error(
         "others could read this token on the way, because the connection is not encrypted; use it {}",

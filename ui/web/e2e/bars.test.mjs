@@ -150,7 +150,7 @@ test("the button of the hosts warns of a failing source, and leads to the source
   await page.getByText(/: slow \(/).waitFor();
   for (const [opener, name] of [
     ["Data sources", "Data sources"],
-    ["Show the list", "Machines that are not watched"],
+    ["Add a host", "Add a host"],
   ]) {
     await page.getByRole("button", { name: opener, exact: true }).click();
     await page.getByRole("dialog", { name }).getByRole("listitem").first().waitFor();

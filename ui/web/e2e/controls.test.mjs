@@ -175,7 +175,7 @@ test("the details say why a container on another host cannot be controlled", asy
   mock.controls.controlsHost.set("web", "this container is privileged");
   await select("web");
   await panel("web")
-    .getByText(/^Terminal, Attach: this container is privileged: tokyo allows nobody more than the role exec/)
+    .getByText(/^Terminal, Attach: this container is privileged: tokyo limits everybody to the role exec/)
     .waitFor();
   ignoreErrors("status of 502");
 });
@@ -426,7 +426,7 @@ test("a terminal says why it has ended, and what was lost", async () => {
     .waitFor();
   mock.controls.limit = "logs";
   await pane("Terminal: web").getByRole("button", { name: "Open a new terminal" }).click();
-  await pane("Terminal: web").getByText("Tokyo allows nobody more than the role logs").waitFor();
+  await pane("Terminal: web").getByText("Tokyo limits everybody to the role logs").waitFor();
   ignoreErrors("403");
 });
 

@@ -158,7 +158,7 @@ export class MockControls {
     if (!includes(this.limit, needed))
       return new Refusal(
         403,
-        `${HOST} allows nobody more than the role ${this.limit}; to change this, start its peer with \`--controls ${needed}\``,
+        `${HOST} limits everybody to the role ${this.limit}; to change this, start its peer with \`--controls ${needed}\``,
       );
     if (includes(level, needed)) return null;
     return isLoggedIn

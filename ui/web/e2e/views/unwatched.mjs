@@ -4,9 +4,9 @@ import { checkLooks, onRealPage } from "../real-page.mjs";
 
 await onRealPage(
   async (page) => {
-    const list = page.getByRole("dialog", { name: "Machines that are not watched" });
+    const list = page.getByRole("dialog", { name: "Add a host" });
     await page.locator("#peers-button").click();
-    await page.getByRole("button", { name: "Show the list" }).click();
+    await page.getByRole("button", { name: "Add a host" }).click();
     const stranger = list.getByRole("listitem").filter({ hasText: /uses port 8080 · talks to alpha/ });
     const [address] = /^10\.77\.0\.\d+/.exec(await stranger.innerText());
     await list.getByRole("button", { name: "Copy the command" }).click();
@@ -17,7 +17,7 @@ await onRealPage(
 
     await list.getByRole("button", { name: `Dismiss ${address}`, exact: true }).click();
     await page.reload();
-    await page.getByRole("button", { name: "Show the list" }).click();
+    await page.getByRole("button", { name: "Add a host" }).click();
     await list.getByText("Dismissed in this browser (1)").click();
     await list.getByRole("button", { name: `Restore ${address}`, exact: true }).click();
     await list.getByRole("button", { name: `Dismiss ${address}`, exact: true }).waitFor();

@@ -83,10 +83,10 @@
         </p>
       {/each}
       {#if mesh.open}<p class="minor">{panelStrings.peersOpen}</p>{/if}
-      {#if unwatched.response.total > 0 && !session.isPast && session.screen === ""}
+      {#if !session.isPast && session.screen === ""}
         <p class="minor">
-          {unwatchedStrings.sentence(unwatched.count)}
-          <button type="button" class="link" popovertarget="unwatched">{unwatchedStrings.show}</button>
+          {#if unwatched.response.total > 0}{unwatchedStrings.sentence(unwatched.count)}{/if}
+          <button type="button" class="link" popovertarget="unwatched">{unwatchedStrings.title}</button>
         </p>
       {/if}
       {#if mesh.peers.length === 0}

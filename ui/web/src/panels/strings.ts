@@ -32,7 +32,7 @@ export const panelStrings = {
     oldHost: "To see the values, upgrade scope on this host.",
     unreachable: "The values are missing, because the peer does not respond.",
   },
-  connectionColumns: { name: "Name", count: "In 15 s", open: "Open", sent: "Sent", received: "Received" },
+  connectionColumns: { name: "Name", count: "Recent", open: "Open", sent: "Sent", received: "Received" },
   port: (protocol: string, port: number): string =>
     protocol === "tcp" ? `:${port}` : `:${port}/${protocol}`,
   /** Who listens on a port, and from where people can reach it. */

@@ -19,9 +19,21 @@
   let active = $state("");
   const query = $derived(session.state.view.query);
 
+  /** The search for which Enter was pressed. Its result can arrive later. */
+  let submitted = $state<string | null>(null);
+
+  $effect(() => {
+    const { search, view } = session.state;
+    if (submitted === null || search.result?.query.trim() !== submitted.trim()) return;
+    submitted = null;
+    const [id, other] = search.result.matches.keys();
+    if (id !== undefined && other === undefined) session.go.open({ topologyId: view.topologyId, id }, true);
+  });
+
   function onkeydown(event: KeyboardEvent): void {
     if (isComposing(event)) return;
     if (hints?.press(event)) return event.preventDefault();
+    submitted = event.key === "Enter" ? query : null;
     if (event.key === "Enter") isOpen = false;
     if (event.key !== "Escape") return;
     event.stopPropagation();

@@ -45,18 +45,18 @@
 {/snippet}
 
 <h2 bind:this={heading} tabindex="-1">{unwatchedStrings.title}</h2>
+{#if response.command !== ""}
+  <p>{unwatchedStrings.howToAdd} {response.hint}</p>
+  <p class="command">
+    <code>{response.command}</code><CopyButton text={response.command} what={unwatchedStrings.theCommand} />
+  </p>
+{:else if unwatched.isKnown}
+  <p>{unwatchedStrings.howToAddUnknown} {response.hint}</p>
+{/if}
 <p class="minor" role="status">
   {status}
 </p>
 {#if count > 0}
-  {#if response.command === ""}
-    <p>{unwatchedStrings.howToAddUnknown} {response.hint}</p>
-  {:else}
-    <p>{unwatchedStrings.howToAdd} {response.hint}</p>
-    <p class="command">
-      <code>{response.command}</code><CopyButton text={response.command} what={unwatchedStrings.theCommand} />
-    </p>
-  {/if}
   {@render rows(listed, false)}
   {#if count > listed.length}<p class="minor">{unwatchedStrings.more(count - listed.length)}</p>{/if}
 {/if}

@@ -15,8 +15,8 @@ function some(all: readonly (string | number)[]): string {
 const ports = (all: readonly number[]): string => `${all.length === 1 ? "port" : "ports"} ${some(all)}`;
 
 export const unwatchedStrings = {
-  title: "Machines that are not watched",
-  command: "Show the machines that are not watched",
+  title: "Add a host",
+  command: "Add a host, or show the machines that are not watched",
   sentence: (count: number): string =>
     count === 0
       ? "You have dismissed all machines that talk to these hosts but are not watched."
@@ -25,7 +25,6 @@ export const unwatchedStrings = {
         : `${formatNumber(count)} machines of your networks talk to these hosts but are not watched.`,
   unknown: "The peer has not responded yet.",
   none: "All machines of your networks that talk to these hosts are watched.",
-  show: "Show the list",
   howToAdd: "To add a machine, install scope on it and run this command.",
   howToAddUnknown: "To add a machine, install scope on it and start it like on the other hosts.",
   theCommand: "the command",

@@ -62,8 +62,12 @@
 
   function optionRows(): Row[] {
     return (topology?.options ?? []).map((group) => ({
-      label: group.id,
-      choices: optionChoices(group).map(({ value, label }) => ({ value, label: short(label), title: label })),
+      label: viewStrings.optionGroups[group.id] ?? group.id,
+      choices: optionChoices(group).map(({ value, label }) => ({
+        value,
+        label: viewStrings.optionValues[value] ?? short(label),
+        title: label,
+      })),
       chosen: chosenValues(group, view),
       isChanged: chosenValues(group, view).join() !== group.defaultValue,
       onchoose: (value) => session.go.setOption(group.id, afterChoosing(group, view, value)),

@@ -11,6 +11,14 @@ export const viewStrings = {
   changed: "changed",
   showAs: "Show the nodes as",
   modes: { map: "Map", table: "Table", resources: "Resources" },
+  /** The API has the ids and the labels of Weave Scope. */
+  optionGroups: {
+    system: "Kind",
+    stopped: "State",
+    pseudo: "Other processes",
+    unconnected: "Without connections",
+  } as Readonly<Record<string, string>>,
+  optionValues: { show: "Show", hide: "Hide" } as Readonly<Record<string, string>>,
   filtersLabel: "Only",
   /** Each value is a search. */
   filters: [
