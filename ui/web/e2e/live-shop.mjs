@@ -21,7 +21,7 @@ try {
   await assertCalm(page);
 
   await clickText(page, "blog");
-  await waitForTexts(page, ["mariadb", ":3306"], ["redis"]);
+  await waitForTexts(page, ["mariadb"], ["redis"]);
   await chooseInView(page, "In trouble");
   await waitForTexts(page, ["mailer", "unhealthy"], ["mariadb", "redis"]);
 

@@ -125,10 +125,16 @@ test("on a phone, the details make room for the map and the choice of hops", asy
   await panel("The Internet").getByRole("table", { name: "Uses" }).waitFor();
 });
 
-test("ports are at the server's end of an edge", async () => {
-  await freezeLive(({ edges }) => edges.ports.find(([port]) => port === 3000).push(3001, 9000));
+test("the server's end of an edge has its errors, or its ports while it is highlighted", async () => {
+  await freezeLive(({ edges }) => {
+    edges.ports.find(([port]) => port === 6379).push(6380, 9000);
+    edges.requestRate = edges.ports.map(() => 12);
+    edges.errorPercent = edges.ports.map(([port]) => (port === 5432 ? 40 : null));
+  });
   await open();
-  await waitForTexts(page, [":5432", ":3000, 3001, …"]);
+  await waitForTexts(page, ["12 req/s", "40 % errors"], [":5432"]);
+  await select(API);
+  await waitForTexts(page, [":5432", ":6379, 6380, …"]);
   const [api, port, postgres] = await Promise.all(["api", ":5432", "postgres"].map(placeOf));
   assert.ok(api.y < port.y && port.y < postgres.y);
   // A name is below its shape, so the distance between two shapes is that between their names.
@@ -229,4 +235,11 @@ test("the map stays sharp on a monitor with more pixels", async () => {
   await page.emulateMedia({ contrast: "more" });
   await page.waitForFunction(hasRatio, 2);
   await cdp.detach();
+});
+
+test("Enter opens the only result of a search", async () => {
+  await open();
+  await page.getByRole("combobox", { name: "Search nodes" }).fill("name:postgres");
+  await page.keyboard.press("Enter");
+  await panel(POSTGRES).waitFor();
 });

@@ -45,6 +45,9 @@ export const strings = {
     troubles: (nodes: number): string => `${nodes} in trouble`,
     warnings: (nodes: number): string => `${nodes} with warnings`,
   },
+  edgeErrors: (percent: number): string => `${percent} % errors`,
+  edgeRequests: (rate: string): string => `${rate} req/s`,
+  load: (percent: number): string => `CPU ${percent} %`,
   shortLived: "short-lived",
 
   close: "Close",

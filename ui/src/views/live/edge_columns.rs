@@ -12,6 +12,10 @@ use super::numbered::{StreamedNode, rounded};
 /// Significant digits of the traffic. It changes all the time, and the page shows it as the thickness of a line.
 const TRAFFIC_DIGITS: i32 = 2;
 
+/// The map does not show a smaller share of errors, or a lower latency.
+const ERROR_PERCENT_MIN: f64 = 1.0;
+const P95_MICROS_MIN: u64 = 250_000;
+
 /// The metrics of all edges of a view.
 #[derive(Default)]
 pub(super) struct StreamedEdges {
@@ -24,7 +28,7 @@ impl StreamedEdges {
     pub(super) fn update(&mut self, view: &View, cluster: &Cluster, changed: u64) -> bool {
         let mut differs = false;
         let numbered = |edge: EdgeMetrics| {
-            let [sent, received] = [edge.sent, edge.received].map(|bytes| bytes.map(rounded_bytes));
+            let [sent, received] = [edge.sent, edge.received].map(|bytes| bytes.map(rounded_whole));
             let requests = edge.requests.as_deref().map(|requests| Box::new(rounded_requests(requests)));
             let edge = EdgeMetrics { sent, received, requests, ..edge };
             let ends = (&edge.source, &edge.target);
@@ -54,16 +58,18 @@ impl StreamedEdges {
     }
 }
 
-/// Keeps only the figure that the map shows, so that an edge seldom changes.
+/// Keeps only the figures that the map shows, so that an edge seldom changes.
 fn rounded_requests(figures: &RequestFigures) -> RequestFigures {
     RequestFigures {
         rate: figures.rate.map(|rate| rounded(rate, TRAFFIC_DIGITS)),
+        error_percent: figures.error_percent.filter(|share| *share >= ERROR_PERCENT_MIN).map(f64::round),
+        p95_micros: figures.p95_micros.filter(|micros| *micros >= P95_MICROS_MIN).map(rounded_whole),
         ..RequestSample::default().figures()
     }
 }
 
-fn rounded_bytes(bytes: u64) -> u64 {
-    rounded(bytes as f64, TRAFFIC_DIGITS) as u64
+fn rounded_whole(number: u64) -> u64 {
+    rounded(number as f64, TRAFFIC_DIGITS) as u64
 }
 
 /// The metrics of several edges. All columns have the same length.
@@ -78,12 +84,18 @@ pub(super) struct EdgeColumns {
     /// Requests per second.
     #[serde(rename = "requestRate", skip_serializing_if = "has_no_value")]
     request_rate: Vec<Option<f64>>,
+    /// The share of failed requests, if it is at least 1 %.
+    #[serde(rename = "errorPercent", skip_serializing_if = "has_no_value")]
+    error_percent: Vec<Option<f64>>,
+    /// The 95th percentile of the latency, if it is at least 250 ms.
+    #[serde(rename = "p95Micros", skip_serializing_if = "has_no_value")]
+    p95_micros: Vec<Option<u64>>,
     confirmed: Vec<bool>,
     fading: Vec<bool>,
     stale: Vec<Option<StaleSince>>,
 }
 
-fn has_no_value(column: &[Option<f64>]) -> bool {
+fn has_no_value<T>(column: &[Option<T>]) -> bool {
     column.iter().all(Option::is_none)
 }
 
@@ -96,6 +108,8 @@ impl EdgeColumns {
         self.sent.push(edge.sent);
         self.received.push(edge.received);
         self.request_rate.push(edge.requests.as_ref().and_then(|requests| requests.rate));
+        self.error_percent.push(edge.requests.as_ref().and_then(|requests| requests.error_percent));
+        self.p95_micros.push(edge.requests.as_ref().and_then(|requests| requests.p95_micros));
         self.confirmed.push(edge.confirmed);
         self.fading.push(edge.fading);
         self.stale.push(edge.stale);

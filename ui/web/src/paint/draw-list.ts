@@ -45,8 +45,10 @@ export interface DrawList {
   arrows: boolean;
   /** The nodes that get a name if there is room, the most important first. */
   labels: SceneNode[];
-  /** The edges that show their ports. */
-  portEdges: SceneEdge[];
+  /** The edges that show their figures or their ports. */
+  labelledEdges: SceneEdge[];
+  /** Whether all of them show their ports, as in a picture. Otherwise only the highlighted ones do. */
+  showsPorts?: boolean;
 }
 
 /** Nodes with a smaller radius in pixels are dots. Their edges are too close together to be selected. */
@@ -55,10 +57,10 @@ const SHAPES_MAX = 260;
 /** Maximum number of edges that are wider than a hairline. Without a GPU, a wide line takes ten times as long to draw. */
 const WIDE_EDGES_MAX = 300;
 const ARROWS_MAX = 700;
-/** Radii in pixels from which nodes are drawn in full, all nodes have names, edges have ports, and nodes have sparklines. */
+/** Radii in pixels from which nodes are drawn in full, all nodes have names, figures appear, and nodes have sparklines. */
 const FULL_RADIUS = 7;
 const LABEL_RADIUS = 10;
-const PORT_RADIUS = 14;
+const FIGURE_RADIUS = 14;
 const SPARKLINE_RADIUS = 33;
 const LABELS_MAX = 400;
 const FAR_LABELS_MAX = 60;
@@ -68,6 +70,11 @@ const FAR_LABELS_MAX = 60;
  * be visible.
  */
 const MARGIN_PX = 90;
+
+/** Whether edges show their rate, and nodes their load. */
+export function hasFigures(radius: number): boolean {
+  return radius >= FIGURE_RADIUS;
+}
 
 export function buildDrawList(scene: Scene, camera: Camera, viewport: Viewport): DrawList {
   const margin = MARGIN_PX / camera.zoom;
@@ -103,9 +110,9 @@ export function buildDrawList(scene: Scene, camera: Camera, viewport: Viewport):
     else ordinary.add(edge, edge.style);
   }
   const drawn = ordinary.size + staleEdges.length + fadedEdges.length;
-  const withPorts = isSparse
+  const withLabels = isSparse
     ? []
-    : [...(radius >= PORT_RADIUS ? [...ordinary.all, ...marked.all] : []), ...highlighted.all];
+    : [...(hasFigures(radius) ? [...ordinary.all, ...marked.all] : []), ...highlighted.all];
   return {
     detail:
       radius < DOT_RADIUS ? "dots" : nodes.length > SHAPES_MAX || radius < FULL_RADIUS ? "sprites" : "shapes",
@@ -122,7 +129,7 @@ export function buildDrawList(scene: Scene, camera: Camera, viewport: Viewport):
     thickFrom: ordinary.heaviest(WIDE_EDGES_MAX),
     arrows: drawn <= ARROWS_MAX && radius >= FULL_RADIUS,
     labels: nodes.slice(0, radius < FULL_RADIUS ? FAR_LABELS_MAX : LABELS_MAX),
-    portEdges: withPorts
+    labelledEdges: withLabels
       .flatMap(({ edges }) => edges)
       .filter(({ to }) => !to.isCard)
       .slice(-LABELS_MAX),

@@ -1,10 +1,15 @@
 /**
- * The texts on the map: names below the nodes, and ports at the server's end of edges. They are placed in the order of their
+ * The texts on the map: names below the nodes, and figures at the server's end of edges. They are placed in the order of their
  * importance. A text that would overlap an earlier one is left out.
  */
 import { endDirection } from "../layout/curve";
 import { GAP_X, overlap, type Bounds, type Point } from "../layout/geometry";
-import { mergePorts } from "../protocol/edges";
+import { figureLabel, portsLabel } from "../appearance/edge-label";
+import { cpuOf } from "../metrics/metrics";
+import { sumOfStats, type EdgeStats } from "../protocol/edges";
+import { strings } from "../strings";
+import { hasFigures } from "./draw-list";
+import { metricOf } from "./marks";
 import type { SceneEdge, SceneNode } from "../scene/elements";
 import type { Frame } from "./frame";
 import { fitText, labelFont, minorFont, TEXT_PX_MIN, textWidth } from "../appearance/text";
@@ -23,9 +28,6 @@ const POINTED_WIDTH_MAX = 360;
 
 /** A name that is cut to less than this width says nothing. */
 const CUT_WIDTH_MIN = 36;
-
-/** Maximum number of ports in one label. */
-const PORTS_MAX = 2;
 
 /** The width of a label at zoom 1. */
 export function labelWidth(ctx: CanvasRenderingContext2D, label: string): number {
@@ -52,11 +54,10 @@ export function layoutLabels(frame: Frame, taken: readonly Bounds[]): Label[] {
   };
   const named = frame.labels.map((item) => linesOf(frame, item)).filter(({ names }) => names.some(place));
   for (const { seconds } of named) seconds.some(place);
-  const shapes = frame.portEdges.length > 0 ? frame.nodes.map((item) => coreOf(frame, item)) : [];
+  const shapes = frame.labelledEdges.length > 0 ? frame.nodes.map((item) => coreOf(frame, item)) : [];
   const placeBeside = (label: Label): boolean =>
     !shapes.some((shape) => overlap(label, shape)) && place(label);
-  for (const { edge, ports } of arrowsOf(frame.portEdges))
-    placesOfPorts(frame, edge, ports).some(placeBeside);
+  for (const arrow of arrowsOf(frame)) placesAt(frame, arrow).some(placeBeside);
   return placed;
 }
 
@@ -103,12 +104,19 @@ function linesOf(
   if (isSparse && cell >= CUT_WIDTH_MIN) names.push(line(owner.node.label, font, colour, top, cell));
   if (owner.node.pseudo) names.push(line(owner.node.label, font, colour, name.bottom, room));
   const isUrgent = isPointedAt || (!isSparse && (isResting || status.isInTrouble));
-  if (status.minor === "" || !(isUrgent || size > TEXT_PX_MIN)) return { names, seconds: [] };
+  const minor = status.minor || loadOf(owner, radius);
+  if (minor === "" || !(isUrgent || size > TEXT_PX_MIN)) return { names, seconds: [] };
   const width = isUrgent ? Math.max(room, SPARSE_WIDTH_MAX) : room;
   // A host name is usually longer than the name of its node.
-  const widths = status.minor === status.site ? [Math.max(width, SITE_WIDTH_MAX), width] : [width];
-  const second = (most: number): Label => line(status.minor, minorFont(size), minorColour, name.bottom, most);
+  const widths = minor === status.site ? [Math.max(width, SITE_WIDTH_MAX), width] : [width];
+  const second = (most: number): Label => line(minor, minorFont(size), minorColour, name.bottom, most);
   return { names, seconds: widths.map(second) };
+}
+
+/** Empty if the node is idle, or has a figure inside. */
+function loadOf(item: SceneNode, radius: number): string {
+  const percent = Math.round(cpuOf(item.node)?.value ?? 0);
+  return percent > 0 && hasFigures(radius) && !metricOf(item, radius) ? strings.load(percent) : "";
 }
 
 /** The part of the screen that the glyph or logo of a node covers. */
@@ -122,27 +130,33 @@ function tipOf({ curve }: SceneEdge): Point {
   return { x: curve.at(-2) ?? 0, y: curve.at(-1) ?? 0 };
 }
 
-/** Edges that end at the same point have one arrow. Returns one edge of each arrow, with the ports of all. */
-function arrowsOf(edges: readonly SceneEdge[]): Iterable<{ edge: SceneEdge; ports: readonly number[] }> {
-  const arrows = new Map<string, { edge: SceneEdge; ports: readonly number[] }>();
-  for (const edge of edges.filter(({ ports }) => ports.length > 0)) {
+/** Edges that end at the same point have one arrow. This is one of them, with the statistics of all. */
+interface Arrow {
+  edge: SceneEdge;
+  stats: EdgeStats;
+}
+
+function arrowsOf({ labelledEdges }: Frame): Iterable<Arrow> {
+  const arrows = new Map<string, Arrow>();
+  for (const edge of labelledEdges) {
+    if (!edge.stats) continue;
     const { x, y } = tipOf(edge);
     const key = `${Math.round(x)},${Math.round(y)}`;
-    arrows.set(key, { edge, ports: mergePorts(arrows.get(key)?.ports, edge.ports) });
+    const others = arrows.get(key)?.stats;
+    arrows.set(key, { edge, stats: others ? sumOfStats(others, edge.stats) : edge.stats });
   }
   return arrows.values();
 }
 
 /** The two possible labels of an arrow: one at each side of its line. */
-function placesOfPorts(
-  { ctx, scene, palette, zoom, onScreen }: Frame,
-  edge: SceneEdge,
-  ports: readonly number[],
+function placesAt(
+  { ctx, scene, palette, zoom, showsPorts, onScreen }: Frame,
+  { edge, stats }: Arrow,
 ): Label[] {
-  const text = `:${ports.slice(0, PORTS_MAX).join(", ")}${ports.length > PORTS_MAX ? ", …" : ""}`;
+  const { text, colour } = showsPorts || scene.isHighlighted(edge) ? portsLabel(stats) : figureLabel(stats);
+  if (text === "") return [];
   const size = Math.min(LABEL_PX, Math.max(10, 11 * zoom));
   const font = minorFont(size);
-  const colour = scene.isHighlighted(edge) ? palette.accent : palette.muted;
   const [halfWidth, halfHeight] = [textWidth(ctx, font, text) / 2 + 1, size / 2];
   const tip = onScreen(tipOf(edge));
   const towards = endDirection(edge.curve);
@@ -153,7 +167,7 @@ function placesOfPorts(
     return {
       text,
       font,
-      colour,
+      colour: palette[scene.isHighlighted(edge) ? "accent" : colour],
       owner: edge.to,
       left: x - halfWidth,
       right: x + halfWidth,

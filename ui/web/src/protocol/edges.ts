@@ -15,6 +15,9 @@ export interface EdgeStats {
   received: number | null;
   /** Requests per second. Only the live stream has it. */
   requestRate?: number | undefined;
+  /** The share of failed requests, and the 95th percentile of their latency. The live stream has them only if they are high. */
+  errorPercent?: number | undefined;
+  p95Micros?: number | undefined;
   /** Whether both ends report the connections. For an edge, one confirmed relation is enough. */
   confirmed: boolean;
   /** Whether no connection was seen in the last few seconds. The edge is removed soon, unless a connection is seen again. */
@@ -56,7 +59,10 @@ export function parseEdgeColumns(
     for (const [name, values] of columns) row[name] = Array.isArray(values) ? values[i] : null;
     const stats = parseStats(row);
     if (row.ports) stats.ports = list(row.ports, wholeNumber);
-    if (typeof row.requestRate === "number") stats.requestRate = row.requestRate;
+    for (const figure of ["requestRate", "errorPercent", "p95Micros"] as const) {
+      const value = row[figure];
+      if (typeof value === "number") stats[figure] = value;
+    }
     visit(source, wholeNumber(row.targets), stats);
   });
 }
@@ -66,16 +72,20 @@ export function traffic({ sent, received }: Pick<EdgeStats, "sent" | "received">
   return sent === null && received === null ? null : (sent ?? 0) + (received ?? 0);
 }
 
-/** The statistics of two edges together. */
+/** The statistics of two edges together. Percentiles cannot be added, so the latency is that of the slower edge. */
 export function sumOfStats(a: EdgeStats, b: EdgeStats): EdgeStats {
   const add = (x: number | null, y: number | null): number | null =>
     x === null && y === null ? null : (x ?? 0) + (y ?? 0);
+  const requestRate = add(a.requestRate ?? null, b.requestRate ?? null) ?? undefined;
+  const errorsOf = (one: EdgeStats): number => (one.errorPercent ?? 0) * (one.requestRate ?? 0);
   return {
     ports: mergePorts(a.ports, b.ports),
     open: add(a.open, b.open),
     sent: add(a.sent, b.sent),
     received: add(a.received, b.received),
-    requestRate: add(a.requestRate ?? null, b.requestRate ?? null) ?? undefined,
+    requestRate,
+    errorPercent: (errorsOf(a) + errorsOf(b)) / (requestRate ?? 0) || undefined,
+    p95Micros: Math.max(a.p95Micros ?? 0, b.p95Micros ?? 0) || undefined,
     confirmed: a.confirmed || b.confirmed,
     fading: a.fading && b.fading,
     stale: a.stale && b.stale,
@@ -83,6 +93,6 @@ export function sumOfStats(a: EdgeStats, b: EdgeStats): EdgeStats {
 }
 
 /** The ports that are in one of two lists, in ascending order. */
-export function mergePorts(a: readonly number[] = [], b: readonly number[] = []): readonly number[] {
+function mergePorts(a: readonly number[] = [], b: readonly number[] = []): readonly number[] {
   return b.every((port) => a.includes(port)) ? a : [...new Set([...a, ...b])].sort((x, y) => x - y);
 }

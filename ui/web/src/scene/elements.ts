@@ -1,6 +1,7 @@
 /** The things on the map: nodes, boxes and edges. */
 import type { Bounds, Point } from "../layout/geometry";
 import type { FillLevel } from "../metrics/metrics";
+import type { EdgeStats } from "../protocol/edges";
 import type { NodeSummary } from "../protocol/protocol";
 import type { NodeStatus } from "../model/status";
 import type { EdgeStyle } from "../appearance/edge-style";
@@ -53,8 +54,8 @@ export interface SceneEdge {
   to: SceneNode;
   /** The curve around other nodes. `undefined` if the edge is direct. */
   route: Float64Array | undefined;
-  /** The ports of the server. */
-  ports: readonly number[];
+  /** `undefined` until the peer has sent them. */
+  stats: EdgeStats | undefined;
   style: EdgeStyle;
   curve: Float64Array;
   box: Bounds;

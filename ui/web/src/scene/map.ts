@@ -22,7 +22,7 @@ import type { ChangeLayer } from "../paint/frame";
 import { Sprites } from "../paint/nodes";
 import { paint } from "../paint/paint";
 import { PALETTES, type Palette } from "../appearance/palette";
-import { buildDrawList, DOT_RADIUS, hasSparklines } from "../paint/draw-list";
+import { buildDrawList, DOT_RADIUS, hasFigures } from "../paint/draw-list";
 import { Gestures } from "./gestures";
 import { labelWidth } from "../paint/labels";
 import { layoutNodes } from "./request";
@@ -142,7 +142,7 @@ export class MapView {
   /** Sets the current time by the peer's clock. The ages on the map are computed with it. */
   setClock(clockMs: number): void {
     if (this.scene.setClock(clockMs)) this.draw();
-    if (this.scene.sample() && hasSparklines(NODE_RADIUS * this.viewpoint.camera.zoom)) this.draw();
+    if (this.scene.sample() && hasFigures(NODE_RADIUS * this.viewpoint.camera.zoom)) this.draw();
   }
 
   setReducedMotion(reduced: boolean): void {

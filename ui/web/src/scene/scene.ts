@@ -136,10 +136,10 @@ export class Scene {
     yield* each(edges, (edge) => {
       const stats = edgeStats.get(edge.key);
       const style = styleOf(stats, lines);
-      const ports = stats?.ports ?? edge.ports;
-      changed ||= style !== edge.style || ports.join() !== edge.ports.join();
+      // Figures change all the time, so new ones wait for the next sample.
+      changed ||= style !== edge.style || stats?.ports?.join() !== edge.stats?.ports?.join();
       edge.style = style;
-      edge.ports = ports;
+      edge.stats = stats;
     });
     return changed;
   }
@@ -469,7 +469,7 @@ function* connect(
       from,
       to,
       route: curves[i],
-      ports: [],
+      stats: undefined,
       style: PLAIN_STYLE,
       curve: new Float64Array(0),
       box: { left: 0, top: 0, right: 0, bottom: 0 },

@@ -125,7 +125,8 @@ function inFullDetail(list: DrawList): DrawList {
     thickFrom: 0,
     arrows: true,
     labels: list.nodes,
-    portEdges: [...new Set([...list.portEdges, ...list.edges.flatMap(({ edges }) => edges)])],
+    showsPorts: true,
+    labelledEdges: [...new Set([...list.labelledEdges, ...list.edges.flatMap(({ edges }) => edges)])],
   };
 }
 
