@@ -171,10 +171,14 @@ impl Front {
     /// the page, or with an error. The path of the request must be relative to the tenant, such as `/api/topology`.
     pub async fn admit(
         &self,
-        request: Request,
+        mut request: Request,
         key: impl FnOnce() -> TokenKey,
         is_revoked: impl FnOnce(AccessTokenId) -> bool,
     ) -> ControlFlow<Response, Request> {
+        // The site of a tenant knows no provider, but must tell the page that it can renew a session.
+        if let Some(sign_on) = &self.public.auth.single_sign_on {
+            request.extensions_mut().insert(sign_on.clone());
+        }
         let error = match credentials::token(request.headers()) {
             Ok(None) => return ControlFlow::Break(respond(&self.public_routes, request).await),
             Ok(Some(token)) => match invitation::verify(&token, &key(), is_revoked) {
@@ -204,6 +208,9 @@ async fn respond(routes: &Router, mut request: Request) -> Response {
     }
     if let Some(tenant) = outer.remove::<Arc<TenantMembers>>() {
         inner.insert(tenant);
+    }
+    if let Some(sign_on) = outer.remove::<crate::SingleSignOn>() {
+        inner.insert(sign_on);
     }
     let Ok(response) = TowerToHyperService::new(routes.clone()).call(request).await;
     response

@@ -40,7 +40,7 @@ pub(crate) async fn status(State(auth): State<Arc<Auth>>, request: Parts) -> Res
         Identity::Token(verified) => (Some(&verified.claims), verified.authority != Authority::Host),
         _ => (None, false),
     };
-    let sign_in_origin = auth.single_sign_on.as_ref().and_then(SingleSignOn::origin);
+    let sign_in_origin = auth.single_sign_on.as_ref().or(request.extensions.get()).and_then(SingleSignOn::origin);
     let is_valid_elsewhere = is_of_mesh || auth.operator.is_some();
     Ok(Json(LoginStatus {
         role: if is_valid_elsewhere { caller.granted } else { caller.role(&auth) },

@@ -1,6 +1,6 @@
 /** Starts Chromium for the tests, with a temporary profile and without network traffic in the background. */
 import { existsSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { chromium } from "playwright-core";
@@ -46,8 +46,10 @@ function findChromium() {
  * Opens a browser with one page. `flags` are added to the flags above. `close` ends the browser and removes its
  * profile.
  */
-export async function openBrowser(options = {}, flags = []) {
+export async function openBrowser(options = {}, flags = [], preferences = {}) {
   const profile = await mkdtemp(join(tmpdir(), "scope-page-"));
+  await mkdir(join(profile, "Default"));
+  await writeFile(join(profile, "Default/Preferences"), JSON.stringify(preferences));
   const context = await chromium.launchPersistentContext(profile, {
     executablePath: process.env.CHROMIUM ?? findChromium(),
     // Chromium refuses to start its sandbox as root.

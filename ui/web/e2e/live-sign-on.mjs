@@ -16,7 +16,9 @@ import { fillForms, signIn, startProvider } from "./identity-provider.mjs";
 const [check, issuer, directory, url] = process.argv.slice(2);
 const { TLS_CERT: cert, TLS_KEY: key } = process.env;
 const provider = await startProvider(issuer, { cert, key }, check === "mesh" ? url : `${url}/signed-in`);
-const { page, close } = await openBrowser({ ignoreHTTPSErrors: true });
+/** With this, the attribute SameSite of the provider's cookie decides whether a frame can renew a session. */
+const THIRD_PARTY_COOKIES = { profile: { cookie_controls_mode: 0 } };
+const { page, close } = await openBrowser({ ignoreHTTPSErrors: true }, [], THIRD_PARTY_COOKIES);
 // The pages of the provider want a font from the Internet.
 await page.context().route(/fonts\.googleapis/, (route) => route.abort());
 
