@@ -147,7 +147,9 @@ fn another_secret_or_a_missing_one_is_found() {
     Diagnosis::of_network(&here, &["--no-dns", &address]).says("FAIL", "secret", "this check has none");
     Diagnosis::of_network(&here, &["--no-dns", "--secret", &wrong, &address]).says("FAIL", "secret", "secrets differ");
     Diagnosis::of_network(&here, &["--no-dns", "--secret", &right, &address]).passes().says("ok", "secret", "same");
-    Diagnosis::of(&there, &["--no-dns"]).says("FAIL", "mesh port", "same --secret-file");
+    // The doctor finds the secret that the peer has kept.
+    Diagnosis::of(&there, &["--no-dns"]).says("ok", "mesh port", "the peer of this host");
+    Diagnosis::of(&there, &["--no-dns", "--secret", &wrong]).says("FAIL", "mesh port", "same --secret-file");
 }
 
 #[test]

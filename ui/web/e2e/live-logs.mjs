@@ -21,9 +21,14 @@ const picture = (name) => page.screenshot({ path: screenshot.replace(/\.png$/, `
 async function openProblem(link) {
   await page.goto("about:blank");
   await page.goto(link);
+  const banner = page.getByRole("region", { name: "Problems" });
+  const summary = /shop\/api has crashed/;
+  await banner.getByText(summary).waitFor();
+  await banner.getByRole("button", { name: /Details|more/ }).click();
+  // If there are further problems, this is a row of their list. Otherwise it is already the heading.
   await page
-    .getByRole("region", { name: "Problems" })
-    .getByRole("button", { name: /shop\/api has crashed/ })
+    .getByRole("button", { name: summary })
+    .or(page.getByRole("heading", { name: summary }))
     .click();
 }
 

@@ -56,7 +56,7 @@ await onRealPage(async (page) => {
   assert.equal(pinned(), undefined);
   await page.keyboard.press("Escape");
   await legend.waitFor({ state: "detached" });
-  await waitForTexts(page, ["web"], [/\/s$/]);
+  await waitForTexts(page, ["web"], [/^\S+\/s$/]);
 
   // A click pins it. After another preview, the pinned metric returns.
   await chooseInView(page, "Network out");

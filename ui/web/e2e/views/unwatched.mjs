@@ -11,7 +11,7 @@ await onRealPage(
     const [address] = /^10\.77\.0\.\d+/.exec(await stranger.innerText());
     await list.getByRole("button", { name: "Copy the command" }).click();
     const command = await page.evaluate(() => navigator.clipboard.readText());
-    assert.match(command, /^sudo scope launch .*10\.77\.0\.\d+/);
+    assert.match(command, /^sudo scope join .*10\.77\.0\.\d+/);
     assert.equal(command, await list.getByRole("code").innerText());
     await checkLooks(page, "unwatched");
 
