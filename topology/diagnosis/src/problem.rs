@@ -94,7 +94,7 @@ pub struct Problem {
 pub struct PathStep {
     /// The name, with one of its replicas.
     pub endpoint: SymptomEndpoint,
-    /// What is wrong with it, as a sentence without its subject: `fails 100 % of requests`. Empty if it has no symptom of its own.
+    /// The symptom of this workload, such as `fails 100 % of requests`. Empty if it has none.
     pub harm: String,
 }
 
