@@ -1,7 +1,7 @@
 //! Checks a row: starts its hosts, containers and processes once. Then, for each mode, starts new peers and compares
 //! their maps with the expected edges.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -136,17 +136,15 @@ fn check_ends(api: &Api, row: &Row, world: &World, mode: Mode) {
 /// Reads `/api/edge` for an edge between two nodes of the containers view.
 pub(super) fn edge_between(api: &Api, world: &World, from: &str, to: &str) -> Result<Value, String> {
     let view = api.view(CONTAINERS)?;
-    let ends: BTreeMap<String, &String> =
-        view.nodes.iter().map(|(id, node)| (container_name(id, node, world), id)).collect();
-    // The Internet has two nodes: one for incoming and one for outgoing connections.
-    let id = |name: &str, internet: &str| match name {
-        INTERNET => Ok(internet.to_owned()),
-        _ => ends.get(name).map(|id| (*id).clone()).ok_or_else(|| format!("no node {name}")),
-    };
-    api.edge("containers", &id(from, "in-theinternet")?, &id(to, "out-theinternet")?)
+    // Several nodes can have one name, for example all host workloads of a host. So the search begins with the edges.
+    let is_named =
+        |id: &str, name: &str| view.nodes.get(id).is_some_and(|node| container_name(id, node, world) == name);
+    let (source, target) = edges(&view, str::to_owned)
+        .into_iter()
+        .find(|(source, target)| is_named(source, from) && is_named(target, to))
+        .ok_or_else(|| format!("no edge from {from} to {to}"))?;
+    api.edge("containers", &source, &target)
 }
-
-pub(super) const INTERNET: &str = "The Internet";
 
 /// The pseudo node for machines without a peer in the hosts' network. The test itself is one of these machines.
 const UNKNOWN: &str = "Unknown hosts";
