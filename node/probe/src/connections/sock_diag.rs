@@ -26,7 +26,7 @@ use netlink_packet_sock_diag::constants::{
 use topology::model::fact::{Direction, Protocol};
 
 pub use message::parse;
-pub use reader::{confirm_clients, dump, refresh};
+pub use reader::{confirm_directions, dump, refresh};
 pub use request::SocketQuery;
 
 /// One end of a connection, or a listener.

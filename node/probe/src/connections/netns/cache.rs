@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use topology::model::fact::Direction;
 use topology::model::fact::Protocol;
 use topology::{Netns, ProcessId};
 
@@ -230,11 +231,15 @@ impl CachedTcpConnections {
         Ok(self.store(sockets, listeners).max(replace(&mut self.connecting, connecting)))
     }
 
-    /// Replaces the connections. A socket with the port of a server needs a second reading to count as a client.
+    /// Replaces the connections. A direction that contradicts the local port needs a second reading.
     fn store(&mut self, mut sockets: Vec<InetSocket>, listeners: &[InetSocket]) -> SocketDifference {
         let listening: HashSet<u16> = listeners.iter().map(|listener| listener.local.port()).collect();
-        let is_of_server = |port| !self.ephemeral.contains(&port) || listening.contains(&port);
-        sock_diag::confirm_clients(&mut sockets, |socket| is_of_server(socket.local.port()));
+        let is_doubtful = |direction, port| match direction {
+            Some(Direction::Outgoing) => listening.contains(&port) || !self.ephemeral.contains(&port),
+            Some(Direction::Incoming) => !listening.contains(&port),
+            None => false,
+        };
+        sock_diag::confirm_directions(&mut sockets, |socket| is_doubtful(socket.direction, socket.local.port()));
         replace(&mut self.sockets, sockets)
     }
 

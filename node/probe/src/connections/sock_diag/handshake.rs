@@ -3,8 +3,8 @@
 //! The kernel counts the acknowledged sequence numbers of a socket (`tcpi_bytes_acked`). A SYN and a FIN take one sequence
 //! number each. A socket that called `connect` has sent its SYN itself, so this counter is one higher than its acknowledged
 //! data. A socket that `accept` returns is created after the handshake, so its counter has only data. This holds for
-//! connections of any age. A server that closes while the kernel reads it can look like a client, see
-//! [`confirm_clients`](super::confirm_clients).
+//! connections of any age. A socket that closes while the kernel reads it can look like the other end, see
+//! [`confirm_directions`](super::confirm_directions).
 
 use topology::model::fact::Direction;
 

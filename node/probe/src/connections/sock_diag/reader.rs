@@ -1,7 +1,8 @@
 //! Requests sockets from the kernel: dumps of many sockets, and look-ups of single connections.
 
+use std::collections::HashMap;
+
 use netlink_sys::protocols::NETLINK_SOCK_DIAG;
-use topology::model::fact::Direction;
 
 use super::message::parse_responses;
 use super::request::look_up;
@@ -38,21 +39,20 @@ pub fn refresh(connections: &mut [InetSocket]) -> Result<usize, NetlinkError> {
     Ok(refreshed)
 }
 
-/// Reads the sockets again that count as clients, and for which `is_doubtful` is true. Removes their direction unless
-/// they still have the same state.
+/// Reads the sockets again for which `is_doubtful` is true. Removes their direction unless they still have the same state.
 ///
-/// The kernel reads the state of a socket before its counters. If a server closes in between, its acknowledged FIN looks like
-/// a SYN. A socket never returns to an earlier state. So the same state in a later reading proves that this has not happened.
-pub fn confirm_clients(connections: &mut [InetSocket], is_doubtful: impl Fn(&InetSocket) -> bool) {
-    let mut doubtful: Vec<_> = connections
-        .iter_mut()
-        .filter(|connection| connection.direction == Some(Direction::Outgoing) && is_doubtful(connection))
-        .collect();
-    doubtful.iter_mut().for_each(|socket| socket.direction = None);
+/// The kernel reads the state of a socket before its counters. If a server closes in between, its acknowledged FIN looks like a SYN.
+/// If a client resets its connection in between, `tcp_disconnect` clears the counters, so its SYN is missing. A socket never returns to
+/// an earlier state, so the same state in a later reading proves that neither has happened.
+pub fn confirm_directions(connections: &mut [InetSocket], is_doubtful: impl Fn(&InetSocket) -> bool) {
+    let mut doubtful: Vec<_> = connections.iter_mut().filter(|connection| is_doubtful(connection)).collect();
+    let first_readings: HashMap<_, _> =
+        doubtful.iter_mut().map(|socket| ((socket.local, socket.remote), socket.direction.take())).collect();
     // After an error, the remaining sockets have no direction.
     let _ = look_up_each(doubtful, |asked, found| {
-        if asked.state == found.state && found.direction != Some(Direction::Incoming) {
-            asked.direction = Some(Direction::Outgoing);
+        let first = first_readings[&(asked.local, asked.remote)];
+        if asked.state == found.state && found.direction.or(first) == first {
+            asked.direction = first;
         }
     });
 }

@@ -508,6 +508,21 @@ fn a_mounted_namespace_without_sockets_is_scanned_until_its_file_is_removed() {
 
 #[test]
 fn a_server_that_closes_first_never_counts_as_a_client() {
+    assert_no_scan_is_reversed(|clients, servers| drop((servers, clients)));
+}
+
+/// HAProxy ends its health checks in this way.
+#[test]
+fn a_client_that_resets_its_connection_never_counts_as_a_server() {
+    assert_no_scan_is_reversed(|clients, _servers| {
+        for client in clients {
+            rustix::net::sockopt::set_socket_linger(&client, Some(Duration::ZERO)).unwrap();
+        }
+    });
+}
+
+/// Scans while `close` ends many connections. It gets their clients and their servers.
+fn assert_no_scan_is_reversed(close: fn(Vec<TcpStream>, Vec<TcpStream>)) {
     let mut scanner = isolated_scanner();
     scanner.include_closed(false);
     std::fs::write("/proc/sys/net/ipv4/tcp_max_tw_buckets", "0").unwrap();
@@ -516,8 +531,7 @@ fn a_server_that_closes_first_never_counts_as_a_client() {
         for _ in 0..1000 {
             let connect = |_| (TcpStream::connect("127.0.0.1:80").unwrap(), listener.accept().unwrap().0);
             let (clients, servers): (Vec<_>, Vec<_>) = (0..100).map(connect).unzip();
-            drop(servers);
-            drop(clients);
+            close(clients, servers);
         }
     };
     let mut classifier = DirectionClassifier::default();
@@ -546,7 +560,7 @@ fn a_second_reading_confirms_only_a_real_client() {
     sockets.sort_by_key(|socket| socket.direction);
     let mut confirmed = || {
         sockets.iter_mut().for_each(|socket| socket.direction = Some(Direction::Outgoing));
-        sock_diag::confirm_clients(&mut sockets, |_| true);
+        sock_diag::confirm_directions(&mut sockets, |_| true);
         sockets.iter().map(|socket| socket.direction).collect::<Vec<_>>()
     };
     assert_eq!(confirmed(), [None, Some(Direction::Outgoing)]);
