@@ -63,13 +63,17 @@ pub struct TokenClaims {
     /// The public half of a [delegated key](crate::Delegation), in Base64 for URLs. Without the private half, the token is worthless.
     #[serde(rename = "cnf", default, skip_serializing_if = "Option::is_none")]
     pub delegate: Option<String>,
+    /// For a [read-only copy](crate::VerifiedToken::read_only) of a token of the operator key: the name of that key. The copy is valid
+    /// only while the host accepts the key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operator: Option<String>,
 }
 
 impl TokenClaims {
     /// A token without further restrictions.
     #[must_use]
     pub fn new(id: AccessTokenId, role: Role, expires: Timestamp) -> Self {
-        Self { id, role, expires, hosts: Vec::new(), request: None, person: None, delegate: None }
+        Self { id, role, expires, hosts: Vec::new(), request: None, person: None, delegate: None, operator: None }
     }
 
     /// A proof for one request to the peer `host`. It needs no time of expiry, because the host accepts the nonce only once and for a

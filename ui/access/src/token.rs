@@ -369,6 +369,9 @@ impl TokenVerifier {
         if is_behind_service && (login.request.is_none() || login.hosts.is_empty()) {
             return Err(TokenError::NotSigned);
         }
+        if login.operator.as_ref().is_some_and(|needed| self.operators.iter().all(|(name, _)| name != needed)) {
+            return Err(TokenError::OtherMesh);
+        }
         let authority = if by_operator.is_some() { Authority::Operator } else { Authority::Host };
         Ok(VerifiedToken { claims: login, authority, form: TokenForm::Direct })
     }
@@ -380,6 +383,21 @@ fn is_only_for(claims: &TokenClaims, names: &[impl AsRef<str>]) -> bool {
 }
 
 impl VerifiedToken {
+    /// The claims of a copy with the role `view`, which this host can sign. It has the same ID, so it is revoked with the original.
+    /// It does not name the person, because everybody with the link can read it. `text` is the verified token.
+    /// `None` for a proof, which is valid for only one request.
+    #[must_use]
+    pub fn read_only(&self, text: &str) -> Option<TokenClaims> {
+        let TokenClaims { id, expires, mut operator, request: None, .. } = self.claims.clone() else {
+            return None;
+        };
+        if self.authority == Authority::Operator {
+            let signed = UntrustedToken::<Public, V4>::try_from(text.split(SEPARATOR).next()?).ok()?;
+            operator = Some(String::from_utf8_lossy(signed.untrusted_footer()).into_owned());
+        }
+        Some(TokenClaims { operator, ..TokenClaims::new(id, Role::View, expires) })
+    }
+
     /// For a token that names several hosts: reduces its role to `view` if one of them could use it on the others.
     pub fn reduce_if_bearer(&mut self) {
         let is_bearer =

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{Authority, Delegation, Role, TOKEN_DURATION_MAX, TokenClaims};
+use access::{Authority, Delegation, Role, TOKEN_DURATION_MAX, TokenClaims, TokenError};
 use api::ErrorCode;
 use api::auth::{LoginLink, LoginStatus, NewLogin, NewToken, OneTimeCode, PERSON_CHARS_MAX, Revocation};
 use axum::Json;
@@ -89,6 +89,22 @@ pub(crate) async fn exchange(
     // Others may have read the code on the way. It is invalid now, so they cannot use it.
     if claims.role > Role::View && auth::check_privacy(&auth, &request).is_err() {
         return Err(AccessError::CodeExposed.into());
+    }
+    Ok(Json(NewToken { token: auth.key.sign(&claims) }))
+}
+
+/// Creates a read-only copy of the caller's token for this host. It expires and is revoked together with the original.
+#[utoipa::path(post, path = "/api/login/read-only", security(("token" = ["view"])), responses((status = 200, body = NewToken)))]
+pub(crate) async fn share(State(auth): State<Arc<Auth>>, request: Parts) -> Result<Json<NewToken>, ApiError> {
+    auth::check_origin(&auth, &request)?;
+    let caller = Caller::of(&auth, &request)?;
+    let (Identity::Token(verified), Some(text)) = (&caller.identity, credentials::token(&request.headers)?) else {
+        return Err(AccessError::NeedsToken { host: auth.server.hostname() }.into());
+    };
+    let claims = verified.read_only(&text).ok_or(AccessError::BadToken(TokenError::OtherRequest))?;
+    // A copy of a copy is the same token. Its holder must not use up the rate limit of the original.
+    if claims != verified.claims {
+        AuditedAction::new(&auth, &caller, "share", "a read-only link")?.end(Ok(()));
     }
     Ok(Json(NewToken { token: auth.key.sign(&claims) }))
 }

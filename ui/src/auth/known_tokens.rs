@@ -48,9 +48,15 @@ impl KnownTokens {
         let person = claims.person.clone();
         let by_operator = authority != Authority::Host;
         let mut entries = self.entries.lock();
-        // A proof can have a lower role than its token.
-        let role = entries.get(id).map_or(*role, |known| known.role.max(*role));
-        let token = KnownToken { id: *id, person, role, expires: *expires, by_operator, last_used, is_revoked: false };
+        let mut token =
+            KnownToken { id: *id, person, role: *role, expires: *expires, by_operator, last_used, is_revoked: false };
+        // Proofs and read-only copies have the ID of their token, but allow less.
+        if let Some(known) = entries.get(id) {
+            token.role = token.role.max(known.role);
+            token.expires = token.expires.max(known.expires);
+            token.person = token.person.or_else(|| known.person.clone());
+            token.by_operator |= known.by_operator;
+        }
         let hour = |time: Option<Timestamp>| time.map(|time| time.as_second() / 3600);
         if entries.insert(*id, token).is_some_and(|before| hour(before.last_used) == hour(last_used)) {
             return;

@@ -13,6 +13,7 @@ use crate::auth::single_sign_on;
 pub(crate) fn routes(auth: &Arc<Auth>) -> OpenApiRouter {
     OpenApiRouter::new()
         .routes(routes!(handlers::status, handlers::exchange))
+        .routes(routes!(handlers::share))
         .routes(routes!(handlers::create))
         .routes(routes!(handlers::revoke))
         .with_state(auth.clone())

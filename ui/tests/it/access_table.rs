@@ -67,7 +67,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 81] = [
+const ROWS: [Row; 82] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -105,6 +105,7 @@ const ROWS: [Row; 81] = [
     get("/api/gauges/top"),
     get("/api/login"),
     row("POST", "/api/login", Kind::Code),
+    post("/api/login/read-only"),
     post("/api/sign-in"),
     post("/api/sign-in/code"),
     post("/api/sign-in/renewal"),

@@ -230,6 +230,29 @@ async fn a_revoked_token_is_refused_on_all_hosts() {
 }
 
 #[tokio::test]
+async fn a_read_only_copy_only_views_and_ends_with_its_token_or_its_operator_key() {
+    let host = start(HostOptions::default()).await;
+    let ask =
+        async |method, path, token: &str| host.served.ask(method, path, &[("authorization", &bearer(token))]).await;
+    let copy_of = async |token: &str| {
+        ask("POST", "/api/login/read-only", token).await.json()["token"].as_str().expect("a token").to_owned()
+    };
+    let original = session(Role::Exec);
+    let copy = copy_of(&original).await;
+    let mut want = ask("GET", "/api/login", &original).await.json();
+    want["level"] = json!("view");
+    assert_eq!(ask("GET", "/api/login", &copy).await.json(), want);
+    assert_eq!(copy_of(&copy).await, copy);
+    let listed = host.ask_as_root("GET", &host.path("logins"), &Value::Null).await.json();
+    assert_eq!(listed[0]["byOperator"], true, "{listed}");
+
+    let rotated = access::TokenVerifier::new(&host.key, Some(([8; 16], operator_key(MESH).public())), Vec::new());
+    assert_eq!(rotated.expect("a key").verify(&copy, Timestamp::now()), Err(access::TokenError::OtherMesh));
+    host.ask_as_root("POST", "/api/logins/revoked", &json!({ "id": want["id"] })).await;
+    assert!(error(&ask("GET", "/api", &copy).await).contains("revoked"));
+}
+
+#[tokio::test]
 async fn root_learns_that_a_revocation_for_all_hosts_is_not_valid() {
     let host = start(HostOptions::default()).await;
     let id = AccessTokenId(7);
