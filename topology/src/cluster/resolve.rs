@@ -5,7 +5,7 @@
 //!   ports, ports of the host itself
 //! - on the other hosts of the cluster
 //! - outside the cluster: a known service (by DNS name or network), a DNS resolver, an unknown machine in a known or private
-//!   network, or the Internet
+//!   network, a server with the name that the client has looked up, or the Internet
 //!
 //! An [aggregate](crate::cluster::aggregates) of flows always leads to the Internet. A flow over a Unix socket leads to the
 //! process that listens on this socket.
@@ -276,12 +276,16 @@ impl<'a> FlowResolver<'a> {
             AddressHolder::Several => return None,
             AddressHolder::Nobody => self.outside(to, Some(flow.netns))?,
         };
-        // A recursive resolver asks thousands of servers in the Internet, so only the configured ones get a node there.
-        let is_resolver = DNS_PORTS.contains(&port)
-            && (matches!(endpoint, Endpoint::Unknown { .. })
-                || endpoint == Endpoint::Internet && self.own.machine().resolvers.contains(&to));
-        let endpoint = if is_resolver { Endpoint::Service(Arc::new(Service::dns_resolver(to))) } else { endpoint };
-        Some(FoundServer::outside(endpoint, port))
+        let service = match (&endpoint, DNS_PORTS.contains(&port)) {
+            (Endpoint::Unknown { .. }, true) => Some(Service::dns_resolver(to)),
+            // A recursive resolver asks thousands of servers in the Internet, so only the configured ones get a node there.
+            (Endpoint::Internet, true) => own.machine().resolvers.contains(&to).then(|| Service::dns_resolver(to)),
+            (Endpoint::Internet, false) => {
+                own.names(to).and_then(|names| Service::unlisted(names.received_by(flow.netns)))
+            }
+            _ => None,
+        };
+        Some(FoundServer::outside(service.map_or(endpoint, |service| Endpoint::Service(Arc::new(service))), port))
     }
 
     /// Whether connections to `address` stay in the namespace `netns`, even if other namespaces have the address too.

@@ -38,6 +38,8 @@ pub struct Service {
     pub icon: Option<Arc<str>>,
     /// Group of the service, such as its provider.
     pub group: Option<Arc<str>>,
+    /// Whether no rule knows it, so that it only has the name that its client has looked up.
+    pub is_unlisted: bool,
 }
 
 impl Service {
@@ -45,7 +47,14 @@ impl Service {
     pub(crate) const DNS_RESOLVER: &str = "DNS resolver";
 
     pub(crate) fn dns_resolver(address: IpAddr) -> Self {
-        Self { name: format!("{} {address}", Self::DNS_RESOLVER).into(), icon: None, group: None }
+        Self { name: format!("{} {address}", Self::DNS_RESOLVER).into(), icon: None, group: None, is_unlisted: false }
+    }
+
+    /// A server in the Internet, by the names that its client has received for its address. `None` unless this is exactly one name.
+    pub(crate) fn unlisted<'a>(received: impl Iterator<Item = &'a str>) -> Option<Self> {
+        let mut names = received.filter_map(normal);
+        let name = names.next().filter(|first| names.all(|other| other == *first))?;
+        Some(Self { name: name.into(), icon: None, group: Some("Internet".into()), is_unlisted: true })
     }
 
     /// The address, if this service is a DNS resolver that no rule names.

@@ -434,7 +434,7 @@ fn a_table_has_only_columns_with_values() {
     assert_snapshot!(connections(&cluster, ViewKind::Processes, &NodeId::Process(peer("a"), 40)), @r#"
     Outbound: port count open protocol opened remote name confirmed first_seen last_seen seen_by
       The Internet: 443 0 0 tcp 9 203.0.113.5 one end 2027-01-15T08:00:00Z 2027-01-15T07:59:30Z
-      The Internet: 443 1 1 udp 1 203.0.113.9 time.example one end 2027-01-15T08:00:00Z 2027-01-15T08:00:00Z sock_diag, conntrack
+      time.example: 443 1 1 udp 1 203.0.113.9 time.example one end 2027-01-15T08:00:00Z 2027-01-15T08:00:00Z sock_diag, conntrack
     "#);
 }
 

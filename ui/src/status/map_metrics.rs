@@ -203,9 +203,10 @@ fn name_of(cluster: &Cluster, endpoint: &Endpoint) -> Option<String> {
             SymptomEndpoint::of_container(&cluster.host(peer)?.graph, container).name
         }
         Endpoint::Host(peer) => cluster.host(peer)?.graph.name().to_owned(),
-        Endpoint::Service(service) => service.name.to_string(),
+        Endpoint::Service(service) if !service.is_unlisted => service.name.to_string(),
         Endpoint::Unknown { .. } => "unknown".to_owned(),
-        Endpoint::Internet => "internet".to_owned(),
+        // A crawler would create a series for each name.
+        Endpoint::Service(_) | Endpoint::Internet => "internet".to_owned(),
     })
 }
 

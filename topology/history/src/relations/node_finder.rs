@@ -32,6 +32,8 @@ pub struct NodeFinder {
     hosts: HashMap<String, Vec<(HostId, OnceLock<EndpointsByEnd>)>>,
     /// The endpoints outside the cluster that have an edge, by address.
     outside: OnceLock<HashMap<IpAddr, Endpoint>>,
+    /// The servers in the Internet that have an edge and no rule, by their DNS names.
+    unlisted: OnceLock<HashMap<String, Endpoint>>,
 }
 
 type EndpointsByEnd = HashMap<End, Vec<Endpoint>>;
@@ -44,7 +46,7 @@ impl NodeFinder {
         for (id, entry) in cluster.hosts() {
             hosts.entry(entry.graph.name().to_owned()).or_default().push((id.clone(), OnceLock::new()));
         }
-        Self { cluster: cluster.clone(), kind, hosts, outside: OnceLock::new() }
+        Self { cluster: cluster.clone(), kind, hosts, outside: OnceLock::new(), unlisted: OnceLock::new() }
     }
 
     /// The ids of at most 32 nodes, those of running containers first. The options of a view can hide some of them.
@@ -87,6 +89,11 @@ impl NodeFinder {
     }
 
     fn outside_endpoints(&self, end: &End, role: Role, addresses: &[IpAddr]) -> Vec<Endpoint> {
+        if role == Role::Server
+            && let Some(named) = self.unlisted.get_or_init(|| self.unlisted_with_edge()).get(end.name.as_str())
+        {
+            return vec![named.clone()];
+        }
         let internet = self.cluster.internet();
         let with_edge = self.outside.get_or_init(|| self.outside_with_edge());
         let endpoint = |address: &IpAddr| {
@@ -100,6 +107,15 @@ impl NodeFinder {
             return vec![service.map_or(Endpoint::Internet, Endpoint::Service)];
         }
         addresses.iter().chain(&named).filter_map(endpoint).collect()
+    }
+
+    fn unlisted_with_edge(&self) -> HashMap<String, Endpoint> {
+        let edges = self.cluster.hosts().flat_map(|(_, host)| host.edges.values());
+        let named = edges.filter_map(|edge| match &edge.server {
+            Endpoint::Service(service) if service.is_unlisted => Some((service.name.to_string(), edge.server.clone())),
+            _ => None,
+        });
+        named.collect()
     }
 
     fn outside_with_edge(&self) -> HashMap<IpAddr, Endpoint> {

@@ -133,7 +133,7 @@ impl MatchedService {
         let icon = icon.map(Arc::from);
         let group = group.map(Arc::from);
         match name {
-            Some(name) => Self::Named(Arc::new(Service { name: name.into(), icon, group })),
+            Some(name) => Self::Named(Arc::new(Service { name: name.into(), icon, group, is_unlisted: false })),
             None => Self::EachName { icon, group },
         }
     }
@@ -143,7 +143,7 @@ impl MatchedService {
         match self {
             Self::Named(service) => Arc::clone(service),
             Self::EachName { icon, group } => {
-                Arc::new(Service { name: name(), icon: icon.clone(), group: group.clone() })
+                Arc::new(Service { name: name(), icon: icon.clone(), group: group.clone(), is_unlisted: false })
             }
         }
     }

@@ -106,7 +106,8 @@ fn the_first_matching_rule_wins_over_later_rules_and_built_in_services() {
 #[test]
 fn a_service_has_the_icon_and_group_of_its_rule() {
     let found = services(&[each(suffix("corp"))]).find(ADDRESS.into(), &["mq.corp"]).expect("a service");
-    let want = Service { name: "mq.corp".into(), icon: Some("queue".into()), group: Some("ours".into()) };
+    let want =
+        Service { name: "mq.corp".into(), icon: Some("queue".into()), group: Some("ours".into()), is_unlisted: false };
     assert_eq!(*found, want);
 }
 
