@@ -46,7 +46,7 @@ impl Viewers for LiveViews {
     }
 
     fn need_top_entries(&self) -> bool {
-        // The page names the busiest node of these views.
-        self.shows(&[ViewKind::Containers, ViewKind::Processes])
+        // The page names the busiest node of these views, and the table of hosts has their disks.
+        self.shows(&[ViewKind::Containers, ViewKind::Processes, ViewKind::Hosts])
     }
 }

@@ -164,9 +164,11 @@ async fn a_host_is_asked_to_dial_back_for_its_top_entries_only_in_a_small_cluste
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_live_view_of_containers_has_the_top_entries_of_all_hosts() {
-    for (kind, want) in [(ViewKind::Hosts, None), (ViewKind::Containers, Some(9000))] {
-        let Mesh { viewer, .. } = Mesh::start(HOSTS_MAX, b()).await;
+async fn a_live_view_of_containers_or_hosts_has_the_top_entries_of_all_hosts() {
+    for (kind, want) in
+        [(ViewKind::ProcessesByName, None), (ViewKind::Hosts, Some(9000)), (ViewKind::Containers, Some(9000))]
+    {
+        let Mesh { viewer, .. } = Mesh::start(499, b()).await;
         let options = ViewOptions::default();
         let metrics_interval = Duration::from_secs(2);
         let key = LiveViewKey { kind, options, format: LiveFormat::Numbered, metrics_interval };
