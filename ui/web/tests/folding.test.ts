@@ -37,6 +37,14 @@ function folded(nodes: Map<string, NodeSummary>, opened: readonly string[] = [])
 const labels = ({ shown }: Folding): string[] =>
   [...shown.values()].map(({ label, box }) => `${titleOf(box)}/${label}`).sort();
 
+test("the many servers of a feed reader are one node, but not those of another client", () => {
+  const feeds = [1, 2, 3, 4, 5, 6, 7].map((number) => `feed${number}.example`);
+  const nodes = containers(`news-reader-1:rss>${feeds.join()} shop-api-1:node>pay.example`);
+  for (const id of [...feeds, "pay.example"])
+    nodes.set(id, node(id, { rank: id, labelMinor: "Internet", shape: "cloud", pseudo: true }));
+  expect(labels(folded(nodes))).toEqual(["/Internet ×7", "/pay.example", "news/reader", "shop/api"]);
+});
+
 test("replicas are one node, also if their neighbours differ", () => {
   const cases: [string, string, string[]][] = [
     ["workers", "a-w-1:py>a-db a-w-2:py>a-db a-w-3:py>a-db a-db:pg", ["a/db", "a/w ×3"]],

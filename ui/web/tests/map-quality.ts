@@ -1,5 +1,5 @@
 /** Measures how readable a map is. */
-import type { Area } from "../src/layout/boxes";
+import { RIGHT, type Area } from "../src/layout/boxes";
 import { boundsOf, directCurve, sample } from "../src/layout/curve";
 import {
   cellAt,
@@ -34,6 +34,8 @@ export interface Quality {
   foreign: number;
   /** Edges that are much longer than the way along the axes between their ends. */
   detours: number;
+  /** The length of all edges, in map units. */
+  length: number;
   /** Pairs of nodes or boxes that overlap, with their labels. */
   overlaps: number;
   /** Share of the screen area that the map fills, in percent. */
@@ -103,6 +105,7 @@ export function qualityOf(map: MapLayout): Quality {
     crossings: crossings(map.edges, paths),
     foreign: paths.filter((path, i) => isForeign(map, get(map.edges, i), path, cells)).length,
     detours: paths.filter(isDetour).length,
+    length: Math.round(paths.reduce((sum, path) => sum + lengthOf(path), 0)),
     overlaps: overlaps(cells) + overlaps(borders) + strangers(map, cells),
     filledPercent: Math.round((100 * size) / (SCREEN.width * SCREEN.height)),
     zoomPercent: Math.round(100 * zoom),
@@ -112,10 +115,14 @@ export function qualityOf(map: MapLayout): Quality {
 /** An edge may be this much longer than the shortest way, in map units: enough to pass a few nodes. */
 const DETOUR_MAX = 300;
 
+const distance = (a: Point, b: Point): number => Math.abs(a.x - b.x) + Math.abs(a.y - b.y);
+
+function lengthOf(path: readonly Point[]): number {
+  return path.slice(1).reduce((sum, point, i) => sum + distance(point, get(path, i)), 0);
+}
+
 function isDetour(path: readonly Point[]): boolean {
-  const distance = (a: Point, b: Point): number => Math.abs(a.x - b.x) + Math.abs(a.y - b.y);
-  const length = path.slice(1).reduce((sum, point, i) => sum + distance(point, get(path, i)), 0);
-  return length > distance(get(path, 0), get(path, path.length - 1)) + DETOUR_MAX;
+  return lengthOf(path) > distance(get(path, 0), get(path, path.length - 1)) + DETOUR_MAX;
 }
 
 export function crossings(edges: readonly (readonly [number, number])[], paths: readonly Point[][]): number {
@@ -180,11 +187,13 @@ function overlaps(areas: readonly Bounds[]): number {
   return areas.reduce((sum, a, i) => sum + areas.slice(i + 1).filter((b) => overlap(a, b)).length, 0);
 }
 
-/** Number of nodes inside a box that is not theirs. */
+/** Number of nodes inside a box that is not theirs. A server outside the cluster may be in that of its clients. */
 function strangers(map: MapLayout, cells: readonly Bounds[]): number {
   return map.areas.reduce(
     (sum, { box, bounds }) =>
-      sum + cells.filter((cell, i) => get(map.nodes, i).box !== box && overlap(cell, bounds)).length,
+      sum +
+      cells.filter((cell, i) => ![box, RIGHT].includes(get(map.nodes, i).box) && overlap(cell, bounds))
+        .length,
     0,
   );
 }

@@ -42,6 +42,7 @@ test.each(Object.entries<Quality>(baseline.maps))("the map %s is as readable as 
   const report = `now ${JSON.stringify(now)}, before ${JSON.stringify(known)}`;
   expect(now.crossings, report).toBeLessThanOrEqual(known.crossings);
   expect(now.detours, report).toBeLessThanOrEqual(known.detours);
+  expect(now.length, report).toBeLessThanOrEqual(known.length);
   expect(now.filledPercent, report).toBeGreaterThanOrEqual(known.filledPercent);
   expect(now.zoomPercent, report).toBeGreaterThanOrEqual(known.zoomPercent);
 });
@@ -57,6 +58,16 @@ test.each([10, 20, 50])(
     }
   },
 );
+
+test("a server outside stays beside its client when another project begins to use it", () => {
+  const service = new LayoutService();
+  const nodes = parsed(demo);
+  const before = mapOf(nodes, DEFAULT_GROUPING, service);
+  const named = (name: string) => [...nodes.values()].find(({ label }) => label === name);
+  named("blog-wordpress-1")?.adjacency.push(named("api.stripe.com")?.id ?? "");
+  const after = mapOf(nodes, DEFAULT_GROUPING, service);
+  expect([after.edges.length, after.points]).toEqual([before.edges.length + 1, before.points]);
+});
 
 test("on a map of 1,000 containers, no visible edge passes a foreign node or box", () => {
   expect(qualityOf(mapOf(parsed(cluster(1000)))).foreign).toBe(0);

@@ -9,6 +9,7 @@ import {
   CELL_HEIGHT,
   cellAt,
   GAP_X,
+  LAYER_PITCH,
   overlap,
   ROW_GAP,
   union,
@@ -106,9 +107,10 @@ export function gridOf(graph: IndexGraph, members: number[], width: number, aspe
 /** Places a small block in a free corner of another one. `null` if there is no room. */
 export function insideCorner(graph: IndexGraph, block: Block, small: Block): Block | null {
   const taken = cellsOf(graph, block);
-  for (const y of [block.height - small.height, 0]) {
+  // Edges from other boxes arrive along the first row.
+  for (const y of [block.height - small.height, LAYER_PITCH, 0]) {
     for (const x of [0, block.width - small.width]) {
-      if (x < 0 || y < 0) continue;
+      if (x < 0 || y < 0 || y + small.height > block.height) continue;
       const moved = movedTo(small, { x, y });
       const cells = cellsOf(graph, moved);
       if (!cells.some((cell) => taken.some((other) => overlap(cell, other, GAP_X))))

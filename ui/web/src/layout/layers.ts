@@ -93,15 +93,18 @@ function longestPaths(count: number, edges: readonly Edge[], counter: StepCounte
 
 /**
  * If a vertex has more servers than clients, moves it down to the layer just above its highest server. This shortens its
- * edges to servers more than it lengthens those from clients.
+ * edges to servers more than it lengthens those from clients. A server without other edges moves with it.
  */
 function tighten(count: number, edges: readonly Edge[], ranks: Int32Array): Int32Array {
   const out = successors(count, edges);
   const incoming = predecessors(count, edges);
+  const isLeaf = (vertex: number): boolean => at(incoming, vertex).length + at(out, vertex).length === 1;
   for (const vertex of topological(count, edges).reverse()) {
     const targets = at(out, vertex);
-    if (targets.length <= at(incoming, vertex).length) continue;
-    ranks[vertex] = Math.min(...targets.map((target) => at(ranks, target))) - 1;
+    const fixed = targets.filter((target) => !isLeaf(target));
+    if (fixed.length <= at(incoming, vertex).length) continue;
+    ranks[vertex] = Math.min(...fixed.map((target) => at(ranks, target))) - 1;
+    for (const leaf of targets.filter(isLeaf)) ranks[leaf] = at(ranks, vertex) + 1;
   }
   const top = ranks.reduce((least, rank) => Math.min(least, rank), Infinity);
   return ranks.map((rank) => rank - top);

@@ -1,6 +1,7 @@
 /** The messages between the page and the layout worker, and the worker's logic. */
 import type { Area } from "./boxes";
 import { indexGraph, StepCounter, type LayoutNode, type Point } from "./geometry";
+import { besideClients, inFormerBoxes } from "./outside";
 import { EMPTY_LAYOUT, moved, place, tidy, type Layout } from "./place";
 import { rate, rateAgain, type Rating } from "./quality";
 import { routeEdges, routeKey, type Routes } from "./routes";
@@ -61,12 +62,13 @@ export class LayoutService {
     const { nodes, aspect } = request;
     const pairs = edgePairs(nodes, request.edges);
     const drawn = pairs.length - (request.hidden ?? 0);
-    const graph = indexGraph(nodes, pairs.slice(0, drawn));
-    const hidden = indexGraph(graph.nodes, pairs.slice(drawn)).edges;
+    const asked = indexGraph(nodes, pairs.slice(0, drawn));
+    const hidden = indexGraph(asked.nodes, pairs.slice(drawn)).edges;
     const last = this.layouts.get(request.layout);
     const known = last?.placed ?? EMPTY_LAYOUT;
+    const fresh = request.tidy || !nodes.some(({ id }) => known.shown.has(id));
+    const graph = fresh ? besideClients(asked) : inFormerBoxes(asked, known);
     const before = request.dragged ? moved(known, graph, request.dragged.id, request.dragged) : known;
-    const fresh = request.tidy || !nodes.some(({ id }) => before.shown.has(id));
     const kept = fresh ? undefined : last;
     const placed = kept ? place(before, graph, aspect, counter) : tidy(graph, aspect, counter);
     const rating = kept ? rateAgain(kept.rating, placed, graph, aspect, counter) : rate(placed, graph);

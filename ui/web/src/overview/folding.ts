@@ -23,6 +23,9 @@ const STACK_MIN = 2;
  */
 const IDLE_MAX = 6;
 
+/** If the same clients use more servers of one provider or of the Internet, as a feed reader does, these become a stack. */
+const OUTSIDE_MAX = 6;
+
 export interface MapNode {
   /** Id of the node, or of a stack. */
   id: string;
@@ -76,6 +79,7 @@ export function* fold(
   const isGrouped = all.some((node) => groupOf(node, grouping) !== "");
   const kinds = new Map<string, Kind>();
   yield* each(all, (node) => kinds.set(node.id, kindOf(node, graph, grouping, isGrouped)));
+  joinOutsideKinds(all, graph, kinds);
   const inCards = new Set(cards.flatMap(({ members }) => members));
   const ofSeries = series
     .filter(({ node }) => nodes.has(node.id) && !inCards.has(node.id))
@@ -201,6 +205,15 @@ function kindOf(node: NodeSummary, graph: Graph, grouping: Grouping, isGrouped: 
   return { box, stem, key: [box, node.rank, stem, workload?.id ?? groupOf(node, "project")].join(SEPARATOR) };
 }
 
+/** Gives the servers of one provider, or of the Internet, the same key if they have the same kinds of clients. */
+function joinOutsideKinds(nodes: readonly NodeSummary[], graph: Graph, kinds: Map<string, Kind>): void {
+  for (const { id, labelMinor } of nodes.filter(isOutside)) {
+    const kind = kinds.get(id);
+    const clients = new Set(graph.of(id).clients.map((client) => kinds.get(client)?.key));
+    if (kind && labelMinor) kind.key = [kind.box, labelMinor, ...[...clients].sort()].join(SEPARATOR);
+  }
+}
+
 /** The number of a replica at the end of a name: `worker-2`, or `worker.2.x3k…` in a Swarm. */
 const REPLICA = /[-_.]\d+(\.[a-z0-9]{20,})?$/;
 
@@ -258,9 +271,10 @@ function* groupSimilar(
   const kindsOf = (ids: readonly string[]): string[] =>
     [...new Set(ids.map((id) => kinds.get(id)?.key ?? ""))].sort();
   const keyOf = (node: NodeSummary): string => {
+    const kind = kinds.get(node.id)?.key ?? "";
+    if (isOutside(node)) return (replicas.get(kind) ?? 0) > OUTSIDE_MAX ? kind : node.id;
     // Only processes, containers and pods have parents. Two hosts, workloads or Services are never the same.
     if (node.parents.length === 0 || node.stack) return node.id;
-    const kind = kinds.get(node.id)?.key ?? "";
     // The edges of replicas differ by chance, for example for the seconds after a DNS query.
     if ((isOfService(node) || workloadOf(node)) && (replicas.get(kind) ?? 0) >= STACK_MIN) return kind;
     if (graph.degree(node.id) === 0 && (idle.get(imageOf(node)) ?? 0) > IDLE_MAX) return imageOf(node);
@@ -316,6 +330,7 @@ function stackLabel(
   kinds: ReadonlyMap<string, Kind>,
   first: NodeSummary,
 ): string {
+  if (isOutside(first)) return `${first.labelMinor} ×${members.length}`;
   const stems = new Set(members.map((member) => kinds.get(member)?.stem ?? ""));
   const [stem = ""] = stems;
   return `${stems.size === 1 ? stem : shortRank(first)} ×${members.length}`;

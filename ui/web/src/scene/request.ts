@@ -1,5 +1,5 @@
 /** Describes the nodes of the map to the layout. */
-import { LEFT, RIGHT } from "../layout/boxes";
+import { LEFT } from "../layout/boxes";
 import { NODE_RADIUS, type LayoutNode } from "../layout/geometry";
 import { stateOf } from "../model/collections";
 import type { Folding } from "../overview/folding";
@@ -10,11 +10,8 @@ import { each, type Steps } from "../model/steps";
 const WIDTH_MIN = 2 * NODE_RADIUS + 14;
 const WIDTH_MAX = 160;
 
-/**
- * Minimum width of things outside the cluster. They are in no box, so their own names must be readable when the map is small. They
- * are in columns at the sides, where there is room.
- */
-const OUTSIDE_WIDTH_MIN = 150;
+/** Minimum width of the clients outside the cluster. It has room for their second line. */
+const OUTSIDE_WIDTH_MIN = 140;
 
 /** Minimum width of a card. It has room for a size and a trouble. */
 const CARD_WIDTH_MIN = 128;
@@ -35,7 +32,7 @@ export function* layoutNodes(
   yield* each(nodes.values(), (node) => {
     const { id, rank, label } = node;
     const { name = label, box = "", part } = shown.get(id) ?? {};
-    const least = box === LEFT || box === RIGHT ? OUTSIDE_WIDTH_MIN : part ? CARD_WIDTH_MIN : WIDTH_MIN;
+    const least = part ? CARD_WIDTH_MIN : box === LEFT ? OUTSIDE_WIDTH_MIN : WIDTH_MIN;
     // The title of a card has a larger font.
     const text = Math.max(textWidth(label) * (part ? 1.3 : 1), stateOf(node) ? STATE_WIDTH : 0);
     // `shop-2` comes before `shop-10`.
