@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { test } from "node:test";
-import { menuButton } from "./bars.mjs";
+import { chooseInMenu, menuButton } from "./bars.mjs";
 import { editJson } from "./demo-fixture.mjs";
 import { runProgram, startHost } from "./demo.mjs";
 import {
@@ -50,6 +50,30 @@ test("a login link is exchanged once, disappears from the URL, and survives a re
   await account().getByRole("button", { name: "Log in" }).click();
   await account().getByText("This login link was used before").waitFor();
   ignoreErrors("status of 401");
+});
+
+test("a read-only link shows the same view to another browser, until the token of its author is revoked", async () => {
+  await start(CLOSED);
+  await page.goto(await loginLink("exec"));
+  await menuButton(page, "Logged in").waitFor();
+  await page.goto(`${peer.url}#/hosts?view=table`);
+  await chooseInMenu(page, "Share");
+  await page.getByRole("button", { name: "Show link and QR code" }).click();
+  await page.getByRole("img", { name: "QR code" }).waitFor();
+  await assertAccessible();
+  const link = await page.getByRole("textbox", { name: "Read-only link" }).inputValue();
+  const [id] = /\b[0-9a-f]{16}\b/.exec(await peer.run("login", "list"));
+
+  await page.goto("about:blank");
+  await clearStorage(peer.url);
+  await page.goto(link);
+  await page.getByRole("row", { name: "tokyo" }).waitFor();
+  await menuButton(page, "Logged in").click();
+  await account().getByText("may see the map").waitFor();
+  await peer.run("login", "revoke", id);
+  await page.reload();
+  await page.getByText("was revoked").first().waitFor();
+  ignoreErrors("401");
 });
 
 test("a login link replaces a token that has ended, and opens no menu", async () => {

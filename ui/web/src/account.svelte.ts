@@ -12,7 +12,6 @@ import {
 } from "./net/token";
 import {
   httpsAddress,
-  includes,
   isPrivate,
   levelOfToken,
   parseLoginLink,
@@ -51,7 +50,7 @@ export class Account {
   isBusy = $state(false);
   /** A login link that was not used, because the connection is not encrypted. */
   private unused = $state.raw<LoginLink | null>(null);
-  /** Whether the last link had a view too. Its purpose is to show this view, so it must not replace a stronger token. */
+  /** Whether the last link had a view too. Its purpose is to show this view, so it must not replace a valid token. */
   private isForView = false;
   /** The response of the identity provider, until it is used. */
   private signInReturn = takeSignInReturn();
@@ -198,8 +197,7 @@ export class Account {
     this.unused = null;
     const token = "token" in link ? link.token : await this.exchange(link.code);
     if (token === "") return;
-    if (this.isForView && levelOfToken(token) === "view" && includes(this.status?.level ?? null, "logs"))
-      return;
+    if (this.isForView && levelOfToken(token) === "view" && this.isLoggedIn) return;
     // Other tabs use a stored token at once. So the page checks the new token with the peer before it stores it.
     const outcome = await this.ask(token);
     if (!outcome.ok && outcome.status >= 400 && outcome.status < 500) {

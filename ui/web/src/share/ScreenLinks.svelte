@@ -13,8 +13,10 @@
   interface Props {
     session: Session;
     isHosted: boolean;
+    /** The token of the read-only link. Empty if there is none. */
+    token: string;
   }
-  let { session, isHosted }: Props = $props();
+  let { session, isHosted, token }: Props = $props();
 
   const choices = SCREENS.map((value) => ({ value, label: shareStrings[value] }));
 
@@ -25,7 +27,7 @@
 
   const pasted = $derived(input.trim() === "" ? null : parsePasted(input));
   const link = $derived(
-    screenLink(location.href, session.state.view, screen, pasted?.kind === "added" ? pasted.token : ""),
+    screenLink(location.href, session.state.view, screen, pasted?.kind === "added" ? pasted.token : token),
   );
   const text = $derived(screen === "kiosk" ? link : frameHtml(link, shareStrings.frameTitle(session.title)));
   const origins = $derived(session.state.peer?.embedOrigins ?? []);
@@ -83,7 +85,7 @@
     />
   </div>
   <p role="status" class:problem={pasted && pasted.kind !== "added"}>
-    <Prose text={pasted ? shareStrings.pasted[pasted.kind] : how} />
+    <Prose text={pasted ? shareStrings.pasted[pasted.kind] : token ? shareStrings.pasted.added : how} />
   </p>
 </div>
 

@@ -1,8 +1,15 @@
 <!-- The content of the menu "Share". -->
 <script lang="ts">
   import type { CommandContext } from "../commands/command";
+  import { notice } from "../kit/notice.svelte";
+  import { sentence } from "../model/format";
+  import { pathUrl, request } from "../net/api";
+  import { authorization, currentToken } from "../net/token";
+  import { fields, text } from "../protocol/parse";
   import { copyLink } from "./copy-link";
   import { isPossible, saveAs, titleOf, type Format } from "./formats";
+  import { linkTo } from "./links";
+  import ReadOnlyLink from "./ReadOnlyLink.svelte";
   import ScreenLinks from "./ScreenLinks.svelte";
   import { shareStrings } from "./strings";
 
@@ -20,6 +27,24 @@
     { ...rows.data, formats: ["view", "report"] },
   ];
 
+  const { account, session } = $derived(context);
+
+  let readOnly = $state.raw<{ token: string; expiresMs: number | null }>();
+
+  async function createReadOnly(): Promise<void> {
+    let token = currentToken();
+    // A hosted service makes no copies. An invitation is read-only anyway, but the token of a member is personal.
+    if (account.isHosted && account.isRenewable) return notice.show(shareStrings.membersOnly, "problem");
+    if (token !== "" && !account.isHosted) {
+      const url = pathUrl(document.baseURI, "api/login/read-only");
+      const outcome = await request("POST", url, undefined, authorization());
+      if (!outcome.ok)
+        return notice.show(outcome.message ? sentence(outcome.message) : shareStrings.unreachable, "problem");
+      token = text(fields<"NewToken">(outcome.body)?.token);
+    }
+    readOnly = { token, expiresMs: account.status?.expiresMs ?? null };
+  }
+
   function copy(): void {
     onclose();
     void copyLink();
@@ -35,9 +60,19 @@
   <p>{rows.link.title}<span class="minor">{rows.link.hint}</span></p>
   <button type="button" class="button wide" onclick={copy}>{shareStrings.copyLink}</button>
 </div>
+<div class="row">
+  <p>{rows.readOnly.title}<span class="minor">{rows.readOnly.hint}</span></p>
+  <button type="button" class="button wide" onclick={createReadOnly}>{shareStrings.createReadOnly}</button>
+</div>
+{#if readOnly}
+  <ReadOnlyLink
+    link={linkTo(location.href, session.state.view, readOnly.token)}
+    expiresMs={readOnly.expiresMs}
+  />
+{/if}
 <h2>{shareStrings.save}</h2>
 {#each ROWS as { title, hint, formats } (title)}
-  {@const disabled = !formats.every((format) => isPossible(format, context.session.mode))}
+  {@const disabled = !formats.every((format) => isPossible(format, session.mode))}
   <div class="row">
     <p>{title}<span class="minor">{disabled ? shareStrings.onlyOnMap : hint}</span></p>
     {#each formats as format (format)}
@@ -53,7 +88,7 @@
   </div>
 {/each}
 <h2>{shareStrings.screens}</h2>
-<ScreenLinks session={context.session} isHosted={context.account.isHosted} />
+<ScreenLinks {session} isHosted={account.isHosted} token={readOnly?.token ?? ""} />
 
 <style>
   h2 {

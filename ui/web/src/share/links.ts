@@ -1,4 +1,4 @@
-/** Addresses that show a view on a wall screen or in a frame. They contain no token, except one that the user has pasted. */
+/** Addresses that show a view to others, on a wall screen or in a frame. They contain no token above the role `view`. */
 import { levelOfToken, parseLoginLink, withToken } from "../account/login";
 import { formatHash, type Screen, type View } from "../model/url";
 import { escapeXml } from "./xml";
@@ -17,14 +17,19 @@ export function parsePasted(text: string): Pasted {
   return level === "view" ? { kind: "added", token: link.token } : { kind: level ? "strong" : "unreadable" };
 }
 
-/** Open details and panels would cover the map. The spot is left out, because the screen has another size. */
-export function screenLink(page: string, view: View, screen: Screen, token: string): string {
+/** The address of a view with a token. The spot is left out, because the other screen has another size. */
+export function linkTo(page: string, view: View, token: string): string {
   const url = new URL(page);
   // The address can contain the password of a reverse proxy.
   url.username = url.password = url.search = "";
-  const settings = { ...view.settings, screen };
-  url.hash = withToken(formatHash({ ...view, cards: [], pathTo: "", panel: "", spot: "", settings }), token);
+  url.hash = withToken(formatHash({ ...view, spot: "" }), token);
   return url.href;
+}
+
+/** Open details and panels would cover the map. */
+export function screenLink(page: string, view: View, screen: Screen, token: string): string {
+  const settings = { ...view.settings, screen };
+  return linkTo(page, { ...view, cards: [], pathTo: "", panel: "", settings }, token);
 }
 
 export function frameHtml(link: string, title: string): string {

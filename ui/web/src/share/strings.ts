@@ -5,12 +5,22 @@ export const shareStrings = {
   save: "Save as a file",
   copyLink: "Copy link",
   rows: {
-    link: { title: "Link", hint: "Opens exactly this view" },
+    link: { title: "Link", hint: "Opens this view, without your login" },
+    readOnly: { title: "Read-only link", hint: "For others, or for your phone" },
     picture: { title: "Picture", hint: "The map, with its folded groups" },
     diagram: { title: "Diagram", hint: "All groups, as text for a README" },
     tables: { title: "Tables", hint: "CSV for spreadsheets" },
     data: { title: "Data", hint: "JSON for scripts" },
   },
+  createReadOnly: "Show link and QR code",
+  theReadOnlyLink: "the read-only link",
+  membersOnly:
+    "Your sign-in cannot be shared. Copy the link for other members, or ask the people who run this service for an invitation.",
+  qrCode: "QR code of the read-only link",
+  noQrCode: "The link is too long for a QR code.",
+  readOnlyUntil: (ms: number): string =>
+    `Everyone with this link can see the whole map, but no logs, and can change nothing. It ends on ${new Date(ms).toLocaleString([], { dateStyle: "medium", timeStyle: "short" })}, or when your own token is revoked.`,
+  needsNoToken: "The link has no token, because this page shows its map without one.",
   onlyOnMap: "Switch to the map first",
   buttons: {
     svg: "SVG",
@@ -70,8 +80,8 @@ export const shareStrings = {
   frameTitle: (title: string): string => `scope: ${title}`,
   viewLink: "View link or token",
   viewLinkHow:
-    "Your own token is never included. If the page needs one, paste the output of `scope login --role view --token --expires 90d`.",
-  invitationHow: "Your own token is never included. Paste an invitation to add it to the link.",
+    "If the page needs a token, create a read-only link above. For a screen that outlasts your login, paste the output of `scope login --role view --token --expires 90d`.",
+  invitationHow: "Paste an invitation to add it to the link.",
   pasted: {
     added: "Everyone who gets this text can see the whole map, until the token expires.",
     code: "This link works only once. Add `--token` to `scope login` to get one that lasts.",
