@@ -2,31 +2,60 @@
 
 mod logs;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use diagnosis::{Moment, Tracker, diagnose};
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use topology::demo::{Demo, STEP};
-use topology::{Cluster, HostLiveness, Timestamp};
+use topology::model::usage::FlowUsage;
+use topology::{Cluster, HostId, HostLiveness, Timestamp};
 
 use api::peers::{LocalPeerReport, MeshReport, PeerReport, ReportedLiveness};
 use probe::schedule::read_clocks;
 
 pub(crate) use self::logs::DemoLogs;
+use crate::Config;
+use crate::history_thread::{commit, demo_stores};
 
 /// Everybody sees the same demo, so that people can talk about it and tests can rely on it.
 const SEED: u64 = 1;
 
-/// The readers' ends of a demo's channels. They replace those of the hub.
+/// Maximum number of hosts with which a demo has a past, stored charts and changes. Each of them records the whole map.
+pub(crate) const RECORDED_HOSTS_MAX: usize = 6;
+
+/// Length of that past, and the time between two of its moments, in seconds.
+const PAST_S: u64 = 900;
+const PAST_STEP_S: u64 = 14;
+
+/// The last seconds before the start have all steps, so that the small charts are full.
+const RECENT_S: u64 = 120;
+
+/// The files of a demo need not survive a crash, so they are written seldom.
+const STEPS_PER_COMMIT: u64 = 15;
+
+/// The settings of a demo.
+#[derive(Clone, Copy, Debug)]
+pub struct DemoConfig {
+    /// Number of containers.
+    pub containers: u32,
+    /// The seconds of its story that have passed at its start.
+    pub skipped_s: u32,
+}
+
+/// What the page shows of a demo. The channels replace those of the hub.
 pub(crate) struct DemoChannels {
     pub(crate) cluster: watch::Receiver<Cluster>,
     pub(crate) peers: watch::Receiver<Arc<MeshReport>>,
+    pub(crate) past: ui::DemoPast,
 }
 
 /// A running demo.
 pub(crate) struct DemoTask {
     demo: Demo,
+    stores: BTreeMap<HostId, ui::History>,
     /// The report of the real mesh, in which this peer is alone.
     mesh: watch::Receiver<Arc<MeshReport>>,
     cluster: watch::Sender<Cluster>,
@@ -34,29 +63,75 @@ pub(crate) struct DemoTask {
 }
 
 impl DemoTask {
-    /// Creates a demo of `containers` containers.
-    pub(crate) fn new(containers: u32, mesh: watch::Receiver<Arc<MeshReport>>) -> (Self, DemoChannels) {
+    /// Creates a demo, and writes its past to `own`, the history of this peer.
+    pub(crate) fn new(
+        DemoConfig { containers, skipped_s }: DemoConfig,
+        config: &Config,
+        own: &ui::History,
+        mesh: watch::Receiver<Arc<MeshReport>>,
+    ) -> (Self, DemoChannels) {
         let now = read_clocks().at;
-        let mut demo = Demo::new(containers, SEED, now);
+        let ago = |seconds: u64| Timestamp(now.0.saturating_sub(seconds * 1000));
+        let mut demo = Demo::new(containers, SEED, ago(skipped_s.into()));
+        let hosts: Vec<_> = demo.cluster().hosts().map(|(host, _)| host.clone()).collect();
+        let has_past = hosts.len() <= RECORDED_HOSTS_MAX;
+        let stores = demo_stores(config, if has_past { &hosts } else { &[] });
+        let mut tracker = Tracker::default();
+        for age in (0..=PAST_S).rev() {
+            let is_recorded = has_past && age.is_multiple_of(PAST_STEP_S);
+            let at = ago(age);
+            if is_recorded || (age < RECENT_S && age.is_multiple_of(STEP.as_secs())) {
+                demo.advance(at);
+            }
+            if is_recorded {
+                let cluster = demo.cluster();
+                own.recording.iter().for_each(|recording| recording.observe(at, &cluster));
+                observe(&stores, at, &cluster);
+                tracker.observe(
+                    Moment { uptime: Duration::from_secs(PAST_S - age), at },
+                    &cluster,
+                    &diagnose(&cluster),
+                );
+            }
+        }
         let first = demo.cluster();
         let (peers, reports) = watch::channel(Arc::new(report(&mesh.borrow(), &first, now)));
         let (cluster, published) = watch::channel(first);
-        (Self { demo, mesh, cluster, peers }, DemoChannels { cluster: published, peers: reports })
+        let past = ui::DemoPast { hosts: stores.clone(), problems: tracker.past() };
+        (Self { demo, stores, mesh, cluster, peers }, DemoChannels { cluster: published, peers: reports, past })
     }
 
     /// Changes the cluster at each [`STEP`], for ever. A step of a large demo takes tens of milliseconds, so this needs its own
     /// thread.
     pub(crate) async fn run(mut self) {
         let mut steps = interval_at(Instant::now() + STEP, STEP);
-        // After a pause of the machine, the demo continues where it was.
         steps.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
+        for step in 0_u64.. {
             steps.tick().await;
             let now = read_clocks().at;
             self.demo.advance(now);
             let cluster = self.demo.cluster();
+            observe(&self.stores, now, &cluster);
             self.peers.send_replace(Arc::new(report(&self.mesh.borrow(), &cluster, now)));
             self.cluster.send_replace(cluster);
+            if step.is_multiple_of(STEPS_PER_COMMIT) {
+                self.stores.values().for_each(commit);
+            }
+        }
+    }
+}
+
+/// Passes a cluster to the history of each host, with one new connection for each flow.
+fn observe(stores: &BTreeMap<HostId, ui::History>, now: Timestamp, cluster: &Cluster) {
+    for (id, ui::History { relations, recording, .. }) in stores {
+        recording.iter().for_each(|recording| recording.observe(now, cluster));
+        if let Some((relations, host)) = relations.as_ref().zip(cluster.host(id)) {
+            let usage = host
+                .graph
+                .flows
+                .values()
+                .map(|flow| FlowUsage { connections: 1, ..FlowUsage::new(flow.key, flow.netns) });
+            relations.observe(now, cluster, usage.collect());
         }
     }
 }

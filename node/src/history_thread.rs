@@ -1,5 +1,6 @@
 //! The thread that passes each new cluster to the two stores of [`history`], and writes them to the disk.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,12 +20,13 @@ use topology::{Cluster, HostId};
 use tracing::warn;
 
 use crate::Config;
+use crate::demo::RECORDED_HOSTS_MAX;
 
 const RELATIONS_FILE: &str = "relations.sqlite";
 const RECORDING_FILE: &str = "history.sqlite";
 
-/// Made-up hosts must not get into the history of real ones. Each demo starts with an empty file.
-const DEMO_RECORDING_FILE: &str = "demo-history.sqlite";
+/// Made-up hosts must not get into the history of real ones. So the files of a demo have this prefix, and each start removes them.
+const DEMO_PREFIX: &str = "demo-";
 
 /// Minimum time between two clusters that the stores get. So a state of the map that lasts shorter can be missing in the history.
 const OBSERVE_INTERVAL: Duration = Duration::from_millis(100);
@@ -40,16 +42,35 @@ pub struct HistoryConfig {
 
 /// Creates the stores of a peer. Their files are opened later, so a problem of the disk does not prevent the start.
 pub(crate) fn stores(config: &Config, own: &HostId) -> ui::History {
-    let HistoryConfig { relations_bytes_max, recording_bytes_max } = config.history;
-    let directory = &config.state_dir;
-    for suffix in ["-wal", ""] {
-        // If this fails, the file only takes space.
-        let _ = directory.remove(&format!("{DEMO_RECORDING_FILE}{suffix}"));
+    for prefix in (0..RECORDED_HOSTS_MAX).map(demo_host_prefix).chain([DEMO_PREFIX.to_owned()]) {
+        for file in [RELATIONS_FILE, RECORDING_FILE] {
+            for suffix in ["-wal", ""] {
+                // If this fails, the file only takes space.
+                let _ = config.state_dir.remove(&format!("{prefix}{file}{suffix}"));
+            }
+        }
     }
-    let recording_file = if config.demo.is_some() { DEMO_RECORDING_FILE } else { RECORDING_FILE };
-    let recording = (recording_bytes_max > 0).then(|| safe_path(directory, recording_file)).flatten();
-    let has_relations = relations_bytes_max > 0 && config.probes.is_some();
-    let relations = has_relations.then(|| safe_path(directory, RELATIONS_FILE)).flatten();
+    let relations_bytes_max = if config.probes.is_some() { config.history.relations_bytes_max } else { 0 };
+    let prefix = if config.demo.is_some() { DEMO_PREFIX } else { "" };
+    stores_in(&config.state_dir, prefix, HistoryConfig { relations_bytes_max, ..config.history }, own)
+}
+
+/// Creates the stores that the peers on the hosts of a demo would have.
+pub(crate) fn demo_stores(config: &Config, hosts: &[HostId]) -> BTreeMap<HostId, ui::History> {
+    let of_host = |number, host| stores_in(&config.state_dir, &demo_host_prefix(number), config.history, host);
+    hosts.iter().enumerate().map(|(number, host)| (host.clone(), of_host(number, host))).collect()
+}
+
+fn demo_host_prefix(number: usize) -> String {
+    format!("{DEMO_PREFIX}{number}-")
+}
+
+fn stores_in(directory: &StateDir, prefix: &str, limits: HistoryConfig, own: &HostId) -> ui::History {
+    let HistoryConfig { relations_bytes_max, recording_bytes_max } = limits;
+    let path =
+        |file, bytes_max: u64| (bytes_max > 0).then(|| safe_path(directory, &format!("{prefix}{file}"))).flatten();
+    let recording = path(RECORDING_FILE, recording_bytes_max);
+    let relations = path(RELATIONS_FILE, relations_bytes_max);
     ui::History {
         relations: relations.map(|path| Arc::new(Relations::new(path, relations_bytes_max, own.clone()))),
         recording: recording.map(|path| Arc::new(Recording::new(path, recording_bytes_max, own.clone()))),
@@ -98,14 +119,14 @@ impl HistoryThread {
             let now = Instant::now();
             if now >= commit_at {
                 commit_at = now + COMMIT_INTERVAL;
-                self.commit();
+                commit(&self.stores);
                 if std::mem::replace(&mut dropped, self.usage.dropped()) < dropped {
                     warn!("some connections are missing in the table of relations, because it was too slow");
                 }
             }
             if stop.run_until_cancelled(self.wait(now + OBSERVE_INTERVAL, commit_at)).await.is_none() {
                 self.observe();
-                return self.commit();
+                return commit(&self.stores);
             }
         }
     }
@@ -130,11 +151,11 @@ impl HistoryThread {
             recording.observe(now, &cluster);
         }
     }
+}
 
-    /// A store reports a failure itself, and keeps its changes for the next attempt.
-    fn commit(&self) {
-        let now = read_clocks().at;
-        let _ = self.stores.relations.as_ref().map(|relations| relations.commit(now));
-        let _ = self.stores.recording.as_ref().map(|recording| recording.commit(now));
-    }
+/// A store reports a failure itself, and keeps its changes for the next attempt.
+pub(crate) fn commit(stores: &ui::History) {
+    let now = read_clocks().at;
+    let _ = stores.relations.as_ref().map(|relations| relations.commit(now));
+    let _ = stores.recording.as_ref().map(|recording| recording.commit(now));
 }

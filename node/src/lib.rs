@@ -32,6 +32,7 @@ pub mod tenant;
 
 pub use control_config::{ControlConfig, PemCertificate};
 pub use control_setup::{CONTROL_SOCKET, ControlSetupError};
+pub use demo::DemoConfig;
 pub use exported_history::{ExportedHistory, ExportedHistoryError};
 pub use gossip::identity::{secret, state_dir};
 pub use gossip_net::{discovery, service};
@@ -104,8 +105,8 @@ pub struct Config {
     pub history: HistoryConfig,
     /// The targets of notifications.
     pub notify: notify::NotifyConfig,
-    /// Shows a synthetic cluster with this number of containers instead of the hosts of the mesh.
-    pub demo: Option<u32>,
+    /// Shows a synthetic cluster instead of the hosts of the mesh.
+    pub demo: Option<DemoConfig>,
     /// Version of this program.
     pub version: &'static str,
 }

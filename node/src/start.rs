@@ -10,7 +10,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use access::Role as AccessRole;
-use api::peers::MeshReport;
 use diagnosis::Quote;
 use gossip::mesh::Role;
 use probe::connections::{AggregateChannels, FlowsToMark, UsageQueue};
@@ -23,7 +22,7 @@ use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
-use topology::{Cluster, ClusterId, HostId};
+use topology::{ClusterId, HostId};
 use ui::control::HostControls;
 
 use crate::control::{Controls, UnitControls};
@@ -132,13 +131,15 @@ impl<'a> Peer<'a> {
         }
 
         let MapChannels { metrics, clock_requests, cluster, peers } = mesh.map;
-        let (cluster, peers) = match config.demo {
-            Some(containers) => self.start_demo(containers, peers),
-            None => (cluster, peers),
+        let (cluster, peers, demo_past) = match config.demo {
+            Some(demo) => {
+                let (task, DemoChannels { cluster, peers, past }) = DemoTask::new(demo, config, &stores, peers);
+                self.start_demo(task);
+                host_controls = Some(Arc::new(DemoLogs(cluster.clone())));
+                (cluster, peers, Some(past))
+            }
+            None => (cluster, peers, None),
         };
-        if config.demo.is_some() {
-            host_controls = Some(Arc::new(DemoLogs(cluster.clone())));
-        }
         self.start_history(HistoryThread { stores: stores.clone(), cluster: cluster.clone(), usage })?;
 
         let (listeners, controls) = setup.finish(config, host_controls, mesh.streams, listener, mesh.incoming);
@@ -152,7 +153,10 @@ impl<'a> Peer<'a> {
             .taking_assignments(assignments)
             .with_aggregated_addresses(aggregated_addresses);
         // The hosts of a demo have no peers that could send metrics or respond to queries.
-        let app = if config.demo.is_some() { app.showing_demo() } else { app.fetching_metrics(metrics) };
+        let app = match demo_past {
+            Some(past) => app.showing_demo(past),
+            None => app.fetching_metrics(metrics),
+        };
         Ok(ui::serve(listeners, app, self.tasks.stop()))
     }
 
@@ -286,20 +290,13 @@ impl<'a> Peer<'a> {
         controls
     }
 
-    /// Starts a demo of `containers` containers. Returns what the page shows: its cluster, and the state of its peers.
-    fn start_demo(
-        &mut self,
-        containers: u32,
-        mesh: watch::Receiver<Arc<MeshReport>>,
-    ) -> (watch::Receiver<Cluster>, watch::Receiver<Arc<MeshReport>>) {
-        let (demo, DemoChannels { cluster, peers }) = DemoTask::new(containers, mesh);
+    fn start_demo(&mut self, demo: DemoTask) {
         let runtime = Handle::current();
         let stop = self.tasks.stop();
         self.tasks.spawn_blocking(move || {
             runtime.block_on(stop.run_until_cancelled(demo.run()));
             Ok(())
         });
-        (cluster, peers)
     }
 
     fn start_history(&mut self, history: HistoryThread) -> Result<(), RunError> {

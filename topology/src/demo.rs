@@ -1,13 +1,13 @@
 //! A synthetic cluster that looks like a real one: a shop with its databases and workers, services that nobody uses, several
-//! hosts, and traffic with the Internet. Metrics change all the time. Now and then a container restarts, is replaced or
-//! fails, and a host is silent. One server is dead, which is a problem. `scope launch --demo` shows this cluster.
+//! hosts, and traffic with the Internet. Metrics change all the time. It begins healthy, and has an outage after a minute: see
+//! `story.rs`. `scope launch --demo` shows this cluster.
 //!
 //! Equal sizes, seeds and times give equal clusters.
 
 mod container;
 mod metrics;
-mod outage;
 mod services;
+mod story;
 pub mod synthetic;
 
 use std::net::{IpAddr, Ipv4Addr};
@@ -23,33 +23,13 @@ use crate::model::id::{HostId, ImageId, Netns, ProcessId, Timestamp};
 use crate::model::image_name::image_name;
 use crate::model::liveness::HostLiveness;
 use container::DemoContainer;
-use services::{CONTAINERS, Course, OUTSIDE};
+use services::{CONTAINERS, OUTSIDE};
 
 /// Maximum number of containers in a demo.
 pub const CONTAINERS_MAX: u32 = 10_000;
 
 /// Time between two steps: the interval at which real hosts send metrics.
 pub const STEP: Duration = Duration::from_secs(2);
-
-/// Number of steps before the start of a demo, so that charts are full from the beginning.
-const STEPS_BEFORE_START: u64 = 60;
-
-/// Number of steps between two incidents. In an incident, one steady container restarts or is replaced.
-const INCIDENT_STEPS: u64 = 45;
-
-/// Number of steps for which a job runs.
-const JOB_STEPS: u64 = 60;
-
-/// Number of steps between two failures of a failing container.
-const FAILURE_STEPS: u64 = 20;
-
-/// Number of steps between a failure and the next start.
-const FAILED_STEPS: u64 = 5;
-
-/// The steps in which the last host is silent. They are counted from 0 again after [`SILENCE_STEPS`]. A demo starts during
-/// such a silence.
-const SILENCE: std::ops::Range<u64> = 30..150;
-const SILENCE_STEPS: u64 = 300;
 
 /// Number of hosts below which none is ever silent.
 const HOSTS_WITH_SILENCE: u32 = 4;
@@ -69,7 +49,7 @@ struct Setup {
     containers: u32,
     /// When the hosts were started.
     booted: Timestamp,
-    /// When the demo was started.
+    /// The beginning of the story.
     started: Timestamp,
 }
 
@@ -79,6 +59,8 @@ struct DemoHost {
     peer: HostId,
     containers: Vec<DemoContainer>,
     is_silent: bool,
+    /// Its current reports and symptoms.
+    judgements: Vec<Fact>,
 }
 
 /// A synthetic cluster.
@@ -86,7 +68,6 @@ struct DemoHost {
 pub struct Demo {
     setup: Setup,
     hosts: Vec<DemoHost>,
-    step: u64,
     writer: ClusterWriter,
 }
 
@@ -101,14 +82,21 @@ fn scramble(inputs: &[u64]) -> u64 {
 }
 
 impl Demo {
-    /// A cluster of 1 to [`CONTAINERS_MAX`] containers. It already has two minutes of metrics.
+    /// A cluster of 1 to [`CONTAINERS_MAX`] containers, whose story begins at `started`. It has no metrics before its first
+    /// [step](Self::advance), which may be earlier.
     #[must_use]
-    pub fn new(containers: u32, seed: u64, now: Timestamp) -> Self {
+    pub fn new(containers: u32, seed: u64, started: Timestamp) -> Self {
         let containers = containers.clamp(1, CONTAINERS_MAX);
-        let setup = Setup { seed, containers, booted: Timestamp(now.0.saturating_sub(45 * DAY_MS)), started: now };
+        let setup = Setup { seed, containers, booted: Timestamp(started.0.saturating_sub(45 * DAY_MS)), started };
         let hosts = 2 + containers / 25;
-        let host = |number| DemoHost { number, peer: peer(setup, number), containers: Vec::new(), is_silent: false };
-        let mut demo = Self { setup, hosts: (0..hosts).map(host).collect(), step: 0, writer: ClusterWriter::default() };
+        let host = |number| DemoHost {
+            number,
+            peer: peer(setup, number),
+            containers: Vec::new(),
+            is_silent: false,
+            judgements: Vec::new(),
+        };
+        let mut demo = Self { setup, hosts: (0..hosts).map(host).collect(), writer: ClusterWriter::default() };
         // Neighbours in the list are on one host, because they use each other.
         for (number, name) in (0..containers).zip(CONTAINERS.iter().cycle()) {
             let host = &mut demo.hosts[(number * hosts / containers) as usize];
@@ -117,11 +105,6 @@ impl Demo {
         for host in &demo.hosts {
             let facts = host.facts(setup).into_iter().chain(host.containers.iter().flat_map(DemoContainer::facts));
             demo.writer.apply(&host.peer, facts.map(FactChange::put));
-        }
-        demo.add_symptoms();
-        let step_ms = u64::try_from(STEP.as_millis()).expect("a few seconds");
-        for steps in (0..STEPS_BEFORE_START).rev() {
-            demo.advance(Timestamp(now.0.saturating_sub(steps * step_ms)));
         }
         demo
     }
@@ -132,31 +115,28 @@ impl Demo {
         self.writer.cluster()
     }
 
-    /// Changes the cluster by one step. Call this once per [`STEP`].
+    /// Changes the cluster to its state at a later time, and adds a sample to its metrics.
     pub fn advance(&mut self, now: Timestamp) {
-        self.step += 1;
         self.update_silence(now);
-        let setup = self.setup;
-        let step = self.step;
         for host in self.hosts.iter_mut().filter(|host| !host.is_silent) {
             for container in &mut host.containers {
-                let Some(next) = after_step(setup, step, container, now) else { continue };
-                let old = container.facts();
-                let new = next.facts();
-                let is_gone = |fact: &Fact| new.iter().all(|other| other.key() != fact.key());
-                let gone: Vec<_> = old.iter().filter(|fact| is_gone(fact)).map(Fact::key).collect();
-                let changes = gone.into_iter().map(FactChange::Remove).chain(new.into_iter().map(FactChange::put));
-                self.writer.apply(&host.peer, changes);
+                let Some(next) = container.changed_at(now) else { continue };
+                self.writer.apply(&host.peer, changes(&container.facts(), &next.facts()));
                 *container = next;
             }
-            self.writer.add_metrics(&host.peer, host.metrics(setup, step, now));
+            self.writer.add_metrics(&host.peer, host.metrics(self.setup, now));
+        }
+        let judgements: Vec<_> = self.hosts.iter().map(|host| self.judge(host)).collect();
+        for (host, new) in self.hosts.iter_mut().zip(judgements).filter(|(host, new)| host.judgements != *new) {
+            self.writer.apply(&host.peer, changes(&host.judgements, &new));
+            host.judgements = new;
         }
     }
 
     /// Begins or ends the silence of the last host.
     fn update_silence(&mut self, now: Timestamp) {
         let Some(last) = self.hosts.last_mut().filter(|last| last.number + 1 >= HOSTS_WITH_SILENCE) else { return };
-        let is_silent = SILENCE.contains(&(self.step % SILENCE_STEPS));
+        let is_silent = self.setup.has_silence_at(now);
         if std::mem::replace(&mut last.is_silent, is_silent) != is_silent {
             let life = if is_silent { HostLiveness::Gone { since: now } } else { HostLiveness::Live };
             self.writer.set_life(&last.peer, life);
@@ -164,25 +144,10 @@ impl Demo {
     }
 }
 
-/// The new state of a container in this step. `None` if nothing happens to it.
-fn after_step(setup: Setup, step: u64, container: &DemoContainer, now: Timestamp) -> Option<DemoContainer> {
-    match container.service.course {
-        _ if container.number == outage::KILLED => None,
-        Course::Job => step.is_multiple_of(JOB_STEPS).then(|| container.replaced(now)),
-        Course::Failing => match step % FAILURE_STEPS {
-            0 => Some(container.failed()),
-            FAILED_STEPS => Some(container.restarted(now)),
-            _ => None,
-        },
-        Course::Steady => {
-            let incident = step / INCIDENT_STEPS;
-            let affected = scramble(&[setup.seed, incident]) % u64::from(setup.containers);
-            if !step.is_multiple_of(INCIDENT_STEPS) || affected != u64::from(container.number) {
-                return None;
-            }
-            Some(if incident.is_multiple_of(2) { container.restarted(now) } else { container.replaced(now) })
-        }
-    }
+/// The changes that replace some facts by others.
+fn changes(old: &[Fact], new: &[Fact]) -> Vec<FactChange> {
+    let gone = old.iter().map(Fact::key).filter(|key| new.iter().all(|fact| fact.key() != *key));
+    gone.map(FactChange::Remove).chain(new.iter().cloned().map(FactChange::put)).collect()
 }
 
 /// The peer on a host. Its id has the length of a real one.
@@ -214,7 +179,8 @@ impl DemoHost {
         let works = SourceStatus { state: SourceState::Ok, mode: "demo".into(), reason: String::new() };
         let sources = ["host", "process", "connections", ProbeStatus::EBPF, "docker"];
         let status = ProbeStatus { sources: sources.map(|name| (name.to_owned(), works.clone())).into() };
-        let images = self.containers.iter().map(|container| Fact::Image(image(container.service.image)));
+        let used = self.containers.iter().map(|container| container.service.image);
+        let images = used.chain([story::SLOW_IMAGE]).map(|name| Fact::Image(image(name)));
         let names = OUTSIDE.iter().map(|(name, address)| {
             Fact::RemoteName(RemoteName {
                 address: (*address).into(),

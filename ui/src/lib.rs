@@ -77,7 +77,7 @@ pub use map::silences::SilenceStore;
 pub use openidconnect::{ClientId, IssuerUrl, RedirectUrl};
 pub use page::embedding::{EmbedOrigin, EmbedOriginError};
 pub use page::has_page;
-pub use past::stores::History;
+pub use past::stores::{DemoPast, History};
 pub use prometheus_client::registry::Registry;
 pub use rpc::clocks::ClockRequests;
 pub use rpc::metrics::FetchedMetrics;
@@ -127,6 +127,7 @@ pub struct App {
     notified: Notified,
     notify_test: Option<Arc<dyn NotifyTest>>,
     history: History,
+    demo_past: DemoPast,
     stored_problems: Option<Arc<ProblemLog>>,
     map_hosts: MapHosts,
     limits: ServerLimits,
@@ -160,6 +161,7 @@ impl App {
             notified: Notified::default(),
             notify_test: None,
             history: History::default(),
+            demo_past: DemoPast::default(),
             stored_problems: None,
             map_hosts: MapHosts::Peers,
             limits: ServerLimits::default(),
@@ -213,8 +215,8 @@ impl App {
 
     /// Says that the hosts on the map are made up, so that the server does not ask them about their history.
     #[must_use]
-    pub fn showing_demo(self) -> Self {
-        Self { map_hosts: MapHosts::Demo, ..self }
+    pub fn showing_demo(self, demo_past: DemoPast) -> Self {
+        Self { map_hosts: MapHosts::Demo, demo_past, ..self }
     }
 
     /// Lets people log in and control hosts. Without this, everybody can see the map, and nobody can do more.

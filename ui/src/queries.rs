@@ -62,10 +62,12 @@ pub(crate) struct QueryApi {
 
 impl QueryApi {
     pub(crate) fn new(auth: &Arc<Auth>, rpc: &Arc<Rpc>, table: Option<Arc<Relations>>) -> Self {
+        let of_demo =
+            auth.server.demo_hosts.iter().map(|(host, history)| (host.to_string(), history.relations.clone()));
         Self {
             server: auth.server.clone(),
             auth: auth.clone(),
-            tables: Tables::new(rpc.clone(), table),
+            tables: Tables::new(rpc.clone(), of_demo.chain([(rpc.own.clone(), table)]).collect()),
             responses: SharedResponses::new(RESPONSE_LIFETIME),
             missing: SharedResponses::new(MISSING_LIFETIME),
             feed: FeedSlot::default(),
@@ -77,8 +79,8 @@ impl QueryApi {
         match self.server.hosts {
             MapHosts::File => Err(QueryError::File),
             MapHosts::OfTenant => Err(QueryError::Hosted),
-            MapHosts::Demo => Err(QueryError::Demo),
-            MapHosts::Peers => Ok(()),
+            MapHosts::Demo if self.server.demo_hosts.is_empty() => Err(QueryError::Demo),
+            MapHosts::Demo | MapHosts::Peers => Ok(()),
         }
     }
 

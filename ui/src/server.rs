@@ -8,6 +8,7 @@ pub(crate) mod random;
 pub(crate) mod render_limiter;
 pub(crate) mod response_limit;
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::net::IpAddr;
@@ -30,6 +31,7 @@ use crate::http::encoding::etag;
 use crate::http::error::RequestError;
 use crate::http::fair_limit::{FairLimit, Permit};
 use crate::http::source::Source;
+use crate::past::stores::History;
 use crate::server::clock::ViewClock;
 use crate::server::connection::HEADERS_DEADLINE;
 use crate::server::host_check::HostNames;
@@ -102,6 +104,8 @@ pub(crate) struct Server {
     pub(crate) about: PeerAbout,
     pub(crate) cluster: watch::Receiver<Cluster>,
     pub(crate) hosts: MapHosts,
+    /// See [`DemoPast::hosts`](crate::DemoPast::hosts).
+    pub(crate) demo_hosts: BTreeMap<HostId, History>,
     pub(crate) peers: watch::Receiver<Arc<MeshReport>>,
     pub(crate) started: Timestamp,
     /// The time of `cluster`. It stands still if the server shows a file.

@@ -62,7 +62,7 @@ async fn about(State(api): State<Arc<StatusApi>>) -> Json<About> {
         plugins: Vec::new(),
         capabilities: Capabilities {
             historic_reports: api.history.recording.is_some() || (api.has_remote_past && peers.mesh.service.is_none()),
-            changes: server.hosts == MapHosts::Peers,
+            changes: server.hosts == MapHosts::Peers || !server.demo_hosts.is_empty(),
         },
         time: server.clock.now(),
         peers: peers.lives(),

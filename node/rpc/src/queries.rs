@@ -34,15 +34,15 @@ pub type Query = BTreeMap<String, String>;
 /// The tables of relations of all hosts, and the limits on reading them.
 pub struct Tables {
     rpc: Arc<Rpc>,
-    own: Option<Arc<Relations>>,
+    local: BTreeMap<String, Option<Arc<Relations>>>,
     queue: Semaphore,
     readers: Arc<Semaphore>,
 }
 
 impl Tables {
-    /// `own` is the table of this host, if it keeps one.
-    pub fn new(rpc: Arc<Rpc>, own: Option<Arc<Relations>>) -> Self {
-        Self { rpc, own, queue: Semaphore::new(COMMON_PERMITS), readers: Arc::new(Semaphore::new(READERS_MAX)) }
+    /// `local` has the hosts for which this peer responds, by their peer IDs: its own, and those of a demo. Each has its table, if it keeps one.
+    pub fn new(rpc: Arc<Rpc>, local: BTreeMap<String, Option<Arc<Relations>>>) -> Self {
+        Self { rpc, local, queue: Semaphore::new(COMMON_PERMITS), readers: Arc::new(Semaphore::new(READERS_MAX)) }
     }
 }
 

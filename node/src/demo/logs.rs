@@ -4,10 +4,11 @@ use std::future::ready;
 use std::time::Duration;
 
 use futures_util::stream;
+use logs::QuotedMessage;
 use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 use tokio::time::sleep;
-use topology::model::fact::Container;
+use topology::model::fact::{Container, LogClass};
 use topology::model::text::stable_hash;
 use topology::{Cluster, ContainerId, Timestamp};
 use ui::control::{
@@ -22,6 +23,9 @@ const INTERVAL_MS: u64 = 900;
 
 /// A log goes back at most this many milliseconds.
 const KEPT_MS: u64 = 6 * 3_600_000;
+
+/// The last message of a container that has run out of memory.
+const LAST_MESSAGE: &str = "ERROR out of memory: cannot allocate 256 MB to merge the index products";
 
 /// The messages of one kind of program. `#` stands for a number.
 struct Style {
@@ -83,6 +87,18 @@ impl HostControls for DemoLogs {
     fn logs(&self, id: &str, options: LogOptions) -> ControlFuture<'_, OutputStream> {
         Box::pin(ready(self.find(id).map(|container| log(container, options))))
     }
+
+    /// The number of a quote is the time of the crash.
+    fn quote(&self, id: &str, number: u64) -> Option<Vec<QuotedMessage>> {
+        let time = Timestamp(first_message_since(id, number.saturating_sub(INTERVAL_MS))).exact();
+        Some(vec![QuotedMessage {
+            time,
+            headline: LAST_MESSAGE.into(),
+            lines: Vec::new(),
+            count: 1,
+            class: LogClass::OutOfMemory,
+        }])
+    }
 }
 
 fn log(container: Container, options: LogOptions) -> OutputStream {
@@ -92,8 +108,7 @@ fn log(container: Container, options: LogOptions) -> OutputStream {
     let length_ms = options.tail.map_or(KEPT_MS, |tail| KEPT_MS.min(u64::from(tail) * INTERVAL_MS));
     let since = u64::try_from(options.since).unwrap_or(0).saturating_mul(1000);
     let start = end.saturating_sub(length_ms).max(container.created_at.0).max(since);
-    let offset = stable_hash(container.id.as_str()) % INTERVAL_MS;
-    let first = (start.saturating_sub(offset).div_ceil(INTERVAL_MS)).saturating_mul(INTERVAL_MS).saturating_add(offset);
+    let first = first_message_since(container.id.as_str(), start);
     Box::pin(stream::unfold((first, container), move |(at, container)| async move {
         // A search runs between two messages, and must leave time for other requests.
         consume_budget().await;
@@ -108,11 +123,18 @@ fn log(container: Container, options: LogOptions) -> OutputStream {
     }))
 }
 
+/// The time of the first message of a container at or after `start`, in milliseconds.
+fn first_message_since(id: &str, start: u64) -> u64 {
+    let offset = stable_hash(id) % INTERVAL_MS;
+    (start.saturating_sub(offset).div_ceil(INTERVAL_MS)).saturating_mul(INTERVAL_MS).saturating_add(offset)
+}
+
 fn message(container: &Container, at: Timestamp, has_time: bool) -> Output {
     let choose = |text: &str, count: usize| usize::try_from(stable_hash(text) % count as u64).unwrap_or(0);
     let style = &STYLES[choose(&container.image, STYLES.len())];
     let seed = format!("{} {}", at.0, container.id);
     let text = match choose(&seed, 101) {
+        _ if container.last_exit.is_some_and(|exit| at.0 + INTERVAL_MS >= exit.at.0) => LAST_MESSAGE,
         0 => style.error,
         1..4 => style.warning,
         other => style.usual[other % style.usual.len()],

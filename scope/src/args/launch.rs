@@ -180,6 +180,10 @@ pub(crate) struct LaunchArgs {
     #[arg(long, value_name = "N", env = "SCOPE_DEMO", value_parser = clap::value_parser!(u32).range(1..=i64::from(DEMO_CONTAINERS_MAX)), conflicts_with_all = ["peers", "container"])]
     pub(crate) demo: Option<u32>,
 
+    /// For tests and pictures: begin the demo this many seconds later
+    #[arg(long, value_name = "SECONDS", hide = true, requires = "demo")]
+    pub(crate) demo_skip: Option<u32>,
+
     /// Format of the log on standard error
     ///
     /// $SCOPE_LOG sets the level: `info` is the default, `debug` logs more, `node=debug` logs more of one part of the

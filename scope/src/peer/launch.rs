@@ -133,7 +133,7 @@ async fn run(launch: LaunchArgs, settings: RunSettings) -> Result<()> {
         },
         history: launch.history.config(),
         notify: notify(&launch, listener.as_ref())?,
-        demo: launch.demo,
+        demo: launch.demo.map(|containers| node::DemoConfig { containers, skipped_s: launch.demo_skip.unwrap_or(0) }),
         version: env!("CARGO_PKG_VERSION"),
     };
     let announcement = Announcement::new(&launch);

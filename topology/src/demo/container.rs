@@ -3,18 +3,24 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use super::outage::{self, KILLED};
-use super::services::{CONTAINERS, Course, OUTSIDE, SERVICES, Service};
+use super::services::{CONTAINERS, OUTSIDE, SERVICES, Service};
+use super::story::{SEARCH_LIMITS, SLOW_IMAGE, Scene, memory_limit};
 use super::{DAY_MS, Setup, digest, image_id, listener, scramble};
 use crate::model::fact::{
-    Container, ContainerHealth, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Mount, Port, Process,
-    Protocol, ResourceLimits,
+    Container, ContainerExit, ContainerHealth, ContainerState, Direction, ExitCause, Fact, Flow, FlowKey, FlowOwner,
+    Mount, Port, Process, Protocol,
 };
 use crate::model::id::{ContainerId, Netns, ProcessId, Timestamp};
 use crate::model::image_name::image_name;
 
 /// Number of containers after which the services repeat.
 const COPY: u32 = CONTAINERS.len() as u32;
+
+/// Number of the containers of the shop. They are the first ones. A demo that lacks some of them has no story.
+const SHOP: u32 = 20;
+
+/// Time for which a job runs, in milliseconds.
+const JOB_MS: u64 = 600_000;
 
 /// Maximum number of flows of one container.
 const FLOWS_MAX: u32 = 64;
@@ -33,8 +39,9 @@ pub(super) struct DemoContainer {
     created: Timestamp,
     started: Timestamp,
     restarts: u64,
-    /// Whether it waits for its next start, or was killed.
-    pub(super) has_failed: bool,
+    /// It stays healthy unless it is [in the story](Self::is_in_story).
+    pub(super) scene: Scene,
+    pub(super) scene_since: Timestamp,
 }
 
 impl DemoContainer {
@@ -44,24 +51,67 @@ impl DemoContainer {
             SERVICES.iter().find(|known| known.name == service).expect("`SERVICES` has all names in `CONTAINERS`");
         let age_ms = scramble(&[setup.seed, number.into()]) % (40 * DAY_MS);
         let created = Timestamp(setup.booted.0 + 2 * DAY_MS + age_ms);
-        let has_failed = number == KILLED;
-        Self { setup, number, service, predecessors: 0, created, started: created, restarts: 0, has_failed }
+        Self {
+            setup,
+            number,
+            service,
+            predecessors: 0,
+            created,
+            started: created,
+            restarts: 0,
+            scene: Scene::Healthy,
+            scene_since: created,
+        }
     }
 
-    /// The same container after a failure.
-    pub(super) fn failed(&self) -> Self {
-        Self { has_failed: true, ..*self }
+    pub(super) fn is_in_story(&self) -> bool {
+        self.number < SHOP && self.setup.containers >= SHOP
     }
 
-    /// The same container after a restart.
-    pub(super) fn restarted(&self, now: Timestamp) -> Self {
-        Self { started: now, restarts: self.restarts + 1, has_failed: false, ..*self }
+    /// Its state at a later time, or the container that has replaced it. `None` if nothing has happened.
+    pub(super) fn changed_at(&self, now: Timestamp) -> Option<Self> {
+        if self.service.is_job {
+            return (now.0 >= self.created.0 + JOB_MS).then(|| self.replaced(now));
+        }
+        let (scene, scene_since) = self.setup.scene_at(now);
+        let next = (self.is_in_story() && scene != self.scene).then_some(Self { scene, scene_since, ..*self })?;
+        Some(if next.image() != self.image() {
+            next.replaced(scene_since)
+        } else if self.exit().is_some() {
+            Self { started: scene_since, restarts: self.restarts + 1, ..next }
+        } else {
+            next
+        })
     }
 
     /// A new container of the same service.
-    pub(super) fn replaced(&self, now: Timestamp) -> Self {
-        let predecessors = self.predecessors + 1;
-        Self { predecessors, created: now, started: now, restarts: 0, has_failed: false, ..*self }
+    fn replaced(&self, now: Timestamp) -> Self {
+        Self { predecessors: self.predecessors + 1, created: now, started: now, restarts: 0, ..*self }
+    }
+
+    pub(super) fn image(&self) -> &'static str {
+        if (self.service.name, self.scene) == ("api", Scene::SlowApi) { SLOW_IMAGE } else { self.service.image }
+    }
+
+    /// In bytes.
+    pub(super) fn memory_limit(&self) -> Option<u64> {
+        let [usual, low] = SEARCH_LIMITS;
+        let is_lowered = matches!(self.scene, Scene::LowLimit | Scene::DeadSearch);
+        (self.service.name == "search").then_some(if is_lowered { low } else { usual })
+    }
+
+    /// `None` while it runs.
+    pub(super) fn exit(&self) -> Option<ContainerExit> {
+        let exit = ContainerExit { at: self.scene_since, code: ContainerExit::KILLED, cause: ExitCause::OutOfMemory };
+        ((self.service.name, self.scene) == ("search", Scene::DeadSearch)).then_some(exit)
+    }
+
+    /// The name of the service that accepts the connections of one of its flows. `None` outside the cluster.
+    pub(super) fn server_of(&self, flow: &Flow) -> Option<&'static str> {
+        if flow.key.direction == Direction::Incoming {
+            return Some(self.service.name);
+        }
+        self.service.uses.iter().copied().find(|name| self.places_of(name).map(address).any(|at| at == flow.key.remote))
     }
 
     pub(super) fn id(&self) -> ContainerId {
@@ -75,14 +125,14 @@ impl DemoContainer {
         // Ticks of 10 ms since the host was started.
         ProcessId {
             pid: u32::try_from(pid).expect("below 4 million"),
-            start: (self.started.0 - self.setup.booted.0) / 10,
+            start: self.started.0.saturating_sub(self.setup.booted.0) / 10,
         }
     }
 
     /// The facts that the host reports. A failed container has neither processes nor flows.
     pub(super) fn facts(&self) -> Vec<Fact> {
         let mut facts = vec![Fact::Container(self.container())];
-        if !self.has_failed {
+        if self.exit().is_none() {
             let netns = self.netns();
             let id = self.process();
             facts.push(Fact::Process(Process {
@@ -103,28 +153,21 @@ impl DemoContainer {
     }
 
     fn container(&self) -> Container {
-        let Service { name, port, image, .. } = *self.service;
+        let Service { name, port, .. } = *self.service;
+        let image = self.image();
         let id = self.id();
         let project = self.project();
         let number = 1 + self.places_of(name).take_while(|place| *place != self.number).count();
-        let name_in_project = match self.service.course {
-            Course::Job => format!("{name}-run-{}", id.short()),
-            _ => format!("{name}-{number}"),
-        };
         let label = |name: &str, value: String| (format!("com.docker.compose.{name}"), value);
         let published = (self.service.visitors > 0).then(|| (Ipv4Addr::UNSPECIFIED, port.unwrap_or_default()));
-        let last_exit = (self.number == KILLED).then(|| outage::exit(self.setup.started));
-        let state = match last_exit {
-            Some(exit) => ContainerState::Exited(exit.code),
-            None if self.has_failed => ContainerState::Restarting,
-            None => ContainerState::Running,
-        };
+        let last_exit = self.exit();
+        let state = last_exit.map_or(ContainerState::Running, |exit| ContainerState::Exited(exit.code));
         let (network_mode, networks) = match self.namespace_owner() {
             Some(owner) => (format!("container:{}", owner.id()), BTreeMap::new()),
             None => (format!("{project}_default"), [(format!("{project}_default"), vec![address(self.number)])].into()),
         };
         Container {
-            name: format!("{project}-{name_in_project}"),
+            name: format!("{project}-{name}-{number}"),
             image: image.into(),
             image_id: Some(image_id(image)),
             command: self.command(),
@@ -132,7 +175,7 @@ impl DemoContainer {
             started_at: Some(self.started),
             state,
             last_exit,
-            limits: last_exit.map(|_| ResourceLimits { memory_bytes: Some(2 << 30), ..ResourceLimits::default() }),
+            limits: self.memory_limit().map(memory_limit),
             health: port.filter(|_| last_exit.is_none()).map(|_| ContainerHealth::Healthy),
             restart_count: self.restarts,
             hostname: id.short().into(),
@@ -150,7 +193,7 @@ impl DemoContainer {
             .collect(),
             env: [("TZ".to_owned(), Some("Europe/Berlin".to_owned())), ("API_TOKEN".to_owned(), None)].into(),
             runtime: "docker".into(),
-            init_pid: (!self.has_failed).then(|| self.process().pid),
+            init_pid: last_exit.is_none().then(|| self.process().pid),
             ..Container::new(id)
         }
     }
@@ -185,7 +228,7 @@ impl DemoContainer {
             |name: &str| OUTSIDE.iter().find(|(known, _)| *known == name).map(|(_, address)| IpAddr::from(*address));
         let servers = self.service.uses.iter().flat_map(|name| {
             let port = SERVICES.iter().find(|known| known.name == *name).and_then(|known| known.port).unwrap_or(443);
-            let running = self.places_of(name).filter(|place| *place != KILLED);
+            let running = self.places_of(name).filter(|_| (*name, self.scene) != ("search", Scene::DeadSearch));
             outside(name).into_iter().chain(running.map(address)).map(move |address| (address, port))
         });
         let visitors = (1..=self.service.visitors).map(|last| IpAddr::from([203, 0, 113, last]));

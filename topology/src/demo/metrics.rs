@@ -1,12 +1,13 @@
 //! The metrics of a demo: values that rise and fall around a typical one.
 
 use super::container::DemoContainer;
-use super::{DemoHost, HOST_PROGRAMS, Setup, scramble};
+use super::story::{ERROR_PERCENT, PATH, SLOWDOWN, Scene};
+use super::{DemoHost, HOST_PROGRAMS, STEP, Setup, scramble};
 use crate::model::fact::{Direction, Flow};
 use crate::model::id::Timestamp;
 use crate::model::metrics::{
-    ByteRate, ContainerMetrics, ContainerSample, FlowMetrics, Histogram, HostMetrics, IoRates, MetricBlock,
-    ProcessMetrics, RequestCounts, RequestProtocol, RequestRates, RequestSample,
+    ByteRate, ContainerMetrics, ContainerSample, DiskMetrics, FlowMetrics, Histogram, HostMetrics, IoRates,
+    MetricBlock, ProcessMetrics, RequestCounts, RequestProtocol, RequestRates, RequestSample,
 };
 
 /// Number of steps in which a value rises or falls.
@@ -70,7 +71,7 @@ impl Load<'_> {
     /// The requests of a flow of this container. The port decides their protocol and their typical latency.
     fn requests(&self, flow: &Flow) -> RequestSample {
         let (protocol, micros) = match flow.key.port {
-            443 => (RequestProtocol::Tls, 60_000),
+            443 => (RequestProtocol::Tls, 20_000),
             3306 => (RequestProtocol::Mysql, 2000),
             5432 => (RequestProtocol::Postgres, 2000),
             6379 => (RequestProtocol::Redis, 200),
@@ -79,11 +80,22 @@ impl Load<'_> {
         };
         let subject = scramble(&[flow.serial.into()]);
         let responses = self.cpu + 15;
-        let micros = vary(micros, subject, self.step);
+        let is_on_path = || PATH.iter().any(|(_, server)| self.container.server_of(flow) == Some(server));
+        let (slowdown, error_percent) = match self.container.scene {
+            Scene::SlowApi if is_on_path() => (SLOWDOWN, 0),
+            Scene::DeadSearch if is_on_path() => (1, u32::from(ERROR_PERCENT)),
+            _ => (1, 0),
+        };
+        let micros = vary(micros * slowdown, subject, self.step);
         let latency = Histogram::of([(micros, responses - responses / 10), (3 * micros, responses / 10)]);
         let checked = if protocol.has_status() { responses } else { 0 };
-        let recent =
-            RequestCounts { responses, checked, server_errors: checked / 400, latency, ..RequestCounts::default() };
+        let recent = RequestCounts {
+            responses,
+            checked,
+            server_errors: checked * error_percent / 100,
+            latency,
+            ..RequestCounts::default()
+        };
         RequestSample { protocol, recent, rate: u64::from(responses) * 100 / 15, ..RequestSample::default() }
     }
 
@@ -98,9 +110,10 @@ impl Load<'_> {
 }
 
 impl DemoHost {
-    /// All metric values of the host in this step.
-    pub(super) fn metrics(&self, setup: Setup, step: u64, at: Timestamp) -> [MetricBlock; 4] {
-        let running = self.containers.iter().filter(|container| !container.has_failed);
+    /// All metric values of the host at a time.
+    pub(super) fn metrics(&self, setup: Setup, at: Timestamp) -> [MetricBlock; 4] {
+        let step = setup.booted.seconds_until(at) / STEP.as_secs();
+        let running = self.containers.iter().filter(|container| container.exit().is_none());
         let loads: Vec<Load<'_>> = running.map(|container| Load::new(setup, step, container)).collect();
         let cpu = loads.iter().map(|load| load.cpu).sum::<u32>().min(10_000);
         let host = HostMetrics {
@@ -109,6 +122,11 @@ impl DemoHost {
             memory_kib: HOST_MEMORY_KIB + loads.iter().map(|load| load.memory_kib).sum::<u64>(),
             // Eight CPUs, so that a busy host has a load of 8.
             load1: cpu * 8 / 100,
+            disks: DiskMetrics {
+                used: Some(2500 + (self.number + 1) * 2731 % 5500),
+                read: ByteRate::new(u64::from(cpu) * 300),
+                written: ByteRate::new(u64::from(cpu) * 900),
+            },
             ..HostMetrics::default()
         };
         [
@@ -123,10 +141,8 @@ impl DemoHost {
 fn containers(loads: &[Load<'_>], at: Timestamp) -> ContainerMetrics {
     let row = |load @ &Load { container, cpu, memory_kib, network, disk, .. }: &Load<'_>| {
         let requests = load.served();
-        (
-            container.id().prefix(),
-            ContainerSample { cpu, memory_kib, memory_max_kib: 32 << 20, network, disk, requests },
-        )
+        let memory_max_kib = container.memory_limit().map_or(32 << 20, |bytes| bytes >> 10);
+        (container.id().prefix(), ContainerSample { cpu, memory_kib, memory_max_kib, network, disk, requests })
     };
     ContainerMetrics::of_rows(at, loads.iter().map(row))
 }

@@ -18,24 +18,14 @@ pub(super) struct Service {
     pub(super) memory_mib: u32,
     /// Number of its clients on the Internet. If it has any, its port is published.
     pub(super) visitors: u8,
-    pub(super) course: Course,
+    /// Whether its containers end after some minutes, and new ones start.
+    pub(super) is_job: bool,
     /// The host name under which the proxy serves it.
     pub(super) site: Option<&'static str>,
     /// The service whose volume it reads.
     pub(super) reads: Option<&'static str>,
     /// The service whose network namespace it uses. A service with a port, or one that uses other containers, must have its own.
     pub(super) sidecar_of: Option<&'static str>,
-}
-
-/// The events in the life of a service's containers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Course {
-    /// They run. Now and then, one is restarted or replaced.
-    Steady,
-    /// They end after two minutes, and new ones start.
-    Job,
-    /// They fail again and again.
-    Failing,
 }
 
 const fn service(
@@ -56,7 +46,7 @@ const fn service(
         cpu,
         memory_mib,
         visitors: 0,
-        course: Course::Steady,
+        is_job: false,
         site: None,
         reads: None,
         sidecar_of: None,
@@ -95,11 +85,11 @@ pub(super) static SERVICES: [Service; 39] = [
     service("shop", "redis", "redis:7.4-alpine", 6379, &[], (60, 45)),
     service("shop", "rabbitmq", "rabbitmq:4-management", 5672, &[], (80, 160)),
     service("shop", "worker", "example.org/shop/worker:5.2", 0, &["rabbitmq", "postgres", "redis"], (300, 240)),
-    service("shop", "search", "elasticsearch:8.17.0", 9200, &[], (150, 2100)),
-    Service { course: Course::Failing, ..service("shop", "mailer", "example.org/shop/mailer:2.0", 0, &["rabbitmq", "smtp.sendgrid.net"], (10, 60)) },
-    Service { course: Course::Job, ..service("shop", "report", "example.org/shop/report:1.4", 0, &["postgres"], (900, 400)) },
+    service("shop", "search", "elasticsearch:8.17.0", 9200, &[], (150, 1900)),
+    service("shop", "mailer", "example.org/shop/mailer:2.0", 0, &["rabbitmq", "smtp.sendgrid.net"], (10, 60)),
+    Service { is_job: true, ..service("shop", "report", "example.org/shop/report:1.4", 0, &["postgres"], (900, 400)) },
     service("shop", "scheduler", "example.org/shop/scheduler:5.2", 0, &["rabbitmq", "api", "search"], (5, 50)),
-    Service { reads: Some("api"), ..service("shop", "backup", "example.org/ops/backup:1.1", 0, &["postgres", "nas.example.org", "backups.s3.eu-central-1.amazonaws.com"], (40, 80)) },
+    Service { reads: Some("api"), ..service("shop", "backup", "example.org/ops/backup:1.1", 0, &["postgres", "backups.s3.eu-central-1.amazonaws.com"], (40, 80)) },
     service("shop", "adminer", "adminer:5", 8080, &[], (0, 20)),
     Service { site: Some("blog.example.org"), ..service("blog", "wordpress", "wordpress:6.7-apache", 80, &["mariadb"], (30, 220)) },
     service("blog", "mariadb", "mariadb:11.4", 3306, &[], (20, 260)),
@@ -112,7 +102,7 @@ pub(super) static SERVICES: [Service; 39] = [
     service("git", "gitea-db", "postgres:17", 5432, &[], (10, 120)),
     service("git", "runner", "gitea/act_runner:0.2.11", 0, &["gitea", "github.com"], (70, 90)),
     service("git", "registry", "registry:2", 5000, &[], (0, 30)),
-    service("tools", "minio", "minio/minio:latest", 9000, &[], (0, 150)),
+    service("tools", "minio", "minio/minio:latest", 9000, &["nas.example.org"], (20, 150)),
     Service { site: Some("login.example.org"), ..service("tools", "keycloak", "quay.io/keycloak/keycloak:26.0", 8080, &["keycloak-db", "ldap.example.org"], (10, 620)) },
     service("tools", "keycloak-db", "postgres:16", 5432, &[], (3, 70)),
     service("tools", "vault", "hashicorp/vault:1.18", 8200, &[], (0, 110)),

@@ -194,7 +194,7 @@ fn members(view: &View, cluster: &Cluster) -> HashMap<NodeId, Vec<NodeSubject>> 
                 }
             }
             ViewKind::ContainersByImage | ViewKind::ContainersByHostname => {
-                for container in graph.containers.values().filter(|container| options.show(container)) {
+                for container in graph.containers.values().filter(|container| options.show(container, graph)) {
                     let group = ids.container(peer, container);
                     let peer = peer.clone();
                     let host = graph.host.clone();

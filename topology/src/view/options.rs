@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use super::ViewKind;
-use crate::model::fact::{Container, Object};
+use crate::model::fact::{Container, Object, SymptomKind};
 use crate::model::graph::{HostGraph, Replica};
 use crate::model::image_name::image_name;
 use crate::model::workload::{is_system_namespace, labels};
@@ -33,7 +33,7 @@ pub enum ContainerStateFilter {
     Both,
     /// Stopped containers.
     Stopped,
-    /// Running containers, including paused and restarting ones.
+    /// Running containers, including paused, restarting and crashed ones.
     Running,
 }
 
@@ -141,9 +141,10 @@ impl ViewOptions {
         }
     }
 
-    /// Whether the options allow this container.
-    pub(crate) fn show(self, container: &Container) -> bool {
-        self.show_role(|| is_system(container), || false) && self.show_state(container.state.is_running())
+    /// Whether the options allow a container of the host with this graph. A crashed one stays for as long as this is a symptom.
+    pub(crate) fn show(self, container: &Container, graph: &HostGraph) -> bool {
+        self.show_role(|| is_system(container), || false)
+            && (self.show_state(container.state.is_running()) || has_crashed(container, graph))
     }
 
     /// Whether the options allow a replica of the host with this graph. One with a problem counts as a running application.
@@ -159,8 +160,10 @@ impl ViewOptions {
         let has_problem = || replica.trouble().is_some() || graph.is_some_and(has_symptom);
         // A pod that has just ended still has its address and its edges.
         let has_address = replica.sandbox.as_ref().is_some_and(|sandbox| !sandbox.networks.is_empty());
+        let has_crash = |graph| replica.containers.iter().any(|container| has_crashed(container, graph));
         self.show_role(is_infrastructure, has_problem)
-            && self.show_state(replica.is_active() || has_address || replica.trouble().is_some())
+            && (self.show_state(replica.is_active() || has_address || replica.trouble().is_some())
+                || graph.is_some_and(has_crash))
     }
 
     /// Whether the options allow a workload or a Service.
@@ -188,6 +191,12 @@ impl ViewOptions {
             ContainerStateFilter::Running => is_running,
         }
     }
+}
+
+fn has_crashed(container: &Container, graph: &HostGraph) -> bool {
+    let mut own = graph.symptoms.values().filter(|symptom| symptom.subject.container.as_ref() == Some(&container.id));
+    !container.state.is_running()
+        && own.any(|symptom| matches!(symptom.kind, SymptomKind::Crashed(_) | SymptomKind::CrashLoop(_)))
 }
 
 /// Names and images of system containers.

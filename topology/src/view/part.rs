@@ -196,7 +196,7 @@ impl<'a> PartBuilder<'a> {
     fn take_containers(&mut self, options: ViewOptions, graph: &HostGraph) {
         self.inside.reserve(graph.containers.len() * 3);
         for container in graph.containers.values().filter(|container| !is_sandbox(container)) {
-            if !options.show(container) {
+            if !options.show(container, graph) {
                 self.part.filtered += 1;
                 continue;
             }

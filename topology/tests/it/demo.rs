@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use diagnosis::{Severity, diagnose};
+use diagnosis::diagnose;
 use topology::demo::{Demo, STEP};
 use topology::describe::summary::Summary;
 use topology::describe::unwatched::Unwatched;
@@ -79,25 +79,6 @@ fn services_are_connected_to_those_that_they_use_and_to_the_internet() {
 }
 
 #[test]
-fn containers_restart_fail_and_are_replaced_and_a_host_is_silent() {
-    let mut demo = Demo::new(50, 1, NOW);
-    let first = demo.cluster();
-    let old: BTreeSet<_> = containers(&first).map(|container| container.id.clone()).collect();
-    let [mut restarted, mut replaced, mut failing, mut silent] = [0; 4];
-    for _ in 0..300 {
-        let cluster = after(&mut demo, 1);
-        restarted += containers(&cluster)
-            .filter(|container| old.contains(&container.id) && container.restart_count == 1)
-            .count();
-        replaced += containers(&cluster).filter(|container| !old.contains(&container.id)).count();
-        failing += containers(&cluster).filter(|container| container.state == ContainerState::Restarting).count();
-        silent += cluster.hosts().filter(|(_, host)| !host.life.is_live()).count();
-    }
-    assert!([restarted, replaced, failing, silent].iter().all(|count| *count > 0), "{restarted} {replaced} {failing}");
-    assert!(silent < 300, "the host comes back");
-}
-
-#[test]
 fn a_demo_has_unwatched_machines() {
     let cluster = Demo::new(50, 1, NOW).cluster();
     let machines = Unwatched::of(&cluster, &BTreeSet::new()).machines;
@@ -108,13 +89,28 @@ fn a_demo_has_unwatched_machines() {
 }
 
 #[test]
-fn a_demo_has_one_critical_problem_at_all_times() {
+fn a_demo_begins_healthy_after_one_problem_and_has_an_outage_later() {
     let mut demo = Demo::new(50, 1, NOW);
-    for cluster in [demo.cluster(), after(&mut demo, 100)] {
-        let critical = diagnose(&cluster).into_iter().filter(|problem| problem.severity == Severity::Critical);
-        assert_eq!(
-            critical.map(|problem| format!("{}. {}.", problem.summary, problem.impact)).collect::<Vec<_>>(),
-            ["shop/search was killed: out of memory (limit 2.0 GB). shop/api and shop/scheduler cannot reach it."]
-        );
+    let story = [-900, -700, -600, 0, 50, 70, 730].map(|second| {
+        demo.advance(Timestamp(NOW.0.saturating_add_signed(second * 1000)));
+        let problems = diagnose(&demo.cluster());
+        problems.iter().map(|problem| problem.summary.as_str()).collect::<String>()
+    });
+    let slow = "shop/api responds slowly: 2.2 s instead of 36 ms (p95) since it changed from example.org/shop/api:5.2 to \
+                example.org/shop/api:5.3";
+    let killed = "shop/search was killed: out of memory (limit 2.0 GB)";
+    assert_eq!(story, ["", slow, "", "", "", killed, ""]);
+}
+
+#[test]
+fn a_crashed_container_stays_among_the_running_ones() {
+    for kind in [ViewKind::Containers, ViewKind::Workloads] {
+        let mut demo = Demo::new(20, 1, NOW);
+        let mut view = View::of(&after(&mut demo, 1), kind, ViewOptions::defaults(kind));
+        let before = view.nodes().count();
+        let cluster = after(&mut demo, 40);
+        assert!(containers(&cluster).any(|container| container.state == ContainerState::Exited(137)));
+        view.update(&cluster);
+        assert_eq!(view.nodes().count(), before, "{kind:?}");
     }
 }

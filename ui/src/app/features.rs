@@ -82,6 +82,7 @@ impl Features {
             about,
             cluster,
             hosts: if history.is_file { MapHosts::File } else { app.map_hosts },
+            demo_hosts: app.demo_past.hosts,
             peers: app.peers,
             started: now(),
             clock,
@@ -105,6 +106,9 @@ impl Features {
         // The problems of a demo must not get into the file.
         let is_stored = server.hosts == MapHosts::Peers && history.recording.is_some();
         let problems = history.export_dir.as_deref().filter(|_| is_stored).map(ProblemLog::open).unwrap_or_default();
+        if server.hosts == MapHosts::Demo {
+            problems.restore(app.demo_past.problems);
+        }
         let problems = Arc::new(problems);
         let past = Arc::new(PastApi::new(&auth, &rpc, history.clone(), problems.clone()));
         let embed_origins = access.embed_origins.into();

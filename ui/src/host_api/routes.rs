@@ -32,9 +32,9 @@ pub(crate) fn routes(api: &Arc<HostApi>, reading: OpenApiRouter) -> OpenApiRoute
     guarded(limited(actions.merge(reading), &api.server), &api.auth, Role::View)
         .merge(needs(
             if api.is_demo() { Role::View } else { Role::Logs },
-            OpenApiRouter::new().routes(routes!(logs::logs)),
+            OpenApiRouter::new().routes(routes!(logs::logs)).routes(routes!(logs::quote)),
         ))
-        .merge(needs(Role::Logs, OpenApiRouter::new().routes(routes!(logs::quote)).routes(routes!(super::environment))))
+        .merge(needs(Role::Logs, OpenApiRouter::new().routes(routes!(super::environment))))
         .merge(needs(
             Role::Lifecycle,
             OpenApiRouter::new()

@@ -32,6 +32,7 @@ use crate::http::params::{Params, path_parameters};
 use crate::http::shared_params::{At, Between};
 use crate::http::time_parameter::optional_time;
 use crate::past::PastApi;
+use crate::past::stores::History;
 use crate::past::time::PastTime;
 use crate::server::MapHosts;
 use crate::views::error::ViewError;
@@ -259,8 +260,9 @@ async fn read(api: &PastApi, client: Client, host: HostId, selection: Selection)
         }
         Measured::Host | Measured::Process(_) => None,
     };
-    let relations = api.history.relations.clone();
-    let query = move |recording: &Recording| {
+    let History { relations, recording, .. } = api.server.demo_hosts.get(&host).unwrap_or(&api.history).clone();
+    let query = move |own: &Recording| {
+        let recording = recording.as_deref().unwrap_or(own);
         let to = period.to;
         let from = period.start(recording.status().from).max(created.unwrap_or_default()).min(to);
         let metrics = recording.metrics(&host, &measured, from, to)?.into_iter().map(|series| Series {

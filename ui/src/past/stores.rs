@@ -1,11 +1,13 @@
 //! The history that a server can show.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use diagnosis::Problem;
 use history::recording::Recording;
 use history::relations::Relations;
-use topology::Timestamp;
+use topology::{HostId, Timestamp};
 
 /// The history files of a peer. The server only reads them. The default is no history.
 #[derive(Clone, Debug, Default)]
@@ -20,6 +22,15 @@ pub struct History {
     /// Whether the recording is an exported file. Then there is no present: the cluster of the app must be that at the end of the file,
     /// and the clock of all responses stands there.
     pub is_file: bool,
+}
+
+/// The history of a demo, whose hosts have no peers that could be asked. The default is none.
+#[derive(Clone, Debug, Default)]
+pub struct DemoPast {
+    /// The files that each host would have.
+    pub hosts: BTreeMap<HostId, History>,
+    /// The problems that have ended before the start.
+    pub problems: Vec<Problem>,
 }
 
 impl History {

@@ -12,7 +12,7 @@ pub(crate) enum QueryError {
     Hosted,
     #[error("this peer shows a file, so it has no hosts to ask; ask a running peer")]
     File,
-    #[error("this peer shows a demo, whose hosts keep no history; ask a peer that runs without --demo")]
+    #[error("the hosts of such a large demo keep no history; try `--demo 50`")]
     Demo,
     #[error("there is no policy, because no host gave a response{0}")]
     AllSilent(String),

@@ -14,13 +14,13 @@ use crate::http::params::Params;
 /// For peers: the rows of one host for a query.
 #[utoipa::path(get, path = "/api/hosts/{host}/history/answer", responses((status = 200, body = Object)))]
 pub(crate) async fn rows(State(api): State<Arc<QueryApi>>, Params(query): Params) -> Result<Response, ApiError> {
-    Ok(json(TableRoute::Response.read(&api.tables, &query).await?))
+    Ok(json(TableRoute::Response.read(&api.tables, &api.server.about.id, &query).await?))
 }
 
 /// For peers: the recent changes of one host.
 #[utoipa::path(get, path = "/api/hosts/{host}/history/events", responses((status = 200, body = Object)))]
 pub(crate) async fn events(State(api): State<Arc<QueryApi>>, Params(query): Params) -> Result<Response, ApiError> {
-    Ok(json(TableRoute::Events.read(&api.tables, &query).await?))
+    Ok(json(TableRoute::Events.read(&api.tables, &api.server.about.id, &query).await?))
 }
 
 fn json(body: Vec<u8>) -> Response {

@@ -6,11 +6,18 @@ export async function openView(page) {
   return page.getByRole("dialog", { name: "View" });
 }
 
-/** Clicks a choice in the menu "View", and closes the menu. */
+/** Chooses a mode in the menu "View", or the first option whose label begins with `name`. Closes the menu. */
 export async function chooseInView(page, name) {
   const menu = await openView(page);
-  await menu.getByRole("button", { name }).click();
-  if (await menu.isVisible()) await page.keyboard.press("Escape");
+  if (["Map", "Table", "Resources"].includes(name)) return menu.getByRole("button", { name }).click();
+  const option = menu.locator("option", { hasText: new RegExp(`^${name}`) }).first();
+  await option.locator("..").selectOption({ label: await option.textContent() });
+  await page.keyboard.press("Escape");
+}
+
+/** Waits until the menu "View" shows this option as chosen. */
+export async function waitForChoice(page, label) {
+  await (await openView(page)).locator("option:checked", { hasText: label }).waitFor({ state: "attached" });
 }
 
 /** The button of the menu at the end of the top bar. `login` is its text: "Log in" or "Logged in". */

@@ -109,19 +109,17 @@ test("the button of the view names the mode, and counts the choices that differ 
   await openDemo();
   await button(/^View: Map$/).waitFor();
   await chooseInView(page, "Traffic");
-  await chooseInView(page, "Both");
+  await chooseInView(page, "Any");
   await button("View: Map 2 changed").waitFor();
   await chooseInView(page, "Table");
   await button("View: Table 1 changed").waitFor();
 });
 
-test("the map previews the metric that has the focus, until the menu closes", async () => {
-  await openDemo();
-  await (await openView(page)).getByRole("button", { name: "Memory" }).focus();
-  const legend = page.getByRole("group", { name: "Scale of the metric" });
-  await legend.getByText("preview").waitFor();
-  await page.keyboard.press("Escape");
-  await legend.waitFor({ state: "detached" });
+test("the menu View has fewer than 15 controls", async () => {
+  await page.goto(await demo(50));
+  const menu = await openView(page);
+  await menu.getByLabel("Line width").waitFor();
+  assert.ok((await menu.locator("button, select, input").count()) < 15);
 });
 
 test("the keyboard enters each menu, and returns to its button", async () => {
@@ -132,7 +130,7 @@ test("the keyboard enters each menu, and returns to its button", async () => {
   await button(/^View:/).focus();
   await press("Enter", "Tab", "Tab", "Enter");
   await button("View: Table").and(page.locator(":focus")).waitFor();
-  await press("Tab", "Enter");
+  await press("Tab", "Tab", "Enter");
   await button("Share").press("Enter");
   await button("Save the map as SVG").waitFor();
   await press("Tab");

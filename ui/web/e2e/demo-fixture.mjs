@@ -10,18 +10,22 @@ export const [PROXY, WEB, API, POSTGRES, REDIS] = ["proxy", "web", "api", "postg
 );
 export const SHOP = [PROXY, WEB, API, POSTGRES, REDIS, "The Internet", "api.stripe.com"];
 
-/** A demo replaces its first container after two minutes (`topology/src/demo.rs`). So a test never gets an old demo. */
+/** The story of a demo goes on, so a test never gets an old demo. */
 const AGE_MAX_MS = 20_000;
 
 let shared;
 
 after(() => shared?.stop());
 
-/** The address of a demo with this number of containers. The page has nothing stored for it. */
-export async function demo(containers = 5) {
-  if (shared?.containers !== containers || Date.now() - shared.startedMs > AGE_MAX_MS) {
+/** The address of a demo with this number of containers, at this second of its story. The page has nothing stored for it. */
+export async function demo(containers = 5, second = undefined) {
+  if (
+    shared?.containers !== containers ||
+    shared.second !== second ||
+    Date.now() - shared.startedMs > AGE_MAX_MS
+  ) {
     await shared?.stop();
-    shared = { ...(await startDemo(containers)), containers, startedMs: Date.now() };
+    shared = { ...(await startDemo(containers, 0, second)), containers, second, startedMs: Date.now() };
   }
   await clearStorage(shared.url);
   return shared.url;

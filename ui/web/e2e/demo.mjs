@@ -55,11 +55,20 @@ export async function startProgram(...words) {
   throw new Error(`${PROGRAM} has ended before it printed an address`);
 }
 
+/** Seconds of the story in `topology/src/demo/story.rs`. Each state lasts for at least three minutes. */
+export const STORY = { outage: 100, outageAndSilence: 480, healthy: 1620 };
+
 /** Starts a peer with made-up hosts, which `topology/src/demo/services.rs` describes. Port 0 takes any free port. */
-export function startDemo(containers, port = 0) {
+export function startDemo(containers, port = 0, second = STORY.outageAndSilence) {
   // `browser.mjs` resolves this name.
   const name = "--allow-host=other-machine.test";
-  return startProgram("launch", `--demo=${containers}`, `--http-addr=127.0.0.1:${port}`, name);
+  return startProgram(
+    "launch",
+    `--demo=${containers}`,
+    `--demo-skip=${second}`,
+    `--http-addr=127.0.0.1:${port}`,
+    name,
+  );
 }
 
 /** Starts a peer that observes the processes of this machine, and calls it `tokyo`. It uses no container runtime and no DNS. */

@@ -83,7 +83,7 @@ test("a parent can be shown on its own map", async () => {
 test("a server and an edge show their requests, and errors inside TLS are unknown", async () => {
   const { [WEB]: web } = await nodesOf(await open());
   await select(WEB);
-  await panel(web.label).getByRole("button", { name: "Show 7 more" }).click();
+  await panel(web.label).getByRole("button", { name: "Show 5 more" }).click();
   await panel(web.label)
     .getByRole("button", { name: /Latency \(p95\)/ })
     .waitFor();

@@ -134,7 +134,7 @@ test("details, search, table and counts are those of the moment, and the past ha
   await ui.details("mailer").getByText("This is not on the map of").waitFor();
   await page.getByRole("button", { name: "Close" }).click();
   await page.getByText("Unknown at this moment: kyoto").waitFor();
-  await (await openView(page)).getByTitle("by image: 5 nodes").waitFor();
+  await (await openView(page)).getByText("by image (5)").waitFor({ state: "attached" });
   await page.keyboard.press("Escape");
   await page.getByRole("combobox", { name: "Search nodes" }).fill("cron");
   await page.getByText("1 of 5").waitFor();

@@ -124,8 +124,7 @@ test("which ports of a host are open, and who uses them: 2 clicks", async () => 
   await page.goto(await demo(1));
   clicks = 0;
   await click(page.getByRole("navigation").getByRole("button", { name: /^Hosts/ }));
-  await waitForNodes(["vm-1", "vm-2", "The Internet"]);
-  await clickNode("vm-1");
+  await click(page.getByRole("rowheader", { name: "vm-1" }));
   await assertSeen(row("vm-1", "Used by", ":22 sshd · no clients"));
   await assertSeen(row("vm-1", "Used by", ":443 traefik · published at 0.0.0.0:443"));
   await assertSeen(row("vm-1", "Used by", "203.0.113.").first());

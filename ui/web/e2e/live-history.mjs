@@ -104,6 +104,7 @@ async function seeEverythingAsItWas() {
 
 async function seeTheKilledHost() {
   await page.getByRole("navigation").getByRole("button", { name: "Hosts" }).click();
+  await page.keyboard.press("g");
   await expectRunning(killedHost);
   await (await openDetails(killedHost)).getByText("Kernel version").waitFor();
   await screenshot("killed-host");

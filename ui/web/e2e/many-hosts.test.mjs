@@ -1,7 +1,7 @@
 /** A cluster with more hosts than a peer can fetch all metrics from. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { demo, editJson } from "./demo-fixture.mjs";
+import { demo, editJson, freezeLive } from "./demo-fixture.mjs";
 import { assertAccessible, page } from "./fixture.mjs";
 
 test("the page names the hosts on its screen, and says which metrics are old or missing", async () => {
@@ -33,6 +33,24 @@ test("the page names the hosts on its screen, and says which metrics are old or 
   await page.mouse.move(2 * width, height - 150, { steps: 3 });
   await page.mouse.up();
   await empty;
+});
+
+test("among 500 hosts, one click shows the one whose disk is nearly full", async () => {
+  await freezeLive(({ nodes, metrics }, named) => {
+    const host = named("vm-1");
+    const disks = metrics.find(({ id }) => id === "host_disk_usage_percent");
+    for (let number = 3; host && number <= 500; number++) {
+      nodes.push({ ...host, key: 1000 + number, id: `${number};<host>`, label: `vm-${number}` });
+      disks.keys.push(1000 + number);
+      disks.values.push(number === 321 ? 97 : 40);
+      disks.max.push(100);
+    }
+  });
+  await page.goto(await demo());
+  await page.getByRole("navigation").getByRole("button", { name: "Hosts" }).click();
+  await page.getByText("500 nodes").waitFor();
+  await page.getByRole("row").nth(1).filter({ hasText: "vm-321" }).getByText("97 %").waitFor();
+  await assertAccessible();
 });
 
 test("with 70 hosts, the resources view requests only the processes of the hosts on the screen", async () => {

@@ -16,12 +16,12 @@ const staleLabels = async (url) =>
     .filter(({ stale }) => stale)
     .map(({ label }) => label);
 
-test("a filter shows exactly the new nodes, and a second click shows all again", async () => {
-  await open();
+test("a filter shows exactly the new nodes, until it is removed", async () => {
+  await page.goto(await demo(20));
   await chooseInView(page, "New");
-  await waitForNodes([WEB]);
-  await chooseInView(page, "New");
-  await waitForTexts(page, ["proxy", "web", "api", "redis", "postgres"]);
+  await waitForNodes(["shop-report-1"]);
+  await chooseInView(page, "Everything");
+  await waitForTexts(page, ["proxy", "web ×3", "api ×2", "redis", "postgres"]);
 });
 
 test("the map appears without the logos, and all views show them when they arrive", async () => {
@@ -53,18 +53,10 @@ test("the map appears without the logos, and all views show them when they arriv
 });
 
 test("filters show the nodes in trouble, or those of a silent host", async () => {
-  // The trouble of a demo lasts only for seconds.
-  await freezeLive(({ nodes }) =>
-    nodes.forEach((node) => (node.troubles = node.label === API ? ["out of memory"] : [])),
-  );
-  await page.route(/q=is%3Atrouble/, (route) =>
-    route.continue({ url: route.request().url().replace("is%3Atrouble", `name:${API}`) }),
-  );
   const url = await demo(50);
   await page.goto(url);
   await chooseInView(page, "In trouble");
-  // The killed container of the demo's outage is in trouble too.
-  await waitForNodes([API, "search"]);
+  await waitForNodes(["shop-search-1"]);
   await chooseInView(page, "Silent");
   await waitForNodes(await staleLabels(url));
   for (const colorScheme of ["dark", "light"]) {

@@ -86,7 +86,7 @@ test("the edges of a scraper are a badge until it is selected", async () => {
 
 test("at 300 containers, the cause needs no click, and the clients of a database need two", async () => {
   await openFrozen(300);
-  await page.getByRole("region", { name: "Problems" }).getByText("does not respond").waitFor();
+  await page.getByRole("region", { name: "Problems" }).getByText("shop/search was killed").waitFor();
   await waitForTexts(page, ["search", "out of memory"]);
   await clickText(page, "blog-4");
   await clickNode(page, "mariadb");

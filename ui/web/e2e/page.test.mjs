@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { pipeline } from "node:stream";
 import { test } from "node:test";
-import { chooseInMenu, chooseInView, openMenu, openView } from "./bars.mjs";
+import { chooseInMenu, chooseInView, openMenu, waitForChoice } from "./bars.mjs";
 import { API, demo, editJson, freezeLive, open, PROXY, REDIS, SHOP, WEB } from "./demo-fixture.mjs";
 import { startDemo } from "./demo.mjs";
 import {
@@ -82,7 +82,7 @@ test("a copied link opens the same view", async () => {
   await page.goto("about:blank");
   await open(hash, url);
   await panel(API).waitFor();
-  await (await openView(page)).getByRole("button", { name: "Memory", pressed: true }).waitFor();
+  await waitForChoice(page, "Memory");
 });
 
 test("the search marks the nodes that the peer finds, and esc clears it", async () => {
@@ -151,7 +151,10 @@ test("groupings and topologies have their own maps, and the back button returns"
     .getByRole("navigation")
     .getByRole("button", { name: /^Hosts/ })
     .click();
+  await page.getByRole("columnheader", { name: "Disk" }).waitFor();
+  await chooseInView(page, "Map");
   await waitForNodes(HOSTS);
+  await page.goBack();
   await page.goBack();
   await page.goBack();
   await waitForNodes(SHOP);
@@ -252,6 +255,7 @@ test("the page says what is wrong if a proxy passes on neither WebSockets nor ev
 test("a peer without a table of relations has no button for changes, and gets no queries", async () => {
   const asked = [];
   page.on("request", (request) => request.url().includes("api/changes") && asked.push(request.url()));
+  await editJson("**/api", ({ capabilities }) => (capabilities.changes = false));
   await open("#/containers?panel=changes");
   await (await openMenu(page)).getByText("served by").waitFor();
   const parts = [
@@ -481,7 +485,7 @@ test("the line mode changes the edges and the link, but moves no node", async ()
   assert.equal(new Set([plain, connections, traffic]).size, 3);
   assert.deepEqual(await places(), before);
   await page.reload();
-  await (await openView(page)).getByRole("button", { name: "Traffic", pressed: true }).waitFor();
+  await waitForChoice(page, "Traffic");
 });
 
 test("a known service has its own glyph", async () => {

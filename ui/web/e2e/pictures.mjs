@@ -5,7 +5,7 @@
  */
 import { join } from "node:path";
 import { openBrowser } from "./browser.mjs";
-import { startDemo } from "./demo.mjs";
+import { startDemo, STORY } from "./demo.mjs";
 import { recordTexts, waitForTexts } from "./map-texts.mjs";
 
 const DESKTOP = { width: 1440, height: 900 };
@@ -44,7 +44,7 @@ const PICTURES = [
 ];
 
 for (const { name, containers, hash = "", texts = [], act, ...options } of PICTURES) {
-  const demo = await startDemo(containers);
+  const demo = await startDemo(containers, 0, STORY.outage);
   const { context, page, close } = await openBrowser({ viewport: DESKTOP, ...options });
   try {
     await recordTexts(context);

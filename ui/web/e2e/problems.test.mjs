@@ -23,6 +23,7 @@ import {
   select,
   waitForNodes,
 } from "./fixture.mjs";
+import { STORY } from "./demo.mjs";
 import { historyOf } from "./history-strip.mjs";
 import { clickText, waitForTexts } from "./map-texts.mjs";
 import { mock, open, url } from "./mock-fixture.mjs";
@@ -168,13 +169,14 @@ test("the details of an affected container have its problem, and not those of ot
   await assertAccessible();
 });
 
-test("a problem offers the logs, and a start only to a role that may start containers", async () => {
+test("a problem offers the logs and a start, and says how to get a missing role", async () => {
   mock.setState(mock.byName("redis"), "Exited (137)");
   mock.problems = [outageOfMock({ kind: "crashed" })];
   await open("#token=logs");
   await button("Logs").click();
   await page.getByRole("region", { name: "Logs: shop/redis" }).first().getByText("listening on").waitFor();
-  assert.equal(await button("Start").count(), 0);
+  await button("Start").click({ force: true });
+  await page.getByRole("status").filter({ hasText: "lifecycle" }).waitFor();
   await page.goto(`${url}#token=lifecycle`);
   await button("Start").click();
   await list().getByText("Started.").waitFor();
@@ -218,11 +220,25 @@ test("the page works with a peer that knows no problems", async () => {
   ignoreErrors("status of 404");
 });
 
-test("the demo has a problem", async () => {
-  await page.goto(await demo(20));
-  await list()
-    .getByText(/shop\/search was killed: out of memory .*\s+shop\/api and shop\/scheduler cannot reach it/)
-    .waitFor();
-  await waitForTexts(page, ["search"]);
-  await node("shop-api-1").getByText("search (unreachable)").waitFor({ state: "attached" });
+test("the healthy demo has a past problem, with its deployment and its charts", async () => {
+  await page.goto(await demo(20, STORY.healthy));
+  await page.getByRole("button", { name: "All is well" }).click();
+  await part("Past problems").getByRole("button").click();
+  await part("Timeline").getByText("shop/api:5.3").waitFor();
+  await part("Around its beginning").getByText("Latency").first().waitFor();
+  await page.getByRole("banner").getByRole("button", { name: "Changes" }).click();
+  await part("Changes").getByText("shop/api:5.3").first().waitFor();
+  // The charts have looked for the replaced container.
+  ignoreErrors("status of 404");
+});
+
+test("in the outage of the demo, the search finds the crashed container, and the problem quotes its log", async () => {
+  await page.goto(await demo(20, STORY.outage));
+  await list().getByText("shop/search was killed: out of memory").waitFor();
+  await node(API).getByText("(unreachable)").waitFor({ state: "attached" });
+  await page.getByRole("combobox", { name: "Search" }).fill("name:search");
+  await page.getByRole("option", { name: "name: shop-search-1" }).click();
+  await panel("shop-search-1").getByRole("button", { name: "Logs" }).first().waitFor();
+  await button("Details").click();
+  await problemPage().getByText("cannot allocate 256 MB").waitFor();
 });

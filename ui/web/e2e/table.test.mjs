@@ -34,7 +34,7 @@ test("map and table share selection, search and options, and the map does not mo
   await grid().locator('[aria-selected="true"]', { hasText: WEB }).waitFor();
   await chooseInView(page, "Stopped");
   await grid().getByRole("rowheader").first().waitFor({ state: "detached" });
-  await chooseInView(page, "Both");
+  await chooseInView(page, "Any");
   await page.getByRole("combobox", { name: "Search nodes" }).fill("name:nothing");
   await page.getByText("0 nodes, 7 hidden by the search").waitFor();
   await page.getByText("No node matches the search.").waitFor();

@@ -147,7 +147,7 @@ test("the list and the details show the state of a paused container", async () =
 });
 
 test("new options show the whole map, unless the user has zoomed", async () => {
-  const both = () => chooseInView(page, "Both");
+  const both = () => chooseInView(page, "Any");
   const hint = page.getByRole("button", { name: /out of view$/ });
   const arrived = () => node("lone-59").waitFor({ state: "attached" });
   await openChangeable(

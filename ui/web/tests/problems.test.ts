@@ -93,8 +93,11 @@ test("slow requests mark the existing edges from the affected clients to the slo
 test("the other views show only what their nodes stand for", () => {
   const hosts = [node("h;<host>", { label: "tokyo" }), node("k;<host>", { label: "kyoto" })];
   const remote = { ...party("db1"), host: "k" };
-  expect(shown(problem(remote), hosts, "hosts")).toEqual(["tokyo>kyoto: timed out"]);
-  expect(shown(problem(DB), hosts, "hosts")).toEqual([]);
+  expect(shown(problem(remote), hosts, "hosts")).toEqual([
+    "kyoto: shop/db: out of memory",
+    "tokyo>kyoto: timed out",
+  ]);
+  expect(shown(problem(DB), hosts, "hosts")).toEqual(["tokyo: shop/db: out of memory"]);
   const lost = problem({ name: "kyoto", host: "k" }, { kind: "host-lost", edges: [] });
   expect(shown(lost, hosts, "hosts")).toEqual(["kyoto: host lost"]);
   expect(shown(lost, [container("api1")])).toEqual([]);

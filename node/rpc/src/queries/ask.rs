@@ -80,10 +80,10 @@ impl AskedHost {
         if is_lost(&tables.rpc.cluster.borrow()) {
             return Err(NoResponse::Lost);
         }
-        let is_own = self.id.as_str() == tables.rpc.own;
+        let is_own = tables.local.contains_key(self.id.as_str());
         let response = async {
             if is_own {
-                return read_own(tables, route, &path).await;
+                return read_own(tables, &self.id, route, &path).await;
             }
             let mut cluster = tables.rpc.cluster.clone();
             tokio::select! {
@@ -113,8 +113,8 @@ impl AskedHost {
     }
 }
 
-async fn read_own(tables: &Tables, route: TableRoute, path: &str) -> Result<Bytes, NoResponse> {
+async fn read_own(tables: &Tables, host: &HostId, route: TableRoute, path: &str) -> Result<Bytes, NoResponse> {
     let query = path.parse::<Uri>().ok().and_then(|uri| Query::try_from_uri(&uri).ok());
     let Query(query) = query.ok_or(NoResponse::Malformed)?;
-    Ok(route.read(tables, &query).await?.into())
+    Ok(route.read(tables, host.as_str(), &query).await?.into())
 }

@@ -41,16 +41,16 @@ impl TableRoute {
         }
     }
 
-    /// The response of this host, as JSON.
-    pub async fn read(self, tables: &Tables, query: &Query) -> Result<Vec<u8>, TableError> {
+    /// The response of a [local](Tables::new) host, as JSON.
+    pub async fn read(self, tables: &Tables, host: &str, query: &Query) -> Result<Vec<u8>, TableError> {
         match self {
-            Self::Response => read_response(tables, query).await,
-            Self::Events => read_events(tables, query).await,
+            Self::Response => read_response(tables, host, query).await,
+            Self::Events => read_events(tables, host, query).await,
         }
     }
 }
 
-async fn read_response(tables: &Tables, query: &Query) -> Result<Vec<u8>, TableError> {
+async fn read_response(tables: &Tables, host: &str, query: &Query) -> Result<Vec<u8>, TableError> {
     let history_query = HistoryQuery::parse(query)?;
     let rows = number(query, "rows")?.and_then(|rows| usize::try_from(rows).ok()).unwrap_or(ROWS_MAX).min(ROWS_MAX);
     let cluster = tables.rpc.cluster.borrow().clone();
@@ -68,22 +68,23 @@ async fn read_response(tables: &Tables, query: &Query) -> Result<Vec<u8>, TableE
         HistoryQuery::Unused { since } => table.unused(since, &cluster, rows).map(|response| encode(response, rows)),
         HistoryQuery::Relations { since } => table.relations(since, now(), rows).map(|response| encode(response, rows)),
     };
-    with_table(tables, read).await
+    with_table(tables, host, read).await
 }
 
 /// A reader continues at the position `after`. A new reader has none, and gets the changes since the time `since`.
-async fn read_events(tables: &Tables, query: &Query) -> Result<Vec<u8>, TableError> {
+async fn read_events(tables: &Tables, host: &str, query: &Query) -> Result<Vec<u8>, TableError> {
     let after = number(query, "after")?.unwrap_or(0);
     let since = number(query, "since")?.unwrap_or(0);
-    with_table(tables, move |table| Ok(encode_recent(table.changes_after(Some(after)), Timestamp(since)))).await
+    with_table(tables, host, move |table| Ok(encode_recent(table.changes_after(Some(after)), Timestamp(since)))).await
 }
 
 /// Waits for a turn, and reads the table on a thread that may block.
 async fn with_table(
     tables: &Tables,
+    host: &str,
     read: impl FnOnce(&Relations) -> Result<Vec<u8>, DatabaseError> + Send + 'static,
 ) -> Result<Vec<u8>, TableError> {
-    let table = tables.own.clone().ok_or(TableError::NoTable)?;
+    let table = tables.local.get(host).cloned().flatten().ok_or(TableError::NoTable)?;
     let permit = tables.readers.clone().acquire_owned().await.expect("the semaphore is never closed");
     // The thread keeps the turn, because it continues if the client leaves.
     let read = spawn_blocking(move || {

@@ -1,4 +1,4 @@
-/** The map previews and pins each metric of containers, and the details and the table have the rates. */
+/** The map shows each metric of containers, and the details and the table have the rates. */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { chooseInView, openView } from "../bars.mjs";
@@ -25,49 +25,40 @@ async function waitForValue(page, name, unit, low, high) {
 }
 
 await onRealPage(async (page) => {
-  const choice = (name) => page.getByRole("group", { name: "Fill" }).getByRole("button", { name });
   const legend = page.getByRole("group", { name: "Scale of the metric" });
   const pinned = () => /metric=(\w+)/.exec(page.url())?.[1];
   await waitForTexts(page, ["web", "db", "backup", "cruncher"]);
 
-  // The pointer and the focus preview a metric.
-  await openView(page);
-  await choice("Disk written").hover();
-  assert.deepEqual(
-    (await choice().allTextContents()).map((text) => text.trim()),
-    [
-      "None",
-      "CPU",
-      "Memory",
-      "Requests/s",
-      "Latency (p95)",
-      "Network in",
-      "Network out",
-      "Disk read",
-      "Disk written",
-    ],
-  );
+  await chooseInView(page, "Disk written");
+  const menu = await openView(page);
+  assert.deepEqual(await menu.getByLabel("Fill").locator("option").allTextContents(), [
+    "None",
+    "CPU",
+    "Memory",
+    "Requests/s",
+    "Latency (p95)",
+    "Network in",
+    "Network out",
+    "Disk read",
+    "Disk written",
+  ]);
+  await page.keyboard.press("Escape");
   await waitForValue(page, "backup", "/s", 200 * KB, 5 * MB);
   await waitForValue(page, "db", "/s", 0, 50 * KB);
-  assert.match(await legend.innerText(), /Disk written\s+logarithmic\s+preview\s+≤ 1 KB\/s/);
-  await choice("CPU").focus();
+  assert.match(await legend.innerText(), /Disk written\s+logarithmic\s+≤ 1 KB\/s/);
+  await chooseInView(page, "CPU");
   await waitForValue(page, "cruncher", "%", 0.3, 100);
   assert.match(await legend.innerText(), /CPU\s+linear/);
-  assert.equal(pinned(), undefined);
-  await page.keyboard.press("Escape");
+  await chooseInView(page, "None");
   await legend.waitFor({ state: "detached" });
   await waitForTexts(page, ["web"], [/^\S+\/s$/]);
 
-  // A click pins it. After another preview, the pinned metric returns.
+  await chooseInView(page, "Network in");
+  await waitForValue(page, "db", "/s", 80 * KB, 500 * KB);
   await chooseInView(page, "Network out");
   assert.equal(pinned(), "docker_network_sent");
-  await openView(page);
-  await choice("Network in").hover();
-  await waitForValue(page, "db", "/s", 80 * KB, 500 * KB);
-  await page.mouse.move(5, 5);
   await waitForValue(page, "web", "/s", 80 * KB, 500 * KB);
   await waitForValue(page, "db", "/s", 0, 50 * KB);
-  await page.keyboard.press("Escape");
   await checkLooks(page, "metrics");
 
   // The table has the rates on request, and CSV has their exact values.

@@ -56,7 +56,7 @@
         ><RowLink {session} {nodes} label={relation ? changeStrings.edge(relation) : subject.label} /></th
       >
       <td class="line detail">{changeStrings.detail(change)}</td>
-      <td class="minor">{subject.host}</td>
+      <td class="minor tight">{subject.host}</td>
       {#if session.hasPast}<MapThen {session} {atMs} {nowMs} />{/if}
     {/snippet}
   </Rows>

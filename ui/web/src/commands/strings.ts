@@ -20,8 +20,6 @@ export const commandStrings = {
     resources: "Show the resources",
   },
   toggleMode: "Switch between map and table",
-  /** A label of one word, such as "Both", needs the name of its group. */
-  option: (group: string, label: string): string => (label.includes(" ") ? label : `${label} (${group})`),
   search: "Search nodes",
   onlyFound: "Hide the nodes that the search does not find",
   clearSearch: "Clear the search",

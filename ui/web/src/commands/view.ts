@@ -1,12 +1,12 @@
 /** Commands that choose what the page shows: the mode, the topology, the search and the panels. */
 import { TABS } from "../changes/queries";
 import { openPopover } from "../kit/open-popover";
-import { afterChoosing, chosenValues, optionChoices } from "../model/options";
 import { MODES, type Panel } from "../model/url";
 import { closePanel, hasFocus } from "../panels/close";
 import type { Session } from "../session";
 import { MODE_KEYS } from "../views/mode-keys";
 import { viewStrings } from "../views/strings";
+import { optionChoices } from "../views/view-choices";
 import { inGroup, type Command, type CommandContext } from "./command";
 import { commandStrings as texts } from "./strings";
 
@@ -42,13 +42,13 @@ export function topologyCommands({ session }: CommandContext): Command[] {
       isChosen: id === view.topologyId,
       run: () => session.go.openTopology(id),
     }));
-  const options = (session.topology?.options ?? []).flatMap((group) =>
-    optionChoices(group).map(({ value, label }) => ({
-      id: `option-${group.id}-${value}`,
-      title: texts.option(group.id, label),
-      isChosen: chosenValues(group, view).includes(value),
+  const options = optionChoices(session).flatMap((choice) =>
+    choice.values.map(({ value, label }) => ({
+      id: `option-${choice.label}-${value}`,
+      title: `${choice.label}: ${label}`,
+      isChosen: choice.chosen === value,
       isDisabled: session.mode === "resources",
-      run: () => session.go.setOption(group.id, afterChoosing(group, view, value)),
+      run: () => choice.choose(value),
     })),
   );
   return [...inGroup(texts.groups.topology, topologies), ...inGroup(texts.groups.options, options)];

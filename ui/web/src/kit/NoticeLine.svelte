@@ -1,10 +1,11 @@
 <!-- Shows the current notice above the bottom of the page. -->
 <script lang="ts">
   import { notice } from "./notice.svelte";
+  import Prose from "./Prose.svelte";
 </script>
 
 <p role="status" class:shown={notice.text !== ""} class:problem={notice.kind === "problem"}>
-  {notice.text}
+  <Prose text={notice.text} />
 </p>
 
 <style>

@@ -7,18 +7,14 @@
     label: string;
     icon?: IconName;
     title?: string;
-    badge?: string;
   }
   interface Props {
     label: string;
     choices: readonly Choice[];
-    /** The chosen values. There can be several if the choices belong to an option group with `union`. */
     chosen: readonly string[];
     onchoose: (value: Value) => void;
-    /** Gets the choice that has the pointer or the focus, and `null` afterwards. */
-    onpreview?: (value: Value | null) => void;
   }
-  let { label, choices, chosen, onchoose, onpreview }: Props = $props();
+  let { label, choices, chosen, onchoose }: Props = $props();
 </script>
 
 <div class="segments" role="group" aria-label={label}>
@@ -28,13 +24,8 @@
       aria-pressed={chosen.includes(choice.value)}
       title={choice.title}
       onclick={() => onchoose(choice.value)}
-      onpointerenter={() => onpreview?.(choice.value)}
-      onpointerleave={() => onpreview?.(null)}
-      onfocus={() => onpreview?.(choice.value)}
-      onblur={() => onpreview?.(null)}
     >
-      {#if choice.icon}<Icon name={choice.icon} size={14} />{/if}<span>{choice.label}</span
-      >{#if choice.badge}<span class="badge">{choice.badge}</span>{/if}
+      {#if choice.icon}<Icon name={choice.icon} size={14} />{/if}<span>{choice.label}</span>
     </button>
   {/each}
 </div>
@@ -80,15 +71,5 @@
     box-shadow:
       var(--shadow-s),
       0 0 0 1px var(--chosen-line);
-  }
-
-  button[aria-pressed="true"] .badge {
-    color: inherit;
-  }
-
-  .badge {
-    color: var(--muted);
-    font-weight: 400;
-    font-variant-numeric: tabular-nums;
   }
 </style>

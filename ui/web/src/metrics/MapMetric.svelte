@@ -16,9 +16,6 @@
   let { session, map, covered }: Props = $props();
 
   const fill = $derived(fillOf(session.mapNodes.values(), session.shownMetricId));
-  const isPreview = $derived(session.shownMetricId !== session.state.view.metricId);
-  /** A preview alone must not move the map. */
-  const isPinned = $derived(Boolean(session.state.view.metricId));
   const viewpoint = $derived(map.viewpoint);
   const hasGroups = $derived(session.mapNodes.size < session.nodes.size);
 
@@ -35,13 +32,12 @@
     role="group"
     aria-label={metricStrings.legend}
     style:--covered="{covered}px"
-    {@attach isPinned && keepClear(viewpoint)}
+    {@attach keepClear(viewpoint)}
   >
     {#if fill}
       <p>
         <strong>{fill.label}</strong>
         {metricStrings.kinds[fill.scale.kind]}
-        {#if isPreview}<span class="preview">{metricStrings.preview}</span>{/if}
       </p>
       <ul>
         {#each metricStrings.levels as name, i (name)}
@@ -86,11 +82,6 @@
 
   strong {
     color: var(--text);
-  }
-
-  .preview {
-    margin-inline-start: auto;
-    color: var(--accent);
   }
 
   ul {

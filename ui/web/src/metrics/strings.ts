@@ -1,11 +1,10 @@
 /** The texts of the metric on the map. */
 
 export const metricStrings = {
-  fill: "Fill",
+  fill: "Fill nodes by",
   none: "None",
 
   legend: "Scale of the metric",
-  preview: "preview",
   kinds: { linear: "linear", logarithmic: "logarithmic", share: "share of each host’s maximum" },
   levels: ["Empty", "Half full", "Full"],
   atMost: (value: string): string => `≤ ${value}`,

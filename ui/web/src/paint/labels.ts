@@ -17,6 +17,9 @@ import { fitText, labelFont, minorFont, TEXT_PX_MIN, textWidth } from "../appear
 /** Font size at zoom 1, and of the name under the pointer. */
 const LABEL_PX = 13;
 
+/** A name may be this much wider than the layout has planned, because there is space between the nodes. */
+const ENLARGED = 1.12;
+
 /** Maximum width of a name on a small map, in pixels. There, a name may be wider than the place of its node. */
 const SPARSE_WIDTH_MAX = 100;
 
@@ -83,7 +86,7 @@ function linesOf(
 ): { names: Label[]; seconds: Label[] } {
   const { status } = owner;
   const isPointedAt = owner.id === (scene.focus.hover ?? scene.focus.keyboard);
-  const size = Math.min(14, Math.max(TEXT_PX_MIN, LABEL_PX * zoom));
+  const size = Math.min(14, Math.max(TEXT_PX_MIN, LABEL_PX * zoom * (hasFigures(radius) ? ENLARGED : 1)));
   const cell = (owner.width + GAP_X) * zoom - 3;
   const room = isPointedAt ? POINTED_WIDTH_MAX : isSparse ? SPARSE_WIDTH_MAX : cell;
   const { x, y } = onScreen(owner);
@@ -104,13 +107,20 @@ function linesOf(
   if (isSparse && cell >= CUT_WIDTH_MIN) names.push(line(owner.node.label, font, colour, top, cell));
   if (owner.node.pseudo) names.push(line(owner.node.label, font, colour, name.bottom, room));
   const isUrgent = isPointedAt || (!isSparse && (isResting || status.isInTrouble));
-  const minor = status.minor || loadOf(owner, radius);
+  const load = !isUrgent && showsOnlyHost(owner) ? loadOf(owner, radius) : "";
+  const minor = load || status.minor;
   if (minor === "" || !(isUrgent || size > TEXT_PX_MIN)) return { names, seconds: [] };
   const width = isUrgent ? Math.max(room, SPARSE_WIDTH_MAX) : room;
   // A host name is usually longer than the name of its node.
   const widths = minor === status.site ? [Math.max(width, SITE_WIDTH_MAX), width] : [width];
-  const second = (most: number): Label => line(minor, minorFont(size), minorColour, name.bottom, most);
+  const second = (most: number): Label =>
+    line(minor, minorFont(size), load ? palette.accent : minorColour, name.bottom, most);
   return { names, seconds: widths.map(second) };
+}
+
+/** Whether the second line is empty, or has only the hosts of a container. It can also have a count, such as "1 stopped". */
+function showsOnlyHost({ node, status: { minor } }: SceneNode): boolean {
+  return minor === "" || (node.shape === "hexagon" && minor === node.labelMinor && !/^\d+ /.test(minor));
 }
 
 /** Empty if the node is idle, or has a figure inside. */

@@ -36,8 +36,13 @@
   }
   let { node, nowMs, charts, values, onchart, onopen, history }: Props = $props();
 
-  /** Number of metrics that are shown until the user asks for more. One row leaves room for the clients on the first screen. */
-  const METRICS_SHOWN = 2;
+  /** The first two metrics and these are shown until the user asks for more. Two rows leave room for the clients on the first screen. */
+  const KEY_METRICS = [
+    "request_errors_percent",
+    "request_latency_seconds",
+    "host_disk_usage_percent",
+    "load1",
+  ];
   const LIMITS = "limit_";
   /** The state line shows these rows, or only programs need them. */
   const OMITTED_ROWS = new Set([...CONDITION_ROWS, IMAGE_NAME, IMAGE_TAG, ...HIDDEN_ROWS]);
@@ -47,6 +52,7 @@
   let allInfo = $state(false);
 
   const metrics = $derived([...node.metrics].sort((a, b) => a.priority - b.priority));
+  const keyMetrics = $derived(metrics.filter(({ id }, place) => place < 2 || KEY_METRICS.includes(id)));
   const metadata = $derived(
     node.metadata.filter(({ id }) => !OMITTED_ROWS.has(id)).sort((a, b) => a.priority - b.priority),
   );
@@ -79,7 +85,7 @@
 
 {#if metrics.length > 0}
   <div class="metrics">
-    {#each allMetrics ? metrics : metrics.slice(0, METRICS_SHOWN) as metric (metric.id)}<MetricCard
+    {#each allMetrics ? metrics : keyMetrics as metric (metric.id)}<MetricCard
         {metric}
         chart={stored?.(metric.id)}
         isPast={Boolean(charts?.moment)}
@@ -89,7 +95,7 @@
       />{/each}
   </div>
   <div class="tools">
-    <ShowMore hidden={metrics.length - METRICS_SHOWN} bind:open={allMetrics} />
+    <ShowMore hidden={metrics.length - keyMetrics.length} bind:open={allMetrics} />
     {#if charts?.hasHistory && hasStoredMetrics(node)}<ChartRange
         open={charts.open}
         card={charts.card}

@@ -4,6 +4,8 @@
   import { jobs } from "../control/jobs.svelte";
   import type { Panes } from "../control/panes.svelte";
   import { rfc3339 } from "../history/times";
+  import { notice } from "../kit/notice.svelte";
+  import { sentence } from "../model/format";
   import Prose from "../kit/Prose.svelte";
   import { parseActions, type Action, type Target } from "../control/control";
   import { containerOf, readQuote } from "./logs";
@@ -38,7 +40,7 @@
   const start = $derived(
     actions.find(
       (action): action is Action & { id: "start" | "unpause" } =>
-        action.isAllowed && (action.id === "start" || action.id === "unpause"),
+        action.id === "start" || action.id === "unpause",
     ),
   );
 
@@ -67,26 +69,19 @@
   }
 </script>
 
+{#snippet button({ label, isAllowed, reason }: Action, isBusy: boolean, run: () => unknown)}
+  <button
+    type="button"
+    class="button"
+    aria-disabled={!isAllowed || isBusy}
+    title={isAllowed ? undefined : reason}
+    onclick={() => (isAllowed ? isBusy || run() : notice.show(sentence(reason), "problem"))}>{label}</button
+  >
+{/snippet}
+
 <div class:short={isShort}>
-  {#if target && logs}
-    {@const isOff = !logs.isAllowed || panes.isFull}
-    <button
-      type="button"
-      class="button"
-      aria-disabled={isOff}
-      title={logs.isAllowed ? undefined : logs.reason}
-      onclick={() => isOff || openLogs(target)}>{logs.label}</button
-    >
-  {/if}
-  {#if target && start}
-    {@const isBusy = jobStatus === "running"}
-    <button
-      type="button"
-      class="button"
-      aria-disabled={isBusy}
-      onclick={() => isBusy || jobs.run(target, start)}>{start.label}</button
-    >
-  {/if}
+  {#if target && logs}{@render button(logs, panes.isFull, () => openLogs(target))}{/if}
+  {#if target && start}{@render button(start, jobStatus === "running", () => jobs.run(target, start))}{/if}
   <p role="status" class:truncate={isShort}>
     {#if job}<Prose text={job.message} />{/if}
   </p>

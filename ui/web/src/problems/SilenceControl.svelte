@@ -31,14 +31,19 @@
   const live = $derived(
     (session.state.probes ?? []).filter(({ stale, sources }) => !stale && sources[0]?.mode !== "demo"),
   );
-  const mayChange = $derived(
-    includes(account.status?.level ?? null, "lifecycle") && !session.isPast && live.length > 0,
+  const isPossible = $derived(
+    !session.isPast && !account.isHosted && session.screen === "" && live.length > 0,
   );
+  const hasRole = $derived(includes(account.status?.level ?? null, "lifecycle"));
   const untilMs = $derived(silence?.untilMs);
   $effect(() => {
-    void [subject, untilMs];
+    void [subject, untilMs, hasRole];
     message = "";
   });
+
+  function explainRole(): void {
+    message = problemStrings.silenceNeedsRole;
+  }
 
   async function setChoosing(choosing: boolean): Promise<void> {
     isChoosing = choosing;
@@ -69,21 +74,27 @@
   {#if silence}
     {@const { subject: of, hostName, person } = silence}
     <span>{problemStrings.silenced(hostName, untilMs ? formatMoment(untilMs, nowMs()) : "", person)}</span>
-    {#if mayChange && untilMs}
-      <button type="button" class="button" onclick={() => set(of, 0)}>{problemStrings.endSilence}</button>
+    {#if isPossible && untilMs}
+      <button
+        type="button"
+        class="button"
+        aria-disabled={!hasRole}
+        onclick={() => (hasRole ? set(of, 0) : explainRole())}>{problemStrings.endSilence}</button
+      >
     {/if}
-  {:else if mayChange && isChoosing}
+  {:else if isPossible && isChoosing}
     <span>{problemStrings.silenceFor}</span>
     {#each SILENCE_DURATIONS as [label, durationMs] (label)}
       <button type="button" class="button" onclick={() => set(subject, durationMs)}>{label}</button>
     {/each}
     <button type="button" class="link" onclick={() => setChoosing(false)}>{problemStrings.cancel}</button>
-  {:else if mayChange}
+  {:else if isPossible}
     <button
       type="button"
       class="button"
       title={problemStrings.silenceHint(subject)}
-      onclick={() => setChoosing(true)}>{problemStrings.silence}</button
+      aria-disabled={!hasRole}
+      onclick={() => (hasRole ? setChoosing(true) : explainRole())}>{problemStrings.silence}</button
     >
   {/if}
   <p role="status"><Prose text={message} /></p>

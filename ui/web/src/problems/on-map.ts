@@ -1,5 +1,5 @@
 /**
- * Puts problems on the map. A view has no node for a server that is stopped or removed, and no edge for connections that fail. This file
+ * Puts problems on the map. A view has no node for a server that was stopped on request or removed, and no edge for connections that fail. This file
  * adds them, so the layout places them like all others.
  */
 import { edgeKey } from "../layout/geometry";
@@ -166,7 +166,12 @@ export function overlayOf(
       }
     }
     if (problem.isCritical && topologyId !== "hosts") markEffects(problem);
-    for (const id of troubled) add(id, problem.isCritical ? "troubles" : "warnings", inWords(problem.kind));
+    const list = problem.isCritical ? "troubles" : "warnings";
+    for (const id of troubled) add(id, list, inWords(problem.kind));
+    // A host also shows the problems of its workloads.
+    if (topologyId === "hosts" && troubled.length === 0)
+      for (const id of problem.parties.flatMap((party) => find(party)))
+        add(id, list, `${problem.subject}: ${inWords(problem.kind)}`);
   }
   return overlay;
 }

@@ -36,7 +36,8 @@ export const problemStrings = {
   notified: "A notification is sent",
   repaired: "The problem ends",
   noChanges: "scope has seen no deployment and no new settings on this path in the day before.",
-  distance: (ms: number): string => `${formatAge(Math.abs(ms))} ${ms > 0 ? "after" : "before"}`,
+  distance: (ms: number): string =>
+    Math.abs(ms) < 1000 ? "at the same time" : `${formatAge(Math.abs(ms))} ${ms > 0 ? "after" : "before"}`,
   charts: "Around its beginning",
   showOnMap: "Show on the map",
   copy: "Copy as Markdown",
@@ -55,6 +56,8 @@ export const problemStrings = {
   compare: "Compare the map with the time before",
   silence: "Silence",
   silenceHint: (subject: string): string => `Send no notifications about ${subject} for a time`,
+  silenceNeedsRole:
+    "This needs the role lifecycle. Open a link from `sudo scope login` on this host, or from `scope login --key operator.key` for all hosts.",
   silenceFor: "Silence for",
   cancel: "Cancel",
   endSilence: "End silence",

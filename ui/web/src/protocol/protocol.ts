@@ -122,9 +122,6 @@ export interface Diff {
 export interface OptionGroup {
   id: string;
   defaultValue: string;
-  /** Whether several values can be chosen. They are joined with commas. */
-  union: boolean;
-  noneLabel: string;
   choices: { value: string; label: string }[];
 }
 
@@ -254,8 +251,6 @@ export const parseNode = withId("id", (f: Fields<"KeyedSummary">, id): NodeSumma
 const parseOption = withId("id", (f: Fields<"OptionGroup">, id): OptionGroup => ({
   id,
   defaultValue: text(f.defaultValue),
-  union: f.selectType === "union",
-  noneLabel: text(f.noneLabel),
   choices: list(
     f.options,
     withId("value", (c: Fields<"Choice">, value) => ({ value, label: shownText(c.label) || value })),

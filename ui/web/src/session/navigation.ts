@@ -30,16 +30,30 @@ import type { Store } from "./store.svelte";
 /** Another topology or a filter ends the focus, and leaves the open group. */
 const WHOLE_MAP = { inside: [], focus: "" };
 
+const HOSTS = "hosts";
+
 export class Navigation {
   /** Last options of each visited topology, by topology id. */
   private remembered: Readonly<Record<string, Options>> = {};
+  /** The mode that returns when the user leaves the hosts. */
+  private modeBeforeHosts: Mode | undefined;
   private readonly store: Store;
 
   constructor(store: Store) {
     this.store = store;
   }
 
-  openTopology(topologyId: string): void {
+  /** The tab of the hosts opens their table, because people compare their figures. */
+  openTab(topologyId: string): void {
+    const { view } = this.store.state;
+    if (topologyId !== HOSTS) return this.openTopology(topologyId);
+    if (view.topologyId === HOSTS)
+      return this.navigate({ ...view, mode: "table", settings: { ...view.settings, problem: "" } });
+    this.openTopology(HOSTS, "table");
+    this.modeBeforeHosts = view.mode;
+  }
+
+  openTopology(topologyId: string, mode?: Mode): void {
     const { view } = this.store.state;
     if (topologyId === view.topologyId) return this.openProblem("");
     this.remembered = { ...this.remembered, [view.topologyId]: view.options };
@@ -51,6 +65,7 @@ export class Navigation {
     this.navigate({
       ...view,
       topologyId,
+      mode: mode ?? (view.topologyId === HOSTS ? (this.modeBeforeHosts ?? view.mode) : view.mode),
       options,
       cards: [],
       unfolded: [],

@@ -65,10 +65,8 @@ export class Store {
   readonly mapNodes = $derived(this.model.mapNodes);
   readonly mapGraph = $derived(this.model.mapGraph);
   readonly metrics = $derived(this.model.metrics);
-  /** The metric at which the user points in the menu "View". Empty for the choice "None". It is not in the address. */
-  previewedMetricId = $state<string | null>(null);
-  /** The metric that fills the nodes now. Empty for none. */
-  readonly shownMetricId = $derived(this.previewedMetricId ?? this.state.view.metricId);
+  /** The metric that fills the nodes. Empty for none. */
+  readonly shownMetricId = $derived(this.state.view.metricId);
   readonly card = $derived(topCard(this.state.view));
   /** The visible card, if it belongs to the current topology. A card is a node or an edge whose details are open. */
   private readonly ownCard = $derived(

@@ -44,7 +44,9 @@
   let active = $state("");
 
   const table = $derived(session.state.view.table);
-  const available = $derived(columnsOf(session.nodes.values(), session.edgeStats.size > 0));
+  const isOfHosts = $derived(session.shown.view.topologyId === "hosts");
+  const listed = $derived([...session.nodes.values()].filter(({ pseudo }) => !(pseudo && isOfHosts)));
+  const available = $derived(columnsOf(listed, session.edgeStats.size > 0));
   const columns = $derived(
     table.columns.length > 0 ? available.filter(({ id }) => table.columns.includes(id)) : fitting(available),
   );
@@ -60,15 +62,20 @@
 
   const steady = new SteadyRows();
   const rows = $derived.by(() => {
-    const { nodes, found } = session;
-    const matching = found ? [...nodes.values()].filter(({ id }) => found.has(id)) : [...nodes.values()];
+    const { found } = session;
+    const matching = found ? listed.filter(({ id }) => found.has(id)) : listed;
     // The order changes with the nodes and their traffic, but not each second with the clock.
     void trafficOf;
     const now = untrack(() => context);
     const { topologyId, query } = session.state.view;
     const asked = [topologyId, query].join("\u0000");
     const inOrder = sorted(matching, order, available, now);
-    return steady.apply(table.sort === "" ? brokenFirst(inOrder) : inOrder, ({ id }) => id, order, asked);
+    return steady.apply(
+      table.sort === "" ? brokenFirst(inOrder, available) : inOrder,
+      ({ id }) => id,
+      order,
+      asked,
+    );
   });
   const first = $derived(Math.max(0, Math.floor(scrollTop / ROW_PX) - SPARE_ROWS));
   const last = $derived(Math.min(rows.length, Math.ceil((scrollTop + height) / ROW_PX) + SPARE_ROWS));
@@ -162,7 +169,7 @@
 <section class="view" aria-label={tableStrings.label(session.title)} style:padding-inline-end="{covered}px">
   <div class="view-tools not-on-screens">
     <p class="minor" role="status">
-      {tableStrings.count(strings.nodeCount(rows.length), session.nodes.size - rows.length)}
+      {tableStrings.count(strings.nodeCount(rows.length), listed.length - rows.length)}
     </p>
     <ColumnMenu
       {available}

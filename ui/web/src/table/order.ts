@@ -31,8 +31,12 @@ export function sorted(
   return sortRows(nodes, (node) => (column ? column.valueOf(node, context) : node.label), descending);
 }
 
-/** Moves the broken and the silent nodes to the top, and those with a warning after them. */
-export function brokenFirst(nodes: readonly NodeSummary[]): NodeSummary[] {
-  const places = { danger: 0, warn: 1, "": 2 };
-  return sortRows(nodes, (node) => places[node.stale ? "danger" : alertOf(node)], false);
+/** Moves the broken and the silent nodes to the top, and those with a warning or a bad value after them. */
+export function brokenFirst(nodes: readonly NodeSummary[], columns: readonly Column[]): NodeSummary[] {
+  const placeOf = (node: NodeSummary): number => {
+    if (node.stale || alertOf(node) === "danger") return 0;
+    const alerts = [alertOf(node), ...columns.map((column) => column.alertOf?.(node))];
+    return alerts.includes("danger") ? 1 : alerts.includes("warn") ? 2 : 3;
+  };
+  return sortRows(nodes, placeOf, false);
 }

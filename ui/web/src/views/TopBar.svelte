@@ -38,7 +38,7 @@
         type="button"
         aria-current={main.id === session.family?.id ? "page" : undefined}
         title={strings.tabTitle(main.name, session.countOf(main), main.edgeCount, main.filteredCount)}
-        onclick={() => session.go.openTopology(main.id)}
+        onclick={() => session.go.openTab(main.id)}
       >
         {main.name}<span class="count">{session.countOf(main)}</span>
       </button>

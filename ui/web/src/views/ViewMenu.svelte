@@ -1,26 +1,21 @@
 <!-- The menu "View" has all choices of how the page shows a topology. -->
 <script lang="ts">
-  import type { ComponentProps } from "svelte";
   import type { CommandContext } from "../commands/command";
   import Icon from "../kit/Icon.svelte";
   import Popover from "../kit/Popover.svelte";
   import SegmentedControl from "../kit/SegmentedControl.svelte";
   import { metricStrings } from "../metrics/strings";
   import { DEFAULT_GROUPING } from "../overview/grouping";
-  import { afterChoosing, chosenValues, optionChoices } from "../model/options";
   import { LINE_MODES, MODES } from "../model/url";
-  import { strings } from "../strings";
   import { groupingName } from "../overview/grouping-name";
   import { MODE_KEYS } from "./mode-keys";
   import { viewStrings } from "./strings";
+  import { optionChoices, type Choice } from "./view-choices";
 
   let { context }: { context: CommandContext } = $props();
 
-  /** `isChanged` says whether the choice differs from the default. */
-  type Row = ComponentProps<typeof SegmentedControl<string>> & { isChanged: boolean };
-
   const { session, map } = $derived(context);
-  const { mode, family, topology } = $derived(session);
+  const { mode, family } = $derived(session);
   const { view } = $derived(session.state);
 
   const modes = MODES.map((value) => ({
@@ -31,98 +26,85 @@
   }));
 
   /** The resources view always shows all hosts, so these choices have no effect on it. */
-  const nodeRows = $derived(mode === "resources" ? [] : [...subTopologyRows(), ...optionRows(), filterRow()]);
-  const mapRows = $derived(mode === "map" ? [fillRow(), linesRow()].filter(hasChoice) : []);
-  const hasBoxes = $derived(session.groupings.length > 1 && mode === "map");
-  const changed = $derived(
-    [...nodeRows, ...mapRows].filter(({ isChanged }) => isChanged).length +
-      Number(hasBoxes && session.grouping !== DEFAULT_GROUPING),
-  );
+  const ofNodes = $derived(mode === "resources" ? [] : [subTopology(), ...optionChoices(session), filter()]);
+  const ofMap = $derived(mode === "map" ? [boxes(), fill(), lines()] : []);
+  const changed = $derived([...ofNodes, ...ofMap].filter(isChanged).length);
 
-  function hasChoice({ choices, isChanged }: Row): boolean {
-    return choices.length > 1 || isChanged;
+  function isChanged({ chosen, usual }: Choice): boolean {
+    return chosen !== usual;
   }
 
-  function subTopologyRows(): Row[] {
-    const all = family ? [family, ...family.subTopologies] : [];
-    const row: Row = {
+  function subTopology(): Choice {
+    return {
       label: viewStrings.subNav,
-      choices: all.map((one) => ({
+      values: (family ? [family, ...family.subTopologies] : []).map((one) => ({
         value: one.id,
-        label: one === family ? viewStrings.all : one.name,
-        title: strings.tabTitle(one.name, session.countOf(one), one.edgeCount, one.filteredCount),
-        badge: String(session.countOf(one)),
+        label: `${one === family ? viewStrings.ungrouped : one.name} (${session.countOf(one)})`,
       })),
-      chosen: [view.topologyId],
-      isChanged: topology !== family,
-      onchoose: (id) => session.go.openTopology(id),
+      chosen: view.topologyId,
+      usual: family?.id ?? view.topologyId,
+      choose: (id) => session.go.openTopology(id),
     };
-    return [row].filter(hasChoice);
   }
 
-  function optionRows(): Row[] {
-    return (topology?.options ?? []).map((group) => ({
-      label: viewStrings.optionGroups[group.id] ?? group.id,
-      choices: optionChoices(group).map(({ value, label }) => ({
-        value,
-        label: viewStrings.optionValues[value] ?? short(label),
-        title: label,
-      })),
-      chosen: chosenValues(group, view),
-      isChanged: chosenValues(group, view).join() !== group.defaultValue,
-      onchoose: (value) => session.go.setOption(group.id, afterChoosing(group, view, value)),
-    }));
-  }
-
-  /** Removes the name of the topology from a label: "Stopped containers" becomes "Stopped". */
-  function short(label: string): string {
-    const topic = ` ${family?.name.toLowerCase() ?? ""}`;
-    return topic.length > 1 && label.toLowerCase().endsWith(topic) ? label.slice(0, -topic.length) : label;
-  }
-
-  function filterRow(): Row {
+  function filter(): Choice {
     return {
       label: viewStrings.filtersLabel,
-      choices: viewStrings.filters,
-      chosen: [session.filterQuery],
-      isChanged: viewStrings.filters.some(({ value }) => value === session.filterQuery),
-      onchoose: (search) => session.go.toggleFilter(search),
+      values: [{ value: "", label: viewStrings.noFilter }, ...viewStrings.filters],
+      chosen: viewStrings.filters.find(({ value }) => value === session.filterQuery)?.value ?? "",
+      usual: "",
+      choose: (search) => session.go.toggleFilter(search),
     };
   }
 
-  function fillRow(): Row {
+  function boxes(): Choice {
+    // If no node has the chosen property, the map has no boxes.
+    const shown = (grouping: string): string => (session.groupings.includes(grouping) ? grouping : "none");
+    return {
+      label: viewStrings.groupingLabel,
+      values: session.groupings.map((value) => ({ value, label: groupingName(value) })),
+      chosen: shown(session.grouping),
+      usual: shown(DEFAULT_GROUPING),
+      choose: (grouping) => session.go.setGrouping(grouping),
+    };
+  }
+
+  function fill(): Choice {
     const metrics = [{ id: "", label: metricStrings.none }, ...session.metrics];
     return {
       label: metricStrings.fill,
-      choices: metrics.map(({ id, label }) => ({ value: id, label })),
-      chosen: [view.metricId],
-      isChanged: view.metricId !== "",
-      onchoose: (id) => session.go.setMetric(id),
-      onpreview: (id) => (session.previewedMetricId = id),
+      values: metrics.map(({ id, label }) => ({ value: id, label })),
+      chosen: view.metricId,
+      usual: "",
+      choose: (id) => session.go.setMetric(id),
     };
   }
 
-  function linesRow(): Row {
+  function lines(): Choice {
     // Without edge statistics all modes look the same.
-    const shown = LINE_MODES.filter((lines) => lines === "plain" || session.edgeStats.size > 0);
+    const shown = LINE_MODES.filter((one) => one === "plain" || session.edgeStats.size > 0);
     return {
       label: viewStrings.linesLabel,
-      choices: shown.map((value) => ({
-        value,
-        label: viewStrings.lines[value],
-        title: viewStrings.linesHint,
-      })),
-      chosen: [session.lines],
-      isChanged: session.lines !== "plain",
-      onchoose: (value) => session.go.setLineMode(LINE_MODES.find((one) => one === value) ?? "plain"),
+      values: shown.map((value) => ({ value, label: viewStrings.lines[value] })),
+      chosen: session.lines,
+      usual: "plain",
+      choose: (value) => session.go.setLineMode(LINE_MODES.find((one) => one === value) ?? "plain"),
     };
   }
 </script>
 
-{#snippet rows(list: readonly Row[])}
-  {#each list as row (row.label)}
-    <span class="name minor" aria-hidden="true">{row.label}</span>
-    <SegmentedControl {...row} />
+{#snippet rows(choices: readonly Choice[])}
+  {#each choices.filter((choice) => choice.values.length > 1 || isChanged(choice)) as choice (choice.label)}
+    <span class="minor" aria-hidden="true">{choice.label}</span>
+    <select
+      class="field"
+      class:changed={isChanged(choice)}
+      aria-label={choice.label}
+      value={choice.chosen}
+      onchange={(event) => choice.choose(event.currentTarget.value)}
+    >
+      {#each choice.values as { value, label } (value)}<option {value}>{label}</option>{/each}
+    </select>
   {/each}
 {/snippet}
 
@@ -134,13 +116,7 @@
   {/if}
   <Icon name="chevron" size={13} />
 </button>
-<Popover
-  id="view"
-  label={viewStrings.view}
-  bar="top"
-  width={480}
-  onchange={() => (session.previewedMetricId = null)}
->
+<Popover id="view" label={viewStrings.view} bar="top" width={360}>
   {#snippet children(close)}
     <div class="modes">
       <SegmentedControl
@@ -153,22 +129,10 @@
         }}
       />
     </div>
-    {#if nodeRows.length > 0}<div class="rows">{@render rows(nodeRows)}</div>{/if}
+    {#if ofNodes.length > 0}<div class="rows">{@render rows(ofNodes)}</div>{/if}
     {#if mode === "map"}
       <div class="rows drawing">
-        {#if hasBoxes}
-          <label class="name minor" for="boxes">{viewStrings.groupingLabel}</label>
-          <!-- If no node has the chosen property, the map has no boxes. -->
-          <select
-            id="boxes"
-            class="field"
-            value={session.groupings.includes(session.grouping) ? session.grouping : "none"}
-            onchange={(event) => session.go.setGrouping(event.currentTarget.value)}
-          >
-            {#each session.groupings as value (value)}<option {value}>{groupingName(value)}</option>{/each}
-          </select>
-        {/if}
-        {@render rows(mapRows)}
+        {@render rows(ofMap)}
         <button type="button" class="button tidy" title="{viewStrings.tidy} (a)" onclick={() => map?.tidy()}
           ><Icon name="tidy" size={14} />{viewStrings.tidy}</button
         >
@@ -210,8 +174,8 @@
 
   .rows {
     display: grid;
-    grid-template-columns: minmax(64px, max-content) minmax(0, 1fr);
-    place-items: start;
+    grid-template-columns: 120px minmax(0, 1fr);
+    align-items: center;
     gap: 8px 12px;
     margin-block-start: 14px;
   }
@@ -221,17 +185,12 @@
     border-block-start: 1px solid var(--line);
   }
 
-  .name {
-    line-height: 28px;
-  }
-
-  .name::first-letter {
-    text-transform: uppercase;
-  }
-
   select {
-    max-inline-size: 100%;
     block-size: 28px;
+  }
+
+  .changed {
+    border-color: var(--accent);
   }
 
   .tidy {

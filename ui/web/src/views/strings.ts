@@ -4,22 +4,30 @@ import type { GROUPINGS } from "../overview/grouping";
 import { IN_TROUBLE } from "../search/search";
 
 export const viewStrings = {
-  subNav: "Grouping",
-  all: "All",
+  subNav: "Combine nodes",
+  ungrouped: "No",
   view: "View",
   /** Follows the number of choices that differ from their default. */
   changed: "changed",
   showAs: "Show the nodes as",
   modes: { map: "Map", table: "Table", resources: "Resources" },
-  /** The API has the ids and the labels of Weave Scope. */
   optionGroups: {
     system: "Kind",
     stopped: "State",
     pseudo: "Other processes",
     unconnected: "Without connections",
   } as Readonly<Record<string, string>>,
-  optionValues: { show: "Show", hide: "Hide" } as Readonly<Record<string, string>>,
-  filtersLabel: "Only",
+  optionValues: {
+    show: "Show",
+    hide: "Hide",
+    application: "Applications",
+    system: "System",
+    running: "Running or crashed",
+    stopped: "Stopped",
+    both: "Any",
+  } as Readonly<Record<string, string>>,
+  filtersLabel: "Filter",
+  noFilter: "Everything",
   /** Each value is a search. */
   filters: [
     { value: IN_TROUBLE, label: "In trouble", title: "Show only the nodes in trouble" },
@@ -162,8 +170,7 @@ export const viewStrings = {
     sheet: "storage",
   },
 
-  linesLabel: "Lines",
-  linesHint: "What the thickness of the lines shows (l)",
+  linesLabel: "Line width",
   lines: { plain: "Plain", connections: "Connections", traffic: "Traffic", requests: "Requests" },
 
   missing: "missing",

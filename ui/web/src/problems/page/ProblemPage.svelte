@@ -1,6 +1,6 @@
 <!-- Everything about one problem, also after its end. -->
 <script lang="ts">
-  import { withoutLogin } from "../../account/login";
+  import { linkTo } from "../../share/links";
   import { copyText } from "../../clipboard";
   import type { CommandContext } from "../../commands/command";
   import { parseOverview } from "../../history/overview";
@@ -54,7 +54,7 @@
   }
 
   async function copy(): Promise<void> {
-    const link = new URL(withoutLogin(location.hash), location.href).href;
+    const link = linkTo(location.href, session.state.view, "");
     if (await copyText(markdownOf(problem, quotes, link))) notice.show(problemStrings.copied, "done");
     else notice.show(problemStrings.notCopied, "problem");
   }
