@@ -139,7 +139,7 @@ page: setup-run $(PAGE) ## build the web page
 
 TEST_STAGES := setup check-format check-features check-page compile unit doc-tests unit-as-root page-e2e e2e $(if $(HAS_VM),test-kernels)
 LONG_STAGES := lint check-docs check-licences test-other-kernels test-clang test-drills test-kubernetes test-modes test-openapi test-gitea \
-	fuzz fuzz-facts test-upgrade test-dist test-vm advisories
+	test-labs fuzz fuzz-facts test-upgrade test-dist test-vm advisories
 
 .PHONY: check
 check: setup-unit $(PAGE) ## check the format, the lints and the unit tests of the crate P
@@ -298,6 +298,12 @@ record-incidents: setup-labs build ## run the outages NAME of the lab LAB, and r
 	cargo build --locked --quiet --package incidents
 	$(SUDO) env "PATH=$(PATH)" LAB_DIR=$(LAB_DIR) SCOPE_BIN=$(abspath $(TARGET))/release/scope INCIDENTS_BIN=$(abspath $(TARGET))/debug/incidents \
 		benches/incidents/lab $(LAB) renew $(NAME)
+
+.PHONY: test-labs
+test-labs: setup-labs setup $(PAGE) ## use the page on the lab LAB, by default the shop: ten quiet minutes, an outage and its notification
+	$(LINTING_CARGO) build --locked --quiet --workspace --tests
+	$(SUDO) env "PATH=$(PATH)" LAB_DIR=$(LAB_DIR) SCOPE_BIN=$(abspath $(TARGET))/debug/scope PICTURES=$(abspath $(TARGET))/e2e \
+		benches/incidents/lab $(or $(LAB),shop) page
 
 .PHONY: test-kubernetes
 test-kubernetes: setup-kubernetes setup-e2e ## test the map, the problems and the Helm chart on real clusters of two nodes
