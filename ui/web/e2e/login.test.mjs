@@ -73,7 +73,9 @@ test("a read-only link shows the same view to another browser, until the token o
   await peer.run("login", "revoke", id);
   await page.reload();
   await page.getByText("was revoked").first().waitFor();
+  await page.goto("about:blank");
   ignoreErrors("401");
+  ignoreErrors("HTTP Authentication failed");
 });
 
 test("a login link replaces a token that has ended, and opens no menu", async () => {

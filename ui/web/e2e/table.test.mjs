@@ -110,8 +110,7 @@ test("columns can be chosen, and the file contains them with exact values", asyn
 
 test("thousands of rows need few elements", async () => {
   let count;
-  // The problem of the demo adds its dead server.
-  await freezeLive(({ nodes }) => (count = nodes.length + 1));
+  await freezeLive(({ nodes }) => (count = nodes.length));
   await page.goto(`${await demo(2000)}#/containers?view=table`);
   await grid().getByRole("rowheader").first().waitFor();
   assert.ok(count > 2000);

@@ -6,6 +6,7 @@ import { INITIAL, reduce, type State } from "../src/model/state";
 import { EMPTY_VIEW } from "../src/model/url";
 import {
   isFading,
+  isFailing,
   isOneSided,
   PLAIN_STYLE,
   styleOf,
@@ -181,6 +182,11 @@ test("weights grow on a logarithmic scale up to a maximum", () => {
       `${zoom}: ${widths}`,
     ).toBe(true);
   }
+});
+
+test("an edge with many errors is red, also without a problem", () => {
+  const styles = [2, 60].map((errorPercent) => styleOf({ ...KNOWN, errorPercent }, "plain"));
+  expect(styles.map(isFailing)).toEqual([false, true]);
 });
 
 test("a style contains the weight and both flags", () => {

@@ -42,15 +42,20 @@ export type EdgeStyle = number;
 
 const ONE_SIDED = 8;
 const FADING = 16;
+const FAILING = 32;
 
-export const STYLES = 32;
+export const STYLES = 64;
+
+/** From this share of errors, a line is red. Below it, only its figure is. */
+const FAILING_PERCENT = 10;
 
 /** The style of an edge without statistics. */
 export const PLAIN_STYLE: EdgeStyle = 0;
 
 export function styleOf(stats: EdgeStats | undefined, lines: LineMode): EdgeStyle {
   const marks = (stats?.confirmed === false ? ONE_SIDED : 0) + (stats?.fading ? FADING : 0);
-  return marks + weightOf(stats, lines);
+  const failing = (stats?.errorPercent ?? 0) >= FAILING_PERCENT ? FAILING : 0;
+  return marks + failing + weightOf(stats, lines);
 }
 
 export function weightOfStyle(style: EdgeStyle): number {
@@ -63,4 +68,8 @@ export function isOneSided(style: EdgeStyle): boolean {
 
 export function isFading(style: EdgeStyle): boolean {
   return (style & FADING) !== 0;
+}
+
+export function isFailing(style: EdgeStyle): boolean {
+  return (style & FAILING) !== 0;
 }

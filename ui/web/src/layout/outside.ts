@@ -4,7 +4,7 @@ import { at, predecessors, type IndexGraph } from "./geometry";
 import type { Layout } from "./place";
 
 /** With fewer boxes, the side of the map is near. */
-const BOXES_MIN = 3;
+const BOXES_MIN = 2;
 
 /** For a new layout. A server with clients in several boxes stays at the side. */
 export function besideClients({ nodes, edges }: IndexGraph): IndexGraph {

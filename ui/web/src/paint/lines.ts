@@ -1,6 +1,13 @@
 /** Draws the edges with their arrows. */
 import { endDirection } from "../layout/curve";
-import { isFading, isOneSided, weightOfStyle, widthOf, type EdgeStyle } from "../appearance/edge-style";
+import {
+  isFading,
+  isFailing,
+  isOneSided,
+  weightOfStyle,
+  widthOf,
+  type EdgeStyle,
+} from "../appearance/edge-style";
 import type { SceneEdge } from "../scene/elements";
 import type { Frame } from "./frame";
 
@@ -60,7 +67,7 @@ export function drawHighlightedLines(frame: Frame): void {
 function penOf({ palette, thickFrom, zoom }: Frame, style: EdgeStyle, { alpha, width, arrows }: Pen): Pen {
   const weight = weightOfStyle(style);
   return {
-    colour: palette.weights[weight] ?? palette.edge,
+    colour: isFailing(style) ? palette.danger : (palette.weights[weight] ?? palette.edge),
     alpha: Math.min(1, alpha + 0.06 * weight) * (isFading(style) ? FADING_SHARE : 1),
     width: weight === 0 || weight < thickFrom ? width : Math.max(width, widthOf(weight, zoom)),
     arrows: arrows !== "none" && isOneSided(style) ? "open" : arrows,

@@ -33,7 +33,7 @@
   const ROW_PX = 32;
   /** Rows above and below the visible ones, so that fast scrolling shows no gaps. */
   const SPARE_ROWS = 10;
-  const WIDTH_PX = { name: 190, number: 92, bar: 100, text: 150, wide: 240 };
+  const WIDTH_PX = { name: 190, hostName: 105, number: 92, bar: 90, text: 150, wide: 240 };
 
   let scroller = $state<HTMLElement>();
   let grid = $state<HTMLElement>();
@@ -45,12 +45,14 @@
 
   const table = $derived(session.state.view.table);
   const isOfHosts = $derived(session.shown.view.topologyId === "hosts");
+  /** On a phone, all three bars of a host must fit beside its name. */
+  const nameWidth = $derived(isOfHosts && width < 500 ? WIDTH_PX.hostName : WIDTH_PX.name);
   const listed = $derived([...session.nodes.values()].filter(({ pseudo }) => !(pseudo && isOfHosts)));
   const available = $derived(columnsOf(listed, session.edgeStats.size > 0));
   const columns = $derived(
     table.columns.length > 0 ? available.filter(({ id }) => table.columns.includes(id)) : fitting(available),
   );
-  const minWidth = $derived(WIDTH_PX.name + columns.reduce((sum, column) => sum + widthOf(column), 0));
+  const minWidth = $derived(nameWidth + columns.reduce((sum, column) => sum + widthOf(column), 0));
   const heads = $derived([{ id: NAME, label: strings.name, numeric: false }, ...columns]);
   const order = $derived(orderOf(table.sort, available));
   const trafficOf = $derived(nodeTraffic(session.graph, session.edgeStats));
@@ -100,7 +102,7 @@
 
   /** The most important columns, as many as the table can show without sideways scrolling. */
   function fitting(all: readonly Column[]): Column[] {
-    let free = width - WIDTH_PX.name;
+    let free = width - nameWidth;
     return all.filter((column) => column.importance > 0 && (free -= widthOf(column)) >= 0);
   }
 
