@@ -85,8 +85,9 @@ impl LocalFacts {
                 self.metrics.push(MetricBlock::Host(block));
             }
             ProbeUpdate::MetricBlock(_, MetricBlock::Limits(rows)) => {
-                let of_host = rows.iter().filter(|row| row.container.is_none() && row.limit == Limit::Space);
-                self.disk_used = of_host.map(|row| (10_000.0 * row.used as f64 / row.max as f64) as u32).max();
+                // A disk that only one workload uses is listed under its containers.
+                let disks = rows.iter().filter(|row| row.limit == Limit::Space);
+                self.disk_used = disks.map(|row| (10_000.0 * row.used as f64 / row.max as f64) as u32).max();
                 self.metrics.push(MetricBlock::Limits(rows));
             }
             ProbeUpdate::MetricBlock(_, block) => self.metrics.push(block),
@@ -323,7 +324,7 @@ fn merge_metrics(first: ContainerMetrics, second: &ContainerMetrics) -> Containe
 mod tests {
     use topology::ProcessId;
     use topology::model::fact::{Container, Process};
-    use topology::model::metrics::ContainerSample;
+    use topology::model::metrics::{ContainerSample, LimitUsage};
 
     use super::*;
 
@@ -367,6 +368,16 @@ mod tests {
             FactChange::Remove(_) => None,
         };
         local_facts.changes().into_iter().filter_map(name).collect()
+    }
+
+    #[test]
+    fn the_fullest_disk_of_a_host_can_be_the_volume_of_a_container() {
+        let disk =
+            |container, used| LimitUsage { container, limit: Limit::Space, object: String::new(), used, max: 100 };
+        let block = MetricBlock::Limits(vec![disk(None, 40), disk(Some(7), 94)]);
+        let mut local_facts = LocalFacts::default();
+        local_facts.take(ProbeUpdate::MetricBlock(SourceId::Process, block));
+        assert_eq!(local_facts.disk_used, Some(9400));
     }
 
     /// Checks the changed containers after each update.
