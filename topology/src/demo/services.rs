@@ -78,7 +78,7 @@ pub(super) const OUTSIDE: [(&str, Ipv4Addr); 8] = [
 
 #[rustfmt::skip] // a table
 pub(super) static SERVICES: [Service; 39] = [
-    Service { visitors: 6, ..service("shop", "proxy", "traefik:3.2", 443, &["web", "api", "wordpress", "grafana", "gitea", "keycloak"], (90, 70)) },
+    Service { visitors: 6, ..service("shop", "proxy", "traefik:3.2", 80, &["web", "api", "wordpress", "grafana", "gitea", "keycloak"], (90, 70)) },
     Service { site: Some("shop.example.org"), ..service("shop", "web", "example.org/shop/web:5.2", 3000, &["api", "redis"], (220, 180)) },
     service("shop", "api", "example.org/shop/api:5.2", 8080, &["postgres", "redis", "rabbitmq", "search", "api.stripe.com"], (450, 310)),
     service("shop", "postgres", "postgres:17", 5432, &[], (600, 900)),

@@ -126,7 +126,7 @@ test("which ports of a host are open, and who uses them: 2 clicks", async () => 
   await click(page.getByRole("navigation").getByRole("button", { name: /^Hosts/ }));
   await click(page.getByRole("rowheader", { name: "vm-1" }));
   await assertSeen(row("vm-1", "Used by", ":22 sshd · no clients"));
-  await assertSeen(row("vm-1", "Used by", ":443 traefik · published at 0.0.0.0:443"));
+  await assertSeen(row("vm-1", "Used by", ":80 traefik · published at 0.0.0.0:80"));
   await assertSeen(row("vm-1", "Used by", "203.0.113.").first());
   assert.equal(clicks, 2);
 });

@@ -91,7 +91,7 @@ test("groups become cards only if the nodes do not fit, and their edges are join
 test("groups with a critical problem are open while there is room, and a card names its trouble", () => {
   const model = modelOf(THREE, { broken: ["b/db", "c/db"] });
   expect(mapOf(model)).toEqual(["[a]>api>web", "[c]>out", "api>db", "db>[c]", "in>[a]", "out", "web>api"]);
-  expect(model.mapNodes.get("card:c")?.troubles).toEqual(["db paused"]);
+  expect(model.mapNodes.get("card:c")?.troubles).toEqual(["db: paused"]);
 });
 
 test("an update does not change which groups are folded, but the page suggests a new plan", () => {

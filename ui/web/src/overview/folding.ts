@@ -405,7 +405,7 @@ function summaryOfCard(shown: MapNode, members: readonly NodeSummary[]): NodeSum
   const summarise = (list: "troubles" | "warnings"): string[] => {
     const found = members.filter((node) => node[list].length > 0);
     if (found.length > 1) return [strings.inGroup[list](found.length)];
-    return found.map((node) => `${nameOf(node)} ${node[list][0] ?? ""}`);
+    return found.map((node) => `${nameOf(node)}: ${node[list][0] ?? ""}`);
   };
   const kind = (members.find(({ pseudo }) => !pseudo) ?? stack).shape;
   return {

@@ -5,7 +5,7 @@ import { alertText } from "../model/status";
 import { viewStrings } from "../views/strings";
 import type { SceneNode } from "../scene/elements";
 import type { Frame } from "./frame";
-import { fitText, labelFont, minorFont, TEXT_PX_MIN } from "../appearance/text";
+import { fitText, labelFont, minorFont, TEXT_PX_MIN, textWidth } from "../appearance/text";
 
 /** In pixels at zoom 1. */
 const CORNER_RADIUS = 9;
@@ -77,13 +77,16 @@ function drawTexts({ ctx, palette, zoom }: Frame, item: SceneNode, bounds: Bound
       colour: palette[status.alert || "warn"],
     },
   ];
+  const room = bounds.right - bounds.left - 6;
   const pitch = 1.2 * titleSize;
   const shown = lines.filter(({ text }) => text !== "").slice(0, (bounds.bottom - bounds.top) / pitch);
   const first = (bounds.top + bounds.bottom - (shown.length - 1) * pitch) / 2 + 0.5;
   ctx.textAlign = "center";
   ctx.textBaseline = "middle";
   shown.forEach(({ text, font, colour }, i) => {
-    const fitted = fitText(ctx, font, text, bounds.right - bounds.left - 6);
+    // Of "search: out of memory", the name says more than both ends.
+    const short = textWidth(ctx, font, text) > room ? text.replace(/: .*/, "") : text;
+    const fitted = fitText(ctx, font, short, room);
     ctx.font = font;
     ctx.fillStyle = colour;
     ctx.fillText(fitted, (bounds.left + bounds.right) / 2, first + i * pitch);

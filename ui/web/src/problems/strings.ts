@@ -31,6 +31,7 @@ export const problemStrings = {
   path: "From the cause to its users",
   cause: "cause",
   probableCause: "probable cause",
+  atMost: "at its peak",
   timeline: "Timeline",
   firstSymptom: "The first symptom appears",
   notified: "A notification is sent",

@@ -33,6 +33,7 @@
 </div>
 {#if code}
   <svg viewBox="0 0 {code.size} {code.size}" role="img" aria-label={shareStrings.qrCode}>
+    <rect width={code.size} height={code.size} fill="white" />
     <path d={squares} />
   </svg>
 {/if}
@@ -60,7 +61,6 @@
     display: block;
     inline-size: 280px;
     margin: 8px auto;
-    background: white;
     fill: black;
     forced-color-adjust: none;
     shape-rendering: crispEdges;

@@ -5,7 +5,7 @@ export const shareStrings = {
   save: "Save as a file",
   copyLink: "Copy link",
   rows: {
-    link: { title: "Link", hint: "Opens this view, without your login" },
+    link: { title: "Link", hint: "Opens this view. Contains no token" },
     readOnly: { title: "Read-only link", hint: "For others, or for your phone" },
     picture: { title: "Picture", hint: "The map, with its folded groups" },
     diagram: { title: "Diagram", hint: "All groups, as text for a README" },
@@ -68,7 +68,7 @@ export const shareStrings = {
   kiosk: "Wall screen",
   kioskHint: "Shows this view without bars, and keeps it up to date.",
   kioskLink: "Link for a wall screen",
-  kioskStart: "Start here",
+  kioskStart: "Use this screen",
   embed: "Embed in a page",
   embedHint: "Shows this view in a wiki or dashboard. A frame never has controls.",
   embedCode: "HTML of the frame",

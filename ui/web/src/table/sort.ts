@@ -29,8 +29,8 @@ export function sortRows<T>(rows: readonly T[], key: (row: T) => number | string
   return sorted.map(({ row }) => row);
 }
 
-/** Much faster than `localeCompare`, with the same order. */
-const COLLATOR = new Intl.Collator();
+/** Much faster than `localeCompare`. It puts `vm-2` before `vm-10`. */
+const COLLATOR = new Intl.Collator(undefined, { numeric: true });
 
 function compare(a: number | string, b: number | string): number {
   if (typeof a === "number" && typeof b === "number") return a === b ? 0 : a < b ? -1 : 1;

@@ -26,7 +26,8 @@ export const unwatchedStrings = {
   unknown: "The peer has not responded yet.",
   none: "All machines of your networks that talk to these hosts are watched.",
   howToAdd: "To add a machine, install scope on it and run this command.",
-  howToAddUnknown: "To add a machine, install scope on it and start it like on the other hosts.",
+  howToAddUnknown:
+    "No peer has an address that another machine can dial. Otherwise, the command is “sudo scope launch HOST”.",
   theCommand: "the command",
   activity: ({ serves, uses, hosts, mayBeRouter }: Machine): string =>
     [

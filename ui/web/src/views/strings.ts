@@ -5,7 +5,7 @@ import { IN_TROUBLE } from "../search/search";
 
 export const viewStrings = {
   subNav: "Combine nodes",
-  ungrouped: "No",
+  ungrouped: "Default",
   view: "View",
   /** Follows the number of choices that differ from their default. */
   changed: "changed",

@@ -25,6 +25,11 @@
   const toMs = $derived(Math.min(nowMs, problem.sinceMs + AROUND_MS));
   const span = $derived({ fromMs: Math.min(...charts.map(({ period }) => period.fromMs)), toMs });
 
+  /** Each chart shows its highest value, because the last one can be from after the repair. */
+  function peakMs(samples: ProblemChart["samples"]): number {
+    return samples.reduce((peak, sample) => (sample.value > peak.value ? sample : peak)).atMs;
+  }
+
   async function load(signal: AbortSignal): Promise<void> {
     charts = await chartsOf(problem, { fromMs: problem.sinceMs - AROUND_MS, toMs }, signal);
   }
@@ -37,11 +42,11 @@
     <div style:--count={charts.length}>
       {#each charts as { name, card, metric, marks, samples, period }, i (i)}
         <Chart
-          feed={{ node: { label: name, parents: [] }, isLoaded: true, note: "", marks }}
+          feed={{ node: { label: name, parents: [] }, isLoaded: true, note: problemStrings.atMost, marks }}
           {metric}
           series={{ samples, gapMs: period.gapMs }}
           {span}
-          cursorMs={null}
+          cursorMs={peakMs(samples)}
           palette={theme.palette}
           hasTimes={i === charts.length - 1}
           onopen={() => session.go.open(card, true)}

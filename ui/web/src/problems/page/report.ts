@@ -58,5 +58,7 @@ export function markdownOf(problem: Problem, quotes: Readonly<Record<string, Quo
 
 /** Names come from other hosts, and must not become links, images or HTML. */
 function escaped(text: string): string {
-  return text.replace(/[\\`*_[\]<>]/g, "\\$&");
+  return text.replace(/((?:https?:\/\/|www\.)[^\s`]+)|[\\`*_~[\]<>]/gi, (found, url?: string) =>
+    url ? `\`${url}\`` : `\\${found}`,
+  );
 }
