@@ -28,7 +28,7 @@ pub use workload::{Scenario, Workload};
 use std::time::{Duration, Instant};
 
 /// A measurement repeats its workload for this long, but at least [`PASSES_MIN`] times.
-const MEASURE_FOR: Duration = Duration::from_millis(1500);
+const MEASURE_FOR: Duration = Duration::from_millis(250);
 
 const PASSES_MIN: usize = 3;
 
@@ -37,6 +37,8 @@ const PASSES_MIN: usize = 3;
 pub struct Measurement {
     /// Mean time of a round.
     pub time: Duration,
+    /// CPU time of a round, of all threads. Only a peer has it.
+    pub cpu_time: Option<Duration>,
     /// The parts of `time`. Only a peer has them.
     pub stages: Option<StageTimes>,
     /// Heap memory per host after the last round. `None` if nothing is stored.
@@ -62,10 +64,12 @@ mod tests {
 
     #[test]
     fn the_recorded_hosts_have_edges() {
-        let workload = Workload::of(Scenario::Recorded);
-        let mut receiver = Receiver::before(&workload);
-        receiver.receive(&workload);
-        assert_eq!(receiver.cluster().hosts().filter(|(_, host)| !host.edges.is_empty()).count(), 4);
+        for (scenario, hosts) in [(Scenario::Recorded, 4), (Scenario::Labs, 8)] {
+            let workload = Workload::of(scenario);
+            let mut receiver = Receiver::before(&workload);
+            receiver.receive(&workload);
+            assert_eq!(receiver.cluster().hosts().filter(|(_, host)| !host.edges.is_empty()).count(), hosts);
+        }
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Prints the tables of `make bench-merge`, or compares this build with another one.
 
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, BufReader, IsTerminal as _, Write as _};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
@@ -46,8 +46,11 @@ fn main() -> ExitCode {
 /// Returns the results of all scenarios, and the time to render all views. The progress goes to standard error.
 fn measure_all() -> (Vec<ScenarioResult>, Duration) {
     let measure = |(number, scenario): (usize, Scenario)| {
-        eprintln!("measuring {} of {}: {}", number + 1, Scenario::ALL.len(), scenario.name());
-        ScenarioResult::measure(scenario)
+        eprint!("measuring {} of {}: {}", number + 1, Scenario::ALL.len(), scenario.name());
+        let result = ScenarioResult::measure(scenario);
+        // On a terminal, the results take the place of the progress.
+        eprint!("{}", if std::io::stderr().is_terminal() { "\r\x1b[K" } else { "\n" });
+        result
     };
     let results = Scenario::ALL.into_iter().enumerate().map(measure).collect();
     let cluster = cluster_of_views();
@@ -56,7 +59,7 @@ fn measure_all() -> (Vec<ScenarioResult>, Duration) {
 
 fn print_tables(chart_file: Option<&Path>) -> Result<(), String> {
     let (results, views) = measure_all();
-    println!("{}\n\n{}\n", report::machine(), report::tables(&results));
+    println!("{}\n\n{}\n\n{}\n", report::summary(&results), report::machine(), report::tables(&results));
     println!("Rendering {VIEWS}, from scratch takes {}.", report::time(views));
     println!("docs/design/benchmarks.md explains the rows.");
     let Some(file) = chart_file else { return Ok(()) };
@@ -78,7 +81,7 @@ fn measure_views(cluster: &Cluster) -> Measurement {
 fn serve_row(name: &str) -> Result<(), String> {
     let serve = |measure: &dyn Fn() -> Measurement| {
         for _ in std::io::stdin().lines().map_while(Result::ok) {
-            let Measurement { time, stages, bytes_per_host } = measure();
+            let Measurement { time, stages, bytes_per_host, .. } = measure();
             let times = [time].into_iter().chain(stages.into_iter().flatten()).map(|time| time.as_nanos().to_string());
             println!("{} {}", bytes_per_host.unwrap_or(0), times.collect::<Vec<_>>().join(" "));
         }
@@ -153,7 +156,7 @@ impl Build {
             return Err(format!("{} has printed no result. Is it a bench-merge with the same rows?", self.name));
         };
         let bytes_per_host = (bytes > 0).then_some(bytes as usize);
-        Ok(Measurement { time: Duration::from_nanos(nanos), stages: None, bytes_per_host })
+        Ok(Measurement { time: Duration::from_nanos(nanos), bytes_per_host, ..Measurement::default() })
     }
 }
 

@@ -84,7 +84,7 @@ fn measure_store<S>(workload: &Workload, mut store: S, write: impl Fn(&mut S, In
     let start = Instant::now();
     measured.into_iter().for_each(|interval| write(&mut store, interval));
     let time = start.elapsed() / workload.rounds();
-    Measurement { time, stages: None, bytes_per_host: heap::bytes_per_host(store, workload.hosts) }
+    Measurement { time, bytes_per_host: heap::bytes_per_host(store, workload.hosts), ..Measurement::default() }
 }
 
 /// Calls `read` with the keys and values of each interval, and with a buffer of the same length.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use gossip::mesh::{Config, Input, Mesh, Output, Role, Time};
 use gossip::wire::signing::ClusterId;
 use gossip::{EntryChange, Epoch, OriginId, PeerId, ReplicaLimits};
+use rustix::time::{ClockId, clock_gettime};
 use topology::cluster::ClusterWriter;
 use topology::model::codec;
 use topology::{Cluster, HostId};
@@ -37,9 +38,11 @@ impl Receiver {
     #[must_use]
     pub fn measure(workload: &Workload) -> Measurement {
         let mut receiver = Receiver::before(workload);
+        let cpu_before = process_cpu_time();
         let stages = time_stages(|| receiver.receive(workload)).map(|time| time / workload.rounds());
+        let cpu_time = Some((process_cpu_time() - cpu_before) / workload.rounds());
         let bytes_per_host = heap::bytes_per_host(receiver, workload.hosts);
-        Measurement { time: stages.iter().sum(), stages: Some(stages), bytes_per_host }
+        Measurement { time: stages.iter().sum(), cpu_time, stages: Some(stages), bytes_per_host }
     }
 
     /// A peer that is ready for the measured part of a workload.
@@ -114,4 +117,8 @@ impl Receiver {
         let host = self.host_ids.entry(peer).or_insert_with(|| HostId::new(&peer.to_string()).expect("base58"));
         self.writer.apply(host, facts);
     }
+}
+
+fn process_cpu_time() -> Duration {
+    clock_gettime(ClockId::ProcessCPUTime).try_into().expect("a CPU time is not negative")
 }

@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 
 use super::workload::RoundSize;
 use super::{Alternative, Measurement, Receiver, Scenario, Stage, Workload, median_of};
+use crate::HOSTS;
 
 /// Width of the first column.
 const NAME_CHARS: usize = 28;
@@ -44,7 +45,7 @@ pub struct ScenarioResult {
 }
 
 impl ScenarioResult {
-    /// Measures a scenario. This takes at least ten seconds.
+    /// Measures a scenario. This takes at least two seconds.
     #[must_use]
     pub fn measure(scenario: Scenario) -> ScenarioResult {
         let workload = Workload::of(scenario);
@@ -77,6 +78,7 @@ impl ScenarioResult {
             "plain_bytes": self.size.plain_bytes,
             "merge": by_name(Alternative::STORES, &self.stores),
             "peer": cost(&self.peer),
+            "cpu_seconds": self.peer.cpu_time.map(|time| time.as_secs_f64()),
             "stage_seconds": stages,
             "read": by_name(Alternative::READERS, &self.readers),
         })
@@ -88,6 +90,27 @@ impl ScenarioResult {
 pub fn json(results: &[ScenarioResult], views: Duration) -> Value {
     let scenarios: Vec<Value> = results.iter().map(ScenarioResult::to_json).collect();
     json!({ "machine": machine(), "scenarios": scenarios, "views_seconds": views.as_secs_f64() })
+}
+
+/// The main results in three lines. `results` must have all scenarios.
+#[must_use]
+pub fn summary(results: &[ScenarioResult]) -> String {
+    let peer = |scenario: Scenario| results.iter().find(|row| row.name == scenario.name()).expect("all scenarios").peer;
+    let [usual, large] = [Scenario::Labs, Scenario::Change { hosts: HOSTS }]
+        .map(|row| (peer(row).time.as_secs_f64().recip() / 100.0).round() * 100.0);
+    let join = peer(Scenario::Join { hosts: 1000, reports: 1 });
+    let ratios = || {
+        results.iter().map(|ScenarioResult { stores: [scope, crdts, _], .. }| crdts.time.div_duration_f64(scope.time))
+    };
+    format!(
+        "One core verifies, merges and maps {usual} changes of real applications per second, or {large} large ones.\n\
+         A new peer has the map of 1,000 hosts after {} (CPU time: {}).\n\
+         The merge alone is {:.1} to {:.1} times as fast as crdts::Map, the general map of the crate crdts.",
+        time(join.time),
+        time(join.cpu_time.unwrap_or_default()),
+        ratios().fold(f64::INFINITY, f64::min),
+        ratios().fold(0.0, f64::max),
+    )
 }
 
 /// The results as three tables.

@@ -34,6 +34,8 @@ pub enum Scenario {
     },
     /// One change of a real host, from a recording.
     Recorded,
+    /// One change of a host in the labs with real applications.
+    Labs,
     /// All hosts change 26 keys at once.
     Burst {
         /// Size of the cluster.
@@ -50,11 +52,12 @@ pub enum Scenario {
 
 impl Scenario {
     /// The rows of the table. Weave Scope's benchmark merges five reports from each of 50 hosts.
-    pub const ALL: [Scenario; 8] = [
+    pub const ALL: [Scenario; 9] = [
         Scenario::Change { hosts: HOSTS },
         Scenario::Change { hosts: 1000 },
         Scenario::ChangeOfLargeHost { hosts: HOSTS },
         Scenario::Recorded,
+        Scenario::Labs,
         Scenario::Burst { hosts: HOSTS },
         Scenario::Join { hosts: HOSTS, reports: 1 },
         Scenario::Join { hosts: HOSTS, reports: 5 },
@@ -67,7 +70,8 @@ impl Scenario {
         match self {
             Scenario::Change { hosts } => format!("one change, {hosts} hosts"),
             Scenario::ChangeOfLargeHost { hosts } => format!("one change, {hosts} large hosts"),
-            Scenario::Recorded => format!("one change, {} real hosts", recorded::HOSTS),
+            Scenario::Recorded => "one change, 4 real hosts".to_owned(),
+            Scenario::Labs => "one change, 4 real apps".to_owned(),
             Scenario::Burst { hosts } => format!("burst, {hosts} hosts"),
             Scenario::Join { hosts, reports: 1 } => format!("join, {hosts} hosts"),
             Scenario::Join { hosts, reports } => format!("join, {hosts} hosts × {reports} reports"),
@@ -109,12 +113,13 @@ impl Workload {
     /// Creates the frames of a scenario. Equal scenarios give equal frames.
     #[must_use]
     pub fn of(scenario: Scenario) -> Workload {
-        let (Scenario::Change { hosts }
-        | Scenario::ChangeOfLargeHost { hosts }
-        | Scenario::Burst { hosts }
-        | Scenario::Join { hosts, .. }) = scenario
-        else {
-            return Workload::recorded();
+        let hosts = match scenario {
+            Scenario::Recorded => return Workload::recorded(recorded::of_test_hosts()),
+            Scenario::Labs => return Workload::recorded(recorded::of_labs()),
+            Scenario::Change { hosts }
+            | Scenario::ChangeOfLargeHost { hosts }
+            | Scenario::Burst { hosts }
+            | Scenario::Join { hosts, .. } => hosts,
         };
         let host = |number| match scenario {
             Scenario::ChangeOfLargeHost { .. } => SyntheticHost::new(number, hosts).large(),
@@ -142,14 +147,21 @@ impl Workload {
         Workload::new(hosts, Some(Round::of(names, reports)), measured)
     }
 
-    fn recorded() -> Workload {
-        let mut changes = recorded::changes();
-        let mut senders = Vec::from_iter(
-            (0..recorded::HOSTS).zip(&mut changes).map(|(number, (_, facts))| Sender::new(number, facts)),
-        );
+    fn recorded(changes: impl Iterator<Item = recorded::HostChange>) -> Workload {
+        let mut senders = Vec::new();
+        let mut hosts = 0;
+        let mut later = Vec::new();
+        for (host, changes) in changes {
+            if host < senders.len() {
+                later.push((host, changes));
+            } else {
+                senders.push(Sender::new(hosts, changes));
+                hosts += 1;
+            }
+        }
         let (names, reports) = introduce(&senders);
-        let measured = changes.map(|(host, changes)| Round::of([], vec![senders[host].change(changes)])).collect();
-        Workload::new(recorded::HOSTS, Some(Round::of(names, reports)), measured)
+        let measured = later.into_iter().map(|(host, changes)| Round::of([], vec![senders[host].change(changes)]));
+        Workload::new(hosts, Some(Round::of(names, reports)), measured.collect())
     }
 
     /// `known` is received before the measurement.
