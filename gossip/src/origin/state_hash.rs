@@ -40,7 +40,8 @@ impl EntryHash {
     /// For each change, the hash of the entry that it writes, and `None` for a removal.
     pub(crate) fn of_each(changes: &[EntryChange]) -> Vec<Option<EntryHash>> {
         let _stage = trace_span!("hash").entered();
-        let mut input = Vec::new();
+        let longest = changes.iter().map(EntryChange::bytes).max().unwrap_or(0);
+        let mut input = Vec::with_capacity(ENTRY_DOMAIN.len() + 2 * size_of::<u64>() + longest);
         changes.iter().map(|change| EntryHash::of(change, &mut input)).collect()
     }
 
