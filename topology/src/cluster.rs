@@ -206,6 +206,10 @@ pub struct ClusterWriter {
     problems: Vec<RejectedRule>,
     /// Whether `rules` changed.
     are_rules_outdated: bool,
+    /// Whether the rules in use or the networks of the cluster changed.
+    are_all_flows_outdated: bool,
+    /// The inputs that have changed since the last call of [`Self::cluster`].
+    changed_inputs: BTreeSet<InputId>,
     /// Hosts whose facts differ from those in `resolved`.
     changed_hosts: BTreeSet<HostId>,
     /// Liveness of all silent hosts, including hosts without facts.
@@ -229,13 +233,24 @@ impl ClusterWriter {
     /// changes.
     #[must_use]
     pub fn cluster(&mut self) -> Cluster {
+        self.outdate_flows();
+        while self.resolve_some() {}
+        self.choose_objects();
+        self.cluster.clone()
+    }
+
+    /// Finds the flows that the changes since the last call can affect.
+    fn outdate_flows(&mut self) {
         self.take_changes();
         if std::mem::take(&mut self.are_rules_outdated) {
             self.rebuild_services();
         }
-        while self.resolve_some() {}
-        self.choose_objects();
-        self.cluster.clone()
+        if std::mem::take(&mut self.are_all_flows_outdated) {
+            self.cluster
+                .hosts()
+                .for_each(|(peer, host)| self.dependencies.outdate(peer, host.graph.flows.keys().copied()));
+        }
+        self.dependencies.changed(std::mem::take(&mut self.changed_inputs));
     }
 
     /// Sets the present time. Only a writer that knows it keeps the objects that their watcher has withdrawn, see [`objects`]. Returns
@@ -317,10 +332,7 @@ impl ClusterWriter {
         let is_news = self.index.set_silent(peer, !life.is_live());
         let Some(entry) = self.cluster.hosts.get(peer).filter(|entry| entry.life != life) else { return };
         if is_news {
-            self.index
-                .contested(&entry.claims)
-                .into_iter()
-                .for_each(|address| self.dependencies.changed(InputId::address(address)));
+            self.changed_inputs.extend(self.index.contested(&entry.claims).into_iter().map(InputId::address));
         }
         let Some(entry) = self.cluster.hosts.get_mut(peer).map(Arc::make_mut) else { return };
         entry.life = life;
@@ -350,6 +362,7 @@ impl ClusterWriter {
         self.changed_hosts.remove(peer);
         self.watchers.remove(peer);
         self.replace_claims(peer, &entry.claims, &AddressClaims::default());
+        self.changed_inputs.extend(entry.claims.indexed_addresses().map(InputId::address));
         let resolved = self.resolved.remove(peer);
         self.dependencies.forget(peer, resolved.iter().flat_map(|graph| graph.flows.keys().copied()));
         self.take_rules(peer);
@@ -396,11 +409,10 @@ impl ClusterWriter {
             self.entry(&peer).index = index;
             if let Some(new) = claims {
                 let old = std::mem::replace(&mut self.entry(&peer).claims, new.clone());
-                self.dependencies.outdate_all(&peer);
                 self.replace_claims(&peer, &old, &new);
             }
             self.dependencies.outdate(&peer, flows);
-            inputs.into_iter().for_each(|input| self.dependencies.changed(input));
+            self.changed_inputs.extend(inputs);
             self.take_rules(&peer);
         }
     }
@@ -428,23 +440,18 @@ impl ClusterWriter {
             Arc::make_mut(&mut self.cluster.internet).services = Arc::new(services);
             self.problems = problems;
             self.rules_in_use = rules.iter().map(|rule| (*rule).clone()).collect();
-            self.cluster.hosts.keys().for_each(|peer| self.dependencies.outdate_all(peer));
+            self.are_all_flows_outdated = true;
         }
         let verdicts = RuleCheckResults::new(&rules, &self.problems);
         let refused = self.rules.iter().filter_map(|(peer, own)| Some((peer.clone(), verdicts.refused(own)?)));
         self.cluster.refused = Arc::new(refused.collect());
     }
 
-    /// Replaces the claims of a host in the indexes, and outdates the flows that have looked up one of its addresses.
+    /// Replaces the claims of a host in the indexes.
     fn replace_claims(&mut self, peer: &HostId, old: &AddressClaims, new: &AddressClaims) {
         InternetAddresses::replace_claims(&mut self.cluster.internet, old, new);
-        if self.index.update(peer, old, new) {
-            // The networks of all hosts decide which addresses belong to the Internet. These networks have changed, so
-            // the edges of every host can change.
-            self.cluster.hosts.keys().for_each(|peer| self.dependencies.outdate_all(peer));
-        }
-        let addresses = BTreeSet::from_iter(old.indexed_addresses().chain(new.indexed_addresses()));
-        addresses.into_iter().for_each(|address| self.dependencies.changed(InputId::address(address)));
+        // The networks of all hosts decide which addresses belong to the Internet.
+        self.are_all_flows_outdated |= self.index.update(peer, old, new);
     }
 
     /// Resolves the outdated flows of up to [`RESOLVED_AT_ONCE`] hosts. Returns whether there were any.
@@ -453,7 +460,9 @@ impl ClusterWriter {
         let cluster = &self.cluster;
         let index = &self.index;
         let has_work = !outdated.is_empty();
-        let resolve = |(peer, flows)| Some((HostResolution::of(cluster.host(&peer)?, &flows, cluster, index), peer));
+        let resolve = |(peer, flows): (HostId, Vec<_>)| {
+            Some((HostResolution::of(cluster.host(&peer)?, &flows, cluster, index), peer))
+        };
         for (resolution, peer) in cluster.threads.map(outdated, resolve).flatten().collect::<Vec<_>>() {
             self.store_resolution(&peer, resolution);
         }
@@ -474,5 +483,44 @@ impl ClusterWriter {
         let entry = self.entry(peer);
         (entry.version, entry.edges, entry.confirming_edges) = (version, edges, confirming_edges);
         self.cluster.relations = Arc::default();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::fact::{Container, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Protocol};
+    use crate::model::id::{ContainerId, Netns};
+
+    #[test]
+    fn the_start_of_a_container_outdates_only_the_flows_to_its_address() {
+        let host = HostId::new("web").expect("an id");
+        let networks = vec![InterfaceAddress::new("docker0", [172, 17, 0, 1].into(), 16)];
+        let container = |number: u8| {
+            let networks = [("bridge".into(), vec![[172, 17, 0, number].into()])].into();
+            Fact::Container(Container {
+                networks,
+                ..Container::new(ContainerId::new(&format!("c{number}")).expect("an id"))
+            })
+        };
+        let flow_to = |number: u8| FlowKey {
+            owner: FlowOwner::Netns(Netns(1)),
+            direction: Direction::Outgoing,
+            protocol: Protocol::Tcp,
+            remote: [172, 17, 0, number].into(),
+            port: 80,
+        };
+        let mut facts = vec![Fact::Host(Host { netns: Some(Netns(1)), networks, ..Host::default() })];
+        facts.extend((3..50).map(container));
+        facts.extend((2..50).map(|to| Fact::Flow(Flow::new(flow_to(to), to.into(), Netns(1), Timestamp(1)))));
+        let mut writer = ClusterWriter::default();
+        writer.apply(&host, facts.into_iter().map(FactChange::put));
+        let _ = writer.cluster();
+
+        writer.apply(&host, [FactChange::put(container(2))]);
+        writer.outdate_flows();
+        let (_, flows) = writer.dependencies.pop_outdated().expect("an outdated flow");
+        // Two inputs can have the same hash.
+        assert!(flows.contains(&flow_to(2)) && flows.len() < 5, "{flows:?}");
     }
 }

@@ -10,6 +10,7 @@
 //! [`AddressClaims`] has the addresses, which change when a container starts or stops. [`HostIndex`] has the listeners and the incoming
 //! flows, which change all the time. [`HostLookup`] reads both.
 
+mod differences;
 mod endpoint;
 mod from_facts;
 mod host_index;
@@ -26,6 +27,7 @@ use crate::model::address::{self, IpNetwork};
 use crate::model::fact::{Flow, Protocol};
 use crate::model::id::{ClusterId, ContainerId, Netns, ProcessId};
 
+pub(crate) use differences::ClaimDifferences;
 pub use endpoint::Endpoint;
 pub(crate) use host_index::HostIndex;
 pub(crate) use host_lookup::HostLookup;
@@ -61,6 +63,7 @@ pub(crate) enum AddressConfidence {
 /// The addresses of one host, and where they lead.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct AddressClaims {
+    // `ClaimDifferences` or `AddressIndex::update` must compare each field that the resolution of a flow reads.
     netns: Option<Netns>,
     /// The Kubernetes cluster of the host.
     pub(crate) cluster: Option<ClusterId>,

@@ -220,7 +220,7 @@ impl<'a> FlowResolver<'a> {
         match flow.key.direction {
             Direction::Outgoing if flow.key.protocol == Protocol::Unix => {
                 let server = self.own.process(self.own.unix_listener(flow.key.remote)?.owner)?;
-                Some((false, Edge::of(flow, self.own.owner(flow.key.owner)?, server, (None, 0))))
+                Some((false, Edge::of(flow, self.own.local_end(flow)?, server, (None, 0))))
             }
             Direction::Outgoing => self.outgoing(flow),
             Direction::Incoming => {
@@ -231,7 +231,7 @@ impl<'a> FlowResolver<'a> {
 
     /// Returns [`FoundServer::is_doubtful`] and the edge.
     fn outgoing(&mut self, flow: &Flow) -> Option<(bool, Edge)> {
-        let client = self.own.owner(flow.key.owner)?;
+        let client = self.own.local_end(flow)?;
         if self.own.claims.is_docker_proxy(&client) {
             return None; // The edge comes from the client's connection to the published port.
         }
@@ -267,7 +267,7 @@ impl<'a> FlowResolver<'a> {
             AddressHolder::One(peer) => {
                 let host = self.host_that_agrees(peer, flow.netns, to)?;
                 // Connections from an address of the server's own host do not come from this client.
-                let from = |remote| !host.claims.has(remote) && own.claims.may_be_from(flow, client, remote);
+                let from = |remote| own.claims.may_be_from(flow, client, remote) && !host.has(remote);
                 let place = host.server_at_address(protocol, to, port, &from);
                 let servers = self.servers_of(host, place.as_ref(), flow, client, &from);
                 let on_host = || ResolvedServer { endpoint: Endpoint::Host(peer.clone()), netns: None, port };
@@ -349,7 +349,7 @@ impl<'a> FlowResolver<'a> {
         let protocol = flow.key.protocol;
         let to = server.ip();
         let port = server.port();
-        let host = match self.own.claims.has(to) {
+        let host = match self.own.has(to) {
             true => self.own,
             false => match self.holder(to) {
                 AddressHolder::One(peer) => self.around.host(peer)?,
@@ -362,7 +362,7 @@ impl<'a> FlowResolver<'a> {
     fn incoming(&mut self, flow: &Flow) -> Option<Edge> {
         let server = match flow.key.owner {
             FlowOwner::Forwarded(server) => self.forwarded_server(flow, (server, flow.key.port).into())?,
-            _ => self.own.owner(flow.key.owner)?,
+            _ => self.own.local_end(flow)?,
         };
         let from = flow.key.remote.to_canonical();
         if self.is_loopback_in(flow.netns, from) {
@@ -434,7 +434,7 @@ impl<'a> FlowResolver<'a> {
             // If the other host also has the namespace's own address, the two hosts have separate networks with the
             // same range.
             let own = network.address.to_canonical();
-            if host.claims.has(own) {
+            if host.has(own) {
                 return None;
             }
         }

@@ -11,6 +11,9 @@ use std::sync::Arc;
 /// Maximum number of entries in a chunk.
 const CHUNK_MAX: usize = 32;
 
+/// A chunk grows to the next multiple of this number of entries. Doubling would waste too much memory.
+const GROWTH: usize = 4;
+
 /// An entry of a [`SharedMap`]: a pair, or a value that contains its key.
 pub trait MapEntry: Clone {
     /// The key that orders the entries.
@@ -120,7 +123,7 @@ impl<E: MapEntry> SharedMap<E> {
     where
         E: PartialEq,
     {
-        let place = self.find(entry.key());
+        let place = self.place_of(entry.key());
         let differs = !place.is_ok_and(|(chunk, at)| self.chunks[chunk][at] == entry);
         if differs {
             self.store(place, entry);
@@ -130,7 +133,13 @@ impl<E: MapEntry> SharedMap<E> {
 
     /// Stores an entry without a comparison.
     pub fn insert(&mut self, entry: E) {
-        self.store(self.find(entry.key()), entry);
+        self.store(self.place_of(entry.key()), entry);
+    }
+
+    /// Inserts several entries in the order of their keys. This is faster, and fills the chunks of a new map completely.
+    pub(crate) fn insert_all(&mut self, mut entries: Vec<E>) {
+        entries.sort_by(|a, b| a.key().cmp(b.key()));
+        entries.into_iter().for_each(|entry| self.insert(entry));
     }
 
     /// Removes the entry with this key, and returns it.
@@ -207,9 +216,17 @@ impl<E: MapEntry> SharedMap<E> {
     where
         E::Key: Borrow<Q>,
     {
-        let (chunk, at) = self.partition_point(|other| other.borrow() < key);
+        let (chunk, at) = self.partition_point(|other| other.borrow().cmp(key).is_lt());
         let found = self.chunks.get(chunk).and_then(|chunk| chunk.get(at));
         if found.is_some_and(|entry| entry.key().borrow() == key) { Ok((chunk, at)) } else { Err((chunk, at)) }
+    }
+
+    /// Like [`Self::find`], but looks at the end first. Most entries of a new map arrive in their order.
+    fn place_of(&self, key: &E::Key) -> Result<Place, Place> {
+        match self.chunks.last() {
+            Some(last) if last[last.len() - 1].key() < key => Err((self.chunks.len() - 1, last.len())),
+            _ => self.find(key),
+        }
     }
 
     fn store(&mut self, place: Result<Place, Place>, entry: E) {
@@ -224,7 +241,9 @@ impl<E: MapEntry> SharedMap<E> {
         if place.is_ok() {
             return entries[at] = entry;
         }
-        entries.reserve_exact(1);
+        if entries.len() == entries.capacity() {
+            entries.reserve_exact(GROWTH - entries.len() % GROWTH);
+        }
         entries.insert(at, entry);
         if entries.len() > CHUNK_MAX {
             let half = entries.split_off(CHUNK_MAX / 2);

@@ -158,12 +158,14 @@ fn flow(mix: Mix) -> impl Strategy<Value = Fact> {
         any_address(mix),
         select(PORTS),
     );
-    let via = prop::option::of((address(mix, OF_HOSTS), select(PORTS)));
-    (key, via, seldom(address(mix, OF_HOSTS)), seldom(Just(())), any::<u32>()).prop_map(
-        |((number, direction, protocol, remote, port), via, masquerade, has_left, serial)| {
+    let translated = || prop_oneof![6 => address(mix, OF_HOSTS), 1 => any_address(mix)];
+    let via = prop::option::of((translated(), select(PORTS)));
+    (key, via, seldom(translated()), seldom(Just(())), seldom(any_address(mix)), any::<u32>()).prop_map(
+        |((number, direction, protocol, remote, port), via, masquerade, has_left, forwarded_to, serial)| {
             let netns = netns_of(number);
             let owner =
                 if number < PROCESSES { FlowOwner::Process(process_id(number)) } else { FlowOwner::Netns(netns) };
+            let owner = forwarded_to.map_or(owner, FlowOwner::Forwarded);
             let key = FlowKey { owner, direction, protocol, remote, port };
             let via = via.map(SocketAddr::from);
             let remote_has_left = has_left.is_some();
@@ -173,9 +175,10 @@ fn flow(mix: Mix) -> impl Strategy<Value = Fact> {
 }
 
 fn namespace(mix: Mix) -> impl Strategy<Value = Fact> {
-    (1..NAMESPACES, select(&["eth0", "lo"][..]), address(mix, INSIDE)).prop_map(|(number, name, address)| {
-        Fact::Namespace(Namespace { netns: netns_of(number), networks: vec![interface(name, address)] })
-    })
+    (1..NAMESPACES, select(&["eth0", "lo"][..]), prop_oneof![3 => address(mix, INSIDE), 1 => any_address(mix)])
+        .prop_map(|(number, name, address)| {
+            Fact::Namespace(Namespace { netns: netns_of(number), networks: vec![interface(name, address)] })
+        })
 }
 
 fn remote_name(mix: Mix) -> impl Strategy<Value = Fact> {
@@ -195,6 +198,8 @@ enum Change {
     Remove(usize),
     /// A container gets another start time and keeps its addresses.
     Restart(u8, Timestamp),
+    /// The connections of the flow with this number close, or open again.
+    Toggle(usize),
     Liveness(HostLiveness),
     /// The container with this number gets a symptom.
     Symptom(u8, SymptomKind),
@@ -205,6 +210,7 @@ fn change(mix: Mix) -> impl Strategy<Value = Change> {
         1 => select(vec![HostLiveness::Live, HostLiveness::Gone { since: Timestamp(1) }]).prop_map(Change::Liveness),
         10 => fact(mix).prop_map(|fact| Change::Put(Box::new(fact))),
         2 => (1..NAMESPACES, select(vec![SymptomKind::Unhealthy, SymptomKind::Paused])).prop_map(|(number, kind)| Change::Symptom(number, kind)),
+        2 => any::<usize>().prop_map(Change::Toggle),
         6 => any::<usize>().prop_map(Change::Remove),
         2 => (1..NAMESPACES, 0..20_u64).prop_map(|(number, at)| Change::Restart(number, Timestamp(at))),
     ]
@@ -234,6 +240,10 @@ fn fact_change(cluster: &Cluster, host: &HostId, change: Change) -> Option<FactC
             keys.extend(graph.names.keys().copied().map(FactKey::RemoteName));
             keys.extend(graph.symptoms.keys().copied().map(FactKey::Symptom));
             Some(FactChange::Remove(keys.swap_remove(number.checked_rem(keys.len())?)))
+        }
+        Change::Toggle(number) => {
+            let flow = graph.flows.values().nth(number.checked_rem(graph.flows.len())?)?;
+            Some(FactChange::put(Fact::Flow(Flow { open: !flow.open, ..flow.clone() })))
         }
         Change::Symptom(number, kind) => {
             let subject = SymptomEndpoint::of_container(graph, graph.containers.get(&container_id(number))?);

@@ -63,17 +63,18 @@ impl AddressClaims {
         claims
     }
 
-    /// Whether these claims of `old` can be wrong for `new`. Both graphs must have [the same setup](HostGraph::has_same_setup).
-    pub(crate) fn are_outdated(&self, old: &HostGraph, new: &HostGraph) -> bool {
+    /// Whether these claims of `old` can be wrong for `new`. `flows` are the versions of the changed flows.
+    pub(crate) fn are_outdated(&self, old: &HostGraph, new: &HostGraph, flows: &[[Option<&Flow>; 2]]) -> bool {
         let translation = |flow: Option<&Flow>| flow.map(|flow| self.translation_of(flow)).unwrap_or_default();
-        new.containers.differences(&old.containers).any(|pair| !have_same_claims(pair))
+        (&old.host, &old.namespaces, &old.members) != (&new.host, &new.namespaces, &new.members)
+            || new.containers.differences(&old.containers).any(|pair| !have_same_claims(pair))
             || new
                 .processes
                 .differences(&old.processes)
                 .flatten()
                 .flatten()
                 .any(|(_, process)| self.depend_on(process, new))
-            || new.flows.differences(&old.flows).any(|[old, new]| translation(old) != translation(new))
+            || flows.iter().any(|&[old, new]| translation(old) != translation(new))
     }
 
     /// Whether the start or the end of a process can change the claims. Most processes only repeat what the first process of their

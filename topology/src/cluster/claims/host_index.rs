@@ -49,14 +49,23 @@ impl IncomingFlow<'_> {
 }
 
 impl HostIndex {
-    /// Turns the index of `old` into that of `new`, and calls `changed` for the ports that have changed.
-    pub(crate) fn update(&mut self, old: &HostGraph, new: &HostGraph, changed: &mut impl FnMut(Input<'_>)) {
+    /// Turns the index of `old` into that of `new`, and calls `changed` for the ports that have changed. `flows` are the versions of
+    /// the changed flows.
+    pub(crate) fn update(
+        &mut self,
+        old: &HostGraph,
+        new: &HostGraph,
+        flows: &[[Option<&Flow>; 2]],
+        changed: &mut impl FnMut(Input<'_>),
+    ) {
+        let mut started = Vec::new();
         for processes in new.processes.differences(&old.processes) {
             let [old, new] =
                 processes.map(|entry| entry.and_then(|(id, process)| Some((process.container.clone()?, *id))));
             old.into_iter().for_each(|key| _ = self.processes.remove(&key));
-            new.into_iter().for_each(|key| self.processes.insert((key, ())));
+            started.extend(new.map(|key| (key, ())));
         }
+        self.processes.insert_all(started);
         for [old, new] in new.listeners.differences(&old.listeners) {
             let Some((key, _)) = old.or(new) else { continue };
             let door = (key.netns, key.protocol, key.port);
@@ -66,18 +75,20 @@ impl HostIndex {
             }
             changed(Input::NamespacePort(door));
         }
-        for flows in new.flows.differences(&old.flows) {
-            let [old, new] = flows.map(|flow| flow.map(entries_of).unwrap_or_default());
+        let mut accepted = Vec::new();
+        for versions in flows {
+            let [old, new] = versions.map(|flow| flow.map(entries_of).unwrap_or_default());
             if old == new {
                 continue;
             }
             old.iter().flatten().for_each(|(key, _)| _ = self.incoming.remove(key));
-            new.iter().flatten().for_each(|entry| self.incoming.insert(*entry));
+            accepted.extend(new.into_iter().flatten());
             for ((port, protocol, netns, _), _) in [old, new].into_iter().flatten().flatten() {
                 changed(Input::NamespacePort((netns, protocol, port)));
                 changed(Input::Port(protocol, port));
             }
         }
+        self.incoming.insert_all(accepted);
     }
 
     pub(crate) fn processes_in(&self, container: &ContainerId) -> impl Iterator<Item = ProcessId> {

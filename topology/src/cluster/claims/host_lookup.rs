@@ -1,10 +1,10 @@
-//! The only way in which the resolution of a flow reads a host. It logs each read of a part that changes on its own.
+//! The only way in which the resolution of a flow reads a host.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::host_index::IncomingFlow;
-use super::{AddressClaims, Endpoint, NamespacePort};
+use super::{AddressClaims, Endpoint, NamespacePort, PublishedPort};
 use crate::cluster::HostEntry;
 use crate::cluster::resolve::{Input, InputLog};
 use crate::model::fact::{Flow, FlowOwner, Host, Listener, Namespace, Process, Protocol, RemoteName, UnixListener};
@@ -13,8 +13,9 @@ use crate::model::shared_map::SharedMap;
 
 /// Reads the facts and the claims of one host.
 ///
-/// Reads of the claims and of [the setup](crate::model::graph::HostGraph::has_same_setup) are not logged. If they change, all flows
-/// of the host are resolved again, and all flows that have looked up one of its addresses.
+/// Direct reads of [`Self::claims`] and of a namespace are not logged. They may concern only the host itself, the namespace and the
+/// container of the flow, the target of a published port, and an address that the flow has or has looked up in the cluster. `HostChange`
+/// finds the flows that these can affect.
 #[derive(Clone, Copy)]
 pub(crate) struct HostLookup<'a> {
     pub(crate) peer: &'a HostId,
@@ -34,6 +35,15 @@ impl<'a> HostLookup<'a> {
 
     pub(crate) fn namespace(self, netns: Netns) -> Option<&'a Namespace> {
         self.entry.graph.namespaces.get(&netns).map(AsRef::as_ref)
+    }
+
+    /// [`AddressClaims::has`] for any address.
+    pub(crate) fn has(self, address: IpAddr) -> bool {
+        self.read(Input::Address(address)).claims.has(address)
+    }
+
+    pub(super) fn publication(self, protocol: Protocol, to: IpAddr, port: u16) -> Option<&'a PublishedPort> {
+        self.read(Input::Published(protocol, port)).claims.publication(protocol, to, port)
     }
 
     pub(crate) fn names(self, address: IpAddr) -> Option<&'a RemoteName> {
@@ -71,12 +81,20 @@ impl<'a> HostLookup<'a> {
         self.read(Input::Process(process.parent)).graph.process(process.parent)
     }
 
+    /// [`Self::owner`] of the flow that is being resolved. A process is not logged, because the keys of its flows begin with it.
+    pub(crate) fn local_end(self, flow: &Flow) -> Option<Endpoint> {
+        let log = self.log.filter(|_| !matches!(flow.key.owner, FlowOwner::Process(_)));
+        Self { log, ..self }.owner(flow.key.owner)
+    }
+
     /// The endpoint at the local end of a flow.
     pub(crate) fn owner(self, owner: FlowOwner) -> Option<Endpoint> {
         match owner {
             FlowOwner::Process(id) => self.process(id),
             FlowOwner::Netns(netns) if self.claims.is_host_netns(netns) => Some(Endpoint::Host(self.peer.clone())),
-            FlowOwner::Netns(netns) => self.container(self.claims.namespace_owners.get(&netns)?),
+            FlowOwner::Netns(netns) => {
+                self.container(self.read(Input::Namespace(netns)).claims.namespace_owners.get(&netns)?)
+            }
             FlowOwner::Forwarded(_) => None,
         }
     }

@@ -144,7 +144,7 @@ impl HostLookup<'_> {
         if self.claims.namespace_addresses.contains_key(&to) {
             return self.behind_home(protocol, to, port, from);
         }
-        if let Some(published) = self.claims.publication(protocol, to, port) {
+        if let Some(published) = self.publication(protocol, to, port) {
             // Behind docker-proxy or masquerade, the container sees all clients at the bridge's address. So it is
             // unknown which connections belong to this client, and the connections of all clients are searched. If one
             // process accepted all these connections, this process is the server.

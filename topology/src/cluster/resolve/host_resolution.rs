@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::dependencies::{Input, InputLog, Inputs, OutdatedFlows};
+use super::dependencies::{Input, InputLog, Inputs};
 use super::{AddressIndex, ClusterLookup, Edge, EdgeMap, FlowResolver};
 use crate::cluster::claims::HostLookup;
 use crate::cluster::{Cluster, HostEntry};
@@ -19,22 +19,21 @@ pub(crate) struct HostResolution {
 
 impl HostResolution {
     /// Reads no edges of other hosts, so the hosts can be resolved in any order.
-    pub(crate) fn of(entry: &HostEntry, outdated: &OutdatedFlows, cluster: &Cluster, index: &AddressIndex) -> Self {
-        let flows = &entry.graph.flows;
+    pub(crate) fn of(entry: &HostEntry, outdated: &[FlowKey], cluster: &Cluster, index: &AddressIndex) -> Self {
         let log = &InputLog::default();
         let mut resolver =
             FlowResolver::new(HostLookup::new(entry, Some(log)), ClusterLookup::new(cluster, index, log));
-        let mut next =
-            Self { edges: entry.edges.clone(), confirming_edges: entry.confirming_edges.clone(), inputs: Vec::new() };
-        let mut current = Vec::from_iter(flows.values().take_while(|_| outdated.all));
-        for key in &outdated.keys {
-            match flows.get(key) {
-                Some(flow) => current.extend((!outdated.all).then_some(flow)),
-                None => next.store(*key, None, Inputs::new()),
-            }
-        }
+        let mut next = Self {
+            edges: entry.edges.clone(),
+            confirming_edges: entry.confirming_edges.clone(),
+            inputs: Vec::with_capacity(outdated.len()),
+        };
         let mut marked = Vec::new();
-        for flow in current {
+        for key in outdated {
+            let Some(flow) = entry.graph.flows.get(key) else {
+                next.store(*key, None, Inputs::new());
+                continue;
+            };
             match resolver.edge_of(flow) {
                 Some((false, edge)) if flow.remote_has_left && flow.key.direction == Direction::Outgoing => {
                     marked.push((flow, edge, log.take()));

@@ -30,11 +30,6 @@ impl HostGraph {
         keys
     }
 
-    /// Whether the facts are the same that describe the machine and its networks.
-    pub(crate) fn has_same_setup(&self, other: &Self) -> bool {
-        self.host == other.host && self.namespaces == other.namespaces && self.members == other.members
-    }
-
     /// A copy of the fact with this key. `None` for the summary, because it is not part of the graph.
     #[must_use]
     pub fn fact(&self, key: &FactKey) -> Option<Fact> {
