@@ -8,8 +8,8 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
-    Container, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener, ListenerKey, Namespace,
-    Port, Process, Protocol, RemoteName, Symptom, SymptomEndpoint, SymptomKind,
+    Container, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener,
+    ListenerKey, Namespace, Port, Process, Protocol, RemoteName, Symptom, SymptomEndpoint, SymptomKind,
 };
 use topology::model::graph::FactChange;
 use topology::model::services::{RulePattern, ServiceRule};
@@ -114,31 +114,34 @@ fn container(mix: Mix) -> impl Strategy<Value = Fact> {
     let labels = (prop::bool::weighted(mix.pods), pod_labels()).prop_map(|(is_in_pod, labels)| {
         labels.into_iter().filter(|_| is_in_pod).map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
     });
-    (1..NAMESPACES, address(mix, INSIDE), port, any::<bool>(), labels).prop_map(
-        |(number, address, port, has_pid, labels)| {
+    (1..NAMESPACES, address(mix, INSIDE), port, any::<bool>(), labels, seldom(Just(ContainerState::Exited(0))))
+        .prop_map(|(number, address, port, has_pid, labels, ended)| {
             Fact::Container(Container {
                 networks: [("bridge".into(), vec![address])].into(),
                 ports: vec![port],
+                state: ended.unwrap_or(ContainerState::Running),
                 init_pid: has_pid.then_some(number.into()),
                 labels,
                 ..Container::new(container_id(number))
             })
-        },
-    )
+        })
 }
 
 fn process(mix: Mix) -> impl Strategy<Value = Fact> {
-    (0..PROCESSES, 0..PROCESSES, seldom(address(mix, INSIDE))).prop_map(|(number, parent, proxy_to)| {
-        let proxy = |to| format!("-proto tcp -host-ip 0.0.0.0 -host-port 8080 -container-ip {to} -container-port 80");
-        Fact::Process(Process {
-            name: if proxy_to.is_some() { "docker-proxy" } else { "app" }.into(),
-            command_line: proxy_to.map(proxy).unwrap_or_default(),
-            parent: parent.into(),
-            container: (number % NAMESPACES > 0).then(|| container_id(number % NAMESPACES)),
-            netns: Some(netns_of(number)),
-            ..Process::new(process_id(number))
-        })
-    })
+    (0..PROCESSES, 0..PROCESSES, seldom(address(mix, INSIDE)), seldom(0..NAMESPACES)).prop_map(
+        |(number, parent, proxy_to, shared)| {
+            let proxy =
+                |to| format!("-proto tcp -host-ip 0.0.0.0 -host-port 8080 -container-ip {to} -container-port 80");
+            Fact::Process(Process {
+                name: if proxy_to.is_some() { "docker-proxy" } else { "app" }.into(),
+                command_line: proxy_to.map(proxy).unwrap_or_default(),
+                parent: parent.into(),
+                container: (number % NAMESPACES > 0).then(|| container_id(number % NAMESPACES)),
+                netns: Some(netns_of(shared.unwrap_or(number))),
+                ..Process::new(process_id(number))
+            })
+        },
+    )
 }
 
 fn listener(mix: Mix) -> impl Strategy<Value = Fact> {
@@ -273,7 +276,7 @@ type OnHost<T> = (u8, T);
 /// The first facts, and then the steps.
 fn history(mix: Mix) -> impl Strategy<Value = (Vec<OnHost<Fact>>, Vec<Vec<OnHost<Change>>>)> {
     let first_fact = fact(mix).prop_filter("no host", |fact| !matches!(fact, Fact::Host(_)));
-    let step = prop::collection::vec((0..HOSTS, change(mix)), 1..3);
+    let step = prop::collection::vec((0..HOSTS, change(mix)), 1..5);
     (prop::collection::vec((0..HOSTS, first_fact), 0..300), prop::collection::vec(step, 1..40))
 }
 
