@@ -38,7 +38,11 @@ fn main() -> ExitCode {
         }
         ["--against", program] => compare_with(Path::new(program)),
         ["--row", name] => serve_row(name),
-        _ => Err(USAGE.to_owned()),
+        ["--help" | "-h"] => {
+            println!("{USAGE}");
+            Ok(())
+        }
+        _ => Err(format!("unknown arguments: {}\n{USAGE}", arguments.join(" "))),
     };
     result.inspect_err(|error| eprintln!("{error}")).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
 }

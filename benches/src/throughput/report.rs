@@ -95,21 +95,18 @@ pub fn json(results: &[ScenarioResult], views: Duration) -> Value {
 /// The main results in three lines. `results` must have all scenarios.
 #[must_use]
 pub fn summary(results: &[ScenarioResult]) -> String {
-    let peer = |scenario: Scenario| results.iter().find(|row| row.name == scenario.name()).expect("all scenarios").peer;
-    let [usual, large] = [Scenario::Labs, Scenario::Change { hosts: HOSTS }]
-        .map(|row| (peer(row).time.as_secs_f64().recip() / 100.0).round() * 100.0);
-    let join = peer(Scenario::Join { hosts: 1000, reports: 1 });
-    let ratios = || {
-        results.iter().map(|ScenarioResult { stores: [scope, crdts, _], .. }| crdts.time.div_duration_f64(scope.time))
-    };
+    let row = |scenario: Scenario| results.iter().find(|row| row.name == scenario.name()).expect("all scenarios");
+    let changes = [Scenario::Labs, Scenario::Change { hosts: HOSTS }].map(row);
+    let [real, synthetic] = changes.map(|row| (row.peer.time.as_secs_f64().recip() / 100.0).round() * 100.0);
+    let [real_ratio, synthetic_ratio] =
+        changes.map(|ScenarioResult { stores: [scope, crdts, _], .. }| crdts.time.div_duration_f64(scope.time));
+    let join = row(Scenario::Join { hosts: 1000, reports: 1 }).peer;
     format!(
-        "One core verifies, merges and maps {usual} changes of real applications per second, or {large} large ones.\n\
-         A new peer has the map of 1,000 hosts after {} (CPU time: {}).\n\
-         The merge alone is {:.1} to {:.1} times as fast as crdts::Map, the general map of the crate crdts.",
+        "One core puts {real} signed changes of real applications per second on the map, or {synthetic} bigger synthetic ones.\n\
+         A new peer computes the map of 1,000 synthetic hosts in {} (CPU time: {}), without the network.\n\
+         The merge alone is {real_ratio:.1} times as fast as the general crdts::Map for these real changes, and {synthetic_ratio:.1} times for the synthetic ones.",
         time(join.time),
         time(join.cpu_time.unwrap_or_default()),
-        ratios().fold(f64::INFINITY, f64::min),
-        ratios().fold(0.0, f64::max),
     )
 }
 
@@ -134,7 +131,7 @@ pub fn tables(results: &[ScenarioResult]) -> String {
     );
     let peer = table(
         "2. The whole way from received frames to the map, and the time of each stage",
-        &[&["received", "per host", "keys/s", "time"], &Stage::ALL.map(Stage::name)[..]].concat(),
+        &[&["received", "heap/host", "keys/s", "time"], &Stage::ALL.map(Stage::name)[..]].concat(),
         &|row| {
             let totals = [
                 bytes(row.size.received_bytes),
