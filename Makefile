@@ -351,7 +351,9 @@ generate: $(PAGE) ## regenerate the OpenAPI document, and the parts of the docum
 .PHONY: pictures
 pictures: ## take the pictures of the README and the guides again, from real containers and from demos
 	$(MAKE) --no-print-directory e2e NAME="shop::the_map history::the_page_shows"
-	cp $(TARGET)/e2e/outage.png $(TARGET)/e2e/changes.png docs/images
+	$(MAKE) --no-print-directory test-labs LAB=shop
+	cp $(TARGET)/e2e/views-shop-outage-light-1440.png docs/images/outage.png
+	cp $(TARGET)/e2e/changes.png docs/images
 	cp $(TARGET)/e2e/history-compare.png docs/images/compare.png
 	cd $(WEB) && SCOPE_BIN=$(abspath $(TARGET))/debug/scope node e2e/pictures.mjs ../../docs/images
 

@@ -85,7 +85,6 @@ fn the_map_of_a_shop_is_readable_and_responds_to_queries() {
         let edges = &problems["problems"][0]["edges"];
         ensure(edges.as_array().is_some_and(|all| all.len() == 3), || problems.to_string())
     });
-    // `make pictures` copies this picture to the README.
     browser::run(browser::script("live-outage.mjs").arg(api.url()).arg(picture("outage.png")));
 }
 
