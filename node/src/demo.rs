@@ -45,7 +45,7 @@ pub struct DemoConfig {
     pub skipped_s: u32,
 }
 
-/// What the page shows of a demo. The channels replace those of the hub.
+/// The data of a demo for the page. The channels replace those of the hub.
 pub(crate) struct DemoChannels {
     pub(crate) cluster: watch::Receiver<Cluster>,
     pub(crate) peers: watch::Receiver<Arc<MeshReport>>,

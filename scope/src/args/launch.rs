@@ -181,7 +181,7 @@ pub(crate) struct LaunchArgs {
     pub(crate) demo: Option<u32>,
 
     /// For tests and pictures: begin the demo this many seconds later
-    #[arg(long, value_name = "SECONDS", hide = true, requires = "demo")]
+    #[arg(long, env = "SCOPE_DEMO_SKIP", value_name = "SECONDS", hide = true, requires = "demo")]
     pub(crate) demo_skip: Option<u32>,
 
     /// Format of the log on standard error

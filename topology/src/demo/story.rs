@@ -1,4 +1,4 @@
-//! What happens to the first shop of a demo. The story repeats every half hour, so a new demo has its second half as its past.
+//! The story of the first shop of a demo. It repeats every half hour, so a new demo has its second half as its past.
 
 use std::ops::Range;
 

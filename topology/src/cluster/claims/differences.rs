@@ -1,4 +1,4 @@
-//! What the start or the end of a container changes in the claims of its host.
+//! Finds the claims of a host that change when a container starts or ends.
 
 use std::hash::Hash;
 use std::net::IpAddr;
