@@ -4,22 +4,24 @@
 
 pub mod aggregates;
 pub(crate) mod claims;
+mod flow_index;
 mod host_change;
 pub mod objects;
 pub mod resolve;
 pub(crate) mod threads;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
 use foldhash::HashMap;
 
 use crate::cluster::aggregates::InternetAddresses;
 use crate::cluster::claims::{AddressClaims, HostIndex};
-use crate::cluster::resolve::{AddressIndex, Dependencies, EdgeMap, HostEdges, HostResolution, InputId, Relation};
+use crate::cluster::resolve::{AddressIndex, EdgeMap, HostEdges, HostResolution, Relation};
 use crate::cluster::threads::Threads;
 use crate::model::clock_offset::ClockOffset;
-use crate::model::fact::Fact;
+use crate::model::fact::{Fact, FlowKey, FlowOwner};
 use crate::model::graph::{FactChange, HostGraph};
 use crate::model::id::{HostId, Timestamp};
 use crate::model::key::FactKey;
@@ -27,6 +29,7 @@ use crate::model::liveness::HostLiveness;
 use crate::model::metrics::{HostMetrics, MetricBlock, MetricHistory, MetricSummary};
 use crate::model::services::{self, RejectedHostRules, RejectedRule, RuleCheckResults, ServiceCatalog, ServiceRule};
 use crate::model::shared_map::SharedMap;
+use flow_index::FlowIndex;
 use host_change::HostChange;
 use objects::ObjectSets;
 
@@ -198,7 +201,11 @@ pub struct ClusterWriter {
     index: AddressIndex,
     /// The facts of each host at the last call of [`Self::cluster`].
     resolved: HashMap<HostId, Arc<HostGraph>>,
-    dependencies: Dependencies,
+    flows: FlowIndex,
+    /// The flows that must be resolved again. They can have been removed.
+    outdated: BTreeMap<HostId, Vec<FlowKey>>,
+    /// See [`HostResolution::dependent_flows`].
+    dependent_flows: HashMap<HostId, Vec<FlowKey>>,
     /// Service rules by host. `rules_in_use` is a selection from these rules. The cluster has the compiled selection.
     rules: BTreeMap<HostId, Arc<Vec<ServiceRule>>>,
     rules_in_use: Vec<ServiceRule>,
@@ -208,8 +215,6 @@ pub struct ClusterWriter {
     are_rules_outdated: bool,
     /// Whether the rules in use or the networks of the cluster changed.
     are_all_flows_outdated: bool,
-    /// The inputs that have changed since the last call of [`Self::cluster`].
-    changed_inputs: BTreeSet<InputId>,
     /// Hosts whose facts differ from those in `resolved`.
     changed_hosts: BTreeSet<HostId>,
     /// Liveness of all silent hosts, including hosts without facts.
@@ -246,11 +251,27 @@ impl ClusterWriter {
             self.rebuild_services();
         }
         if std::mem::take(&mut self.are_all_flows_outdated) {
-            self.cluster
-                .hosts()
-                .for_each(|(peer, host)| self.dependencies.outdate(peer, host.graph.flows.keys().copied()));
+            for (peer, host) in self.cluster.hosts() {
+                self.outdated.entry(peer.clone()).or_default().extend(host.graph.flows.keys());
+            }
         }
-        self.dependencies.changed(std::mem::take(&mut self.changed_inputs));
+    }
+
+    /// Outdates the flows that look up one of these addresses.
+    fn outdate_addresses(&mut self, addresses: impl IntoIterator<Item = IpAddr>) {
+        self.outdate(addresses.into_iter().flat_map(|address| self.flows.at(address)).cloned().collect());
+    }
+
+    /// Outdates flows from the index. The clients of a forwarded flow depend on its server too, so they are outdated with it.
+    fn outdate(&mut self, mut flows: Vec<(HostId, FlowKey)>) {
+        let forwarded = flows.iter().filter(|(_, key)| matches!(key.owner, FlowOwner::Forwarded(_)));
+        let dialled = forwarded.filter_map(|(host, key)| self.cluster.host(host)?.graph.flows.get(key)?.via);
+        for via in BTreeSet::from_iter(dialled) {
+            flows.extend(self.flows.at(via.ip().to_canonical()).filter(|(_, key)| key.port == via.port()).cloned());
+        }
+        for (host, key) in flows {
+            self.outdated.entry(host).or_default().push(key);
+        }
     }
 
     /// Sets the present time. Only a writer that knows it keeps the objects that their watcher has withdrawn, see [`objects`]. Returns
@@ -332,7 +353,7 @@ impl ClusterWriter {
         let is_news = self.index.set_silent(peer, !life.is_live());
         let Some(entry) = self.cluster.hosts.get(peer).filter(|entry| entry.life != life) else { return };
         if is_news {
-            self.changed_inputs.extend(self.index.contested(&entry.claims).into_iter().map(InputId::address));
+            self.outdate_addresses(self.index.contested(&entry.claims));
         }
         let Some(entry) = self.cluster.hosts.get_mut(peer).map(Arc::make_mut) else { return };
         entry.life = life;
@@ -362,9 +383,11 @@ impl ClusterWriter {
         self.changed_hosts.remove(peer);
         self.watchers.remove(peer);
         self.replace_claims(peer, &entry.claims, &AddressClaims::default());
-        self.changed_inputs.extend(entry.claims.indexed_addresses().map(InputId::address));
-        let resolved = self.resolved.remove(peer);
-        self.dependencies.forget(peer, resolved.iter().flat_map(|graph| graph.flows.keys().copied()));
+        if let Some(resolved) = self.resolved.remove(peer) {
+            self.flows.update(peer, None, resolved.flows.keys());
+        }
+        self.dependent_flows.remove(peer);
+        self.outdate_addresses(entry.claims.indexed_addresses());
         self.take_rules(peer);
     }
 
@@ -405,14 +428,18 @@ impl ClusterWriter {
         for (peer, change) in
             self.cluster.threads.map(tasks, |(old, entry)| (old.peer.clone(), HostChange::of(&old, &entry)))
         {
-            let HostChange { claims, index, inputs, flows } = change;
-            self.entry(&peer).index = index;
-            if let Some(new) = claims {
-                let old = std::mem::replace(&mut self.entry(&peer).claims, new.clone());
-                self.replace_claims(&peer, &old, &new);
+            self.outdate(change.remote_flows(&self.flows, &self.cluster));
+            let HostChange { claims, index, flows, .. } = change;
+            let entry = self.entry(&peer);
+            entry.index = index;
+            let old = std::mem::replace(&mut entry.claims, claims.clone());
+            if !Arc::ptr_eq(&old, &claims) {
+                self.replace_claims(&peer, &old, &claims);
             }
-            self.dependencies.outdate(&peer, flows);
-            self.changed_inputs.extend(inputs);
+            if !flows.is_empty() {
+                self.flows.update(&peer, self.cluster.host(&peer), flows.iter());
+                self.outdated.entry(peer.clone()).or_default().extend(flows);
+            }
             self.take_rules(&peer);
         }
     }
@@ -456,12 +483,15 @@ impl ClusterWriter {
 
     /// Resolves the outdated flows of up to [`RESOLVED_AT_ONCE`] hosts. Returns whether there were any.
     fn resolve_some(&mut self) -> bool {
-        let outdated = Vec::from_iter(std::iter::from_fn(|| self.dependencies.pop_outdated()).take(RESOLVED_AT_ONCE));
+        let mut outdated = Vec::from_iter(std::iter::from_fn(|| self.outdated.pop_first()).take(RESOLVED_AT_ONCE));
+        for (peer, flows) in &mut outdated {
+            flows.extend(self.dependent_flows.remove(peer).unwrap_or_default());
+        }
         let cluster = &self.cluster;
         let index = &self.index;
         let has_work = !outdated.is_empty();
         let resolve = |(peer, flows): (HostId, Vec<_>)| {
-            Some((HostResolution::of(cluster.host(&peer)?, &flows, cluster, index), peer))
+            Some((HostResolution::of(cluster.host(&peer)?, flows, cluster, index), peer))
         };
         for (resolution, peer) in cluster.threads.map(outdated, resolve).flatten().collect::<Vec<_>>() {
             self.store_resolution(&peer, resolution);
@@ -469,9 +499,10 @@ impl ClusterWriter {
         has_work
     }
 
-    /// Stores the edges of a host and their inputs. The version of the host's entry grows if its edges changed.
-    fn store_resolution(&mut self, peer: &HostId, HostResolution { edges, confirming_edges, inputs }: HostResolution) {
-        inputs.into_iter().for_each(|(flow, inputs)| self.dependencies.set_inputs(peer, flow, inputs));
+    /// Stores the edges of a host. The version of the host's entry grows if its edges changed.
+    fn store_resolution(&mut self, peer: &HostId, resolution: HostResolution) {
+        let HostResolution { edges, confirming_edges, dependent_flows } = resolution;
+        self.dependent_flows.insert(peer.clone(), dependent_flows);
         let is_same = |old: &HostEntry| {
             old.edges.is_shared_with(&edges) && old.confirming_edges.is_shared_with(&confirming_edges)
         };
@@ -519,8 +550,6 @@ mod tests {
 
         writer.apply(&host, [FactChange::put(container(2))]);
         writer.outdate_flows();
-        let (_, flows) = writer.dependencies.pop_outdated().expect("an outdated flow");
-        // Two inputs can have the same hash.
-        assert!(flows.contains(&flow_to(2)) && flows.len() < 5, "{flows:?}");
+        assert_eq!(BTreeSet::from_iter(&writer.outdated[&host]), [&flow_to(2)].into());
     }
 }

@@ -8,7 +8,7 @@
 //! as the server.
 //!
 //! [`AddressClaims`] has the addresses, which change when a container starts or stops. [`HostIndex`] has the listeners and the incoming
-//! flows, which change all the time. [`HostLookup`] reads both.
+//! flows, which change all the time.
 
 mod differences;
 mod endpoint;
@@ -19,20 +19,19 @@ mod published_ports;
 mod servers;
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use foldhash::{HashMap, HashSet};
 
 use crate::model::address::{self, IpNetwork};
-use crate::model::fact::{Flow, Protocol};
+use crate::model::fact::{Flow, FlowOwner, Protocol};
 use crate::model::id::{ClusterId, ContainerId, Netns, ProcessId};
 
 pub(crate) use differences::ClaimDifferences;
 pub use endpoint::Endpoint;
 pub(crate) use host_index::HostIndex;
-pub(crate) use host_lookup::HostLookup;
 use published_ports::PublishedPort;
-pub(crate) use servers::{ClientAddressFilter, ResolvedServer, SERVERS_MAX};
+pub(crate) use servers::{ClientAddressFilter, GENERATIONS_MAX, ResolvedServer, SERVERS_MAX};
 
 /// A port of a network namespace, where connections end.
 pub(crate) type NamespacePort = (Netns, Protocol, u16);
@@ -112,11 +111,41 @@ impl AddressClaims {
         matches!(endpoint, Endpoint::Process { process, .. } if endpoint::is_docker_proxy(process, self.netns))
     }
 
-    /// Addresses of this host, its containers and its namespaces, without duplicates. Addresses that are valid only on
-    /// one link are left out.
-    pub(crate) fn all_addresses(&self) -> impl Iterator<Item = IpAddr> {
+    /// Whether a docker-proxy owns a flow of this host.
+    pub(crate) fn is_of_proxy(&self, flow: &Flow) -> bool {
+        matches!(flow.key.owner, FlowOwner::Process(id) if self.proxies.contains(&id))
+    }
+
+    /// Addresses of this host, its containers and its namespaces, without duplicates.
+    pub(crate) fn own_addresses(&self) -> impl Iterator<Item = IpAddr> {
         let inside = self.namespace_addresses.keys().filter(|address| !self.addresses.contains(*address));
-        self.addresses.iter().chain(inside).copied().filter(|address| !address::is_link_scoped(*address))
+        self.addresses.iter().chain(inside).copied()
+    }
+
+    /// [`Self::own_addresses`] without those that are valid only on one link.
+    pub(crate) fn all_addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.own_addresses().filter(|address| !address::is_link_scoped(*address))
+    }
+
+    /// The addresses that lead to these containers.
+    pub(crate) fn addresses_of(&self, containers: &HashSet<ContainerId>) -> impl Iterator<Item = IpAddr> {
+        let is_selected = |home: &AddressTarget| home.container.as_ref().is_some_and(|id| containers.contains(id));
+        self.namespace_addresses.iter().filter_map(move |(address, home)| is_selected(home).then_some(*address))
+    }
+
+    /// The namespaces that these containers own.
+    pub(crate) fn namespaces_of(&self, containers: &HashSet<ContainerId>) -> impl Iterator<Item = Netns> {
+        self.namespace_owners.iter().filter_map(|(netns, owner)| containers.contains(owner).then_some(*netns))
+    }
+
+    /// The namespace of the container that has an address. Connections to all other addresses can end in any namespace.
+    pub(crate) fn netns_at(&self, address: IpAddr) -> Option<Netns> {
+        self.namespace_addresses.get(&address).filter(|home| home.container.is_some())?.netns
+    }
+
+    /// Each published port, and where it leads.
+    pub(crate) fn published_ports(&self) -> impl Iterator<Item = (u16, SocketAddr)> {
+        self.published.iter().map(|((_, port), to)| (*port, (to.container, to.container_port).into()))
     }
 
     /// All addresses under which the index of the cluster knows this host.

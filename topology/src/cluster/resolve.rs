@@ -48,36 +48,31 @@
 //!   server. Then the edges lead to the servers' host.
 
 mod address_index;
-mod cluster_lookup;
 mod confirmations;
-mod dependencies;
 mod flow_endpoints;
 mod host_resolution;
 mod owner_changes;
 mod relation;
 
-use std::cell::OnceCell;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use foldhash::HashMap;
 
 pub(crate) use address_index::{AddressIndex, NetworkCounts};
-pub(crate) use dependencies::{Dependencies, Input, InputId, InputLog};
 pub(crate) use host_resolution::HostResolution;
 pub use owner_changes::RemoteWatch;
 pub use relation::{FlowRef, Relation};
 pub(crate) use relation::{HostEdges, relations};
 
-use crate::cluster::aggregates;
-use crate::cluster::claims::{self, ClientAddressFilter, Endpoint, HostLookup, ResolvedServer};
+use crate::cluster::claims::{self, ClientAddressFilter, Endpoint, ResolvedServer};
+use crate::cluster::{Cluster, HostEntry, aggregates};
 use crate::model::address;
 use crate::model::fact::{Direction, Flow, FlowKey, FlowOwner, InterfaceAddress, Protocol};
 use crate::model::id::{ContainerId, HostId, Netns, ProcessId};
 use crate::model::services::Service;
 use crate::model::shared_map::{MapEntry, SharedMap};
 use address_index::AddressHolder;
-use cluster_lookup::ClusterLookup;
 use owner_changes::may_be_older;
 
 /// The ports of DNS, and of DNS over TLS.
@@ -149,14 +144,17 @@ impl MapEntry for Arc<Edge> {
 
 /// Resolves flows of one host.
 struct FlowResolver<'a> {
-    own: HostLookup<'a>,
-    around: ClusterLookup<'a>,
+    own: &'a HostEntry,
+    cluster: &'a Cluster,
+    index: &'a AddressIndex,
     /// The client of each target, or `None` if the target has several clients. Computed on first use, because few hosts
     /// need it.
-    clients: OnceCell<HashMap<FlowTarget, Option<ClientIdentity>>>,
+    clients: Option<HashMap<FlowTarget, Option<ClientIdentity>>>,
+    /// See [`HostResolution::dependent_flows`].
+    dependent_flows: Vec<FlowKey>,
     /// A cache, because many flows have the same remote address. For each address, its host. `None` if the address
     /// means another machine there, see [`claims::AddressClaims::agrees_on`].
-    agreeing: HashMap<IpAddr, Option<HostLookup<'a>>>,
+    agreeing: HashMap<IpAddr, Option<&'a HostEntry>>,
     /// Whether [`FoundServer::reported_at`] is filled. Only hosts with marked flows need it.
     lists_reports: bool,
 }
@@ -198,9 +196,9 @@ fn runs_in(client: &Endpoint) -> ClientIdentity {
     }
 }
 
-fn clients(flows: &SharedMap<Flow>, own: HostLookup<'_>) -> HashMap<FlowTarget, Option<ClientIdentity>> {
+fn clients(own: &HostEntry) -> HashMap<FlowTarget, Option<ClientIdentity>> {
     let mut clients = HashMap::default();
-    for flow in flows.values().filter(|flow| flow.key.direction == Direction::Outgoing) {
+    for flow in own.graph.flows.values().filter(|flow| flow.key.direction == Direction::Outgoing) {
         let Some(client) = own.owner(flow.key.owner).map(|client| runs_in(&client)) else { continue };
         let known = clients.entry(target(flow)).or_insert_with(|| Some(client.clone()));
         if known.as_ref() != Some(&client) {
@@ -211,27 +209,35 @@ fn clients(flows: &SharedMap<Flow>, own: HostLookup<'_>) -> HashMap<FlowTarget, 
 }
 
 impl<'a> FlowResolver<'a> {
-    fn new(own: HostLookup<'a>, around: ClusterLookup<'a>) -> Self {
-        Self { own, around, clients: OnceCell::new(), agreeing: HashMap::default(), lists_reports: false }
+    fn new(own: &'a HostEntry, cluster: &'a Cluster, index: &'a AddressIndex) -> Self {
+        Self {
+            own,
+            cluster,
+            index,
+            clients: None,
+            dependent_flows: Vec::new(),
+            agreeing: HashMap::default(),
+            lists_reports: false,
+        }
     }
 
     /// Returns whether the flow may be older than its remote endpoint, and the edge.
     fn edge_of(&mut self, flow: &Flow) -> Option<(bool, Edge)> {
         match flow.key.direction {
             Direction::Outgoing if flow.key.protocol == Protocol::Unix => {
-                let server = self.own.process(self.own.unix_listener(flow.key.remote)?.owner)?;
-                Some((false, Edge::of(flow, self.own.local_end(flow)?, server, (None, 0))))
+                let server = self.own.process(self.own.graph.unix_listeners.get(&flow.key.remote)?.owner)?;
+                Some((false, Edge::of(flow, self.own.owner_of(flow)?, server, (None, 0))))
             }
             Direction::Outgoing => self.outgoing(flow),
             Direction::Incoming => {
-                self.incoming(flow).map(|edge| (may_be_older(flow, self.own.peer, &edge.client), edge))
+                self.incoming(flow).map(|edge| (may_be_older(flow, &self.own.graph.peer, &edge.client), edge))
             }
         }
     }
 
     /// Returns [`FoundServer::is_doubtful`] and the edge.
     fn outgoing(&mut self, flow: &Flow) -> Option<(bool, Edge)> {
-        let client = self.own.local_end(flow)?;
+        let client = self.own.owner_of(flow)?;
         if self.own.claims.is_docker_proxy(&client) {
             return None; // The edge comes from the client's connection to the published port.
         }
@@ -267,7 +273,7 @@ impl<'a> FlowResolver<'a> {
             AddressHolder::One(peer) => {
                 let host = self.host_that_agrees(peer, flow.netns, to)?;
                 // Connections from an address of the server's own host do not come from this client.
-                let from = |remote| own.claims.may_be_from(flow, client, remote) && !host.has(remote);
+                let from = |remote| own.claims.may_be_from(flow, client, remote) && !host.claims.has(remote);
                 let place = host.server_at_address(protocol, to, port, &from);
                 let servers = self.servers_of(host, place.as_ref(), flow, client, &from);
                 let on_host = || ResolvedServer { endpoint: Endpoint::Host(peer.clone()), netns: None, port };
@@ -279,9 +285,9 @@ impl<'a> FlowResolver<'a> {
         let service = match (&endpoint, DNS_PORTS.contains(&port)) {
             (Endpoint::Unknown { .. }, true) => Some(Service::dns_resolver(to)),
             // A recursive resolver asks thousands of servers in the Internet, so only the configured ones get a node there.
-            (Endpoint::Internet, true) => own.machine().resolvers.contains(&to).then(|| Service::dns_resolver(to)),
+            (Endpoint::Internet, true) => own.graph.host.resolvers.contains(&to).then(|| Service::dns_resolver(to)),
             (Endpoint::Internet, false) => {
-                own.names(to).and_then(|names| Service::unlisted(names.received_by(flow.netns)))
+                own.graph.names.get(&to).and_then(|names| Service::unlisted(names.received_by(flow.netns)))
             }
             _ => None,
         };
@@ -290,21 +296,20 @@ impl<'a> FlowResolver<'a> {
 
     /// Whether connections to `address` stay in the namespace `netns`, even if other namespaces have the address too.
     fn is_loopback_in(&self, netns: Netns, address: IpAddr) -> bool {
-        let namespace = || self.own.namespace(netns).filter(|_| !self.own.claims.is_host_netns(netns));
         let is_it = |network: &InterfaceAddress| network.address == address && network.is_on_loopback();
-        address.is_loopback() || namespace().is_some_and(|namespace| namespace.networks.iter().any(is_it))
+        address.is_loopback() || !self.own.claims.is_host_netns(netns) && self.own.interfaces(netns).iter().any(is_it)
     }
 
     /// A server in the cluster. `host` is its host.
     fn inside(
         &self,
         flow: &Flow,
-        host: HostLookup<'_>,
+        host: &HostEntry,
         (place, servers): (ResolvedServer, Box<[Endpoint]>),
         from: &ClientAddressFilter<'_>,
     ) -> FoundServer {
         let accepted = || host.accepted_from((place.netns, place.port), flow.key.protocol, from);
-        let may_be_older = may_be_older(flow, self.own.peer, &place.endpoint);
+        let may_be_older = may_be_older(flow, &self.own.graph.peer, &place.endpoint);
         let is_doubtful = may_be_older && servers.is_empty() && accepted().next().is_none();
         let mut reported_at = Vec::new();
         if self.lists_reports && may_be_older == flow.remote_has_left {
@@ -320,8 +325,8 @@ impl<'a> FlowResolver<'a> {
     /// The value for [`Edge::servers`]. Empty if it is unknown which client uses which server. This is the case if the
     /// servers are in several containers and the target has other clients on this host.
     fn servers_of(
-        &self,
-        host: HostLookup<'_>,
+        &mut self,
+        host: &HostEntry,
         place: Option<&ResolvedServer>,
         flow: &Flow,
         client: &Endpoint,
@@ -338,8 +343,8 @@ impl<'a> FlowResolver<'a> {
         if is_one_place {
             return servers;
         }
-        let flows = self.own.flows();
-        let clients = self.clients.get_or_init(|| clients(flows, self.own));
+        self.dependent_flows.push(flow.key);
+        let clients = self.clients.get_or_insert_with(|| clients(self.own));
         let is_alone = clients.get(&target(flow)).is_none_or(|known| *known == Some(runs_in(client)));
         if is_alone { servers } else { Box::default() }
     }
@@ -349,10 +354,10 @@ impl<'a> FlowResolver<'a> {
         let protocol = flow.key.protocol;
         let to = server.ip();
         let port = server.port();
-        let host = match self.own.has(to) {
+        let host = match self.own.claims.has(to) {
             true => self.own,
             false => match self.holder(to) {
-                AddressHolder::One(peer) => self.around.host(peer)?,
+                AddressHolder::One(peer) => self.cluster.host(peer)?,
                 AddressHolder::Several | AddressHolder::Nobody => return None,
             },
         };
@@ -362,16 +367,16 @@ impl<'a> FlowResolver<'a> {
     fn incoming(&mut self, flow: &Flow) -> Option<Edge> {
         let server = match flow.key.owner {
             FlowOwner::Forwarded(server) => self.forwarded_server(flow, (server, flow.key.port).into())?,
-            _ => self.own.local_end(flow)?,
+            _ => self.own.owner_of(flow)?,
         };
         let from = flow.key.remote.to_canonical();
         if self.is_loopback_in(flow.netns, from) {
             return None; // The client is in the same namespace, and the edge comes from its own flow.
         }
         let client = self.client_at_address(flow.netns, from)?;
-        if !self.own.claims.is_docker_proxy(&server) {
+        if !self.own.claims.is_of_proxy(flow) {
             let door = (flow.netns, flow.key.protocol, flow.key.port);
-            if client == Endpoint::Host(self.own.peer.clone()) && self.own.claims.proxied.contains(&door) {
+            if client == Endpoint::Host(self.own.graph.peer.clone()) && self.own.claims.proxied.contains(&door) {
                 // A docker-proxy forwarded these connections. The edge comes from the proxy's incoming flow or from the
                 // client's flow.
                 return None;
@@ -407,7 +412,7 @@ impl<'a> FlowResolver<'a> {
         if address::is_link_scoped(from) {
             return self.outside(from, None);
         }
-        match self.around.origin(from, self.own.claims.cluster.as_ref()) {
+        match self.index.origin(from, self.own.claims.cluster.as_ref()) {
             AddressHolder::One(peer) => Some(self.host_that_agrees(peer, netns, from)?.endpoint_at(from)),
             AddressHolder::Several => None,
             AddressHolder::Nobody => self.outside(from, None),
@@ -419,26 +424,16 @@ impl<'a> FlowResolver<'a> {
         if address::is_link_scoped(to) {
             return AddressHolder::Nobody;
         }
-        self.around.holder(to, self.own.claims.cluster.as_ref())
+        self.index.holder(to, self.own.claims.cluster.as_ref())
     }
 
     /// Another host, if `address` means the same machine there as in the namespace `netns` of this host.
-    fn host_that_agrees(&mut self, peer: &HostId, netns: Netns, address: IpAddr) -> Option<HostLookup<'a>> {
-        let find = || self.around.host(peer).filter(|host| self.own.claims.agrees_on(address, host.claims));
+    fn host_that_agrees(&mut self, peer: &HostId, netns: Netns, address: IpAddr) -> Option<&'a HostEntry> {
+        let find = || self.cluster.host(peer).filter(|host| self.own.claims.agrees_on(address, &host.claims));
         let host = (*self.agreeing.entry(address).or_insert_with(find))?;
-        let inside = self.own.namespace(netns);
-        for network in inside.iter().flat_map(|namespace| &namespace.networks) {
-            if !(network.contains(address) && network.has_neighbours()) {
-                continue;
-            }
-            // If the other host also has the namespace's own address, the two hosts have separate networks with the
-            // same range.
-            let own = network.address.to_canonical();
-            if host.has(own) {
-                return None;
-            }
-        }
-        Some(host)
+        // If the other host also has the namespace's own address, the two hosts have separate networks with the same range.
+        let is_separate = self.own.addresses_beside(netns, address).any(|own| host.claims.has(own));
+        (!is_separate).then_some(host)
     }
 
     /// The endpoint at an address that no host has. If the endpoint is a server, `client` is the network namespace of its
@@ -446,18 +441,18 @@ impl<'a> FlowResolver<'a> {
     /// looks up the server's name before it connects. A name that only another namespace received is not used, because
     /// a container can run a DNS server that returns false names.
     fn outside(&self, address: IpAddr, client: Option<Netns>) -> Option<Endpoint> {
-        let known = client.and_then(|netns| Some((netns, self.own.names(address)?)));
+        let known = client.and_then(|netns| Some((netns, self.own.graph.names.get(&address)?)));
         let received = known.into_iter().flat_map(|(netns, known)| known.received_by(netns));
         let reverse = known.and_then(|(_, known)| known.reverse.as_deref());
-        if let Some(service) = self.around.services().find_unambiguous(address, received, reverse) {
+        if let Some(service) = self.cluster.internet.services.find_unambiguous(address, received, reverse) {
             return Some(Endpoint::Service(service));
         }
-        if client.is_some() && self.around.is_translation_address(address) {
+        if client.is_some() && self.index.is_translation_address(address) {
             return None;
         }
-        if let Some((network, prefix)) = self.around.unknown_network(&self.own.claims.networks, address) {
+        if let Some((network, prefix)) = self.index.unknown_network(&self.own.claims.networks, address) {
             return Some(Endpoint::Unknown { network, prefix });
         }
-        (!self.around.is_local(address)).then_some(Endpoint::Internet)
+        (!self.index.is_local(address)).then_some(Endpoint::Internet)
     }
 }

@@ -8,11 +8,14 @@
 //! container s1 10.1.0.2 pod=shop/web-0 sandbox=yes cluster=one    of a pod, whose UID is its name
 //! process 20 nginx in web listen 80        listens on every address of its namespace
 //! process 30 curl                          in no container
+//! process 31 sh parent 30
 //! flow 30 -> 172.17.0.2:80                 outgoing
 //! flow 20:80 <- 172.17.0.1                 incoming
 //! flow net:web -> 172.17.0.9:80            the process is unknown, the namespace is known
 //! flow 30 -> 172.17.0.2:80 via 10.0.0.1:8080 as 172.17.0.1      `via`: the client connected to this address
 //!                                                               `as`: the server sees the client at this address
+//! flow fwd:10.0.0.3:80 <- 10.0.0.1 via 10.0.0.2:30080           forwarded to a server on another host
+//! flow 30 -> 10.0.0.2:80 remote left                            it has the mark `remote_has_left`
 //! process 40 dns at inner listen udp/53    in a namespace without a container; a `flow` line writes `53/udp`
 //! process 50 docker-proxy args -proto,tcp  commas stand for spaces
 //! namespace web 172.17.0.2/16              addresses of a namespace, with or without a container
@@ -223,6 +226,7 @@ impl Scribe {
                     process.netns = Some(self.netns[*value]);
                 }
                 "at" => process.netns = Some(self.namespace_of(value)),
+                "parent" => process.parent = value.parse().expect("a pid"),
                 "args" => process.command_line = value.replace(',', " "),
                 "listen" => self.listener(process.netns.expect("set above"), process.id, value),
                 other => panic!("unknown option {other}"),
@@ -255,6 +259,7 @@ impl Scribe {
         };
         let (owner, netns) = match owner.strip_prefix("net:") {
             Some(name) => (FlowOwner::Netns(self.netns[name]), self.netns[name]),
+            None if let Some(server) = owner.strip_prefix("fwd:") => (FlowOwner::Forwarded(address(server)), ROOT),
             None => {
                 let process = &self.processes[&owner.parse().expect("a pid")];
                 (FlowOwner::Process(process.id), process.netns.expect("every process in these texts has a namespace"))
@@ -266,6 +271,7 @@ impl Scribe {
         for pair in words[3..].chunks(2) {
             match *pair {
                 ["via", named] => flow.via = Some(named.parse().expect("address:port")),
+                ["remote", "left"] => flow.remote_has_left = true,
                 ["as", seen] => flow.masquerade = Some(address(seen)),
                 ref other => panic!("unknown option {other:?}"),
             }

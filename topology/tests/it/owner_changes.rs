@@ -220,3 +220,15 @@ fn the_edge_of_a_job_outlasts_its_pod_but_does_not_pass_to_the_next_one() {
         assert_eq!(relations.starts_with("main"), has_edge, "{pod}: {relations}");
     }
 }
+
+#[test]
+fn an_address_that_two_ended_pods_had_leads_to_neither() {
+    let mut facts = "host a 10.0.0.1/24 \n container db 10.1.0.2 init=20 \n process 20 db in db listen 80 \n flow 20:80 <- 10.1.0.9".to_owned();
+    for (pod, has_edge) in [("first", true), ("second", false)] {
+        facts += &format!(
+            "\n container box-{pod} 10.1.0.9 pod=shop/{pod} sandbox=yes state=exited \n container job-{pod} pod=shop/{pod} state=exited"
+        );
+        let (_, relations) = after_changes(&[&facts]);
+        assert_eq!(relations.contains("job-"), has_edge, "{relations}");
+    }
+}

@@ -1,4 +1,4 @@
-//! Checks that the edges and problems after small changes equal those of a resolution from scratch. The facts are random. They have few
+//! Checks that the edges and problems after small changes equal those of a resolution from scratch. Most facts are random. They have few
 //! different ids, addresses and ports, so most of them concern each other.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
@@ -9,13 +9,14 @@ use proptest::sample::select;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
     Container, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener,
-    ListenerKey, Namespace, Port, Process, Protocol, RemoteName, Symptom, SymptomEndpoint, SymptomKind,
+    ListenerKey, Namespace, Port, Process, Protocol, RemoteName, Symptom, SymptomEndpoint, SymptomKind, UnixListener,
 };
-use topology::model::graph::FactChange;
+use topology::model::graph::{FactChange, HostGraph};
 use topology::model::services::{RulePattern, ServiceRule};
 use topology::model::workload::labels;
 use topology::{Cluster, ContainerId, FactKey, HostId, HostLiveness, Netns, ProcessId, Timestamp};
 
+use crate::fixture;
 use crate::incremental::afresh;
 
 const HOSTS: u8 = 3;
@@ -190,8 +191,24 @@ fn remote_name(mix: Mix) -> impl Strategy<Value = Fact> {
     })
 }
 
+fn unix_socket() -> impl Strategy<Value = Fact> {
+    (0..PROCESSES, 0..2_u8, any::<bool>()).prop_map(|(number, socket, is_listener)| {
+        let address = ipv6([100, 0, 0, socket]);
+        if is_listener {
+            return Fact::UnixListener(UnixListener {
+                address,
+                path: "/run/app.sock".into(),
+                owner: process_id(number),
+            });
+        }
+        let owner = FlowOwner::Process(process_id(number));
+        let key = FlowKey { owner, direction: Direction::Outgoing, protocol: Protocol::Unix, remote: address, port: 0 };
+        Fact::Flow(Flow::new(key, number.into(), netns_of(number), Timestamp(10)))
+    })
+}
+
 fn fact(mix: Mix) -> impl Strategy<Value = Fact> {
-    prop_oneof![2 => container(mix), 6 => process(mix), 3 => listener(mix), 16 => flow(mix), 1 => namespace(mix), 1 => remote_name(mix), 1 => host(mix)]
+    prop_oneof![2 => container(mix), 6 => process(mix), 3 => listener(mix), 16 => flow(mix), 1 => namespace(mix), 1 => remote_name(mix), 1 => host(mix), 1 => unix_socket()]
 }
 
 #[derive(Clone, Debug)]
@@ -240,6 +257,7 @@ fn fact_change(cluster: &Cluster, host: &HostId, change: Change) -> Option<FactC
             keys.extend(graph.processes.keys().copied().map(FactKey::Process));
             keys.extend(graph.listeners.keys().copied().map(FactKey::Listener));
             keys.extend(graph.namespaces.keys().copied().map(FactKey::Namespace));
+            keys.extend(graph.unix_listeners.keys().copied().map(FactKey::UnixListener));
             keys.extend(graph.names.keys().copied().map(FactKey::RemoteName));
             keys.extend(graph.symptoms.keys().copied().map(FactKey::Symptom));
             Some(FactChange::Remove(keys.swap_remove(number.checked_rem(keys.len())?)))
@@ -307,6 +325,60 @@ proptest! {
             }
             prop_assert!(cluster.relations() == afresh.relations(), "relations");
             prop_assert_eq!(diagnose(&cluster), diagnose(&afresh));
+        }
+    }
+}
+
+/// Random facts seldom form these clusters, in which an edge depends on a distant fact.
+const DISTANT_DEPENDENCIES: [&str; 8] = [
+    // A host forwards connections to a server on a third host.
+    "host a 10.0.0.1/24 \n process 10 app \n flow 10 -> 10.0.0.2:30080
+    host b 10.0.0.2/24 \n flow fwd:10.0.0.3:80 <- 10.0.0.1 via 10.0.0.2:30080
+    host c 10.0.0.3/24 \n process 30 db listen 80",
+    // Two hosts have separate networks with the same range, as long as both have the address of the client.
+    "host a 10.0.0.1/24 \n container app 10.9.0.2 init=10 \n process 10 app in app \n namespace app 10.9.0.2/24 \n flow 10 -> 10.9.0.3:80
+    host b 10.0.0.2/24 \n container twin 10.9.0.2 \n container db 10.9.0.3",
+    // A worker confirms a marked flow only if it descends from the listener.
+    "host a 10.0.0.1/24 \n process 10 app \n flow 10 -> 10.0.0.2:80 remote left
+    host b 10.0.0.2/24 \n process 20 master listen 80 \n process 21 pool parent 20 \n process 22 worker parent 21 \n flow 22:80 <- 10.0.0.1",
+    // A newer flow explains the report of the server.
+    "host a 10.0.0.1/24 \n process 10 old \n process 11 new \n flow 10 -> 10.0.0.2:80 remote left \n flow 11 -> 10.0.0.2:80
+    host b 10.0.0.2/24 \n process 20 db listen 80 \n flow 20:80 <- 10.0.0.1",
+    // The flow of a docker-proxy leads to the server in the container.
+    "host a 10.0.0.1/24 \n container web 172.17.0.2 init=20 publish=8080:80 \n process 20 init in web \n process 21 nginx in web listen 80
+    process 50 docker-proxy listen 8080 \n flow 50:8080 <- 203.0.113.1",
+    // Only the address translation shows where a port leads. The flow of the server has lost its process.
+    "host a 10.0.0.1/24 \n process 10 app \n flow 10 -> 10.0.0.2:30080
+    host b 10.0.0.2/24 \n container db 10.1.0.2 init=20 \n process 20 init in db \n process 21 db in db listen 80
+    flow net:db:80 <- 10.0.0.9 via 10.0.0.2:30080",
+    // The address of the server is in a namespace without a container, and the host accepts the connections.
+    "host a 10.0.0.1/24 \n process 10 app \n flow 10 -> 10.0.0.9:80
+    host b 10.0.0.2/24 \n namespace inner 10.0.0.9/24 \n process 20 proxy \n flow 20:80 <- 10.0.0.1",
+    // The container of a client has no process with a flow.
+    "host a 10.0.0.1/24 \n container app 10.1.0.2 init=10 \n process 10 app in app \n flow net:app -> 10.0.0.2:80
+    host b 10.0.0.2/24 \n process 20 db listen 80 \n flow 20:80 <- 10.1.0.2",
+];
+
+#[test]
+fn the_edges_follow_each_single_fact_that_is_removed_changed_or_restored() {
+    for text in DISTANT_DEPENDENCIES {
+        let mut writer = ClusterWriter::default();
+        fixture::write(&mut writer, text);
+        for (host, entry) in writer.cluster().hosts() {
+            for key in entry.graph.changed_keys(&HostGraph::new(host.clone())) {
+                let fact = entry.graph.fact(&key).expect("the host has this fact");
+                let changed = match fact.clone() {
+                    Fact::Container(container) => Fact::Container(Container { restart_count: 1, ..container }),
+                    fact => fact,
+                };
+                for change in [FactChange::put(changed), FactChange::Remove(key), FactChange::put(fact)] {
+                    writer.apply(host, [change.clone()]);
+                    let cluster = writer.cluster();
+                    let edges =
+                        |cluster: &Cluster| Vec::from_iter(cluster.hosts().map(|(_, entry)| entry.edges.clone()));
+                    assert_eq!(edges(&cluster), edges(&afresh(&cluster)), "{text}\nafter {change:?}");
+                }
+            }
         }
     }
 }

@@ -6,15 +6,15 @@ use std::net::IpAddr;
 use foldhash::{HashMap, HashSet};
 
 use super::AddressClaims;
-use crate::model::fact::Protocol;
 use crate::model::id::{ContainerId, Netns};
 
 /// The parts in which two versions of the claims differ.
+#[derive(Default)]
 pub(crate) struct ClaimDifferences {
     /// The addresses that have come, gone or got another owner.
     pub(crate) addresses: HashSet<IpAddr>,
     /// The published ports that lead elsewhere.
-    pub(crate) ports: HashSet<(Protocol, u16)>,
+    pub(crate) ports: HashSet<u16>,
     /// The namespaces with other addresses, another owner or another docker-proxy.
     pub(crate) namespaces: HashSet<Netns>,
     /// The containers with other addresses.
@@ -43,8 +43,7 @@ impl ClaimDifferences {
         let [old_ports, new_ports] = [old, new].map(|claims| {
             HashMap::from_iter(claims.published.chunk_by(|a, b| a.0 == b.0).map(|same| (same[0].0, same)))
         });
-        let redirected = new.published.iter().filter(|(_, to)| addresses.contains(&to.container));
-        let ports = changed_keys(&old_ports, &new_ports).chain(redirected.map(|(port, _)| *port)).collect();
+        let ports = changed_keys(&old_ports, &new_ports).map(|(_, port)| port).collect();
 
         let homes =
             addresses.iter().flat_map(|at| [old, new].map(|claims| claims.namespace_addresses.get(at))).flatten();

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::ops::Range;
 use std::sync::Arc;
 
-use foldhash::HashSet;
+use foldhash::{HashMap, HashSet};
 
 use super::{AddressClaims, AddressConfidence, AddressTarget, NamespacePort, endpoint, published_ports};
 use crate::model::address::{self, IpNetwork};
@@ -49,7 +49,7 @@ impl AddressClaims {
         for namespace in graph.namespaces.values().filter(|namespace| Some(namespace.netns) != graph.host.netns) {
             claims.take_namespace(namespace);
         }
-        pods.values().for_each(|pod| claims.take_ended_pod(pod));
+        claims.take_ended_pods(pods.values());
         let lans: BTreeSet<IpNetwork> = graph.lan_addresses().filter_map(local_network).collect();
         claims.container_networks.extend(&claims.nets_with_homes() - &lans);
         claims.networks.extend(lans);
@@ -184,16 +184,19 @@ impl AddressClaims {
     }
 
     /// A job can end before any scan has seen it, but its servers still report its address. The probe keeps that address for a short
-    /// time, and it counts unless somebody else has it.
-    fn take_ended_pod(&mut self, pod: &Replica) {
-        let ended = pod.sandbox.as_ref().filter(|sandbox| !sandbox.state.is_running());
-        let (Some(sandbox), Some(owner)) = (ended, pod.sole_owner()) else { return };
-        for address in sandbox.networks.values().flatten() {
-            if !self.has(*address) {
-                self.namespace_addresses
-                    .insert(*address, AddressTarget { container: Some(owner.id.clone()), netns: None });
-                self.address_confidence.insert(*address, AddressConfidence::NamespaceOnly);
+    /// time, and it counts unless somebody else has it. If several ended pods had it, it leads to none of them.
+    fn take_ended_pods<'a>(&mut self, pods: impl Iterator<Item = &'a Replica>) {
+        let mut owners = HashMap::default();
+        for pod in pods {
+            let ended = pod.sandbox.as_ref().filter(|sandbox| !sandbox.state.is_running());
+            let (Some(sandbox), Some(owner)) = (ended, pod.sole_owner()) else { continue };
+            for address in sandbox.networks.values().flatten().filter(|address| !self.has(**address)) {
+                owners.entry(*address).and_modify(|known| *known = None).or_insert(Some(owner.id.clone()));
             }
+        }
+        for (address, container) in owners {
+            self.namespace_addresses.insert(address, AddressTarget { container, netns: None });
+            self.address_confidence.insert(address, AddressConfidence::NamespaceOnly);
         }
     }
 
@@ -248,7 +251,7 @@ impl AddressClaims {
             (Direction::Incoming, FlowOwner::Process(_) | FlowOwner::Netns(_)) => {
                 translation.translated = flow.via.and_then(|via| of_no_interface(via.ip()));
             }
-            (Direction::Outgoing, FlowOwner::Process(id)) if self.proxies.contains(&id) => {
+            (Direction::Outgoing, _) if self.is_of_proxy(flow) => {
                 translation.proxied = self.door(flow.key.remote.to_canonical(), flow.key.protocol, flow.key.port);
             }
             _ => {}

@@ -6,7 +6,8 @@ use std::net::{IpAddr, SocketAddr};
 use foldhash::HashSet;
 
 use super::host_index::IncomingFlow;
-use super::{AddressTarget, Endpoint, HostLookup, NamespacePort};
+use super::{AddressTarget, Endpoint, NamespacePort};
+use crate::cluster::HostEntry;
 use crate::model::fact::{Flow, FlowOwner, Listener, Protocol};
 use crate::model::id::{Netns, ProcessId};
 
@@ -17,7 +18,7 @@ pub(crate) type ClientAddressFilter<'a> = dyn Fn(IpAddr) -> bool + 'a;
 pub(crate) const SERVERS_MAX: usize = 64;
 
 /// Maximum number of generations from a listening process to its workers. The limit also ends a cycle of parents.
-const GENERATIONS_MAX: usize = 8;
+pub(crate) const GENERATIONS_MAX: usize = 8;
 
 /// The server of a connection, and where the connection ends.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,19 +43,20 @@ enum Holder {
     Unknown,
 }
 
-impl HostLookup<'_> {
+impl HostEntry {
     /// The server at a port of a network namespace. `to` is the address that the client connected to, and `from`
     /// selects the possible addresses of the client.
     ///
     /// If one endpoint accepted all connections from these addresses, this endpoint is the server. Otherwise the result is
     /// the listener, which stands for all endpoints that accept its connections.
     pub(crate) fn server_at_port(
-        self,
+        &self,
         door: NamespacePort,
         to: IpAddr,
         from: &ClientAddressFilter<'_>,
     ) -> Option<Endpoint> {
         let mut holders = self
+            .index
             .accepted(door)
             .filter(|incoming| from(incoming.remote()))
             .filter_map(|incoming| self.owner(incoming.key.owner));
@@ -66,13 +68,13 @@ impl HostLookup<'_> {
         let endpoint = |listener: &Listener| {
             listener.owners.iter().find_map(|id| self.process(*id)).or_else(|| self.owner(FlowOwner::Netns(door.0)))
         };
-        let offers = self.listeners(door).filter_map(|listener| Some((fit(listener, to)?, endpoint(listener)?)));
+        let offers = self.index.listeners(door).filter_map(|listener| Some((fit(listener, to)?, endpoint(listener)?)));
         offers.min_by_key(|(fit, _)| *fit).map(|(_, endpoint)| endpoint)
     }
 
     /// Whether a port of a namespace accepted connections from one of these addresses. False if the namespace is unknown.
     pub(crate) fn has_accepted(
-        self,
+        &self,
         socket: (Option<Netns>, u16),
         protocol: Protocol,
         from: &ClientAddressFilter<'_>,
@@ -82,7 +84,7 @@ impl HostLookup<'_> {
 
     /// Like [`Self::has_accepted`], but only the listening processes and their descendants count.
     pub(crate) fn has_server_accepted(
-        self,
+        &self,
         socket: (Option<Netns>, u16),
         protocol: Protocol,
         from: &ClientAddressFilter<'_>,
@@ -92,7 +94,7 @@ impl HostLookup<'_> {
 
     /// Those addresses of `from` from which a port has accepted connections, without those that can be left from an earlier server.
     pub(crate) fn accepted_from(
-        self,
+        &self,
         socket: (Option<Netns>, u16),
         protocol: Protocol,
         from: &ClientAddressFilter<'_>,
@@ -101,13 +103,13 @@ impl HostLookup<'_> {
     }
 
     fn holders_at(
-        self,
+        &self,
         (netns, port): (Option<Netns>, u16),
         protocol: Protocol,
         from: &ClientAddressFilter<'_>,
     ) -> impl Iterator<Item = (IpAddr, Holder)> {
         netns.map(|netns| (netns, protocol, port)).into_iter().flat_map(move |door| {
-            let accepted = self.accepted(door).filter(|incoming| from(incoming.remote()));
+            let accepted = self.index.accepted(door).filter(|incoming| from(incoming.remote()));
             let listening = LazyCell::new(move || self.listening(door));
             accepted.filter_map(move |incoming| {
                 Some((incoming.remote(), self.holder(&self.owner(incoming.key.owner)?, &listening)))
@@ -116,26 +118,28 @@ impl HostLookup<'_> {
     }
 
     /// The running processes that listen on a port.
-    fn listening(self, door: NamespacePort) -> HashSet<ProcessId> {
-        self.listeners(door)
+    fn listening(&self, door: NamespacePort) -> HashSet<ProcessId> {
+        self.index
+            .listeners(door)
             .flat_map(|listener| &listener.owners)
             .copied()
             .filter(|id| self.process(*id).is_some())
             .collect()
     }
 
-    fn holder(self, endpoint: &Endpoint, listening: &HashSet<ProcessId>) -> Holder {
+    fn holder(&self, endpoint: &Endpoint, listening: &HashSet<ProcessId>) -> Holder {
         if listening.is_empty() {
             return Holder::Unknown;
         }
         let Endpoint::Process { process, .. } = endpoint else { return Holder::Other };
-        let mut lineage = std::iter::successors(Some(process), |process| self.parent_of(process)).take(GENERATIONS_MAX);
+        let mut lineage =
+            std::iter::successors(Some(process), |process| self.graph.process(process.parent)).take(GENERATIONS_MAX);
         if lineage.any(|process| listening.contains(&process.id)) { Holder::Server } else { Holder::Other }
     }
 
     /// The server behind `to:port`, where `to` is an address of this host or of one of its namespaces.
     pub(crate) fn server_at_address(
-        self,
+        &self,
         protocol: Protocol,
         to: IpAddr,
         port: u16,
@@ -144,7 +148,7 @@ impl HostLookup<'_> {
         if self.claims.namespace_addresses.contains_key(&to) {
             return self.behind_home(protocol, to, port, from);
         }
-        if let Some(published) = self.publication(protocol, to, port) {
+        if let Some(published) = self.claims.publication(protocol, to, port) {
             // Behind docker-proxy or masquerade, the container sees all clients at the bridge's address. So it is
             // unknown which connections belong to this client, and the connections of all clients are searched. If one
             // process accepted all these connections, this process is the server.
@@ -167,19 +171,19 @@ impl HostLookup<'_> {
 
     /// The servers to which this host has forwarded the connections of a client to `dialled`.
     pub(crate) fn forwarded_to(
-        self,
+        &self,
         protocol: Protocol,
         dialled: SocketAddr,
         from: &ClientAddressFilter<'_>,
     ) -> impl Iterator<Item = SocketAddr> {
-        let all = self.incoming(protocol, dialled.port());
+        let all = self.index.incoming(protocol, dialled.port());
         all.filter_map(move |incoming| {
             incoming.forwarded_to().filter(|_| incoming.came_via(dialled) && from(incoming.remote()))
         })
     }
 
     fn behind_home(
-        self,
+        &self,
         protocol: Protocol,
         to: IpAddr,
         port: u16,
@@ -195,12 +199,13 @@ impl HostLookup<'_> {
     /// of them came from the client (see `from`), only these count. `None` if they ended in different places, for example behind a load
     /// balancer.
     fn translation(
-        self,
+        &self,
         protocol: Protocol,
         dialled: SocketAddr,
         from: &ClientAddressFilter<'_>,
     ) -> Option<(Netns, u16)> {
         let all = self
+            .index
             .incoming(protocol, dialled.port())
             .filter(|incoming| incoming.came_via(dialled) && incoming.forwarded_to().is_none());
         let is_known = all.clone().any(|incoming| from(incoming.remote()));
@@ -215,7 +220,7 @@ impl HostLookup<'_> {
     /// load-balanced port. `place` is the server that was found for the flow. If `place` is a process, the result is
     /// empty, because the server is already known. Returns at most [`SERVERS_MAX`] endpoints.
     pub(crate) fn servers(
-        self,
+        &self,
         place: Option<&ResolvedServer>,
         flow: &Flow,
         from: &ClientAddressFilter<'_>,
@@ -232,20 +237,22 @@ impl HostLookup<'_> {
             _ if to.is_loopback() => Box::default(),
             Some(ResolvedServer { endpoint: Endpoint::Process { .. }, .. }) => Box::default(),
             Some(ResolvedServer { netns: Some(netns), port: inside, .. }) => {
-                let accepted = self.accepted((*netns, protocol, *inside));
+                let accepted = self.index.accepted((*netns, protocol, *inside));
                 self.owners(accepted.filter(|incoming| incoming.via.is_none_or(|via| names(via.port()))), from, |_| {
                     true
                 })
             }
             Some(ResolvedServer { endpoint, port, .. }) => {
-                self.owners(self.incoming(protocol, *port), from, |owner| owner.container() == endpoint.container())
+                self.owners(self.index.incoming(protocol, *port), from, |owner| {
+                    owner.container() == endpoint.container()
+                })
             }
-            None => self.owners(self.incoming(protocol, port).filter(is_dialled), from, |_| true),
+            None => self.owners(self.index.incoming(protocol, port).filter(is_dialled), from, |_| true),
         }
     }
 
     fn owners<'f>(
-        self,
+        &self,
         flows: impl Iterator<Item = IncomingFlow<'f>>,
         from: &ClientAddressFilter<'_>,
         is_meant: impl Fn(&Endpoint) -> bool,

@@ -39,7 +39,7 @@ impl FlowResolver<'_> {
         let mut explained = HashSet::default();
         let outgoing = edges.values().filter(|edge| edge.flow.direction == Direction::Outgoing);
         for edge in outgoing.filter(|edge| sockets.contains(&server_socket(edge))) {
-            if let Some(flow) = self.own.flows().get(&edge.flow).filter(|flow| !flow.remote_has_left) {
+            if let Some(flow) = self.own.graph.flows.get(&edge.flow).filter(|flow| !flow.remote_has_left) {
                 explained.extend(self.reported_at(flow, edge).into_iter().map(|at| (server_socket(edge), at)));
             }
         }

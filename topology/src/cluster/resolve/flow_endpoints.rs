@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use super::Edge;
 use crate::cluster::HostEntry;
-use crate::cluster::claims::{Endpoint, HostLookup};
+use crate::cluster::claims::Endpoint;
 use crate::model::fact::{Direction, Flow};
 
 impl HostEntry {
@@ -17,7 +17,7 @@ impl HostEntry {
     /// The endpoint at the local end of a flow. `None` if its process has no fact, or if containers share its namespace.
     #[must_use]
     pub fn owner_of(&self, flow: &Flow) -> Option<Endpoint> {
-        HostLookup::new(self, None).owner(flow.key.owner)
+        self.owner(flow.key.owner)
     }
 
     /// Whether an endpoint of this host is a docker-proxy.
@@ -31,7 +31,7 @@ impl HostEntry {
     pub fn is_proxy_hop(&self, flow: &Flow) -> bool {
         let key = flow.key;
         match key.direction {
-            Direction::Outgoing => self.owner_of(flow).is_some_and(|owner| self.is_docker_proxy(&owner)),
+            Direction::Outgoing => self.claims.is_of_proxy(flow),
             Direction::Incoming => {
                 self.claims.addresses.contains(&key.remote.to_canonical())
                     && self.claims.proxied.contains(&(flow.netns, key.protocol, key.port))

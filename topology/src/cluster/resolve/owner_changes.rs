@@ -18,7 +18,7 @@ use std::net::IpAddr;
 use foldhash::{HashMap, HashSet};
 
 use super::{Edge, EdgeMap};
-use crate::cluster::claims::{AddressClaims, Endpoint, HostLookup};
+use crate::cluster::claims::{AddressClaims, Endpoint};
 use crate::cluster::{Cluster, HostEntry};
 use crate::model::fact::{Container, Direction, Flow, Protocol};
 use crate::model::id::HostId;
@@ -137,8 +137,8 @@ fn is_handed_over(flow: &Flow, old: &Endpoint, new: &Edge, own: &AddressClaims, 
     // The flows of an ended process pass to an ancestor, which need not serve the port.
     let has_ended =
         matches!(old, Endpoint::Process { process, .. } if !server.graph.processes.contains_key(&process.id));
-    let has_accepted = if has_ended { HostLookup::has_server_accepted } else { HostLookup::has_accepted };
+    let has_accepted = if has_ended { HostEntry::has_server_accepted } else { HostEntry::has_accepted };
     new.flow.direction == Direction::Outgoing
         && old.peer() == new.server.peer()
-        && has_accepted(HostLookup::new(server, None), new.server_socket, new.flow.protocol, &from)
+        && has_accepted(server, new.server_socket, new.flow.protocol, &from)
 }
