@@ -153,11 +153,9 @@ impl AddressClaims {
         self.all_addresses().chain(self.masquerade_addresses.iter().chain(&self.translated_addresses).copied())
     }
 
-    /// How certain it is that an address belongs to this host. `None` if this host does not have the address, or if the
-    /// address is valid only on one link.
-    pub(crate) fn rank(&self, address: IpAddr) -> Option<AddressConfidence> {
-        let is_known = self.has(address) && !address::is_link_scoped(address);
-        is_known.then(|| self.address_confidence.get(&address).copied().unwrap_or(AddressConfidence::Reported))
+    /// How certain it is that an address of this host belongs to it.
+    pub(crate) fn confidence(&self, address: IpAddr) -> AddressConfidence {
+        self.address_confidence.get(&address).copied().unwrap_or(AddressConfidence::Reported)
     }
 
     /// Whether the host, a container or a namespace on it has the address.

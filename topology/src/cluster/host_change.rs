@@ -16,9 +16,9 @@ use foldhash::HashSet;
 use super::claims::{AddressClaims, ClaimDifferences, GENERATIONS_MAX, HostIndex, NamespacePort};
 use super::flow_index::FlowIndex;
 use super::{Cluster, HostEntry};
-use crate::model::fact::{Direction, Flow, FlowKey, FlowOwner, Process, Protocol};
+use crate::model::fact::{Direction, Flow, FlowKey, FlowOwner, Protocol};
 use crate::model::graph::HostGraph;
-use crate::model::id::{HostId, Netns};
+use crate::model::id::{ContainerId, HostId, Netns};
 
 pub(super) struct HostChange {
     pub(super) claims: Arc<AddressClaims>,
@@ -74,8 +74,7 @@ impl HostChange {
         containers.extend(new.containers.changed_keys(&old.containers).cloned());
         namespaces.extend(new.namespaces.changed_keys(&old.namespaces));
         namespaces.extend(self.claims.namespaces_of(&containers));
-        let pids =
-            changed_pids(old, new, |process| process.container.as_ref().is_some_and(|id| containers.contains(id)));
+        let pids = changed_pids(old, new, &containers);
 
         let has_changed_end = |flow: &&Flow| {
             let has_changed_owner = match flow.key.owner {
@@ -114,9 +113,8 @@ impl HostChange {
             self.ports.extend([(Some(netns), port), (None, port)]);
             published.extend(self.index.accepted(door).filter_map(|incoming| incoming.via).map(|via| via.port()));
         }
-        published.extend(
-            self.claims.published_ports().filter(|(_, to)| self.affects(to.ip(), to.port())).map(|(port, _)| port),
-        );
+        let redirected = self.claims.published_ports().filter(|(_, to)| self.affects(to.ip(), to.port()));
+        published.extend(redirected.map(|(port, _)| port));
         self.ports.extend(published.into_iter().map(|port| (None, port)));
     }
 
@@ -147,36 +145,35 @@ impl HostChange {
             return flows;
         }
         for address in self.claims.own_addresses() {
-            flows.extend(
-                index
-                    .at(address)
-                    .filter(|(host, key)| {
-                        let has_server =
-                            key.direction == Direction::Outgoing || matches!(key.owner, FlowOwner::Forwarded(_));
-                        has_server && self.affects(address, key.port)
-                            || !self.moved.is_empty() && self.has_moved_source(cluster.host(host), key)
-                    })
-                    .cloned(),
-            );
+            let is_affected = |(host, key): &&(HostId, FlowKey)| {
+                let has_server = key.direction == Direction::Outgoing || matches!(key.owner, FlowOwner::Forwarded(_));
+                has_server && self.affects(address, key.port) || self.has_moved_source(cluster, host, key)
+            };
+            flows.extend(index.at(address).filter(is_affected).cloned());
         }
         flows
     }
 
-    /// Whether this host has got or lost the address that a flow of another host has in the network of its remote end.
-    fn has_moved_source(&self, host: Option<&HostEntry>, key: &FlowKey) -> bool {
-        let Some((host, flow)) = host.and_then(|host| Some((host, host.graph.flows.get(key)?))) else { return false };
+    /// Whether this host has got or lost the source address of a flow of another host. That address decides whether both hosts share
+    /// the network of the flow.
+    fn has_moved_source(&self, cluster: &Cluster, host: &HostId, key: &FlowKey) -> bool {
+        if self.moved.is_empty() {
+            return false;
+        }
+        let Some(host) = cluster.host(host) else { return false };
+        let Some(flow) = host.graph.flows.get(key) else { return false };
         host.addresses_beside(flow.netns, key.remote.to_canonical()).any(|source| self.moved.contains(&source))
     }
 }
 
-/// The pids of the changed processes, of those that `is_changed` selects, and of their descendants. The ancestors of a worker decide
+/// The pids of the changed processes, of those in `containers`, and of their descendants. The ancestors of a worker decide
 /// whether it belongs to a listener.
-fn changed_pids(old: &HostGraph, new: &HostGraph, is_changed: impl Fn(&Process) -> bool) -> HashSet<u32> {
+fn changed_pids(old: &HostGraph, new: &HostGraph, containers: &HashSet<ContainerId>) -> HashSet<u32> {
     let mut pids = HashSet::from_iter(new.processes.changed_keys(&old.processes).map(|id| id.pid));
     for _ in 0..GENERATIONS_MAX {
         let known = pids.len();
         for process in new.processes.values() {
-            if pids.contains(&process.parent) || is_changed(process) {
+            if pids.contains(&process.parent) || process.container.as_ref().is_some_and(|id| containers.contains(id)) {
                 pids.insert(process.id.pid);
             }
         }

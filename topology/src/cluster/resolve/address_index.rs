@@ -1,7 +1,6 @@
 //! Index of addresses over all hosts. The cluster's writer keeps it up to date.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::Hash;
 use std::net::IpAddr;
 
 use foldhash::{HashMap, HashSet};
@@ -21,19 +20,28 @@ pub(super) enum AddressHolder<'a> {
     Nobody,
 }
 
-type AddressHolders = HashMap<IpAddr, Vec<HostId>>;
+/// How a host uses an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum AddressUse {
+    Own(AddressConfidence),
+    /// See [`AddressClaims::masquerade_addresses`].
+    Masquerade,
+    /// See [`AddressClaims::translated_addresses`].
+    Translated,
+}
+
+fn uses(claims: &AddressClaims) -> HashSet<(IpAddr, AddressUse)> {
+    let own = claims.all_addresses().map(|address| (address, AddressUse::Own(claims.confidence(address))));
+    let masquerade = claims.masquerade_addresses.iter().map(|address| (*address, AddressUse::Masquerade));
+    let translated = claims.translated_addresses.iter().map(|address| (*address, AddressUse::Translated));
+    own.chain(masquerade).chain(translated).collect()
+}
 
 /// Finds the host that has an address, and the network that an address is in.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AddressIndex {
-    /// Hosts by address, one map for each [`AddressConfidence`]. `reported` is searched first, then `inside`, then `doubtful`.
-    reported: AddressHolders,
-    inside: AddressHolders,
-    doubtful: AddressHolders,
-    /// Hosts by [`AddressClaims::masquerade_addresses`].
-    masked: AddressHolders,
-    /// Hosts by [`AddressClaims::translated_addresses`].
-    fronted: AddressHolders,
+    /// No list is empty.
+    hosts: HashMap<(IpAddr, AddressUse), Vec<HostId>>,
     /// Networks of the hosts themselves.
     networks: NetworkCounts,
     /// Networks of hosts and of their namespaces.
@@ -53,30 +61,17 @@ impl AddressIndex {
             Some(cluster) => self.clusters.insert(peer.clone(), cluster.clone()),
             None => self.clusters.remove(peer),
         };
-        let ranks = [
-            (AddressConfidence::Reported, &mut self.reported),
-            (AddressConfidence::NamespaceOnly, &mut self.inside),
-            (AddressConfidence::Doubtful, &mut self.doubtful),
-        ];
-        for (rank, holders) in ranks {
-            let [went, came] = [(old, new), (new, old)].map(|(a, b)| {
-                let of_rank = a.all_addresses().filter(move |address| a.rank(*address) == Some(rank));
-                of_rank.filter(move |address| b.rank(*address) != Some(rank))
-            });
-            replace(holders, peer, went, came);
+        let [old_uses, new_uses] = [old, new].map(uses);
+        for key in new_uses.difference(&old_uses) {
+            self.hosts.entry(*key).or_default().push(peer.clone());
         }
-        let [went, came] = [
-            (&old.masquerade_addresses, &new.masquerade_addresses),
-            (&new.masquerade_addresses, &old.masquerade_addresses),
-        ]
-        .map(|(a, b)| a.difference(b).copied());
-        replace(&mut self.masked, peer, went, came);
-        let [went, came] = [
-            (&old.translated_addresses, &new.translated_addresses),
-            (&new.translated_addresses, &old.translated_addresses),
-        ]
-        .map(|(a, b)| a.difference(b).copied());
-        replace(&mut self.fronted, peer, went, came);
+        for key in old_uses.difference(&new_uses) {
+            let hosts = self.hosts.entry(*key).or_default();
+            hosts.retain(|other| other != peer);
+            if hosts.is_empty() {
+                self.hosts.remove(key);
+            }
+        }
         let is_reported = self.networks.update(&old.networks, &new.networks);
         let is_inhabited = self.inhabited.update(&old.container_networks, &new.container_networks);
         self.local.update(&old.local, &new.local) || is_reported || is_inhabited
@@ -89,41 +84,44 @@ impl AddressIndex {
 
     /// Addresses in these claims that another host has too.
     pub(crate) fn contested(&self, claims: &AddressClaims) -> Vec<IpAddr> {
-        let several =
-            |map: &AddressHolders, address: &IpAddr| map.get(address).is_some_and(|holders| holders.len() > 1);
-        let ranks = [&self.reported, &self.inside, &self.doubtful];
-        let addresses = claims.all_addresses().filter(|address| ranks.iter().any(|rank| several(rank, address)));
-        let masks = claims.masquerade_addresses.iter().copied().filter(|address| several(&self.masked, address));
-        addresses.chain(masks).collect()
+        uses(claims)
+            .into_iter()
+            .filter(|(address, usage)| self.users(*address, *usage).len() > 1)
+            .map(|key| key.0)
+            .collect()
     }
 
     /// The host that has an address, for a host of `cluster`.
     pub(super) fn holder(&self, address: IpAddr, cluster: Option<&ClusterId>) -> AddressHolder<'_> {
-        let is_ours = || self.networks.have(address);
-        let ranks = [&self.reported, &self.inside, &self.doubtful];
-        let in_cluster =
-            ranks.into_iter().find(|rank| rank.get(&address).is_some_and(|all| self.is_any_in(all, cluster)));
-        let first = in_cluster.or_else(|| ranks.into_iter().find(|rank| rank.contains_key(&address)));
-        let first = first.filter(|rank| !std::ptr::eq(*rank, &self.doubtful) || is_ours());
-        first.map_or(AddressHolder::Nobody, |rank| self.only(rank, address, cluster))
+        use AddressConfidence::{Doubtful, NamespaceOnly, Reported};
+        let holders = |confidence| self.users(address, AddressUse::Own(confidence));
+        let mut ranks = [Reported, NamespaceOnly, Doubtful].into_iter();
+        let in_cluster = ranks.clone().find(|rank| cluster.is_some() && self.is_any_in(holders(*rank), cluster));
+        let best = in_cluster.or_else(|| ranks.find(|rank| !holders(*rank).is_empty()));
+        let best = best.filter(|rank| *rank != Doubtful || self.networks.have(address));
+        best.map_or(AddressHolder::Nobody, |rank| self.only(holders(rank), cluster))
     }
 
     /// The host whose connections have this source address. Masquerade addresses count too.
     pub(super) fn origin(&self, address: IpAddr, cluster: Option<&ClusterId>) -> AddressHolder<'_> {
         match self.holder(address, cluster) {
-            AddressHolder::Nobody => self.only(&self.masked, address, cluster),
+            AddressHolder::Nobody => self.only(self.users(address, AddressUse::Masquerade), cluster),
             holder => holder,
         }
     }
 
+    fn users(&self, address: IpAddr, usage: AddressUse) -> &[HostId] {
+        self.hosts.get(&(address, usage)).map_or(&[], Vec::as_slice)
+    }
+
     /// Two Kubernetes clusters often use the same addresses, so the hosts of the own cluster come first.
-    fn only<'a>(&self, map: &'a AddressHolders, address: IpAddr, cluster: Option<&ClusterId>) -> AddressHolder<'a> {
-        let Some(holders) = map.get(&address) else { return AddressHolder::Nobody };
+    fn only<'a>(&self, holders: &'a [HostId], cluster: Option<&ClusterId>) -> AddressHolder<'a> {
         let is_in_cluster = self.is_any_in(holders, cluster);
         let mut all = holders.iter().filter(|peer| !is_in_cluster || self.clusters.get(*peer) == cluster);
         let mut live = all.clone().filter(|peer| !self.silent.contains(*peer));
         match (live.next(), live.next(), all.next(), all.next()) {
             (Some(only), None, ..) | (None, None, Some(only), None) => AddressHolder::One(only),
+            (_, _, None, _) => AddressHolder::Nobody,
             _ => AddressHolder::Several,
         }
     }
@@ -161,7 +159,7 @@ impl AddressIndex {
     /// Whether a host uses this address for address translation, and no interface of the host has it. Only that host
     /// knows where the address leads, and the place can be different for each client.
     pub(super) fn is_translation_address(&self, address: IpAddr) -> bool {
-        self.fronted.contains_key(&address) || self.masked.contains_key(&address)
+        [AddressUse::Translated, AddressUse::Masquerade].iter().any(|usage| !self.users(address, *usage).is_empty())
     }
 }
 
@@ -218,23 +216,4 @@ fn is_last(count: Option<&mut usize>) -> bool {
         *count = count.saturating_sub(1);
         *count == 0
     })
-}
-
-/// Removes a host from the keys in `went` and adds it to the keys in `came`. Keys without hosts are removed.
-fn replace<K: Copy + Eq + Hash>(
-    map: &mut HashMap<K, Vec<HostId>>,
-    peer: &HostId,
-    went: impl Iterator<Item = K>,
-    came: impl Iterator<Item = K>,
-) {
-    for key in came {
-        map.entry(key).or_default().push(peer.clone());
-    }
-    for key in went {
-        let Some(peers) = map.get_mut(&key) else { continue };
-        peers.retain(|other| other != peer);
-        if peers.is_empty() {
-            map.remove(&key);
-        }
-    }
 }
