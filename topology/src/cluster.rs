@@ -18,8 +18,9 @@ use foldhash::HashMap;
 
 use crate::cluster::aggregates::InternetAddresses;
 use crate::cluster::claims::{AddressClaims, HostIndex};
-use crate::cluster::resolve::{AddressIndex, EdgeMap, HostEdges, HostResolution, Relation};
+use crate::cluster::resolve::{AddressIndex, EdgeMap, HostEdges, HostResolution, NetworkCounts, Relation};
 use crate::cluster::threads::Threads;
+use crate::model::address::IpNetwork;
 use crate::model::clock_offset::ClockOffset;
 use crate::model::fact::{Fact, FlowKey, FlowOwner};
 use crate::model::graph::{FactChange, HostGraph};
@@ -213,8 +214,8 @@ pub struct ClusterWriter {
     problems: Vec<RejectedRule>,
     /// Whether `rules` changed.
     are_rules_outdated: bool,
-    /// Whether the rules in use or the networks of the cluster changed.
-    are_all_flows_outdated: bool,
+    /// The networks that have come or gone. They decide what an address without a host is.
+    changed_networks: BTreeSet<IpNetwork>,
     /// Hosts whose facts differ from those in `resolved`.
     changed_hosts: BTreeSet<HostId>,
     /// Liveness of all silent hosts, including hosts without facts.
@@ -250,10 +251,10 @@ impl ClusterWriter {
         if std::mem::take(&mut self.are_rules_outdated) {
             self.rebuild_services();
         }
-        if std::mem::take(&mut self.are_all_flows_outdated) {
-            for (peer, host) in self.cluster.hosts() {
-                self.outdated.entry(peer.clone()).or_default().extend(host.graph.flows.keys());
-            }
+        if !self.changed_networks.is_empty() {
+            let mut changed = NetworkCounts::default();
+            changed.update(&BTreeSet::new(), &std::mem::take(&mut self.changed_networks));
+            self.outdate_addresses(Vec::from_iter(self.flows.addresses().filter(|address| changed.have(*address))));
         }
     }
 
@@ -265,9 +266,10 @@ impl ClusterWriter {
     /// Outdates flows from the index. The clients of a forwarded flow depend on its server too, so they are outdated with it.
     fn outdate(&mut self, mut flows: Vec<(HostId, FlowKey)>) {
         let forwarded = flows.iter().filter(|(_, key)| matches!(key.owner, FlowOwner::Forwarded(_)));
-        let dialled = forwarded.filter_map(|(host, key)| self.cluster.host(host)?.graph.flows.get(key)?.via);
-        for via in BTreeSet::from_iter(dialled) {
-            flows.extend(self.flows.at(via.ip().to_canonical()).filter(|(_, key)| key.port == via.port()).cloned());
+        let dialled = forwarded.filter_map(|(host, key)| self.resolved.get(host)?.flows.get(key)?.via);
+        let dialled = BTreeSet::from_iter(dialled.map(|via| (via.ip().to_canonical(), via.port())));
+        for address in BTreeSet::from_iter(dialled.iter().map(|(address, _)| *address)) {
+            flows.extend(self.flows.at(address).filter(|(_, key)| dialled.contains(&(address, key.port))).cloned());
         }
         for (host, key) in flows {
             self.outdated.entry(host).or_default().push(key);
@@ -457,28 +459,30 @@ impl ClusterWriter {
         };
     }
 
-    /// Compiles the service rules of all hosts. New rules can change any edge, so all flows are resolved again.
+    /// Compiles the service rules of all hosts. New rules can change the edge of each flow that leaves its host.
     fn rebuild_services(&mut self) {
         let hosts: Vec<&[ServiceRule]> = self.rules.values().map(|rules| rules.as_slice()).collect();
         let rules = services::select_rules(&hosts);
         // Usually the selection stays the same, because most new hosts have the same rules as the known hosts.
-        if !rules.iter().copied().eq(&self.rules_in_use) {
+        let is_new = !rules.iter().copied().eq(&self.rules_in_use);
+        if is_new {
             let (services, problems) = ServiceCatalog::with(rules.iter().copied());
             Arc::make_mut(&mut self.cluster.internet).services = Arc::new(services);
             self.problems = problems;
             self.rules_in_use = rules.iter().map(|rule| (*rule).clone()).collect();
-            self.are_all_flows_outdated = true;
         }
         let verdicts = RuleCheckResults::new(&rules, &self.problems);
         let refused = self.rules.iter().filter_map(|(peer, own)| Some((peer.clone(), verdicts.refused(own)?)));
         self.cluster.refused = Arc::new(refused.collect());
+        if is_new {
+            self.outdate_addresses(Vec::from_iter(self.flows.addresses()));
+        }
     }
 
     /// Replaces the claims of a host in the indexes.
     fn replace_claims(&mut self, peer: &HostId, old: &AddressClaims, new: &AddressClaims) {
         InternetAddresses::replace_claims(&mut self.cluster.internet, old, new);
-        // The networks of all hosts decide which addresses belong to the Internet.
-        self.are_all_flows_outdated |= self.index.update(peer, old, new);
+        self.changed_networks.extend(self.index.update(peer, old, new));
     }
 
     /// Resolves the outdated flows of up to [`RESOLVED_AT_ONCE`] hosts. Returns whether there were any.

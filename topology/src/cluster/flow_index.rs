@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use foldhash::{HashMap, HashSet};
 
 use super::HostEntry;
-use crate::model::fact::{FlowKey, FlowOwner};
+use crate::model::fact::{Direction, FlowKey, FlowOwner, Protocol};
 use crate::model::id::HostId;
 
 /// A flow that stays on its host is not listed, because no other host can affect it. A removed flow leaves nothing behind.
@@ -23,7 +23,9 @@ impl FlowIndex {
         for key in keys {
             let entry = entry.filter(|entry| entry.graph.flows.contains_key(key));
             let remote = key.remote.to_canonical();
-            let leaves_host = entry.is_some_and(|entry| !remote.is_loopback() && !entry.claims.has(remote));
+            let is_local =
+                remote.is_loopback() || (key.protocol, key.direction) == (Protocol::Unix, Direction::Outgoing);
+            let leaves_host = entry.is_some_and(|entry| !is_local && !entry.claims.has(remote));
             self.set(remote, (host.clone(), *key), leaves_host);
             if let FlowOwner::Forwarded(server) = key.owner {
                 self.set(server, (host.clone(), *key), entry.is_some());
@@ -34,6 +36,10 @@ impl FlowIndex {
     /// The flows with this remote address, and the forwarded flows with this server.
     pub(super) fn at(&self, address: IpAddr) -> impl Iterator<Item = &(HostId, FlowKey)> {
         self.0.get(&address).into_iter().flatten()
+    }
+
+    pub(super) fn addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.0.keys().copied()
     }
 
     fn set(&mut self, address: IpAddr, flow: (HostId, FlowKey), is_listed: bool) {

@@ -16,7 +16,7 @@ use foldhash::HashSet;
 use super::claims::{AddressClaims, ClaimDifferences, GENERATIONS_MAX, HostIndex, NamespacePort};
 use super::flow_index::FlowIndex;
 use super::{Cluster, HostEntry};
-use crate::model::fact::{Direction, Flow, FlowKey, FlowOwner, Protocol};
+use crate::model::fact::{Direction, Flow, FlowKey, FlowOwner, Process, Protocol};
 use crate::model::graph::HostGraph;
 use crate::model::id::{ContainerId, HostId, Netns};
 
@@ -29,7 +29,7 @@ pub(super) struct HostChange {
     moved: HashSet<IpAddr>,
     /// The addresses in `moved`, and those of changed containers.
     addresses: HashSet<IpAddr>,
-    /// The changed ports. `None` stands for the addresses of the host, see [`AddressClaims::netns_at`].
+    /// The changed ports, each with the result of [`AddressClaims::netns_at`] for the addresses that lead there.
     ports: HashSet<(Option<Netns>, u16)>,
 }
 
@@ -52,70 +52,103 @@ impl HostChange {
             change.claims = Arc::new(AddressClaims::of(new));
             differences = ClaimDifferences::between(&entry.claims, &change.claims).filter(|_| old.host == new.host);
         }
-        if let Some(differences) = differences {
-            let changed_ports = flows.iter().flatten().flatten().flat_map(|flow| accepting_ports(flow));
-            change.follow(old, new, differences, changed_ports.collect());
-        } else {
+        let Some(mut differences) = differences else {
             change.addresses.extend(entry.claims.indexed_addresses().chain(change.claims.indexed_addresses()));
             change.flows.extend(old.flows.keys());
-        }
+            return change;
+        };
+        differences.containers.extend(new.containers.changed_keys(&old.containers).cloned());
+        differences.namespaces.extend(new.namespaces.changed_keys(&old.namespaces));
+        differences.namespaces.extend(change.claims.namespaces_of(&differences.containers));
+        let pids = changed_pids(old, new, &differences.containers);
+
+        let mut sockets = HashSet::from_iter(flows.iter().flatten().flatten().flat_map(|flow| accepting_ports(flow)));
+        sockets.extend(new.listeners.changed_keys(&old.listeners).map(|key| (key.netns, key.protocol, key.port)));
+        sockets.extend(change.add_local_ends(new, &pids, &differences));
+        change.add_targets(sockets, differences);
+        change.add_remote_ends(old, new, &pids);
         change
     }
 
-    /// Takes the steps that the module describes. `doors` are the ports of the changed flows.
-    fn follow(
+    /// Outdates the flows whose local end has changed. Returns the ports at which such ends listen or have accepted connections.
+    fn add_local_ends(
         &mut self,
-        old: &HostGraph,
-        new: &HostGraph,
-        differences: ClaimDifferences,
-        mut doors: HashSet<NamespacePort>,
-    ) {
-        let ClaimDifferences { addresses: moved, ports: published, mut namespaces, mut containers } = differences;
-        containers.extend(new.containers.changed_keys(&old.containers).cloned());
-        namespaces.extend(new.namespaces.changed_keys(&old.namespaces));
-        namespaces.extend(self.claims.namespaces_of(&containers));
-        let pids = changed_pids(old, new, &containers);
-
-        let has_changed_end = |flow: &&Flow| {
+        graph: &HostGraph,
+        pids: &HashSet<u32>,
+        differences: &ClaimDifferences,
+    ) -> Vec<NamespacePort> {
+        let ClaimDifferences { namespaces, addresses, .. } = differences;
+        let mut sockets = Vec::new();
+        if pids.is_empty() && namespaces.is_empty() && addresses.is_empty() {
+            return sockets;
+        }
+        for flow in graph.flows.values() {
             let has_changed_owner = match flow.key.owner {
                 FlowOwner::Process(id) => pids.contains(&id.pid),
                 FlowOwner::Netns(netns) => namespaces.contains(&netns),
                 FlowOwner::Forwarded(_) => false,
             };
-            has_changed_owner || namespaces.contains(&flow.netns) || moved.contains(&flow.key.remote.to_canonical())
-        };
-        for flow in new.flows.values().filter(has_changed_end) {
-            self.flows.push(flow.key);
-            doors.extend(accepting_ports(flow));
+            // A client of another host cannot have an address that this host has got.
+            if has_changed_owner
+                || namespaces.contains(&flow.netns)
+                || addresses.contains(&flow.key.remote.to_canonical())
+            {
+                self.flows.push(flow.key);
+                sockets.extend(accepting_ports(flow));
+            }
         }
-        let listeners = new.listeners.iter().filter(|(key, listener)| {
-            namespaces.contains(&key.netns) || listener.owners.iter().any(|id| pids.contains(&id.pid))
-        });
-        let listeners = listeners.map(|(key, _)| key).chain(new.listeners.changed_keys(&old.listeners));
-        doors.extend(listeners.map(|key| (key.netns, key.protocol, key.port)));
-
-        self.addresses.extend(moved.iter().copied().chain(self.claims.addresses_of(&containers)));
-        self.moved = moved;
-        self.add_ports(doors, published);
-
-        // DNS names and Unix sockets matter only to this host.
-        let sockets = new.unix_listeners.iter().filter(|(_, listener)| pids.contains(&listener.owner.pid));
-        let sockets = sockets.map(|(address, _)| address).chain(new.unix_listeners.changed_keys(&old.unix_listeners));
-        let private = HashSet::from_iter(sockets.chain(new.names.changed_keys(&old.names)).map(IpAddr::to_canonical));
-        let has_changed_remote =
-            |flow: &&Flow| private.contains(&flow.key.remote.to_canonical()) || self.affects_own(flow);
-        self.flows.extend(Vec::from_iter(new.flows.values().filter(has_changed_remote).map(|flow| flow.key)));
+        for (key, listener) in graph.listeners.iter() {
+            if namespaces.contains(&key.netns) || listener.owners.iter().any(|id| pids.contains(&id.pid)) {
+                sockets.push((key.netns, key.protocol, key.port));
+            }
+        }
+        sockets
     }
 
-    /// Adds the ports of namespaces, and the ports of the host that lead to them.
-    fn add_ports(&mut self, doors: HashSet<NamespacePort>, mut published: HashSet<u16>) {
-        for door @ (netns, _, port) in doors {
+    /// Adds the addresses and ports at which clients reach the changed containers and `sockets`.
+    fn add_targets(&mut self, sockets: HashSet<NamespacePort>, differences: ClaimDifferences) {
+        let ClaimDifferences { addresses, ports: mut published, containers, .. } = differences;
+        self.addresses.extend(addresses.iter().copied().chain(self.claims.addresses_of(&containers)));
+        self.moved = addresses;
+        for socket @ (netns, _, port) in sockets {
             self.ports.extend([(Some(netns), port), (None, port)]);
-            published.extend(self.index.accepted(door).filter_map(|incoming| incoming.via).map(|via| via.port()));
+            published.extend(self.index.accepted(socket).filter_map(|incoming| incoming.via).map(|via| via.port()));
         }
         let redirected = self.claims.published_ports().filter(|(_, to)| self.affects(to.ip(), to.port()));
         published.extend(redirected.map(|(port, _)| port));
         self.ports.extend(published.into_iter().map(|port| (None, port)));
+    }
+
+    /// Outdates the flows of this host whose remote end has changed. DNS names and Unix sockets matter to no other host.
+    fn add_remote_ends(&mut self, old: &HostGraph, new: &HostGraph, pids: &HashSet<u32>) {
+        let unix = new.unix_listeners.iter().filter(|(_, listener)| pids.contains(&listener.owner.pid));
+        let unix = unix.map(|(address, _)| address).chain(new.unix_listeners.changed_keys(&old.unix_listeners));
+        let mut addresses =
+            HashSet::from_iter(unix.chain(new.names.changed_keys(&old.names)).map(IpAddr::to_canonical));
+        addresses.extend(&self.addresses);
+        if addresses.is_empty() && self.ports.is_empty() {
+            return;
+        }
+        for flow in new.flows.values() {
+            if addresses.contains(&flow.key.remote.to_canonical()) || self.has_changed_server(flow) {
+                self.flows.push(flow.key);
+            }
+        }
+    }
+
+    /// Whether a flow of this host leads to a changed port of this host.
+    fn has_changed_server(&self, flow: &Flow) -> bool {
+        let FlowKey { direction, port, .. } = flow.key;
+        let remote = flow.key.remote.to_canonical();
+        if direction == Direction::Incoming {
+            // The flow of a docker-proxy leads where its port leads at the addresses of the host.
+            let is_of_host = |address| self.claims.addresses.contains(address);
+            return self.claims.is_of_proxy(flow)
+                && (self.ports.contains(&(None, port)) || self.addresses.iter().any(is_of_host));
+        }
+        // An address on the loopback interface leads into the namespace of the flow.
+        (self.ports.contains(&(Some(flow.netns), port)) || self.affects(remote, port))
+            && (remote.is_loopback() || self.claims.has(remote))
     }
 
     /// Whether the server at an address of this host can have changed.
@@ -123,28 +156,13 @@ impl HostChange {
         self.addresses.contains(&address) || self.ports.contains(&(self.claims.netns_at(address), port))
     }
 
-    /// Whether the remote end of a flow of this host can have changed.
-    fn affects_own(&self, flow: &Flow) -> bool {
-        let FlowKey { direction, port, .. } = flow.key;
-        let remote = flow.key.remote.to_canonical();
-        self.addresses.contains(&remote)
-            || match direction {
-                // A loopback address leads into the namespace of the flow.
-                Direction::Outgoing if self.ports.contains(&(Some(flow.netns), port)) => true,
-                Direction::Outgoing => self.affects(remote, port) && (remote.is_loopback() || self.claims.has(remote)),
-                Direction::Incoming => {
-                    self.claims.is_of_proxy(flow) && self.claims.addresses.iter().any(|own| self.affects(*own, port))
-                }
-            }
-    }
-
-    /// The flows that have found this host through the cluster, and that the change can affect.
+    /// The flows in the index that the change can affect.
     pub(super) fn remote_flows(&self, index: &FlowIndex, cluster: &Cluster) -> Vec<(HostId, FlowKey)> {
         let mut flows = Vec::from_iter(self.addresses.iter().flat_map(|address| index.at(*address)).cloned());
         if self.ports.is_empty() && self.moved.is_empty() {
             return flows;
         }
-        for address in self.claims.own_addresses() {
+        for address in self.claims.own_addresses().chain(self.claims.masquerade_addresses.iter().copied()) {
             let is_affected = |(host, key): &&(HostId, FlowKey)| {
                 let has_server = key.direction == Direction::Outgoing || matches!(key.owner, FlowOwner::Forwarded(_));
                 has_server && self.affects(address, key.port) || self.has_moved_source(cluster, host, key)
@@ -166,20 +184,24 @@ impl HostChange {
     }
 }
 
-/// The pids of the changed processes, of those in `containers`, and of their descendants. The ancestors of a worker decide
-/// whether it belongs to a listener.
+/// The pids of the changed processes, and of those in `containers`. The ancestors of a worker decide whether it belongs to a listener,
+/// so a process also counts if an ancestor has come, gone or got another parent.
 fn changed_pids(old: &HostGraph, new: &HostGraph, containers: &HashSet<ContainerId>) -> HashSet<u32> {
-    let mut pids = HashSet::from_iter(new.processes.changed_keys(&old.processes).map(|id| id.pid));
+    let changed = Vec::from_iter(new.processes.changed_keys(&old.processes));
+    let parent = |graph: &HostGraph, id| graph.processes.get(id).map(|process| process.parent);
+    let mut pids =
+        HashSet::from_iter(changed.iter().filter(|id| parent(old, **id) != parent(new, **id)).map(|id| id.pid));
+    let mut known = 0;
     for _ in 0..GENERATIONS_MAX {
-        let known = pids.len();
-        for process in new.processes.values() {
-            if pids.contains(&process.parent) || process.container.as_ref().is_some_and(|id| containers.contains(id)) {
-                pids.insert(process.id.pid);
-            }
+        if std::mem::replace(&mut known, pids.len()) < pids.len() {
+            let children = new.processes.values().filter(|process| pids.contains(&process.parent));
+            pids.extend(Vec::from_iter(children.map(|process| process.id.pid)));
         }
-        if pids.len() == known {
-            break;
-        }
+    }
+    pids.extend(changed.iter().map(|id| id.pid));
+    if !containers.is_empty() {
+        let is_inside = |process: &&Arc<Process>| process.container.as_ref().is_some_and(|id| containers.contains(id));
+        pids.extend(new.processes.values().filter(is_inside).map(|process| process.id.pid));
     }
     pids
 }
@@ -189,8 +211,9 @@ fn accepting_ports(flow: &Flow) -> impl Iterator<Item = NamespacePort> {
     HostIndex::ports_of(flow).map(|port| (flow.netns, flow.key.protocol, port))
 }
 
-/// Most changes of a flow only say that its connections have opened or closed. This matters only for the edge of a UDP flow.
+/// Most changes of a flow only say that its connections have opened or closed. This matters only for the edge of an outgoing UDP flow.
 fn have_same_edge(versions: [Option<&Flow>; 2]) -> bool {
     let [Some(old), Some(new)] = versions else { return false };
-    new.key.protocol != Protocol::Udp && *new == Flow { open: new.open, evidence: new.evidence, ..old.clone() }
+    (new.key.protocol, new.key.direction) != (Protocol::Udp, Direction::Outgoing)
+        && *new == Flow { open: new.open, evidence: new.evidence, ..old.clone() }
 }

@@ -12,7 +12,7 @@ use topology::describe::summary::CompactWriter;
 use topology::model::fact::{
     Direction, Fact, Flow, FlowKey, FlowOwner, InterfaceAddress, Listener, ListenerKey, Namespace, Protocol, RemoteName,
 };
-use topology::model::graph::FactChange;
+use topology::model::graph::{FactChange, HostGraph};
 use topology::model::metrics::{FlowMetrics, MetricBlock};
 use topology::model::services::{RulePattern, ServiceRule};
 use topology::view::options::{ContainerRoleFilter, ContainerStateFilter, UnconnectedNodes, ViewOptions};
@@ -230,23 +230,14 @@ fn nodes(view: &View) -> BTreeMap<NodeId, Arc<Node>> {
 pub(crate) fn afresh(cluster: &Cluster) -> Cluster {
     let mut writer = ClusterWriter::default();
     for (peer, entry) in cluster.hosts() {
-        let graph = &entry.graph;
-        let facts = [Fact::Host((*graph.host).clone())].into_iter();
-        let facts = facts
-            .chain(graph.containers.values().map(|container| Fact::Container((**container).clone())))
-            .chain(graph.images.values().map(|image| Fact::Image((**image).clone())))
-            .chain(graph.processes.values().map(|process| Fact::Process((**process).clone())))
-            .chain(graph.listeners.values().map(|listener| Fact::Listener((**listener).clone())))
-            .chain(graph.unix_listeners.values().map(|listener| Fact::UnixListener((**listener).clone())))
-            .chain(graph.symptoms.values().map(|symptom| Fact::Symptom((**symptom).clone())))
-            .chain(graph.flows.values().cloned().map(Fact::Flow))
-            .chain(graph.namespaces.values().map(|namespace| Fact::Namespace((**namespace).clone())))
-            .chain(graph.names.values().map(|name| Fact::RemoteName((**name).clone())))
-            .chain([Fact::Services((*graph.services).clone())]);
         writer.set_life(peer, entry.life);
-        writer.apply(peer, facts.map(FactChange::put));
+        writer.apply(peer, facts_of(&entry.graph).map(FactChange::put));
     }
     writer.cluster()
+}
+
+pub(crate) fn facts_of(graph: &HostGraph) -> impl Iterator<Item = Fact> {
+    graph.changed_keys(&HostGraph::new(graph.peer.clone())).into_iter().filter_map(|key| graph.fact(&key))
 }
 
 proptest! {

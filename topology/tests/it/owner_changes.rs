@@ -232,3 +232,19 @@ fn an_address_that_two_ended_pods_had_leads_to_neither() {
         assert_eq!(relations.contains("job-"), has_edge, "{relations}");
     }
 }
+
+#[test]
+fn a_mark_ends_when_the_server_returns_although_no_drawn_edge_has_changed() {
+    let server = "host b 10.0.0.2/24 \n process 20 db listen 80";
+    let mut writer = ClusterWriter::default();
+    write(&mut writer, &client_of("10.0.0.2:80", server));
+    let mut watch = RemoteWatch::default();
+    let with_server = writer.cluster();
+    writer.forget(&peer("b"));
+    assert_eq!(watch.compare(&peer("a"), &with_server, &writer.cluster()), [(1, true)].into());
+    write(&mut writer, "host b 10.0.0.2/24");
+    amend(&mut writer, "a", 1, |flow| flow.remote_has_left = true);
+    let marked = writer.cluster();
+    write(&mut writer, server);
+    assert_eq!(watch.compare(&peer("a"), &marked, &writer.cluster()), [(1, false)].into());
+}

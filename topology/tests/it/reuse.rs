@@ -9,15 +9,16 @@ use proptest::sample::select;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
     Container, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener,
-    ListenerKey, Namespace, Port, Process, Protocol, RemoteName, Symptom, SymptomEndpoint, SymptomKind, UnixListener,
+    ListenerKey, Member, Namespace, Port, Process, Protocol, RemoteName, Symptom, SymptomEndpoint, SymptomKind,
+    UnixListener, WatchOffer,
 };
-use topology::model::graph::{FactChange, HostGraph};
+use topology::model::graph::FactChange;
 use topology::model::services::{RulePattern, ServiceRule};
 use topology::model::workload::labels;
-use topology::{Cluster, ContainerId, FactKey, HostId, HostLiveness, Netns, ProcessId, Timestamp};
+use topology::{Cluster, ClusterId, ContainerId, FactKey, HostId, HostLiveness, Netns, ProcessId, Timestamp};
 
 use crate::fixture;
-use crate::incremental::afresh;
+use crate::incremental::{afresh, facts_of};
 
 const HOSTS: u8 = 3;
 
@@ -191,6 +192,11 @@ fn remote_name(mix: Mix) -> impl Strategy<Value = Fact> {
     })
 }
 
+fn member(cluster: &str) -> Fact {
+    let cluster = ClusterId::new(cluster).expect("an id");
+    Fact::Member(Member { cluster, node: String::new(), offer: WatchOffer::Standby, stale_since: None })
+}
+
 fn unix_socket() -> impl Strategy<Value = Fact> {
     (0..PROCESSES, 0..2_u8, any::<bool>()).prop_map(|(number, socket, is_listener)| {
         let address = ipv6([100, 0, 0, socket]);
@@ -221,6 +227,8 @@ enum Change {
     /// The connections of the flow with this number close, or open again.
     Toggle(usize),
     Liveness(HostLiveness),
+    /// The host is forgotten, and returns with the same facts.
+    Forget,
     /// The container with this number gets a symptom.
     Symptom(u8, SymptomKind),
 }
@@ -228,6 +236,8 @@ enum Change {
 fn change(mix: Mix) -> impl Strategy<Value = Change> {
     prop_oneof![
         1 => select(vec![HostLiveness::Live, HostLiveness::Gone { since: Timestamp(1) }]).prop_map(Change::Liveness),
+        1 => Just(Change::Forget),
+        1 => select(&["one", "two"][..]).prop_map(|cluster| Change::Put(Box::new(member(cluster)))),
         10 => fact(mix).prop_map(|fact| Change::Put(Box::new(fact))),
         2 => (1..NAMESPACES, select(vec![SymptomKind::Unhealthy, SymptomKind::Paused])).prop_map(|(number, kind)| Change::Symptom(number, kind)),
         2 => any::<usize>().prop_map(Change::Toggle),
@@ -249,7 +259,7 @@ fn initial_facts(number: u8) -> [Fact; 2] {
 fn fact_change(cluster: &Cluster, host: &HostId, change: Change) -> Option<FactChange> {
     let graph = &cluster.host(host)?.graph;
     match change {
-        Change::Liveness(_) => None,
+        Change::Liveness(_) | Change::Forget => None,
         Change::Put(fact) => Some(FactChange::Put(fact)),
         Change::Remove(number) => {
             let mut keys: Vec<FactKey> = graph.flows.values().map(|flow| FactKey::Flow(flow.key)).collect();
@@ -258,6 +268,7 @@ fn fact_change(cluster: &Cluster, host: &HostId, change: Change) -> Option<FactC
             keys.extend(graph.listeners.keys().copied().map(FactKey::Listener));
             keys.extend(graph.namespaces.keys().copied().map(FactKey::Namespace));
             keys.extend(graph.unix_listeners.keys().copied().map(FactKey::UnixListener));
+            keys.extend(graph.members.keys().cloned().map(FactKey::Member));
             keys.extend(graph.names.keys().copied().map(FactKey::RemoteName));
             keys.extend(graph.symptoms.keys().copied().map(FactKey::Symptom));
             Some(FactChange::Remove(keys.swap_remove(number.checked_rem(keys.len())?)))
@@ -315,6 +326,10 @@ proptest! {
                 if let Change::Liveness(life) = change {
                     writer.set_life(&host_id(host), life);
                 }
+                if let (Change::Forget, Some(entry)) = (&change, cluster.host(&host_id(host))) {
+                    writer.forget(&host_id(host));
+                    writer.apply(&host_id(host), facts_of(&entry.graph).map(FactChange::put));
+                }
                 writer.apply(&host_id(host), fact_change(&cluster, &host_id(host), change));
             }
             cluster = writer.cluster();
@@ -330,7 +345,7 @@ proptest! {
 }
 
 /// Random facts seldom form these clusters, in which an edge depends on a distant fact.
-const DISTANT_DEPENDENCIES: [&str; 8] = [
+const DISTANT_DEPENDENCIES: [&str; 11] = [
     // A host forwards connections to a server on a third host.
     "host a 10.0.0.1/24 \n process 10 app \n flow 10 -> 10.0.0.2:30080
     host b 10.0.0.2/24 \n flow fwd:10.0.0.3:80 <- 10.0.0.1 via 10.0.0.2:30080
@@ -338,6 +353,15 @@ const DISTANT_DEPENDENCIES: [&str; 8] = [
     // Two hosts have separate networks with the same range, as long as both have the address of the client.
     "host a 10.0.0.1/24 \n container app 10.9.0.2 init=10 \n process 10 app in app \n namespace app 10.9.0.2/24 \n flow 10 -> 10.9.0.3:80
     host b 10.0.0.2/24 \n container twin 10.9.0.2 \n container db 10.9.0.3",
+    // The same, if the client appears at a masquerade address.
+    "host a 10.0.0.1/24 \n container db 10.9.0.2 init=20 \n process 20 db in db listen 80 \n namespace db 10.9.0.2/24 \n flow 20:80 <- 10.9.0.7
+    host b 10.0.0.2/24 \n container twin 10.9.0.2 \n process 30 app \n flow 30 -> 10.9.0.2:80 as 10.9.0.7",
+    // A container of the server's host has the address of the client.
+    "host a 10.0.0.1/24 \n process 10 app \n flow 10 -> 10.0.0.2:80
+    host b 10.0.0.2/24 \n container twin 10.0.0.1 \n process 20 master listen 80 \n process 21 worker \n flow 21:80 <- 10.0.0.1",
+    // The loopback interface of a container has the address of another one.
+    "host a 10.0.0.1/24 \n container other 10.1.0.9 init=5 \n process 5 idle in other \n container app 10.1.0.2 init=10 \n process 10 app in app
+    process 11 db in app listen 80 \n namespace app 10.1.0.9/32@lo \n flow 10 -> 10.1.0.9:80",
     // A worker confirms a marked flow only if it descends from the listener.
     "host a 10.0.0.1/24 \n process 10 app \n flow 10 -> 10.0.0.2:80 remote left
     host b 10.0.0.2/24 \n process 20 master listen 80 \n process 21 pool parent 20 \n process 22 worker parent 21 \n flow 22:80 <- 10.0.0.1",
@@ -365,13 +389,12 @@ fn the_edges_follow_each_single_fact_that_is_removed_changed_or_restored() {
         let mut writer = ClusterWriter::default();
         fixture::write(&mut writer, text);
         for (host, entry) in writer.cluster().hosts() {
-            for key in entry.graph.changed_keys(&HostGraph::new(host.clone())) {
-                let fact = entry.graph.fact(&key).expect("the host has this fact");
+            for fact in facts_of(&entry.graph) {
                 let changed = match fact.clone() {
                     Fact::Container(container) => Fact::Container(Container { restart_count: 1, ..container }),
                     fact => fact,
                 };
-                for change in [FactChange::put(changed), FactChange::Remove(key), FactChange::put(fact)] {
+                for change in [FactChange::put(changed), FactChange::Remove(fact.key()), FactChange::put(fact)] {
                     writer.apply(host, [change.clone()]);
                     let cluster = writer.cluster();
                     let edges =

@@ -55,8 +55,8 @@ pub(crate) struct AddressIndex {
 }
 
 impl AddressIndex {
-    /// Replaces the claims of a host. Returns whether the set of networks changed.
-    pub(crate) fn update(&mut self, peer: &HostId, old: &AddressClaims, new: &AddressClaims) -> bool {
+    /// Replaces the claims of a host. Returns the networks that have come or gone in the cluster.
+    pub(crate) fn update(&mut self, peer: &HostId, old: &AddressClaims, new: &AddressClaims) -> Vec<IpNetwork> {
         match &new.cluster {
             Some(cluster) => self.clusters.insert(peer.clone(), cluster.clone()),
             None => self.clusters.remove(peer),
@@ -72,9 +72,10 @@ impl AddressIndex {
                 self.hosts.remove(key);
             }
         }
-        let is_reported = self.networks.update(&old.networks, &new.networks);
-        let is_inhabited = self.inhabited.update(&old.container_networks, &new.container_networks);
-        self.local.update(&old.local, &new.local) || is_reported || is_inhabited
+        let mut changed = self.networks.update(&old.networks, &new.networks);
+        changed.extend(self.inhabited.update(&old.container_networks, &new.container_networks));
+        changed.extend(self.local.update(&old.local, &new.local));
+        changed
     }
 
     /// Sets whether a host is silent. Returns whether this state changed.
@@ -172,15 +173,15 @@ pub(crate) struct NetworkCounts {
 }
 
 impl NetworkCounts {
-    /// Replaces the networks of a host. Returns whether the set of networks changed.
-    pub(crate) fn update(&mut self, old: &BTreeSet<IpNetwork>, new: &BTreeSet<IpNetwork>) -> bool {
-        let mut differs = false;
+    /// Replaces the networks of a host. Returns those that no host had before, or has now.
+    pub(crate) fn update(&mut self, old: &BTreeSet<IpNetwork>, new: &BTreeSet<IpNetwork>) -> Vec<IpNetwork> {
+        let mut changed = Vec::new();
         for net in new.difference(old) {
             let count = self.counts.entry(*net).or_default();
             *count += 1;
             if *count == 1 {
                 *self.shapes.entry(shape(*net)).or_default() += 1;
-                differs = true;
+                changed.push(*net);
             }
         }
         for net in old.difference(new) {
@@ -189,10 +190,10 @@ impl NetworkCounts {
                 if is_last(self.shapes.get_mut(&shape(*net))) {
                     self.shapes.remove(&shape(*net));
                 }
-                differs = true;
+                changed.push(*net);
             }
         }
-        differs
+        changed
     }
 
     pub(crate) fn have(&self, address: IpAddr) -> bool {

@@ -11,7 +11,7 @@ pub(crate) struct HostResolution {
     pub(crate) edges: EdgeMap,
     /// See [`HostEntry::confirming_edges`].
     pub(crate) confirming_edges: EdgeMap,
-    /// The few flows whose edges depend on other flows of the host. They are outdated whenever another flow is.
+    /// The flows whose edges depend on other flows of the host. They are outdated whenever another flow is.
     pub(crate) dependent_flows: Vec<FlowKey>,
 }
 

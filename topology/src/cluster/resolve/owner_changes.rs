@@ -47,7 +47,10 @@ impl RemoteWatch {
     pub fn compare(&mut self, host: &HostId, before: &Cluster, now: &Cluster) -> BTreeMap<u32, bool> {
         let mut marks = BTreeMap::new();
         let entries = before.host(host).zip(now.host(host));
-        let Some((old, new)) = entries.filter(|(old, new)| !old.edges.is_shared_with(&new.edges)) else { return marks };
+        let differs = |(old, new): &(&HostEntry, &HostEntry)| {
+            !(old.edges.is_shared_with(&new.edges) && old.confirming_edges.is_shared_with(&new.confirming_edges))
+        };
+        let Some((old, new)) = entries.filter(differs) else { return marks };
         for edge in new.edges.values().chain(new.confirming_edges.values()) {
             if self.left.get(&edge.serial).is_some_and(|left| has_returned(left, edge.remote_endpoint())) {
                 marks.insert(edge.serial, false);
