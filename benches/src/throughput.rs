@@ -27,10 +27,13 @@ pub use workload::{Scenario, Workload};
 
 use std::time::{Duration, Instant};
 
-/// A measurement repeats its workload for this long, but at least [`PASSES_MIN`] times.
-const MEASURE_FOR: Duration = Duration::from_millis(250);
+/// A measurement repeats its workload for this long, and tries to make at least [`PASSES_MIN`] passes.
+const MEASURE_FOR: Duration = Duration::from_millis(150);
 
 const PASSES_MIN: usize = 3;
+
+/// No pass begins after this time, so that the whole table takes less than a minute also on a slow machine.
+const REPEAT_FOR_MAX: Duration = Duration::from_secs(2);
 
 /// The cost of one round of a workload.
 #[derive(Debug, Clone, Copy, Default)]
@@ -48,8 +51,8 @@ pub struct Measurement {
 /// Repeats a measurement, and returns the one with the median time.
 pub fn median_of(mut pass: impl FnMut() -> Measurement) -> Measurement {
     let start = Instant::now();
-    let mut passes = Vec::new();
-    while passes.len() < PASSES_MIN || start.elapsed() < MEASURE_FOR {
+    let mut passes = vec![pass()];
+    while start.elapsed() < MEASURE_FOR || (passes.len() < PASSES_MIN && start.elapsed() < REPEAT_FOR_MAX) {
         passes.push(pass());
     }
     passes.sort_by_key(|pass| pass.time);

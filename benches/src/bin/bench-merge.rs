@@ -102,7 +102,7 @@ fn serve_row(name: &str) -> Result<(), String> {
 
 fn compare_with(old_program: &Path) -> Result<(), String> {
     let new_program = std::env::current_exe().map_err(|error| format!("cannot find this program: {error}"))?;
-    let header = ["old", "new", "faster", "old memory", "new memory", "share"].map(str::to_owned);
+    let header = ["old", "new", "faster", "old memory", "new memory", "ratio"].map(str::to_owned);
     println!("{}\n\n{}", report::machine(), report::line("", header));
     let mut result = Ok(());
     for name in Scenario::ALL.map(Scenario::name).into_iter().chain([VIEWS.to_owned()]) {

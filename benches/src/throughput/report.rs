@@ -7,7 +7,6 @@ use serde_json::{Map, Value, json};
 
 use super::workload::RoundSize;
 use super::{Alternative, Measurement, Receiver, Scenario, Stage, Workload, median_of};
-use crate::HOSTS;
 
 /// Width of the first column.
 const NAME_CHARS: usize = 28;
@@ -45,7 +44,7 @@ pub struct ScenarioResult {
 }
 
 impl ScenarioResult {
-    /// Measures a scenario. This takes at least two seconds.
+    /// Measures a scenario. This takes at least a second.
     #[must_use]
     pub fn measure(scenario: Scenario) -> ScenarioResult {
         let workload = Workload::of(scenario);
@@ -96,15 +95,17 @@ pub fn json(results: &[ScenarioResult], views: Duration) -> Value {
 #[must_use]
 pub fn summary(results: &[ScenarioResult]) -> String {
     let row = |scenario: Scenario| results.iter().find(|row| row.name == scenario.name()).expect("all scenarios");
-    let changes = [Scenario::Labs, Scenario::Change { hosts: HOSTS }].map(row);
-    let [real, synthetic] = changes.map(|row| (row.peer.time.as_secs_f64().recip() / 100.0).round() * 100.0);
-    let [real_ratio, synthetic_ratio] =
-        changes.map(|ScenarioResult { stores: [scope, crdts, _], .. }| crdts.time.div_duration_f64(scope.time));
+    let real = (row(Scenario::Labs).peer.time.as_secs_f64().recip() / 100.0).round() * 100.0;
+    let ratio =
+        |ScenarioResult { stores: [scope, crdts, _], .. }: &ScenarioResult| crdts.time.div_duration_f64(scope.time);
+    let mut ratios = Vec::from_iter(results.iter().map(ratio));
+    ratios.sort_by(f64::total_cmp);
+    let (worst, best) = (ratios[0], ratios[ratios.len() - 1]);
     let join = row(Scenario::Join { hosts: 1000, reports: 1 }).peer;
     format!(
-        "One core puts {real} signed changes of real applications per second on the map, or {synthetic} bigger synthetic ones.\n\
-         A new peer computes the map of 1,000 synthetic hosts in {} (CPU time: {}), without the network.\n\
-         The merge alone is {real_ratio:.1} times as fast as the general crdts::Map for these real changes, and {synthetic_ratio:.1} times for the synthetic ones.",
+        "One core verifies {real} changes per second and puts them on the map, such as the start of a container. 1,000 hosts at rest send 33.\n\
+         A new peer computes the map of 1,000 synthetic hosts in {}, and uses {} of CPU time for it.\n\
+         Our replicated map (a CRDT) merges {worst:.1} to {best:.1} times as fast as the general-purpose Map of the crate crdts, depending on the row.",
         time(join.time),
         time(join.cpu_time.unwrap_or_default()),
     )
