@@ -9,6 +9,9 @@
 //! after 16 KiB. All messages of a line have the time of the first one, and the other channel can write between them. So the times
 //! grow only within a channel.
 //!
+//! The driver `local`, and the cache of remote drivers such as `syslog`, drop the `\n` of a split line. In the log of a terminal, such a
+//! line ends with its `\r`, so a timestamp after a `\r` begins a new message there.
+//!
 //! When Docker starts a new log file while somebody follows the log, it sometimes sends the first messages of this file twice.
 
 use std::cmp::Ordering;
@@ -29,6 +32,9 @@ const TIME_BYTES_MAX: usize = 40;
 /// Shortest timestamp: `2026-12-01T12:00:00Z`.
 const TIME_BYTES_MIN: usize = 20;
 
+/// Length of a timestamp with nanoseconds in UTC, as Docker writes it.
+const DOCKER_TIME_BYTES: usize = 30;
+
 /// Number of messages whose times are remembered, to recognise messages that Docker sends twice. Docker notices a new log file after a
 /// few milliseconds, so it repeats only few messages.
 const RECENT_MAX: usize = 4096;
@@ -48,6 +54,8 @@ pub(super) struct LogFormat {
     pub(super) has_terminal: bool,
     /// Whether the lines keep their timestamps.
     pub(super) timestamps: bool,
+    /// Whether the log driver drops the `\n` of a split line.
+    pub(super) drops_line_ends: bool,
 }
 
 /// Removes timestamps, and messages that Docker has sent before.
@@ -67,6 +75,8 @@ pub(super) struct LogText {
     /// log, it repeats this error in each response.
     has_notice: bool,
     part: Part,
+    /// The text that continues unless a timestamp follows its `\r`.
+    interrupted: Option<Part>,
     /// The bytes of the current timestamp that have arrived.
     time: Vec<u8>,
     /// The last three bytes of the text of a terminal.
@@ -104,6 +114,7 @@ impl LogText {
             hasher: RandomState::new(),
             has_notice: false,
             part: Part::Time,
+            interrupted: None,
             time: Vec::new(),
             last_bytes: [0; 3],
             channel: OutputChannel::Stdout,
@@ -169,9 +180,18 @@ impl LogText {
         let is_part = |byte: &u8| byte.is_ascii_digit() || b"-+:.TZ".contains(byte);
         let length = input.iter().take_while(|byte| is_part(byte)).count().min(TIME_BYTES_MAX - self.time.len());
         self.time.extend_from_slice(&input.split_to(length));
-        match input.first() {
-            None if self.time.len() < TIME_BYTES_MAX => {}
-            Some(b' ') if self.time.len() >= TIME_BYTES_MIN && self.time[10] == b'T' => {
+        if input.is_empty() && self.time.len() < TIME_BYTES_MAX {
+            return;
+        }
+        let is_time = input.first() == Some(&b' ') && self.time.len() >= TIME_BYTES_MIN && self.time[10] == b'T';
+        match self.interrupted.take() {
+            Some(text) if !is_time || self.time.len() != DOCKER_TIME_BYTES => {
+                self.part = text;
+                if !self.time.is_empty() {
+                    *input = [&std::mem::take(&mut self.time)[..], input].concat().into();
+                }
+            }
+            _ if is_time => {
                 input.advance(1);
                 self.begin_message();
             }
@@ -249,6 +269,7 @@ impl LogText {
     }
 
     fn end_message(&mut self) {
+        self.interrupted = None;
         if !self.time.is_empty() {
             self.end_message_without_time();
         }
@@ -261,7 +282,11 @@ impl LogText {
         if !is_known {
             self.write(&text);
         }
-        self.part = if end.is_some() { Part::Time } else { Part::Text { length, is_known } };
+        let rest = Part::Text { length, is_known };
+        self.part = if end.is_some() { Part::Time } else { rest };
+        if end.is_some() && text.ends_with(b"\r") && length < MESSAGE_BYTES_MAX {
+            self.interrupted = Some(rest);
+        }
     }
 
     /// The end of the current message of a terminal, if `input` contains it. Adds the bytes before it to `length`.
@@ -279,6 +304,9 @@ impl LogText {
             self.last_bytes = [self.last_bytes[1], self.last_bytes[2], byte];
             if self.last_bytes == "\u{fffd}".as_bytes() {
                 *length = length.saturating_sub(2);
+            }
+            if byte == b'\r' && self.format.drops_line_ends {
+                return Some(at + 1);
             }
         }
         None
@@ -349,7 +377,7 @@ mod tests {
                 })
             });
             for size in 1..50 {
-                let mut log = LogText::new(LogFormat { has_terminal: false, timestamps });
+                let mut log = LogText::new(LogFormat { has_terminal: false, timestamps, ..LogFormat::default() });
                 for OutputPiece { channel, bytes, .. } in &messages {
                     for (index, part) in bytes.chunks(size).enumerate() {
                         let bytes = Bytes::copy_from_slice(part);
@@ -370,7 +398,7 @@ mod tests {
         let long = "x".repeat(MESSAGE_BYTES_MAX);
         let stream = format!("{time}a\r\n{time}2026 is\r\n{time}{long}{time}{long}{time}end\r\n{time}\r\n");
         for size in [1, 7, 1000, stream.len()] {
-            let mut log = LogText::new(LogFormat { has_terminal: true, timestamps: false });
+            let mut log = LogText::new(LogFormat { has_terminal: true, timestamps: false, ..LogFormat::default() });
             for part in stream.as_bytes().chunks(size) {
                 let bytes = Bytes::copy_from_slice(part);
                 log.push(OutputPiece { channel: Stdout, bytes, begins_frame: false });
@@ -450,7 +478,7 @@ mod tests {
     fn the_long_line_of_a_terminal_can_be_split_within_a_character() {
         let time = "2026-12-01T12:00:01.000000000Z ";
         let text = "1".repeat(MESSAGE_BYTES_MAX - 1);
-        let mut log = LogText::new(LogFormat { has_terminal: true, timestamps: false });
+        let mut log = LogText::new(LogFormat { has_terminal: true, timestamps: false, ..LogFormat::default() });
         let bytes = format!("{time}{text}\u{fffd}{time}\u{fffd}{text}{time}end\r\n").into();
         log.push(OutputPiece { channel: Stdout, bytes, begins_frame: false });
         assert!(output(&mut log) == [(Stdout, format!("{text}\u{fffd}\u{fffd}{text}end\r\n"))]);
@@ -492,5 +520,22 @@ mod tests {
         assert_eq!(log.pop_complete(), None);
         assert_eq!(log.pop().unwrap().bytes.len(), 2);
         assert!(log.is_empty());
+    }
+
+    #[test]
+    fn a_split_line_of_a_terminal_can_end_with_its_carriage_return() {
+        let time = |second| format!("2026-12-01T12:00:0{second}.000000000Z ");
+        // A progress bar has digits and a time after its carriage returns. It is split within a number.
+        let bar = "\r2026-12-01T12:00:00Z 5%".to_owned() + &"\r123456".repeat(4000) + "\r";
+        let (first, second) = bar.split_at(MESSAGE_BYTES_MAX);
+        let sent = [time(1), first.into(), time(1), second.into(), time(2), "last\r\n".into()].concat();
+        for piece_bytes in [1, 7, sent.len()] {
+            let mut log = LogText::new(LogFormat { has_terminal: true, timestamps: false, drops_line_ends: true });
+            for piece in sent.as_bytes().chunks(piece_bytes) {
+                log.push(OutputPiece { channel: Stdout, bytes: Bytes::copy_from_slice(piece), begins_frame: false });
+            }
+            assert!(output(&mut log) == [(Stdout, format!("{bar}last\r\n"))], "pieces of {piece_bytes} bytes");
+            assert_eq!(log.resume(), time(2).trim_end());
+        }
     }
 }

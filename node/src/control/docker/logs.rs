@@ -69,7 +69,8 @@ pub(super) async fn read(
         response: Some(response),
         decoder: OutputDecoder::new(is_tty),
         text: if has_times {
-            LogText::new(LogFormat { has_terminal: is_tty, timestamps: options.timestamps })
+            let drops_line_ends = !matches!(container.log_driver(), "json-file" | "journald" | "k8s-file");
+            LogText::new(LogFormat { has_terminal: is_tty, timestamps: options.timestamps, drops_line_ends })
         } else {
             LogText::plain()
         },
