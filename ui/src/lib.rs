@@ -8,7 +8,7 @@
 //! | --- | --- |
 //! | [`hosted`] | one server for each tenant of the hosted service |
 //! | `app` | connects the features, merges their routes, accepts connections |
-//! | `map`, `past`, `queries`, `host_api`, `peer_api`, `status`, `page` | the features |
+//! | `map`, `past`, `queries`, `host_api`, `peer_api`, `status`, `page`, `mcp` | the features |
 //! | `removed` | the responses to routes of earlier releases |
 //! | `views` | cached views and live views |
 //! | `auth` | tokens, roles and the audit log |
@@ -44,6 +44,7 @@ mod host_api;
 pub mod hosted;
 mod http;
 mod map;
+mod mcp;
 mod page;
 mod past;
 mod peer_api;

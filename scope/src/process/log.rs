@@ -24,7 +24,10 @@ pub(crate) fn start(format: LogFormat, usual: LevelFilter) {
     let bollard = if wanted.contains("bollard") { "" } else { ",bollard=info" };
     // libp2p and its multiplexer warn about each connection that the other end closed first, which is about half of all connections.
     let libp2p = if wanted.contains("libp2p") { "" } else { ",libp2p_core=error,libp2p_swarm=error,yamux=error" };
-    let filter = EnvFilter::builder().with_default_directive(usual.into()).parse_lossy(wanted + bollard + libp2p);
+    // rmcp logs each request of an agent, and warns about mistakes that the response already explains.
+    let rmcp = if wanted.contains("rmcp") { "" } else { ",rmcp=error" };
+    let filter =
+        EnvFilter::builder().with_default_directive(usual.into()).parse_lossy(wanted + bollard + libp2p + rmcp);
     // By default, the subscriber reports a failed write with `eprintln!`, which panics if standard error is closed.
     let log = tracing_subscriber::fmt().with_env_filter(filter).log_internal_errors(false);
     match format {

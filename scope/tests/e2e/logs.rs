@@ -21,6 +21,7 @@ use testkit::servers::webhook;
 use testkit::wait::{ensure, wait_for};
 
 use crate::history::show;
+use crate::queries::{ask, wait_line};
 
 /// Longest time until a problem has its quote, or has ended.
 const PROBLEM_BOUND: Duration = Duration::from_secs(120);
@@ -143,6 +144,24 @@ fn the_text_of_a_log_reaches_only_readers_with_the_role_and_outlasts_its_contain
         let listed = shop.with_key("problems", &["--since", "1h"]);
         ensure(listed.contains(&line), || listed)
     });
+}
+
+#[test]
+fn an_agent_finds_the_cause_of_an_outage_on_another_host_in_three_calls() {
+    let lab = lab!();
+    let shop = Shop::start(&lab, &[]);
+    shop.fail();
+    // As in the guide, the agent uses the peer of `scope open`, which can read the logs of all hosts.
+    let alpha = &shop.mesh.hosts[0];
+    let laptop = lab.host("laptop");
+    let machine = laptop.namespaces();
+    machine.run("mkdir", &["-p", "/run/keys"]);
+    fs::copy(alpha.namespaces().path(OPERATOR_KEY), machine.path(OPERATOR_KEY)).expect("/run is writable");
+    let _open = Peer::start(&laptop, control(machine, &["open"], &["--no-browser", &alpha.address().to_string()]));
+    wait_line(&laptop, "problems", &[], &[MARKER]);
+    let token = |role| ask(&laptop, "login", &["--token", "--role", role]).rows.trim().to_owned();
+    let arguments = ["http://localhost:4040/mcp", &token("view"), &token("logs"), MARKER];
+    browser::run(browser::script_on(machine, "mcp.mjs").args(arguments));
 }
 
 /// Asks for everything that the API documents, with the role `view`.

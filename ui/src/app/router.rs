@@ -22,7 +22,7 @@ use crate::http::error::{ApiError, RequestError, missing, quoted};
 use crate::page::{self, CSP};
 use crate::server::host_check::check_host;
 use crate::server::{Server, metrics};
-use crate::{host_api, map, past, peer_api, queries, removed, status};
+use crate::{host_api, map, mcp, past, peer_api, queries, removed, status};
 
 /// Time limit until a response begins, including the wait for a render permit. A WebSocket counts as served when it opens.
 const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
@@ -40,7 +40,14 @@ const BODY_BYTES_MAX: usize = 16 * 1024;
 
 /// The router of a peer.
 pub(crate) fn router(features: &Features) -> Router {
-    let routes = with_limits(routes(features).into())
+    let api = routes(features);
+    let mcp = mcp::routes(checked(api.clone(), features), &features.auth);
+    checked(api.merge(mcp), features)
+}
+
+/// Adds the limits and the checks that apply to each request.
+fn checked(routes: OpenApiRouter, features: &Features) -> Router {
+    let routes = with_limits(routes.into())
         .layer(from_fn_with_state(features.auth.clone(), auth::single_sign_on::fetch_keys))
         .layer(from_fn_with_state(features.auth.clone(), record_refusals))
         .layer(from_fn_with_state(features.server.clone(), check_host))

@@ -12,6 +12,7 @@ mod hosts;
 mod live;
 mod logins;
 mod map_metrics;
+mod mcp;
 mod page;
 mod past;
 mod peers;
