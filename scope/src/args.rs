@@ -2,6 +2,7 @@
 #![allow(rustdoc::bare_urls, rustdoc::broken_intra_doc_links, reason = "these comments are the help, not Markdown")]
 
 mod container;
+mod help;
 pub(crate) mod hosted;
 mod install;
 mod key;
@@ -19,6 +20,9 @@ mod time;
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
+use clap_complete::Shell;
+
+use crate::output::json::JsonFlag;
 
 pub(crate) use container::{ContainerArgs, ContainerCommand, ExecArgs, LogsArgs, PodCommand, ReachArgs, ScaleArgs};
 pub(crate) use hosted::serve::ServeArgs;
@@ -31,7 +35,7 @@ pub(crate) use launch::control::read_certificate;
 pub(crate) use launch::notify::{NotifyCommand, NotifyTestArgs};
 pub(crate) use launch::stored_history::ShowArgs;
 pub(crate) use launch::{HTTP_PORT, LaunchArgs, LogFormat};
-pub(crate) use list::{EdgesArgs, Listed, ProblemsArgs, PsArgs, SilenceArgs};
+pub(crate) use list::{EdgesArgs, Listed, ProblemsArgs, PsArgs, SilenceArgs, SortKey};
 pub(crate) use login::{LoginArgs, LoginCommand, NewLoginArgs, OpenArgs, RevokeArgs, TOKEN_DURATION};
 pub(crate) use map::MapArgs;
 pub(crate) use queries::{
@@ -40,28 +44,12 @@ pub(crate) use queries::{
 pub(crate) use running_peer::{RunningPeerArgs, SYSTEM_STATE_DIR, default_state_dir, is_read_only};
 pub(crate) use time::PastTime;
 
-/// A live map of your containers, processes and hosts, and of the connections between them
-///
-/// Start `scope launch` as root on each host, then open port 4040 of any of them in a browser. A running scope is
-/// called a peer. Peers connect to each other and exchange what they observe, so the page of each peer shows all hosts.
-/// No server is needed.
+/// A live map of your containers, processes and hosts, which names the cause of an outage
 #[derive(Debug, Parser)]
-#[command(name = "scope", version, about, arg_required_else_help = true)]
+#[command(name = "scope", version, arg_required_else_help = true)]
 #[command(after_help = "\
-Examples:
-  sudo scope launch               show this host; open http://localhost:4040/ in a browser
-  sudo scope launch --detach      the same in the background
-  sudo scope launch --container   the same in a container, which starts again with this machine
-  sudo scope launch db1           show this host, the host db1 and all hosts that db1 knows
-  sudo scope init                 start a secured mesh; `sudo scope join db1` adds a host to it
-  sudo scope login                print a link with which you can control this host
-  sudo scope status               show what works, what does not, and why
-  sudo scope doctor db1           check this host and the network between it and db1
-  sudo scope changes --since 1h   list what has changed on all hosts in the last hour
-  sudo scope logs -f web          follow the logs of the container web
-  sudo scope stop                 stop the peer on this host
-
-`scope help launch` explains every flag.")]
+To begin, run `sudo scope launch` and open http://localhost:4040/ in a browser.
+`scope help COMMAND` explains a command, with examples.")]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) command: CliCommand,
@@ -69,7 +57,7 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CliCommand {
-    /// Start a peer on this host: observe the host and serve the map as a web page
+    /// Observe this host, and serve the map as a web page
     ///
     /// Open http://localhost:4040/ in a browser to see the map. The peer runs until Ctrl-C or `scope stop`. Run it as
     /// root: without root, connections of other users' processes are missing.
@@ -81,11 +69,16 @@ pub(crate) enum CliCommand {
     ///
     /// With a service token, this host only sends its observations to a hosted service, and opens no port: `sudo scope
     /// launch --service-token-file FILE`.
+    #[command(
+        mut_args(help::only_common),
+        after_help = "`scope launch --help` explains all flags.",
+        after_long_help = ""
+    )]
     Launch(Box<LaunchArgs>),
-    /// Start the first host of a secured mesh, and print how to add others and how to log in
+    /// Start the first host of a secured mesh
     ///
-    /// This creates the secret and the operator key in /etc/scope, and then works like `scope install`. It takes all flags of
-    /// `scope launch`.
+    /// This creates the secret and the operator key in /etc/scope, and then works like `scope install`. It prints how to add other
+    /// hosts and how to log in, and takes all flags of `scope launch`.
     ///
     /// Example: `sudo scope init`.
     #[command(mut_args(install::hide_most), mut_arg("secret_file", |flag| flag.hide(true)))]
@@ -102,12 +95,17 @@ pub(crate) enum CliCommand {
     ///
     /// Returns when the peer has ended. Example: `sudo scope stop`.
     Stop(RunningPeerArgs),
+    /// Restart the peer on this host, for example with new settings
+    ///
+    /// This works for the service of systemd, a running container of scope, and a peer from `scope launch --detach`. The peer keeps its flags, and reads
+    /// its settings file again. Example: `sudo scope restart`.
+    Restart(RunningPeerArgs),
     /// Show the state of the peer that runs on this host
     ///
     /// Prints the addresses of the map, the settings, the other peers, the size of each view, and for each source of data whether it
     /// works, or why not. Example: `sudo scope status`.
     Status(StatusArgs),
-    /// Check this host and the network to other hosts, and explain each problem
+    /// Check this host and the network, and explain each problem
     ///
     /// Checks permissions, kernel features, container runtimes, ports and DNS names. For each PEER it checks the mesh port in
     /// both directions, the secret, the MTU and the clock. The other hosts must run scope, but this one need not. The exit code is 1
@@ -117,7 +115,8 @@ pub(crate) enum CliCommand {
     /// secret replace those of the peer. With a service token, this connects to the hosted service once, and checks no ports.
     ///
     /// Examples: `sudo scope doctor`; `sudo scope doctor --secret-file join.secret db1`.
-    Doctor(Box<LaunchArgs>),
+    #[command(mut_args(install::hide_most))]
+    Doctor(Box<DoctorArgs>),
     /// Create a link with which people can log in to the web page
     ///
     /// Without --key, the link works once, within 24 hours, and the token is valid on this host. With --key, the link
@@ -127,7 +126,7 @@ pub(crate) enum CliCommand {
     /// Examples: `sudo scope login`; `scope login --key operator.key --role view --expires 90d` for a colleague who
     /// only looks.
     Login(LoginArgs),
-    /// Open the map of other hosts in a browser on this machine, and control them
+    /// Open the map of other hosts on this machine, and control them
     ///
     /// Starts a peer that does not observe this machine. Ctrl-C ends the peer. All traffic to the other hosts is
     /// encrypted.
@@ -139,14 +138,14 @@ pub(crate) enum CliCommand {
     ///
     /// Each problem is one cause, with its evidence and the workloads that it affects. The worst one comes first.
     Problems(ProblemsArgs),
-    /// Stop the notifications about a problem, a workload or a host for a time
+    /// Pause the notifications about a problem, a workload or a host
     ///
     /// The problems stay visible. With the operator key, also that of `scope open`, the silence covers all hosts. Otherwise it covers only
     /// this host.
     ///
     /// Examples: `scope silence shop/db --for 30m`; `scope silence shop/db --end`; `scope silence` lists the silences.
     Silence(SilenceArgs),
-    /// Set the number of replicas of a Deployment or a StatefulSet of Kubernetes
+    /// Set the number of replicas of a Deployment or a StatefulSet
     ///
     /// Example: `scope scale shop/web 3`.
     Scale(ScaleArgs),
@@ -162,20 +161,25 @@ pub(crate) enum CliCommand {
     Notify(NotifyCommand),
     /// List containers, hosts, processes or images of all hosts
     ///
-    /// Examples: `scope ps`; `scope ps --all nginx`; `scope ps processes port:5432`.
+    /// Examples: `scope ps --sort memory`; `scope ps --all nginx`; `scope ps processes port:5432`.
     Ps(PsArgs),
-    /// List the connections between containers of all hosts
+    /// Watch the containers, hosts or processes that use the most CPU
+    ///
+    /// This finds the same nodes as `scope ps`, and shows their usage every two seconds, until Ctrl-C. Examples: `scope top`; `scope top processes --sort memory`.
+    #[command(override_usage = "scope top [OPTIONS] [containers|workloads|pods|hosts|processes] [WORDS]...")]
+    Top(PsArgs),
+    /// List the connections between containers, also the failing ones
     ///
     /// Examples: `scope edges`; `scope edges web`.
     Edges(EdgesArgs),
-    /// Print the map as a diagram for Mermaid, or compare it with a file
+    /// Print the map as a Mermaid diagram, or compare it with a file
     ///
     /// The text changes only if a node, a connection or a port appears or disappears. It stays the same if containers are replaced
     /// or scaled, and it is the same on each host. So you can keep it in a repository.
     ///
     /// Examples: `scope map --output map.mmd`; `scope map --group host`; `scope map project:shop --check docs/shop.mmd`.
     Map(MapArgs),
-    /// List what has changed on all hosts: containers, images, ports and connections
+    /// List changes of containers, images, ports and connections
     ///
     /// Each host keeps its own history, and this command asks all of them. A connection is new if its two ends have not talked on this
     /// port before. A replaced container keeps its connections. The exit code is 3 if a host has not responded or rows are missing.
@@ -183,27 +187,27 @@ pub(crate) enum CliCommand {
     /// Examples: `scope changes --since 2h`; `scope changes --new-outside --since 1d` for new destinations in the Internet; `scope
     /// changes --missing` for connections that have stopped.
     Changes(ChangesArgs),
-    /// List the open ports of all hosts, from where they can be reached, and who uses them
+    /// List the open ports, who can reach them, and who uses them
     ///
     /// The ports that other machines can reach come first. scope does not know your firewalls. The exit code is 3 if a host has not
     /// responded or rows are missing.
     ///
     /// Examples: `scope ports`; `scope ports --host db1 --since 30d`.
     Ports(PortsArgs),
-    /// List running containers to which nobody has connected for some days, and their memory
+    /// List containers to which nobody has connected for days
     ///
     /// A container is listed only if its host has watched it for the whole period. A worker never has incoming connections, so check
     /// its outgoing ones before you remove it. The exit code is 3 if a host has not responded or rows are missing.
     ///
     /// Example: `scope unused --days 14`.
     Unused(UnusedArgs),
-    /// Print the changes of all hosts, one in each line, and follow them
+    /// Follow the changes of all hosts, one in each line
     ///
     /// The oldest change comes first. Hosts that do not respond are named on standard error. Without --follow, the exit code is then 3.
     ///
     /// Examples: `scope events -f`; `scope events -f --json | jq .subject.name`.
     Events(EventsArgs),
-    /// Print the networks and published ports that Compose projects have not needed, or rules for a firewall
+    /// Print unneeded networks and ports of Compose, or firewall rules
     ///
     /// This changes nothing. Read the result before you apply it: it knows only what happened in the period, and not, for
     /// example, a monthly backup. Comments give the evidence. The exit code is 3 if the result has a warning, for
@@ -211,7 +215,7 @@ pub(crate) enum CliCommand {
     ///
     /// Examples: `scope policy --project shop > policy.yaml`; `scope policy --format nftables --since 30d > policy.nft`.
     Policy(PolicyArgs),
-    /// Write a period of the map's history into one file, which `scope show` opens on any machine
+    /// Write a period of the history into a file for `scope show`
     ///
     /// The file contains all that the map has shown of all hosts, including command lines. Only you can read it. The command prints its
     /// path.
@@ -226,7 +230,7 @@ pub(crate) enum CliCommand {
     ///
     /// Example: `scope show incident.sqlite`.
     Show(ShowArgs),
-    /// Print the logs of a container, or of all replicas of a workload
+    /// Print the logs of a container or a workload
     ///
     /// In a terminal, control characters other than colors are escaped.
     ///
@@ -244,12 +248,12 @@ pub(crate) enum CliCommand {
     /// Example: `sudo scope container restart web`.
     #[command(subcommand)]
     Container(ContainerCommand),
-    /// Create a secret, so that only your own peers can connect to each other
+    /// Create a secret, so that only your own peers can connect
     ///
     /// Without a secret, everyone with a private address who can reach port 4030 of a peer can join and see all hosts.
     #[command(subcommand)]
     Secret(SecretCommand),
-    /// Manage the tenants of a hosted service, their service tokens and their invitations
+    /// Manage the tenants of a hosted service
     ///
     /// A tenant is one customer of `scope serve`, with its own hosts and its own map. These commands change the database of
     /// the service. A running service follows within a second. While the database is away, they wait for up to three minutes.
@@ -278,6 +282,13 @@ pub(crate) enum CliCommand {
     Uninstall(UninstallArgs),
     /// Print the version, the commit, and what this program contains
     Version,
+    /// Print the script with which a shell completes commands
+    ///
+    /// The Debian package installs these scripts. Example: add `source <(scope completions bash)` to ~/.bashrc.
+    Completions {
+        /// The shell
+        shell: Shell,
+    },
     /// Write the manual pages and the shell completions to a directory, for packages
     #[command(hide = true)]
     Manual(ManualArgs),
@@ -350,9 +361,17 @@ pub(crate) struct StatusArgs {
     #[command(flatten)]
     pub(crate) running: RunningPeerArgs,
 
-    /// Print the responses of the API as one JSON document with the fields `about`, `history`, `peers`, `probes` and `settings`
-    #[arg(long)]
-    pub(crate) json: bool,
+    #[command(flatten)]
+    pub(crate) json: JsonFlag,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct DoctorArgs {
+    #[command(flatten)]
+    pub(crate) json: JsonFlag,
+
+    #[command(flatten)]
+    pub(crate) launch: LaunchArgs,
 }
 
 #[cfg(test)]

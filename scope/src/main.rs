@@ -58,14 +58,15 @@ fn run(command: CliCommand, settings: SettingsFile) -> Result<ExitCode> {
     match command {
         CliCommand::Launch(launch) => match launch.with_implied_flags() {
             launch if launch.container => peer::peer_container::launch(&peer::prepare(launch, &settings)?, &settings)?,
-            launch if launch.detach => peer::detach::detach(&peer::prepare(launch, &settings)?)?,
+            launch if launch.detach => peer::detach::detach(&peer::prepare(launch, &settings)?, &settings)?,
             launch => peer::launch::launch(launch, &settings)?,
         },
         CliCommand::Init(launch) => peer::secure::init(*launch, settings)?,
         CliCommand::Join(launch) => peer::secure::join(*launch, settings)?,
         CliCommand::Stop(running) => peer::stop::stop(&running)?,
+        CliCommand::Restart(running) => peer::restart::restart(&running, &settings)?,
         CliCommand::Status(wanted) => peer::status::status(&wanted)?,
-        CliCommand::Doctor(launch) => return peer::doctor::doctor(launch.with_implied_flags(), &settings),
+        CliCommand::Doctor(wanted) => return peer::doctor::doctor(*wanted, &settings),
         CliCommand::Login(login) => auth::login::login(&login)?,
         CliCommand::Open(open) => map::open::open(*open)?,
         CliCommand::Silence(wanted) => map::silence::silence(&wanted)?,
@@ -74,6 +75,7 @@ fn run(command: CliCommand, settings: SettingsFile) -> Result<ExitCode> {
         CliCommand::Problems(wanted) => map::problems::problems(&wanted)?,
         CliCommand::Notify(NotifyCommand::Test(wanted)) => peer::notify::test(&wanted)?,
         CliCommand::Ps(wanted) => map::ps::ps(&wanted)?,
+        CliCommand::Top(wanted) => map::top::top(wanted)?,
         CliCommand::Edges(wanted) => map::edges::edges(&wanted)?,
         CliCommand::Map(wanted) => return map::diagram::map(&wanted),
         CliCommand::Changes(wanted) => return past::changes::changes(&wanted),
@@ -94,6 +96,7 @@ fn run(command: CliCommand, settings: SettingsFile) -> Result<ExitCode> {
         CliCommand::Install(wanted) => peer::install::install(*wanted, settings)?,
         CliCommand::Uninstall(wanted) => peer::systemd::uninstall(&wanted)?,
         CliCommand::Version => version::version()?,
+        CliCommand::Completions { shell } => manual::print_completions(shell)?,
         CliCommand::Manual(wanted) => manual::write(&wanted.dir)?,
     }
     Ok(ExitCode::SUCCESS)

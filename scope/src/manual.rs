@@ -1,4 +1,4 @@
-//! `scope manual`: writes the manual pages and the shell completions. `scripts/dist.sh` puts them into the Debian package.
+//! `scope completions`, and `scope manual`, which writes the manual pages and the completions for the Debian package.
 
 use std::path::Path;
 
@@ -7,6 +7,14 @@ use clap::CommandFactory as _;
 use clap_complete::Shell;
 
 use crate::args::Cli;
+use crate::output::stdout::print_bytes;
+
+pub(crate) fn print_completions(shell: Shell) -> Result<()> {
+    // clap would panic on a closed pipe.
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut Cli::command(), "scope", &mut script);
+    print_bytes(&script)
+}
 
 /// Writes a manual page for each command, and completions for three shells.
 pub(crate) fn write(dir: &Path) -> Result<()> {
@@ -19,26 +27,34 @@ pub(crate) fn write(dir: &Path) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
     use std::fmt::Write as _;
 
     use clap::{Arg, Command};
 
     use super::*;
 
-    fn describe(command: &Command, page: &mut String) {
+    /// A flag that several commands share has only one row. `printed` has the rows so far.
+    fn describe(command: &Command, page: &mut String, printed: &mut BTreeSet<String>) {
         let about = command.get_long_about().or(command.get_about()).map(ToString::to_string).unwrap_or_default();
         let _ = write!(page, "\n## {}\n\n{about}\n", command.get_bin_name().unwrap_or("scope"));
         let arguments = command
             .get_arguments()
             .filter(|argument| !argument.is_hide_set() && !["help", "version"].contains(&argument.get_id().as_str()));
-        let rows: String = arguments.map(row).collect();
+        let (new, known): (Vec<&Arg>, Vec<&Arg>) =
+            arguments.partition(|argument| argument.is_positional() || printed.insert(row(argument)));
+        let rows: String = new.into_iter().map(row).collect();
         if !rows.is_empty() {
             let _ = write!(page, "\n| argument | meaning | default | variable |\n| --- | --- | --- | --- |\n{rows}");
+        }
+        if !known.is_empty() {
+            let flags = Vec::from_iter(known.iter().map(|flag| format!("`{flag}`")));
+            let _ = write!(page, "\nAs above: {}.\n", flags.join(", "));
         }
         command
             .get_subcommands()
             .filter(|subcommand| !subcommand.is_hide_set() && subcommand.get_name() != "help")
-            .for_each(|subcommand| describe(subcommand, page));
+            .for_each(|subcommand| describe(subcommand, page, printed));
     }
 
     fn row(argument: &Arg) -> String {
@@ -63,7 +79,7 @@ mod tests {
         command.build();
         let mut page =
             "# Commands and flags\n\n<!-- Generated from scope/src/args: run `make generate`. -->\n".to_owned();
-        describe(&command, &mut page);
+        describe(&command, &mut page, &mut BTreeSet::new());
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/commands.md");
         if std::env::var_os("SCOPE_ACCEPT").is_some() {
             std::fs::write(file, &page).expect("the file is writable");

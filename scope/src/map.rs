@@ -6,3 +6,4 @@ pub(crate) mod open;
 pub(crate) mod problems;
 pub(crate) mod ps;
 pub(crate) mod silence;
+pub(crate) mod top;

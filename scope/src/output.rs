@@ -2,6 +2,7 @@
 
 pub(crate) mod age;
 pub(crate) mod confirm;
+pub(crate) mod json;
 pub(crate) mod shell;
 pub(crate) mod stdout;
 pub(crate) mod table;

@@ -8,6 +8,7 @@ pub(crate) mod install;
 pub(crate) mod launch;
 pub(crate) mod notify;
 pub(crate) mod peer_container;
+pub(crate) mod restart;
 pub(crate) mod secure;
 pub(crate) mod status;
 pub(crate) mod stop;

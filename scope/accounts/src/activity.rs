@@ -13,7 +13,7 @@ use crate::error::Result;
 const USAGE_SECONDS_MAX: i64 = 30;
 
 /// The current usage of a tenant.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Usage {
     /// Hosts that report.
     pub hosts: usize,

@@ -7,7 +7,7 @@ use super::LaunchArgs;
 /// Hides most flags of `scope launch` in the help of another command that takes them all.
 pub(super) fn hide_most(flag: Arg) -> Arg {
     let is_shown =
-        ["peers", "secret_file", "public_url", "container", "print", "yes"].contains(&flag.get_id().as_str());
+        ["peers", "secret_file", "public_url", "container", "print", "yes", "json"].contains(&flag.get_id().as_str());
     flag.hide(!is_shown).help_heading(None)
 }
 

@@ -1,11 +1,12 @@
 //! The flags of `scope ps`, `scope edges`, `scope problems` and `scope silence`.
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 
 use super::running_peer::RunningPeerArgs;
 use super::time::{PastTime, past_time};
+use crate::output::json::JsonFlag;
 
-/// Flags of `scope ps`.
+/// Flags of `scope ps` and `scope top`.
 #[derive(Debug, Args)]
 #[command(override_usage = "scope ps [OPTIONS] [containers|workloads|pods|services|hosts|processes|images] [WORDS]...")]
 pub(crate) struct PsArgs {
@@ -19,12 +20,24 @@ pub(crate) struct PsArgs {
     #[arg(short, long)]
     pub(crate) all: bool,
 
-    /// Print a JSON document with all that is known about each node
-    #[arg(long)]
-    pub(crate) json: bool,
+    /// The order of the rows; the largest value comes first [default: name, and cpu for `scope top`]
+    #[arg(long, value_name = "KEY")]
+    pub(crate) sort: Option<SortKey>,
+
+    #[command(flatten)]
+    pub(crate) json: JsonFlag,
 
     #[command(flatten)]
     pub(crate) running: RunningPeerArgs,
+}
+
+/// The order of `scope ps`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum SortKey {
+    Name,
+    Cpu,
+    Memory,
+    Restarts,
 }
 
 /// What `scope ps` lists.
@@ -65,9 +78,8 @@ pub(crate) struct EdgesArgs {
     #[arg(value_name = "NODE")]
     pub(crate) node: Option<String>,
 
-    /// Print a JSON document
-    #[arg(long)]
-    pub(crate) json: bool,
+    #[command(flatten)]
+    pub(crate) json: JsonFlag,
 
     #[command(flatten)]
     pub(crate) running: RunningPeerArgs,
@@ -86,9 +98,8 @@ pub(crate) struct ProblemsArgs {
     #[arg(long, value_name = "TIME", value_parser = past_time)]
     pub(crate) since: Option<PastTime>,
 
-    /// Print the response of the API as a JSON document, with the lines from logs in `evidence`
-    #[arg(long)]
-    pub(crate) json: bool,
+    #[command(flatten)]
+    pub(crate) json: JsonFlag,
 
     #[command(flatten)]
     pub(crate) reach: super::ReachArgs,
@@ -96,6 +107,7 @@ pub(crate) struct ProblemsArgs {
 
 /// Flags of `scope silence`.
 #[derive(Debug, Args)]
+#[command(mut_arg("json", |flag| flag.conflicts_with("name")))]
 pub(crate) struct SilenceArgs {
     /// The subject, the ID or the reference of a problem, a container, a workload, or a host with everything on it
     #[arg(value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
@@ -108,6 +120,9 @@ pub(crate) struct SilenceArgs {
     /// End the silence now
     #[arg(long, requires = "name", conflicts_with = "duration")]
     pub(crate) end: bool,
+
+    #[command(flatten)]
+    pub(crate) json: JsonFlag,
 
     #[command(flatten)]
     pub(crate) reach: super::ReachArgs,

@@ -15,6 +15,7 @@ use super::launch::host_name;
 use super::role::role;
 use super::running_peer::RunningPeerArgs;
 use super::time::duration;
+use crate::output::json::JsonFlag;
 
 /// Flags of `scope login`.
 #[derive(Debug, Args)]
@@ -44,7 +45,13 @@ pub(crate) enum LoginCommand {
     /// from `scope open`.
     ///
     /// Example: `scope login list --key operator.key`.
-    List(ReachArgs),
+    List {
+        #[command(flatten)]
+        json: JsonFlag,
+
+        #[command(flatten)]
+        reach: ReachArgs,
+    },
 }
 
 /// Flags of `scope login` that describe the new token.

@@ -70,6 +70,13 @@ pub(crate) fn matches(command_line: impl IntoIterator<Item = impl Into<OsString>
     if command_line.get(1).is_some_and(|name| name == "command") {
         return Err(command.error(ErrorKind::InvalidSubcommand, COMMAND_REMOVED));
     }
+    if let [_, restart, name] = &command_line[..]
+        && restart == "restart"
+        && !name.as_encoded_bytes().starts_with(b"-")
+    {
+        let message = format!("this restarts scope itself; did you mean `scope container restart {}`?", name.display());
+        return Err(command.error(ErrorKind::UnknownArgument, message));
+    }
     if let Some(setting) = proxy_login_setting(RawCommand(&command_line)) {
         let message = format!(
             "the login through a proxy header was removed, so remove {setting}. People can use single sign-on (--oidc-issuer), or a \
@@ -107,7 +114,7 @@ fn proxy_login_setting(command: RawCommand<'_>) -> Option<&'static str> {
 fn ignoring_empty_variables(selected: fn(&Arg) -> bool) -> Command {
     let is_empty = |flag: &Arg| flag.get_env().and_then(std::env::var_os).is_some_and(|value| value.is_empty());
     let adapt = |flag: Arg| if selected(&flag) && is_empty(&flag) { flag.env(None) } else { flag };
-    Cli::command().mut_subcommands(|subcommand| subcommand.mut_args(adapt))
+    super::help::with_groups(Cli::command()).mut_subcommands(|subcommand| subcommand.mut_args(adapt))
 }
 
 fn refuse_excluded(

@@ -6,6 +6,7 @@ use clap::{Args, ValueEnum};
 
 use super::running_peer::RunningPeerArgs;
 use super::time::{PastTime, past_time};
+use crate::output::json::JsonFlag;
 
 /// The flags of all queries.
 #[derive(Debug, Args)]
@@ -14,9 +15,8 @@ pub(crate) struct AskArgs {
     #[arg(long, value_name = "HOST")]
     pub(crate) host: Option<String>,
 
-    /// Print the response of the API as a JSON document
-    #[arg(long)]
-    pub(crate) json: bool,
+    #[command(flatten)]
+    pub(crate) json: JsonFlag,
 
     #[command(flatten)]
     pub(crate) running: RunningPeerArgs,
@@ -80,7 +80,7 @@ pub(crate) struct EventsArgs {
     #[arg(long, value_name = "TIME", value_parser = past_time)]
     pub(crate) since: Option<PastTime>,
 
-    /// Print each event as a JSON document on its own line
+    /// Print each event as one JSON object on its own line
     #[arg(long)]
     pub(crate) json: bool,
 

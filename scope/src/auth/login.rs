@@ -28,7 +28,7 @@ const PROOF_BYTES_MAX: usize = 1024;
 pub(crate) fn login(args: &LoginArgs) -> Result<()> {
     match &args.command {
         Some(LoginCommand::Revoke(args)) => block_on(revoke::revoke(args)),
-        Some(LoginCommand::List(args)) => block_on(list::list(args)),
+        Some(LoginCommand::List { json, reach }) => block_on(list::list(reach, *json)),
         None => new(&args.new),
     }
 }

@@ -70,7 +70,7 @@ impl HistoryQuery {
         let path = format!("{}{}", self.path, parameter("host", args.host.as_ref()));
         let response: QueryResponse = block_on(async { Ok(peer.get(&path).await?) })?;
         let responses = HostResponses::from(response.clone());
-        if args.json {
+        if args.json.is_set {
             print_line(json!(response))?;
         } else {
             lines(&responses).iter().try_for_each(print_line)?;

@@ -8,16 +8,18 @@ use std::fmt::Display;
 use std::io::{self, Write as _};
 use std::path::Path;
 
-use accounts::{Accounts, Database, Revoked, TenantLimits};
+use accounts::{Accounts, Database, Revoked, Tenant, TenantLimits};
 use anyhow::{Context, Result, ensure};
 use api::printable::escaped;
 use jiff::Timestamp;
 use node::service::ServiceUrl;
+use serde_json::json;
 
 use crate::args::{InviteArgs, LimitArgs, TenantArgs, TenantCommand, TokenArgs};
 use crate::auth::login::end_of_token;
 use crate::client::local_peer::block_on;
 use crate::output::confirm::agrees;
+use crate::output::json::{JsonFlag, print_list};
 use crate::output::stdout::print_line;
 use waiting::when_available;
 
@@ -42,8 +44,10 @@ pub(crate) fn tenant(args: &TenantArgs) -> Result<()> {
 async fn run(accounts: &Accounts, command: &TenantCommand) -> Result<()> {
     match command {
         TenantCommand::Add { name, limits } => add(accounts, name, limits).await,
-        TenantCommand::List { name: None } => list(accounts).await,
-        TenantCommand::List { name: Some(name) } | TenantCommand::Show { name } => show(accounts, name).await,
+        TenantCommand::List { name: None, json } => list(accounts, *json).await,
+        TenantCommand::List { name: Some(name), json } | TenantCommand::Show { name, json } => {
+            show(accounts, name, *json).await
+        }
         TenantCommand::Token(args) => token(accounts, args).await,
         TenantCommand::Invite(args) => invite(accounts, args).await,
         TenantCommand::Member(command) => team::member(accounts, command).await,
@@ -66,17 +70,28 @@ async fn add(accounts: &Accounts, name: &str, flags: &LimitArgs) -> Result<()> {
     print_line(format_args!("  scope tenant invite {name}   prints a link to its map"))
 }
 
-async fn list(accounts: &Accounts) -> Result<()> {
+async fn list(accounts: &Accounts, json: JsonFlag) -> Result<()> {
     let tenants = when_available(|| accounts.list()).await?;
+    let usages = when_available(|| accounts.usage()).await?;
+    if json.is_set {
+        let row = |tenant: &Tenant| {
+            let usage = usages.get(&tenant.id).copied().unwrap_or_default();
+            json!({ "name": tenant.name, "usage": usage, "limits": tenant.limits })
+        };
+        return print_list("tenants", Vec::from_iter(tenants.iter().map(row)));
+    }
     if tenants.is_empty() {
         explain("The service has no tenants. `scope tenant add NAME` adds one.");
         return Ok(());
     }
-    lines::tenants(&tenants, &when_available(|| accounts.usage()).await?).iter().try_for_each(print_line)
+    lines::tenants(&tenants, &usages).iter().try_for_each(print_line)
 }
 
-async fn show(accounts: &Accounts, name: &str) -> Result<()> {
+async fn show(accounts: &Accounts, name: &str, json: JsonFlag) -> Result<()> {
     let report = when_available(|| accounts.report(name)).await?;
+    if json.is_set {
+        return print_line(json!(report));
+    }
     let map = when_available(|| accounts.url()).await?.map(|url| map_url(&url, name));
     lines::tenant(&report, map, Timestamp::now()).iter().try_for_each(print_line)
 }

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use api::client::{LocalPeer, encoded};
-use api::map::{Edges, NodeDetails};
+use api::map::{Edges, NodeDetails, Problems};
 use api::printable::fitted;
+use diagnosis::ProblemEdge;
 use serde::Serialize;
-use serde_json::json;
 use topology::describe::detail::{ConnectionTable, EdgeMetrics};
+use topology::model::fact::{Failure, SymptomEndpoint};
 use topology::model::metrics::{ErrorClass, RequestFigures};
 use topology::model::units::{latency, size};
 
@@ -17,6 +18,7 @@ use crate::client::local_peer;
 use crate::client::local_peer::block_on;
 use crate::client::nodes::{self, Node};
 use crate::client::target::{self, NAME_COLUMNS_MAX};
+use crate::output::json::print_list;
 use crate::output::stdout::print_line;
 use crate::output::table::aligned;
 
@@ -45,14 +47,25 @@ struct Edge {
     /// Absent if no host has seen a request.
     #[serde(skip_serializing_if = "Option::is_none")]
     requests: Option<RequestFigures>,
+    /// Absent unless new connections fail.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failing: Option<Failing>,
+}
+
+/// How the connections of an edge fail.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+struct Failing {
+    /// An address with its port, or a DNS name.
+    destination: String,
+    failure: Failure,
 }
 
 /// Prints the edges of one container or workload, or of all.
 pub(crate) fn edges(args: &EdgesArgs) -> Result<()> {
     let peer = local_peer::find(&args.running)?;
     let edges = block_on(read(&peer, args.node.as_deref()))?;
-    if args.json {
-        return print_line(json!(edges));
+    if args.json.is_set {
+        return print_list("edges", edges);
     }
     lines(&edges).iter().try_for_each(print_line)
 }
@@ -60,9 +73,14 @@ pub(crate) fn edges(args: &EdgesArgs) -> Result<()> {
 async fn read(peer: &LocalPeer, wanted: Option<&str>) -> Result<Vec<Edge>> {
     let nodes = nodes::read(peer, "containers").await?;
     let names = nodes.iter().map(|node| (node.0.id.to_string(), name(node))).collect();
+    let Problems { problems, .. } = peer.get("/api/problems").await?;
+    let mut failing = Vec::from_iter(problems.into_iter().flat_map(|problem| problem.edges));
     let mut edges = if let Some(wanted) = wanted {
+        let containers = target::find(peer, wanted).await?.containers;
+        let is_wanted = |end: &SymptomEndpoint| containers.iter().any(|container| container.subject == end.name);
+        failing.retain(|edge| is_wanted(&edge.client) || is_wanted(&edge.server));
         let mut edges = Vec::new();
-        for container in target::find(peer, wanted).await?.containers {
+        for container in &containers {
             let id = format!("{};<container>", container.id);
             let details: NodeDetails = peer.get(&format!("/api/topology/containers/{}", encoded(&id))).await?;
             // The details of both replicas have the edges between them.
@@ -76,8 +94,23 @@ async fn read(peer: &LocalPeer, wanted: Option<&str>) -> Result<Vec<Edge>> {
         let view: Edges = peer.get("/api/topology/containers/edges").await?;
         of_view(&view, &names)
     };
-    edges.sort_by(|a, b| (&a.client, &a.server, a.port).cmp(&(&b.client, &b.server, b.port)));
+    failing.into_iter().for_each(|edge| add_failing(&mut edges, edge, &names));
+    edges.sort_by_cached_key(|edge| (edge.failing.is_none(), edge.client.clone(), edge.server.clone(), edge.port));
     Ok(edges)
+}
+
+/// Marks the row of a failing edge. It gets a new row if it has no connection at all.
+fn add_failing(edges: &mut Vec<Edge>, edge: ProblemEdge, names: &BTreeMap<String, String>) {
+    let [client, server] = [edge.client, edge.server]
+        .map(|end| end.container.and_then(|id| names.get(&format!("{id};<container>")).cloned()).unwrap_or(end.name));
+    let has_port = |port: u16| edge.destination.ends_with(&format!(":{port}"));
+    let is_same = |row: &&mut Edge| (&row.client, &row.server) == (&client, &server) && row.port.is_none_or(has_port);
+    let row = edges.iter_mut().find(is_same).filter(|row| row.failing.is_none());
+    let failing = Some(Failing { destination: edge.destination, failure: edge.failure });
+    match row {
+        Some(row) => row.failing = failing,
+        None => edges.push(Edge { client, server, failing, ..Edge::default() }),
+    }
 }
 
 /// The name of a node. If the node is a container, other commands accept this name.
@@ -136,8 +169,20 @@ fn of_container(id: &str, tables: &[ConnectionTable], names: &BTreeMap<String, S
     .collect()
 }
 
-/// What is wrong with the requests of an edge.
-fn notes(requests: &RequestFigures) -> String {
+/// What is wrong with an edge.
+fn notes(edge: &Edge) -> String {
+    let failing = edge.failing.iter().map(|Failing { destination, failure }| match failure {
+        Failure::Refused => format!("FAILING: {destination} refuses connections"),
+        Failure::TimedOut => format!("FAILING: {destination} does not respond"),
+        Failure::Unreachable => format!("FAILING: {destination} is unreachable"),
+        Failure::NoSuchName => format!("FAILING: the name {destination} does not exist"),
+        Failure::LookupError | Failure::LookupTimedOut => format!("FAILING: cannot look up {destination}"),
+    });
+    let notes = Vec::from_iter(failing.chain(edge.requests.iter().flat_map(notes_of_requests)));
+    fitted(&notes.join("; "), 2 * NAME_COLUMNS_MAX)
+}
+
+fn notes_of_requests(requests: &RequestFigures) -> impl Iterator<Item = String> {
     let error = requests.error_class.zip(requests.error_code.as_ref()).map(|(class, code)| match class {
         ErrorClass::Expected | ErrorClass::Other => code.clone(),
         class => format!("{class}: {code}"),
@@ -145,7 +190,7 @@ fn notes(requests: &RequestFigures) -> String {
     let waiting =
         requests.waited_micros.map(|micros| format!("{} waiting for up to {}", requests.waiting, latency(micros)));
     let incomplete = requests.incomplete.then(|| "some requests are not counted".to_owned());
-    fitted(&Vec::from_iter([error, waiting, incomplete].into_iter().flatten()).join("; "), 2 * NAME_COLUMNS_MAX)
+    [error, waiting, incomplete].into_iter().flatten()
 }
 
 /// The table with its header.
@@ -163,11 +208,7 @@ fn lines(edges: &[Edge]) -> Vec<String> {
         requests,
         errors,
         p95,
-        if edges.iter().flat_map(|edge| &edge.requests).any(|requests| !notes(requests).is_empty()) {
-            "NOTES"
-        } else {
-            ""
-        },
+        if edges.iter().any(|edge| !notes(edge).is_empty()) { "NOTES" } else { "" },
     ];
     let row = |edge: &Edge| {
         let port = edge.port.map(|port| format!("{port}/{}", edge.protocol.as_deref().unwrap_or_default()));
@@ -191,7 +232,7 @@ fn lines(edges: &[Edge]) -> Vec<String> {
                 requests.error_percent.map_or_else(|| "unknown".to_owned(), |percent| format!("{percent:.1} %"))
             }),
             edge.requests.as_ref().and_then(|requests| requests.p95_micros).map(latency).unwrap_or_default(),
-            edge.requests.as_ref().map(notes).unwrap_or_default(),
+            notes(edge),
         ]
     };
     let rows: Vec<[String; 10]> = [header.map(str::to_owned)].into_iter().chain(edges.iter().map(row)).collect();
@@ -205,6 +246,8 @@ fn rate(bytes: Option<u64>) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::client::nodes::tests::{node, parsed};
 

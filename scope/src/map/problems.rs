@@ -52,7 +52,7 @@ pub(crate) fn problems(args: &ProblemsArgs) -> Result<()> {
             escaped(reference)
         );
     }
-    if args.json {
+    if args.json.is_set {
         return print_line(json!(response));
     }
     if response.problems.is_empty() {

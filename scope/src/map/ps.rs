@@ -5,16 +5,16 @@ use std::time::Duration;
 use anyhow::Result;
 use api::client::encoded;
 use api::printable::fitted;
-use serde_json::json;
-use topology::NodeId;
 use topology::model::units::size;
+use topology::{NodeId, ViewKind};
 
-use crate::args::{Listed, PsArgs};
+use crate::args::{Listed, PsArgs, SortKey};
 use crate::client::local_peer;
 use crate::client::local_peer::block_on;
 use crate::client::nodes::{self, Node};
 use crate::client::target::NAME_COLUMNS_MAX;
 use crate::output::age::age;
+use crate::output::json::print_list;
 use crate::output::stdout::print_line;
 use crate::output::table::aligned;
 
@@ -26,6 +26,15 @@ const COMMAND_COLUMNS_MAX: usize = 120;
 
 /// Prints the nodes that the words find.
 pub(crate) fn ps(args: &PsArgs) -> Result<()> {
+    let nodes = find(args)?;
+    if args.json.is_set {
+        return print_list("nodes", nodes);
+    }
+    lines(args.wanted().0, &nodes).iter().try_for_each(print_line)
+}
+
+/// The nodes that the words find, in the wanted order.
+pub(super) fn find(args: &PsArgs) -> Result<Vec<Node>> {
     let (listed, words) = args.wanted();
     let peer = local_peer::find(&args.running)?;
     let matching = format!("{}?q={}", view(listed), encoded(&words.join(" ")));
@@ -38,10 +47,38 @@ pub(crate) fn ps(args: &PsArgs) -> Result<()> {
     if matches!(listed, Listed::Workloads | Listed::Pods | Listed::Services) {
         nodes.sort_by_cached_key(Node::name_in_project);
     }
-    if args.json {
-        return print_line(json!(nodes));
+    if let Some(key) = args.sort.filter(|key| *key != SortKey::Name) {
+        // An unknown value is smaller than all others.
+        nodes.sort_by(|a, b| usage(b, key).unwrap_or(-1.0).total_cmp(&usage(a, key).unwrap_or(-1.0)));
     }
-    lines(listed, &nodes).iter().try_for_each(print_line)
+    Ok(nodes)
+}
+
+/// The value of a key for any kind of node.
+fn usage(node: &Node, key: SortKey) -> Option<f64> {
+    let metric = |ids: [&str; 3]| ids.into_iter().find_map(|id| node.metric(id));
+    match key {
+        SortKey::Name => None,
+        SortKey::Cpu => metric(["docker_cpu_total_usage", "host_cpu_usage_percent", "process_cpu_usage_percent"]),
+        SortKey::Memory => metric(["docker_memory_usage", "host_mem_usage_bytes", "process_memory_usage_bytes"]),
+        SortKey::Restarts => node.metadata("docker_container_restart_count").parse().ok(),
+    }
+}
+
+/// The table of `scope top`. Its numbers come first, so that a narrow terminal shows them.
+pub(super) fn usage_lines(nodes: &[Node]) -> Vec<String> {
+    let [restarts_title, pid_title] = [("RESTARTS", "docker_container_restart_count"), ("PID", "pid")]
+        .map(|(title, id)| if nodes.iter().any(|node| !node.metadata(id).is_empty()) { title } else { "" });
+    table(["CPU", "MEMORY", restarts_title, pid_title, "NAME"], nodes, |node| {
+        let is_workload = matches!(NodeId::kind_of(&node.0.id.to_string()), Some(ViewKind::Workloads | ViewKind::Pods));
+        [
+            percent(usage(node, SortKey::Cpu)),
+            bytes(usage(node, SortKey::Memory)),
+            name(node.metadata("docker_container_restart_count")),
+            name(node.metadata("pid")),
+            name(&if is_workload { node.name_in_project() } else { node.full_name() }),
+        ]
+    })
 }
 
 /// Name of the view. With a search but without options, a view contains all nodes that match.
@@ -183,6 +220,8 @@ fn bytes(value: Option<f64>) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::client::nodes::tests::{node, parsed};
 

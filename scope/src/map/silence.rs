@@ -19,6 +19,7 @@ use crate::client::host_requests::HostRequests;
 use crate::client::host_responses::note;
 use crate::client::local_peer::block_on;
 use crate::output::age::precise_age;
+use crate::output::json::print_list;
 use crate::output::stdout::print_line;
 
 /// A subject, and the hosts that it is on.
@@ -28,6 +29,9 @@ pub(crate) fn silence(args: &SilenceArgs) -> Result<()> {
     block_on(async {
         let requests = HostRequests::new(&args.reach).await?;
         let known: Problems = requests.peer.get("/api/problems").await?;
+        if args.json.is_set {
+            return print_list("silences", known.silences);
+        }
         let Some(name) = &args.name else { return list(&known.silences) };
         let mesh: MeshReport = requests.peer.get("/api/peers").await?;
         let (subject, hosts) = find(&requests, &known, &mesh, name).await?;

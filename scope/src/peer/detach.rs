@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -20,6 +21,7 @@ use crate::client::local_peer::block_on;
 use crate::output::stdout::print_line;
 use crate::peer::announcement::Announcement;
 use crate::run_file::RunFile;
+use crate::settings::SettingsFile;
 
 /// Maximum time until the peer works.
 const READY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -39,7 +41,7 @@ const LOG_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const TAIL_BYTES_MAX: u64 = 16 * 1024;
 
 /// Starts a peer in the background.
-pub(crate) fn detach(launch: &LaunchArgs) -> Result<()> {
+pub(crate) fn detach(launch: &LaunchArgs, file: &SettingsFile) -> Result<()> {
     let state_dir = launch.running.create_state_dir()?;
     let stop = launch.running.command("stop");
     if let Ok(Some(run)) = RunFile::read(&state_dir) {
@@ -49,7 +51,7 @@ pub(crate) fn detach(launch: &LaunchArgs) -> Result<()> {
     let mut log = state_dir.append(LOG_FILE)?;
     // The log still contains the lines of earlier runs.
     let log_start = log.metadata().with_context(|| format!("cannot read {}", log_path.display()))?.len();
-    let mut child = start(&log)?;
+    let mut child = start(&log, file)?;
     let deadline = Instant::now() + READY_TIMEOUT;
     loop {
         let pid = i32::try_from(child.id()).context("a pid above 2³¹")?;
@@ -75,13 +77,25 @@ pub(crate) fn detach(launch: &LaunchArgs) -> Result<()> {
 
 /// Runs this command again without `--detach`, in its own session, so that the peer keeps running when the terminal
 /// closes.
-fn start(log: &File) -> Result<Child> {
+fn start(log: &File, file: &SettingsFile) -> Result<Child> {
     let arguments: Vec<OsString> = std::env::args_os().skip(1).filter(|argument| argument != "--detach").collect();
     let mut command = Command::new(std::env::current_exe().context("cannot find this program")?);
     command.args(arguments).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?);
+    // The peer reads the file itself. So `scope restart` can repeat its environment without repeating the earlier settings.
+    for (name, value) in file.variables() {
+        if std::env::var(name).is_ok_and(|own| own == value) {
+            command.env_remove(name);
+        }
+    }
     // SAFETY: setsid is async-signal-safe, and the closure neither allocates memory nor takes locks.
     unsafe { command.pre_exec(|| Ok(rustix::process::setsid().map(drop)?)) };
     command.spawn().context("cannot start the peer")
+}
+
+/// Whether a peer was started with `--detach`. `process` is its directory in `/proc`.
+pub(super) fn is_detached(process: &Path, state_dir: &Path) -> bool {
+    let id = |path: PathBuf| stat(path).ok().map(|file| (file.st_dev, file.st_ino));
+    id(state_dir.join(LOG_FILE)).is_some_and(|log| id(process.join("fd/2")) == Some(log))
 }
 
 /// Rotates the log of this process, if it was started with `--detach`.

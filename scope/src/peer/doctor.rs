@@ -1,6 +1,7 @@
 //! `scope doctor`: runs the checks of [`node::doctor`], and prints a line for each.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::ExitCode;
@@ -16,11 +17,13 @@ use node::discovery;
 use node::doctor::{self, Check, OwnPort, Verdict};
 use node::state_dir::StateDir;
 use rustix::fs::{Access, access};
+use serde_json::{Value, json};
 use tracing::level_filters::LevelFilter;
 
-use crate::args::LaunchArgs;
+use crate::args::{DoctorArgs, LaunchArgs};
 use crate::client::local_peer;
 use crate::client::service_connection::ServiceConnection;
+use crate::output::json::print_list;
 use crate::output::stdout::print_line;
 use crate::peer::launch::{block_on_peer, listen};
 use crate::peer::status::{count, history};
@@ -32,10 +35,11 @@ use crate::settings::{self, SettingsFile, kept_secret};
 const PEERS_AT_ONCE: usize = 8;
 
 /// Runs all checks. The exit code is 1 if one has failed.
-pub(crate) fn doctor(mut launch: LaunchArgs, file: &SettingsFile) -> Result<ExitCode> {
+pub(crate) fn doctor(DoctorArgs { json, launch }: DoctorArgs, file: &SettingsFile) -> Result<ExitCode> {
+    let mut launch = launch.with_implied_flags();
     // The probes and the network would log what the checks print.
     log::start(launch.log_format, LevelFilter::OFF);
-    let mut report = Report::default();
+    let mut report = Report { json: json.is_set.then(Vec::new), ..Report::default() };
     let mut warnings = settings::warnings(file);
     if let Err(error) = kept_secret::restore(&mut launch)
         && launch.running.find().is_err()
@@ -50,7 +54,7 @@ pub(crate) fn doctor(mut launch: LaunchArgs, file: &SettingsFile) -> Result<Exit
 async fn run(launch: &LaunchArgs, report: &mut Report) -> Result<()> {
     let state_dir = launch.running.state_dir()?;
     let running = RunningPeer::ask(&state_dir).await;
-    print_line("This host")?;
+    report.begin("This host")?;
     match &running {
         Some(running) => report.print(running.checks())?,
         None => check_host(launch, &state_dir, report).await?,
@@ -58,12 +62,12 @@ async fn run(launch: &LaunchArgs, report: &mut Report) -> Result<()> {
     let connection = running.as_ref().and_then(|running| ServiceConnection::of(&running.mesh.mesh));
     match (launch.service.config()?, connection.filter(|_| launch.peers.is_empty())) {
         (Some(service), _) => {
-            print_line("Hosted service")?;
+            report.begin("Hosted service")?;
             report.print(doctor::check_service(service).await)
         }
         // The token and the proxy of the running peer are unknown here. But it tries all the time, and has reported its problems.
         (None, Some(connection)) => {
-            print_line("Hosted service")?;
+            report.begin("Hosted service")?;
             report.print([check_connection(&connection)])
         }
         (None, None) => check_mesh(launch, running.as_ref(), &state_dir, report).await,
@@ -112,7 +116,7 @@ async fn check_mesh(
     let own = own.map(|own| own.with_settings(&flags.mesh.advertise_addr, state_dir));
     report.print([check])?;
 
-    print_line("Other hosts")?;
+    report.begin("Other hosts")?;
     let (checks, mut targets) = if *peers == flags.peers {
         doctor::check_names(&discovery, &strangers).await
     } else {
@@ -216,26 +220,39 @@ impl RunningPeer {
 struct Report {
     failures: u64,
     warnings: u64,
+    section: String,
+    /// With `--json`, the checks so far.
+    json: Option<Vec<Value>>,
 }
 
 impl Report {
+    fn begin(&mut self, section: impl Display) -> Result<()> {
+        self.section = section.to_string();
+        if self.json.is_some() { Ok(()) } else { print_line(section) }
+    }
+
     fn print(&mut self, checks: impl IntoIterator<Item = Check>) -> Result<()> {
         checks.into_iter().try_for_each(|Check { verdict, subject, text }| {
             self.failures += u64::from(verdict == Verdict::Failed);
             self.warnings += u64::from(verdict == Verdict::Warning);
-            let verdict = match verdict {
-                Verdict::Ok => "ok",
-                Verdict::Unused => "-",
-                Verdict::Warning => "warn",
-                Verdict::Failed => "FAIL",
+            let (verdict, name) = match verdict {
+                Verdict::Ok => ("ok", "ok"),
+                Verdict::Unused => ("-", "unused"),
+                Verdict::Warning => ("warn", "warning"),
+                Verdict::Failed => ("FAIL", "failed"),
             };
+            if let Some(checks) = &mut self.json {
+                checks.push(json!({ "section": self.section, "verdict": name, "subject": subject, "text": text }));
+                return Ok(());
+            }
             print_line(format_args!("  {verdict:<4}  {subject:<11}  {}", fitted(&text, REASON_COLUMNS_MAX)))
         })
     }
 
     fn finish(self) -> Result<ExitCode> {
         match self {
-            Report { failures: 0, warnings: 0 } => print_line("No problem found.")?,
+            Report { json: Some(ref checks), .. } => print_list("checks", checks)?,
+            Report { failures: 0, warnings: 0, .. } => print_line("No problem found.")?,
             _ => print_line(format_args!(
                 "{} failed, {}.",
                 count(self.failures, "check"),

@@ -215,7 +215,7 @@ impl Installation {
                 .all(|it| matches!(it.origin, Origin::File | Origin::EarlierStart) || it.variable == STATE_DIR)
         };
         if was_service {
-            systemd::restart()?;
+            systemd::restart_and_enable()?;
         } else if !is_systemd && self.running.as_ref().is_some_and(had_only_file) {
             self.start()?;
         } else {
@@ -226,7 +226,9 @@ impl Installation {
 
     fn start(&self) -> Result<()> {
         let flag = match &self.runner {
-            Runner::Systemd { unit } => return systemd::write_unit(Some(unit)).and_then(|()| systemd::restart()),
+            Runner::Systemd { unit } => {
+                return systemd::write_unit(Some(unit)).and_then(|()| systemd::restart_and_enable());
+            }
             Runner::Container => "--container",
             Runner::Background => "--detach",
         };

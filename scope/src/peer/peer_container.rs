@@ -102,7 +102,7 @@ pub(crate) fn launch(launch: &LaunchArgs, file: &SettingsFile) -> Result<()> {
             }
             progress(&format!("Starting the container {NAME}"));
             daemon.start(NAME, options.into_request()).await?;
-            wait_until_serving(&daemon, &endpoint).await
+            wait_until_serving(&daemon, NAME, &endpoint).await
         };
         match started.await {
             Ok(()) => upgrade.complete().await,
@@ -115,6 +115,15 @@ pub(crate) fn launch(launch: &LaunchArgs, file: &SettingsFile) -> Result<()> {
         socket.program(),
         launch.running.command("stop")
     ))
+}
+
+/// Restarts the container of a peer, and returns its name when the peer works. `None` if the peer runs in no container.
+pub(super) async fn restart(run: &RunFile, state_dir: &Path) -> Result<Option<String>> {
+    let Some((daemon, container)) = container_of(run.pid).await else { return Ok(None) };
+    daemon.stop(&container).await?;
+    daemon.start_again(&container).await?;
+    wait_until_serving(&daemon, &container.name, &PeerEndpoint::Socket(local_peer::in_state_dir(state_dir))).await?;
+    Ok(Some(container.name))
 }
 
 /// The secret or the service token, if it is given as a text, and the flag that reads it from a file instead.
@@ -195,17 +204,17 @@ async fn check_not_running(launch: &LaunchArgs, image: &PeerImage, old: Option<&
 ///
 /// # Errors
 /// If the peer has ended or needs too long. The error contains the end of its log.
-async fn wait_until_serving(daemon: &ContainerDaemon, endpoint: &PeerEndpoint) -> Result<()> {
+async fn wait_until_serving(daemon: &ContainerDaemon, name: &str, endpoint: &PeerEndpoint) -> Result<()> {
     let deadline = Instant::now() + READY_TIMEOUT;
     loop {
-        let container = daemon.find(NAME).await?.context("somebody has removed the container")?;
+        let container = daemon.find(name).await?.context("somebody has removed the container")?;
         let has_ended = !container.is_running || container.restarts > 0;
         if !has_ended && endpoint.responds().await {
             return Ok(());
         }
         if has_ended || Instant::now() > deadline {
             let problem = if has_ended { "ended at once" } else { "does not respond" };
-            let log = daemon.last_log_lines(NAME).await.unwrap_or_else(|error| format!("{error:#}"));
+            let log = daemon.last_log_lines(name).await.unwrap_or_else(|error| format!("{error:#}"));
             bail!("the peer in the container {problem}:\n{}", escaped_lines(&log));
         }
         sleep(LOOK_EVERY).await;

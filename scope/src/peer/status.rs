@@ -38,7 +38,7 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<()> {
         // A peer without a history responds with an error.
         Ok((about, probes, peers, topologies, peer.get::<Overview>("/api/history").await.ok()))
     })?;
-    if wanted.json {
+    if wanted.json.is_set {
         return print_line(
             json!({ "about": about, "history": history, "peers": peers, "probes": probes, "settings": run.settings.origins }),
         );

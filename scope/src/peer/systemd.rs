@@ -79,12 +79,17 @@ pub(super) fn write_unit(unit: Option<&str>) -> Result<()> {
 }
 
 /// Starts the service now and at each boot. Returns when the peer works.
+pub(super) fn restart_and_enable() -> Result<()> {
+    restart()?;
+    systemctl(&["reenable", "--quiet", NAME])
+}
+
+/// Returns when the peer works.
 pub(super) fn restart() -> Result<()> {
     // systemd allows only five starts in ten seconds, unless its counter is reset.
     let _ = Command::new("systemctl").args(["reset-failed", NAME]).output();
     // Without the stop, systemd would start a failing peer again and again.
-    systemctl(&["restart", NAME]).inspect_err(|_| drop(systemctl(&["stop", NAME])))?;
-    systemctl(&["reenable", "--quiet", NAME])
+    systemctl(&["restart", NAME]).inspect_err(|_| drop(systemctl(&["stop", NAME])))
 }
 
 /// Asks, stops the service and removes it.
@@ -150,7 +155,16 @@ fn only_root_can_change(path: &Path) -> io::Result<bool> {
 
 /// Whether systemd runs the service.
 pub(super) fn is_active() -> bool {
-    Command::new("systemctl").args(["is-active", "--quiet", NAME]).status().is_ok_and(|status| status.success())
+    unit_is("is-active")
+}
+
+/// Whether systemd starts the service at each boot.
+pub(super) fn is_enabled() -> bool {
+    unit_is("is-enabled")
+}
+
+fn unit_is(query: &str) -> bool {
+    Command::new("systemctl").args([query, NAME]).output().is_ok_and(|output| output.status.success())
 }
 
 fn systemctl(arguments: &[&str]) -> Result<()> {

@@ -171,6 +171,9 @@ fn three_outages_are_three_problems_with_their_causes_also_after_a_restart() {
         );
     }
     wait_line(&host, "problems", &[], &["CRITICAL", "shop/db was killed", "shop/db-client cannot reach it"]);
+    wait_line(&host, "edges", &[], &["payment-client", "FAILING", "does not respond"]);
+    let of_one = wait_line(&host, "edges", &["payment-client"], &["FAILING"]);
+    assert_eq!(of_one.matches("FAILING").count(), 1, "{of_one}");
 
     assert!(ask(&host, "silence", &["db", "--for", "1h"]).rows.contains("shop/db is silenced for 1 h on alpha"));
     wait_for("the stored symptoms", PROBLEM_BOUND, || {

@@ -127,6 +127,12 @@ fn the_commands_on_the_host_work_for_a_peer_in_a_container() {
         assert!(refused.contains(reason), "{name}: {refused}");
     }
 
+    let started_at = || docker.engine().inspect(CONTAINER)["State"]["StartedAt"].clone();
+    let before_restart = started_at();
+    let restart = run(&host, "restart", &[]);
+    assert!(restart.status.success() && started_at() != before_restart, "{}", text(&restart));
+    assert!(api.get("/healthz").is_ok(), "the command returns when the peer works");
+
     let stop = run(&host, "stop", &[]);
     assert!(stop.status.success() && text(&stop).contains(CONTAINER), "{}", text(&stop));
     holds_for("a stopped container", RESTART_TIME, || {

@@ -86,6 +86,19 @@ fn the_flags_of_an_older_unit_move_into_the_settings() {
 }
 
 #[test]
+fn a_restart_reads_the_settings_again_and_also_starts_a_stopped_service() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let systemd = boot(&host);
+    systemd.run("scope", &["install", "--yes", "--no-probe"]);
+    for (name, before) in [("first", ":"), ("second", "scope stop")] {
+        let line = format!("{before}; echo SCOPE_HOSTNAME={name} >>/etc/default/scope; scope restart; scope status");
+        let status = systemd.run("sh", &["-ec", &line]);
+        assert!(status.contains(&format!("SCOPE_HOSTNAME={name}")), "{status}");
+    }
+}
+
+#[test]
 fn a_host_keeps_its_secret_until_somebody_says_otherwise() {
     let lab = lab!();
     let host = lab.host("alpha");

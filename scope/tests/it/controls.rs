@@ -171,7 +171,7 @@ fn lists_contain_the_names_that_other_commands_accept() {
     let edges = printed("edges", &[]);
     assert!(edges.lines().nth(1).is_some_and(|line| line.starts_with("alpha/web  beta/db")), "{edges}");
     let json: Value = serde_json::from_str(&printed("ps", &["--json"])).expect("one JSON document");
-    assert_eq!(json[0]["label"], "web");
+    assert_eq!(json["nodes"][0]["label"], "web");
 }
 
 #[test]

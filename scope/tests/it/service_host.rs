@@ -100,8 +100,8 @@ impl ServiceHost {
         let has_pid = |process: &&Value| process["metadata"].as_array().is_some_and(|rows| rows.iter().any(is_pid));
         wait_for("the process on the map", || {
             let listed = self.run("ps", &["processes", "--json", &format!("id:{pid}")]);
-            let found: Vec<Value> = serde_json::from_slice(&listed.stdout).expect("JSON");
-            found.iter().find(has_pid).map(Value::to_string)
+            let found: Value = serde_json::from_slice(&listed.stdout).expect("JSON");
+            found["nodes"].as_array()?.iter().find(has_pid).map(Value::to_string)
         })
     }
 }

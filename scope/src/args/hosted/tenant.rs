@@ -12,6 +12,7 @@ use topology::model::units::parse_size;
 
 use super::database::DatabaseArgs;
 use crate::args::login::token_duration;
+use crate::output::json::JsonFlag;
 
 /// Largest value of a limit that counts something.
 const COUNT_MAX: u64 = 1_000_000;
@@ -49,6 +50,9 @@ pub(crate) enum TenantCommand {
     List {
         /// Show only this tenant, as `scope tenant show` does
         name: Option<String>,
+
+        #[command(flatten)]
+        json: JsonFlag,
     },
     /// Show the limits of a tenant, and the IDs of its service tokens and invitations
     ///
@@ -56,6 +60,9 @@ pub(crate) enum TenantCommand {
     Show {
         /// Name of the tenant
         name: String,
+
+        #[command(flatten)]
+        json: JsonFlag,
     },
     /// Print the service token, with which hosts join a tenant
     ///
@@ -171,6 +178,9 @@ pub(crate) enum MemberCommand {
     List {
         /// Name of the tenant
         name: String,
+
+        #[command(flatten)]
+        json: JsonFlag,
     },
     /// Remove a member, and close its open pages
     ///
@@ -210,6 +220,9 @@ pub(crate) enum TargetCommand {
     List {
         /// Name of the tenant
         name: String,
+
+        #[command(flatten)]
+        json: JsonFlag,
     },
     /// Remove a target
     ///

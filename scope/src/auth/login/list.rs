@@ -9,10 +9,12 @@ use api::peers::PeerReport;
 use api::printable::{escaped, fitted};
 use hyper::{Method, StatusCode};
 use jiff::Timestamp;
+use serde_json::json;
 
 use super::all_hosts::ask_all;
 use crate::args::ReachArgs;
 use crate::client::host_requests::HostRequests;
+use crate::output::json::{JsonFlag, print_list};
 use crate::output::stdout::print_line;
 use crate::output::table::aligned;
 
@@ -20,13 +22,13 @@ use crate::output::table::aligned;
 const COLUMNS_MAX: usize = 64;
 
 /// Prints the tokens of this host or, with the operator key, of all hosts.
-pub(super) async fn list(args: &ReachArgs) -> Result<()> {
+pub(super) async fn list(args: &ReachArgs, json: JsonFlag) -> Result<()> {
     let requests = HostRequests::new(args).await?;
     if args.key.read()?.is_none() {
-        return print([(escaped(&requests.about.hostname), &tokens_of(&requests, &requests.about.id).await?)]);
+        return print([(escaped(&requests.about.hostname), &tokens_of(&requests, &requests.about.id).await?)], json);
     }
     let hosts = ask_all(&requests.peer, async |host: &PeerReport| tokens_of(&requests, host.id.as_str()).await).await?;
-    print(hosts.responses())?;
+    print(hosts.responses(), json)?;
     hosts.check().with_context(|| format!("the list covers only {}", hosts.share()))
 }
 
@@ -40,7 +42,11 @@ pub(super) async fn tokens_of(requests: &HostRequests, host: &str) -> Result<Vec
     }
 }
 
-fn print<'a>(hosts: impl IntoIterator<Item = (String, &'a Vec<KnownToken>)>) -> Result<()> {
+fn print<'a>(hosts: impl IntoIterator<Item = (String, &'a Vec<KnownToken>)>, json: JsonFlag) -> Result<()> {
+    if json.is_set {
+        let of_host = |(host, tokens)| json!({ "host": host, "tokens": tokens });
+        return print_list("hosts", Vec::from_iter(hosts.into_iter().map(of_host)));
+    }
     // Hosts that disagree about a token get separate rows, so one host cannot hide what another one knows.
     let mut merged = BTreeMap::<_, (Option<Timestamp>, Vec<String>)>::new();
     for (host, tokens) in hosts {

@@ -3,10 +3,12 @@
 use accounts::{Accounts, TargetRecord};
 use anyhow::{Context as _, Result, ensure};
 use node::notify::NotifyTarget;
+use serde_json::{Value, json};
 
 use super::explain;
 use super::waiting::when_available;
 use crate::args::{MemberArgs, MemberCommand, TargetCommand};
+use crate::output::json::print_list;
 use crate::output::stdout::print_line;
 
 pub(super) async fn member(accounts: &Accounts, command: &MemberCommand) -> Result<()> {
@@ -16,8 +18,11 @@ pub(super) async fn member(accounts: &Accounts, command: &MemberCommand) -> Resu
             let map = when_available(|| accounts.url()).await?.map(|url| super::map_url(&url, name));
             print_line(format_args!("{member} can sign in at {}", map.unwrap_or_else(|| format!("/t/{name}/"))))
         }
-        MemberCommand::List { name } => {
+        MemberCommand::List { name, json } => {
             let members = when_available(|| accounts.tenant(name)).await?.members;
+            if json.is_set {
+                return print_list("members", Vec::from_iter(members.iter().map(|(_, member)| member.to_string())));
+            }
             if members.is_empty() {
                 explain(format_args!("The tenant has no members. `scope tenant member add {name} ADDRESS` adds one."));
             }
@@ -44,8 +49,11 @@ pub(super) async fn notify(accounts: &Accounts, command: &TargetCommand) -> Resu
                 "Added the target {id} ({target}). `scope tenant notify test {name}` sends a sample message."
             ))
         }
-        TargetCommand::List { name } => {
+        TargetCommand::List { name, json } => {
             let targets = when_available(|| accounts.tenant(name)).await?.targets;
+            if json.is_set {
+                return print_list("targets", targets.iter().map(to_json).collect::<Result<Vec<_>>>()?);
+            }
             if targets.is_empty() {
                 explain(format_args!("The tenant has no targets. `scope tenant notify add {name} URL` adds one."));
             }
@@ -79,4 +87,12 @@ fn parse(TargetRecord { id, url, with_warnings }: &TargetRecord) -> Result<(Noti
     let severity = if *with_warnings { "also warnings" } else { "critical problems" };
     let line = format!("{id}  {target} at {}, {severity}", target.secret_host().unwrap_or_default());
     Ok((target, line))
+}
+
+/// A target without the secret parts of its URL.
+fn to_json(record: &TargetRecord) -> Result<Value> {
+    let (target, _) = parse(record)?;
+    Ok(
+        json!({ "id": record.id.to_string(), "format": target.to_string(), "host": target.secret_host(), "warnings": record.with_warnings }),
+    )
 }
