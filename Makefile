@@ -138,7 +138,7 @@ install: setup-run $(PAGE) ## build the program with full optimisation, and inst
 page: setup-run $(PAGE) ## build the web page
 
 TEST_STAGES := setup check-format check-features check-page compile unit doc-tests unit-as-root page-e2e e2e $(if $(HAS_VM),test-kernels)
-LONG_STAGES := lint check-docs check-licences test-other-kernels test-clang test-drills test-kubernetes test-modes test-openapi test-gitea \
+LONG_STAGES := lint check-docs check-licences test-other-kernels test-arm64 test-clang test-drills test-kubernetes test-modes test-openapi test-gitea \
 	test-labs fuzz fuzz-facts test-upgrade test-dist test-vm advisories
 
 .PHONY: check
@@ -160,8 +160,8 @@ test-all: ## run `make test` and the long tests
 setup: ## install missing packages that the tests need
 	@scripts/setup.sh test
 
-.PHONY: setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-deny setup-labs setup-gitea
-setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-deny setup-labs setup-gitea: setup-%:
+.PHONY: setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-arm64 setup-deny setup-labs setup-gitea
+setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-arm64 setup-deny setup-labs setup-gitea: setup-%:
 	@scripts/setup.sh $*
 
 .PHONY: fmt
@@ -271,12 +271,18 @@ e2e: setup-e2e ## test the real program on several hosts, made of namespaces, ea
 .PHONY: test-kernels
 test-kernels: setup-e2e ## run the eBPF programs on the oldest and the newest kernel of Debian, in virtual machines
 	@scripts/vm-image.sh kernel $(KERNELS)
-	$(call run-e2e,test(/^kernels::/) - test(/^kernels::all::/))
+	$(call run-e2e,test(/^kernels::/) - test(/^kernels::(all|arm64)::/))
 
 .PHONY: test-other-kernels
 test-other-kernels: setup-e2e ## run the eBPF programs on the kernels between the oldest and the newest
 	@scripts/vm-image.sh kernel $(OTHER_KERNELS)
 	$(call run-e2e,test(/^kernels::all::/))
+
+.PHONY: test-arm64
+test-arm64: setup-arm64 setup-e2e ## cross-compile for arm64, and run the eBPF programs on Debian's kernel for it, in a virtual machine
+	scripts/build-arm64.sh
+	@scripts/vm-image.sh arm64 trixie
+	$(call run-e2e,test(/^kernels::arm64::/))
 
 # Each version of clang generates other instructions, and the oldest verifier accepts the fewest.
 .PHONY: test-clang

@@ -43,6 +43,8 @@ build_program() {
         "--remap-path-prefix=$cargo_home=/cargo"
         "--remap-path-prefix=$(rustc --print sysroot)=/rust"
     )
+    # On arm64, position-independent code can need more entries in the global offset table than the static glibc can address.
+    [[ $triple != aarch64-* ]] || flags+=(-Crelocation-model=static)
     CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}")
     export CARGO_ENCODED_RUSTFLAGS
     export CFLAGS="-ffile-prefix-map=$PWD=/scope -ffile-prefix-map=$cargo_home=/cargo"

@@ -6,6 +6,7 @@
 #   scripts/setup.sh unit    installs what the unit tests need
 #   scripts/setup.sh test    installs what `make test` needs
 #   scripts/setup.sh vm      also installs what `make test-vm` needs
+#   scripts/setup.sh arm64   also installs what `make test-arm64` needs
 #   scripts/setup.sh fuzz    also installs what `make fuzz` needs
 #   scripts/setup.sh labs    also installs what `make record-incidents` needs
 #   scripts/setup.sh openapi installs schemathesis, for `make test-openapi`
@@ -150,6 +151,13 @@ need_for_vm() {
     need mmdebstrap "installs Debian on the disk of a virtual machine" has mmdebstrap
 }
 
+need_for_arm64() {
+    need_for_test
+    need gcc-aarch64-linux-gnu "compiles and links for arm64" has aarch64-linux-gnu-gcc
+    need libc6-dev-arm64-cross "the C library for arm64" test -e /usr/aarch64-linux-gnu/lib/libc.a
+    need qemu-system-arm "boots a kernel for arm64" has qemu-system-aarch64
+}
+
 need_for_fuzz() {
     need libclang-rt-dev "has the fuzzer for C" compgen -G "$(clang -print-resource-dir)/lib/*/libclang_rt.fuzzer*"
 }
@@ -248,6 +256,7 @@ dist) need_for_dist ;;
 unit) need_for_unit ;;
 test) need_for_test ;;
 vm) need_for_vm ;;
+arm64) need_for_arm64 ;;
 fuzz) need_for_fuzz ;;
 labs) need_for_labs ;;
 openapi) need_for_openapi ;;
@@ -255,7 +264,7 @@ clang) need_newest_clang ;;
 deny) need_tool cargo-deny 0.19.0 "checks the licences and sources of dependencies" ;;
 kubernetes) install_kubernetes 1.34.3 ;;
 gitea) install_gitea ;;
-*) fail "usage: scripts/setup.sh run, dist, unit, test, vm, fuzz, labs, openapi, kubernetes, gitea, clang or deny" ;;
+*) fail "usage: scripts/setup.sh run, dist, unit, test, vm, arm64, fuzz, labs, openapi, kubernetes, gitea, clang or deny" ;;
 esac
 
 if [ ${#packages[@]} -gt 0 ]; then install "${packages[@]}"; fi

@@ -3,6 +3,7 @@
 # target/vm to get the newest versions.
 #   scripts/vm-image.sh kernel SUITE...   target/vm/SUITE.vmlinuz: the current kernel of each suite
 #   scripts/vm-image.sh system SUITE      target/vm/SUITE/: kernel, initrd and disk with systemd, AppArmor and Docker. Needs root
+#   scripts/vm-image.sh arm64 SUITE       target/vm/SUITE-arm64/: the kernel and busybox for arm64
 # DEBIAN_MIRROR names another mirror.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
@@ -12,7 +13,9 @@ MIRROR=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 # A suite moves here some time after the end of its support.
 OLD_SUITES=http://archive.debian.org/debian
 KEYRING=/usr/share/keyrings/debian-archive-keyring.gpg
-KERNEL=linux-image-cloud-amd64
+ARCHITECTURE=amd64
+[ "${1:-}" != arm64 ] || ARCHITECTURE=arm64
+KERNEL=linux-image-cloud-$ARCHITECTURE
 # Increase this when the content of a system changes, so that older ones are built again.
 VERSION=2
 # The machines have no network, so the packages that a test installs are in /srv/packages.
@@ -25,7 +28,7 @@ fail() {
     exit 1
 }
 
-[ "$(uname -m)" = x86_64 ] || fail "the virtual machines run only programs for x86_64"
+[ "$(uname -m)" = x86_64 ] || fail "the virtual machines need a machine with x86_64"
 images=$(realpath -m "${CARGO_TARGET_DIR:-target}/vm")
 mkdir -p "$images"
 work=$(mktemp --directory --tmpdir="$images")
@@ -35,13 +38,14 @@ trap 'rm -rf --one-file-system "$work"' EXIT
 private_apt() {
     "$1" --quiet=2 -o Dir::Etc::SourceList="$work/sources.list" -o Dir::Etc::SourceParts=/dev/null \
         -o Dir::State::Lists="$work/lists" -o Dir::State::Status=/dev/null -o Dir::Cache="$work" \
+        -o APT::Architecture="$ARCHITECTURE" -o APT::Architectures="$ARCHITECTURE" \
         -o APT::Sandbox::User="$(id -un)" -o Acquire::Languages=none -o Acquire::Retries=3 "${@:2}"
 }
 
 # read_packages MIRROR SUITE
 read_packages() {
     mkdir -p "$work/lists/partial"
-    echo "deb [arch=amd64 target=Packages check-valid-until=no signed-by=$KEYRING] $1 $2 main" >"$work/sources.list"
+    echo "deb [arch=$ARCHITECTURE target=Packages check-valid-until=no signed-by=$KEYRING] $1 $2 main" >"$work/sources.list"
     private_apt apt-get update --error-on=any
 }
 
@@ -53,16 +57,35 @@ find_suite() {
     fail "cannot read the packages of $1; DEBIAN_MIRROR names another mirror; if a key is missing, upgrade debian-archive-keyring"
 }
 
-kernel() {
-    local suite=$1 package
-    [ ! -e "$images/$suite.vmlinuz" ] || return 0
-    find_suite "$suite"
+# extract PACKAGE PATTERN FILE: downloads a package, and writes its file that matches the pattern to $work/FILE.
+extract() {
+    echo "vm-image: downloading $1"
+    (cd "$work" && private_apt apt-get download "$1")
+    dpkg-deb --fsys-tarfile "$work/${1}_"*.deb | tar --extract --to-stdout --wildcards "$2" >"$work/$3"
+}
+
+# extract_kernel SUITE FILE
+extract_kernel() {
+    local package
+    find_suite "$1"
     # Since Linux 6.19, the file is in linux-binary-VERSION, which sorts before linux-image-VERSION.
     package=$(private_apt apt-cache depends --recurse --important "$KERNEL" | grep -E '^linux-(binary|image)-[0-9]' | sort | sed -n 1p)
-    echo "vm-image: downloading $package of $suite"
-    (cd "$work" && private_apt apt-get download "$package")
-    dpkg-deb --fsys-tarfile "$work/${package}_"*.deb | tar --extract --to-stdout --wildcards '*/vmlinuz*' >"$work/vmlinuz"
-    mv "$work/vmlinuz" "$images/$suite.vmlinuz"
+    extract "$package" '*/vmlinuz*' "$2"
+}
+
+kernel() {
+    [ ! -e "$images/$1.vmlinuz" ] || return 0
+    extract_kernel "$1" vmlinuz
+    mv "$work/vmlinuz" "$images/$1.vmlinuz"
+}
+
+arm64() {
+    [ ! -e "$images/$1-arm64" ] || return 0
+    mkdir "$work/$1"
+    extract_kernel "$1" "$1/vmlinuz"
+    extract busybox-static '*bin/busybox' "$1/busybox"
+    chmod 755 "$work/$1/busybox"
+    mv "$work/$1" "$images/$1-arm64"
 }
 
 system() {
@@ -96,6 +119,6 @@ UNIT
 }
 
 case ${1:-} in
-kernel | system) for suite in "${@:2}"; do "$1" "$suite"; done ;;
-*) fail "usage: scripts/vm-image.sh kernel|system SUITE..." ;;
+kernel | arm64 | system) for suite in "${@:2}"; do "$1" "$suite"; done ;;
+*) fail "usage: scripts/vm-image.sh kernel|arm64|system SUITE..." ;;
 esac

@@ -1,5 +1,5 @@
 //! Runs the eBPF programs on the kernels of Debian, from the oldest to the newest. Each version has another verifier, and other
-//! layouts of its structs. The Makefile has the same suites. The tests in `all` are part of `make test-all`.
+//! layouts of its structs. The Makefile has the same suites. The tests in `all` and `arm64` are part of `make test-all`.
 
 use testkit::hosts::vm::{VM_BOUND, Vm};
 use testkit::lab;
@@ -36,6 +36,18 @@ mod all {
     fn debian_13() {
         let _lab = lab!();
         check(&Vm::with_kernel("trixie"));
+    }
+}
+
+mod arm64 {
+    use super::*;
+
+    #[test]
+    fn debian_13() {
+        let _lab = lab!();
+        let vm = Vm::with_arm64_kernel("trixie");
+        assert_eq!(vm.run("uname -m"), "aarch64");
+        check_connections(&vm);
     }
 }
 

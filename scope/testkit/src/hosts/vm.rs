@@ -25,6 +25,11 @@ pub const VM_BOUND: Duration = Duration::from_secs(300);
 /// The agent prints this after a boot and after each command, followed by the exit status.
 const END_OF_OUTPUT: &str = "@@status ";
 
+/// The program and the hardware of a machine with two serial ports. Newer CPU models have instructions that are slow to emulate.
+const X86_64: &str = "qemu-system-x86_64 -cpu Nehalem -serial chardev:console -serial chardev:agent";
+const ARM64: &str =
+    "qemu-system-aarch64 -machine virt -cpu cortex-a72 -device pci-serial-2x,chardev1=console,chardev2=agent";
+
 /// A running machine. Dropping it discards all changes of its disk.
 pub struct Vm {
     qemu: Child,
@@ -41,9 +46,28 @@ impl Vm {
         add_test_files(&root, &[]);
         image::fill(&root);
         image::add_program(&root, Path::new(binary()));
-        succeed(Command::new("sh").args(["-c", "find . | busybox cpio -o -H newc >../initrd"]).current_dir(&root));
-        let kernel = downloaded(&format!("{suite}.vmlinuz"));
-        let vm = Self::boot(qemu(&kernel, Path::new("initrd"), "rdinit=/bin/sh -- /test/agent"), files);
+        Self::boot_root(X86_64, &downloaded(&format!("{suite}.vmlinuz")), files)
+    }
+
+    /// Like [`Vm::with_kernel`], with the programs that `scripts/build-arm64.sh` has built.
+    pub fn with_arm64_kernel(suite: &str) -> Self {
+        let files = tempfile::tempdir().expect("a directory");
+        let root = files.path().join("root");
+        let system = downloaded(&format!("{suite}-arm64"));
+        add_test_files(&root, &[]);
+        image::fill(&root);
+        let built = |name: &str| logs::built_by("make test-arm64", &format!("arm64/bin/{name}"));
+        let busybox = system.join("busybox");
+        succeed(Command::new("cp").args([&busybox, &built("scope"), &built(image::TRAFFIC), &root.join("bin")]));
+        succeed(Command::new("cp").args([&busybox, &root.join("test")]));
+        Self::boot_root(ARM64, &system.join("vmlinuz"), files)
+    }
+
+    /// Boots a kernel with the directory `root` of `files` as its file system.
+    fn boot_root(machine: &str, kernel: &Path, files: TempDir) -> Self {
+        let root = files.path().join("root");
+        succeed(Command::new("sh").args(["-c", "find . | busybox cpio -o -H newc >../initrd"]).current_dir(root));
+        let vm = Self::boot(qemu(machine, kernel, Path::new("initrd"), "rdinit=/bin/sh -- /test/agent"), files);
         vm.run(
             "mount -t sysfs sysfs /sys && mount -t cgroup2 cgroup2 /sys/fs/cgroup && hostname vm && ip link set lo up",
         );
@@ -58,7 +82,7 @@ impl Vm {
         image::fill(&files.path().join("test/image"));
         succeed(Command::new("tar").args(["--create", "--file", "files.tar", "test"]).current_dir(&files));
         let system = downloaded(suite);
-        let mut qemu = qemu(&system.join("vmlinuz"), &system.join("initrd"), "root=/dev/vda rw");
+        let mut qemu = qemu(X86_64, &system.join("vmlinuz"), &system.join("initrd"), "root=/dev/vda rw");
         for disk in [system.join("disk"), "files.tar".into()] {
             qemu.arg("-drive").arg(format!("file={},format=raw,if=virtio,snapshot=on", disk.display()));
         }
@@ -67,14 +91,7 @@ impl Vm {
 
     fn boot(mut qemu: Command, files: TempDir) -> Self {
         let console = Log::create("console");
-        qemu.args([
-            "-chardev",
-            "file,id=console,path=/dev/stderr,append=on",
-            "-serial",
-            "chardev:console",
-            "-serial",
-            "stdio",
-        ]);
+        qemu.args(["-chardev", "file,id=console,path=/dev/stderr,append=on", "-chardev", "stdio,id=agent"]);
         qemu.current_dir(&files).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(console.writer());
         let mut qemu = qemu.spawn().expect("`make setup` installs QEMU");
         let output = BufReader::new(qemu.stdout.take().expect("stdout is a pipe"));
@@ -196,26 +213,13 @@ impl Drop for Vm {
     }
 }
 
-fn qemu(kernel: &Path, initrd: &Path, parameters: &str) -> Command {
-    let mut qemu = Command::new("qemu-system-x86_64");
-    // Newer CPU models have vector instructions that are slow to emulate.
+fn qemu(machine: &str, kernel: &Path, initrd: &Path, parameters: &str) -> Command {
+    let (program, hardware) = machine.split_once(' ').expect("a program with arguments");
+    let mut qemu = Command::new(program);
+    qemu.args(hardware.split(' '));
     // With a thread for each CPU, QEMU 7.2 can keep executing the breakpoint that the kernel sets while it patches a static key. The
     // guest then hangs without a message.
-    qemu.args([
-        "-accel",
-        "tcg,thread=single",
-        "-cpu",
-        "Nehalem",
-        "-smp",
-        "2",
-        "-m",
-        "2G",
-        "-nodefaults",
-        "-nic",
-        "none",
-        "-display",
-        "none",
-    ]);
+    qemu.args("-accel tcg,thread=single -smp 2 -m 2G -nodefaults -nic none -display none".split(' '));
     qemu.arg("-kernel").arg(kernel).arg("-initrd").arg(initrd);
     // On a busy machine, the kernel's check of the timer can fail and stop the boot.
     qemu.arg("-append")
