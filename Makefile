@@ -30,6 +30,9 @@ JSON ?=
 CHART ?=
 # For `make image`: the name of the image. It is pushed if the name begins with a registry, such as registry.example.org/scope:1.
 IMAGE ?= scope
+# For `make release`: the address at which the files will be published, and the results of `make dist` for each architecture.
+URL ?=
+DISTS ?= $(TARGET)/dist
 # For `make test-kubernetes`: a directory with the programs of Kubernetes, etcd, CoreDNS and Helm. Without it, they are installed.
 KUBE_BIN ?= $(abspath $(TARGET))/tools/kubernetes/bin
 export KUBE_BIN
@@ -120,6 +123,17 @@ dist: setup-dist $(PAGE) ## build a static program and a Debian package for othe
 image: dist ## build the container image IMAGE, and push it if its name has a registry
 	docker build --tag $(IMAGE) --file deploy/Dockerfile $(TARGET)/dist
 	if [[ $(IMAGE) =~ ^[^/]*[.:][^/]*/ ]]; then docker push $(IMAGE); fi
+
+.PHONY: release
+release: ## collect the programs, packages, chart, install script and checksums of DISTS in target/published, for the address URL
+	$(if $(URL),,$(error name the address of the release, for example `make release URL=https://example.org/scope/0.3.0`))
+	$(if $(findstring /,$(IMAGE)),,$(error name the image for the chart, for example IMAGE=registry.example.org/scope:0.3.0))
+	rm -rf $(TARGET)/published
+	scripts/release.sh files $(TARGET)/published $(URL) $(IMAGE) $(DISTS)
+
+.PHONY: release-image
+release-image: ## build the image IMAGE for all architectures of DISTS with podman, and push it if its name has a registry
+	scripts/release.sh image $(IMAGE) $(DISTS)
 
 PRINT_MANIFEST = { cat deploy/chart/manifest-header.yaml; PATH=$(KUBE_BIN):$$PATH helm template scope deploy/chart --namespace scope \
 	--set image=scope,existingSecret=scope,createNamespace=true | grep -v '^\# Source:\|^$$'; }

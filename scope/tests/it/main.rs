@@ -16,6 +16,7 @@ mod newer_versions;
 mod older_versions;
 mod open;
 mod peer_container;
+mod release;
 mod service;
 mod service_host;
 mod standard_error;

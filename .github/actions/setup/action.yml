@@ -1,0 +1,12 @@
+name: Set up
+description: Adds what the image of Rust lacks. The Makefile installs all Debian packages itself.
+runs:
+  using: composite
+  steps:
+    - uses: actions/setup-node@v4
+      with:
+        node-version: 22
+    - shell: bash
+      run: |
+        rustup component add clippy rustfmt
+        git config --global --add safe.directory "$GITHUB_WORKSPACE"
