@@ -158,7 +158,10 @@ fn both_outputs_of_a_container_appear_in_their_order() {
 fn lists_contain_the_names_that_other_commands_accept() {
     let edges = json!({"edges": [{"source": "aaaa1111;<container>", "target": "bbbb2222;<container>", "open": 2,
         "ports": [], "confirmed": true, "fading": false}]});
-    let peer = FakePeer::start(move |_| FakeResponse::Json(200, edges.clone()));
+    let peer = FakePeer::start(move |request| match request.target.as_str() {
+        "GET /api/problems" => FakeResponse::Json(200, json!({"problems": []})),
+        _ => FakeResponse::Json(200, edges.clone()),
+    });
     let printed = |subcommand, arguments: &[&str]| {
         let output = run(scope(subcommand, peer.state_dir()).args(arguments));
         assert_eq!(output.status.code(), Some(0), "{}", said(&output));
