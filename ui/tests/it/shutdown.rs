@@ -86,8 +86,11 @@ async fn a_client_that_responds_to_no_ping_is_disconnected() {
     assert!(frames.ends_with(b"the client is silent"), "{frames:x?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn unread_responses_are_limited_by_their_bytes_and_monitoring_still_works() {
+    // The clock stands still while a blocking task runs. Otherwise, on a slow machine, the first client is disconnected before the last asks.
+    let (_running, ended) = std::sync::mpsc::channel::<()>();
+    tokio::task::spawn_blocking(move || ended.recv());
     let mut served = Served::start().await;
     // This name cannot be compressed, so the stored document has several megabytes.
     let digits = |number: u64| format!("{:016x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15));
