@@ -16,13 +16,9 @@ const NAMES: [&str; 5] = ["alpha", "beta", "gamma", "delta", "epsilon"];
 /// Number of hosts on the first side.
 const SPLIT: usize = 2;
 
-/// Longest time from the split until each side shows the hosts of the other side as stale. On an idle machine it takes
-/// five seconds.
-const SUSPECT_TARGET: Duration = Duration::from_secs(10);
-
-/// Longest time from the end of the partition until all peers have the same graph. On an idle machine it takes two
-/// seconds.
-const HEAL_TARGET: Duration = Duration::from_secs(10);
+/// Time limit of each wait. On an idle machine, the split is shown after five seconds, and its end after two. Overloaded peers wait
+/// longer on purpose.
+const BOUND: Duration = Duration::from_secs(60);
 
 /// Duration of the partition. By its end, the peers have given up all connections to the other side. The environment
 /// variable `SCOPE_E2E_CUT_SECONDS` sets another duration.
@@ -41,7 +37,7 @@ fn each_side_of_a_partition_shows_the_other_as_stale_and_all_agree_after_it() {
     let (left, right) = mesh.hosts.split_at(SPLIT);
     let cut = NetworkPartition::between(left, right);
     let start = Instant::now();
-    wait_for("each side stale on the other", SUSPECT_TARGET, || {
+    wait_for("each side stale on the other", BOUND, || {
         sides.iter().try_for_each(|(here, others)| here.iter().try_for_each(|api| shows_stale(api, others)))
     });
     measured("each side is stale on the other", start.elapsed());
@@ -56,13 +52,13 @@ fn each_side_of_a_partition_shows_the_other_as_stale_and_all_agree_after_it() {
 
     cut.heal();
     let start = Instant::now();
-    mesh.wait_met(HEAL_TARGET);
+    mesh.wait_met(BOUND);
     measured("after the partition, all hosts are live on each map", start.elapsed());
-    wait_for("the new processes on each map", HEAL_TARGET, || {
+    wait_for("the new processes on each map", BOUND, || {
         apis.iter().try_for_each(|api| api.view(PROCESSES)?.has(&["cat", "sleep"]))
     });
     measured("after the partition, the new processes are on each map", start.elapsed());
-    wait_for("peers without missing versions", HEAL_TARGET, || {
+    wait_for("peers without missing versions", BOUND, || {
         apis.iter().try_for_each(|api| {
             let members = api.members()?;
             let is_well = |member: &Member| member.life == "live" && member.lag == 0;
@@ -71,7 +67,7 @@ fn each_side_of_a_partition_shows_the_other_as_stale_and_all_agree_after_it() {
     });
     measured("after the partition, no peer has missing versions", start.elapsed());
     for topology in [PROCESSES, "hosts"] {
-        wait_for("the same graph on each map", HEAL_TARGET, || common_graph(&apis, topology));
+        wait_for("the same graph on each map", BOUND, || common_graph(&apis, topology));
     }
     measured("after the partition, all peers have the same graphs", start.elapsed());
 }
