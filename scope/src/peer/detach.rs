@@ -18,13 +18,16 @@ use tracing::warn;
 use crate::args::LaunchArgs;
 use crate::client::local_peer;
 use crate::client::local_peer::block_on;
-use crate::output::stdout::print_line;
+use crate::output::stdout::{print_line, print_notice};
 use crate::peer::announcement::Announcement;
 use crate::run_file::RunFile;
 use crate::settings::SettingsFile;
 
-/// Maximum time until the peer works.
-const READY_TIMEOUT: Duration = Duration::from_secs(10);
+/// Maximum time until the peer works. systemd waits as long for a service.
+const READY_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// After this time, the command says that it still waits.
+const NOTICE_AFTER: Duration = Duration::from_secs(5);
 
 /// Interval at which the run file is checked.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
@@ -52,7 +55,8 @@ pub(crate) fn detach(launch: &LaunchArgs, file: &SettingsFile) -> Result<()> {
     // The log still contains the lines of earlier runs.
     let log_start = log.metadata().with_context(|| format!("cannot read {}", log_path.display()))?.len();
     let mut child = start(&log, file)?;
-    let deadline = Instant::now() + READY_TIMEOUT;
+    let began = Instant::now();
+    let mut notice = Some(format!("The peer is still starting. Its log is {}.", log_path.display()));
     loop {
         let pid = i32::try_from(child.id()).context("a pid above 2³¹")?;
         if let Ok(Some(run)) = RunFile::read(&state_dir)
@@ -68,7 +72,10 @@ pub(crate) fn detach(launch: &LaunchArgs, file: &SettingsFile) -> Result<()> {
                 last_lines(&mut log, log_start).with_context(|| format!("cannot read {}", log_path.display()))?;
             bail!("the peer ended at once ({status}):\n{lines}");
         }
-        if Instant::now() > deadline {
+        if let Some(notice) = notice.take_if(|_| began.elapsed() > NOTICE_AFTER) {
+            print_notice(&notice);
+        }
+        if began.elapsed() > READY_TIMEOUT {
             bail!("the peer does not work yet, or its disk is full. Its process is {pid}; see {}", log_path.display());
         }
         thread::sleep(LOOK_EVERY);
