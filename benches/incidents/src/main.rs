@@ -66,13 +66,14 @@ fn main() -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn check_all(name: &str) -> Result<Vec<Checked>> {
+/// Replays each recording as it is, and in these variants.
+fn check_all(name: &str, variants: &[Variant]) -> Result<Vec<Checked>> {
     let check = |incident: Incident| {
         let recording = incident.recording()?;
         let outcome = replay::run(&recording, Variant::Original);
         let mut verdicts = vec![(Variant::Original, incident.verdict(&outcome, Variant::Original))];
         verdicts.extend(
-            Variant::OTHERS.map(|variant| (variant, incident.verdict(&replay::run(&recording, variant), variant))),
+            variants.iter().map(|&variant| (variant, incident.verdict(&replay::run(&recording, variant), variant))),
         );
         Ok(Checked { incident, outcome, verdicts })
     };
@@ -88,7 +89,7 @@ impl Checked {
 }
 
 fn report(name: &str) -> Result<ExitCode> {
-    let all = check_all(name)?;
+    let all = check_all(name, &Variant::OTHERS)?;
     println!(
         "{:32} {:14} {:7} {:>8} {:>7}  {:20} CAUSE",
         "RECORDING", "VERDICT", "NOTICED", "PROBLEMS", "SECONDS", "SUBJECT"
@@ -125,10 +126,11 @@ fn report(name: &str) -> Result<ExitCode> {
 mod tests {
     use super::*;
 
+    /// The variants take minutes, so only `make incidents` and `make test-all` replay them.
     #[test]
-    fn all_recorded_outages_get_their_expected_diagnosis_in_all_variants() {
+    fn all_recorded_outages_get_their_expected_diagnosis() {
         let failures: Vec<String> =
-            check_all("").expect("readable recordings").iter().flat_map(Checked::failures).collect();
+            check_all("", &[]).expect("readable recordings").iter().flat_map(Checked::failures).collect();
         assert_eq!(failures, [""; 0], "`make incidents` says more");
     }
 }
