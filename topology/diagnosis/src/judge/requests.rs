@@ -211,8 +211,10 @@ impl Call {
                 host: self.other_host.clone(),
                 container: None,
             });
-            let is_good =
-                |(other, replica): (&SymptomEndpoint, &Replica)| replica.trouble.is_none() && !is_gone(other, graph);
+            // A new program has requests without a container until it becomes a workload. They are not those of another replica.
+            let is_good = |(other, replica): (&SymptomEndpoint, &Replica)| {
+                replica.trouble.is_none() && other.container.is_some() && !is_gone(other, graph)
+            };
             let degradation = Degradation {
                 client: if is_server { key.other.clone() } else { key.own.clone() },
                 server,
