@@ -341,8 +341,8 @@ fn check_metrics(vm: &Vm) {
         let [docker_cpu, docker_mib] = figures[..] else { return Err(stats) };
         let view = vm.view("containers")?;
         let busy = view.find("busy")?;
-        // For Docker, 100 % is one core. For scope, it is both cores.
-        let cpu = 2.0 * metric(busy, "docker_cpu_total_usage", "value")?;
+        // For Docker, 100 % is one core. For scope, it is all cores, and this machine has one.
+        let cpu = metric(busy, "docker_cpu_total_usage", "value")?;
         let mib = metric(busy, "docker_memory_usage", "value")? / MIB;
         let limit = metric(busy, "docker_memory_usage", "max")? / MIB;
         let both = format!("scope: {cpu:.1} %, {mib:.1} of {limit} MiB; Docker: {docker_cpu} %, {docker_mib} MiB");

@@ -138,7 +138,13 @@ impl Vm {
 
     /// Reads a route of the peer on this machine.
     pub fn json(&self, path: &str) -> Result<Value, String> {
-        let body = self.try_run(&format!("/test/busybox wget -qO- 'http://127.0.0.1:4040{path}'"))?;
+        // This ends before the wait for the guest does, so that a failure shows which of them hangs.
+        let seconds = VM_BOUND.as_secs() / 2;
+        let wget = format!("/test/busybox timeout {seconds} /test/busybox wget -qO- 'http://127.0.0.1:4040{path}'");
+        let body = self.try_run(&format!("{wget} || ! echo \"exit status $?\""));
+        let is_ended_by_timeout = body.as_ref().is_err_and(|error| error.contains("exit status 143"));
+        assert!(!is_ended_by_timeout, "the peer does not respond to {path}");
+        let body = body?;
         serde_json::from_str(&body).map_err(|error| format!("{path}: {error}: {body}"))
     }
 
@@ -217,9 +223,8 @@ fn qemu(machine: &str, kernel: &Path, initrd: &Path, parameters: &str) -> Comman
     let (program, hardware) = machine.split_once(' ').expect("a program with arguments");
     let mut qemu = Command::new(program);
     qemu.args(hardware.split(' '));
-    // With a thread for each CPU, QEMU 7.2 can keep executing the breakpoint that the kernel sets while it patches a static key. The
-    // guest then hangs without a message.
-    qemu.args("-accel tcg,thread=single -smp 2 -m 2G -nodefaults -nic none -display none".split(' '));
+    // With two CPUs, guests of QEMU 7.2 have hung without a message, for example while the kernel patched a static key.
+    qemu.args("-accel tcg -smp 1 -m 2G -nodefaults -nic none -display none".split(' '));
     qemu.arg("-kernel").arg(kernel).arg("-initrd").arg(initrd);
     // On a busy machine, the kernel's check of the timer can fail and stop the boot.
     qemu.arg("-append")
