@@ -169,7 +169,7 @@ fn of_container(id: &str, tables: &[ConnectionTable], names: &BTreeMap<String, S
     .collect()
 }
 
-/// What is wrong with an edge.
+/// The notes after the figures of an edge: its failing connections, and the trouble of its requests.
 fn notes(edge: &Edge) -> String {
     let failing = edge.failing.iter().map(|Failing { destination, failure }| match failure {
         Failure::Refused => format!("FAILING: {destination} refuses connections"),

@@ -43,7 +43,7 @@ pub(super) struct SearchQuery {
     /// `port:5432` or `talks-to:redis`. They can be joined with `or` and `not`. Without it, everything is found.
     #[serde(default)]
     query: String,
-    /// What to find. The default is containers, which includes servers outside of containers.
+    /// The kind of the results. The default is `containers`, which also has systemd units and other servers on the hosts.
     #[serde(default)]
     kind: NodeKind,
 }
