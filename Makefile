@@ -76,7 +76,7 @@ HAS_VM := $(filter x86_64,$(shell uname -m))
 # Sets of tests, see https://nexte.st/docs/filtersets/.
 NEEDS_ROOT := test(needs_root::)
 OTHER_MODES := test(/^matrix::other_modes::/) - test(/::(short_lived_310|masquerade_320)$$/)
-END_TO_END := binary(e2e) - test(/^(dist|drills::all|kernels|kubernetes|openapi|single_sign_on::gitea|stock_debian|upgrade)::/) - ($(OTHER_MODES))
+END_TO_END := binary(e2e) - test(/^(dist|drills::all|kernels|kubernetes|openapi|requests::without_btf|single_sign_on::gitea|stock_debian|upgrade)::/) - ($(OTHER_MODES))
 
 # $(call run-tests,WRAPPER,FLAGS OF CARGO,SET OF TESTS,FLAGS OF NEXTEST): builds tests as the caller, and runs them in the wrapper.
 define run-tests
@@ -152,8 +152,8 @@ install: setup-run $(PAGE) ## build the program with full optimisation, and inst
 page: setup-run $(PAGE) ## build the web page
 
 TEST_STAGES := setup check-format check-features check-page compile unit doc-tests unit-as-root page-e2e e2e $(if $(HAS_VM),test-kernels)
-LONG_STAGES := lint check-docs check-licences test-other-kernels test-arm64 test-clang test-drills test-kubernetes test-modes test-openapi test-gitea \
-	test-labs fuzz fuzz-facts test-upgrade test-dist test-vm advisories
+LONG_STAGES := lint check-docs check-licences incidents test-other-kernels test-without-btf test-arm64 test-clang test-drills test-kubernetes \
+	test-modes test-openapi test-gitea test-labs fuzz fuzz-facts test-upgrade test-dist test-vm advisories
 
 .PHONY: check
 check: setup-unit $(PAGE) ## check the format, the lints and the unit tests of the crate P
@@ -174,8 +174,8 @@ test-all: ## run `make test` and the long tests
 setup: ## install missing packages that the tests need
 	@scripts/setup.sh test
 
-.PHONY: setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-arm64 setup-deny setup-labs setup-gitea
-setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-arm64 setup-deny setup-labs setup-gitea: setup-%:
+.PHONY: setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-kernel setup-arm64 setup-deny setup-labs setup-gitea
+setup-run setup-unit setup-dist setup-kubernetes setup-openapi setup-vm setup-kernel setup-arm64 setup-deny setup-labs setup-gitea: setup-%:
 	@scripts/setup.sh $*
 
 .PHONY: fmt
@@ -285,12 +285,17 @@ e2e: setup-e2e ## test the real program on several hosts, made of namespaces, ea
 .PHONY: test-kernels
 test-kernels: setup-e2e ## run the eBPF programs on the oldest and the newest kernel of Debian, in virtual machines
 	@scripts/vm-image.sh kernel $(KERNELS)
-	$(call run-e2e,test(/^kernels::/) - test(/^kernels::(all|arm64)::/))
+	$(call run-e2e,test(/^kernels::/) - test(/^kernels::(all|arm64|without_btf)::/))
 
 .PHONY: test-other-kernels
 test-other-kernels: setup-e2e ## run the eBPF programs on the kernels between the oldest and the newest
 	@scripts/vm-image.sh kernel $(OTHER_KERNELS)
 	$(call run-e2e,test(/^kernels::all::/))
+
+.PHONY: test-without-btf
+test-without-btf: setup-kernel setup-e2e ## count requests without BTF, as on Raspberry Pi OS; builds a small kernel once
+	@scripts/vm-image.sh without-btf trixie
+	$(call run-e2e,test(/::without_btf::/))
 
 .PHONY: test-arm64
 test-arm64: setup-arm64 setup-e2e ## cross-compile for arm64, and run the eBPF programs on Debian's kernel for it, in a virtual machine

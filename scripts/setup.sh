@@ -6,6 +6,7 @@
 #   scripts/setup.sh unit    installs what the unit tests need
 #   scripts/setup.sh test    installs what `make test` needs
 #   scripts/setup.sh vm      also installs what `make test-vm` needs
+#   scripts/setup.sh kernel  installs what `make test-without-btf` needs to build a kernel
 #   scripts/setup.sh arm64   also installs what `make test-arm64` needs
 #   scripts/setup.sh fuzz    also installs what `make fuzz` needs
 #   scripts/setup.sh labs    also installs what `make record-incidents` needs
@@ -151,6 +152,14 @@ need_for_vm() {
     need mmdebstrap "installs Debian on the disk of a virtual machine" has mmdebstrap
 }
 
+need_for_kernel() {
+    need flex "builds a kernel" has flex
+    need bison "builds a kernel" has bison
+    need bc "builds a kernel" has bc
+    need libelf-dev "builds a kernel" test -e /usr/include/gelf.h
+    need xz-utils "unpacks the source of the kernel" has xz
+}
+
 need_for_arm64() {
     need_for_test
     need gcc-aarch64-linux-gnu "compiles and links for arm64" has aarch64-linux-gnu-gcc
@@ -256,6 +265,7 @@ dist) need_for_dist ;;
 unit) need_for_unit ;;
 test) need_for_test ;;
 vm) need_for_vm ;;
+kernel) need_for_kernel ;;
 arm64) need_for_arm64 ;;
 fuzz) need_for_fuzz ;;
 labs) need_for_labs ;;
@@ -264,7 +274,7 @@ clang) need_newest_clang ;;
 deny) need_tool cargo-deny 0.19.0 "checks the licences and sources of dependencies" ;;
 kubernetes) install_kubernetes 1.34.3 ;;
 gitea) install_gitea ;;
-*) fail "usage: scripts/setup.sh run, dist, unit, test, vm, arm64, fuzz, labs, openapi, kubernetes, gitea, clang or deny" ;;
+*) fail "usage: scripts/setup.sh run, dist, unit, test, vm, kernel, arm64, fuzz, labs, openapi, kubernetes, gitea, clang or deny" ;;
 esac
 
 if [ ${#packages[@]} -gt 0 ]; then install "${packages[@]}"; fi

@@ -4,6 +4,7 @@
 #   scripts/vm-image.sh kernel SUITE...   target/vm/SUITE.vmlinuz: the current kernel of each suite
 #   scripts/vm-image.sh system SUITE      target/vm/SUITE/: kernel, initrd and disk with systemd, AppArmor and Docker. Needs root
 #   scripts/vm-image.sh arm64 SUITE       target/vm/SUITE-arm64/: the kernel and busybox for arm64
+#   scripts/vm-image.sh without-btf SUITE target/vm/SUITE-without-btf.vmlinuz: built from the kernel's source, because all of Debian's have BTF
 # DEBIAN_MIRROR names another mirror.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
@@ -88,6 +89,22 @@ arm64() {
     mv "$work/$1" "$images/$1-arm64"
 }
 
+without-btf() {
+    local options=$PWD/scripts/kernel-without-btf.config build=(make --silent --directory="$work/linux" --jobs="$(nproc)")
+    [ ! "$images/$1-without-btf.vmlinuz" -nt "$options" ] || return 0
+    find_suite "$1"
+    extract "$(private_apt apt-cache depends linux-source | grep -o 'linux-source-[0-9.]*' | sed -n 1p)" '*/linux-source-*.tar.xz' source.tar.xz
+    echo "vm-image: building a kernel; this takes some minutes"
+    mkdir "$work/linux"
+    tar --extract --file="$work/source.tar.xz" --directory="$work/linux" --strip-components=1
+    "${build[@]}" tinyconfig >/dev/null
+    cat "$options" >>"$work/linux/.config"
+    "${build[@]}" olddefconfig 2>/dev/null
+    if grep '^CONFIG' "$options" | grep -vxFf "$work/linux/.config"; then fail "these options of the kernel had no effect"; fi
+    "${build[@]}" bzImage
+    cp "$work/linux/arch/x86/boot/bzImage" "$images/$1-without-btf.vmlinuz"
+}
+
 system() {
     local suite=$1 root=$work/$1-root new=$work/$1
     [ ! -e "$images/$suite/version-$VERSION" ] || return 0
@@ -119,6 +136,6 @@ UNIT
 }
 
 case ${1:-} in
-kernel | arm64 | system) for suite in "${@:2}"; do "$1" "$suite"; done ;;
-*) fail "usage: scripts/vm-image.sh kernel|arm64|system SUITE..." ;;
+kernel | arm64 | without-btf | system) for suite in "${@:2}"; do "$1" "$suite"; done ;;
+*) fail "usage: scripts/vm-image.sh kernel|arm64|without-btf|system SUITE..." ;;
 esac

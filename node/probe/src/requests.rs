@@ -7,6 +7,7 @@
 //!
 //! The programs cost CPU time for each packet. Above their budget, they are attached only for some rounds.
 
+mod namespaces;
 mod owners;
 mod tally;
 
@@ -30,6 +31,7 @@ use crate::connections::ebpf::RequestCounter;
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use crate::signals::SignalQueue;
 use crate::{ProbeUpdate, SourceId, UpdateSender};
+use namespaces::NamespaceFinder;
 use tally::Tally;
 
 /// The costs of this source include those in the kernel. [`BUDGET`] limits them, so the interval never has to grow.
@@ -118,10 +120,11 @@ pub fn spawn(
 
 struct RequestProbe {
     counter: RequestCounter,
+    namespaces: NamespaceFinder,
     tally: Tally,
     proc_root: PathBuf,
     mounts: CgroupMounts,
-    /// The cgroups of the processes that use the same server as another process of their network namespace.
+    /// The cgroups of the processes for which a row has needed them.
     cgroups: HashMap<ProcessId, Option<u32>>,
     tls_ports: TlsPorts,
     read_at: Instant,
@@ -143,6 +146,7 @@ impl RequestProbe {
         let counter = RequestCounter::load(&cgroup).map_err(|error| error.to_string())?;
         Ok(Self {
             counter,
+            namespaces: NamespaceFinder::default(),
             tally: Tally::default(),
             proc_root: proc_root.to_owned(),
             mounts,
@@ -172,14 +176,17 @@ impl RequestProbe {
                 [self.counter.take_rows(), self.counter.take_unanswered(QUERY_TIMEOUT), self.counter.waiting()]
                     .concat();
             rows.retain(|row| row.key.remote != OWN_ADDRESS);
-            for row in rows.iter().filter(|row| row.shows_tls && row.key.direction == Direction::Incoming) {
-                self.tls_ports.note((row.key.netns, row.key.port), TlsNews::Succeeded);
-            }
-            rows.retain(|row| !(row.shows_tls && row.key.protocol == RequestProtocol::Tls));
             self.cgroups.retain(|process, _| graph.processes.contains_key(process));
             let mut cgroup_of = |process: ProcessId| {
                 *self.cgroups.entry(process).or_insert_with(|| self.mounts.inode_of(&self.proc_root, process.pid))
             };
+            if self.counter.basic_because().is_some() {
+                rows = self.namespaces.assign(graph, &mut cgroup_of, rows);
+            }
+            for row in rows.iter().filter(|row| row.shows_tls && row.key.direction == Direction::Incoming) {
+                self.tls_ports.note((row.key.netns, row.key.port), TlsNews::Succeeded);
+            }
+            rows.retain(|row| !(row.shows_tls && row.key.protocol == RequestProtocol::Tls));
             signals = self.tally.take(graph, &mut cgroup_of, rows, period);
             for signal in &signals {
                 if let Signal::Requests { netns, port, direction: Direction::Incoming, counts, .. } = signal
@@ -201,7 +208,8 @@ impl RequestProbe {
         }
         let overload =
             is_recent(self.lost.1).then(|| "too many clients and servers: some edges lack requests".to_owned());
-        let refusal = |error| format!("HTTP/2, FastCGI, MongoDB and waiting requests are not counted: {error}");
+        let refusal =
+            |error| format!("{error}; requests are counted, but HTTP/2, gRPC, FastCGI and MongoDB are not recognized");
         let reason = overload.or_else(|| self.counter.basic_because().map(refusal));
         let status = SourceStatus {
             state: if reason.is_some() { SourceState::Degraded } else { SourceState::Ok },

@@ -1,9 +1,9 @@
 //! Runs the eBPF programs on the kernels of Debian, from the oldest to the newest. Each version has another verifier, and other
-//! layouts of its structs. The Makefile has the same suites. The tests in `all` and `arm64` are part of `make test-all`.
+//! layouts of its structs. The Makefile has the same suites. The tests in modules are part of `make test-all`.
 
 use testkit::hosts::vm::{VM_BOUND, Vm};
-use testkit::lab;
 use testkit::wait::{ensure, wait_for};
+use testkit::{lab, logs};
 
 const DOCTOR: &str = "scope doctor --no-dns";
 
@@ -51,14 +51,76 @@ mod arm64 {
     }
 }
 
+mod without_btf {
+    use super::*;
+
+    /// The judge compares requests with earlier ones. Under emulation, the source exceeds its budget, and counts only some of them.
+    const REQUESTS_FOR_A_PAST: u64 = 400;
+
+    /// A CGI script that responds with the status in a file.
+    const SCRIPT: &str = r#"#!/bin/sh\nread status </www/status\nprintf "HTTP/1.1 $status\\r\\n\\r\\n"\n"#;
+
+    /// Runs commands in a new network namespace and in their own cgroup, as in a container.
+    fn run_isolated(vm: &Vm, name: &str, commands: &str) {
+        let cgroup = format!("/sys/fs/cgroup/{name}");
+        let unshare = format!("unshare -n sh -c 'ip link set lo up; {commands}'");
+        vm.run(&format!("mkdir {cgroup} && echo $$ >{cgroup}/cgroup.procs && ({unshare} &)"));
+    }
+
+    #[test]
+    fn requests_are_counted_and_their_errors_are_a_problem() {
+        let _lab = lab!();
+        let vm = Vm::with_kernel("trixie-without-btf");
+        let doctor = vm.try_run(DOCTOR).expect_err("the tracer fails");
+        for missing in ["without CONFIG_DEBUG_INFO_BTF", "refused connections are not seen", "counted, but HTTP/2"] {
+            assert!(doctor.contains(missing), "{doctor}");
+        }
+
+        // This connection is older than the eBPF programs.
+        vm.run("ln -s traffic /bin/healthy && ln -s traffic /bin/client");
+        run_isolated(&vm, "healthy", "healthy answer 80 & client hold 1 127.0.0.1:80");
+        vm.run("scope launch --no-dns --no-conntrack >/dev/console 2>&1 &");
+        vm.wait_requests("processes");
+
+        // The second server has the same address and port.
+        vm.run(&format!(
+            "mkdir -p /www/cgi-bin && cd /www && printf '{SCRIPT}' >cgi-bin/order && chmod +x cgi-bin/order"
+        ));
+        vm.run("echo 200 OK >/www/status");
+        let customer =
+            "while sleep 0.1; do wget -qO- http://127.0.0.1/cgi-bin/order; echo >>/www/sent; done 2>/dev/null";
+        run_isolated(&vm, "shop", &format!("httpd -h /www; {customer}"));
+        wait_for("the usual requests", VM_BOUND, || {
+            vm.try_run(&format!("[ $(wc -l </www/sent) -ge {REQUESTS_FOR_A_PAST} ]"))
+        });
+        vm.run("echo 500 Broken >/www/status");
+        let problems = wait_for("the errors", VM_BOUND, || {
+            let problems = vm.try_run("scope problems; true")?;
+            ensure(problems.contains("httpd fails"), || problems.clone()).map(|()| problems)
+        });
+        logs::note(&problems);
+        assert!(problems.contains("status 500") && !problems.contains("replicas"), "{problems}");
+        assert_eq!(problems.matches("reference:").count(), 1, "{problems}");
+    }
+}
+
 fn check(vm: &Vm) {
     check_connections(vm);
+    vm.run("scope stop");
+    check_basic_programs(vm);
     check_lockdown(vm);
+}
+
+/// The verifier accepts the programs that need no BTF.
+fn check_basic_programs(vm: &Vm) {
+    let hidden = format!("unshare -m sh -c 'mount -t tmpfs none /sys/kernel/btf && {DOCTOR}'");
+    let doctor = vm.try_run(&hidden).expect_err("the tracer fails");
+    assert!(doctor.contains("requests are counted"), "{doctor}");
 }
 
 /// The peer cannot read the mode here, as in a container.
 fn check_lockdown(vm: &Vm) {
-    vm.run("scope stop && mount -t securityfs none /tmp && echo confidentiality >/tmp/lockdown && umount /tmp");
+    vm.run("mount -t securityfs none /tmp && echo confidentiality >/tmp/lockdown && umount /tmp");
     let locked = vm.try_run(DOCTOR).expect_err("eBPF fails");
     assert!(locked.contains("lockdown mode"), "{locked}");
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use serde_json::{Value, json};
+use testkit::hosts::host::Host;
 use testkit::hosts::sockets::Awaited;
 use testkit::lab;
 use testkit::peers::mesh::{MEET_BOUND, Mesh};
@@ -76,7 +77,25 @@ fn client(port: u16) -> (String, Value) {
 #[test]
 fn requests_and_errors_of_real_servers_are_counted_and_survive_a_killed_peer() {
     let lab = lab!();
-    let hosts = Vec::from(["alpha", "beta"].map(|name| lab.host(name)));
+    check_real_servers(Vec::from(["alpha", "beta"].map(|name| lab.host(name))), "ok", 1);
+}
+
+/// Part of `make test-all`. The kernel itself still has BTF here; `kernels::without_btf` boots one that has none.
+mod without_btf {
+    use super::*;
+
+    #[test]
+    fn the_same_requests_are_counted() {
+        let lab = lab!();
+        let hosts = Vec::from(["alpha", "beta"].map(|name| lab.host(name)));
+        hosts.iter().for_each(|host| _ = host.run("mount", &["-t", "tmpfs", "tmpfs", "/sys/kernel/btf"]));
+        // Without the tracer, the process is known only for some connections of a client.
+        check_real_servers(hosts, "degraded", 2);
+    }
+}
+
+/// `state` is that of the source `requests`. The requests of a client to one port are in at most `relations_max` relations.
+fn check_real_servers(hosts: Vec<Host>, state: &str, relations_max: usize) {
     let [alpha, beta] = [0, 1].map(|at| Dockerd::start(&hosts[at]));
     let address = hosts[1].address();
     let tls = CertificateAuthority::new().issue(hosts[1].address());
@@ -90,7 +109,7 @@ fn requests_and_errors_of_real_servers_are_counted_and_survive_a_killed_peer() {
     }
     SERVERS.iter().for_each(|(name, _, ports, _)| beta.wait_socket(name, Awaited::Listener(ports[0])));
     mesh.wait_met(MEET_BOUND);
-    mesh.peers.iter().for_each(|peer| _ = peer.api().wait_source("requests", &["ok"]));
+    mesh.peers.iter().for_each(|peer| _ = peer.api().wait_source("requests", &[state]));
 
     let cases = || SERVERS.iter().flat_map(|(name, _, ports, _)| ports.iter().map(move |port| (*name, *port)));
     let routes = [("bridge", &beta), ("published", &beta), ("remote", &alpha)];
@@ -110,9 +129,11 @@ fn requests_and_errors_of_real_servers_are_counted_and_survive_a_killed_peer() {
         let want = client(port).1;
         let relations = edge["relations"].as_array().into_iter().flatten().filter(|relation| relation["port"] == port);
         let found = Vec::from_iter(relations.filter_map(|relation| relation.get("requests")));
-        let is_right =
-            |requests: &Value| ["protocol", "total", "totalErrors"].iter().all(|field| requests[field] == want[field]);
-        ensure(matches!(found[..], [only] if is_right(only)), || format!("{route} to port {port}: {}", json!(found)))
+        let sum = |field: &str| found.iter().map(|requests| requests[field].as_u64()).sum::<Option<u64>>();
+        let is_right = (1..=relations_max).contains(&found.len())
+            && found.iter().all(|requests| requests["protocol"] == want["protocol"])
+            && ["total", "totalErrors"].into_iter().all(|field| sum(field) == want[field].as_u64());
+        ensure(is_right, || json!(found).to_string())
     };
     // The edges disappear 45 seconds after their last connection, so each is checked while the clients go on to the next port.
     let mut open = Vec::from_iter(routes.iter().flat_map(|(route, _)| cases().map(move |case| (*route, case))));
@@ -120,7 +141,11 @@ fn requests_and_errors_of_real_servers_are_counted_and_survive_a_killed_peer() {
         wait_for("the requests to one more port", Duration::from_secs(60), || {
             let before = open.len();
             let mut errors = Vec::new();
-            open.retain(|(route, (name, port))| check(route, name, *port).map_err(|error| errors.push(error)).is_err());
+            open.retain(|(route, (name, port))| {
+                let Err(error) = check(route, name, *port) else { return false };
+                errors.push(format!("{route} to port {port}: {error}"));
+                true
+            });
             ensure(open.len() < before, || errors.join("\n"))
         });
     }

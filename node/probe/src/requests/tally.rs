@@ -16,7 +16,7 @@ use crate::connections::ebpf::{RequestKey, RequestRow};
 const RECENT_ROUNDS: usize = 8;
 
 /// Number of rounds for which a row waits, because the facts do not have its flow yet.
-const WAITING_ROUNDS: u8 = 3;
+pub(super) const WAITING_ROUNDS: u8 = 3;
 
 /// With more packets out of turn for each request, a connection is multiplexed. HTTP/1 has none, PostgreSQL 0.1, and HTTP/2 with
 /// concurrent requests 0.8 or more.

@@ -7,11 +7,11 @@ use std::os::fd::AsFd as _;
 use std::path::Path;
 use std::time::Duration;
 
+use aya::Ebpf;
 use aya::maps::{Array, HashMap as BpfMap, MapData, PerCpuArray};
 use aya::programs::cgroup_skb::CgroupSkbLink;
 use aya::programs::{CgroupAttachMode, CgroupSkb, CgroupSkbAttachType, CgroupSock};
 use aya::sys::{Stats, enable_stats};
-use aya::{Btf, Ebpf};
 use rustix::time::{ClockId, clock_gettime};
 use topology::Netns;
 use topology::model::fact::Direction;
@@ -20,13 +20,13 @@ use topology::model::metrics::{ErrorCode, Histogram, RequestCounts, RequestDetai
 use super::account::Account;
 use super::decode::address;
 use super::load_error::chain;
-use super::loader::{Failure, load, take};
+use super::loader::{Failure, load, load_without_btf, take};
 use super::{LoadError, ReadError, shared};
 
 /// The compiled programs. Empty if they could not be compiled.
 const OBJECT: &[u8] = aya::include_bytes_aligned!(concat!(env!("OUT_DIR"), "/requests.bpf.o"));
 
-/// The same without the parts that need more of the kernel.
+/// The same without the parts that need BTF.
 const BASIC_OBJECT: &[u8] = aya::include_bytes_aligned!(concat!(env!("OUT_DIR"), "/basic-requests.bpf.o"));
 
 /// A request counts as waiting after this time.
@@ -46,9 +46,9 @@ const _: () = assert!(shared::BUCKETS == Histogram::BUCKETS);
 /// One end of all connections with the same addresses, server port and protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RequestKey {
-    /// The network namespace of this end.
+    /// The network namespace of this end. 0 from the basic programs.
     pub netns: Netns,
-    /// The cgroup of a client, as the lower half of the inode of its directory in cgroup v2. 0 for a server.
+    /// The cgroup of this end, as the lower half of the inode of its directory in cgroup v2. Only the basic programs name that of a server.
     pub cgroup: u32,
     /// Outgoing for a client.
     pub direction: Direction,
@@ -90,9 +90,8 @@ pub struct RequestCounter {
     /// The rows at the last read.
     read: HashMap<shared::key, shared::row>,
     queries: BpfMap<MapData, shared::query_key, shared::open_request>,
-    /// `None` for the basic programs, which do not notice the end of every request.
-    waiting: Option<Array<MapData, [shared::open_request; shared::PAGE_SLOTS]>>,
-    /// Why the kernel has refused the programs with all protocols, if it has.
+    waiting: Array<MapData, [shared::open_request; shared::PAGE_SLOTS]>,
+    /// Why the programs with all protocols could not be loaded.
     basic_because: Option<LoadError>,
     attached_at: Array<MapData, u64>,
     counters: PerCpuArray<MapData, u64>,
@@ -113,16 +112,16 @@ impl RequestCounter {
     /// # Errors
     /// [`LoadError`] says what is missing.
     pub fn load(cgroup: &Path) -> Result<Self, LoadError> {
-        Self::load_object(OBJECT, cgroup)
+        load(OBJECT, &[], |programs, _| Self::start(programs, cgroup))
             .or_else(|error| Ok(Self { basic_because: Some(error), ..Self::load_basic(cgroup)? }))
     }
 
-    /// Like [`Self::load`], but without HTTP/2, FastCGI, MongoDB and the requests that wait.
+    /// Like [`Self::load`], but needs no BTF. These programs know neither HTTP/2, FastCGI and MongoDB, nor network namespaces.
     ///
     /// # Errors
     /// [`LoadError`] says what is missing.
     pub fn load_basic(cgroup: &Path) -> Result<Self, LoadError> {
-        Self::load_object(BASIC_OBJECT, cgroup)
+        load_without_btf(BASIC_OBJECT, |programs| Self::start(programs, cgroup))
     }
 
     /// Why [`Self::load`] has fallen back to [`Self::load_basic`].
@@ -131,39 +130,34 @@ impl RequestCounter {
         self.basic_because.as_ref()
     }
 
-    fn load_object(object: &[u8], cgroup: &Path) -> Result<Self, LoadError> {
-        load(object, &[], |mut programs: Ebpf, _: &Btf| {
-            let cgroup = File::open(cgroup)?;
-            let mut waiting = None;
-            if let Some(release) = programs.program_mut("release") {
-                let release: &mut CgroupSock = release.try_into()?;
-                release.load()?;
-                release.attach(&cgroup, CgroupAttachMode::Single)?;
-                waiting = Some(take(&mut programs, "waiting")?);
-            }
-            let mut accounts = Vec::new();
-            for (name, ..) in PROGRAMS {
-                let program = program(&mut programs, name)?;
-                program.load()?;
-                accounts.push((Account::of(program.fd()?.as_fd(), || enable_stats(Stats::RunTime).ok()), 0));
-            }
-            let mut counter = Self {
-                cgroup,
-                links: Vec::new(),
-                rows: take(&mut programs, "rows")?,
-                visitors: take(&mut programs, "visitors")?,
-                read: HashMap::new(),
-                queries: take(&mut programs, "queries")?,
-                waiting,
-                basic_because: None,
-                attached_at: take(&mut programs, "attached_at")?,
-                counters: take(&mut programs, "counters")?,
-                accounts,
-                programs,
-            };
-            counter.attach()?;
-            Ok(counter)
-        })
+    fn start(mut programs: Ebpf, cgroup: &Path) -> Result<Self, Failure> {
+        let cgroup = File::open(cgroup)?;
+        let release: &mut CgroupSock =
+            programs.program_mut("release").ok_or("the object has no such program")?.try_into()?;
+        release.load()?;
+        release.attach(&cgroup, CgroupAttachMode::Single)?;
+        let mut accounts = Vec::new();
+        for (name, ..) in PROGRAMS {
+            let program = program(&mut programs, name)?;
+            program.load()?;
+            accounts.push((Account::of(program.fd()?.as_fd(), || enable_stats(Stats::RunTime).ok()), 0));
+        }
+        let mut counter = Self {
+            cgroup,
+            links: Vec::new(),
+            rows: take(&mut programs, "rows")?,
+            visitors: take(&mut programs, "visitors")?,
+            read: HashMap::new(),
+            queries: take(&mut programs, "queries")?,
+            waiting: take(&mut programs, "waiting")?,
+            basic_because: None,
+            attached_at: take(&mut programs, "attached_at")?,
+            counters: take(&mut programs, "counters")?,
+            accounts,
+            programs,
+        };
+        counter.attach()?;
+        Ok(counter)
     }
 
     /// Whether the programs count.
@@ -244,7 +238,7 @@ impl RequestCounter {
         let attached_ns = self.attached_at.get(&0, 0).unwrap_or_default();
         let now = monotonic();
         let mut all = HashMap::<shared::key, RequestDetails>::new();
-        for page in self.waiting.iter().flat_map(Array::iter).flatten() {
+        for page in self.waiting.iter().flatten() {
             for request in page.iter().filter(|request| request.owner != 0 && request.asked_ns >= attached_ns) {
                 let waited = now.saturating_sub(Duration::from_nanos(request.asked_ns));
                 if waited >= WAITING_AFTER {

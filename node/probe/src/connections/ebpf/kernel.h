@@ -129,10 +129,32 @@ struct bpf_iter__task_file {
 
 /* linux/bpf.h: these layouts never change. */
 struct bpf_sock {
-	u32 before_src_port[11];
-	u32 src_port; /* in the byte order of this machine */
-	u32 before_state[6];
+	u32 before_type[2];
+	u32 type;
+	u32 before_src_ip4[3];
+	u32 src_ip4;
+	u32 src_ip6[4];
+	u32 src_port; /* in the byte order of this machine, unlike the other addresses and ports */
+	u16 dst_port;
+	u32 dst_ip4;
+	u32 dst_ip6[4];
 	u32 state;
+};
+
+struct bpf_tcp_sock {
+	u32 before_bytes_received[20];
+	u64 bytes_received;
+};
+
+/* The two forms of `struct bpf_sock_tuple`. */
+struct tuple_v4 {
+	u32 saddr, daddr;
+	u16 sport, dport;
+};
+
+struct tuple_v6 {
+	u32 saddr[4], daddr[4];
+	u16 sport, dport;
 };
 
 struct __sk_buff {
@@ -141,10 +163,11 @@ struct __sk_buff {
 	struct bpf_sock *sk;
 };
 
-/* asm/errno.h, linux/socket.h, linux/in.h, linux/sched.h, linux/stat.h, net/tcp_states.h */
+/* asm/errno.h, linux/net.h, linux/socket.h, linux/in.h, linux/sched.h, linux/stat.h, net/tcp_states.h */
 #define E2BIG 7
 #define ETIMEDOUT 110
 #define ECONNREFUSED 111
+#define SOCK_STREAM 1
 #define AF_INET 2
 #define AF_INET6 10
 #define IPPROTO_TCP 6
@@ -179,6 +202,7 @@ enum {
 };
 
 #define BPF_F_NO_PREALLOC 1
+#define BPF_F_CURRENT_NETNS -1LL
 #define BPF_ANY 0
 #define BPF_NOEXIST 1
 #define BPF_RB_NO_WAKEUP 1
@@ -197,7 +221,10 @@ HELPER(3, long, bpf_map_delete_elem, (void *map, const void *key));
 HELPER(5, u64, bpf_ktime_get_ns, (void));
 HELPER(26, long, bpf_skb_load_bytes, (const void *skb, u32 offset, void *to, u32 size));
 HELPER(35, struct task_struct *, bpf_get_current_task, (void));
+HELPER(84, struct bpf_sock *, bpf_sk_lookup_tcp, (void *skb, void *tuple, u32 size, u64 netns, u64 flags));
+HELPER(86, long, bpf_sk_release, (struct bpf_sock *sk));
 HELPER(95, struct bpf_sock *, bpf_sk_fullsock, (struct bpf_sock *sk));
+HELPER(96, struct bpf_tcp_sock *, bpf_tcp_sock, (struct bpf_sock *sk));
 HELPER(107, void *, bpf_sk_storage_get, (void *map, void *sk, void *value, u64 flags));
 HELPER(113, long, bpf_probe_read_kernel, (void *to, u32 size, const void *from));
 HELPER(125, u64, bpf_ktime_get_boot_ns, (void));
@@ -211,6 +238,17 @@ HELPER(137, struct tcp_sock *, bpf_skc_to_tcp_sock, (void *sk));
 	({                                                                                                             \
 		typeof(field) value;                                                                                   \
 		bpf_probe_read_kernel(&value, sizeof(value), &(field));                                                \
+		value;                                                                                                 \
+	})
+
+/*
+ * Reads a field of a struct of linux/bpf.h. The verifier needs one instruction with a fixed offset for each field, but clang would
+ * share an instruction between two branches.
+ */
+#define FIELD(field)                                                                                                   \
+	({                                                                                                             \
+		u64 value = field;                                                                                     \
+		asm volatile("" : "+r"(value));                                                                        \
 		value;                                                                                                 \
 	})
 

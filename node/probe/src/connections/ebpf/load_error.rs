@@ -3,10 +3,13 @@
 
 use std::error::Error;
 use std::io::{self, ErrorKind};
+use std::path::Path;
 
 use aya::programs::ProgramError;
 use rustix::process::{Resource, getrlimit};
 use rustix::thread::{CapabilitySet, capabilities};
+
+const BTF_PATH: &str = "/sys/kernel/btf/vmlinux";
 
 /// The part of the verifier's log that is reported. It becomes part of a fact, so it is short.
 const LOG_LINES_MAX: usize = 4;
@@ -22,8 +25,11 @@ pub enum LoadError {
     #[error("built without eBPF: {0}")]
     NotBuilt(&'static str),
     /// The kernel does not describe the layout of its structs.
-    #[error("no BTF at /sys/kernel/btf/vmlinux ({0}): the kernel must be built with CONFIG_DEBUG_INFO_BTF")]
-    NoBtf(String),
+    #[error("the kernel was built without CONFIG_DEBUG_INFO_BTF, as in Raspberry Pi OS, so {BTF_PATH} is missing")]
+    NoBtf,
+    /// The kernel may have BTF, but this process cannot use it.
+    #[error("cannot read the kernel's types at {BTF_PATH} ({0}): in a container, mount /sys of the host")]
+    UnreadableBtf(String),
     /// The host's pid namespace could not be read. This namespace shows which processes belong to the host.
     #[error("cannot read the pid namespace of this host: {0}")]
     PidNamespace(io::Error),
@@ -54,6 +60,16 @@ pub enum LoadError {
 }
 
 impl LoadError {
+    /// Classifies a failure to read BTF. Only a kernel with BTF creates the directory `btf`.
+    pub(super) fn without_btf(failure: &(dyn Error + 'static)) -> Self {
+        let exists = |path| Path::new(path).exists();
+        if exists("/sys/kernel") && !exists("/sys/kernel/btf") {
+            Self::NoBtf
+        } else {
+            Self::UnreadableBtf(chain(failure))
+        }
+    }
+
     /// Classifies an error of the loader.
     pub(super) fn of(failure: &(dyn Error + 'static)) -> Self {
         if let Some(log) = causes(failure).find_map(verifier_log) {

@@ -6,13 +6,15 @@
  *
  * Both programs run for each packet of each socket, and could drop it. So `observe` returns nothing, and they always return ALLOW.
  *
- * With BASIC defined, this file has no SEPARATE functions, and only these two programs. The loader uses that object if a kernel refuses the other.
+ * With BASIC defined, the programs need no BTF: they read no struct of the kernel (socket.h), and have no SEPARATE functions, whose
+ * context the verifier recognizes only with BTF. The loader uses that object if the kernel has no BTF, or refuses the other.
  * tests/classifier/replay.c compiles this file for the host.
  */
 
 #include "kernel.h"
 #include "requests/shared.h"
 #include "requests/packet.h"
+#include "requests/socket.h"
 #include "requests/rows.h"
 #include "requests/waiting.h"
 #include "requests/protocols.h"
@@ -72,14 +74,14 @@ INLINE void observe_http2(struct __sk_buff *skb, struct connection *connection, 
 }
 #endif
 
-INLINE void observe_tcp(struct __sk_buff *skb, struct bpf_sock *sk, u32 offset, u32 is_egress)
+INLINE void observe_tcp(struct __sk_buff *skb, struct bpf_sock *sk, u32 offset, u32 is_egress, int is_v4)
 {
 	struct packet packet = {};
 	struct event event = {};
 
 	if (sk->state == TCP_LISTEN || !parse(skb, offset, &packet))
 		return;
-	struct tcp_sock *tcp = bpf_skc_to_tcp_sock(sk);
+	tcp_end *tcp = end_of_tcp(skb, sk, is_v4);
 	struct connection *connection = bpf_sk_storage_get(&connections, sk, 0, BPF_SK_STORAGE_GET_F_CREATE);
 
 	if (!tcp || !connection || !is_counted(connection->protocol))
@@ -95,7 +97,7 @@ INLINE void observe_tcp(struct __sk_buff *skb, struct bpf_sock *sk, u32 offset, 
 	side &= 1;
 	if (has_turns && packet.length) {
 		int has_missed = !connection->has_sent[CLIENT] && !connection->has_sent[SERVER] && own_side == SERVER &&
-				 tcp->bytes_received;
+				 has_received(tcp, sk);
 
 		sends(skb, connection, &packet, &event, side, now, has_missed);
 	}
@@ -126,7 +128,7 @@ INLINE void observe(struct __sk_buff *skb, u32 is_egress)
 	u32 offset = is_v4 ? (ip[0] & 0xf) * 4 : 40, protocol = is_v4 ? ip[9] : ip[6];
 
 	if (protocol == IPPROTO_TCP)
-		observe_tcp(skb, sk, offset, is_egress);
+		observe_tcp(skb, sk, offset, is_egress, is_v4);
 	else if (protocol == IPPROTO_UDP)
 		observe_udp(skb, sk, offset, is_egress, is_v4);
 }
@@ -145,21 +147,22 @@ int egress(struct __sk_buff *skb)
 	return ALLOW;
 }
 
-#ifndef BASIC
 /* A socket can be closed without a packet, for example after a timeout. Its requests then wait no longer. */
 SECTION("cgroup/sock_release")
 int release(struct bpf_sock *sk)
 {
 	struct connection *connection = bpf_sk_storage_get(&connections, sk, 0, 0);
-	struct streams *streams = bpf_sk_storage_get(&http2_streams, sk, 0, 0);
 
 	if (connection) {
 		/* Its FIN follows. */
 		connection->is_released = 1;
 		stop_waiting(connection->owner);
 	}
+#ifndef BASIC
+	struct streams *streams = bpf_sk_storage_get(&http2_streams, sk, 0, 0);
+
 	if (streams)
 		forget_streams(streams, ~0U);
+#endif
 	return ALLOW;
 }
-#endif

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -19,6 +19,11 @@ fn start() -> (RequestCounter, Netns) {
     let (counter, netns) = start_with(RequestCounter::load);
     assert!(counter.basic_because().is_none(), "{:?}", counter.basic_because());
     (counter, netns)
+}
+
+/// These programs do not know the namespace.
+fn start_without_btf() -> (RequestCounter, Netns) {
+    (start_with(RequestCounter::load_basic).0, Netns(0))
 }
 
 fn start_with(load: fn(&Path) -> Result<RequestCounter, LoadError>) -> (RequestCounter, Netns) {
@@ -54,8 +59,8 @@ fn both_ends_count_the_same_requests() {
 }
 
 #[test]
-fn the_programs_for_kernels_that_refuse_the_others_count_the_same() {
-    check_conversations(start_with(RequestCounter::load_basic));
+fn the_programs_without_btf_count_the_same() {
+    check_conversations(start_without_btf());
 }
 
 fn check_conversations((mut counter, netns): (RequestCounter, Netns)) {
@@ -195,7 +200,15 @@ fn a_full_map_and_a_pause_lose_no_packet() {
 
 #[test]
 fn dns_responses_are_paired_with_their_queries() {
-    let (mut counter, netns) = start();
+    check_dns(start());
+}
+
+#[test]
+fn the_programs_without_btf_pair_them_too() {
+    check_dns(start_without_btf());
+}
+
+fn check_dns((mut counter, netns): (RequestCounter, Netns)) {
     for address in ["127.0.0.1", "[::1]"] {
         let [client, server] = [0, 53].map(|port| UdpSocket::bind(format!("{address}:{port}")).expect("a port"));
         let send = |from: &UdpSocket, to: &UdpSocket, header: [u8; 4]| {
@@ -210,7 +223,8 @@ fn dns_responses_are_paired_with_their_queries() {
     }
     let mut sums = [RequestCounts::default(), RequestCounts::default()];
     let rows = [counter.take_rows(), counter.take_unanswered(Duration::ZERO)].concat();
-    for row in rows.iter().filter(|row| row.key.netns == netns) {
+    let is_own = |remote| [IpAddr::from(Ipv4Addr::LOCALHOST), Ipv6Addr::LOCALHOST.into()].contains(&remote);
+    for row in rows.iter().filter(|row| row.key.netns == netns && is_own(row.key.remote)) {
         sums[usize::from(row.key.direction == Direction::Incoming)].add(&row.counts);
     }
     let found =

@@ -25,22 +25,21 @@ INLINE void observe_udp(struct __sk_buff *skb, struct bpf_sock *sk, u32 offset, 
 	if ((is_query && (ports & 0xffff) != DNS_PORT) ||
 	    !bpf_sk_storage_get(&connections, sk, 0, is_query ? BPF_SK_STORAGE_GET_F_CREATE : 0))
 		return;
-	/* The verifier has no type for a socket of UDP. A copy of its address is only a number. */
-	struct sock *socket = (struct sock *)READ(sk);
-	struct net *net = READ(socket->__sk_common.skc_net.net);
 	u32 side = is_query == is_egress ? CLIENT : SERVER, own_port = sk->src_port;
 	struct open_request query = {
 		.asked_ns = bpf_ktime_get_ns(),
-		.key = { .netns = READ(net->ns.inum), .port = BIG16(DNS_PORT), .side = side, .protocol = DNS },
+		.key = { .port = BIG16(DNS_PORT), .side = side, .protocol = DNS },
 	};
+
+	read_udp_owner(sk, &query.key);
 	struct query_key id = {
 		.netns = query.key.netns,
+		.cgroup = query.key.cgroup,
 		.side = side,
 		.client_port = side == CLIENT ? own_port : is_query ? ports >> 16 : ports,
 		.id = head[8] << 8 | head[9],
 	};
 
-	query.key.cgroup = side == CLIENT ? bpf_sk_cgroup_id(sk) : 0;
 	if (is_v4) {
 		query.key.remote[10] = query.key.remote[11] = 0xff;
 		bpf_skb_load_bytes(skb, is_egress ? 16 : 12, &query.key.remote[12], 4);

@@ -294,7 +294,7 @@ SEPARATE int http2_frame(struct __sk_buff *skb, u32 offset, u32 seq, u32 side, u
 		server_frame(streams, slot, &frame, &event, now);
 	else
 		untimed_server_frame(streams, &frame, &event);
-	struct tcp_sock *tcp = tcp_socket(skb);
+	tcp_end *tcp = tcp_socket(skb);
 
 	if (!tcp)
 		return IS_DONE;

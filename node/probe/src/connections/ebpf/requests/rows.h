@@ -96,50 +96,7 @@ INLINE void add(struct key *key, const struct event *event)
 		__sync_fetch_and_add(&row->buckets[BUCKETS - 1], 1);
 }
 
-INLINE struct bpf_sock *full_socket(struct __sk_buff *skb)
-{
-	struct bpf_sock *sk = skb->sk;
-
-	return sk ? bpf_sk_fullsock(sk) : 0;
-}
-
-INLINE struct tcp_sock *tcp_socket(struct __sk_buff *skb)
-{
-	struct bpf_sock *sk = full_socket(skb);
-
-	return sk ? bpf_skc_to_tcp_sock(sk) : 0;
-}
-
-/* An accepted socket inherits the backlog of its listener. This also works for connections that are older than the programs. */
-INLINE u32 side_of(struct tcp_sock *tcp)
-{
-	return tcp->inet_conn.icsk_inet.sk.sk_max_ack_backlog ? SERVER : CLIENT;
-}
-
-INLINE void read_key(struct tcp_sock *tcp, struct key *key)
-{
-	struct sock_common *socket = &tcp->inet_conn.icsk_inet.sk.__sk_common;
-	u32 *remote = (u32 *)key->remote;
-	u16 ports[2] = { socket->skc_dport, tcp->inet_conn.icsk_inet.inet_sport };
-	u32 v4 = socket->skc_daddr;
-
-	/* Both fields are read, because the verifier accepts only one offset for each instruction. */
-	asm volatile("" : "+r"(ports[0]), "+r"(ports[1]), "+r"(v4));
-	key->side = side_of(tcp);
-	key->netns = socket->skc_net.net->ns.inum;
-	key->cgroup = key->side == CLIENT ? bpf_sk_cgroup_id(tcp) : 0;
-	key->port = key->side == SERVER ? ports[1] : ports[0];
-	if (socket->skc_family == AF_INET6) {
-#pragma clang loop unroll(full)
-		for (int i = 0; i < 4; i++)
-			remote[i] = socket->skc_v6_daddr.in6_u.u6_addr32[i];
-	} else {
-		remote[2] = BIG32(0xffff);
-		remote[3] = v4;
-	}
-}
-
-INLINE void add_to_tcp(struct tcp_sock *tcp, u8 protocol, const struct event *event)
+INLINE void add_to_tcp(tcp_end *tcp, u8 protocol, const struct event *event)
 {
 	struct key key = { .protocol = protocol };
 
@@ -147,10 +104,12 @@ INLINE void add_to_tcp(struct tcp_sock *tcp, u8 protocol, const struct event *ev
 	add(&key, event);
 }
 
+#ifndef BASIC
 INLINE void add_to_socket(struct __sk_buff *skb, u8 protocol, const struct event *event)
 {
-	struct tcp_sock *tcp = tcp_socket(skb);
+	tcp_end *tcp = tcp_socket(skb);
 
 	if (tcp)
 		add_to_tcp(tcp, protocol, event);
 }
+#endif

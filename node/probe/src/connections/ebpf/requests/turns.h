@@ -190,7 +190,7 @@ INLINE int awaits_response(const struct connection *connection)
 }
 
 /* Call this after each packet. In an unknown protocol, the data of a client may need no response. */
-INLINE void note_waiting(struct tcp_sock *tcp, struct connection *connection, u64 now)
+INLINE void note_waiting(tcp_end *tcp, struct connection *connection, u64 now)
 {
 	if (awaits_response(connection) && connection->protocol != OTHER && !connection->is_released) {
 		connection->owner = connection->owner ?: new_owner(now, side_of(tcp));

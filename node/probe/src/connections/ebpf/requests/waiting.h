@@ -41,7 +41,7 @@ INLINE struct open_request *slot_of(u32 owner)
 	return page ? &page[owner % PAGE_SLOTS] : 0;
 }
 
-INLINE void start_waiting(struct tcp_sock *tcp, u32 owner, u8 protocol, u64 now)
+INLINE void start_waiting(tcp_end *tcp, u32 owner, u8 protocol, u64 now)
 {
 	struct open_request *slot = slot_of(owner);
 	struct key key = { .protocol = protocol };
