@@ -14,7 +14,7 @@ pub(super) fn hide_most(flag: Arg) -> Arg {
 /// Flags of `scope install`.
 #[derive(Debug, Args)]
 pub(crate) struct InstallArgs {
-    /// Only print the service and the new settings, and change nothing
+    /// Only print the service and the new settings, and check them
     #[arg(long, conflicts_with = "yes")]
     pub(crate) print: bool,
 

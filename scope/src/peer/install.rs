@@ -25,7 +25,8 @@ pub(crate) fn install(InstallArgs { mut launch, print, yes }: InstallArgs, file:
     if print {
         print_line(format_args!("# {}", systemd::SERVICE_FILE))?;
         systemd::unit(&installation.launch)?.lines().try_for_each(print_line)?;
-        return installation.print_changes();
+        installation.print_changes()?;
+        return installation.check_settings();
     }
     installation.check()?;
     if let Runner::Systemd { unit } = &installation.runner
@@ -110,6 +111,18 @@ impl Installation {
         Ok(())
     }
 
+    /// Reads the files that the settings name, as the peer will.
+    fn check_settings(&self) -> Result<()> {
+        let launch = &self.launch;
+        launch.mesh.secret()?;
+        launch.service.config()?;
+        launch.control.config(Vec::new())?;
+        launch.notifications.targets()?;
+        launch.notifications.monitor()?;
+        launch.probes()?;
+        Ok(())
+    }
+
     /// Finds the usual mistakes before a running peer is stopped.
     pub(super) fn check(&self) -> Result<()> {
         let launch = &self.launch;
@@ -118,12 +131,7 @@ impl Installation {
         if let Runner::Systemd { .. } = self.runner {
             systemd::check()?;
         }
-        launch.mesh.secret()?;
-        launch.service.config()?;
-        launch.control.config(Vec::new())?;
-        launch.notifications.targets()?;
-        launch.notifications.monitor()?;
-        launch.probes()?;
+        self.check_settings()?;
         if self.runs_as_service() {
             let keeps_runner = matches!(self.runner, Runner::Systemd { .. });
             ensure!(

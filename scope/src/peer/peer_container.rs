@@ -34,7 +34,7 @@ use crate::peer::announcement::Announcement;
 use crate::peer::launch::listen;
 use crate::run_file::RunFile;
 use crate::secret_file::shown;
-use crate::settings::{self, MEMBERSHIP, Origin, STATE_DIR, SettingsFile};
+use crate::settings::{self, MEMBERSHIP, Origin, STATE_DIR, Setting, SettingsFile};
 
 use crate::client::local_peer;
 use crate::process::capabilities::RESERVED_PORTS;
@@ -117,9 +117,26 @@ pub(crate) fn launch(launch: &LaunchArgs, file: &SettingsFile) -> Result<()> {
     ))
 }
 
-/// Restarts the container of a peer, and returns its name when the peer works. `None` if the peer runs in no container.
-pub(super) async fn restart(run: &RunFile, state_dir: &Path) -> Result<Option<String>> {
+/// Restarts the container of a peer, and returns its name when the peer works. `None` if the peer runs in no container. An error of
+/// `check` prevents the restart.
+pub(super) async fn restart(
+    run: &RunFile,
+    state_dir: &Path,
+    file: &SettingsFile,
+    check: impl FnOnce() -> Result<()>,
+) -> Result<Option<String>> {
     let Some((daemon, container)) = container_of(run.pid).await else { return Ok(None) };
+    check()?;
+    // A container keeps the mounts with which it was created.
+    let root = format!("/proc/{}/root", run.pid);
+    for path in mounted_paths(&settings::given(["scope", "launch"], file)?, file) {
+        let inside = fs::metadata(format!("{root}{}", path.display()));
+        ensure!(
+            !inside.is_err_and(|error| error.kind() == ErrorKind::NotFound),
+            "the container cannot read {}: create it again with `sudo scope install --container`",
+            shown(&path)
+        );
+    }
     daemon.stop(&container).await?;
     daemon.start_again(&container).await?;
     wait_until_serving(&daemon, &container.name, &PeerEndpoint::Socket(local_peer::in_state_dir(state_dir))).await?;
@@ -148,9 +165,7 @@ fn flags(launch: &LaunchArgs, file: &SettingsFile) -> Result<ContainerFlags> {
             file.path.display()
         );
     }
-    let paths = given.iter().filter(|setting| setting.is_path()).flat_map(|setting| &setting.values).map(PathBuf::from);
-    let mut flags = ContainerFlags { arguments: settings::arguments(own()), paths: paths.collect() };
-    flags.paths.extend((file.is_of_system() && file.path.exists()).then(|| file.path.clone()));
+    let mut flags = ContainerFlags { arguments: settings::arguments(own()), paths: mounted_paths(&given, file) };
     // The container gets the text of the public key, so that it needs no file.
     flags.arguments.extend(launch.service.operator()?.map(|key| format!("--operator={key}")));
     for path in &flags.paths {
@@ -159,6 +174,13 @@ fn flags(launch: &LaunchArgs, file: &SettingsFile) -> Result<ContainerFlags> {
         ensure!(!is_missing, "{} does not exist", shown(path));
     }
     Ok(flags)
+}
+
+/// The files that the settings name, and the settings file unless it is in the state directory.
+fn mounted_paths(given: &[Setting], file: &SettingsFile) -> Vec<PathBuf> {
+    let named = given.iter().filter(|setting| setting.is_path() && !CONVERTED.contains(&setting.variable.as_str()));
+    let paths = named.flat_map(|setting| &setting.values).map(PathBuf::from);
+    paths.chain((file.is_of_system() && file.path.exists()).then(|| file.path.clone())).collect()
 }
 
 /// Creates the state directory, and stores the secret of the command line there. Without a secret, removes the secret of an

@@ -14,16 +14,21 @@ use crate::client::local_peer::block_on;
 use crate::output::stdout::print_line;
 use crate::settings::SettingsFile;
 
+/// This command checks the flags and the settings of a peer, and changes nothing.
+const CHECK: [&str; 3] = ["install", "--print", "--detach"];
+
 /// Returns when the peer works again.
 pub(crate) fn restart(running: &RunningPeerArgs, file: &SettingsFile) -> Result<()> {
     let run = running.find();
     let has_service = file.is_of_system() && systemd::is_booted();
     if has_service && (systemd::is_active() || run.is_err() && systemd::is_enabled()) {
+        check_settings(check_of_file(running)?)?;
         systemd::restart()?;
         return print_line("Restarted the service. `journalctl -u scope` prints its log.");
     }
     let run = run?;
-    if let Some(name) = block_on(peer_container::restart(&run, &running.state_dir()?))? {
+    let check = || check_settings(check_of_file(running)?);
+    if let Some(name) = block_on(peer_container::restart(&run, &running.state_dir()?, file, check))? {
         return print_line(format_args!("Restarted the container {name}."));
     }
     let process = PathBuf::from(format!("/proc/{}", run.pid));
@@ -35,9 +40,7 @@ pub(crate) fn restart(running: &RunningPeerArgs, file: &SettingsFile) -> Result<
     let like_peer = |words: &[&str]| {
         command_like(&process, words).with_context(|| format!("cannot read how process {} was started", run.pid))
     };
-    // This parses the flags and the new settings, and changes nothing.
-    let check = like_peer(&["install", "--print", "--detach"])?.output().context("cannot check the settings")?;
-    ensure!(check.status.success(), "the peer keeps running:\n{}", String::from_utf8_lossy(&check.stderr).trim());
+    check_settings(like_peer(&CHECK)?)?;
 
     let mut launch = like_peer(&["launch", "--detach"])?;
     stop::stop(running)?;
@@ -47,6 +50,20 @@ pub(crate) fn restart(running: &RunningPeerArgs, file: &SettingsFile) -> Result<
         run.settings.arguments.join(" ")
     );
     Ok(())
+}
+
+/// Runs [`CHECK`] before the peer is stopped.
+fn check_settings(mut command: Command) -> Result<()> {
+    let check = command.output().context("cannot check the settings")?;
+    ensure!(check.status.success(), "nothing was restarted:\n{}", String::from_utf8_lossy(&check.stderr).trim());
+    Ok(())
+}
+
+/// [`CHECK`] for a peer that has only its settings file.
+fn check_of_file(running: &RunningPeerArgs) -> Result<Command> {
+    let mut command = Command::new(std::env::current_exe()?);
+    command.args(CHECK).arg("--state-dir").arg(running.state_dir()?);
+    Ok(command)
 }
 
 /// This program with `first_words`, and with the flags, the environment and the directory of a peer. `process` is its directory in

@@ -129,6 +129,13 @@ fn the_commands_on_the_host_work_for_a_peer_in_a_container() {
 
     let started_at = || docker.engine().inspect(CONTAINER)["State"]["StartedAt"].clone();
     let before_restart = started_at();
+    host.run(
+        "sh",
+        &["-c", "echo http://127.0.0.1:9/ >/run/targets && echo SCOPE_NOTIFY_FILE=/run/targets >/run/scope/settings"],
+    );
+    let refusal = text(&run(&host, "restart", &[]));
+    assert!(refusal.contains("cannot read /run/targets") && started_at() == before_restart, "{refusal}");
+    host.run("rm", &["/run/scope/settings"]);
     let restart = run(&host, "restart", &[]);
     assert!(restart.status.success() && started_at() != before_restart, "{}", text(&restart));
     assert!(api.get("/healthz").is_ok(), "the command returns when the peer works");

@@ -129,8 +129,11 @@ fn a_restart_keeps_flags_and_variables_and_reads_the_settings_again() {
     peer.launch(&["--no-probe", "--local"]);
     let restart = || run(&mut scope("restart", peer.state_dir()));
 
-    write_settings("SCOPE_CONTROLS=typo\n");
-    assert!(said(&restart()).contains("keeps running"));
+    for mistake in ["SCOPE_CONTROLS=typo\n", "SCOPE_NOTIFY_FILE=/missing\n"] {
+        write_settings(mistake);
+        let refusal = said(&restart());
+        assert!(refusal.contains("nothing was restarted"), "{mistake}: {refusal}");
+    }
     write_settings("SCOPE_HOSTNAME=second\n");
     let restarted = restart();
     assert!(restarted.status.success(), "{}", said(&restarted));
