@@ -70,13 +70,14 @@ pub(super) fn usage_lines(nodes: &[Node]) -> Vec<String> {
     let [restarts_title, pid_title] = [("RESTARTS", "docker_container_restart_count"), ("PID", "pid")]
         .map(|(title, id)| if nodes.iter().any(|node| !node.metadata(id).is_empty()) { title } else { "" });
     table(["CPU", "MEMORY", restarts_title, pid_title, "NAME"], nodes, |node| {
-        let is_workload = matches!(NodeId::kind_of(&node.0.id.to_string()), Some(ViewKind::Workloads | ViewKind::Pods));
+        let kind = NodeId::kind_of(&node.0.id.to_string());
+        let has_project = matches!(kind, Some(ViewKind::Workloads | ViewKind::Pods | ViewKind::Services));
         [
             percent(usage(node, SortKey::Cpu)),
             bytes(usage(node, SortKey::Memory)),
             name(node.metadata("docker_container_restart_count")),
             name(node.metadata("pid")),
-            name(&if is_workload { node.name_in_project() } else { node.full_name() }),
+            name(&if has_project { node.name_in_project() } else { node.full_name() }),
         ]
     })
 }

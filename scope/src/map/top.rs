@@ -38,7 +38,7 @@ pub(crate) fn top(mut args: PsArgs) -> Result<()> {
         let output = once.output().context("cannot run this program again")?;
         let [table, notes] = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
         let rows = table.lines().skip(1).count();
-        let title = format!("{rows} rows, updated every {} s. Ctrl-C ends.", INTERVAL.as_secs());
+        let title = format!("{rows} rows, updated every {} s. Press Ctrl-C to quit.", INTERVAL.as_secs());
         let lines = [title.as_str()].into_iter().chain(notes.lines()).chain(table.lines());
         let (width, height) = raw_terminal::size().unwrap_or((80, 24));
         let fitting = lines.take(usize::from(height) - 1).map(|line| shortened(line, width.into()));
