@@ -64,7 +64,7 @@ impl ApiClient {
         Self { router: TowerToHyperService::new(router), headers, connection, role }
     }
 
-    /// Saves requests that the host of a log would refuse.
+    /// Avoids requests that the host of a log would refuse.
     pub(super) fn check_role_for_logs(&self) -> Result<(), ToolError> {
         if self.role >= Some(Role::Logs) { Ok(()) } else { Err(ToolError::NeedsLogs) }
     }

@@ -22,6 +22,9 @@ const SEARCHED_LINES: usize = 10_000;
 /// Number of bytes from the end of a log that are kept in memory.
 const KEPT_BYTES: usize = 128 << 10;
 
+/// Takes the place of the lines before these bytes.
+const CUT_NOTICE: &str = "(Earlier lines are left out, because the lines are long. `until` reads them.)";
+
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct LogsQuery {
@@ -68,11 +71,16 @@ async fn lines(api: &ApiClient, container: &NamedContainer, query: &LogsQuery) -
     let [host, id] = [container.host.as_str(), container.id.as_str()].map(encoded);
     let mut body = api.open(&format!("/api/hosts/{host}/containers/{id}/logs"), &parameters).await?.into_data_stream();
     let mut text = Vec::new();
+    let mut is_cut = false;
     while let Some(piece) = body.try_next().await? {
         text.extend_from_slice(&piece);
+        is_cut |= text.len() > KEPT_BYTES;
         text.drain(..text.len().saturating_sub(KEPT_BYTES));
     }
-    let mut lines = Vec::from_iter(String::from_utf8_lossy(&text).lines().rev().take(count).map(str::to_owned));
-    lines.reverse();
-    Ok(lines)
+    let mut lines = Vec::from_iter(String::from_utf8_lossy(&text).lines().map(str::to_owned));
+    // The first line has lost its beginning.
+    if let Some(first) = lines.first_mut().filter(|_| is_cut) {
+        CUT_NOTICE.clone_into(first);
+    }
+    Ok(lines.split_off(lines.len().saturating_sub(count)))
 }

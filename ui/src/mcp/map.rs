@@ -8,6 +8,7 @@ use diagnosis::ProblemEdge;
 use rmcp::schemars::{self, JsonSchema};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
+use topology::describe::names::NamedContainer;
 use topology::model::fact::SymptomEndpoint;
 use topology::model::metrics::RequestFigures;
 use topology::model::units::{latency, size};
@@ -193,8 +194,15 @@ pub(super) async fn details(api: ApiClient, DetailsQuery { name }: DetailsQuery)
     for table in &node.connections {
         details[&table.id] = table.connections.iter().map(Connection::describe).collect();
     }
-    let is_this = |end: &SymptomEndpoint| end.container.as_ref().is_some_and(|own| id.starts_with(own.as_str()));
-    details["failingConnections"] = failing_edges(&api, is_this).await?.into();
+    let is_this = |end: &SymptomEndpoint| match view {
+        ViewKind::Containers => end.container.as_ref().is_some_and(|own| id.starts_with(own.as_str())),
+        ViewKind::Hosts => end.host.as_ref().is_some_and(|own| id.starts_with(own.as_str())),
+        _ => end.name == node.name(),
+    };
+    // Problems name no processes, pods and Services, and an empty list would say that nothing fails.
+    if matches!(view, ViewKind::Containers | ViewKind::Hosts | ViewKind::Workloads) {
+        details["failingConnections"] = failing_edges(&api, is_this).await?.into();
+    }
     details["otherReplicas"] = replicas.into_iter().skip(1).map(|container| container.name).collect();
     Ok(details)
 }
@@ -202,7 +210,7 @@ pub(super) async fn details(api: ApiClient, DetailsQuery { name }: DetailsQuery)
 /// The ID of the only host with this short or full name.
 async fn find_host(api: &ApiClient, name: &str) -> Result<String, ToolError> {
     let Nodes { mut nodes, .. } = api.get("/api/topology/hosts", &[]).await?;
-    nodes.retain(|_, host| name == host.label || name == format!("{}.{}", host.label, host.label_minor));
+    nodes.retain(|_, host| access::is_host_called(&format!("{}.{}", host.label, host.label_minor), name));
     if nodes.len() > 1 {
         return Err(ToolError::Ambiguous(nodes.into_keys().collect()));
     }
@@ -225,14 +233,17 @@ async fn failing_edges(
 }
 
 pub(super) async fn edges(api: ApiClient, EdgesQuery { name }: EdgesQuery) -> Result<Value, ToolError> {
-    let workload = match name {
-        Some(name) => Some(api.containers(&name).await?.swap_remove(0).subject),
+    let wanted = match name {
+        Some(name) => Some(api.containers(&name).await?.swap_remove(0)),
         None => None,
     };
+    let failing = failing_edges(&api, |end| wanted.as_ref().is_none_or(|wanted| wanted.subject == end.name)).await?;
     // A problem names the host before a single container, and the view of the workloads does not.
-    let is_wanted =
-        |name: &str| workload.as_ref().is_none_or(|wanted| wanted == name || wanted.ends_with(&format!("/{name}")));
-    let failing = failing_edges(&api, |end| is_wanted(&end.name)).await?;
+    let is_wanted = |name: &str| {
+        wanted.as_ref().is_none_or(|NamedContainer { subject, workload, .. }| {
+            subject == name || (workload.is_none() && subject.ends_with(&format!("/{name}")))
+        })
+    };
 
     let Nodes { nodes, .. } = api.get("/api/topology/workloads", &[]).await?;
     let Edges { mut edges } = api.get("/api/topology/workloads/edges", &[]).await?;
