@@ -50,6 +50,9 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// For this time after a pause or a loss, the status says so.
 const REPORTED_FOR: Duration = Duration::from_secs(60);
 
+/// The cgroups of processes are read again after this time, because a process can move.
+const CGROUPS_KEPT: Duration = Duration::from_secs(60);
+
 /// The recent requests of a host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RequestReport {
@@ -126,6 +129,7 @@ struct RequestProbe {
     mounts: CgroupMounts,
     /// The cgroups of the processes for which a row has needed them.
     cgroups: HashMap<ProcessId, Option<u32>>,
+    cgroups_since: Instant,
     tls_ports: TlsPorts,
     read_at: Instant,
     /// CPU time in seconds that the programs may still use. They pause while it is negative.
@@ -151,6 +155,7 @@ impl RequestProbe {
             proc_root: proc_root.to_owned(),
             mounts,
             cgroups: HashMap::new(),
+            cgroups_since: Instant::now(),
             tls_ports,
             read_at: Instant::now(),
             saved: SAVED_MAX,
@@ -176,7 +181,10 @@ impl RequestProbe {
                 [self.counter.take_rows(), self.counter.take_unanswered(QUERY_TIMEOUT), self.counter.waiting()]
                     .concat();
             rows.retain(|row| row.key.remote != OWN_ADDRESS);
-            self.cgroups.retain(|process, _| graph.processes.contains_key(process));
+            if now.saturating_duration_since(self.cgroups_since) >= CGROUPS_KEPT {
+                self.cgroups.clear();
+                self.cgroups_since = now;
+            }
             let mut cgroup_of = |process: ProcessId| {
                 *self.cgroups.entry(process).or_insert_with(|| self.mounts.inode_of(&self.proc_root, process.pid))
             };

@@ -15,6 +15,8 @@ use crate::connections::ebpf::{RequestKey, RequestRow};
 pub(super) struct NamespaceFinder {
     /// Each with the number of rounds that it has waited.
     waiting: Vec<(RequestRow, u8)>,
+    /// Those of the last round, for the last requests of a container that has ended.
+    earlier: Namespaces,
 }
 
 impl NamespaceFinder {
@@ -32,7 +34,8 @@ impl NamespaceFinder {
         let new = rows.into_iter().map(|row| (row, 0));
         let mut assigned = Vec::new();
         for (mut row, waited) in std::mem::take(&mut self.waiting).into_iter().chain(new) {
-            if let Some(netns) = namespaces.find(&row.key) {
+            let is_gone = !namespaces.by_cgroup.contains_key(&row.key.cgroup);
+            if let Some(netns) = if is_gone { &self.earlier } else { &namespaces }.find(&row.key) {
                 row.key.netns = netns;
                 assigned.push(row);
             } else if waited < WAITING_ROUNDS && row.counts.details.waiting == 0 {
@@ -40,10 +43,12 @@ impl NamespaceFinder {
                 self.waiting.push((row, waited + 1));
             }
         }
+        self.earlier = namespaces;
         assigned
     }
 }
 
+#[derive(Debug, Default)]
 struct Namespaces {
     /// Those of the processes of each cgroup.
     by_cgroup: HashMap<u32, HashSet<Netns>>,

@@ -59,7 +59,7 @@ enum counter {
 struct key {
 	u8 remote[16]; /* zero for the public clients that do not fit into `visitors` */
 	u32 netns; /* 0 in the BASIC programs */
-	u32 cgroup; /* the inode of its directory in cgroup v2. 0 for a server with a namespace */
+	u32 cgroup; /* the inode of its directory in cgroup v2. 0 for a server, except in the BASIC programs */
 	u32 code; /* of an error, see `ErrorCode`. 0 for successes */
 	u16 port; /* of the server, in network byte order */
 	u8 side;  /* of this socket */

@@ -3,7 +3,7 @@
  * Whose socket a packet belongs to. This is the only file that reads the structs of the kernel, which needs BTF.
  *
  * The BASIC programs use only the stable interface of linux/bpf.h, which does not name the network namespace. So their keys have the
- * namespace 0 and the cgroup of both sides, and user space looks up the namespace of this cgroup.
+ * namespace 0, and a cgroup for servers too. User space looks up the namespace of this cgroup.
  */
 
 INLINE struct bpf_sock *full_socket(struct __sk_buff *skb)
