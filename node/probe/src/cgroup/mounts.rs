@@ -83,6 +83,13 @@ impl CgroupMounts {
         self.directory(CgroupHierarchy::Unified, "/")
     }
 
+    /// Whether cgroup v2 has controllers, but none for memory. Raspberry Pi OS switches it off by default.
+    pub(crate) fn lacks_memory_controller(&self) -> bool {
+        let listed = self.unified_root().and_then(|root| fs::read_to_string(root.join("cgroup.controllers")).ok());
+        let has = |wanted| listed.iter().flat_map(|text| text.split_whitespace()).any(|name| name == wanted);
+        has("cpu") && !has("memory") && self.memory.is_empty()
+    }
+
     /// The lower half of the inode of a process's directory in cgroup v2, which is how the kernel names the cgroup of a socket.
     pub(crate) fn inode_of(&self, proc_root: &Path, pid: u32) -> Option<u32> {
         let cgroups = fs::read_to_string(proc_root.join(format!("{pid}/cgroup"))).ok()?;
@@ -163,6 +170,18 @@ mod tests {
 35 31 0:32 / /sys/fs/cgroup/memory rw,relatime - cgroup cgroup rw,memory
 41 31 0:38 / /sys/fs/cgroup/unified rw,relatime - cgroup2 cgroup2 rw
 ";
+
+    #[test]
+    fn only_cgroup_v2_with_other_controllers_lacks_that_for_memory() {
+        let root = tempfile::tempdir().expect("a directory");
+        let mounts = CgroupMounts::parse(&format!("41 31 0:38 / {} rw - cgroup2 cgroup2 rw", root.path().display()));
+        for (controllers, want) in
+            [("cpuset cpu io pids\n", true), ("cpuset cpu io memory pids\n", false), ("\n", false)]
+        {
+            fs::write(root.path().join("cgroup.controllers"), controllers).expect("a new file");
+            assert_eq!(mounts.lacks_memory_controller(), want, "{controllers}");
+        }
+    }
 
     #[test]
     fn a_cgroups_directory_is_below_the_mount_of_its_hierarchy() {

@@ -36,6 +36,8 @@ const UNWATCHED_SCANS: u32 = 5;
 #[derive(Debug)]
 pub(super) struct CgroupContainers {
     mounts: CgroupMounts,
+    /// See [`CgroupMounts::lacks_memory_controller`].
+    pub(super) lacks_memory_controller: bool,
     /// The owner of the cgroups that the host creates.
     host_user: u32,
     reader: CgroupUsageReader,
@@ -88,6 +90,7 @@ impl CgroupContainers {
     pub(super) fn new(proc_root: &Path, host_user: u32) -> Self {
         let mut containers = Self {
             mounts: CgroupMounts::default(),
+            lacks_memory_controller: false,
             host_user,
             reader: CgroupUsageReader::default(),
             disks: DiskLayers::default(),
@@ -104,6 +107,7 @@ impl CgroupContainers {
     pub(super) fn find_mounts(&mut self, proc_root: &Path) {
         self.disks.forget();
         let mounts = CgroupMounts::read(proc_root);
+        self.lacks_memory_controller = mounts.lacks_memory_controller();
         if mounts != self.mounts {
             self.mounts = mounts;
             for container in self.tracked.values_mut() {

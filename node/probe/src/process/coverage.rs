@@ -15,6 +15,8 @@ pub(super) struct ProcessScanCoverage {
     pub(super) too_many_containers: bool,
     /// Whether only a part of the passwd file is read.
     pub(super) too_many_users: bool,
+    /// Whether the kernel does not count the memory of containers.
+    pub(super) lacks_memory_controller: bool,
     /// Whether `/proc` shows only the processes of this peer's user. This is the case if process 1 is not listed.
     pub(super) hidden: bool,
     /// Processes in user space, without kernel threads.
@@ -32,6 +34,7 @@ impl ProcessScanCoverage {
             self.too_many(),
             self.without_container(),
             self.without_user_name(),
+            self.without_memory(),
             self.not_shown(),
             self.not_looked_into(),
         ]
@@ -60,6 +63,14 @@ impl ProcessScanCoverage {
         let mib = FILE_BYTES_MAX / (1024 * 1024);
         self.too_many_users
             .then(|| format!("some users are shown by number: only the first {mib} MiB of /etc/passwd are read"))
+    }
+
+    fn without_memory(self) -> Option<String> {
+        self.lacks_memory_controller.then(|| {
+            "containers show no memory, because the memory controller of cgroups is off: boot with cgroup_enable=memory, on a \
+             Raspberry Pi in /boot/firmware/cmdline.txt"
+                .to_owned()
+        })
     }
 
     fn not_shown(self) -> Option<String> {
@@ -111,6 +122,7 @@ mod tests {
                 ProcessScanCoverage { too_many_containers: true, ..all },
                 vec!["without their container", "4096"],
             ),
+            ("no memory", ProcessScanCoverage { lacks_memory_controller: true, ..all }, vec!["cgroup_enable=memory"]),
             ("too many users", ProcessScanCoverage { too_many_users: true, ..all }, vec!["by number", "4 MiB"]),
             (
                 "too many",

@@ -521,6 +521,7 @@ impl ProcessScanner {
             left_out: self.left_out,
             too_many_containers: self.too_many_containers || self.workloads.is_full,
             too_many_users: self.users.is_cut,
+            lacks_memory_controller: self.containers.lacks_memory_controller,
             hidden: !self.known.is_empty() && !self.known.contains_key(&1),
             programs,
             denied,
