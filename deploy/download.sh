@@ -24,7 +24,8 @@ download() {
 main() {
     umask 022
     url='@URL@'
-    directory=${PREFIX:-/usr/local}/bin
+    prefix=${PREFIX:-/usr/local}
+    directory=${prefix%/}/bin
     program=$directory/scope
     case $url in http*) url=${SCOPE_URL:-$url} ;; *) fail "this is only the template of the script: use install.sh of a release" ;; esac
     case $(uname -s)/$(uname -m) in
@@ -51,12 +52,16 @@ main() {
     mv -f "$new" "$program"
     echo "Installed $version as $program."
 
+    # The commands have the whole path, because the sudo of some distributions does not search /usr/local/bin.
+    if systemctl is-active --quiet scope-service 2>/dev/null; then
+        echo "The hosted service still runs the old version. Replace it with \`sudo systemctl restart scope-service\`."
+    fi
     if systemctl is-active --quiet scope 2>/dev/null && systemctl cat scope | grep -qF "ExecStart=$program "; then
         "$program" restart
     elif "$program" status >/dev/null 2>&1; then
-        echo "The old version still runs. Replace it with \`sudo scope restart\`, or in a container with \`sudo scope launch --container\`."
+        echo "The old version still runs. Replace it with \`sudo $program restart\`, or in a container with \`sudo $program launch --container\`."
     else
-        echo "Try it with \`sudo scope launch\`, or start it now and at each boot with \`sudo scope install\`."
+        echo "Try it with \`sudo $program launch\`, or start it now and at each boot with \`sudo $program install\`."
     fi
 }
 

@@ -3,9 +3,12 @@
 
 use std::fs;
 use std::net::Ipv4Addr;
+use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
+use testkit::command::succeed;
 use testkit::hosts::vm::{VM_BOUND, Vm};
 use testkit::lab;
 use testkit::logs::{built_by, note};
@@ -29,6 +32,9 @@ const SOURCES: [&str; 11] = [
 
 /// A second run upgrades the packages, as far as their scripts can tell.
 const INSTALL_SERVERS: &str = "DEBIAN_FRONTEND=noninteractive dpkg --install /srv/packages/*.deb";
+
+/// The address of a release inside the machine.
+const RELEASE_URL: &str = "http://127.0.0.1:8000";
 
 const MIB: f64 = 1024.0 * 1024.0;
 
@@ -61,10 +67,20 @@ fn a_peer_in_a_container_works_on_debian_11() {
 }
 
 #[test]
-fn an_installed_peer_works_and_returns_after_a_reboot() {
+fn an_installed_peer_works_and_returns_after_an_upgrade_and_a_reboot() {
     let _lab = lab!();
-    let vm = boot("bookworm");
-    vm.run("cp /test/dist/scope /usr/local/bin && scope install --yes");
+    let directory = tempfile::tempdir().expect("a directory");
+    let release = directory.path().join("release");
+    let mut publish = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/release.sh"));
+    succeed(publish.arg("files").arg(&release).args([RELEASE_URL, "scope"]).arg(built_by("make dist", "dist")));
+    let vm = boot_with("bookworm", &release);
+    vm.run("/test/busybox httpd -p 127.0.0.1:8000 -h /test/release");
+    let download = format!("curl --fail --silent {RELEASE_URL}/install.sh | sh");
+    vm.run(&format!("{download} && scope install --yes"));
+    let process = || vm.run("systemctl show --property=MainPID --value scope");
+    let first_process = process();
+    assert!(vm.run(&download).contains("Restarted the service"));
+    assert_ne!(process(), first_process);
     check_peer(&vm);
     check_reboot(&vm);
     vm.run("scope uninstall --yes");
@@ -267,7 +283,12 @@ fn process_status(vm: &Vm, unit: &str, field: &str) -> String {
 
 /// Boots a machine with the container `web`.
 fn boot(suite: &str) -> Vm {
-    let vm = Vm::with_system(suite, &[&built_by("make dist", "dist")]);
+    boot_with(suite, &built_by("make dist", "dist"))
+}
+
+/// Like [`boot`], with a copy of the directory `files` in `/test`.
+fn boot_with(suite: &str, files: &Path) -> Vm {
+    let vm = Vm::with_system(suite, &[files]);
     assert_eq!(vm.run("docker info --format '{{.CgroupDriver}} {{.CgroupVersion}}'"), "systemd 2");
     vm.run(&format!(
         "tar -C /test/image -c . | docker import - {IMAGE} && docker network create --subnet 10.9.0.0/24 shop"
