@@ -21,7 +21,9 @@ BYTES_MAX=60000000
 LOOK_UPS='getgr(nam|gid|ent)[a-z_]*|getgrouplist|initgroups|getsp(nam|ent)[a-z_]*|get(net|proto)by[a-z_]+'
 
 export SCOPE_COMMIT=${SCOPE_COMMIT:-$(git describe --always --abbrev=12 --exclude='*' --dirty=-modified)}
-export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
+# Only the package gets this time, because cargo would build all C libraries again after each commit.
+package_time=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
+unset SOURCE_DATE_EPOCH
 
 target=${CARGO_TARGET_DIR:-target}
 dist=$target/dist
@@ -65,7 +67,7 @@ build_program() {
 build_program
 node scripts/notices.mjs "$triple" >"$dist/NOTICES"
 rm -f "$dist"/*.deb
-scripts/package.sh "$dist/scope" "$dist"
+SOURCE_DATE_EPOCH=$package_time scripts/package.sh "$dist/scope" "$dist"
 (cd "$dist" && sha256sum scope NOTICES ./*.deb | sed 's| \./| |' >SHA256SUMS)
 "$dist/scope" version
 (cd "$dist" && ls -l scope NOTICES ./*.deb SHA256SUMS)
