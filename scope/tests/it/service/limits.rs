@@ -73,7 +73,11 @@ async fn a_host_above_the_limit_is_refused_until_the_limit_is_raised() {
 async fn a_tenant_can_have_more_hosts_than_a_peer_has_links() {
     const HOSTS: u32 = 80;
     let (service, large, _) = start(TenantLimits::default()).await;
+    // On the runtime of this test, the hosts could delay a request beyond the service's deadline for its headers.
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a thread");
+    let entered = runtime.enter();
     let _hosts: Vec<_> = (0..HOSTS).map(|number| large.start_host(small_host(number))).collect();
+    drop(entered);
     large.watch_containers(HOSTS as usize).await;
     let are_all_linked = async || {
         let mesh = service.client().send(large.get("/api/peers")).await.json()?;
@@ -82,6 +86,7 @@ async fn a_tenant_can_have_more_hosts_than_a_peer_has_links() {
         if links == HOSTS as usize { Ok(()) } else { Err(format!("{links} links")) }
     };
     wait_for("all hosts are connected at the same time", are_all_linked).await;
+    runtime.shutdown_background();
 }
 
 #[tokio::test]
