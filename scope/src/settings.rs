@@ -21,7 +21,7 @@ use anyhow::Result;
 use rustix::process::geteuid;
 
 pub(crate) use file::SettingsFile;
-pub(crate) use given::{Origin, Setting, ShownSetting, arguments, given};
+pub(crate) use given::{Origin, Setting, ShownSetting, arguments, given, names_path};
 pub(crate) use typos::warnings;
 
 use crate::args::{SYSTEM_STATE_DIR, default_state_dir};

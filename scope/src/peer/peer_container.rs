@@ -34,7 +34,7 @@ use crate::peer::announcement::Announcement;
 use crate::peer::launch::listen;
 use crate::run_file::RunFile;
 use crate::secret_file::shown;
-use crate::settings::{self, MEMBERSHIP, Origin, STATE_DIR, Setting, SettingsFile};
+use crate::settings::{self, MEMBERSHIP, Origin, STATE_DIR, SettingsFile};
 
 use crate::client::local_peer;
 use crate::process::capabilities::RESERVED_PORTS;
@@ -128,13 +128,14 @@ pub(super) async fn restart(
     let Some((daemon, container)) = container_of(run.pid).await else { return Ok(None) };
     check()?;
     // A container keeps the mounts with which it was created.
-    let root = format!("/proc/{}/root", run.pid);
-    for path in mounted_paths(&settings::given(["scope", "launch"], file)?, file) {
-        let inside = fs::metadata(format!("{root}{}", path.display()));
+    let named =
+        file.variables().into_iter().filter(|(name, _)| settings::names_path(name) && !CONVERTED.contains(name));
+    for path in named.map(|(_, value)| Path::new(value)).chain([file.path.as_path()]).filter(|path| path.exists()) {
+        let inside = fs::metadata(format!("/proc/{}/root/{}", run.pid, path.display()));
         ensure!(
             !inside.is_err_and(|error| error.kind() == ErrorKind::NotFound),
             "the container cannot read {}: create it again with `sudo scope install --container`",
-            shown(&path)
+            shown(path)
         );
     }
     daemon.stop(&container).await?;
@@ -165,7 +166,9 @@ fn flags(launch: &LaunchArgs, file: &SettingsFile) -> Result<ContainerFlags> {
             file.path.display()
         );
     }
-    let mut flags = ContainerFlags { arguments: settings::arguments(own()), paths: mounted_paths(&given, file) };
+    let paths = given.iter().filter(|setting| setting.is_path()).flat_map(|setting| &setting.values).map(PathBuf::from);
+    let mut flags = ContainerFlags { arguments: settings::arguments(own()), paths: paths.collect() };
+    flags.paths.extend((file.is_of_system() && file.path.exists()).then(|| file.path.clone()));
     // The container gets the text of the public key, so that it needs no file.
     flags.arguments.extend(launch.service.operator()?.map(|key| format!("--operator={key}")));
     for path in &flags.paths {
@@ -174,13 +177,6 @@ fn flags(launch: &LaunchArgs, file: &SettingsFile) -> Result<ContainerFlags> {
         ensure!(!is_missing, "{} does not exist", shown(path));
     }
     Ok(flags)
-}
-
-/// The files that the settings name, and the settings file unless it is in the state directory.
-fn mounted_paths(given: &[Setting], file: &SettingsFile) -> Vec<PathBuf> {
-    let named = given.iter().filter(|setting| setting.is_path() && !CONVERTED.contains(&setting.variable.as_str()));
-    let paths = named.flat_map(|setting| &setting.values).map(PathBuf::from);
-    paths.chain((file.is_of_system() && file.path.exists()).then(|| file.path.clone())).collect()
 }
 
 /// Creates the state directory, and stores the secret of the command line there. Without a secret, removes the secret of an

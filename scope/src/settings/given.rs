@@ -70,6 +70,17 @@ pub(crate) fn arguments<'a>(settings: impl IntoIterator<Item = &'a Setting>) -> 
     settings.into_iter().filter(|setting| !setting.is_secret()).flat_map(words).collect()
 }
 
+/// Whether the value of this variable of `scope launch` is a path.
+pub(crate) fn names_path(variable: &str) -> bool {
+    let command = Cli::command();
+    let mut flags = command.find_subcommand("launch").expect("a command of scope").get_arguments();
+    flags.any(|flag| flag.get_env().is_some_and(|own| own == variable) && takes_path(flag))
+}
+
+fn takes_path(flag: &Arg) -> bool {
+    flag.get_value_parser().type_id() == TypeId::of::<PathBuf>()
+}
+
 impl Setting {
     fn of(flag: &Arg, matches: &ArgMatches, file: &SettingsFile) -> Result<Option<Self>> {
         let id = flag.get_id().as_str();
@@ -95,7 +106,7 @@ impl Setting {
     }
 
     pub(crate) fn is_path(&self) -> bool {
-        self.flag.get_value_parser().type_id() == TypeId::of::<PathBuf>()
+        takes_path(&self.flag)
     }
 
     pub(crate) fn is_secret(&self) -> bool {
