@@ -25,6 +25,9 @@ use super::runtime::{ContainerRuntime, ExecRequest};
 /// Time limit of a change. The job of systemd goes on after it.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(600);
 
+/// Time limit of the wait for the source `systemd`. A unit can be on the map earlier, because the process probe sees its cgroup.
+const SOURCE_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// A unit that takes more units than this with it when it stops needs the role `host`.
 const DEPENDENTS_MAX: usize = 32;
 
@@ -46,11 +49,15 @@ impl UnitControls {
         cluster.host(&self.own).and_then(|host| host.graph.containers.get(id)).is_some_and(|fact| is_wanted(fact))
     }
 
-    fn find(&self, id: &ContainerId) -> Result<UnitState, ControlError> {
+    async fn find(&self, id: &ContainerId) -> Result<UnitState, ControlError> {
         let not_possible = |reason: &str| Err(ControlError::NotPossible(reason.to_owned()));
         if self.has_fact(id, |fact| fact.runtime == PROGRAM) {
             return not_possible("this program has no systemd unit, so it has no logs and controls");
         }
+        let is_on_map = self.has_fact(id, |_| true);
+        let is_read = |units: &Units| units.as_ref().is_some_and(|units| units.contains_key(id) || !is_on_map);
+        // A source that is switched off has dropped its sender, which ends the wait at once.
+        _ = timeout(SOURCE_TIMEOUT, self.units.clone().wait_for(is_read)).await;
         let Some(units) = self.units.borrow().clone() else {
             return not_possible("units have no controls, because the source systemd is off; `scope status` says why");
         };
@@ -103,7 +110,7 @@ impl UnitControls {
 impl ContainerRuntime for UnitControls {
     fn container(&self, id: ContainerId) -> ControlFuture<'_, ContainerState> {
         Box::pin(async move {
-            let UnitState { name, state, .. } = self.find(&id)?;
+            let UnitState { name, state, .. } = self.find(&id).await?;
             let phase = match state {
                 fact::ContainerState::Running => ContainerPhase::Running,
                 fact::ContainerState::Restarting => ContainerPhase::Restarting,
@@ -122,7 +129,7 @@ impl ContainerRuntime for UnitControls {
             _ => return unsupported(),
         };
         Box::pin(async move {
-            let name = self.find(&id)?.name;
+            let name = self.find(&id).await?.name;
             let done = timeout(CHANGE_TIMEOUT, async { Systemd::connect().await?.run(job, &name).await }).await;
             let still_works = |_| ControlError::Unavailable(format!("systemd still works on {name}"));
             match done.map_err(still_works)?.map_err(|error| failure(&error))?.as_str() {
@@ -135,7 +142,7 @@ impl ContainerRuntime for UnitControls {
     }
 
     fn logs(&self, id: ContainerId, options: LogOptions) -> ControlFuture<'_, OutputStream> {
-        Box::pin(async move { journal::read(&self.proc_root, &self.find(&id)?.name, options) })
+        Box::pin(async move { journal::read(&self.proc_root, &self.find(&id).await?.name, options) })
     }
 
     fn inspect(&self, _: ContainerId) -> ControlFuture<'_, serde_json::Value> {
@@ -164,5 +171,34 @@ fn failure(error: &BusError) -> ControlError {
     match error {
         BusError::Call(_) => ControlError::Failed(error.to_string()),
         BusError::Connect(_) | BusError::Closed => ControlError::Unavailable(error.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use tokio::time::sleep;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_control_waits_until_the_source_has_read_the_units() {
+        for (delay, wanted) in [(SOURCE_TIMEOUT / 2, "has no unit"), (SOURCE_TIMEOUT * 2, "systemd is off")] {
+            let (source, units) = watch::channel(None);
+            let controls = UnitControls {
+                own: HostId::new("own").expect("an ID"),
+                cluster: watch::channel(Cluster::default()).1,
+                units,
+                proc_root: PathBuf::new(),
+                is_opted_in: true,
+            };
+            tokio::spawn(async move {
+                sleep(delay).await;
+                source.send_replace(Some(Arc::default()));
+            });
+            let error = controls.find(&ContainerId::new("abc").expect("an ID")).await.expect_err("no such unit");
+            assert!(error.to_string().contains(wanted), "after {delay:?}: {error}");
+        }
     }
 }
