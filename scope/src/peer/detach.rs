@@ -24,7 +24,7 @@ use crate::run_file::RunFile;
 use crate::settings::SettingsFile;
 
 /// Maximum time until the peer works. systemd waits as long for a service.
-const READY_TIMEOUT: Duration = Duration::from_secs(90);
+pub(super) const READY_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// After this time, the command says that it still waits.
 const NOTICE_AFTER: Duration = Duration::from_secs(5);

@@ -31,6 +31,7 @@ use crate::args::LaunchArgs;
 use crate::client::local_peer::block_on;
 use crate::output::stdout::{print_line, print_notice};
 use crate::peer::announcement::Announcement;
+use crate::peer::detach::READY_TIMEOUT;
 use crate::peer::launch::listen;
 use crate::run_file::RunFile;
 use crate::secret_file::shown;
@@ -48,9 +49,6 @@ pub(crate) use daemon::{container_of, container_without_map};
 
 /// Name of the container. Weave Scope used the same name, and the map recognises it as a system container.
 const NAME: &str = "weavescope";
-
-/// Maximum time until the peer works.
-const READY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Interval between two attempts to reach the peer.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
