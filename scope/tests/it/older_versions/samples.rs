@@ -3,16 +3,18 @@
 use std::collections::HashMap;
 use std::mem::discriminant;
 
-use diagnosis::{ActiveSilence, Basis, Kind, KindClass, PathStep, Problem, ProblemChange, ProblemEdge, Severity};
+use diagnosis::{
+    ActiveSilence, Basis, Kind, KindClass, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity,
+};
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{
-    Change, ChangeAction, CompleteSet, ContainerExit, ContainerHealth, Degradation, Dependency, Difference, Edit,
-    ExitCause, Fact, FailingEdge, Failure, IngressRoute, InterfaceAddress, Limit, Member, Mount, Namespace, Object,
-    ObjectKind, PodStatus, ProbeStatus, Protocol, RemoteName, ServicePort, ServiceSpec, SettingList, Silence,
-    SilenceProof, SourceState, SourceStatus, Symptom, SymptomEndpoint, SymptomKind, Traffic, Trouble, TroubleKind,
-    UnixListener, Visibility, WatchOffer, WorkloadReport, Worse,
+    Certificate, Change, ChangeAction, CompleteSet, ContainerExit, ContainerHealth, Degradation, Dependency,
+    Difference, Edit, ExitCause, Fact, FailingEdge, Failure, IngressRoute, InterfaceAddress, Limit, LogClass, LogNote,
+    Member, Mount, Namespace, Object, ObjectKind, PodStatus, ProbeStatus, Protocol, RemoteName, ServicePort,
+    ServiceSpec, SettingList, Silence, SilenceProof, SourceState, SourceStatus, Stall, Symptom, SymptomEndpoint,
+    SymptomKind, Traffic, Trouble, TroubleKind, UnixListener, Visibility, WatchOffer, WorkloadReport, Worse,
 };
-use topology::model::metrics::MetricSummary;
+use topology::model::metrics::{ErrorCode, MetricSummary, RequestProtocol};
 use topology::model::services::{RulePattern, ServiceRule};
 use topology::{ClusterId, ContainerId, HostId, Netns, Timestamp};
 
@@ -69,6 +71,7 @@ pub(super) fn sample() -> Vec<Fact> {
     let mut facts: Vec<Fact> = host.facts().into_iter().chain(others).collect();
     for fact in &mut facts {
         if let Fact::Container(container) = fact {
+            container.is_application = true;
             container.health = Some(ContainerHealth::Healthy);
             container.mounts = vec![Mount {
                 target: "/data".to_owned(),
@@ -159,8 +162,8 @@ fn symptoms() -> impl Iterator<Item = Fact> {
     });
     let degraded = [Worse::Errors(50, 1), Worse::Latency(900, 10), Worse::Rejections(90, 1)].map(|worse| {
         SymptomKind::Degraded(Box::new(Degradation {
-            error: None,
-            waiting: None,
+            error: Some(ErrorCode { protocol: RequestProtocol::Http, number: 503 }),
+            waiting: Some(3),
             client: "shop/api".to_owned(),
             server: Some(endpoint("shop/db")),
             port: 5432,
@@ -175,10 +178,20 @@ fn symptoms() -> impl Iterator<Item = Fact> {
     let exhausted = [Cpu, Memory, Pids, OpenFiles, AcceptQueue, Space, Inodes, Conntrack]
         .map(|limit| SymptomKind::Exhausted { limit, object: "/data".to_owned(), max: 64 });
     let exit = |cause| ContainerExit { at: Timestamp(1), code: 137, cause };
+    let stalled = |stall| SymptomKind::Stalled { other: endpoint("shop/db"), is_client: true, stall };
     let others = [
         Crashed(exit(ExitCause::OutOfMemory)),
         CrashLoop(exit(ExitCause::Requested)),
         Crashed(exit(ExitCause::Killed)),
+        Crashed(exit(ExitCause::FailedStart)),
+        Crashed(exit(ExitCause::StartLimit)),
+        stalled(Stall::Unacknowledged),
+        stalled(Stall::Unread),
+        SymptomKind::Filling { object: "/data".to_owned(), max: 64 },
+        SymptomKind::PortClosed(80),
+        SymptomKind::PacketLoss { to: endpoint("db1"), percent: 20 },
+        SymptomKind::Starved(endpoint("batch/job")),
+        SymptomKind::CertificateOverdue { certificate: certificate(), has_expired: true },
         OomKill,
         OomKills,
         RuntimeDown,
@@ -203,6 +216,20 @@ fn symptoms() -> impl Iterator<Item = Fact> {
             servers,
         })
     })
+}
+
+fn certificate() -> Certificate {
+    Certificate { not_before: Timestamp(1), not_after: Timestamp(2), name: "shop.example.org".to_owned(), port: 443 }
+}
+
+fn log_note() -> LogNote {
+    LogNote {
+        container: ContainerId::new("abc").expect("an ID"),
+        since: Timestamp(1),
+        class: LogClass::LoginRefused,
+        count: 3,
+        is_before_crash: true,
+    }
 }
 
 fn workload_report() -> WorkloadReport {
@@ -232,8 +259,8 @@ fn workload_report() -> WorkloadReport {
         },
     ];
     WorkloadReport {
-        certificates: Vec::new(),
-        logs: Vec::new(),
+        certificates: vec![certificate()],
+        logs: vec![log_note()],
         subject: endpoint("shop/api"),
         servers: states.map(dependency).into(),
         ports_serving_outside: vec![443],
@@ -256,6 +283,8 @@ pub(super) fn problem() -> Problem {
     let Silence { subject, from, until, person, .. } = silence();
     let client = endpoint("shop/api");
     let server = endpoint(&subject);
+    let LogNote { container, class, count, .. } = log_note();
+    let host = HostId::new("recorded").expect("an ID");
     Problem {
         id: "0123456789abcdef".to_owned(),
         severity: Severity::Critical,
@@ -273,7 +302,7 @@ pub(super) fn problem() -> Problem {
         summary: "shop/db is paused".to_owned(),
         impact: "shop/api cannot reach it".to_owned(),
         evidence: vec!["shop/db is paused".to_owned()],
-        logs: Vec::new(),
+        logs: vec![QuotedLog { name: subject.clone(), host, container, quote: 1, class, count }],
         affected: vec![client.name.clone()],
         since: from,
         until,
