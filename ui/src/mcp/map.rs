@@ -98,6 +98,7 @@ struct Node {
     metadata: Vec<Row>,
     metrics: Vec<Metric>,
     parents: Vec<Parent>,
+    children: Vec<ChildTable>,
     ports: Vec<Value>,
     connections: Vec<ConnectionTable>,
 }
@@ -125,6 +126,11 @@ struct Metric {
 struct Parent {
     label: String,
     topology_id: String,
+}
+
+#[derive(Deserialize)]
+struct ChildTable {
+    nodes: Vec<Node>,
 }
 
 #[derive(Deserialize)]
@@ -194,10 +200,12 @@ pub(super) async fn details(api: ApiClient, DetailsQuery { name }: DetailsQuery)
     for table in &node.connections {
         details[&table.id] = table.connections.iter().map(Connection::describe).collect();
     }
+    let children = || node.children.iter().flat_map(|table| &table.nodes);
     let is_this = |end: &SymptomEndpoint| match view {
-        ViewKind::Containers => end.container.as_ref().is_some_and(|own| id.starts_with(own.as_str())),
+        ViewKind::Containers => node.is_container_of(end),
         ViewKind::Hosts => end.host.as_ref().is_some_and(|own| id.starts_with(own.as_str())),
-        _ => end.name == node.name(),
+        // A problem names the host before a single container or a unit, and the view of the workloads does not.
+        _ => end.name == node.name() || children().any(|child| child.is_container_of(end)),
     };
     // Problems name no processes, pods and Services, and an empty list would say that nothing fails.
     if matches!(view, ViewKind::Containers | ViewKind::Hosts | ViewKind::Workloads) {
@@ -274,6 +282,10 @@ impl Node {
             _ if self.pseudo && !self.label_minor.is_empty() => format!("{} ({})", self.label, self.label_minor),
             _ => self.label.clone(),
         }
+    }
+
+    fn is_container_of(&self, end: &SymptomEndpoint) -> bool {
+        end.container.as_ref().is_some_and(|id| self.id.starts_with(id.as_str()))
     }
 
     fn describe(&self, is_shown: impl Fn(&Row) -> bool) -> Value {

@@ -3,11 +3,11 @@
 use access::Role;
 use axum::http::StatusCode;
 use serde_json::{Value, json};
-use topology::model::fact::{Container, Fact, Host};
+use topology::model::fact::{Container, Fact, FailingEdge, Failure, Host, Symptom, SymptomEndpoint, SymptomKind};
 use topology::model::graph::FactChange;
 use topology::{ContainerId, HostId, HostLiveness, Timestamp};
 
-use crate::harness::{Response, Served};
+use crate::harness::{Response, Served, id, peer};
 use crate::hosts::{HostOptions, TestHost, TestMesh, WEB, bearer};
 
 async fn send(served: &Served, headers: &[(&str, &str)], tool: &str, arguments: Value) -> Response {
@@ -84,4 +84,33 @@ async fn the_tools_lead_from_a_search_to_details_and_name_silent_hosts() {
         let error = call(tool, arguments).await.expect_err("a mistake");
         assert!(error.contains(hint), "{error}");
     }
+}
+
+#[tokio::test]
+async fn a_container_its_workload_and_its_host_have_the_same_failing_connection() {
+    let mut served = Served::start().await;
+    let [client, server] = [("a/client", 'a'), ("a/web", 'b')].map(|(name, digit)| SymptomEndpoint {
+        name: name.into(),
+        host: Some(peer()),
+        container: Some(id(digit)),
+    });
+    let edge = FailingEdge {
+        failure: Failure::Refused,
+        destination: "10.0.0.3:81".into(),
+        server,
+        server_host: "a".into(),
+        is_host_lost: false,
+        server_change: String::new(),
+        has_worked: true,
+        lost: Vec::new(),
+    };
+    served.put(Fact::Symptom(Symptom::new(1, client, SymptomKind::Failing(edge.into()), Timestamp(1))));
+    let call = async |tool, arguments| result(&send(&served, &[], tool, arguments).await).expect("a valid call");
+
+    for (kind, query) in [("containers", "client"), ("workloads", "client"), ("hosts", "")] {
+        let found = call("search", json!({ "kind": kind, "query": query })).await;
+        let details = call("details", json!({ "name": found["found"][0]["id"] })).await;
+        assert_eq!(details["failingConnections"][0]["destination"], "10.0.0.3:81", "{kind}: {details}");
+    }
+    assert_eq!(call("details", json!({ "name": "old" })).await["failingConnections"], json!([]));
 }
