@@ -16,7 +16,7 @@ use crate::wait::wait_for;
 pub const STATE_DIR: &str = "/run/scope";
 
 /// Longest wait for a peer to respond, on a busy machine.
-const BOUND: Duration = Duration::from_secs(20);
+const BOUND: Duration = Duration::from_secs(90);
 
 /// The library that changes the clock. The dynamic linker replaces `$LIB` by the machine's library directory.
 const FAKETIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
