@@ -35,10 +35,11 @@ pub(crate) const STATE_DIR: &str = "SCOPE_STATE_DIR";
 pub(crate) const SECRET: &str = "SCOPE_SECRET";
 pub(crate) const SECRET_FILE: &str = "SCOPE_SECRET_FILE";
 pub(crate) const NO_SECRET: &str = "SCOPE_NO_SECRET";
+const SERVICE_TOKEN: &str = "SCOPE_SERVICE_TOKEN";
+const SERVICE_TOKEN_FILE: &str = "SCOPE_SERVICE_TOKEN_FILE";
 
 /// The settings that say where a peer belongs. Each of them replaces the others.
-pub(crate) const MEMBERSHIP: [&str; 5] =
-    [SECRET, SECRET_FILE, NO_SECRET, "SCOPE_SERVICE_TOKEN", "SCOPE_SERVICE_TOKEN_FILE"];
+pub(crate) const MEMBERSHIP: [&str; 5] = [SECRET, SECRET_FILE, NO_SECRET, SERVICE_TOKEN, SERVICE_TOKEN_FILE];
 
 /// The commands that write the file, and then start the peer.
 const INSTALLING: [&str; 3] = ["install", "init", "join"];
@@ -111,7 +112,10 @@ pub(crate) unsafe fn load(command: RawCommand<'_>) -> Result<SettingsFile> {
         found => found.unwrap_or_default(),
     };
     if MEMBERSHIP.iter().any(|variable| command.sets(variable)) {
-        file.retain(|name, value| !MEMBERSHIP.contains(&name) || env::var(name).is_ok_and(|own| own == value));
+        // A host of a service has no peers, but `scope join` has stored some.
+        let leaves_mesh = command.sets(SERVICE_TOKEN) || command.sets(SERVICE_TOKEN_FILE);
+        let is_replaced = |name: &str| MEMBERSHIP.contains(&name) || (leaves_mesh && name == "SCOPE_PEERS");
+        file.retain(|name, value| !is_replaced(name) || env::var(name).is_ok_and(|own| own == value));
     }
     // The doctor takes the settings of a running peer from that peer.
     let has_peer = || {

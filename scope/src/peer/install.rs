@@ -108,6 +108,9 @@ impl Installation {
             let remark = if replaces { "    (replaces the earlier value)" } else { "" };
             print_line(format_args!("#   {variable}={value}{remark}"))?;
         }
+        for (variable, _) in old.variables().into_iter().filter(|(variable, _)| self.file.get(variable).is_none()) {
+            print_line(format_args!("# Removed from {}: {variable}", self.file.path.display()))?;
+        }
         Ok(())
     }
 

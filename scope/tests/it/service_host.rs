@@ -341,3 +341,19 @@ fn commands_reach_a_host_through_scope_open_with_and_without_their_own_key() {
         assert_eq!(accepted.count(), earlier + 1, "{own_key:?}: {}", printed(&shell));
     }
 }
+
+#[test]
+fn a_service_token_replaces_the_settings_of_a_joined_mesh() {
+    let state_dir = tempfile::tempdir().expect("a directory");
+    let settings = "SCOPE_PEERS=db1\nSCOPE_SECRET_FILE=/etc/scope/join.secret\nSCOPE_NO_NAMES=1\n";
+    let settings = write(state_dir.path(), "settings", settings);
+    fs::set_permissions(settings, fs::Permissions::from_mode(0o600)).expect("our own file");
+    let token = write(state_dir.path(), "token", &token());
+
+    let output =
+        run(without_proxy("install", state_dir.path()).args(["--print", "--detach", "--service-token-file", &token]));
+    let text = printed(&output);
+    assert!(output.status.success(), "{text}");
+    let removed = text.lines().filter_map(|line| line.strip_prefix("# Removed from ")?.rsplit(' ').next());
+    assert_eq!(Vec::from_iter(removed), ["SCOPE_PEERS", "SCOPE_SECRET_FILE"], "{text}");
+}
