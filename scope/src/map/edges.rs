@@ -19,7 +19,7 @@ use crate::client::local_peer::block_on;
 use crate::client::nodes::{self, Node};
 use crate::client::target::{self, NAME_COLUMNS_MAX};
 use crate::output::json::print_list;
-use crate::output::stdout::print_line;
+use crate::output::stdout::{print_line, print_notice};
 use crate::output::table::aligned;
 
 /// Connections from one node to another. Unknown numbers are `None`.
@@ -67,6 +67,9 @@ pub(crate) fn edges(args: &EdgesArgs) -> Result<()> {
     if args.json.is_set {
         return print_list("edges", edges);
     }
+    if edges.is_empty() {
+        print_notice("No connections now. `scope problems` lists the outages, and `scope changes` what has ended.");
+    }
     lines(&edges).iter().try_for_each(print_line)
 }
 
@@ -99,17 +102,18 @@ async fn read(peer: &LocalPeer, wanted: Option<&str>) -> Result<Vec<Edge>> {
     Ok(edges)
 }
 
-/// Marks the row of a failing edge. It gets a new row if it has no connection at all.
+/// The client of a failing edge is a workload, because a symptom names only one of its failing replicas.
 fn add_failing(edges: &mut Vec<Edge>, edge: ProblemEdge, names: &BTreeMap<String, String>) {
-    let [client, server] = [edge.client, edge.server]
-        .map(|end| end.container.and_then(|id| names.get(&format!("{id};<container>")).cloned()).unwrap_or(end.name));
-    let has_port = |port: u16| edge.destination.ends_with(&format!(":{port}"));
-    let is_same = |row: &&mut Edge| (&row.client, &row.server) == (&client, &server) && row.port.is_none_or(has_port);
-    let row = edges.iter_mut().find(is_same).filter(|row| row.failing.is_none());
-    let failing = Some(Failing { destination: edge.destination, failure: edge.failure });
-    match row {
-        Some(row) => row.failing = failing,
-        None => edges.push(Edge { client, server, failing, ..Edge::default() }),
+    let ProblemEdge { client, server, destination, failure } = edge;
+    let replica = server.container.and_then(|id| names.get(&format!("{id};<container>")).cloned());
+    let row = Edge {
+        client: client.name,
+        server: replica.unwrap_or(server.name),
+        failing: Some(Failing { destination, failure }),
+        ..Edge::default()
+    };
+    if !edges.contains(&row) {
+        edges.push(row);
     }
 }
 
@@ -282,6 +286,22 @@ mod tests {
             r"db2/db   new\u001b",
         ];
         assert_eq!(lines(&edges), want);
+    }
+
+    #[test]
+    fn the_failing_replicas_of_a_client_share_one_row() {
+        let mut edges = Vec::new();
+        for replica in ["a", "c"] {
+            let edge = json!({
+                "client": {"name": "shop/web", "container": replica},
+                "server": {"name": "shop/db", "container": "b"},
+                "destination": "db",
+                "failure": Failure::NoSuchName,
+            });
+            add_failing(&mut edges, parsed(&edge), &names());
+        }
+        let ends = Vec::from_iter(edges.iter().map(|edge| [&edge.client, &edge.server]));
+        assert_eq!(ends, [["shop/web", "db2/db"]]);
     }
 
     #[test]
