@@ -82,8 +82,8 @@ fn the_controls_need_their_cluster_role() {
     cluster.import("scope:1", Path::new(binary()));
     alpha.run(binary(), &["secret", "new", "/run/keys"]);
     plane.kubectl("create namespace scope");
-    plane.kubectl("--namespace scope create secret generic keys --from-file /run/keys/join.secret");
-    install(&cluster, ",existingSecret=keys");
+    plane.kubectl("--namespace scope create secret generic keys --from-file /run/keys/join.secret --from-literal notify=http://127.0.0.1:9/");
+    install(&cluster, ",existingSecret=keys,args={--notify-file=/etc/scope/notify}");
     deploy_shop(&cluster);
     let token = alpha.run(binary(), &["login", "--key", OPERATOR_KEY, "--role", "view", "--token"]);
     let api = Api::at(alpha.address()).with_token(Some(token));
@@ -97,6 +97,7 @@ fn the_controls_need_their_cluster_role() {
     assert!(refusal.contains("--set controls=true"), "{refusal}");
     let limit = || alpha.run(binary(), &["status"]);
     assert!(limit().contains("SCOPE_CONTROLS=lifecycle"), "shells are off too: {}", limit());
+    assert!(limit().contains("webhook"), "the peer has read the URL in the Secret: {}", limit());
     install(&cluster, ",existingSecret=keys,controls=true");
     wait_for("the new role", CLUSTER_BOUND, || scope("scale shop/web 3"));
     wait_row(&api, "workloads", "web", "state", "3 of 3 ready");
