@@ -31,6 +31,9 @@ const WINDOW_REQUESTS: u64 = 2 * BAD_MIN;
 /// A symptom ends after this time with some requests, if all of them are good.
 const RECOVERY: Duration = Duration::from_secs(8);
 
+/// Without enough requests to show a recovery, a symptom of waits ends this long after its last bad ones.
+const UNPROVEN_RECOVERY: Duration = Duration::from_mins(1);
+
 /// Number of requests that make a past.
 const PAST_MIN: u64 = 40;
 
@@ -264,7 +267,7 @@ impl Replica {
         };
         let found = (comparison.usual.counts.requests() >= PAST_MIN).then(|| comparison.deviation()).flatten();
         let Some(found) = found.filter(|found| !has_recovered(found)) else {
-            if self.trouble.take().is_some() {
+            if !self.may_relapse(round.now.uptime) && self.trouble.take().is_some() {
                 self.recent.clear();
             }
             return;
@@ -289,6 +292,18 @@ impl Replica {
             trouble.since = since;
         }
         trouble.follow(found, [first, last], round.timing.requests_hold, serials);
+    }
+
+    /// Whether too few requests have succeeded to end a symptom of waits. A load balancer takes a replica that hangs out of service,
+    /// and puts it back after a few good health checks, so such an outage comes in waves.
+    fn may_relapse(&self, now: Duration) -> bool {
+        self.trouble.as_ref().is_some_and(|trouble| {
+            let calm = now.saturating_sub(trouble.bad_at);
+            trouble.serial.is_some()
+                && trouble.deviation.makes_wait
+                && calm < UNPROVEN_RECOVERY
+                && self.sum_of_last(calm, now).requests() < WINDOW_REQUESTS
+        })
     }
 
     /// Removes the requests that have left the window. Returns those that belong to the past, which has only requests without trouble.
