@@ -102,18 +102,17 @@ async fn read(peer: &LocalPeer, wanted: Option<&str>) -> Result<Vec<Edge>> {
     Ok(edges)
 }
 
-/// The client of a failing edge is a workload, because a symptom names only one of its failing replicas.
+/// Marks the row of a failing edge, or adds one. Its client is a whole workload, because a symptom names only one of the failing replicas.
 fn add_failing(edges: &mut Vec<Edge>, edge: ProblemEdge, names: &BTreeMap<String, String>) {
-    let ProblemEdge { client, server, destination, failure } = edge;
-    let replica = server.container.and_then(|id| names.get(&format!("{id};<container>")).cloned());
-    let row = Edge {
-        client: client.name,
-        server: replica.unwrap_or(server.name),
-        failing: Some(Failing { destination, failure }),
-        ..Edge::default()
-    };
-    if !edges.contains(&row) {
-        edges.push(row);
+    let client = edge.client.name;
+    let replica = edge.server.container.and_then(|id| names.get(&format!("{id};<container>")).cloned());
+    let server = replica.unwrap_or(edge.server.name);
+    let failing = Some(Failing { destination: edge.destination.clone(), failure: edge.failure });
+    let has_port = |port: u16| edge.destination.ends_with(&format!(":{port}"));
+    let is_same = |row: &&mut Edge| (&row.client, &row.server) == (&client, &server) && row.port.is_none_or(has_port);
+    match edges.iter_mut().filter(is_same).find(|row| row.failing.is_none() || row.failing == failing) {
+        Some(row) => row.failing = failing,
+        None => edges.push(Edge { client, server, failing, ..Edge::default() }),
     }
 }
 
