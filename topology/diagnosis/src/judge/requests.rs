@@ -28,10 +28,10 @@ const WINDOW: Duration = Duration::from_secs(30);
 const WINDOW_MAX: Duration = Duration::from_mins(3);
 const WINDOW_REQUESTS: u64 = 2 * BAD_MIN;
 
-/// A symptom ends after this time with some requests, if all of them are good.
+/// A symptom ends after this time with some requests, if all of them are good. One of waits also needs [`WINDOW_REQUESTS`] requests.
 const RECOVERY: Duration = Duration::from_secs(8);
 
-/// Without enough requests to show a recovery, a symptom of waits ends this long after its last bad ones.
+/// Without enough requests to show a recovery, a symptom of waits ends at most this long after its last bad ones.
 const UNPROVEN_RECOVERY: Duration = Duration::from_mins(1);
 
 /// Number of requests that make a past.
