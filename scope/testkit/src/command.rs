@@ -22,7 +22,7 @@ pub fn output(command: &mut Command) -> Output {
 
 /// Like [`output`], with another timeout.
 #[track_caller]
-pub(crate) fn output_within(command: &mut Command, bound: Duration) -> Output {
+pub fn output_within(command: &mut Command, bound: Duration) -> Output {
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let child = child.unwrap_or_else(|error| panic!("{command:?}: {error}"));
     let process = pidfd_open(Pid::from_child(&child), PidfdFlags::empty()).expect("the child was not waited for yet");

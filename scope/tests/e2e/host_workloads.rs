@@ -266,7 +266,7 @@ pub(crate) fn wait_problems(api: &Api, wanted: &[&str]) {
 }
 
 /// `wanted` has the beginnings of `SEVERITY: SUMMARY`, in alphabetical order.
-fn has_problems(api: &Api, wanted: &[&str]) -> Result<(), String> {
+pub(crate) fn has_problems(api: &Api, wanted: &[&str]) -> Result<(), String> {
     let response = api.json("/api/problems")?;
     let text = |problem: &Value| ["severity", "summary"].map(|field| problem[field].as_str().unwrap_or("")).join(": ");
     let problems = response["problems"].as_array().into_iter().flatten();

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use serde_json::Value;
-use testkit::command::output;
+use testkit::command::{output, output_within};
 use testkit::hosts::lab::{Lab, OUTSIDE};
 use testkit::lab;
 use testkit::logs::measured;
@@ -25,6 +25,9 @@ use crate::queries::{ask, wait_line};
 
 /// Longest time until a problem has its quote, or has ended.
 const PROBLEM_BOUND: Duration = Duration::from_secs(120);
+
+/// Longest search of a large log, by the unoptimised program on a busy machine.
+const SEARCH_BOUND: Duration = Duration::from_secs(480);
 
 /// It is in a log, but in no command line, which would be a fact.
 const MARKER: &str = "zebracrossing";
@@ -248,7 +251,8 @@ fn a_search_finds_the_last_line_of_a_large_log() {
     assert!(printed(peer::command(&host, "logs").args(["busy", "--tail", "2"])).contains("request 250000 was"));
     for filter in [["--grep", "ne+dle"], ["--level", "error"]] {
         let start = Instant::now();
-        assert_eq!(printed(peer::command(&host, "logs").arg("busy").args(filter)), "ERROR needle\n");
+        let found = output_within(peer::command(&host, "logs").arg("busy").args(filter), SEARCH_BOUND);
+        assert!(found.status.success() && found.stderr.is_empty() && found.stdout == b"ERROR needle\n", "{found:?}");
         measured(&format!("{} in 30 MB", filter[0]), start.elapsed());
     }
     let start = Instant::now();

@@ -1,6 +1,7 @@
 //! Breaks real servers in ways that only their packets show. `benches/incidents` has the cases that need more hosts and minutes.
 
 use std::fs;
+use std::time::Duration;
 
 use testkit::hosts::host::Host;
 use testkit::lab;
@@ -8,16 +9,17 @@ use testkit::peers::api::{MAP_BOUND, encoded};
 use testkit::peers::peer::{self, Peer};
 use testkit::process::Process;
 use testkit::servers::tls::CertificateAuthority;
-use testkit::wait::{ensure, wait_for};
+use testkit::wait::{ensure, holds_for, wait_for};
 
-use crate::host_workloads::{repeat, wait_problems};
+use crate::host_workloads::{has_problems, repeat, wait_problems};
 use crate::queries::wait_line;
 
 const NGINX: &str = "daemon off; pid /run/nginx.pid; events {} http { access_log off;
     server { listen 443 ssl; ssl_certificate /run/tls.crt; ssl_certificate_key /run/tls.key; return 200; } }";
 
-/// The judge needs 40 requests that are older than its window of 30 seconds. The clients send about three a second.
-const REQUESTS_FOR_A_PAST: u64 = 160;
+/// The judge needs 40 requests that are older than its window of 30 seconds.
+const REQUESTS_FOR_A_PAST: u64 = 60;
+const AGE_OF_A_PAST: Duration = Duration::from_secs(34);
 
 #[test]
 fn an_expired_certificate_and_the_code_of_an_error_are_named() {
@@ -60,7 +62,7 @@ fn an_expired_certificate_and_the_code_of_an_error_are_named() {
             response.to_string()
         })
     });
-    wait_problems(&api, &[]);
+    holds_for("no problem", AGE_OF_A_PAST, || has_problems(&api, &[]));
 
     install(&host, &authority.issue_expired(address));
     host.run("sh", &["-c", "kill -HUP $(cat /run/nginx.pid) && redis-cli config set maxmemory 1"]);
