@@ -28,10 +28,10 @@ const WINDOW: Duration = Duration::from_secs(30);
 const WINDOW_MAX: Duration = Duration::from_mins(3);
 const WINDOW_REQUESTS: u64 = 2 * BAD_MIN;
 
-/// A symptom ends after this time with some requests, if all of them are good. One of waits also needs [`WINDOW_REQUESTS`] requests.
+/// A symptom ends after this time with some requests, if all of them are good. [`Replica::may_relapse`] can delay this.
 const RECOVERY: Duration = Duration::from_secs(8);
 
-/// Without enough requests to show a recovery, a symptom of waits ends at most this long after its last bad ones.
+/// Longest time for which a slow or hanging replica keeps its symptom, if it gets too few requests to show a recovery.
 const UNPROVEN_RECOVERY: Duration = Duration::from_mins(1);
 
 /// Number of requests that make a past.
@@ -294,7 +294,7 @@ impl Replica {
         trouble.follow(found, [first, last], round.timing.requests_hold, serials);
     }
 
-    /// Whether too few requests have succeeded to end a symptom of waits. A load balancer takes a replica that hangs out of service,
+    /// Whether a slow or hanging replica has had too few requests since its last bad one. A load balancer takes it out of service,
     /// and puts it back after a few good health checks, so such an outage comes in waves.
     fn may_relapse(&self, now: Duration) -> bool {
         self.trouble.as_ref().is_some_and(|trouble| {
