@@ -8,7 +8,7 @@
 
 use std::ffi::OsString;
 
-use clap::error::{Error, ErrorKind};
+use clap::error::{ContextKind, ContextValue, Error, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, CommandFactory as _, FromArgMatches as _};
 
@@ -94,13 +94,29 @@ pub(crate) fn matches(command_line: impl IntoIterator<Item = impl Into<OsString>
     let needs_token = |flag: &Arg| {
         flag.get_help_heading() == Some(service::HEADING) && !flag.get_id().as_str().starts_with("service_token")
     };
-    let matches = ignoring_empty_variables(needs_token).try_get_matches_from(command_line)?;
+    let matches = ignoring_empty_variables(needs_token).try_get_matches_from(&command_line).map_err(|mut error| {
+        if let Some(variable) = invalid_variable(&error, &command_line) {
+            error.insert(ContextKind::InvalidArg, ContextValue::String(variable));
+        }
+        error
+    })?;
     if let Some((name, given)) = matches.subcommand()
         && matches!(given.try_get_one("local"), Ok(Some(&true)))
     {
         refuse_excluded(&mut command, name, given, "--local", &[(OF_MESH, "the peer connects to no other peer")])?;
     }
     Ok(matches)
+}
+
+/// The variable from which an invalid value comes. clap names the flag instead, although nobody has typed it.
+fn invalid_variable(error: &Error, command_line: &[OsString]) -> Option<String> {
+    let flag = error.get(ContextKind::InvalidArg)?.to_string();
+    let value = error.get(ContextKind::InvalidValue)?.to_string();
+    let mut command = Cli::command();
+    command.build();
+    let mut arguments = command.find_subcommand(command_line.get(1)?)?.get_arguments();
+    let variable = arguments.find(|argument| argument.to_string() == flag)?.get_env()?;
+    std::env::var(variable).ok()?.split(',').any(|part| part == value).then(|| variable.display().to_string())
 }
 
 /// The removed flag or variable with which somebody tries to start a peer.

@@ -143,6 +143,20 @@ fn a_restart_keeps_flags_and_variables_and_reads_the_settings_again() {
 }
 
 #[test]
+fn an_invalid_value_is_reported_with_the_flag_or_variable_that_has_set_it() {
+    let state_dir = tempfile::tempdir().expect("a directory");
+    let cases: [(_, &[&str], _); 3] = [
+        ("SCOPE_CONTROLS", &[], "'typo' for 'SCOPE_CONTROLS'"),
+        ("SCOPE_HTTP_ADDR", &[], "'typo' for 'SCOPE_HTTP_ADDR'"),
+        ("SCOPE_CONTROLS", &["--controls", "other"], "'other' for '--controls"),
+    ];
+    for (variable, flags, want) in cases {
+        let refusal = said(&run(scope("launch", state_dir.path()).env(variable, "typo").args(flags)));
+        assert!(refusal.contains(want), "{refusal}");
+    }
+}
+
+#[test]
 fn a_peer_in_the_foreground_is_not_restarted() {
     let state_dir = tempfile::tempdir().expect("a directory");
     let _peer = launch(state_dir.path(), Stdio::null());
