@@ -241,7 +241,7 @@ fn wait_sender(peers: &[Peer]) -> usize {
     wait_for("one sender", MEET_BOUND, || {
         let modes: Vec<String> = peers.iter().map(mode).collect();
         let standbys = modes.iter().filter(|mode| mode.ends_with("standby")).count();
-        let sender = modes.iter().position(|mode| mode.contains("sends"));
+        let sender = modes.iter().position(|mode| mode.ends_with(", sends"));
         sender.filter(|_| standbys + 1 == peers.len()).ok_or_else(|| format!("{modes:?}"))
     })
 }

@@ -63,7 +63,7 @@ fn row(peer: &PeerReport) -> PeerTableRow {
     let id = peer.id.as_str();
     let silence = age(peer.silence);
     [
-        if peer.host.is_empty() { "?".into() } else { printable_name(&peer.host) },
+        if peer.host.is_empty() { "(no name yet)".into() } else { printable_name(&peer.host) },
         format!("…{}", &id[id.len().saturating_sub(ID_CHARS)..]),
         mesh_address(peer).map(|address| address.to_string()).unwrap_or_default(),
         match peer.life {
