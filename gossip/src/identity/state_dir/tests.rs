@@ -34,7 +34,7 @@ fn a_directory_that_others_can_change_is_refused() {
         (0o755, 0o757, Some("run `chmod go-w PATH/parent/scope`")),
         (0o755, 0o1777, Some("for example --state-dir PATH/parent/scope/scope")),
         (0o777, 0o700, None), // others can only move or delete it
-        (0o777, 0o770, Some("run `chmod go-w PATH/parent/scope`")),
+        (0o777, 0o707, Some("run `chmod go-w PATH/parent/scope`")),
     ];
     for (parent_mode, own_mode, want) in cases {
         let dir = TempDir::new().unwrap();

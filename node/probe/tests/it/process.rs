@@ -611,51 +611,6 @@ fn an_early_scan_does_not_read_old_processes() {
     assert_eq!(processes(&scan.scan_once(later(start, BEAT * 3), &none()))[&4001].name, "date");
 }
 
-#[tokio::test]
-async fn the_probe_reports_its_scans_and_scans_early_when_a_container_starts() {
-    let (updates, mut hub) = mpsc::channel(16);
-    let (table, scanned) = watch::channel(Arc::default());
-    let (unmeasured, missing) = watch::channel(Arc::default());
-    let (containers, known) = watch::channel(RuntimeContainers::default());
-    let stop = CancellationToken::new();
-    let viewers = Viewers::new(watch::channel(None).1);
-    let channels = ProcessProbeChannels {
-        updates,
-        table,
-        unmeasured,
-        runtime_containers: containers.clone(),
-        viewers,
-        roles: watch::channel(Arc::default()).1,
-        units: watch::channel(None).1,
-    };
-    // No second regular scan happens during the test.
-    let interval = Duration::from_secs(24 * 60 * 60);
-    let probe = process::spawn(debian(), interval, channels, EarlyRoundTrigger::default(), stop.clone());
-    let mut said = Vec::new();
-    while said.len() < 4 {
-        said.push(match hub.recv().await.expect("the probe runs") {
-            ProbeUpdate::Facts(SourceId::Process, facts) => format!("{} facts", facts.len()),
-            ProbeUpdate::MetricBlock(_, topology::model::metrics::MetricBlock::Processes(_)) => "Processes".to_owned(),
-            ProbeUpdate::MetricBlock(_, topology::model::metrics::MetricBlock::Containers(_)) => {
-                "Containers".to_owned()
-            }
-            ProbeUpdate::Status(SourceId::Process, source) => format!("{:?}", source.state),
-            other => panic!("{other:?}"),
-        });
-    }
-    assert_eq!(said, ["16 facts", "Processes", "Containers", "Ok"]);
-    assert_eq!((scanned.borrow().rows.len(), missing.borrow().len()), (12, 1));
-    assert_eq!(known.borrow().find(&id(WEB)), Some((SourceId::Process, ContainerInit::Pid(2000))));
-
-    containers.send_replace(reported(SourceId::Docker, &[("started", Some(4000))]));
-    let update = timeout(Duration::from_secs(60), hub.recv()).await.expect("an early scan");
-    let Some(ProbeUpdate::Facts(_, facts)) = update else { panic!("{update:?}") };
-    let key = FactKey::Process(ProcessId { pid: 4001, start: 40900 });
-    assert!(matches!(&facts[&key], Fact::Process(process) if process.container == Some(id("started"))));
-    stop.cancel();
-    probe.await.expect("no panic");
-}
-
 #[test]
 fn late_titles_are_noticed_and_details_are_read_again_in_turns() {
     let tree = Tree::of_debian();
@@ -783,4 +738,58 @@ fn a_scan_finds_this_process() {
     assert!(has_ended);
     let found = found.expect("the child");
     assert_eq!((found.parent, found.command_line.as_str()), (us.id.pid, "sleep 3600"));
+}
+
+mod needs_root {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_probe_reports_its_scans_and_scans_early_when_a_container_starts() {
+        let (updates, mut hub) = mpsc::channel(16);
+        let (table, scanned) = watch::channel(Arc::default());
+        let (unmeasured, missing) = watch::channel(Arc::default());
+        let (containers, known) = watch::channel(RuntimeContainers::default());
+        let stop = CancellationToken::new();
+        let viewers = Viewers::new(watch::channel(None).1);
+        let channels = ProcessProbeChannels {
+            updates,
+            table,
+            unmeasured,
+            runtime_containers: containers.clone(),
+            viewers,
+            roles: watch::channel(Arc::default()).1,
+            units: watch::channel(None).1,
+        };
+        // No second regular scan happens during the test.
+        let interval = Duration::from_secs(24 * 60 * 60);
+        // The probe trusts only the cgroups of root, and the checkout can belong to any user.
+        let tree = tree_with_cgroups();
+        let probe =
+            process::spawn(tree.root().to_owned(), interval, channels, EarlyRoundTrigger::default(), stop.clone());
+        let mut said = Vec::new();
+        while said.len() < 4 {
+            said.push(match hub.recv().await.expect("the probe runs") {
+                ProbeUpdate::Facts(SourceId::Process, facts) => format!("{} facts", facts.len()),
+                ProbeUpdate::MetricBlock(_, topology::model::metrics::MetricBlock::Processes(_)) => {
+                    "Processes".to_owned()
+                }
+                ProbeUpdate::MetricBlock(_, topology::model::metrics::MetricBlock::Containers(_)) => {
+                    "Containers".to_owned()
+                }
+                ProbeUpdate::Status(SourceId::Process, source) => format!("{:?}", source.state),
+                other => panic!("{other:?}"),
+            });
+        }
+        assert_eq!(said, ["16 facts", "Processes", "Containers", "Ok"]);
+        assert_eq!((scanned.borrow().rows.len(), missing.borrow().len()), (12, 1));
+        assert_eq!(known.borrow().find(&id(WEB)), Some((SourceId::Process, ContainerInit::Pid(2000))));
+
+        containers.send_replace(reported(SourceId::Docker, &[("started", Some(4000))]));
+        let update = timeout(Duration::from_secs(60), hub.recv()).await.expect("an early scan");
+        let Some(ProbeUpdate::Facts(_, facts)) = update else { panic!("{update:?}") };
+        let key = FactKey::Process(ProcessId { pid: 4001, start: 40900 });
+        assert!(matches!(&facts[&key], Fact::Process(process) if process.container == Some(id("started"))));
+        stop.cancel();
+        probe.await.expect("no panic");
+    }
 }
