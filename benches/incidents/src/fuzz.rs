@@ -61,13 +61,16 @@ const TEXTS: [&str; 14] = [
 
 /// Runs `cases` cases for each recording whose name contains `name`. Returns the cases that have panicked. The same arguments repeat them.
 pub(crate) fn run(name: &str, cases: u64) -> Result<Vec<String>> {
+    let incidents = expectation::all(name)?;
+    eprintln!("Running {cases} cases for each of {} recordings.", incidents.len());
     let fuzz = |incident: Incident| {
+        eprintln!("{}", incident.name);
         let corpus = Corpus::of(&incident)?;
         let seed = |case: u64| corpus.start.0 + case;
         let panics = |case: &u64| catch_unwind(AssertUnwindSafe(|| corpus.run_case(seed(*case)))).is_err();
         Ok((0..cases).filter(panics).map(|case| format!("{}, case {case}", incident.name)).collect())
     };
-    Ok(expectation::all(name)?.into_par_iter().map(fuzz).collect::<Result<Vec<Vec<String>>>>()?.concat())
+    Ok(incidents.into_par_iter().map(fuzz).collect::<Result<Vec<Vec<String>>>>()?.concat())
 }
 
 /// The facts of one outage.
