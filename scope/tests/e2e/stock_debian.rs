@@ -213,8 +213,14 @@ fn the_services_of_a_swarm_have_edges_through_virtual_addresses_and_the_ingress(
             "docker service create --detach --no-resolve-image --name {name} --network over {options} {image} sh -c '{script}'"
         ))
     };
+    // Under emulation, Docker needs minutes to start a service. Frequent checks would take the only CPU from it.
+    let wait_replicas = |name: &str, count: u32| {
+        vm.run(&format!("until docker service ls --filter name={name} | grep ' {count}/{count} '; do sleep 10; done"))
+    };
     create("back", "--replicas 2 --publish 8080:80", "exec traffic serve 80");
+    wait_replicas("back", 2);
     create("front", "", "while sleep 1; do nc back 80 </dev/null; done");
+    wait_replicas("front", 1);
     create("nowhere", "--constraint node.labels.absent==1", "true");
     vm.run(&docker_run("visitor", "", "while sleep 1; do nc 10.91.0.1 8080 </dev/null; done"));
     wait_for("the edges and the replicas", VM_BOUND, || {
