@@ -12,8 +12,7 @@ fn debian_11() {
     let _lab = lab!();
     let vm = Vm::with_kernel("bullseye");
     // The root of a user namespace cannot raise its limits, like the root of a container.
-    let limited = vm.try_run(&format!("unshare -r {DOCTOR}")).expect_err("eBPF fails");
-    assert!(limited.contains("--ulimit memlock=-1"), "{limited}");
+    check_doctor(&vm, &format!("unshare -r {DOCTOR}"), &["--ulimit memlock=-1"]);
     check(&vm);
 }
 
@@ -71,10 +70,8 @@ mod without_btf {
     fn requests_are_counted_and_their_errors_are_a_problem() {
         let _lab = lab!();
         let vm = Vm::with_kernel("trixie-without-btf");
-        let doctor = vm.try_run(DOCTOR).expect_err("the tracer fails");
-        for missing in ["without CONFIG_DEBUG_INFO_BTF", "refused connections are not seen", "counted, but HTTP/2"] {
-            assert!(doctor.contains(missing), "{doctor}");
-        }
+        let missing = ["without CONFIG_DEBUG_INFO_BTF", "refused connections are not seen", "counted, but HTTP/2"];
+        check_doctor(&vm, DOCTOR, &missing);
 
         // This connection is older than the eBPF programs.
         vm.run("ln -s traffic /bin/healthy && ln -s traffic /bin/client");
@@ -111,18 +108,27 @@ fn check(vm: &Vm) {
     check_lockdown(vm);
 }
 
+/// Checks that a command with [`DOCTOR`] fails, and prints all texts of `wanted`. The doctor gives the sources 20 seconds, which can be
+/// too short under emulation on a busy machine. Only then does it run again.
+fn check_doctor(vm: &Vm, command: &str, wanted: &[&str]) {
+    wait_for(&format!("a report with {wanted:?}"), VM_BOUND, || {
+        let report = vm.try_run(command).expect_err("a check fails");
+        let has_all = wanted.iter().all(|text| report.contains(text));
+        assert!(has_all || report.contains("no response within"), "{report}");
+        ensure(has_all, || report)
+    });
+}
+
 /// The verifier accepts the programs that need no BTF.
 fn check_basic_programs(vm: &Vm) {
     let hidden = format!("unshare -m sh -c 'mount -t tmpfs none /sys/kernel/btf && {DOCTOR}'");
-    let doctor = vm.try_run(&hidden).expect_err("the tracer fails");
-    assert!(doctor.contains("requests are counted"), "{doctor}");
+    check_doctor(vm, &hidden, &["requests are counted"]);
 }
 
 /// The peer cannot read the mode here, as in a container.
 fn check_lockdown(vm: &Vm) {
     vm.run("mount -t securityfs none /tmp && echo confidentiality >/tmp/lockdown && umount /tmp");
-    let locked = vm.try_run(DOCTOR).expect_err("eBPF fails");
-    assert!(locked.contains("lockdown mode"), "{locked}");
+    check_doctor(vm, DOCTOR, &["lockdown mode"]);
 }
 
 fn check_connections(vm: &Vm) {
