@@ -15,8 +15,8 @@ const BTF_PATH: &str = "/sys/kernel/btf/vmlinux";
 const LOG_LINES_MAX: usize = 4;
 const LOG_LINE_BYTES_MAX: usize = 160;
 
-/// The verifier prints these lines after the reason of a rejection.
-const STATISTICS: [&str; 3] = ["verification time ", "stack depth ", "insns processed "];
+/// The verifier prints lines with these texts after the reason of a rejection. Linux 7.3 prints the last one for each function.
+const STATISTICS: [&str; 4] = ["verification time ", "stack depth ", "insns processed ", " insns_self "];
 
 /// Why the tracer could not be loaded.
 #[derive(Debug, thiserror::Error)]
@@ -105,7 +105,7 @@ fn verifier_log(error: &(dyn Error + 'static)) -> Option<String> {
 
 fn last_lines(log: &str) -> String {
     let lines = log.lines().map(str::trim).filter(|line| !line.is_empty());
-    let lines = lines.filter(|line| !STATISTICS.iter().any(|start| line.starts_with(start)));
+    let lines = lines.filter(|line| !STATISTICS.iter().any(|text| line.contains(text)));
     let shortened = lines.map(|line| &line[..line.floor_char_boundary(LOG_LINE_BYTES_MAX)]);
     let mut last: Vec<_> = shortened.rev().take(LOG_LINES_MAX).collect();
     last.reverse();
@@ -124,4 +124,16 @@ fn is_locked_memory_limited() -> bool {
 /// Only the lockdown mode hides this helper from a tracing program. The mode is in securityfs, which a container cannot read.
 fn is_lockdown(log: &str) -> bool {
     ["unknown func bpf_probe_read", "cannot use helper bpf_probe_read"].iter().any(|reason| log.contains(reason))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_statistics_of_many_functions_do_not_hide_the_reason() {
+        let reason = "program of this type cannot use helper bpf_probe_read_kernel#113";
+        let statistics = "subprog 5 (http2_forget) global insns_self 0 insns_total 0 stack 0\n".repeat(8);
+        assert_eq!(last_lines(&format!("{reason}\n{statistics}")), reason);
+    }
 }
