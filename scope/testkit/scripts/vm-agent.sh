@@ -4,6 +4,9 @@ if [ $$ = 1 ]; then
     /bin/busybox --install -s /bin
     mount -t proc proc /proc
     mount -t devtmpfs dev /dev
+    # Process 1 gets SIGCHLD whenever an orphan ends, and busybox does not repeat a write that this interrupts. So a child is the agent.
+    sh "$0"
+    exit
 fi
 exec <>/dev/ttyS1 >&0
 stty raw -echo

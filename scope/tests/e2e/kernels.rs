@@ -36,6 +36,17 @@ mod all {
         let _lab = lab!();
         check(&Vm::with_kernel("trixie"));
     }
+
+    /// Each [`Vm::json`] leaves an orphan behind.
+    #[test]
+    fn commands_work_while_orphans_end() {
+        let _lab = lab!();
+        let vm = Vm::with_kernel("trixie");
+        vm.run("while true; do (true &); done &");
+        for _ in 0..300 {
+            assert_eq!(vm.run("printf word"), "word");
+        }
+    }
 }
 
 mod arm64 {
