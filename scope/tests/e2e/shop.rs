@@ -82,8 +82,9 @@ fn the_map_of_a_shop_is_readable_and_responds_to_queries() {
     }
     wait_for("the clients of the dead database", PROBLEM_BOUND, || {
         let problems = api.json("/api/problems")?;
-        let edges = &problems["problems"][0]["edges"];
-        ensure(edges.as_array().is_some_and(|all| all.len() == 3), || problems.to_string())
+        let problem = &problems["problems"][0];
+        let has_all_edges = problem["edges"].as_array().is_some_and(|all| all.len() == 3);
+        ensure(has_all_edges && problem["severity"] == "critical", || problems.to_string())
     });
     browser::run(browser::script("live-outage.mjs").arg(api.url()).arg(picture("outage.png")));
 }

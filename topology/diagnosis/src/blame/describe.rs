@@ -45,9 +45,8 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
     let (kind, summary) = description.summary(&suspects);
     let affected = description.affected(severity);
     let path = description.path();
-    let edges = BTreeSet::from_iter(
-        incident.findings(graph).filter(|finding| finding.severity.is_some()).filter_map(Finding::edge),
-    );
+    // Pending failures open no problem, but a problem that is open already shows them.
+    let edges = BTreeSet::from_iter(incident.findings(graph).filter_map(Finding::edge));
     let changes = Vec::from_iter(path.iter().chain(&suspects).flat_map(|name| description.changes_of(name)));
     let mut problem = Problem {
         basis: incident.cause.basis(),

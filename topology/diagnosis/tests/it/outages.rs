@@ -36,6 +36,17 @@ fn a_killed_database_is_one_problem_until_it_works_again() {
 }
 
 #[test]
+fn a_problem_has_its_failing_edges_before_they_make_it_critical() {
+    let mut shop = Shop::new();
+    shop.lose_db(137, ExitCause::OutOfMemory);
+    shop.pass(16);
+    let problem = shop.problem();
+    let clients = Vec::from_iter(problem.edges.iter().map(|edge| edge.client.name.as_str()));
+    assert_eq!((problem.severity, clients), (Severity::Warning, vec!["shop/api", "shop/worker"]));
+    assert_eq!(problem.impact, "shop/api and shop/worker cannot reach it");
+}
+
+#[test]
 fn a_file_system_that_will_soon_be_full_is_a_warning_also_under_a_server_in_use() {
     let mut shop = Shop::new();
     let holder = Holder::Container(DB.container().id);
