@@ -18,7 +18,7 @@ use topology::model::metrics::{RequestCounts, RequestProtocol};
 use super::exchanges::{Exchange, Exchanges};
 use super::{Judge, PENDING_AFTER, Round, Serials, Verdict};
 use crate::Moment;
-use comparison::{BAD_MIN, Comparison, Deviation, Level, Usual};
+use comparison::{BAD_MIN, Comparison, Deviation, Level, PAST_MIN, Usual};
 use mirrors::Mirrors;
 
 /// The requests of this time are compared with the earlier ones.
@@ -33,9 +33,6 @@ const RECOVERY: Duration = Duration::from_secs(8);
 
 /// Longest time for which a slow or hanging replica keeps its symptom, if it gets too few requests to show a recovery.
 const UNPROVEN_RECOVERY: Duration = Duration::from_mins(1);
-
-/// Number of requests that make a past.
-const PAST_MIN: u64 = 40;
 
 /// The weight of the past is halved after this time.
 const HALF_LIFE: Duration = Duration::from_mins(30);
@@ -114,7 +111,8 @@ impl Requests {
         }
         let is_paused = now < self.paused_until && exchanges.all.is_empty();
         exchanges.all.iter().for_each(|exchange| self.take(exchange, round.now));
-        self.calls.retain(|_, call| now - call.used_at < if call.has_past() { FORGOTTEN } else { RARE_FORGOTTEN });
+        self.calls
+            .retain(|_, call| now - call.used_at < if call.past.is_enough() { FORGOTTEN } else { RARE_FORGOTTEN });
         if !is_paused {
             self.mirrors.follow(&exchanges.all);
             for (key, call) in &mut self.calls {
@@ -148,10 +146,6 @@ impl Requests {
 }
 
 impl Call {
-    fn has_past(&self) -> bool {
-        self.past.counts.requests() >= PAST_MIN
-    }
-
     /// `mirrored` is a server of the workload for each of whose requests the workload fails one.
     fn judge(&mut self, round: Round<'_>, mirrored: Option<&SymptomEndpoint>, serials: &mut Serials) {
         let now = round.now.uptime;
@@ -169,11 +163,11 @@ impl Call {
             .filter(|trouble| trouble.serial.is_some())
             .map(|trouble| trouble.since)
             .min_by_key(|since| since.uptime);
-        let has_past = self.has_past();
+        self.past.notice_early_errors(&all);
         let mut good = Vec::new();
         for (position, (subject, replica)) in self.replicas.iter_mut().enumerate() {
             let others = sums.iter().enumerate().filter(|(other, _)| *other != position).map(|(_, counts)| counts);
-            let of_others = (!has_past).then(|| Usual { counts: sum(others), time: WINDOW, time_with_pauses: WINDOW });
+            let of_others = (!self.past.is_enough()).then(|| Usual::of_replicas(sum(others)));
             let comparison = Comparison {
                 recent: &sums[position],
                 of_all_replicas: &all,
@@ -265,7 +259,7 @@ impl Replica {
             let newest = self.sum_of_last(RECOVERY, round.now.uptime);
             deviation.level != Level::Notable && newest.requests() >= BAD_MIN && comparison.bad(&newest, deviation) == 0
         };
-        let found = (comparison.usual.counts.requests() >= PAST_MIN).then(|| comparison.deviation()).flatten();
+        let found = comparison.usual.is_enough().then(|| comparison.deviation()).flatten();
         let Some(found) = found.filter(|found| !has_recovered(found)) else {
             if !self.may_relapse(round.now.uptime) && self.trouble.take().is_some() {
                 self.recent.clear();

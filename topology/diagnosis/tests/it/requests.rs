@@ -62,6 +62,40 @@ fn requests_are_a_problem_of_the_last_server_whose_requests_have_become_worse() 
 }
 
 #[test]
+fn errors_soon_after_the_first_requests_do_not_become_the_usual_ones() {
+    // The number of good rounds, and the errors among the four requests of each later round. The last two prove too little.
+    let cases = [(3, 4, true), (6, 4, true), (8, 2, true), (1, 4, false), (3, 1, false)];
+    for (rounds, errors, is_critical) in cases {
+        let mut shop = Shop::new();
+        shop.serve(API, 0, 2000);
+        shop.pass(2 * rounds);
+        shop.signals.clear();
+        shop.serve(API, errors, 2000);
+        shop.pass(300);
+        assert_eq!(shop.was_critical, is_critical, "{rounds} rounds, {errors} errors");
+        if is_critical {
+            let evidence = shop.problem().evidence;
+            assert!(evidence[0].ends_with("usually 0 %"), "{evidence:?}");
+        }
+    }
+}
+
+#[test]
+fn early_errors_of_all_replicas_stay_critical_while_their_share_swings() {
+    const REPLICA: Service = Service("a", "api-2", 8);
+    let mut shop = Shop::new();
+    shop.add(REPLICA);
+    shop.change(REPLICA, |replica| replica.labels = API.container().labels);
+    for (errors, seconds, is_critical) in [(0, 4, false), (4, 80, true), (2, 80, true), (4, 80, true), (0, 40, false)] {
+        shop.signals.clear();
+        [API, REPLICA].into_iter().for_each(|replica| shop.serve(replica, errors, 2000));
+        shop.pass(seconds);
+        let want = if is_critical { "Critical api failing [web]" } else { "" };
+        assert_eq!(shop.lines().concat(), want, "{errors} errors");
+    }
+}
+
+#[test]
 fn a_problem_of_requests_changes_its_severity_and_outlasts_a_pause_of_the_source() {
     let mut shop = Shop::new();
     let steps = [

@@ -11,6 +11,12 @@ use crate::Judge;
 /// Number of bad requests that make a deviation.
 pub(super) const BAD_MIN: u64 = 5;
 
+/// Number of requests that make a past.
+pub(super) const PAST_MIN: u64 = 40;
+
+/// A shorter past is enough if it would have this many more errors at their present share: 10 requests at 100 %, or 20 at 50 %.
+const EXPECTED_ERRORS_MIN: u64 = 10;
+
 /// From these percentages of bad requests on, a deviation is gross, or is notable.
 const GROSS_PERCENT: u64 = 30;
 const NOTABLE_PERCENT: u64 = 5;
@@ -34,6 +40,29 @@ pub(super) struct Usual {
     pub(super) time: Duration,
     /// The same time, together with the rounds without requests.
     pub(super) time_with_pauses: Duration,
+    /// Whether errors have begun before it had [`PAST_MIN`] requests.
+    has_early_errors: bool,
+}
+
+impl Usual {
+    /// The recent requests of the other replicas, which stand in for a missing past.
+    pub(super) fn of_replicas(counts: RequestCounts) -> Self {
+        Self { counts, time: WINDOW, time_with_pauses: WINDOW, has_early_errors: false }
+    }
+
+    /// Whether requests can be compared with it.
+    pub(super) fn is_enough(&self) -> bool {
+        self.counts.requests() >= PAST_MIN || self.has_early_errors
+    }
+
+    /// Makes a short past enough if the `recent` requests have far more errors. Otherwise these would fill it, and become usual.
+    pub(super) fn notice_early_errors(&mut self, recent: &RequestCounts) {
+        let errors = u64::from(recent.server_errors);
+        if !self.is_enough() && errors >= BAD_MIN {
+            let expected = self.counts.requests() * percent(errors, recent) / 100;
+            self.has_early_errors = expected >= self.counts.failures() + EXPECTED_ERRORS_MIN;
+        }
+    }
 }
 
 /// A difference between the recent requests and the usual ones.
@@ -148,7 +177,7 @@ impl Comparison<'_> {
 
     /// Whether the responses used to be steady, and all replicas together now send at most this percentage of them.
     fn have_responses_fallen_to(&self, percent: u64) -> bool {
-        let Usual { counts, time, time_with_pauses } = self.usual;
+        let Usual { counts, time, time_with_pauses, .. } = self.usual;
         let usual = u64::from(counts.responses) * self.window.as_secs() / time_with_pauses.as_secs().max(1);
         4 * *time >= *time_with_pauses && u64::from(self.of_all_replicas.responses) * 100 <= usual * percent
     }
