@@ -137,7 +137,7 @@ impl<'a> Scanner<'a> {
     /// The value after the name at `start..end`, if it is secret.
     fn named_value(&mut self, start: usize, end: usize) -> Option<Range<usize>> {
         let word = self.slice(start..end);
-        let value = self.value_start(start, end)?;
+        let value = self.value_start(start, end).filter(|_| !self.is_login_note(start))?;
         let meaning = match value.link {
             Link::Space => self.meaning_before_space(word, value)?,
             Link::TightColon => match word.strip_prefix('/').unwrap_or(word) {
@@ -159,6 +159,13 @@ impl<'a> Scanner<'a> {
         let is_long = meaning >= Meaning::Secret || is_rest;
         let range = if is_long { self.value_range(value)? } else { first_word };
         meaning.hides(&self.text[range.clone()]).then_some(range)
+    }
+
+    /// Whether the name at `start` is part of the note with which MySQL and MariaDB end their error 1045. The note only says
+    /// whether the client has sent a password.
+    fn is_login_note(&self, start: usize) -> bool {
+        let (before, rest) = self.text.split_at(start);
+        before.ends_with("(using ") && ["password: YES)", "password: NO)"].iter().any(|note| rest.starts_with(note))
     }
 
     /// The meaning of a name that is followed by a space. Most words before a space are not names. So only these words

@@ -89,6 +89,9 @@ mod tests {
             r#"{"level":"error","msg":"login failed: password\u003dhunter2"}"#,
             r#"level=error msg="\u001b[2mpassword\u001b[0m=hunter2""#,
             r#"{"msg":"first\npassword: hunter2","token":"hunter2"}"#,
+            "login failed (using password: hunter2)",
+            "login failed (using password: YES), password=hunter2",
+            "password: NO)hunter2",
         ];
         for text in cases {
             let line = harmless(&Line { text: text.to_owned(), ..Line::default() });
@@ -100,7 +103,8 @@ mod tests {
     fn common_errors_about_logins_stay_readable() {
         let cases = [
             r#"FATAL:  password authentication failed for user "app""#,
-            "Access denied for user 'wp'@'10.0.0.7'",
+            "Access denied for user 'wp'@'10.0.0.7' (using password: YES)",
+            "[1045] Access denied for user 'wp'@'10.0.0.7' (using password: NO) in /srv/db.php on line 7",
             "KeyError: 'STRIPE_API_KEY'",
             "Failed to write to cookie file '/var/lib/rabbitmq/.erlang.cookie': enospc",
             r#"{"level":"error","msg":"invalid token","error":"token is expired"}"#,
