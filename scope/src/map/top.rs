@@ -12,7 +12,7 @@ use super::ps;
 use crate::args::{PsArgs, SortKey};
 use crate::control::raw_terminal;
 use crate::output::json::print_list;
-use crate::output::stdout::{print_bytes, print_line};
+use crate::output::stdout::{print_bytes, print_line, print_notice};
 
 const INTERVAL: Duration = Duration::from_secs(2);
 
@@ -29,6 +29,9 @@ pub(crate) fn top(mut args: PsArgs) -> Result<()> {
         return print_list("nodes", nodes);
     }
     if !io::stdout().is_terminal() {
+        if nodes.is_empty() {
+            print_notice("Nothing found. `scope top processes` shows all processes.");
+        }
         return ps::usage_lines(&nodes).iter().try_for_each(print_line);
     }
     // Each table comes from a new process, because `LocalPeer::get` never frees a response.

@@ -110,6 +110,9 @@ fn ps_and_top_begin_with_the_largest_value() {
         assert!(values.len() > 10 && values.is_sorted_by(|a, b| a >= b), "{words:?}: {values:?}");
     }
 
+    let empty = said(&run(scope("top", demo.state_dir()).arg("no-such-name")));
+    assert!(empty.contains("`scope top processes`"), "{empty}");
+
     let mut terminal = Terminal::new();
     let mut top = terminal.spawn(scope("top", demo.state_dir()));
     // A screen ends by clearing the rest of the terminal.
