@@ -11,6 +11,8 @@ await onRealPage(async (page) => {
   await assertLink(page.locator(".pane"));
 
   await page.keyboard.press("Escape");
+  // The table shows as many columns as fit. On a busy machine, slow requests add the column "Problem".
+  await page.setViewportSize({ width: 2560, height: 900 });
   await chooseInView(page, "Table");
   await assertLink(page.getByRole("grid"));
 });
