@@ -16,8 +16,8 @@ use super::{Check, Verdict};
 use crate::probes::{self, ProbeChannels, ProbeConfig};
 use crate::tasks::Tasks;
 
-/// Maximum time until each source has reported its status. A container runtime that hangs needs most of it.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// Maximum time until each source has reported its status. On an overloaded host, loading the eBPF programs can take over 20 seconds.
+const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Maximum number of messages of the probes that wait to be read.
 const UPDATES_MAX: usize = 16;

@@ -119,7 +119,7 @@ fn check(vm: &Vm) {
     check_lockdown(vm);
 }
 
-/// Checks that a command with [`DOCTOR`] fails, and prints all texts of `wanted`. The doctor gives the sources 20 seconds, which can be
+/// Checks that a command with [`DOCTOR`] fails, and prints all texts of `wanted`. The doctor gives the sources a minute, which can be
 /// too short under emulation on a busy machine. Only then does it run again.
 fn check_doctor(vm: &Vm, command: &str, wanted: &[&str]) {
     wait_for(&format!("a report with {wanted:?}"), VM_BOUND, || {
