@@ -28,7 +28,7 @@ pub(crate) fn changes(args: &ChangesArgs) -> Result<ExitCode> {
     query.path += &parameter("until", args.until);
     if args.new_outside {
         query.path += "&only=new-outside";
-        let if_empty = "no destination outside the cluster is new in this period; --since chooses another one";
+        let if_empty = "no destination outside the cluster is new in this period; --since sets the period";
         return HistoryQuery { if_empty, ..query }.print(&args.ask, outside_lines);
     }
     query.print(&args.ask, lines)
@@ -36,7 +36,7 @@ pub(crate) fn changes(args: &ChangesArgs) -> Result<ExitCode> {
 
 /// The query for all changes since a time.
 pub(crate) fn changes_since(since: PastTime) -> HistoryQuery {
-    let if_empty = "nothing has changed in this period; --since chooses another one";
+    let if_empty = "nothing has changed in this period; --since sets the period";
     HistoryQuery { path: format!("/api/changes?since={since}"), since, if_empty }
 }
 

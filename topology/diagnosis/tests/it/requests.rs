@@ -63,7 +63,8 @@ fn requests_are_a_problem_of_the_last_server_whose_requests_have_become_worse() 
 
 #[test]
 fn errors_soon_after_the_first_requests_do_not_become_the_usual_ones() {
-    // The number of good rounds, and the errors among the four requests of each later round. The last two prove too little.
+    // The number of good rounds, and the errors among the four requests of each later round. The last two cases
+    // have too few good requests for their share of errors.
     let cases = [(3, 4, true), (6, 4, true), (8, 2, true), (1, 4, false), (3, 1, false)];
     for (rounds, errors, is_critical) in cases {
         let mut shop = Shop::new();
