@@ -376,7 +376,7 @@ pub(crate) struct DoctorArgs {
 
 #[cfg(test)]
 mod tests {
-    use clap::{ArgAction, CommandFactory};
+    use clap::CommandFactory;
 
     use super::*;
 
@@ -404,25 +404,6 @@ mod tests {
             let CliCommand::Launch(launch) = cli.command else { panic!("not a launch") };
             let error = launch.mesh.secret().expect_err("an invalid secret");
             assert!(!format!("{error:#}").contains(text), "{error:#}");
-        }
-    }
-
-    #[test]
-    fn a_switch_is_off_only_if_its_variable_is_empty_0_or_false() {
-        let cases = [("1", true), ("true", true), ("yes", true), ("", false), ("0", false), ("false", false)];
-        for switch in ["no-docker", "no-probe", "view-without-login"] {
-            // The test gives the value to the flag instead of the environment variable, because clap parses both in the
-            // same way. Normally the flag takes no value, so the test changes it to take one.
-            let command = Cli::command().mut_subcommand("launch", |launch| {
-                launch
-                    .mut_arg(switch.replace('-', "_"), |argument| argument.action(ArgAction::Set).require_equals(true))
-            });
-            for (value, want) in cases {
-                let arguments = ["scope".to_owned(), "launch".to_owned(), format!("--{switch}={value}")];
-                let matches = command.clone().try_get_matches_from(arguments).expect("a switch takes any value");
-                let launch = matches.subcommand_matches("launch").expect("a launch");
-                assert_eq!(launch.get_one(&switch.replace('-', "_")), Some(&want), "{switch} of {value:?}");
-            }
         }
     }
 

@@ -20,28 +20,22 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 
-use args::{Cli, CliCommand, NotifyCommand, SecretCommand};
+use args::{CliCommand, NotifyCommand, SecretCommand};
 use output::stdout::print_notice;
-use settings::{RawCommand, SettingsFile};
+use settings::{Settings, other_variables};
 
 fn main() -> ExitCode {
     process::name_service::use_only_built_in_sources();
     let command_line = Vec::from_iter(std::env::args_os());
-    // SAFETY: no other thread runs yet.
-    let settings = match unsafe { settings::load(RawCommand(&command_line)) } {
-        Ok(settings) => settings,
-        Err(error) => return report(&error, ExitCode::FAILURE),
+    let (command, settings) = match settings::read(&command_line) {
+        Ok(read) => read,
+        Err(error) => return report_usage(&error),
     };
-    let command = match Cli::read(&command_line) {
-        Ok(cli) => cli.command,
-        Err(error) => {
-            let _ = error.print();
-            if RawCommand(&command_line).starts_peer() && !settings.variables().is_empty() {
-                print_notice(&format!("The settings in {} apply too.", settings.path.display()));
-            }
-            std::process::exit(error.exit_code())
-        }
-    };
+    if settings.uses_file
+        && let Err(error) = other_variables::apply(&settings.file, &command_line)
+    {
+        return report(&error, ExitCode::FAILURE);
+    }
     // `scope exec` returns the exit code of its command, which is often 1. So errors of scope itself have another exit
     // code.
     let failed =
@@ -49,24 +43,37 @@ fn main() -> ExitCode {
     run(command, settings).unwrap_or_else(|error| report(&error, failed))
 }
 
+/// Prints the help, or a mistake in the command line or the settings. All mistakes have clap's exit code 2.
+fn report_usage(error: &anyhow::Error) -> ExitCode {
+    let invalid = ExitCode::from(2);
+    let Some(usage) = error.downcast_ref::<clap::Error>() else { return report(error, invalid) };
+    let _ = usage.print();
+    for hint in error.chain().take_while(|cause| !cause.is::<clap::Error>()) {
+        print_notice(&hint.to_string());
+    }
+    if usage.use_stderr() { invalid } else { ExitCode::SUCCESS }
+}
+
 fn report(error: &anyhow::Error, code: ExitCode) -> ExitCode {
     print_notice(&format!("scope: {error:#}"));
     code
 }
 
-fn run(command: CliCommand, settings: SettingsFile) -> Result<ExitCode> {
+fn run(command: CliCommand, settings: Settings) -> Result<ExitCode> {
     match command {
         CliCommand::Launch(launch) => match launch.with_implied_flags() {
-            launch if launch.container => peer::peer_container::launch(&peer::prepare(launch, &settings)?, &settings)?,
-            launch if launch.detach => peer::detach::detach(&peer::prepare(launch, &settings)?, &settings)?,
+            launch if launch.container => {
+                peer::peer_container::launch(&peer::prepare(launch, &settings.file)?, &settings)?;
+            }
+            launch if launch.detach => peer::detach::detach(&peer::prepare(launch, &settings.file)?)?,
             launch => peer::launch::launch(launch, &settings)?,
         },
         CliCommand::Init(launch) => peer::secure::init(*launch, settings)?,
         CliCommand::Join(launch) => peer::secure::join(*launch, settings)?,
         CliCommand::Stop(running) => peer::stop::stop(&running)?,
-        CliCommand::Restart(running) => peer::restart::restart(&running, &settings)?,
+        CliCommand::Restart(running) => peer::restart::restart(&running, &settings.file)?,
         CliCommand::Status(wanted) => peer::status::status(&wanted)?,
-        CliCommand::Doctor(wanted) => return peer::doctor::doctor(*wanted, &settings),
+        CliCommand::Doctor(wanted) => return peer::doctor::doctor(*wanted, &settings.file),
         CliCommand::Login(login) => auth::login::login(&login)?,
         CliCommand::Open(open) => map::open::open(*open)?,
         CliCommand::Silence(wanted) => map::silence::silence(&wanted)?,

@@ -32,7 +32,7 @@ pub(crate) fn prepare(mut launch: LaunchArgs, file: &SettingsFile) -> Result<Lau
 
 /// The probable mistakes in the settings.
 fn warnings(launch: &LaunchArgs, file: &SettingsFile) -> Vec<String> {
-    let mut warnings = settings::warnings(file);
+    let mut warnings = settings::check::warnings(file);
     let is_open = !launch.mesh.has_secret() && launch.mesh.reachable_port().is_some() && launch.page().is_some();
     if is_open && launch.notifications.has_targets() {
         warnings.push(

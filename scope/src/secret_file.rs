@@ -57,7 +57,7 @@ pub(crate) fn shown(path: &Path) -> String {
     masked(&path.to_string_lossy()).into_owned()
 }
 
-fn is_readable_by_others(mode: u32) -> bool {
+pub(crate) fn is_readable_by_others(mode: u32) -> bool {
     mode & 0o077 != 0
 }
 

@@ -2,5 +2,5 @@
 
 pub(super) mod database;
 pub(super) mod serve;
-pub(super) mod service;
+pub(crate) mod service;
 pub(super) mod tenant;

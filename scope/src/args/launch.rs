@@ -14,7 +14,6 @@ use std::sync::Arc;
 
 use access::Role;
 use anyhow::{Context, Result, ensure};
-use clap::builder::FalseyValueParser;
 use clap::{Args, ValueEnum};
 use node::discovery::PeerAddress;
 use node::probe::connections::ConnectionSources;
@@ -30,7 +29,7 @@ use super::launch::notify::NotifyArgs;
 use super::launch::stored_history::StoredHistoryArgs;
 use super::launch::web_page::AccessArgs;
 use super::running_peer::RunningPeerArgs;
-use super::{Cli, CliCommand};
+use super::{CliCommand, parse};
 
 /// Default port of the web page and its API. Weave Scope uses the same port.
 pub(crate) const HTTP_PORT: u16 = 4040;
@@ -63,7 +62,7 @@ pub(crate) struct LaunchArgs {
     ///
     /// The web page listens only on a loopback address, at the port of --http-addr. There is no mesh port and no search for
     /// peers. This implies --no-names, because look-ups would send addresses to the DNS server.
-    #[arg(long, env = "SCOPE_LOCAL", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_LOCAL")]
     local: bool,
 
     #[command(flatten)]
@@ -104,11 +103,11 @@ pub(crate) struct LaunchArgs {
 
     /// Do not use Docker's API, which podman has too: containers are found by their cgroups, and appear with their id instead
     /// of their name
-    #[arg(long, env = "SCOPE_NO_DOCKER", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_NO_DOCKER")]
     pub(crate) no_docker: bool,
 
     /// Do not use the API of containerd and CRI-O, the container runtimes of Kubernetes: their containers have no names
-    #[arg(long, env = "SCOPE_NO_CRI", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_NO_CRI")]
     pub(crate) no_cri: bool,
 
     /// Read the API server of Kubernetes with the current context of this file [default: the service account of the pod, if there is one]
@@ -118,7 +117,7 @@ pub(crate) struct LaunchArgs {
     pub(crate) kubeconfig: Option<PathBuf>,
 
     /// Read neither the API server of Kubernetes nor the manager of a Swarm: no Services, and no desired replicas
-    #[arg(long, env = "SCOPE_NO_ORCHESTRATORS", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_NO_ORCHESTRATORS")]
     pub(crate) no_orchestrators: bool,
 
     /// What to show of the environment variables of containers
@@ -128,35 +127,35 @@ pub(crate) struct LaunchArgs {
     pub(crate) show_env: ShowEnv,
 
     /// Do not load an eBPF program into the kernel: short connections may be missed, and their process is unknown
-    #[arg(long, env = "SCOPE_NO_EBPF", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_NO_EBPF")]
     pub(crate) no_ebpf: bool,
 
     /// Do not read the kernel's connection tracking: connections through translated addresses and most of UDP may be
     /// missing
-    #[arg(long, env = "SCOPE_NO_CONNTRACK", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_NO_CONNTRACK")]
     pub(crate) no_conntrack: bool,
 
     /// Do not find out the DNS names of remote addresses
     ///
     /// By default, scope reads DNS answers from the network and looks up the names of other addresses. Without names,
     /// services outside the cluster appear as The Internet.
-    #[arg(long, env = "SCOPE_NO_NAMES", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_NO_NAMES")]
     pub(crate) no_names: bool,
 
     /// Do not measure usage against limits: full disks, throttling and the like cause no problems
-    #[arg(long, env = "SCOPE_NO_LIMITS", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_NO_LIMITS")]
     pub(crate) no_limits: bool,
 
     /// Do not follow systemd: units have no exit codes, logs and controls
-    #[arg(long, env = "SCOPE_NO_SYSTEMD", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_NO_SYSTEMD")]
     pub(crate) no_systemd: bool,
 
     /// Do not count requests: edges have no rate, errors and latency. --no-ebpf implies this
-    #[arg(long, env = "SCOPE_NO_REQUESTS", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_NO_REQUESTS")]
     pub(crate) no_requests: bool,
 
     /// Make no TLS handshakes with the listeners of this host: certificates that expire cause no warning. --no-requests implies this
-    #[arg(long, env = "SCOPE_NO_CERTIFICATES", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_NO_CERTIFICATES")]
     pub(crate) no_certificates: bool,
 
     /// TOML file that names services outside the cluster, to show each as a node; docs/guides/name-services.md explains the format
@@ -171,7 +170,7 @@ pub(crate) struct LaunchArgs {
     pub(crate) record_diagnosis: Option<PathBuf>,
 
     /// Do not observe this host: only show what other peers report
-    #[arg(long, env = "SCOPE_NO_PROBE", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_NO_PROBE")]
     pub(crate) no_probe: bool,
 
     /// Show a made-up cluster of N containers instead of your hosts, to try the page
@@ -211,7 +210,8 @@ impl LaunchArgs {
     /// Parses the arguments of an earlier `scope launch`. `None` if this version does not accept them.
     pub(crate) fn from_arguments(arguments: &[String]) -> Option<Self> {
         let command_line = ["scope", "launch"].into_iter().chain(arguments.iter().map(String::as_str));
-        match Cli::read(command_line).ok()?.command {
+        let command_line = Vec::from_iter(command_line.map(Into::into));
+        match parse::command(parse::without_variables(parse::program()), &command_line, |_| None).ok()? {
             CliCommand::Launch(launch) => Some(launch.with_implied_flags()),
             _ => None,
         }

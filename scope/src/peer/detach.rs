@@ -21,7 +21,6 @@ use crate::client::local_peer::block_on;
 use crate::output::stdout::{print_line, print_notice};
 use crate::peer::announcement::Announcement;
 use crate::run_file::RunFile;
-use crate::settings::SettingsFile;
 
 /// Maximum time until the peer works. systemd waits as long for a service.
 pub(super) const READY_TIMEOUT: Duration = Duration::from_secs(90);
@@ -44,7 +43,7 @@ const LOG_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const TAIL_BYTES_MAX: u64 = 16 * 1024;
 
 /// Starts a peer in the background.
-pub(crate) fn detach(launch: &LaunchArgs, file: &SettingsFile) -> Result<()> {
+pub(crate) fn detach(launch: &LaunchArgs) -> Result<()> {
     let state_dir = launch.running.create_state_dir()?;
     let stop = launch.running.command("stop");
     if let Ok(Some(run)) = RunFile::read(&state_dir) {
@@ -54,7 +53,7 @@ pub(crate) fn detach(launch: &LaunchArgs, file: &SettingsFile) -> Result<()> {
     let mut log = state_dir.append(LOG_FILE)?;
     // The log still contains the lines of earlier runs.
     let log_start = log.metadata().with_context(|| format!("cannot read {}", log_path.display()))?.len();
-    let mut child = start(&log, file)?;
+    let mut child = start(&log)?;
     let began = Instant::now();
     let mut notice = Some(format!("The peer is still starting. Its log is {}.", log_path.display()));
     loop {
@@ -84,16 +83,10 @@ pub(crate) fn detach(launch: &LaunchArgs, file: &SettingsFile) -> Result<()> {
 
 /// Runs this command again without `--detach`, in its own session, so that the peer keeps running when the terminal
 /// closes.
-fn start(log: &File, file: &SettingsFile) -> Result<Child> {
+fn start(log: &File) -> Result<Child> {
     let arguments: Vec<OsString> = std::env::args_os().skip(1).filter(|argument| argument != "--detach").collect();
     let mut command = Command::new(std::env::current_exe().context("cannot find this program")?);
     command.args(arguments).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?);
-    // The peer reads the file itself. So `scope restart` can repeat its environment without repeating the earlier settings.
-    for (name, value) in file.variables() {
-        if std::env::var(name).is_ok_and(|own| own == value) {
-            command.env_remove(name);
-        }
-    }
     // SAFETY: setsid is async-signal-safe, and the closure neither allocates memory nor takes locks.
     unsafe { command.pre_exec(|| Ok(rustix::process::setsid().map(drop)?)) };
     command.spawn().context("cannot start the peer")

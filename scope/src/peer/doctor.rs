@@ -40,7 +40,10 @@ pub(crate) fn doctor(DoctorArgs { json, launch }: DoctorArgs, file: &SettingsFil
     // The probes and the network would log what the checks print.
     log::start(launch.log_format, LevelFilter::OFF);
     let mut report = Report { json: json.is_set.then(Vec::new), ..Report::default() };
-    let mut warnings = settings::warnings(file);
+    let mut warnings = settings::check::warnings(file);
+    if let Err(error) = settings::check::errors(file) {
+        report.print([Verdict::Failed.of("settings", format!("the next start will fail: {error}"))])?;
+    }
     if let Err(error) = kept_secret::restore(&mut launch)
         && launch.running.find().is_err()
     {

@@ -15,13 +15,14 @@ use crate::output::confirm::agrees;
 use crate::output::stdout::{print_line, print_notice};
 use crate::run_file::RunFile;
 use crate::settings::{
-    self, MEMBERSHIP, NO_SECRET, Origin, STATE_DIR, Setting, SettingsFile, ShownSetting, kept_secret,
+    MEMBERSHIP, NO_SECRET, Origin, STATE_DIR, Setting, Settings, SettingsFile, ShownSetting, kept_secret,
+    other_variables,
 };
 
 /// Shows the changes, asks, and applies them.
-pub(crate) fn install(InstallArgs { mut launch, print, yes }: InstallArgs, file: SettingsFile) -> Result<()> {
+pub(crate) fn install(InstallArgs { mut launch, print, yes }: InstallArgs, settings: Settings) -> Result<()> {
     kept_secret::restore(&mut launch)?;
-    let installation = Installation::plan(launch, file)?;
+    let installation = Installation::plan(launch, settings)?;
     if print {
         print_line(format_args!("# {}", systemd::SERVICE_FILE))?;
         systemd::unit(&installation.launch)?.lines().try_for_each(print_line)?;
@@ -69,7 +70,8 @@ enum Runner {
 }
 
 impl Installation {
-    pub(super) fn plan(launch: LaunchArgs, mut file: SettingsFile) -> Result<Self> {
+    pub(super) fn plan(launch: LaunchArgs, settings: Settings) -> Result<Self> {
+        let Settings { mut file, mut given, turned_off, .. } = settings;
         let launch = launch.with_implied_flags();
         let running = launch.running.find().ok();
         let is_in_container =
@@ -81,12 +83,10 @@ impl Installation {
         } else {
             Runner::Systemd { unit: systemd::unit(&launch)? }
         };
-        let mut given = if matches!(runner, Runner::Systemd { .. }) { flags_of_unit(&file)? } else { Vec::new() };
-        given.extend(settings::given(std::env::args_os(), &file)?);
         given
             .retain(|setting| setting.origin != Origin::File && (file.is_of_system() || setting.variable != STATE_DIR));
-        for variable in settings::turned_off(&file) {
-            file.retain(|name, _| name != variable);
+        for variable in turned_off {
+            file.retain(|name| name != variable);
         }
         for setting in &given {
             file.set(&setting.variable, &setting.value());
@@ -197,7 +197,7 @@ impl Installation {
         }
         // `--no-secret` applies to one start only.
         if self.file.get(NO_SECRET).is_some() {
-            self.file.retain(|name, _| name != NO_SECRET);
+            self.file.retain(|name| name != NO_SECRET);
             self.file.write()?;
         }
         let how = match self.runner {
@@ -244,14 +244,15 @@ impl Installation {
             Runner::Background => "--detach",
         };
         let mut launch = Command::new(std::env::current_exe().context("cannot find this program")?);
-        launch.args(["launch", flag]).stdin(Stdio::null());
+        launch.args(["launch", flag]).envs(std::env::vars_os()).stdin(Stdio::null());
         if !self.file.is_of_system() {
             launch.arg("--state-dir").arg(self.launch.running.state_dir()?);
         }
-        // The environment of this process still has the earlier settings.
+        // The variables of this process would override the file.
         for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("SCOPE_")) {
             launch.env_remove(name);
         }
+        other_variables::remove_from(&mut launch);
         let output = launch.output().context("cannot start the peer")?;
         ensure!(
             output.status.success(),
@@ -260,13 +261,4 @@ impl Installation {
         );
         Ok(())
     }
-}
-
-/// The settings in the command of the installed service. The new service has none.
-fn flags_of_unit(file: &SettingsFile) -> Result<Vec<Setting>> {
-    let command_line =
-        systemd::installed_unit().and_then(|unit| systemd::command_line(&unit)).filter(|words| words.len() > 2);
-    let Some(command_line) = command_line else { return Ok(Vec::new()) };
-    settings::given(command_line, file)
-        .with_context(|| format!("cannot take over the flags in {}", systemd::SERVICE_FILE))
 }

@@ -28,7 +28,7 @@ use crate::peer::{detach, host_names, systemd};
 use crate::process::signals::stop_on_signal;
 use crate::process::{capabilities, log, memory};
 use crate::run_file::{RunFile, RunFileGuard, RunSettings};
-use crate::settings::{self, Origin, Setting, SettingsFile, ShownSetting, kept_secret};
+use crate::settings::{self, Origin, Setting, Settings, ShownSetting, kept_secret};
 
 /// Time between two attempts to write the run file.
 const RUN_FILE_RETRY: Duration = Duration::from_secs(2);
@@ -41,7 +41,7 @@ const WORKERS: usize = 2;
 const FILES_MAX: u64 = 4096;
 
 /// Runs a peer until SIGINT or SIGTERM.
-pub(crate) fn launch(mut launch: LaunchArgs, file: &SettingsFile) -> Result<()> {
+pub(crate) fn launch(mut launch: LaunchArgs, Settings { file, given, .. }: &Settings) -> Result<()> {
     let kept = kept_secret::restore(&mut launch)?;
     join_host_cgroups(&launch.proc_root);
     let dropped = capabilities::keep_only(capabilities::needed(&launch));
@@ -52,10 +52,8 @@ pub(crate) fn launch(mut launch: LaunchArgs, file: &SettingsFile) -> Result<()> 
     for warning in super::warnings(&launch, file) {
         warn!(warning, "check the settings");
     }
-    // A peer also works with a path that is not UTF-8. It then shows no settings.
-    let given = settings::given(std::env::args_os(), file).unwrap_or_default();
     let mut settings = RunSettings {
-        arguments: settings::arguments(&given),
+        arguments: settings::arguments(given),
         origins: given.iter().map(Setting::shown).collect(),
         settings_file: Some(file.path.clone()),
         public_url: launch.public_url().map(ToString::to_string),

@@ -35,7 +35,7 @@ use crate::peer::detach::READY_TIMEOUT;
 use crate::peer::launch::listen;
 use crate::run_file::RunFile;
 use crate::secret_file::shown;
-use crate::settings::{self, MEMBERSHIP, Origin, STATE_DIR, SettingsFile};
+use crate::settings::{self, MEMBERSHIP, Origin, STATE_DIR, Settings, SettingsFile};
 
 use crate::client::local_peer;
 use crate::process::capabilities::RESERVED_PORTS;
@@ -63,13 +63,13 @@ struct ContainerFlags {
 }
 
 /// Starts the container, and returns when its peer works.
-pub(crate) fn launch(launch: &LaunchArgs, file: &SettingsFile) -> Result<()> {
+pub(crate) fn launch(launch: &LaunchArgs, settings: &Settings) -> Result<()> {
     ensure!(launch.http_addr.port() != 0, "a container needs a fixed port: choose one with --http-addr");
     let socket = RuntimeSocket::find(launch.docker_host.as_deref())?;
     let daemon = ContainerDaemon::at(&socket.path)?;
     let image = PeerImage::of_this_program()?;
     let state_dir = std::path::absolute(launch.running.state_dir_of_root())?;
-    let mut flags = flags(launch, file)?;
+    let mut flags = flags(launch, settings)?;
     let secret_file = secret_file(image.name());
     let secret = secret_text(launch);
     if let Some((file_flag, _)) = secret {
@@ -149,11 +149,11 @@ fn secret_text(launch: &LaunchArgs) -> Option<(&'static str, &str)> {
 }
 
 /// The flags for the peer in the container. It reads the settings file itself.
-fn flags(launch: &LaunchArgs, file: &SettingsFile) -> Result<ContainerFlags> {
-    if let Some(variable) = settings::turned_off(file).first() {
+fn flags(launch: &LaunchArgs, Settings { file, given, turned_off, .. }: &Settings) -> Result<ContainerFlags> {
+    if let Some(variable) = turned_off.first() {
         bail!("the container reads {}: remove {variable} there", file.path.display());
     }
-    let mut given = settings::given(std::env::args_os(), file)?;
+    let mut given = given.clone();
     given.retain(|setting| !CONVERTED.contains(&setting.variable.as_str()) && !setting.value().is_empty());
     let own = || given.iter().filter(|setting| setting.origin != Origin::File);
     if let Some(secret) = own().find(|setting| setting.is_secret() && !MEMBERSHIP.contains(&setting.variable.as_str()))

@@ -12,13 +12,14 @@ use super::{detach, peer_container, stop, systemd};
 use crate::args::RunningPeerArgs;
 use crate::client::local_peer::block_on;
 use crate::output::stdout::print_line;
-use crate::settings::SettingsFile;
+use crate::settings::{SettingsFile, check, other_variables};
 
 /// This command checks the flags and the settings of a peer, and changes nothing.
 const CHECK: [&str; 3] = ["install", "--print", "--detach"];
 
 /// Returns when the peer works again.
 pub(crate) fn restart(running: &RunningPeerArgs, file: &SettingsFile) -> Result<()> {
+    check::errors(file).context("nothing was restarted")?;
     let run = running.find();
     let has_service = file.is_of_system() && systemd::is_booted();
     if has_service && (systemd::is_active() || run.is_err() && systemd::is_enabled()) {
@@ -77,6 +78,7 @@ fn command_like(process: &Path, first_words: &[&str]) -> Result<Command> {
         let mut parts = variable.splitn(2, |byte| *byte == b'=').map(OsStr::from_bytes);
         command.envs(parts.next().zip(parts.next()));
     }
+    other_variables::remove_from(&mut command);
     let directory = fs::read_link(process.join("cwd"))?;
     if directory.is_dir() {
         command.current_dir(directory);

@@ -21,7 +21,7 @@ use crate::client::local_peer::{self, block_on};
 use crate::client::map_address::{best_url, main_address};
 use crate::output::stdout::{print_line, print_notice};
 use crate::secret_file;
-use crate::settings::{self, MEMBERSHIP, Origin, SECRET_FILE, SettingsFile, kept_secret};
+use crate::settings::{MEMBERSHIP, Origin, SECRET_FILE, Settings, kept_secret};
 
 /// The directory with the keys of the peer of the host. Other peers use their state directory.
 const SYSTEM_KEYS: &str = "/etc/scope";
@@ -33,9 +33,9 @@ const REPLACED_FILE: &str = "replaced.secret";
 const JOIN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Creates the keys of a new mesh, starts its first peer, and prints the next steps. A second call uses the same keys.
-pub(crate) fn init(mut launch: LaunchArgs, file: SettingsFile) -> Result<()> {
+pub(crate) fn init(mut launch: LaunchArgs, settings: Settings) -> Result<()> {
     kept_secret::restore(&mut launch)?;
-    let (installation, directory) = plan(launch, file)?;
+    let (installation, directory) = plan(launch, settings)?;
     let key_file = directory.join(OPERATOR_FILE);
     let old_key = key_file.exists().then(|| secret_file::operator_key(&key_file)).transpose();
     let key = match (old_key.with_context(|| secret_file::shown(&key_file))?, installation.launch.mesh.secret()?) {
@@ -77,14 +77,14 @@ No host needs it. On the laptop, `scope login --key {OPERATOR_FILE}` creates fur
 }
 
 /// Reads the secret of a mesh, starts the peer, and waits until it is connected.
-pub(crate) fn join(mut launch: LaunchArgs, file: SettingsFile) -> Result<()> {
-    let given = settings::given(std::env::args_os(), &file)?;
+pub(crate) fn join(mut launch: LaunchArgs, settings: Settings) -> Result<()> {
+    let given = &settings.given;
     let is_given =
         given.iter().any(|setting| setting.origin != Origin::File && MEMBERSHIP.contains(&setting.variable.as_str()));
     let secret = if is_given { launch.mesh.secret()? } else { None };
     // The file can be a pipe, which can be read only once.
     launch.mesh.remove_secret();
-    let (installation, directory) = plan(launch, file)?;
+    let (installation, directory) = plan(launch, settings)?;
     let launch = start(installation, &directory, &secret.map_or_else(read_secret, Ok)?)?;
     let Some(first) = launch.peers.first() else {
         return print_line("No PEER was given, so this host waits for the others, and looks for them in DNS.");
@@ -107,11 +107,14 @@ pub(crate) fn join(mut launch: LaunchArgs, file: SettingsFile) -> Result<()> {
 }
 
 /// Returns a checked installation, and the directory for the keys.
-fn plan(launch: LaunchArgs, file: SettingsFile) -> Result<(Installation, PathBuf)> {
+fn plan(launch: LaunchArgs, settings: Settings) -> Result<(Installation, PathBuf)> {
     ensure!(launch.page().is_some(), "a host of a hosted service has no secret: use `scope install`");
-    let directory =
-        if file.is_of_system() { SYSTEM_KEYS.into() } else { std::path::absolute(launch.running.state_dir()?)? };
-    let installation = Installation::plan(launch, file)?;
+    let directory = if settings.file.is_of_system() {
+        SYSTEM_KEYS.into()
+    } else {
+        std::path::absolute(launch.running.state_dir()?)?
+    };
+    let installation = Installation::plan(launch, settings)?;
     installation.check()?;
     Ok((installation, directory))
 }

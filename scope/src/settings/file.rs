@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::{fmt, fs};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow, bail};
 use node::state_dir::StateDir;
 
-use super::{MEMBERSHIP, SYSTEM_FILE};
+use super::{MEMBERSHIP, PREFIX, SYSTEM_FILE};
+use crate::secret_file;
 
 /// Name of the file in a state directory.
 const NAME: &str = "settings";
@@ -27,14 +29,23 @@ pub(crate) struct SettingsFile {
 #[derive(Clone)]
 struct Entry {
     text: String,
-    /// The name and the value. `None` for comments and invalid lines.
-    variable: Option<(String, String)>,
+    /// The number of its first line when the file was read, from 1. A new entry has 0.
+    line: usize,
+    /// The name and the value, or why the text cannot be understood. `None` for a comment.
+    assignment: Option<Result<(String, String), &'static str>>,
+}
+
+impl Entry {
+    fn variable(&self) -> Option<(&str, &str)> {
+        let (name, value) = self.assignment.as_ref()?.as_ref().ok()?;
+        Some((name, value))
+    }
 }
 
 impl SettingsFile {
     pub(crate) fn read(path: PathBuf) -> Result<Self> {
         let text = match fs::read(&path) {
-            Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
+            Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => Vec::new(),
             Err(error) if error.kind() == ErrorKind::PermissionDenied => {
                 bail!("no permission to read {}: use `sudo scope`", path.display())
             }
@@ -46,7 +57,7 @@ impl SettingsFile {
     pub(super) fn in_state_dir(state_dir: &Path) -> Result<Self> {
         let path = std::path::absolute(state_dir.join(NAME))?;
         // If other users can change the directory, the peer refuses it with the reason.
-        let is_usable = StateDir::open(state_dir).is_ok() && path.exists();
+        let is_usable = StateDir::open(state_dir).is_ok() && path.symlink_metadata().is_ok();
         if is_usable { Self::read(path) } else { Ok(Self { path, entries: Vec::new() }) }
     }
 
@@ -57,34 +68,45 @@ impl SettingsFile {
 
     /// If a name occurs twice, the last value counts.
     pub(crate) fn variables(&self) -> BTreeMap<&str, &str> {
-        self.entries
-            .iter()
-            .flat_map(|entry| &entry.variable)
-            .map(|(name, value)| (name.as_str(), value.as_str()))
-            .collect()
+        self.entries.iter().filter_map(Entry::variable).collect()
     }
 
     pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.variables().get(name).copied()
     }
 
-    /// Number of lines that are neither a variable nor a comment.
-    pub(super) fn invalid_lines(&self) -> usize {
-        self.entries.iter().filter(|entry| entry.variable.is_none() && !is_comment(&entry.text)).count()
+    /// All entries except the comments: `PATH:LINE`, and the name with the value. An error does not quote the line, which can be secret.
+    pub(super) fn assignments(&self) -> impl Iterator<Item = (String, Result<(&str, &str)>)> {
+        self.entries.iter().filter_map(|entry| {
+            let assignment = match entry.assignment.as_ref()? {
+                Ok((name, value)) => Ok((name.as_str(), value.as_str())),
+                Err(reason) => Err(anyhow!(*reason)),
+            };
+            Some((format!("{}:{}", self.path.display(), entry.line), assignment))
+        })
     }
 
-    /// Keeps only the variables for whose name and value `keep` is true.
-    pub(crate) fn retain(&mut self, keep: impl Fn(&str, &str) -> bool) {
-        self.entries.retain(|entry| entry.variable.as_ref().is_none_or(|(name, value)| keep(name, value)));
+    /// `PATH:LINE` of the value that counts.
+    pub(super) fn place_of(&self, name: &str) -> String {
+        let own = self.assignments().filter(|(_, assignment)| assignment.as_ref().is_ok_and(|(own, _)| *own == name));
+        own.last().map_or_else(|| self.path.display().to_string(), |(place, _)| place)
+    }
+
+    pub(super) fn is_readable_by_others(&self) -> bool {
+        self.path.metadata().is_ok_and(|file| secret_file::is_readable_by_others(file.mode()))
+    }
+
+    /// Keeps only the variables for whose name `keep` is true.
+    pub(crate) fn retain(&mut self, keep: impl Fn(&str) -> bool) {
+        self.entries.retain(|entry| entry.variable().is_none_or(|(name, _)| keep(name)));
     }
 
     pub(crate) fn set(&mut self, name: &str, value: &str) {
         let is_replaced = |other: &str| other == name || (MEMBERSHIP.contains(&name) && MEMBERSHIP.contains(&other));
-        let place =
-            self.entries.iter().position(|entry| entry.variable.as_ref().is_some_and(|(other, _)| is_replaced(other)));
-        self.retain(|other, _| !is_replaced(other));
-        let entry =
-            Entry { text: format!("{name}={}", quoted(value)), variable: Some((name.to_owned(), value.to_owned())) };
+        let place = self.entries.iter().position(|entry| entry.variable().is_some_and(|(other, _)| is_replaced(other)));
+        self.retain(|other| !is_replaced(other));
+        let assignment = Some(Ok((name.to_owned(), value.to_owned())));
+        let entry = Entry { text: format!("{name}={}", quoted(value)), line: 0, assignment };
         self.entries.insert(place.unwrap_or(self.entries.len()), entry);
     }
 
@@ -108,37 +130,54 @@ fn is_comment(line: &str) -> bool {
     line.trim().is_empty() || line.trim().starts_with(['#', ';'])
 }
 
-fn parse(mut text: &str) -> Vec<Entry> {
+fn parse(text: &str) -> Vec<Entry> {
+    // Some editors add a byte order mark. For systemd, a carriage return ends a line too.
+    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+    let mut text = text.as_str();
     let mut entries = Vec::new();
+    let mut line = 1;
     while !text.is_empty() {
-        let (variable, rest) = match assignment(text) {
-            Some((name, value, rest)) => (Some((name.to_owned(), value)), rest),
-            None => (None, text.split_once('\n').unwrap_or_default().1),
+        let (first_line, other_lines) = text.split_once('\n').unwrap_or((text, ""));
+        let (assignment, rest) = match (!is_comment(first_line)).then(|| assignment(text)) {
+            Some(Ok((name, value, rest))) => (Some(Ok((name.to_owned(), value))), rest),
+            Some(Err(reason)) => (Some(Err(reason)), other_lines),
+            None => (None, other_lines),
         };
         let own = &text[..text.len() - rest.len()];
-        entries.push(Entry { text: own.trim_end_matches('\n').to_owned(), variable });
+        entries.push(Entry { text: own.strip_suffix('\n').unwrap_or(own).to_owned(), line, assignment });
+        line += own.matches('\n').count();
         text = rest;
     }
     entries
 }
 
 /// The name and the value at the beginning of a text, and the text after them.
-fn assignment(text: &str) -> Option<(&str, String, &str)> {
-    let (name, rest) = text.split_once('=')?;
+///
+/// systemd would take a comment or a further setting as a part of the value. Nobody means this, so both are errors.
+fn assignment(text: &str) -> Result<(&str, String, &str), &'static str> {
+    let (name, rest) = text.split_once('=').unwrap_or_default();
     let name = name.trim_matches([' ', '\t']).trim_start_matches("export ");
     if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {
-        return None;
+        return Err("write NAME=VALUE, or begin a comment with #");
     }
-    let rest = rest.trim_start_matches([' ', '\t']);
-    let mut letters = rest.chars();
-    let mut quote = if rest.starts_with(['"', '\'']) { letters.next() } else { None };
+    let trimmed = rest.trim_start_matches([' ', '\t']);
+    let mut letters = trimmed.chars();
+    let mut quote = if trimmed.starts_with(['"', '\'']) { letters.next() } else { None };
     let mut value = String::new();
     loop {
+        let follows_space = rest[..rest.len() - letters.as_str().len()].ends_with(char::is_whitespace);
+        if begins_with_setting(letters.as_str()) {
+            return Err("the value runs into another setting: check its quotes, and give each setting its own line");
+        }
         match (letters.next(), quote) {
-            (None, Some(_)) => return None,
+            (None, Some(_)) => return Err("the closing quote is missing"),
             (None | Some('\n'), None) => break,
             (letter, _) if letter == quote => quote = None,
-            (Some('\\'), None | Some('"')) => match letters.next()? {
+            (Some('#'), None) if follows_space => {
+                return Err("move the comment to its own line, or put a value that contains # in quotes");
+            }
+            (Some('\0' | char::REPLACEMENT_CHARACTER), _) => return Err("the value is not text in UTF-8"),
+            (Some('\\'), None | Some('"')) => match letters.next().ok_or("the file ends after a backslash")? {
                 '\n' => {}
                 letter if quote.is_none() || ESCAPED.contains(&letter) => value.push(letter),
                 letter => value.extend(['\\', letter]),
@@ -146,7 +185,12 @@ fn assignment(text: &str) -> Option<(&str, String, &str)> {
             (Some(letter), _) => value.push(letter),
         }
     }
-    (!value.contains('\0')).then(|| (name, value.trim_end().to_owned(), letters.as_str()))
+    Ok((name, value.trim_end().to_owned(), letters.as_str()))
+}
+
+fn begins_with_setting(text: &str) -> bool {
+    let after_name = text.trim_start_matches(|letter: char| letter.is_ascii_uppercase() || letter == '_');
+    text.starts_with(PREFIX) && after_name.trim_start_matches([' ', '\t']).starts_with('=')
 }
 
 /// A value that means the same to systemd and to a shell.
@@ -176,6 +220,7 @@ mod tests {
             ("A=a#b$c'd", Some("a#b$c'd")),
             ("A='a\\b\nc'", Some("a\\b\nc")),
             (r#"A="a\"\$\n""#, Some(r#"a"$\n"#)),
+            ("\u{feff}A='a #b'", Some("a #b")),
             ("A=a,\\\nb", Some("a,b")),
             ("B=\"open\nA=1", Some("1")),
             ("# A=1\n; A=2\nA\n=3", None),

@@ -29,7 +29,7 @@ pub(crate) fn restore(launch: &mut LaunchArgs) -> Result<Option<PathBuf>> {
     let Ok(Some(state_dir)) = StateDir::open(&launch.running.state_dir()?) else { return Ok(None) };
     let last_run = RunFile::last(&state_dir);
     let kept = Some(state_dir.path_of(FILE)).filter(|file| !matches!(file.try_exists(), Ok(false)));
-    // Version 0.2.0 has kept no copy, and neither does a peer on a full disk.
+    // A peer on a full disk has kept no copy.
     let named = || last_run.as_ref()?.settings.arguments.iter().find_map(|word| word.strip_prefix("--secret-file="));
     let Some(file) = kept.or_else(|| named().map(PathBuf::from)) else {
         ensure!(

@@ -128,11 +128,11 @@ fn ps_and_top_begin_with_the_largest_value() {
 fn a_restart_keeps_flags_and_variables_and_reads_the_settings_again() {
     let peer = DetachedPeer(tempfile::tempdir().expect("a directory"));
     let write_settings = |text: &str| fs::write(peer.state_dir().join("settings"), text).expect("a new file");
-    write_settings("SCOPE_HOSTNAME=first\nSCOPE_NO_NAMES=1\n");
+    write_settings("SCOPE_HOSTNAME=first\nSCOPE_NO_NAMES=1\nSCOPE_LOG=off\n");
     peer.launch(&["--no-probe", "--local"]);
     let restart = || run(&mut scope("restart", peer.state_dir()));
 
-    for mistake in ["SCOPE_CONTROLS=typo\n", "SCOPE_NOTIFY_FILE=/missing\n"] {
+    for mistake in ["SCOPE_CONTROLS=typo\n", "SCOPE_VIEW_WITHOUT_LOGIN=0  # note\n", "SCOPE_NOTIFY_FILE=/missing\n"] {
         write_settings(mistake);
         let refusal = said(&restart());
         assert!(refusal.contains("nothing was restarted"), "{mistake}: {refusal}");
@@ -143,6 +143,8 @@ fn a_restart_keeps_flags_and_variables_and_reads_the_settings_again() {
     let settings = peer.json(&["status"])["settings"].to_string();
     let has = ["SCOPE_LOCAL", "SCOPE_NO_LIMITS", "second", "SCOPE_NO_NAMES"].map(|part| settings.contains(part));
     assert_eq!(has, [true, true, true, false], "{settings}");
+    let log = fs::read_to_string(peer.state_dir().join("scope.log")).expect("the log of a detached peer");
+    assert_eq!(log.matches("INFO serving").count(), 1, "only the second start has a log: {log}");
 }
 
 #[test]

@@ -19,6 +19,7 @@ mod peer_container;
 mod release;
 mod service;
 mod service_host;
+mod settings;
 mod standard_error;
 mod state_dir;
 mod tenant;

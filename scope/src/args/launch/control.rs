@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use access::Role;
 use anyhow::{Context, Result};
 use clap::Args;
-use clap::builder::FalseyValueParser;
 use node::{ControlConfig, PemCertificate};
 
 use crate::args::role::role;
@@ -24,13 +23,13 @@ pub(crate) struct ControlArgs {
     ///
     /// Without this flag, the logs and controls of all units need the role `host`. Those of scope, sshd and the container runtime
     /// always do.
-    #[arg(long, env = "SCOPE_CONTROL_UNITS", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_CONTROL_UNITS")]
     pub(crate) control_units: bool,
 
     /// Show the map to everyone who can reach the web page
     ///
     /// With a secret, people need a token to see the map. Without a secret, they need one if their address is public.
-    #[arg(long, env = "SCOPE_VIEW_WITHOUT_LOGIN", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_VIEW_WITHOUT_LOGIN")]
     pub(crate) view_without_login: bool,
 
     /// Certificate for the web page, with its chain, in PEM format [default: the peer creates one]

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
-use clap::builder::FalseyValueParser;
 use ipnet::IpNet;
 use node::Strangers;
 use node::discovery::dns::{self, MeshName};
@@ -56,7 +55,7 @@ pub(crate) struct MeshArgs {
     /// Forget the secret of this host, and show its map to the network again
     ///
     /// Without this flag, a peer keeps the secret of its last start.
-    #[arg(long, env = "SCOPE_NO_SECRET", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_NO_SECRET")]
     pub(crate) no_secret: bool,
 
     /// DNS name that leads to the peers
@@ -75,7 +74,7 @@ pub(crate) struct MeshArgs {
     pub(super) dns_update_key_file: Option<PathBuf>,
 
     /// Do not search for peers in DNS, and do not register this peer there
-    #[arg(long, env = "SCOPE_NO_DNS", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_NO_DNS")]
     no_dns: bool,
 }
 

@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
-use clap::builder::FalseyValueParser;
 use clap::{Args, Subcommand};
 use node::notify::NotifyTarget;
 use outbound::Webhook;
@@ -31,7 +30,7 @@ pub(crate) struct NotifyArgs {
     pub(crate) notify_file: Option<PathBuf>,
 
     /// Also send messages about warnings
-    #[arg(long, env = "SCOPE_NOTIFY_WARNINGS", value_parser = FalseyValueParser::new())]
+    #[arg(long, env = "SCOPE_NOTIFY_WARNINGS")]
     pub(crate) notify_warnings: bool,
 
     /// Call this URL every 50 seconds, so that a monitor such as Healthchecks or Uptime Kuma notices if this host dies
