@@ -1,18 +1,13 @@
 //! Selects the lines of a search.
 
-use regex::{Regex, RegexBuilder};
+use regex::Regex;
 
+use crate::search_pattern::{BadPattern, compile};
 use crate::{Level, Line, without_escapes};
 
-/// Maximum size of a compiled pattern. The time of a search is at most proportional to it.
-const COMPILED_BYTES_MAX: usize = 1 << 20;
-
-/// The pattern of a search is no regular expression, or too large.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct BadPattern(String);
-
 /// The lines that somebody wants to see. The default accepts all.
+///
+/// Compiling and matching have limits, but a hostile pattern still takes too long for a thread of an async runtime.
 #[derive(Clone, Debug, Default)]
 pub struct Filter {
     pattern: Option<Regex>,
@@ -23,12 +18,9 @@ impl Filter {
     /// Accepts the lines that match a regular expression, in upper or lower case, and have at least a level.
     ///
     /// # Errors
-    /// If the pattern is not valid in the [syntax of the crate regex](https://docs.rs/regex/1/regex/#syntax), which guarantees linear time.
+    /// If the pattern is not valid in the [syntax of the crate regex](https://docs.rs/regex/1/regex/#syntax), or exceeds a limit.
     pub fn new(pattern: Option<&str>, level: Option<Level>) -> Result<Self, BadPattern> {
-        let compile = |source| RegexBuilder::new(source).case_insensitive(true).size_limit(COMPILED_BYTES_MAX).build();
-        // The lines before the last one draw the position of the mistake.
-        let reason = |error: regex::Error| error.to_string().lines().last().unwrap_or_default().replace("error: ", "");
-        Ok(Self { pattern: pattern.map(compile).transpose().map_err(|error| BadPattern(reason(error)))?, level })
+        Ok(Self { pattern: pattern.map(compile).transpose()?, level })
     }
 
     /// Whether it accepts all lines.

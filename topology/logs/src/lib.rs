@@ -20,13 +20,15 @@ mod line;
 mod message;
 mod outline;
 mod record;
+mod search_pattern;
 mod template;
 
 pub use explanation::{Excerpt, QuotedMessage, explain};
-pub use filter::{BadPattern, Filter};
+pub use filter::Filter;
 pub use level::{Level, UnknownLevel};
 pub use line::{Line, LineSplitter, cleaned, without_escapes};
 pub use outline::{Outline, Outliner, Part};
+pub use search_pattern::BadPattern;
 
 /// Compiles one of our own patterns. They need only ASCII, which is much faster at word boundaries.
 fn pattern(source: &str) -> regex::bytes::Regex {
