@@ -14,7 +14,6 @@
 
 mod error;
 mod export;
-mod fair_queue;
 mod map;
 mod marks;
 mod overview;
@@ -41,12 +40,12 @@ use crate::auth::Auth;
 use crate::http::client::Client;
 use crate::http::error::{ApiError, bad_parameter};
 use crate::http::fair_limit::FairLimit;
+use crate::http::fair_queue::FairQueue;
 use crate::http::time_parameter::optional_time;
 use crate::map::problem_log::ProblemLog;
 use crate::server::Server;
 use crate::server::metrics::HttpMetrics;
 use export::Exports;
-use fair_queue::FairQueue;
 use replays::Replays;
 
 /// Maximum number of requests that work with the recording at the same time. This is half of the requests that may render, so requests
@@ -124,7 +123,7 @@ impl Past {
         query: impl FnOnce(&Recording) -> R + Send + 'static,
     ) -> Result<R, PastError> {
         let recording = self.recording.clone();
-        self.queue.run(client, move || query(&recording)).await
+        Ok(self.queue.run(client, move || query(&recording)).await?)
     }
 }
 

@@ -14,9 +14,9 @@ use tokio::time::Instant;
 use topology::{Cluster, Timestamp};
 
 use super::PastError;
-use super::fair_queue::QueuePermit;
 use super::map::MapStreams;
 use crate::http::client::Client;
+use crate::http::fair_queue::QueuePermit;
 use crate::server::metrics::HttpMetrics;
 use crate::views::cache::ViewCache;
 use crate::views::live::StatePosition;
@@ -213,7 +213,7 @@ mod tests {
 
     use super::*;
     use crate::PeerAbout;
-    use crate::past::FairQueue;
+    use crate::http::fair_queue::FairQueue;
 
     fn client(name: char) -> Client {
         Client::at([10, 0, 0, name as u8].into())

@@ -6,14 +6,13 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore};
-use tokio::task::spawn_blocking;
+use tokio::task::{JoinError, spawn_blocking};
 
-use super::PastError;
 use crate::http::client::Client;
 
 /// The queues of all clients. The limits on connections and responses also limit their length.
 #[derive(Debug)]
-pub(super) struct FairQueue {
+pub(crate) struct FairQueue {
     workers: Arc<Semaphore>,
     /// The queue of each client that works or waits.
     queues: Mutex<HashMap<Client, Weak<AsyncMutex<()>>>>,
@@ -21,34 +20,34 @@ pub(super) struct FairQueue {
 
 /// The right to work. Dropping it lets the next request work.
 #[derive(Debug)]
-pub(super) struct QueuePermit {
-    pub(super) client: Client,
+pub(crate) struct QueuePermit {
+    pub(crate) client: Client,
     _worker: OwnedSemaphorePermit,
     _first_of_client: OwnedMutexGuard<()>,
 }
 
 impl FairQueue {
     /// At most `workers_max` clients work at the same time.
-    pub(super) fn new(workers_max: usize) -> Self {
+    pub(crate) fn new(workers_max: usize) -> Self {
         Self { workers: Arc::new(Semaphore::new(workers_max)), queues: Mutex::default() }
     }
 
     /// Waits for the turn of the client, and runs `work` on a thread for blocking work. If the caller stops waiting for the result, the
     /// turn still lasts until the work has ended.
-    pub(super) async fn run<R: Send + 'static>(
+    pub(crate) async fn run<R: Send + 'static>(
         &self,
         client: Client,
         work: impl FnOnce() -> R + Send + 'static,
-    ) -> Result<R, PastError> {
+    ) -> Result<R, JoinError> {
         let permit = self.wait(client).await;
         let result = spawn_blocking(move || {
             let _permit = permit;
             work()
         });
-        Ok(result.await?)
+        result.await
     }
 
-    pub(super) async fn wait(&self, client: Client) -> QueuePermit {
+    pub(crate) async fn wait(&self, client: Client) -> QueuePermit {
         let first_of_client = self.queue_of(client).lock_owned().await;
         let worker = self.workers.clone().acquire_owned().await.expect("the semaphore is never closed");
         QueuePermit { client, _worker: worker, _first_of_client: first_of_client }
