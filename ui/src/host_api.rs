@@ -42,6 +42,7 @@ use crate::auth::{Auth, Caller};
 use crate::control::{ContainerChange, ControlError, HostAccess, HostControls, Signal, is_host_workload};
 use crate::http::error::{ApiError, RequestError, bad_parameter, quoted};
 use crate::http::fair_limit::FairLimit;
+use crate::http::fair_queue::FairQueue;
 use crate::http::params::{Params, flag, path_parameters};
 use crate::http::shared_params::WithSignal;
 use crate::server::{MapHosts, Server};
@@ -75,6 +76,8 @@ pub(crate) struct HostApi {
     host: Arc<dyn HostControls>,
     /// Logs that clients are reading.
     logs: FairLimit,
+    /// Compiles patterns and selects lines.
+    log_searches: Arc<FairQueue>,
     container_states: ContainerStates,
     /// Changes of containers that have not ended.
     changes: Arc<RunningChanges>,
@@ -89,6 +92,7 @@ impl HostApi {
             rpc: rpc.clone(),
             host,
             logs: FairLimit::new(logs::LOGS_MAX),
+            log_searches: Arc::new(FairQueue::new(log_search::WORKERS_MAX)),
             container_states: ContainerStates::default(),
             changes: Arc::default(),
             terminals: TerminalPermits::default(),

@@ -5,6 +5,7 @@ use std::io;
 use std::str::FromStr;
 use std::sync::Arc;
 
+use api::ErrorCode;
 use api::control::MULTIPLEXED;
 use axum::Json;
 use axum::body::{Body, Bytes};
@@ -15,7 +16,7 @@ use axum::response::{IntoResponse, Response};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use jiff::Timestamp;
-use logs::{Filter, Line, QuotedMessage};
+use logs::{Filter, Level, Line, QuotedMessage};
 use tokio_tungstenite::tungstenite::handshake::server::create_response;
 use tracing::debug;
 
@@ -32,7 +33,8 @@ use crate::host_api::HostApi;
 use crate::host_api::error::HostApiError;
 use crate::host_api::terminal::IDLE_MAX;
 use crate::http::PLAIN_TEXT;
-use crate::http::error::{ApiError, bad_parameter};
+use crate::http::client::Client;
+use crate::http::error::{ApiError, bad_parameter, quoted};
 use crate::http::params::{Params, flag, path_parameters};
 use crate::http::source::RequestConnection;
 use crate::server::clock::token_time;
@@ -62,7 +64,8 @@ pub(super) enum LogFormat {
 struct LogQuery {
     options: LogOptions,
     until: Option<Timestamp>,
-    filter: Filter,
+    pattern: Option<String>,
+    level: Option<Level>,
     format: LogFormat,
 }
 
@@ -105,7 +108,7 @@ pub(crate) async fn logs(
     let action = AuditedAction::new(&api.auth, &caller, "logs", &id)?;
     let output = async {
         api.check_unit(&id, caller.host_access(&api.auth)).await?;
-        query.read(&*api.host, &id).await
+        query.read(&api, caller.client, &id).await
     };
     let output = action.record(output.await)?;
     // People may read slowly, for example with a pager.
@@ -158,40 +161,47 @@ impl LogQuery {
             tail: parsed(query, "tail", "it is a number of lines")?,
             timestamps: flag(query, "timestamps"),
         };
-        let pattern = query.0.get("grep").map(String::as_str);
+        let pattern = query.0.get("grep").cloned();
         let level = parsed(query, "level", "it is debug, info, warning, error or fatal")?;
-        let bad_pattern = |_| {
-            let expected =
-                "it is a regular expression without look-around; a backslash makes a special character literal";
-            bad_parameter("grep", pattern.unwrap_or_default(), expected)
-        };
         let format = match (flag(query, "outline"), is_multiplexed) {
             (true, _) => LogFormat::Outlined,
             (false, true) => LogFormat::Multiplexed,
             (false, false) => LogFormat::Text,
         };
-        Ok(Self { options, until, filter: Filter::new(pattern, level).map_err(bad_pattern)?, format })
+        Ok(Self { options, until, pattern, level, format })
     }
 
     /// The body of the response. Unless the query needs the lines, it has the bytes that the container has written.
     async fn read(
         self,
-        host: &dyn HostControls,
+        api: &HostApi,
+        client: Client,
         id: &str,
-    ) -> Result<BoxStream<'static, io::Result<Bytes>>, ControlError> {
-        let Self { options, until, filter, format } = self;
+    ) -> Result<BoxStream<'static, io::Result<Bytes>>, ApiError> {
+        let Self { options, until, pattern, level, format } = self;
+        let host = &*api.host;
+        let filter = if pattern.is_some() {
+            let compiled = api.log_searches.run(client, move || filter_of(pattern.as_deref(), level)).await;
+            compiled.map_err(|error| ApiError::new(ErrorCode::Failed, &error))??
+        } else {
+            filter_of(None, level)?
+        };
         if until.is_none() && filter.is_empty() && format != LogFormat::Outlined {
             let encoded = move |piece: Output| if format == LogFormat::Text { piece.bytes } else { frame(&piece) };
             return Ok(host.logs(id, options).await?.map_ok(encoded).boxed());
         }
-        let mut search = LogSearch::new(filter, format, options.timestamps);
-        let batches = lines(host, id, options, until).await?.map(Some).chain(stream::iter([None]));
-        let body = batches.map(move |lines| match lines {
-            Some(lines) => lines.map(|lines| search.select(&lines)),
-            None => Ok(search.progress()),
-        });
-        Ok(body.try_filter(|bytes| ready(!bytes.is_empty())).boxed())
+        let search = LogSearch::new(filter, format, options.timestamps);
+        let lines = lines(host, id, options, until).await?;
+        Ok(search.body(lines, api.log_searches.clone(), client))
     }
+}
+
+fn filter_of(pattern: Option<&str>, level: Option<Level>) -> Result<Filter, ApiError> {
+    Filter::new(pattern, level).map_err(|reason| {
+        let value = quoted(pattern.unwrap_or_default());
+        let message = format!("grep={value:?} is not valid: {reason}; a backslash makes a special character literal");
+        ApiError::new(ErrorCode::BadParameter, &message)
+    })
 }
 
 /// The lines in the period of a query.

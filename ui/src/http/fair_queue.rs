@@ -79,4 +79,15 @@ mod tests {
         let next: Vec<QueuePermit> = waiting.iter_mut().filter_map(FutureExt::now_or_never).collect();
         assert_eq!(next.iter().map(|permit| permit.client).collect::<Vec<_>>(), [other]);
     }
+
+    #[tokio::test]
+    async fn work_keeps_its_permit_after_the_client_has_left() {
+        let queue = FairQueue::new(1);
+        let [gone, other] = [1, 2].map(|last| Client::at([10, 0, 0, last].into()));
+        let (finish, finished) = std::sync::mpsc::channel::<()>();
+        assert!(queue.run(gone, move || finished.recv()).now_or_never().is_none());
+        assert!(queue.wait(other).now_or_never().is_none());
+        drop(finish);
+        assert_eq!(queue.wait(other).await.client, other);
+    }
 }
