@@ -61,12 +61,15 @@ pub(crate) struct PastApi {
     problems: Arc<ProblemLog>,
     /// `None` if there is no recording.
     past: Option<Arc<Past>>,
+    /// Reads the state of the table of relations if there is no recording.
+    table_queue: FairQueue,
 }
 
 impl PastApi {
     pub(crate) fn new(auth: &Arc<Auth>, rpc: &Arc<Rpc>, history: History, problems: Arc<ProblemLog>) -> Self {
         let past = Past::new(&history, auth.server.metrics.clone()).map(Arc::new);
-        Self { server: auth.server.clone(), auth: auth.clone(), rpc: rpc.clone(), history, problems, past }
+        let table_queue = FairQueue::new(1);
+        Self { server: auth.server.clone(), auth: auth.clone(), rpc: rpc.clone(), history, problems, past, table_queue }
     }
 
     /// The recording, or the error for requests that need one.

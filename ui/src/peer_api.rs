@@ -82,7 +82,7 @@ async fn assignment(State(api): State<Arc<PeerApi>>, query: Params, request: Req
 /// For peers: the Internet addresses that a host publishes only as aggregates.
 #[utoipa::path(get, path = "/api/hosts/{host}/summed-addresses", responses((status = 200, body = Object)))]
 async fn aggregated_addresses(State(api): State<Arc<PeerApi>>) -> SharedJson {
-    SharedJson::new(&*api.aggregated_addresses.own())
+    api.server.renders.run(|| SharedJson::new(&*api.aggregated_addresses.own())).await
 }
 
 /// The id of this host, if the request comes from another peer. All members of the mesh may see the map, so they need no token. For

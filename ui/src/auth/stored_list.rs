@@ -11,6 +11,8 @@ use rustix::fs::OFlags;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::server::render_limiter::blocking;
+
 /// The file, and whether the last write has failed. A writer holds the lock. The default stores nothing.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StoredList(Option<Arc<Mutex<(PathBuf, bool)>>>);
@@ -32,6 +34,10 @@ impl StoredList {
     /// Writes a new file and then replaces the old one, so that a crash or a power failure leaves a complete list. Calls `list` after it
     /// has taken the lock, so that the last writer writes the newest list.
     pub(crate) fn write<T: Serialize>(&self, list: impl FnOnce() -> Vec<T>) -> io::Result<()> {
+        blocking(|| self.replace_file(list))
+    }
+
+    fn replace_file<T: Serialize>(&self, list: impl FnOnce() -> Vec<T>) -> io::Result<()> {
         let Some(file) = &self.0 else { return Ok(()) };
         let (file, is_behind) = &mut *file.lock();
         *is_behind = true;
@@ -52,6 +58,6 @@ impl StoredList {
 
     /// Whether the last write has failed. Waits for a write in progress.
     pub(crate) fn is_behind(&self) -> bool {
-        self.0.as_ref().is_some_and(|file| file.lock().1)
+        self.0.as_ref().is_some_and(|file| blocking(|| file.lock().1))
     }
 }

@@ -35,8 +35,8 @@ pub(crate) async fn probes(shown: Shown, Params(query): Params) -> Response {
             sources: sources(entry).chain(cluster.rejected_service_rules(peer).map(rejected_rules)).collect(),
         }
     };
-    let probes: Vec<_> = cluster.hosts().map(probe).collect();
-    SharedJson::new(&probes).into_response()
+    let render = || SharedJson::new(&cluster.hosts().map(probe).collect::<Vec<_>>());
+    shown.server().renders.run(render).await.into_response()
 }
 
 fn sources(entry: &HostEntry) -> impl Iterator<Item = ProbeSource> {

@@ -13,6 +13,7 @@ use serde::de::DeserializeOwned;
 use topology::describe::names::{NameMatch, NamedContainer};
 
 use crate::http::source::RequestConnection;
+use crate::server::render_limiter::blocking;
 
 /// Maximum size of a document of this peer. About 10,000 containers fit.
 const DOCUMENT_BYTES_MAX: usize = 16 << 20;
@@ -76,7 +77,8 @@ impl ApiClient {
         parameters: &[(&str, Option<&str>)],
     ) -> Result<T, ToolError> {
         let bytes_max = if path.starts_with("/api/hosts/") { FOREIGN_BYTES_MAX } else { DOCUMENT_BYTES_MAX };
-        Ok(serde_json::from_slice(&to_bytes(self.open(path, parameters).await?, bytes_max).await?)?)
+        let document = to_bytes(self.open(path, parameters).await?, bytes_max).await?;
+        Ok(blocking(|| serde_json::from_slice::<T>(&document))?)
     }
 
     /// Like [`Self::get`], for a body that the caller reads.

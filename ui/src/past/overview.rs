@@ -8,7 +8,6 @@ use axum::Json;
 use axum::extract::State;
 use history::recording::Recording;
 use history::relations::Relations;
-use tokio::task::spawn_blocking;
 use topology::Timestamp;
 
 use super::{PastError, Period};
@@ -35,7 +34,7 @@ pub(crate) async fn serve(
     let relations = api.history.relations.clone();
     if api.history.recording.is_none() {
         let relations = relations.ok_or(PastError::NotStored)?;
-        let state = spawn_blocking(move || table_state(&relations)).await.map_err(PastError::from)?;
+        let state = api.table_queue.run(client, move || table_state(&relations)).await.map_err(PastError::from)?;
         return Ok(Json(Overview { relations: Some(state), ..Overview::default() }));
     }
     let past = api.past()?;

@@ -23,8 +23,8 @@ impl RenderLimiter {
 
 /// Runs blocking work on this thread. The runtime first moves the other tasks of this worker to another thread.
 pub(crate) fn blocking<R>(work: impl FnOnce() -> R) -> R {
-    match Handle::current().runtime_flavor() {
-        RuntimeFlavor::MultiThread => block_in_place(work),
+    match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
+        Ok(RuntimeFlavor::MultiThread) => block_in_place(work),
         _ => work(),
     }
 }
