@@ -102,7 +102,7 @@ test("a change that takes long shows what the host says, until the container has
   }
 });
 
-test("an action that interrupts clients names them, also from the palette, and Enter or Escape cancels it", async () => {
+test("an action that interrupts clients names them, and Enter or Escape cancels it", async () => {
   await openAs("lifecycle");
   for (const [name, key] of [
     ["Stop", "Enter"],
@@ -110,9 +110,7 @@ test("an action that interrupts clients names them, also from the palette, and E
     ["Pause", "Enter"],
     ["Kill", "Enter"],
   ]) {
-    await action(name).waitFor();
-    await page.keyboard.press("Control+k");
-    await page.keyboard.type(`${name} web\n`);
+    await action(name).click();
     await panel("web").getByText("web? client uses it.").waitFor();
     await action("Cancel").and(page.locator(":focus")).waitFor();
     await page.keyboard.press(key);
@@ -145,24 +143,6 @@ test("dangerous actions ask first", async () => {
   await panel("web").getByText("This node no longer exists.").first().waitFor();
   assert.deepEqual(mock.controls.changes, ["kill web HUP", "remove web"]);
   ignoreErrors("status of 404");
-});
-
-test("the palette asks the same questions as the buttons, and leaves ctrl+k to a terminal", async () => {
-  await openAs("exec");
-  await action("Kill").waitFor();
-  await page.keyboard.press("Control+k");
-  await page.keyboard.type("kill web\n");
-  await panel("web").getByText("Send a signal to the main process of web?").waitFor();
-  await page.keyboard.press("Escape");
-  await action("Kill").waitFor();
-  assert.deepEqual(mock.controls.changes, []);
-
-  await page.keyboard.press("Control+k");
-  await page.keyboard.type("terminal\n");
-  const session = await terminal();
-  await page.keyboard.press("Control+k");
-  await until(() => session.typed === "\v", "the program gets ctrl+k");
-  assert.equal(await page.getByRole("dialog", { name: "Commands" }).count(), 0);
 });
 
 test("the details say why a container on another host cannot be controlled", async () => {

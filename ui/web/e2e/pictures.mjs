@@ -34,13 +34,6 @@ const PICTURES = [
   },
   { name: "phone", containers: 10, texts: ["postgres"], viewport: PHONE },
   { name: "phone-resources", containers: 20, hash: "?view=resources", viewport: PHONE },
-  {
-    name: "palette",
-    containers: 20,
-    texts: ["search"],
-    colorScheme: "dark",
-    act: (page) => page.keyboard.press("Control+k"),
-  },
 ];
 
 for (const { name, containers, hash = "", texts = [], act, ...options } of PICTURES) {

@@ -104,7 +104,7 @@
 
 <div class="page">
   {#if screen === ""}
-    <TopBar {context} onopen={(dialog) => keyboard.open(dialog)} />
+    <TopBar {context} onhelp={() => keyboard.openHelp()} />
     {#if account.isShutOut}<ShutOut {account} />{/if}
   {/if}
   {#if !account.isShutOut}

@@ -1,13 +1,13 @@
-<!-- Runs the commands of keys, and shows the palette and the help. -->
+<!-- Runs the commands of keys, and shows the help. -->
 <script lang="ts">
   import { onMount } from "svelte";
   import { Preference } from "../preference.svelte";
   import Outdated from "../kit/Outdated.svelte";
+  import { viewStrings } from "../views/strings";
   import { allCommands } from "./all";
   import type { Command, CommandContext } from "./command";
-  import { isTyped, opensPalette, type Keyboard } from "./keyboard.svelte";
+  import { isTyped, type Keyboard } from "./keyboard.svelte";
   import { commandOfKey, typeInto } from "./keys";
-  import { pageCommands, settingCommands } from "./page";
 
   interface Props {
     context: CommandContext;
@@ -19,13 +19,10 @@
 
   onMount(() => keyboard.connect({ press, replay }));
 
-  /** A function and not a derived value, so that updates of the map cost nothing while no dialog is open. */
+  /** A function and not a derived value, so that updates of the map cost nothing while the help is closed. */
   function commands(): Command[] {
-    return [
-      ...allCommands(context),
-      ...settingCommands(context, singleKeys),
-      ...pageCommands(context, keyboard),
-    ];
+    const help = { title: viewStrings.help, keys: ["?"], run: () => keyboard.openHelp() };
+    return [...allCommands(context), help];
   }
 
   function press(event: KeyboardEvent): void {
@@ -36,20 +33,18 @@
   }
 
   function actionOf(event: KeyboardEvent): (() => void) | undefined {
-    if (opensPalette(event)) return keyboard.dialog === "palette" ? close : () => keyboard.open("palette");
-    if (keyboard.dialog && event.key === "Escape") return close;
+    if (keyboard.isHelpOpen && event.key === "Escape") return close;
     if (isTyped(event) || document.querySelector(":modal, :popover-open")) return undefined;
     const command = commandOfKey(commands(), event, singleKeys.isOn);
     return command && (() => command.run({ repeat: event.repeat }));
   }
 
-  /** If an earlier key has moved the focus to the search or the palette, the later keys are text for that field. */
+  /** If an earlier key has moved the focus to the search, the later keys are text for that field. */
   function replay(next: () => KeyboardEvent | undefined): void {
-    const focusedByUser = keyboard.dialog ? null : document.activeElement;
+    const focusedByUser = document.activeElement;
     for (let event = next(); event; event = next()) {
       const field = document.activeElement;
-      if (field instanceof HTMLInputElement && field !== focusedByUser && !opensPalette(event))
-        typeInto(field, event);
+      if (field instanceof HTMLInputElement && field !== focusedByUser) typeInto(field, event);
       else press(event);
     }
   }
@@ -57,10 +52,10 @@
   /** The browser returns the focus only if the dialog is closed before it is removed. */
   function close(): void {
     document.querySelector<HTMLDialogElement>("dialog[data-of-keyboard]")?.close();
-    keyboard.dialog = null;
+    keyboard.isHelpOpen = false;
   }
 
-  /** Shows a dialog whose code has arrived, and gives it the keys that were pressed meanwhile. */
+  /** Shows the help when its code has arrived, and gives it the keys that were pressed meanwhile. */
   function show(dialog: HTMLDialogElement): void {
     dialog.dataset["ofKeyboard"] = "";
     dialog.addEventListener("cancel", close);
@@ -75,28 +70,18 @@
   }
 </script>
 
-{#snippet failed()}
-  <div class="failed" {@attach resume}><Outdated /></div>
-{/snippet}
-
-{#if keyboard.dialog === "palette"}
-  {#await import("./Palette.svelte") then { default: Palette }}
-    <Palette {context} commands={commands()} hasSingleKeys={singleKeys.isOn} {show} onclose={close} />
-  {:catch}
-    {@render failed()}
-  {/await}
-{:else if keyboard.dialog === "help"}
+{#if keyboard.isHelpOpen}
   {#await import("../views/HelpDialog.svelte") then { default: HelpDialog }}
     <HelpDialog
       isHosted={context.account.isHosted}
       commands={commands()}
-      settings={settingCommands(context, singleKeys)}
-      hasSingleKeys={singleKeys.isOn}
+      theme={context.theme}
+      {singleKeys}
       {show}
       onclose={close}
     />
   {:catch}
-    {@render failed()}
+    <div class="failed" {@attach resume}><Outdated /></div>
   {/await}
 {/if}
 

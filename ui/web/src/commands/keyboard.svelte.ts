@@ -1,13 +1,11 @@
 /**
- * Receives the keys of the page. The code of the commands and of the dialogs is loaded later, so this holds the keys back
+ * Receives the keys of the page. The code of the commands and of the help is loaded later, so this holds the keys back
  * until that code has arrived.
  */
 
-export type Dialog = "help" | "palette";
-
 export interface KeyHandler {
   press(event: KeyboardEvent): void;
-  /** Handles keys that were held back. `next` returns them in order, and ends early if one of them opens a dialog. */
+  /** Handles keys that were held back. `next` returns them in order, and ends early if one of them opens the help. */
   replay(next: () => KeyboardEvent | undefined): void;
 }
 
@@ -15,7 +13,7 @@ export interface KeyHandler {
 const HELD_MAX = 100;
 
 export class Keyboard {
-  dialog = $state<Dialog | null>(null);
+  isHelpOpen = $state(false);
   private handler: KeyHandler | null = null;
   private isOpening = false;
   private readonly held: KeyboardEvent[] = [];
@@ -23,18 +21,13 @@ export class Keyboard {
   press(event: KeyboardEvent): void {
     if (event.defaultPrevented || isComposing(event)) return;
     if (this.handler && !this.isOpening) return this.handler.press(event);
-    const isForDialog = this.isOpening || [...this.held, event].some(opensPalette);
-    if ((isTyped(event) && !isForDialog) || this.held.length >= HELD_MAX) return;
-    this.held.push(event);
-    // Otherwise the browser would focus its address bar, or write the text for the palette into another field.
-    if (opensPalette(event) || (isForDialog && event.key.length === 1 && !event.ctrlKey && !event.metaKey))
-      event.preventDefault();
+    if (!isTyped(event) && this.held.length < HELD_MAX) this.held.push(event);
   }
 
-  /** The dialog must call {@link resume} when it is shown. */
-  open(dialog: Dialog): void {
-    this.isOpening ||= dialog !== this.dialog;
-    this.dialog = dialog;
+  /** The help must call {@link resume} when it is shown. */
+  openHelp(): void {
+    this.isOpening ||= !this.isHelpOpen;
+    this.isHelpOpen = true;
   }
 
   connect(handler: KeyHandler): void {
@@ -50,21 +43,6 @@ export class Keyboard {
   private replay(): void {
     this.handler?.replay(() => (this.isOpening ? undefined : this.held.shift()));
   }
-}
-
-/** Ctrl+K or Cmd+K. In a terminal, Ctrl+K belongs to the program. Without Latin letters, the place of the key counts. */
-export function opensPalette({
-  key,
-  code,
-  ctrlKey,
-  metaKey,
-  altKey,
-  shiftKey,
-  target,
-}: KeyboardEvent): boolean {
-  const isK = key > "~" ? code === "KeyK" : /^k$/i.test(key);
-  const isInTerminal = target instanceof Element && target.closest(".xterm") !== null;
-  return isK && !altKey && !shiftKey && (metaKey || (ctrlKey && !isInTerminal));
 }
 
 /** Whether the key was pressed in a field, or in logs or a terminal. */

@@ -8,9 +8,6 @@ const NAMES: Readonly<Record<string, string>> = {
   "-": "−",
 };
 
-/** The keys that open the palette on this machine. */
-export const PALETTE_KEYS = /Mac|iPhone|iPad/.test(navigator.userAgent) ? "⌘K" : "ctrl+k";
-
 /** Without `hasSingleKeys`, only keys that write no character run commands (WCAG 2.1.4). */
 export function commandOfKey(
   commands: readonly Command[],
@@ -19,11 +16,11 @@ export function commandOfKey(
 ): Command | undefined {
   const key = latinKey(event);
   if (isCombination(event, key) || !isUsable(key, hasSingleKeys)) return undefined;
-  return commands.find(({ keys, isDisabled }) => !isDisabled && keys?.includes(key));
+  return commands.find(({ keys, isDisabled }) => !isDisabled && keys.includes(key));
 }
 
 /** The key of a command as the page shows it. Empty if it has none that works. */
-export function keyLabel({ keys = [] }: Command, hasSingleKeys: boolean): string {
+export function keyLabel({ keys }: Command, hasSingleKeys: boolean): string {
   const key = keys.find((one) => isUsable(one, hasSingleKeys)) ?? "";
   return NAMES[key] ?? (/^[A-Z]$/.test(key) ? `shift+${key.toLowerCase()}` : key);
 }

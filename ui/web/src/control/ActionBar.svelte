@@ -1,6 +1,5 @@
 <script lang="ts">
   import { tick, untrack } from "svelte";
-  import { offerCommands } from "../commands/offers.svelte";
   import { actionStrings } from "./action-strings";
   import {
     desiredReplicas,
@@ -73,19 +72,6 @@
     const current = target;
     untrack(() => jobs.update(current));
   });
-
-  // The palette does the same as the buttons, so it asks the same questions.
-  offerCommands(() =>
-    actions.map((action) => ({
-      id: `action-${action.id}`,
-      title: actionStrings.command(action.label, target.name),
-      group: actionStrings.actions,
-      words: action.id,
-      isDisabled: isOff(action),
-      isRisky: !opensPane(action),
-      run: () => choose(action),
-    })),
-  );
 
   function watch(): () => void {
     const url = actionsUrl(document.baseURI, target);

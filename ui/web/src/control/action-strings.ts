@@ -2,7 +2,6 @@
 
 export const actionStrings = {
   actions: "Actions",
-  command: (label: string, name: string): string => `${label}: ${name}`,
   actionPlus: "Choose a shell or a command",
   actionShells: "Shell",
   actionOwnShell: "Default shell",

@@ -1,6 +1,5 @@
 <!-- Saves a period of the history as a file. -->
 <script lang="ts">
-  import { offerCommands } from "../commands/offers.svelte";
   import { saveFile } from "../control/logs/download";
   import { sentence } from "../model/format";
   import { errorOf, pathUrl } from "../net/api";
@@ -22,18 +21,9 @@
     pathUrl(document.baseURI, "api/history/export", { from: rfc3339(span.fromMs), to: rfc3339(span.toMs) }),
   );
 
-  offerCommands(() => [
-    {
-      id: "history-export",
-      title: historyStrings.exportCommand,
-      group: historyStrings.history,
-      run: () => void save(),
-    },
-  ]);
-
   /** The browser would follow the link without the token. */
-  async function save(event?: MouseEvent): Promise<void> {
-    event?.preventDefault();
+  async function save(event: MouseEvent): Promise<void> {
+    event.preventDefault();
     if (isBusy) return;
     isBusy = true;
     onproblem("");

@@ -1,7 +1,6 @@
 <!-- The part of the bottom bar that names a past time. Opened, it lets the user choose another one. -->
 <script lang="ts">
-  import { onMount, tick, untrack } from "svelte";
-  import { inGroup } from "../commands/command";
+  import { onMount, untrack } from "svelte";
   import { offerCommands } from "../commands/offers.svelte";
   import type { MapView } from "../scene/map";
   import type { Session } from "../session";
@@ -29,7 +28,6 @@
   const reservations = new Reservations();
 
   let toggle = $state<HTMLElement>();
-  let tools = $state<HTMLElement>();
   let track = $state<{ focus: () => void }>();
   let touched = $state<Marker>("at");
   /** The marker that keys, buttons and typed times move. */
@@ -76,52 +74,26 @@
   /** A screen does not show the strip. */
   const isHidden = $derived(session.screen !== "");
 
-  offerCommands(() =>
-    inGroup(historyStrings.history, [
-      {
-        id: "history",
-        title: historyStrings.toggle,
-        keys: ["h"],
-        isChosen: isOpen,
-        isDisabled: isHidden,
-        run: () => (timeline.isOpen = !isOpen),
-      },
-      {
-        id: "history-time",
-        title: historyStrings.goTo,
-        words: "past",
-        isDisabled: isHidden,
-        run: () => void focusTimeField(),
-      },
-      ...(["earlier", "later"] as const).map((direction) => ({
-        id: `history-${direction}`,
-        title: historyStrings.steps[direction],
-        keys: [direction === "earlier" ? "ArrowLeft" : "ArrowRight"],
-        isDisabled: !isOpen && !session.isPast,
-        run: (press?: { repeat: boolean }) => void step(direction, press?.repeat ?? false),
-      })),
-      {
-        id: "history-compare",
-        title: historyStrings.compareHint,
-        isChosen: past.markers.compare !== "",
-        isDisabled: !isOpen,
-        run: () => void toggleComparison(),
-      },
-      {
-        id: "history-live",
-        title: historyStrings.backToLive,
-        keys: ["L"],
-        isDisabled: fileEnd !== "" || lastMs === undefined,
-        run: () => past.jump(LIVE),
-      },
-    ]),
-  );
-
-  async function focusTimeField(): Promise<void> {
-    timeline.isOpen = true;
-    await tick();
-    tools?.querySelector("input")?.focus();
-  }
+  offerCommands(() => [
+    {
+      title: historyStrings.toggle,
+      keys: ["h"],
+      isDisabled: isHidden,
+      run: () => (timeline.isOpen = !isOpen),
+    },
+    ...(["earlier", "later"] as const).map((direction) => ({
+      title: historyStrings.steps[direction],
+      keys: [direction === "earlier" ? "ArrowLeft" : "ArrowRight"],
+      isDisabled: !isOpen && !session.isPast,
+      run: (press: { repeat: boolean }) => void step(direction, press.repeat),
+    })),
+    {
+      title: historyStrings.backToLive,
+      keys: ["L"],
+      isDisabled: fileEnd !== "" || lastMs === undefined,
+      run: () => past.jump(LIVE),
+    },
+  ]);
 
   /** The button for this disappears, so the focus moves to another one. */
   function backToLive(): void {
@@ -191,7 +163,7 @@
     >
   {/if}
   {#if isOpen}
-    <div class="tools" bind:this={tools}>
+    <div class="tools">
       {#each ["earlier", "later"] as const as direction (direction)}
         <button
           type="button"

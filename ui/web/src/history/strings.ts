@@ -36,7 +36,6 @@ export const historyStrings = {
   size: (bytes: number, bytesMax: number): string => `${formatBytes(bytes)} of ${formatBytes(bytesMax)}`,
   problem: "The history has a problem",
   export: "Export",
-  exportCommand: "Export the shown period of the history",
   exporting: "Exporting…",
   exportHint: "Save the shown period as a file. “scope show FILE” opens it on any machine.",
   exportFailed: (reason: string): string => `The export failed. ${reason}`.trim(),

@@ -1,7 +1,6 @@
 <script lang="ts">
   import type { Account } from "../account.svelte";
   import { OpenCharts } from "../charts/address";
-  import { offerCommands } from "../commands/offers.svelte";
   import ActionBar from "../control/ActionBar.svelte";
   import { jobs } from "../control/jobs.svelte";
   import type { Panes } from "../control/panes.svelte";
@@ -112,16 +111,6 @@
   /** On narrow screens the user can reduce the panel to its title, to see the map with the choice of hops. */
   const isCollapsed = $derived(width === 0 && wantsMap);
   const collapseLabel = $derived(isCollapsed ? panelStrings.expand : panelStrings.collapse);
-
-  offerCommands(() => [
-    {
-      id: "details-json",
-      title: panelStrings.json,
-      group: panelStrings.detailsLabel(name),
-      isChosen: isRaw,
-      run: () => (isRaw = !isRaw),
-    },
-  ]);
 
   function endOf(id: string): EdgeEnd {
     const known = session.nodes.get(id);

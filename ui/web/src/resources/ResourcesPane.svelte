@@ -1,7 +1,6 @@
 <!-- The resources view: a list of all hosts, or of the parts of one host or container. Only the rows on the screen exist. -->
 <script lang="ts">
   import { tick, untrack } from "svelte";
-  import { offerCommands } from "../commands/offers.svelte";
   import type { NodeSummary } from "../protocol/protocol";
   import type { Session } from "../session";
   import type { Theme } from "../theme.svelte";
@@ -94,10 +93,6 @@
     void [inside, matches === null];
     scroller?.scrollTo(0, 0);
   });
-
-  offerCommands(() => [
-    { id: "resources-sort", title: words.sortCommand, group: words.label, run: () => (sortCount += 1) },
-  ]);
 
   /** The stream notices a silent host sooner than the details do. */
   function withParts(total: Usage): Usage {

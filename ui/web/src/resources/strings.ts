@@ -9,7 +9,6 @@ export const resourceStrings = {
   onlyContainers: "Only containers",
   onlyContainersHint: "Let the containers of each host fill the whole width",
   sort: "Sort",
-  sortCommand: "Sort by the current values",
   sortHint: "Sort by the current values. Updates never change the order",
   path: "Zoom",
   allHosts: "All hosts",

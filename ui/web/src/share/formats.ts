@@ -1,4 +1,4 @@
-/** The files that the page can save. The menu and the commands list them, and `files.ts` creates them. */
+/** The files that the page can save. The menu lists them, and `files.ts` creates them. */
 import type { Mode } from "../model/url";
 import { strings } from "../strings";
 import type { Source } from "./files";

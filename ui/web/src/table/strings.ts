@@ -8,7 +8,6 @@ export const tableStrings = {
   open: "Open connections",
   sent: "Sent",
   received: "Received",
-  commandGroup: "Table",
   columns: "Columns",
   columnsReset: "Default columns",
   csv: "Download CSV",

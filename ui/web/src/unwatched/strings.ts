@@ -16,7 +16,6 @@ const ports = (all: readonly number[]): string => `${all.length === 1 ? "port" :
 
 export const unwatchedStrings = {
   title: "Add a host",
-  command: "Add a host, or show the machines that are not watched",
   sentence: (count: number): string =>
     count === 0
       ? "You have dismissed all machines that talk to these hosts but are not watched."

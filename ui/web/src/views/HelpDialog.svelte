@@ -1,7 +1,9 @@
 <script lang="ts">
   import type { Command } from "../commands/command";
-  import { keyLabel, PALETTE_KEYS } from "../commands/keys";
+  import { keyLabel } from "../commands/keys";
+  import type { Preference } from "../preference.svelte";
   import { strings } from "../strings";
+  import type { Theme } from "../theme.svelte";
   import { helpStrings } from "./help-strings";
   import { widthOf } from "../appearance/edge-style";
   import { outlineOf } from "../appearance/shapes";
@@ -12,21 +14,26 @@
     /** Whether a service hosts the page. Then it has no terminals. */
     isHosted: boolean;
     commands: readonly Command[];
-    /** Commands that switch a setting on or off. */
-    settings: readonly Command[];
-    hasSingleKeys: boolean;
+    theme: Theme;
+    singleKeys: Preference;
     show: (dialog: HTMLDialogElement) => void;
     onclose: () => void;
   }
-  let { isHosted, commands, settings, hasSingleKeys, show, onclose }: Props = $props();
+  let { isHosted, commands, theme, singleKeys, show, onclose }: Props = $props();
 
   const LEGENDS = ["connections", "traffic", "requests"] as const;
+
+  const settings = $derived([
+    { title: helpStrings.settings.dark, preference: theme.darkness },
+    { title: helpStrings.settings.contrast, preference: theme.contrast },
+    { title: helpStrings.settings.motion, preference: theme.stillness },
+    { title: helpStrings.settings.keys, preference: singleKeys },
+  ]);
 
   /** If two views use a key for similar commands, it is listed once. */
   const keys = $derived(
     [
-      [PALETTE_KEYS, helpStrings.palette],
-      ...commands.map((command) => [keyLabel(command, hasSingleKeys), command.title]),
+      ...commands.map((command) => [keyLabel(command, singleKeys.isOn), command.title]),
       ...helpStrings.keys,
       ...(isHosted ? [] : helpStrings.terminalKeys),
     ].filter(([key], i, all) => key !== "" && all.findIndex(([other]) => other === key) === i),
@@ -40,13 +47,13 @@
       <IconButton icon="close" label={strings.close} onclick={onclose} />
     </header>
     <div class="settings" role="group" aria-label={helpStrings.helpSettings}>
-      {#each settings as setting (setting.id)}
+      {#each settings as { title, preference } (title)}
         <label
           ><input
             type="checkbox"
-            checked={setting.isChosen}
-            onchange={() => setting.run()}
-          />{setting.title}</label
+            checked={preference.isOn}
+            onchange={() => preference.toggle()}
+          />{title}</label
         >
       {/each}
     </div>

@@ -1,8 +1,6 @@
 <!-- The menu at the end of the top bar: the login, sharing, the theme and the help. -->
 <script lang="ts">
   import type { CommandContext } from "../commands/command";
-  import type { Dialog } from "../commands/keyboard.svelte";
-  import { PALETTE_KEYS } from "../commands/keys";
   import Icon from "../kit/Icon.svelte";
   import type { IconName } from "../kit/icons";
   import { openPopover } from "../kit/open-popover";
@@ -14,9 +12,9 @@
 
   interface Props {
     context: CommandContext;
-    onopen: (dialog: Dialog) => void;
+    onhelp: () => void;
   }
-  let { context, onopen }: Props = $props();
+  let { context, onhelp }: Props = $props();
 
   const { session, account, theme } = $derived(context);
   /** Without access to the map, the page itself has the login form. */
@@ -67,8 +65,7 @@
     {@render item(isDark ? "sun" : "moon", isDark ? viewStrings.themeToLight : viewStrings.themeToDark, () =>
       theme.darkness.toggle(),
     )}
-    {@render item("command", viewStrings.commands, () => onopen("palette"), PALETTE_KEYS)}
-    {@render item("help", viewStrings.help, () => onopen("help"), "?")}
+    {@render item("help", viewStrings.help, onhelp, "?")}
     {#if peer}<p class="minor">{viewStrings.servedBy(peer.hostname, peer.version)}</p>{/if}
   {/snippet}
 </Popover>

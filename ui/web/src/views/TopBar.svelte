@@ -1,6 +1,5 @@
 <script lang="ts">
   import type { CommandContext } from "../commands/command";
-  import type { Dialog } from "../commands/keyboard.svelte";
   import Icon from "../kit/Icon.svelte";
   import SharePopover from "../share/SharePopover.svelte";
   import { strings } from "../strings";
@@ -11,9 +10,9 @@
 
   interface Props {
     context: CommandContext;
-    onopen: (dialog: Dialog) => void;
+    onhelp: () => void;
   }
-  let { context, onopen }: Props = $props();
+  let { context, onhelp }: Props = $props();
 
   const { session, account } = $derived(context);
   const missing = $derived(session.missingEdges);
@@ -66,7 +65,7 @@
       </button>
     {/if}
   {/if}
-  <MainMenu {context} {onopen} />
+  <MainMenu {context} {onhelp} />
   <SharePopover {context} />
 </header>
 

@@ -25,7 +25,12 @@ export const helpStrings = {
     requests: "requests per second, if Lines is set to Requests",
   },
   helpSettings: "Settings of this browser",
-  palette: "Find any command or node",
+  settings: {
+    dark: "Dark theme",
+    contrast: "High contrast",
+    motion: "Reduce motion",
+    keys: "Single-key shortcuts",
+  },
   /** Keys that are no commands. */
   keys: [["tab", "Go to the next node; enter opens it"]],
   terminalKeys: [["ctrl+f6", "Leave a terminal"]],

@@ -30,9 +30,9 @@ export const viewStrings = {
   noFilter: "Everything",
   /** Each value is a search. */
   filters: [
-    { value: IN_TROUBLE, label: "In trouble", title: "Show only the nodes in trouble" },
-    { value: "is:stale", label: "Silent", title: "Show only the nodes of silent hosts" },
-    { value: "new:10m", label: "New", title: "Show only the nodes that are new in the last 10 minutes" },
+    { value: IN_TROUBLE, label: "In trouble" },
+    { value: "is:stale", label: "Silent" },
+    { value: "new:10m", label: "New" },
   ],
   changes: "Changes",
   changesHint: "What has changed, what is missing, open ports, and unused containers (c)",
@@ -109,7 +109,6 @@ export const viewStrings = {
   sourceLost: (lost: number): string => plural(lost, "event lost", "events lost"),
   themeToDark: "Switch to the dark theme",
   themeToLight: "Switch to the light theme",
-  commands: "Commands",
   help: "Help and shortcuts",
   searchClear: "Clear search",
   searchOnlyFound: "Hide all other nodes",

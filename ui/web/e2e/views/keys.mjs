@@ -1,18 +1,15 @@
-/** The command palette, the keys, high contrast and reduced motion. */
+/** The keys, high contrast and reduced motion. */
 import assert from "node:assert/strict";
-import { chooseInMenu, menuButton } from "../bars.mjs";
+import { chooseInMenu, openView } from "../bars.mjs";
 import { waitForTexts } from "../map-texts.mjs";
 import { checkLooks, LOGS_LINK, onRealPage } from "../real-page.mjs";
 
-const palette = (page) => page.getByRole("dialog", { name: "Commands" });
-const details = (page, name) => page.getByRole("complementary", { name: `Details of ${name}` });
 const parameter = (page, name) =>
   page.evaluate((name) => new URLSearchParams(location.hash.split("?")[1]).get(name), name);
 
 await onRealPage(
   async (page) => {
     await pressKeysBeforeTheirCodeArrives(page);
-    await usePalette(page);
     await useInputMethod(page);
     await pressKeysOfWeaveScope(page);
     await switchSingleKeysOff(page);
@@ -29,63 +26,33 @@ async function pressKeysBeforeTheirCodeArrives(page) {
   await page.reload();
   await waitForTexts(page, ["web", "db"]);
   await page.keyboard.press("t");
-  await page.keyboard.press("Control+k");
-  await page.keyboard.type("cruncher\n");
+  await page.keyboard.type("/cruncher");
   assert.equal(await parameter(page, "view"), null);
   release();
-  await details(page, "cruncher").waitFor();
+  await page.waitForURL(/q=cruncher/);
   assert.equal(await parameter(page, "view"), "table");
   await page.keyboard.press("Escape");
+  await page.locator("#search").blur();
   await page.keyboard.press("g");
-}
-
-async function usePalette(page) {
-  const option = (name) => palette(page).getByRole("option", { name });
-  const button = menuButton(page);
-  await chooseInMenu(page, "Commands");
-  assert.equal(await option("Show the table").locator("kbd").textContent(), "t");
-  await checkLooks(page, "palette");
-  await page.keyboard.type("web\n");
-  await details(page, "web").getByRole("button", { name: "Logs" }).waitFor();
-  assert.ok(await button.evaluate((element) => element === document.activeElement), "the focus returns");
-
-  // This token may read logs, but may not stop containers.
-  await page.keyboard.press("Control+k");
-  await page.keyboard.type("web");
-  await option("Logs: web").waitFor();
-  assert.equal(await option("Stop: web").count(), 0);
-  await page.keyboard.press("ArrowDown");
-  await palette(page).getByRole("option", { name: "Logs: web", selected: true }).waitFor();
-  await page.keyboard.press("Enter");
-  const logs = page.getByRole("region", { name: "Logs: web", exact: true }).first();
-  await logs.getByText("listening").first().waitFor();
-  await logs.getByRole("button", { name: "Close" }).click();
-
-  await run(page, "hosts");
-  await waitForTexts(page, ["alpha", "beta"], ["web"]);
-  await run(page, "containers");
-  await waitForTexts(page, ["web", "db"]);
 }
 
 /** Enter and Escape accept and discard a word of an input method. These are the events of Chromium and of Safari. */
 async function useInputMethod(page) {
-  for (const [opener, field] of [
-    ["Control+k", palette(page).getByRole("combobox")],
-    ["/", page.locator("#search")],
-  ]) {
-    await page.keyboard.press(opener);
-    await field.fill("web");
-    for (const key of ["Enter", "Escape"])
-      for (const sign of [{ isComposing: true }, { keyCode: 229 }])
-        await field.dispatchEvent("keydown", { key, ...sign });
-    assert.equal(await field.inputValue(), "web");
-    await page.keyboard.press("Escape");
-  }
+  const field = page.locator("#search");
+  await page.keyboard.press("/");
+  await field.fill("web");
+  for (const key of ["Enter", "Escape"])
+    for (const sign of [{ isComposing: true }, { keyCode: 229 }])
+      await field.dispatchEvent("keydown", { key, ...sign });
+  assert.equal(await field.inputValue(), "web");
+  await page.keyboard.press("Escape");
   await page.keyboard.press("Escape");
 }
 
 async function pressKeysOfWeaveScope(page) {
-  await waitForCommand(page, "Metric: Memory");
+  const menu = await openView(page);
+  await menu.locator("option", { hasText: "Memory" }).first().waitFor({ state: "attached" });
+  await page.keyboard.press("Escape");
   const steps = [
     ["t", "view", "table"],
     ["r", "view", "resources"],
@@ -116,7 +83,7 @@ async function switchSingleKeysOff(page) {
   await page.keyboard.press("Escape");
   await page.keyboard.press("t");
   assert.equal(await parameter(page, "view"), null);
-  await run(page, "single-key");
+  await switchOn(page, "Single-key shortcuts");
 }
 
 /** The browser asks for reduced motion at first. The choice on the page overrides that. */
@@ -125,7 +92,7 @@ async function reduceMotion(page) {
   await page.emulateMedia({ reducedMotion: "no-preference" });
   await page.locator('html[data-motion="full"]').waitFor({ state: "attached" });
   assert.deepEqual(await motionOf(page, "+"), { hasSteps: true, hasStyles: true });
-  await run(page, "reduce motion");
+  await switchOn(page, "Reduce motion");
   assert.deepEqual(await motionOf(page, "-"), { hasSteps: false, hasStyles: false });
   await page.keyboard.press("f");
 }
@@ -164,7 +131,7 @@ async function raiseContrast(page) {
     await page.emulateMedia({ contrast: "no-preference", forcedColors: "none" });
     await waitForBackground(page, [0xf7, 0xf8, 0xfa]);
   }
-  await run(page, "high contrast");
+  await switchOn(page, "High contrast");
   await page.reload();
   await waitForTexts(page, ["web", "db"]);
   await waitForBackground(page, [0xff, 0xff, 0xff]);
@@ -178,16 +145,10 @@ function waitForBackground(page, colour) {
   }, colour);
 }
 
-/** Runs the best match. */
-async function run(page, typed) {
-  await page.keyboard.press("Control+k");
-  await palette(page).getByRole("combobox").fill(typed);
-  await page.keyboard.press("Enter");
-  await palette(page).waitFor({ state: "detached" });
-}
-
-async function waitForCommand(page, name) {
-  await page.keyboard.press("Control+k");
-  await palette(page).getByRole("option", { name }).waitFor();
+async function switchOn(page, setting) {
+  const help = page.getByRole("dialog", { name: "Help" });
+  await chooseInMenu(page, "Help");
+  await help.getByLabel(setting).check();
   await page.keyboard.press("Escape");
+  await help.waitFor({ state: "detached" });
 }
