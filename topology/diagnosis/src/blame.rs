@@ -51,7 +51,7 @@ pub fn diagnose(cluster: &Cluster) -> Vec<Problem> {
 }
 
 /// Whether a change is so close to the beginning of some harm that it can explain it.
-pub(crate) fn is_just_before(change: Timestamp, harm: Timestamp) -> bool {
+fn is_just_before(change: Timestamp, harm: Timestamp) -> bool {
     is_within(harm, change, [BEFORE_CHANGE_MS, AFTER_CHANGE_MS])
 }
 

@@ -36,7 +36,6 @@ use topology::model::signal::Signal;
 use topology::{Cluster, HostId, Timing};
 
 use crate::Moment;
-use crate::blame::is_just_before;
 use changes::Changes;
 use conditions::Conditions;
 use dependencies::Dependencies;
@@ -245,13 +244,6 @@ impl Judge {
         if let Some(Symptom { kind: old_kind @ SymptomKind::Failing(_), .. }) = old.filter(|_| began != since.at) {
             kind = old_kind.clone();
         }
-        let change_of = |workload: &SymptomEndpoint| {
-            let change = self.changes.of(&workload.name).iter().rfind(|change| is_just_before(change.at, began));
-            change.map(ToString::to_string).unwrap_or_default()
-        };
-        if let SymptomKind::Failing(edge) = &mut kind {
-            edge.server_change = change_of(&edge.server);
-        }
         let servers = match old {
             Some(old) => old.servers.clone(),
             None if matches!(kind, SymptomKind::CrashLoop(_)) => {
@@ -262,7 +254,6 @@ impl Judge {
         Symptom {
             is_in_use: old.is_some_and(|old| old.is_in_use) || self.past.was_in_use(&subject.name, since.uptime),
             is_outage: is_outage || old.is_some_and(|old| old.is_outage),
-            change: change_of(&subject),
             servers,
             ..Symptom::new(serial, subject, kind, began)
         }

@@ -109,7 +109,7 @@ impl Finding {
         self.requests().is_some_and(|requests| requests.server.is_some())
     }
 
-    /// Whether many requests are slow or get no response. Peers before 0.2.0 do not set the field.
+    /// Whether many requests are slow or get no response.
     pub(super) fn makes_wait(&self) -> bool {
         self.requests().is_some_and(|requests| requests.makes_wait || matches!(requests.worse, Worse::Latency(..)))
     }

@@ -4,12 +4,10 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::net::SocketAddr;
 
 use topology::cluster::HostEntry;
-use topology::model::fact::{
-    Degradation, Dependency, LogClass, LogNote, SymptomEndpoint, SymptomKind, Traffic, Visibility,
-};
+use topology::model::fact::{Degradation, Dependency, LogClass, LogNote, SymptomEndpoint, Traffic, Visibility};
 use topology::{HostId, Timestamp};
 
-use super::facts::{Facts, Reported, reports};
+use super::facts::{Facts, reports};
 use super::finding::{Detail, Finding};
 use super::rules::EFFECT_LATER_MS;
 use super::{BEFORE_CHANGE_MS, is_within};
@@ -127,7 +125,6 @@ impl<'a> Graph<'a> {
         findings.into_iter().for_each(|finding| graph.add_finding(finding));
         if has_harm {
             facts.cluster.hosts().for_each(|(_, host)| graph.add_workloads_of(host));
-            facts.symptoms.iter().for_each(|reported| graph.add_changes_in_words(reported));
             graph.add_absent_servers();
             graph.add_placements();
         }
@@ -231,15 +228,6 @@ impl<'a> Graph<'a> {
     }
 
     fn add_workloads_of(&mut self, host: &HostEntry) {
-        // A peer of 0.2.0 sends no reports. Its edges are the next best thing, although their traffic is unknown.
-        if host.graph.workloads.is_empty() {
-            let edges = host
-                .flows_with_edges()
-                .filter_map(|(flow, edge)| endpoint::dependency(self.facts.cluster, &host.graph, flow, edge?));
-            for (client, dependency) in edges.collect::<Vec<_>>() {
-                self.add_dependency(host, &self.facts.own(host, &client), &dependency);
-            }
-        }
         for report in reports(host) {
             let subject = self.facts.own(host, &report.subject);
             let node = self.add_node(&subject);
@@ -283,18 +271,6 @@ impl<'a> Graph<'a> {
             Traffic::Ended(at) => edge.ended_at = edge.ended_at.max(Some(host.clock.ours(at))),
             Traffic::Steady if host.life.is_live() => edge.steady.push(Dependency { server, ..dependency.clone() }),
             Traffic::Steady | Traffic::Irregular => {}
-        }
-    }
-
-    /// A peer of 0.2.0 describes a change only in words, and without its time. It is certainly recent if the first requests were bad.
-    fn add_changes_in_words(&mut self, Reported { symptom, .. }: &Reported<'_>) {
-        let is_from_start = matches!(&symptom.kind, SymptomKind::Degraded(degradation) if degradation.is_from_start);
-        if is_from_start && !symptom.change.is_empty() {
-            let node = self.add_node(&symptom.subject);
-            if node.changes.is_empty() {
-                let text = symptom.change.clone();
-                node.changes.push(KnownChange { at: symptom.since, predicate: format!("was {text}"), text });
-            }
         }
     }
 

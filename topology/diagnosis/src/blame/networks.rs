@@ -22,10 +22,8 @@ pub(super) fn shares_no_network(failed: &Failed<'_>, context: &Context<'_>) -> O
         return None;
     }
     let server = failed.server(context.facts);
-    // Peers of 0.2.0 have only the texts in their symptoms.
-    let has_changed = |end, text: &str| context.facts.has_just_changed(end, failed.since) || !text.is_empty();
-    let has_only_client_changed = has_changed(failed.client, &failed.reported.symptom.change)
-        && !has_changed(&server, &failed.edge.server_change);
+    let has_changed = |end| context.facts.has_just_changed(end, failed.since);
+    let has_only_client_changed = has_changed(failed.client) && !has_changed(&server);
     let has_client_moved = addresses(&clients).next().is_none() || has_only_client_changed;
     let (subject, other) = if has_client_moved { (failed.client, &server) } else { (&server, failed.client) };
     let statement =

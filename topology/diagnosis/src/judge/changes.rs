@@ -99,11 +99,6 @@ impl Changes {
         self.workloads.retain(|_, history| now.uptime - history.present_at < ABSENT_KEPT);
     }
 
-    /// The changes of a workload. The oldest is first.
-    pub(super) fn of(&self, workload: &str) -> &[Change] {
-        self.workloads.get(workload).map_or(&[], |history| &history.changes)
-    }
-
     pub(super) fn add_to(&self, reports: &mut Reports) {
         for history in self.workloads.values().filter(|history| !history.changes.is_empty()) {
             reports.of(&history.subject).changes.clone_from(&history.changes);

@@ -94,8 +94,6 @@ pub(crate) struct Shop {
     pub(crate) log_readings: usize,
     /// The serial number of a flow is its position, from 1.
     flows: Vec<FlowKey>,
-    /// Whether the judges publish only symptoms, as those of 0.2.0 do.
-    pub(crate) lacks_reports: bool,
     pub(crate) was_critical: bool,
     /// With a hosted service: the facts of each host, which are all that its judge knows.
     own_facts: Option<BTreeMap<String, ClusterWriter>>,
@@ -123,7 +121,6 @@ impl Shop {
             logs: Vec::new(),
             log_readings: 0,
             flows: Vec::new(),
-            lacks_reports: false,
             was_critical: false,
             own_facts,
         };
@@ -226,7 +223,7 @@ impl Shop {
                 let logs: Vec<LogReading> = self.logs.iter().filter(is_wanted).cloned().collect();
                 self.log_readings += judge.log_requests().len();
                 judge.round(self.now, own.as_ref().unwrap_or(&cluster), &signals, &logs);
-                let new = judge.facts().filter(|fact| !(self.lacks_reports && matches!(fact, Fact::Workload(_))));
+                let new = judge.facts();
                 self.writer.apply(&peer(host), old.map(FactChange::Remove).chain(new.map(FactChange::put)));
             }
             self.was_critical |= self.problems().iter().any(|problem| problem.severity == Severity::Critical);

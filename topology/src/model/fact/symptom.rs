@@ -30,8 +30,8 @@ pub struct Symptom {
     /// Whether it is critical although no client fails, for example because a service has stayed dead after a crash.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_outage: bool,
-    /// A change of the subject just before, as text for people: `replaced: image api:1.0 → api:1.1`. Empty if there was none. Only peers
-    /// of 0.2.0 need it. Later ones have [`WorkloadReport::changes`](super::WorkloadReport::changes).
+    /// A change of the subject just before, as text for people: `replaced: image api:1.0 → api:1.1`. Empty if there was none. Only 0.3.0
+    /// fills it. The diagnosis reads [`WorkloadReport::changes`](super::WorkloadReport::changes).
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub change: String,
     /// For a crash loop: the servers that the subject has used shortly before. It can crash too early for a failing edge.

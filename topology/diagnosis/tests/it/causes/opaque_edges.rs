@@ -83,23 +83,6 @@ fn a_server_outside_that_stops_responding_is_critical_if_its_client_fails() {
 }
 
 #[test]
-fn the_symptoms_of_peers_without_reports_are_grouped_by_their_edges() {
-    let mut shop = busy_shop();
-    shop.lacks_reports = true;
-    shop.use_up(PAYMENT, Limit::Cpu, 90);
-    shop.hurt_customers();
-    shop.pass(60);
-    assert_eq!(shop.lines(), ["Critical payment throttled [api web]"]);
-
-    let mut shop = busy_shop();
-    shop.lacks_reports = true;
-    shop.deploy(WEB);
-    shop.hurt_customers();
-    shop.pass(60);
-    assert_eq!(shop.problem().summary, "shop/web fails 50 % of requests since it was replaced: image web:1 → web:2");
-}
-
-#[test]
 fn waits_for_a_server_outside_are_a_warning_while_its_client_does_not_fail() {
     for own_requests in [fast(1, 0), after(1, 20_000)] {
         let mut shop = busy_shop();
