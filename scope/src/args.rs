@@ -38,9 +38,7 @@ pub(crate) use launch::{HTTP_PORT, LaunchArgs, LogFormat};
 pub(crate) use list::{EdgesArgs, Listed, ProblemsArgs, PsArgs, SilenceArgs, SortKey};
 pub(crate) use login::{LoginArgs, LoginCommand, NewLoginArgs, OpenArgs, RevokeArgs, TOKEN_DURATION};
 pub(crate) use map::MapArgs;
-pub(crate) use queries::{
-    AskArgs, ChangesArgs, EventsArgs, ExportArgs, PolicyArgs, PolicyFormat, PortsArgs, UnusedArgs,
-};
+pub(crate) use queries::{AskArgs, ChangesArgs, EventsArgs, ExportArgs};
 pub(crate) use running_peer::{RunningPeerArgs, SYSTEM_STATE_DIR, default_state_dir, is_read_only};
 pub(crate) use time::PastTime;
 
@@ -184,37 +182,14 @@ pub(crate) enum CliCommand {
     /// Each host keeps its own history, and this command asks all of them. A connection is new if its two ends have not talked on this
     /// port before. A replaced container keeps its connections. The exit code is 3 if a host has not responded or rows are missing.
     ///
-    /// Examples: `scope changes --since 2h`; `scope changes --new-outside --since 1d` for new destinations in the Internet; `scope
-    /// changes --missing` for connections that have stopped.
+    /// Examples: `scope changes --since 2h`; `scope changes --new-outside --since 1d` for new destinations in the Internet.
     Changes(ChangesArgs),
-    /// List the open ports, who can reach them, and who uses them
-    ///
-    /// The ports that other machines can reach come first. scope does not know your firewalls. The exit code is 3 if a host has not
-    /// responded or rows are missing.
-    ///
-    /// Examples: `scope ports`; `scope ports --host db1 --since 30d`.
-    Ports(PortsArgs),
-    /// List containers to which nobody has connected for days
-    ///
-    /// A container is listed only if its host has watched it for the whole period. A worker never has incoming connections, so check
-    /// its outgoing ones before you remove it. The exit code is 3 if a host has not responded or rows are missing.
-    ///
-    /// Example: `scope unused --days 14`.
-    Unused(UnusedArgs),
     /// Follow the changes of all hosts, one in each line
     ///
     /// The oldest change comes first. Hosts that do not respond are named on standard error. Without --follow, the exit code is then 3.
     ///
     /// Examples: `scope events -f`; `scope events -f --json | jq .subject.name`.
     Events(EventsArgs),
-    /// Print unneeded networks and ports of Compose, or firewall rules
-    ///
-    /// This changes nothing. Read the result before you apply it: it knows only what happened in the period, and not, for
-    /// example, a monthly backup. Comments give the evidence. The exit code is 3 if the result has a warning, for
-    /// example because the history is shorter than the period.
-    ///
-    /// Examples: `scope policy --project shop > policy.yaml`; `scope policy --format nftables --since 30d > policy.nft`.
-    Policy(PolicyArgs),
     /// Write a period of the history into a file for `scope show`
     ///
     /// The file contains all that the map has shown of all hosts, including command lines. Only you can read it. The command prints its

@@ -1,4 +1,4 @@
-//! Queries about the history of all hosts: what has changed, what is missing, who uses a port. See [`rpc::queries`].
+//! Queries about the history of all hosts: what has changed, and which destinations are new. See [`rpc::queries`].
 //!
 //! ```text
 //! clients ─▶ shared responses ─▶ fan-out ══ streams of the mesh ══▶ each host reads its own table
@@ -8,21 +8,21 @@
 mod error;
 mod events;
 mod own_table;
-mod policy;
 pub(crate) mod routes;
 mod shared_responses;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::queries::{ListedRow, Located, QueryResponse};
+use api::ErrorCode;
+use api::queries::{Located, QueryResponse};
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
-use history::relations::{Change, MissingRelation, NodeFinder, OpenPort, Relations, UnusedContainer};
+use history::relations::{NodeFinder, Relations};
 use rpc::Rpc;
-use rpc::queries::{AskedHost, HistoryQuery, MergedResponse, Query, Row, Tables, ask_all};
+use rpc::queries::{AskedHost, HistoryQuery, MergedResponse, Query, Tables, ask_all, nodes_of_change};
 use topology::describe::names::is_host_called;
-use topology::{Cluster, HostId, Timestamp, ViewKind};
+use topology::{Cluster, Timestamp, ViewKind};
 
 use crate::auth::Auth;
 use crate::http::client::Client;
@@ -36,27 +36,17 @@ use crate::server::{MapHosts, Server};
 use crate::views::params::kind;
 use error::QueryError;
 use events::FeedSlot;
-use shared_responses::{ResponseKey, SharedResponse, SharedResponses};
+use shared_responses::{ResponseKey, SharedResponses};
 
 /// Time for which equal requests share a response.
 const RESPONSE_LIFETIME: Duration = Duration::from_secs(2);
-
-/// Time for which the missing relations are shared. Each open page asks for them once a minute, and they change slowly.
-const MISSING_LIFETIME: Duration = Duration::from_secs(60);
-
-/// The table knows in which hours of this many days a relation was seen.
-const DAYS_MAX: u32 = 30;
-
-const DAY: Duration = Duration::from_secs(86_400);
 
 /// The limits, responses and events that all queries of a server share.
 pub(crate) struct QueryApi {
     server: Arc<Server>,
     auth: Arc<Auth>,
     tables: Tables,
-    responses: SharedResponses<ResponseKey, SharedResponse>,
-    /// The missing relations of a list of hosts, for all topologies.
-    missing: SharedResponses<Vec<HostId>, Arc<MergedResponse<MissingRelation>>>,
+    responses: SharedResponses<ResponseKey, SharedJson>,
     feed: FeedSlot,
 }
 
@@ -69,7 +59,6 @@ impl QueryApi {
             auth: auth.clone(),
             tables: Tables::new(rpc.clone(), of_demo.chain([(rpc.own.clone(), table)]).collect()),
             responses: SharedResponses::new(RESPONSE_LIFETIME),
-            missing: SharedResponses::new(MISSING_LIFETIME),
             feed: FeedSlot::default(),
         }
     }
@@ -87,7 +76,6 @@ impl QueryApi {
     /// Removes expired responses.
     pub(crate) fn sweep(&self) {
         self.responses.sweep();
-        self.missing.sweep();
     }
 }
 
@@ -96,14 +84,14 @@ impl QueryApi {
     params(
         Since, OfHost, OfView,
         ("until" = Option<String>, Query, description = "The end of the period."),
-        ("only" = Option<String>, Query, description = "`new-outside`: new destinations outside the cluster. `missing`: regular connections that have stopped."),
+        ("only" = Option<String>, Query, description = "`new-outside`: new destinations outside the cluster."),
     ))]
 pub(crate) async fn changes(
     State(api): State<Arc<QueryApi>>,
     client: Client,
     Params(query): Params,
 ) -> Result<Response, ApiError> {
-    let since = time(&query, "since", "10m")?;
+    let since = start_of_period(&query)?;
     // Without an end, an error in the offset of a clock cannot hide the newest changes.
     let until = query.get("until").map(|text| parse_time("until", text, now())).transpose()?;
     if until.is_some_and(|until| until < since) {
@@ -115,96 +103,50 @@ pub(crate) async fn changes(
         };
         return Err(bad_parameter("until", text, expected));
     }
-    match query.get("only").map(String::as_str) {
-        None => run::<Change>(&api, client, HistoryQuery::Changes { since, until }, &query).await,
-        Some("new-outside") => run::<Change>(&api, client, HistoryQuery::NewOutside { since, until }, &query).await,
-        Some("missing") => respond(&api, client, &query, |hosts| missing(&api, client, hosts)).await,
-        Some(other) => Err(bad_parameter("only", other, "it is new-outside or missing")),
-    }
+    let history_query = match query.get("only").map(String::as_str) {
+        None => HistoryQuery::Changes { since, until },
+        Some("new-outside") => HistoryQuery::NewOutside { since, until },
+        Some("missing") => {
+            let message = "the missing connections were removed; /api/problems lists the connections that fail";
+            return Err(ApiError::new(ErrorCode::Removed, &message));
+        }
+        Some(other) => return Err(bad_parameter("only", other, "it is new-outside")),
+    };
+    respond(&api, client, history_query, &query).await
 }
 
-/// The open ports of all hosts, and who uses them.
-#[utoipa::path(get, path = "/api/ports", params(Since, OfHost, OfView), responses((status = 200, body = QueryResponse)))]
-pub(crate) async fn ports(
-    State(api): State<Arc<QueryApi>>,
-    client: Client,
-    Params(query): Params,
-) -> Result<Response, ApiError> {
-    run::<OpenPort>(&api, client, HistoryQuery::Ports { since: time(&query, "since", "7d")? }, &query).await
-}
-
-/// The running containers to which nobody has connected.
-#[utoipa::path(get, path = "/api/unused", responses((status = 200, body = QueryResponse)),
-    params(OfHost, OfView, ("days" = Option<u32>, Query, description = "From 1 to 30. The default is 7.")))]
-pub(crate) async fn unused(
-    State(api): State<Arc<QueryApi>>,
-    client: Client,
-    Params(query): Params,
-) -> Result<Response, ApiError> {
-    let text = query.get("days").map_or("7", String::as_str);
-    let days = text.parse().ok().filter(|days| (1..=DAYS_MAX).contains(days));
-    let days = days.ok_or_else(|| bad_parameter("days", text, "it is a whole number from 1 to 30"))?;
-    let since = Timestamp(now().0.saturating_sub((DAY * days).as_secs() * 1000));
-    run::<UnusedContainer>(&api, client, HistoryQuery::Unused { since }, &query).await
-}
-
-async fn run<R: Row + ListedRow>(
+/// Asks the selected hosts, unless an equal request has just done so.
+async fn respond(
     api: &QueryApi,
     client: Client,
     history_query: HistoryQuery,
     query: &Query,
 ) -> Result<Response, ApiError> {
-    let ask = |hosts| async move { Ok(Arc::new(ask_all::<R>(&api.tables, history_query, hosts).await.merge())) };
-    respond(api, client, query, ask).await
-}
-
-async fn missing(
-    api: &QueryApi,
-    client: Client,
-    hosts: Vec<AskedHost>,
-) -> Result<Arc<MergedResponse<MissingRelation>>, QueryError> {
-    let ids = hosts.iter().map(|host| host.id.clone()).collect();
-    let ask = async { Ok(Arc::new(ask_all(&api.tables, HistoryQuery::Missing, hosts).await.merge())) };
-    api.missing.get(ids, client, ask).await
-}
-
-/// Responds with the rows that `ask` gets from the selected hosts, unless an equal request has just done so.
-async fn respond<R: Row + ListedRow, Asked: Future<Output = Result<Arc<MergedResponse<R>>, QueryError>>>(
-    api: &QueryApi,
-    client: Client,
-    query: &Query,
-    ask: impl FnOnce(Vec<AskedHost>) -> Asked,
-) -> Result<Response, ApiError> {
     api.check_possible()?;
     let kind = query.get("topology").map(|id| kind(id)).transpose()?;
     let hosts = selected_hosts(&api.server.cluster.borrow(), query.get("host").map(String::as_str))?;
     let create = async {
-        let merged = ask(hosts).await?;
-        Ok(SharedResponse::Json(api.server.renders.run(|| document(api, &merged, kind)).await))
+        let merged = ask_all(&api.tables, history_query, hosts).await;
+        Ok(api.server.renders.run(|| document(api, &merged, kind)).await)
     };
-    Ok(api.responses.get(ResponseKey::new(std::any::type_name::<R>(), query), client, create).await?.into_response())
+    Ok(api.responses.get(ResponseKey::new(query), client, create).await?.into_response())
 }
 
-fn document<R: Row + ListedRow>(api: &QueryApi, merged: &MergedResponse<R>, kind: Option<ViewKind>) -> SharedJson {
+fn document(api: &QueryApi, merged: &MergedResponse, kind: Option<ViewKind>) -> SharedJson {
     let cluster = api.server.cluster.borrow().clone();
     let finder = kind.map(|kind| NodeFinder::new(&cluster, kind));
     let rows = merged
         .rows
         .iter()
-        .map(|row| Located { row: row.clone(), nodes: finder.as_ref().map(|finder| row.nodes(finder)) });
-    let memory_bytes = R::memory_bytes(&merged.rows);
-    let coverage = merged.coverage.clone();
-    let mut response = QueryResponse { time: now(), memory_bytes, coverage, ..QueryResponse::default() };
-    *R::list(&mut response) = Some(rows.collect());
-    SharedJson::new(&response)
+        .map(|row| Located { row: row.clone(), nodes: finder.as_ref().map(|finder| nodes_of_change(row, finder)) });
+    SharedJson::new(&QueryResponse { time: now(), changes: rows.collect(), coverage: merged.coverage.clone() })
 }
 
-/// The beginning of a period.
-fn time(query: &Query, name: &'static str, default: &str) -> Result<Timestamp, ApiError> {
-    let text = query.get(name).map_or(default, String::as_str);
+fn start_of_period(query: &Query) -> Result<Timestamp, ApiError> {
+    let text = query.get("since").map_or("10m", String::as_str);
     let now = now();
-    let start = parse_time(name, text, now)?;
-    if start > now { Err(bad_parameter(name, text, "the period must not begin in the future")) } else { Ok(start) }
+    let start = parse_time("since", text, now)?;
+    if start > now { Err(bad_parameter("since", text, "the period must not begin in the future")) } else { Ok(start) }
 }
 
 /// The hosts with this name or id. All hosts if `wanted` is `None`.

@@ -25,6 +25,12 @@ const REMOVED: &[(&str, &str)] = &[
         "/api/pipe/{*path}",
         "the pipes of Weave Scope were removed; open a terminal with the WebSocket /api/hosts/{host}/containers/{id}/exec, or with `scope exec`",
     ),
+    ("/api/policy", "policies were removed; /api/map.mmd shows which workloads connect to each other"),
+    ("/api/ports", "the list of ports was removed; the details of a node, /api/topology/{t}/{id}, have its open ports"),
+    (
+        "/api/unused",
+        "the list of unused containers was removed; /api/topology/containers has their current connections",
+    ),
 ];
 
 pub(crate) fn routes() -> OpenApiRouter {

@@ -1,7 +1,7 @@
 //! Sends one query about the history to all hosts, and merges their responses. Each host reads its own table, see
 //! [`history::relations`].
 //!
-//! No response of a host is trusted. It has a size limit, and its rows are always about this host ([`Row`]).
+//! No response of a host is trusted. It has a size limit, and its rows are always about this host ([`adopt_change`]).
 
 mod ask;
 mod fair_queue;
@@ -17,9 +17,9 @@ use history::relations::Relations;
 use tokio::sync::Semaphore;
 
 pub use ask::{AskedHost, NoResponse};
-pub use fan_out::{HostResponses, MergedResponse, ask_all};
+pub use fan_out::{MergedResponse, ask_all};
 pub use query::HistoryQuery;
-pub use rows::Row;
+pub use rows::{adopt_change, nodes_of_change};
 pub use table::{BATCH_CHANGES_MAX, TableRoute};
 
 use crate::Rpc;

@@ -9,7 +9,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Look and act", &["problems", "ps", "top", "edges", "logs", "exec", "container", "silence"]),
     ("Run scope", &["launch", "status", "doctor", "restart", "stop", "install", "uninstall"]),
     ("Several hosts and logins", &["init", "join", "login", "open", "secret"]),
-    ("The past", &["changes", "events", "ports", "unused", "policy", "export", "show"]),
+    ("The past", &["changes", "events", "export", "show"]),
     ("Kubernetes", &["scale", "pod"]),
     ("Hosted service", &["serve", "tenant"]),
     ("Other", &["map", "notify", "completions", "version"]),

@@ -40,9 +40,6 @@ const EXCLUDED_BY_TOKEN: [(&[&str], &str); 4] = [
     (&["demo", "no_probe"], "a host of a service only reports what it observes; `scope open` shows the map"),
 ];
 
-/// The message for `scope command`. clap does not know this command, because completions would offer even a hidden one.
-const COMMAND_REMOVED: &str = "`scope command` was removed: start the container with `scope launch --container`, or adapt deploy/compose.yaml if you need other options";
-
 /// All commands and their flags.
 pub(crate) fn program() -> Command {
     super::help::with_groups(Cli::command())
@@ -62,8 +59,8 @@ pub(crate) fn command(
     command_line: &[OsString],
     place_of: impl Fn(&Arg) -> Option<String>,
 ) -> Result<CliCommand, Error> {
-    if command_line.get(1).is_some_and(|name| name == "command") {
-        return Err(program.error(ErrorKind::InvalidSubcommand, COMMAND_REMOVED));
+    if let Some(message) = removed_query(command_line) {
+        return Err(program.error(ErrorKind::UnknownArgument, message));
     }
     if let [_, restart, name] = command_line
         && restart == "restart"
@@ -111,12 +108,25 @@ fn typed_name(argument: &Arg) -> Option<String> {
     }
 }
 
+/// The message for a removed query of the history. clap does not know these, because completions would offer even hidden ones.
+fn removed_query(command_line: &[OsString]) -> Option<&'static str> {
+    match command_line.get(1)?.to_str()? {
+        "policy" => Some("`scope policy` was removed: `scope edges` lists the current connections"),
+        "ports" => Some("`scope ports` was removed: the page shows the open ports in the details of a node"),
+        "unused" => Some("`scope unused` was removed: `scope edges` shows which containers have clients now"),
+        "changes" if command_line.iter().any(|word| word == "--missing") => {
+            Some("--missing was removed: `scope problems` lists the connections that fail")
+        }
+        _ => None,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn read<const N: usize>(words: [&str; N]) -> Result<CliCommand, Error> {
-        command(program(), &words.map(OsString::from), |_| None)
+    fn read<'a>(words: impl IntoIterator<Item = &'a str>) -> Result<CliCommand, Error> {
+        command(program(), &Vec::from_iter(words.into_iter().map(OsString::from)), |_| None)
     }
 
     #[test]
@@ -126,6 +136,20 @@ mod tests {
                 let error = read(["scope", command, "--local", other]).expect_err("a conflict");
                 assert_eq!(error.kind(), ErrorKind::ArgumentConflict, "{error}");
             }
+        }
+    }
+
+    #[test]
+    fn a_removed_query_names_its_replacement() {
+        let cases = [
+            ("scope policy --enforce", "scope edges"),
+            ("scope ports", "the details of a node"),
+            ("scope unused", "scope edges"),
+            ("scope changes --json --missing", "scope problems"),
+        ];
+        for (line, replacement) in cases {
+            let error = read(line.split(' ')).expect_err("a removed query");
+            assert!(error.to_string().contains(replacement), "{error}");
         }
     }
 

@@ -1,14 +1,14 @@
-//! The flags of the commands that ask about the past: `scope changes`, `ports`, `unused`, `events`, `policy` and `export`.
+//! The flags of the commands that ask about the past: `scope changes`, `events` and `export`.
 
 use std::path::PathBuf;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 
 use super::running_peer::RunningPeerArgs;
 use super::time::{PastTime, past_time};
 use crate::output::json::JsonFlag;
 
-/// The flags of all queries.
+/// The flags that say whom to ask, and how to print the response.
 #[derive(Debug, Args)]
 pub(crate) struct AskArgs {
     /// Ask only this host, by its name or its peer ID. It can then send more rows
@@ -37,34 +37,6 @@ pub(crate) struct ChangesArgs {
     #[arg(long)]
     pub(crate) new_outside: bool,
 
-    /// List connections that are usually there, but not now
-    ///
-    /// These were seen in at least 90 % of the hours of the last 7 days, but not in the last 10 minutes, although both ends run.
-    #[arg(long, conflicts_with_all = ["since", "until", "new_outside"])]
-    pub(crate) missing: bool,
-
-    #[command(flatten)]
-    pub(crate) ask: AskArgs,
-}
-
-/// Flags of `scope ports`.
-#[derive(Debug, Args)]
-pub(crate) struct PortsArgs {
-    /// List the clients since this time: a duration before now, such as `2h`, or a time, such as `2026-11-22T09:30:00Z`
-    #[arg(long, value_name = "TIME", default_value = "7d", value_parser = past_time)]
-    pub(crate) since: PastTime,
-
-    #[command(flatten)]
-    pub(crate) ask: AskArgs,
-}
-
-/// Flags of `scope unused`.
-#[derive(Debug, Args)]
-pub(crate) struct UnusedArgs {
-    /// Number of days without an incoming connection, at most 30
-    #[arg(long, value_name = "DAYS", default_value_t = 7, value_parser = clap::value_parser!(u32).range(1..=30))]
-    pub(crate) days: u32,
-
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -86,42 +58,6 @@ pub(crate) struct EventsArgs {
 
     #[command(flatten)]
     pub(crate) running: RunningPeerArgs,
-}
-
-/// Flags of `scope policy`.
-#[derive(Debug, Args)]
-pub(crate) struct PolicyArgs {
-    /// The kind of output
-    #[arg(long, value_enum, default_value_t = PolicyFormat::Compose)]
-    pub(crate) format: PolicyFormat,
-
-    /// Use the connections since this time: a duration before now, such as `30d`, or a time, such as `2026-11-22T09:30:00Z`
-    #[arg(long, value_name = "TIME", default_value = "7d", value_parser = past_time)]
-    pub(crate) since: PastTime,
-
-    /// Only for this host, by its name or its peer ID [default: all hosts for compose, this host for nftables]
-    #[arg(long, value_name = "HOST")]
-    pub(crate) host: Option<String>,
-
-    /// Only for this project of Compose
-    #[arg(long, value_name = "NAME")]
-    pub(crate) project: Option<String>,
-
-    /// Make the rules of nftables drop other packets. Without this flag, they only count and log them
-    #[arg(long)]
-    pub(crate) enforce: bool,
-
-    #[command(flatten)]
-    pub(crate) running: RunningPeerArgs,
-}
-
-/// The formats of `scope policy`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum PolicyFormat {
-    /// An override file for each Compose project. It only removes networks and published ports that were not needed
-    Compose,
-    /// A file for `nft -f`, for one host. It allows only the clients, ports and destinations that were seen
-    Nftables,
 }
 
 /// Flags of `scope export`.

@@ -9,8 +9,8 @@ use std::time::Duration;
 use anyhow::Result;
 use api::client::encoded;
 use api::printable::{escaped, fitted};
-use api::queries::{Coverage, HostNote, ListedRow, QueryResponse};
-use history::relations::{End, EndKind, RelationKey};
+use api::queries::{Coverage, HostNote, QueryResponse};
+use history::relations::{Change, End, EndKind, RelationKey};
 use serde_json::json;
 use topology::Timestamp;
 use topology::model::fact::Protocol;
@@ -24,7 +24,7 @@ use crate::output::stdout::print_line;
 use crate::output::table::aligned;
 
 /// Exit code if the output is valid, but may lack rows.
-pub(crate) const INCOMPLETE: u8 = 3;
+const INCOMPLETE: u8 = 3;
 
 /// Maximum width of a longer text.
 pub(crate) const TEXT_COLUMNS_MAX: usize = 200;
@@ -32,18 +32,18 @@ pub(crate) const TEXT_COLUMNS_MAX: usize = 200;
 /// Maximum number of hosts that the notes name. The JSON document has all.
 const NAMED_HOSTS_MAX: usize = 20;
 
-/// The response of `/api/changes`, `/api/ports` or `/api/unused`.
+/// The response of `/api/changes`.
 #[derive(Debug)]
-pub(crate) struct HostResponses<Row> {
+pub(crate) struct HostResponses {
     /// The time of the response, by the clock of the peer.
     pub(crate) time: Timestamp,
-    pub(crate) rows: Vec<Row>,
+    pub(crate) rows: Vec<Change>,
     coverage: Coverage,
 }
 
-impl<Row: ListedRow> From<QueryResponse> for HostResponses<Row> {
-    fn from(mut response: QueryResponse) -> Self {
-        let rows = Row::list(&mut response).take().into_iter().flatten().map(|located| located.row).collect();
+impl From<QueryResponse> for HostResponses {
+    fn from(response: QueryResponse) -> Self {
+        let rows = response.changes.into_iter().map(|located| located.row).collect();
         Self { time: response.time, rows, coverage: response.coverage }
     }
 }
@@ -61,11 +61,7 @@ pub(crate) struct HistoryQuery {
 
 impl HistoryQuery {
     /// Asks the hosts and prints their response. `lines` formats it.
-    pub(crate) fn print<Row: ListedRow>(
-        &self,
-        args: &AskArgs,
-        lines: impl FnOnce(&HostResponses<Row>) -> Vec<String>,
-    ) -> Result<ExitCode> {
+    pub(crate) fn print(&self, args: &AskArgs, lines: impl FnOnce(&HostResponses) -> Vec<String>) -> Result<ExitCode> {
         let peer = local_peer::find(&args.running)?;
         let path = format!("{}{}", self.path, parameter("host", args.host.as_ref()));
         let response: QueryResponse = block_on(async { Ok(peer.get(&path).await?) })?;
@@ -79,7 +75,7 @@ impl HistoryQuery {
     }
 }
 
-impl<Row> HostResponses<Row> {
+impl HostResponses {
     /// Prints the notes about the response, and returns the exit code.
     pub(crate) fn explain(&self, query: &HistoryQuery) -> ExitCode {
         self.notes(query).iter().for_each(|text| note(text));
@@ -136,7 +132,7 @@ impl<Row> HostResponses<Row> {
     pub(crate) fn table<const CELLS: usize>(
         &self,
         header: [&str; CELLS],
-        row: impl Fn(&Row) -> [String; CELLS],
+        row: impl Fn(&Change) -> [String; CELLS],
     ) -> Vec<String> {
         aligned(&[header.map(str::to_owned)].into_iter().chain(self.rows.iter().map(row)).collect::<Vec<_>>())
     }
@@ -188,9 +184,9 @@ pub(crate) mod tests {
     use super::*;
 
     /// A complete response of two hosts at 12:00.
-    pub(crate) fn responses<Row: ListedRow>(field: &str, rows: &Value) -> HostResponses<Row> {
+    pub(crate) fn responses(rows: &Value) -> HostResponses {
         let response = json!({
-            "time": at("12:00"), field: rows, "omitted": 0, "knownSince": at("10:00"), "hosts": 2, "silentHosts": [], "problems": [],
+            "time": at("12:00"), "changes": rows, "omitted": 0, "knownSince": at("10:00"), "hosts": 2, "silentHosts": [], "problems": [],
         });
         serde_json::from_value::<QueryResponse>(response).expect("a response").into()
     }
@@ -204,9 +200,9 @@ pub(crate) mod tests {
         json!({ "kind": "service", "project": "shop", "name": name, "host": "db1" })
     }
 
-    fn of_two_hosts(rows: Vec<u8>) -> HostResponses<u8> {
-        let HostResponses { time, coverage, .. } = responses::<history::relations::Change>("changes", &json!([]));
-        HostResponses { time, rows, coverage }
+    fn with_rows(count: usize) -> HostResponses {
+        let change = json!({ "at": at("11:58"), "kind": "container-created", "subject": service("db") });
+        responses(&Value::Array(vec![change; count]))
     }
 
     fn query(seconds: u64) -> HistoryQuery {
@@ -215,19 +211,19 @@ pub(crate) mod tests {
 
     #[test]
     fn an_empty_response_says_whether_the_history_is_too_short() {
-        let empty = of_two_hosts(Vec::new());
+        let empty = with_rows(0);
         assert_eq!(empty.notes(&query(600)), ["nothing"]);
         let short = "the shortest history of a host reaches back 2 h, but the query needs 7 d";
         assert_eq!(empty.notes(&query(7 * 86_400)), [short, "nothing"]);
         assert!(empty.is_complete());
-        assert_eq!(of_two_hosts(vec![1]).notes(&query(600)), [""; 0]);
+        assert_eq!(with_rows(1).notes(&query(600)), [""; 0]);
     }
 
     #[test]
     fn a_response_is_incomplete_without_a_host_or_a_row() {
         let host =
             || HostNote { id: topology::HostId::new("b").expect("an id"), name: "db2".into(), reason: "why".into() };
-        let full = || of_two_hosts(Vec::new()).coverage;
+        let full = || with_rows(0).coverage;
         let cases = [
             (Coverage { silent_hosts: vec![host()], ..full() }, "no response from db2: why"),
             (Coverage { silent_hosts: (0..23).map(|_| host()).collect(), ..full() }, "no response from 3 more hosts"),
@@ -236,7 +232,7 @@ pub(crate) mod tests {
             (Coverage { hosts: 0, ..full() }, "no host has responded"),
         ];
         for (coverage, want) in cases {
-            let responses = HostResponses { coverage, ..of_two_hosts(vec![1]) };
+            let responses = HostResponses { coverage, ..with_rows(1) };
             let notes = responses.notes(&query(600));
             assert!(!responses.is_complete() && notes.last().is_some_and(|last| last.starts_with(want)), "{notes:?}");
         }

@@ -1,11 +1,10 @@
-//! `scope changes`: lists what has changed on all hosts, which destinations are new, or which connections are missing.
+//! `scope changes`: lists what has changed on all hosts, or which destinations are new.
 
 use std::process::ExitCode;
-use std::time::Duration;
 
 use anyhow::Result;
 use api::printable::fitted;
-use history::relations::{Change, ChangeKind, MissingRelation, SeenRelation};
+use history::relations::{Change, ChangeKind, SeenRelation};
 
 use crate::args::{ChangesArgs, PastTime};
 use crate::client::host_responses::{
@@ -13,17 +12,8 @@ use crate::client::host_responses::{
 };
 use crate::output::table::aligned;
 
-/// The period in which a missing connection must have been regular.
-const MISSING_PERIOD: Duration = Duration::from_secs(7 * 86_400);
-
 /// Prints the response to the query that the flags choose.
 pub(crate) fn changes(args: &ChangesArgs) -> Result<ExitCode> {
-    if args.missing {
-        let path = "/api/changes?only=missing".to_owned();
-        let since = PastTime::Ago(MISSING_PERIOD);
-        return HistoryQuery { path, since, if_empty: "no connection is known to be missing" }
-            .print(&args.ask, missing_lines);
-    }
     let mut query = changes_since(args.since);
     query.path += &parameter("until", args.until);
     if args.new_outside {
@@ -40,7 +30,7 @@ pub(crate) fn changes_since(since: PastTime) -> HistoryQuery {
     HistoryQuery { path: format!("/api/changes?since={since}"), since, if_empty }
 }
 
-fn lines(responses: &HostResponses<Change>) -> Vec<String> {
+fn lines(responses: &HostResponses) -> Vec<String> {
     responses.table(["AGO", "CHANGE", "WHAT", "DETAIL"], |change| {
         let [kind, what, detail] = described(change);
         [responses.age(change.at), kind, what, detail]
@@ -83,7 +73,7 @@ fn kind_name(kind: ChangeKind) -> &'static str {
 }
 
 /// The new destinations, grouped by their client. The note says if a row stands for further destinations.
-fn outside_lines(responses: &HostResponses<Change>) -> Vec<String> {
+fn outside_lines(responses: &HostResponses) -> Vec<String> {
     let row = |change: &Change| {
         let seen = change.relation.as_ref()?;
         Some([
@@ -102,17 +92,6 @@ fn outside_lines(responses: &HostResponses<Change>) -> Vec<String> {
     let header = ["CLIENT", "PROGRAM", "DESTINATION", "PORT", "ADDRESS", "NEW FOR", "CONNECTIONS", ""];
     rows.insert(0, header.map(str::to_owned));
     aligned(&rows)
-}
-
-fn missing_lines(responses: &HostResponses<MissingRelation>) -> Vec<String> {
-    responses.table(
-        ["CLIENT", "SERVER", "PORT", "MISSING FOR", "SEEN IN"],
-        |MissingRelation { relation: seen, hours }| {
-            let key = &seen.key;
-            let regular = format!("{} of {hours} hours", seen.hours_seen);
-            [end_name(&key.client), end_name(&key.server), port_name(key), responses.age(seen.last_seen), regular]
-        },
-    )
 }
 
 #[cfg(test)]
@@ -143,7 +122,7 @@ mod tests {
             r"2 min  replaced        db1/shop/db   a\u000a\u001b",
             "5 min  new connection  db1/shop/web  to example.com 443/tcp, opened by curl",
         ];
-        assert_eq!(lines(&responses("changes", &json!([replaced, new_outside("web")]))), want);
+        assert_eq!(lines(&responses(&json!([replaced, new_outside("web")]))), want);
     }
 
     #[test]
@@ -153,17 +132,6 @@ mod tests {
             "db1/shop/api  curl     example.com  443/tcp  192.0.2.1  5 min    3",
             "db1/shop/web  curl     example.com  443/tcp  192.0.2.1  5 min    3",
         ];
-        assert_eq!(outside_lines(&responses("changes", &json!([new_outside("web"), new_outside("api")]))), want);
-    }
-
-    #[test]
-    fn a_missing_connection_says_how_regular_it_was() {
-        let mut missing = relation("web", &service("api"));
-        missing["hours"] = json!(168);
-        let want = [
-            "CLIENT        SERVER        PORT     MISSING FOR  SEEN IN",
-            "db1/shop/web  db1/shop/api  443/tcp  20 min       160 of 168 hours",
-        ];
-        assert_eq!(missing_lines(&responses("missing", &json!([missing]))), want);
+        assert_eq!(outside_lines(&responses(&json!([new_outside("web"), new_outside("api")]))), want);
     }
 }

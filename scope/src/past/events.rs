@@ -47,7 +47,7 @@ pub(crate) fn events(args: &EventsArgs) -> Result<ExitCode> {
 
 async fn print_recent(peer: &LocalPeer, since: PastTime, json: bool) -> Result<(Vec<Change>, ExitCode)> {
     let query = changes_since(since);
-    let responses = HostResponses::<Change>::from(peer.get::<QueryResponse>(&query.path).await?);
+    let responses = HostResponses::from(peer.get::<QueryResponse>(&query.path).await?);
     for change in responses.rows.iter().rev() {
         print_line_if_read(line(change, json))?;
     }

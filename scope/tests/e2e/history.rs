@@ -75,8 +75,7 @@ fn the_page_shows_a_killed_host_a_replaced_container_and_a_removed_edge_as_they_
     });
     browser::run(browser::script("live-history.mjs").arg(past.to_string()));
     let changes = json!({
-        "url": url, "replacedContainer": "web", "newImage": NEW_IMAGE, "silentHost": "gamma", "portOwner": "db", "port": 5432,
-        "portUser": "api", "screenshots": screenshots,
+        "url": url, "replacedContainer": "web", "newImage": NEW_IMAGE, "silentHost": "gamma", "screenshots": screenshots,
     });
     browser::run(browser::script("live-changes.mjs").arg(changes.to_string()));
 
@@ -185,8 +184,9 @@ fn a_disk_that_becomes_read_only_is_reported_and_keeps_the_past() {
     assert!(status.contains("history.sqlite: the disk is read-only"), "{status}");
     assert_eq!(lives(&at(&api, "hosts", before).expect("the past"))["alpha"], None);
     // The exit code depends on whether the table of relations has tried to write since the error.
-    let ports = output(host.namespaces().command(binary()).arg("ports"));
-    assert!(String::from_utf8_lossy(&ports.stdout).contains("4040/tcp"), "{ports:?}");
+    let changes = output(host.namespaces().command(binary()).args(["changes", "--json"]));
+    let response: Value = serde_json::from_slice(&changes.stdout).expect("JSON");
+    assert_eq!(response["hosts"], 1, "{changes:?}");
 
     peer.process().signal(Signal::TERM);
     assert!(peer.process().wait_exit(MEET_BOUND).success());

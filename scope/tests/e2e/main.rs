@@ -46,7 +46,6 @@ mod partition;
 mod peer_container;
 mod pod_controls;
 mod pods;
-mod policy;
 mod public_server;
 mod queries;
 mod remote_controls;

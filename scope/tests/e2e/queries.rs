@@ -26,7 +26,7 @@ const RESPONSE_BOUND: Duration = Duration::from_secs(90);
 const WARM_UP_SECONDS: i64 = 11;
 
 /// Exit code of an incomplete response.
-pub(crate) const INCOMPLETE: i32 = 3;
+const INCOMPLETE: i32 = 3;
 
 /// The services `web` and `db` run on beta. All queries are asked on alpha, whose container `client` uses `web`.
 #[test]
@@ -65,8 +65,6 @@ fn a_peer_responds_to_queries_about_the_history_of_all_hosts() {
     wait_line(alpha, "changes", &["--new-outside"], &["beta/shop/web", TRAFFIC, OUTSIDE, "443/tcp"]);
     wait_line(alpha, "changes", &[], &["new connection", "beta/shop/web", "to beta/shop/db 5432/tcp"]);
     wait_line(alpha, "changes", &[], &["new connection", "alpha/client", "to beta/shop/web 80/tcp"]);
-    wait_line(alpha, "ports", &[], &["beta/shop/web", "80/tcp", ":8080", "other machines", "alpha/client"]);
-    wait_line(alpha, "ports", &[], &["beta/shop/db", "5432/tcp", "its networks", "beta/shop/web"]);
 
     on_beta.docker(&["rm", "--force", "db"]);
     run_service(&on_beta, "db", &["--env=DB_PASSWORD=other", "--pids-limit=99"], 5432);
@@ -79,10 +77,8 @@ fn a_peer_responds_to_queries_about_the_history_of_all_hosts() {
     wait_for("the event", RESPONSE_BOUND, || has_line(&events.text(), &["replaced", "beta/shop/db"]));
     assert_eq!(events.text().matches("alpha/client  to beta/shop/web 80/tcp").count(), 1, "both hosts report it");
 
-    let unused = ask(alpha, "unused", &[]);
-    assert!(unused.code == 0 && unused.notes.contains("but the query needs 7 d"), "{unused:?}");
-    let rule = ["ip saddr @c_shop_web_v4 ip daddr @c_shop_db_v4 tcp dport 5432 accept"];
-    wait_line(alpha, "policy", &["--format", "nftables", "--host", "beta"], &rule);
+    let week = ask(alpha, "changes", &["--since", "7d"]);
+    assert!(week.code == 0 && week.notes.contains("but the query needs 7 d"), "{week:?}");
 
     drop(peers.pop());
     let without_beta = ask(alpha, "changes", &["--since", "1h"]);

@@ -119,9 +119,11 @@ fn check_mesh(mesh: &Mesh, dockers: &[Dockerd], round: usize) {
                 *container
             );
         }
-        wait_for("the relations of all hosts", MAP_BOUND, || {
-            let ports = api.json("/api/ports")?;
-            ensure(ports["hosts"] == HOSTS.len() && ports["ports"].to_string().contains("worker"), || ports.to_string())
+        wait_for("the changes of all hosts", MAP_BOUND, || {
+            let response = api.json("/api/changes?since=1h")?;
+            let changes = response["changes"].to_string();
+            let has_all = new.iter().all(|name| changes.contains(name.as_str()));
+            ensure(response["hosts"] == HOSTS.len() && has_all, || response.to_string())
         });
     }
 }

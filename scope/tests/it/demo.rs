@@ -77,15 +77,13 @@ fn a_demo_has_no_real_hosts_and_a_maximum_size() {
 fn each_list_is_a_field_of_one_json_object() {
     let demo = DetachedPeer::demo();
     run(scope("tenant", demo.state_dir()).args(["add", "acme"]));
-    let cases: [(&[&str], &str); 14] = [
+    let cases: [(&[&str], &str); 12] = [
         (&["ps"], "nodes"),
         (&["top"], "nodes"),
         (&["edges"], "edges"),
         (&["problems"], "problems"),
         (&["silence"], "silences"),
         (&["changes"], "changes"),
-        (&["ports"], "ports"),
-        (&["unused"], "unused"),
         (&["doctor", "--no-dns"], "checks"),
         (&["login", "list"], "hosts"),
         (&["tenant", "list"], "tenants"),

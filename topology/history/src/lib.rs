@@ -1,7 +1,7 @@
 //! The history of a peer: two SQLite files in its state directory.
 //!
 //! ```text
-//!              ┌─ own host ──▶ relations ──▶ responses: what changed, what is missing, who uses a port
+//!              ┌─ own host ──▶ relations ──▶ responses: what has changed, which connections are new
 //! Cluster ─────┤
 //!              └─ all hosts ─▶ recording ──▶ the Cluster of a past moment
 //! ```
@@ -18,7 +18,6 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 pub mod database;
-pub mod policy;
 pub mod recording;
 pub mod relations;
 

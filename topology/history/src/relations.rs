@@ -7,9 +7,8 @@
 //! ```
 //!
 //! The *inventory* has the known containers and ports, and finds their changes. The *observer* names the two ends of each used flow.
-//! The *cache* adds up the use of each relation, and writes it with few pages per commit. The *watch* remembers when the peer ran,
-//! so that its downtime does not make a relation look unused. Usage whose ends are not certain yet is stored as *pending*, and counts
-//! only if the peer ends before they are.
+//! The *cache* adds up the use of each relation, and writes it with few pages per commit. The *watch* numbers the hours in which the peer ran.
+//! Usage whose ends are not certain yet is stored as *pending*, and counts only if the peer ends before they are.
 //!
 //! Each row has a class. If the file is full, the rows of a flood are deleted first, and those of regular relations last.
 
@@ -22,7 +21,6 @@ mod node_finder;
 mod observer;
 mod open_ports;
 mod pending;
-mod published_use;
 mod queries;
 mod responses;
 mod row;
@@ -35,11 +33,7 @@ mod watch;
 
 pub use change_log::RecentChanges;
 pub use end::{End, EndKind};
-pub use merge::{merge_changes, merge_missing, merge_relations};
+pub use merge::{merge_changes, merge_relations};
 pub use node_finder::{NodeFinder, Role};
-pub(crate) use published_use::PublishedUse;
-pub use responses::{
-    Change, ChangeKind, HostResponse, MissingRelation, OpenPort, PortUser, RelationKey, SeenRelation, UnusedContainer,
-};
+pub use responses::{Change, ChangeKind, HostResponse, RelationKey, SeenRelation};
 pub use table::{ROWS_MAX, Relations, RelationsStatus};
-pub use topology::describe::ports::Reachable;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use foldhash::HashMap;
 
 use super::HostEntry;
-use crate::model::fact::{CompleteSet, Member, Object, ObjectKind, Protocol, ServicePort, ServiceSpec};
+use crate::model::fact::{CompleteSet, Member, Object, ObjectKind, ServicePort, ServiceSpec};
 use crate::model::graph::{FactMap, ReplicaNames};
 use crate::model::id::{ClusterId, HostId, Timestamp};
 use crate::model::workload::stable_pod_name;
@@ -70,22 +70,6 @@ impl ObjectSets {
             set.services.get(&backend_key(replica.workload.project, stable_pod_name(replica.pod?.0)))
         };
         find().map_or(&[], Vec::as_slice)
-    }
-
-    /// The NodePorts, load balancers and Ingresses that lead to a port of a pod, as texts for people.
-    #[must_use]
-    pub fn entrances(&self, replica: &ReplicaNames<'_>, protocol: Protocol, target: u16) -> Vec<String> {
-        let set = replica.cluster.and_then(|cluster| self.0.get(cluster));
-        let mut texts = Vec::new();
-        for used in ports(self.services_of(replica))
-            .filter(|used| (used.port.protocol, used.port.target) == (protocol, Some(target)))
-        {
-            texts.extend(used.port.node_port.map(|port| format!("NodePort {port}")));
-            texts
-                .extend(used.spec.external.iter().map(|address| format!("load balancer {address}:{}", used.port.port)));
-            texts.extend(set.into_iter().flat_map(|set| set.ingresses_of(used)).map(|url| format!("Ingress {url}")));
-        }
-        texts
     }
 
     /// The Service through which a client has reached a pod at `dialled`.

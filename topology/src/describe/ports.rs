@@ -1,5 +1,5 @@
-//! The open ports of a host: who holds them, where they are published, and who can reach them. The details of a node, `scope ports`
-//! and `scope policy` all start from this list.
+//! The open ports of a host: who holds them, where they are published, and who can reach them. The details of a node and the
+//! changes of ports both start from this list.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -13,9 +13,6 @@ use crate::model::id::{ContainerId, Netns};
 
 /// The address of Docker's DNS server in each container. Its ports are random, and do not belong to the container.
 const DOCKER_DNS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
-
-/// Why a port of another protocol can have unknown clients.
-pub const NOT_TCP: &str = "scope can miss clients that do not use TCP";
 
 /// From where a port can be reached. Each variant includes the ones before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
@@ -43,7 +40,7 @@ pub struct HostPort<'a> {
     /// The container that holds the socket. If no process is known to hold it, this is a container in its network namespace.
     pub container: Option<&'a Container>,
     /// The container with the networks and the published ports. It differs from `container` if both share a network namespace.
-    pub namespace_owner: Option<&'a Container>,
+    namespace_owner: Option<&'a Container>,
     /// The addresses and ports of the host that lead to it.
     pub published: Vec<SocketAddr>,
     /// Whether the socket is in the host's own network namespace.
@@ -85,7 +82,7 @@ impl<'a> HostPort<'a> {
         match self.listener {
             _ if self.protocol == Protocol::Tcp => None,
             Some(listener) if listener.owners.is_empty() => Some("scope does not see tunnels of the kernel"),
-            _ => Some(NOT_TCP),
+            _ => Some("scope can miss clients that do not use TCP"),
         }
     }
 }

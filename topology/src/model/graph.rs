@@ -244,18 +244,6 @@ impl HostGraph {
         })
     }
 
-    /// The path of a Unix socket at which programs outside of a container can reach it.
-    #[must_use]
-    pub fn shared_unix_socket(&self, container: &Container) -> Option<&str> {
-        let is_inside =
-            |id| self.processes.get(id).is_some_and(|process| process.container.as_ref() == Some(&container.id));
-        let shared = self
-            .unix_listeners
-            .values()
-            .find(|listener| is_inside(&listener.owner) && listener.is_shared_by(container))?;
-        Some(&shared.path)
-    }
-
     /// The Kubernetes cluster that the host belongs to.
     #[must_use]
     pub fn kubernetes(&self) -> Option<&ClusterId> {

@@ -1,13 +1,13 @@
 //! Queries of the history of all hosts.
 
-use history::relations::{Change, MissingRelation, OpenPort, UnusedContainer};
+use history::relations::Change;
 use serde::{Deserialize, Serialize};
 use topology::HostId;
 use topology::Timestamp;
 use topology::model::rfc3339;
 use utoipa::ToSchema;
 
-/// The merged rows of all hosts. It has one of the four lists.
+/// The merged changes of all hosts.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct QueryResponse {
@@ -15,20 +15,7 @@ pub struct QueryResponse {
     #[serde(with = "rfc3339")]
     pub time: Timestamp,
     /// The changes, the newest first.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub changes: Option<Vec<Located<Change>>>,
-    /// The regular connections that have stopped.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub missing: Option<Vec<Located<MissingRelation>>>,
-    /// The open ports. Those that most clients can reach are first.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ports: Option<Vec<Located<OpenPort>>>,
-    /// The unused containers, the largest first.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub unused: Option<Vec<Located<UnusedContainer>>>,
-    /// The memory of all unused containers.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub memory_bytes: Option<u64>,
+    pub changes: Vec<Located<Change>>,
     /// Which hosts the rows cover.
     #[serde(flatten)]
     pub coverage: Coverage,
@@ -109,20 +96,3 @@ pub struct GapEvent {
     /// The number of events, if it is known.
     pub missed: Option<u64>,
 }
-
-/// A kind of row in a [`QueryResponse`].
-pub trait ListedRow: Clone {
-    /// The list with these rows.
-    fn list(response: &mut QueryResponse) -> &mut Option<Vec<Located<Self>>>;
-}
-
-macro_rules! listed {
-    ($($row:ty: $field:ident),*) => {$(
-        impl ListedRow for $row {
-            fn list(response: &mut QueryResponse) -> &mut Option<Vec<Located<Self>>> {
-                &mut response.$field
-            }
-        }
-    )*};
-}
-listed!(Change: changes, MissingRelation: missing, OpenPort: ports, UnusedContainer: unused);

@@ -104,7 +104,7 @@ pub(super) async fn changes(api: ApiClient, query: ChangesQuery) -> Result<Value
     let QueryResponse { changes, coverage, .. } = api.get("/api/changes", &parameters).await?;
     let note = |host: &HostNote| json!({ "host": host.name, "reason": host.reason });
     Ok(json!({
-        "changes": Vec::from_iter(changes.iter().flatten().map(|change| describe_change(&change.row))),
+        "changes": Vec::from_iter(changes.iter().map(|change| describe_change(&change.row))),
         "since": since,
         "historySince": coverage.known_since.map(|since| since.to_string()),
         "omittedChanges": coverage.omitted,

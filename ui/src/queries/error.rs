@@ -5,7 +5,7 @@ use rpc::queries::TableError;
 
 use crate::http::error::{ApiError, bad_parameter};
 
-/// Why a query has no response. A host that does not respond is no error: the response names it. Only a policy needs at least one host.
+/// Why a query has no response. A host that does not respond is no error: the response names it.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum QueryError {
     #[error("the hosted service cannot ask hosts about their history; use `scope open` with the service token")]
@@ -14,12 +14,8 @@ pub(crate) enum QueryError {
     File,
     #[error("the hosts of such a large demo keep no history; try `--demo 50`")]
     Demo,
-    #[error("there is no policy, because no host gave a response{0}")]
-    AllSilent(String),
     #[error("no host has the name or the id {0:?}; `scope ps hosts` lists all")]
     NoHost(String),
-    #[error("{0}; rules of nftables are for one host, so name it with host= or --host, by its name or its id")]
-    WhichHost(&'static str),
     #[error("{0} queries are being served, which is the limit; try again later")]
     Busy(usize),
 }
@@ -29,9 +25,7 @@ impl From<QueryError> for ApiError {
         let code = match error {
             QueryError::Hosted => ErrorCode::NotAvailableHere,
             QueryError::File | QueryError::Demo => ErrorCode::NotPossible,
-            QueryError::AllSilent(_) => ErrorCode::HostUnreachable,
             QueryError::NoHost(_) => ErrorCode::NotFound,
-            QueryError::WhichHost(_) => ErrorCode::BadParameter,
             QueryError::Busy(_) => ErrorCode::LimitReached,
         };
         Self::new(code, &error)

@@ -7,18 +7,13 @@ use tower_http::compression::CompressionLayer;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::{QueryApi, events, own_table, policy};
+use super::{QueryApi, events, own_table};
 use crate::auth::refuse_peers;
 use crate::server::response_limit::limited;
 
 /// The queries to all hosts. Other peers may not use them.
 pub(crate) fn routes(api: &Arc<QueryApi>) -> OpenApiRouter {
-    let queries = OpenApiRouter::new()
-        .routes(routes!(super::changes))
-        .routes(routes!(super::ports))
-        .routes(routes!(super::unused))
-        .routes(routes!(policy::policy))
-        .route_layer(from_fn(refuse_peers));
+    let queries = OpenApiRouter::new().routes(routes!(super::changes)).route_layer(from_fn(refuse_peers));
     // The number of these streams has its own limit.
     let events =
         OpenApiRouter::new().routes(routes!(events::events)).route_layer(from_fn(refuse_peers)).with_state(api.clone());

@@ -4,54 +4,30 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Extension;
-use axum::body::Bytes;
-use axum::http::header::CONTENT_TYPE;
-use axum::response::{IntoResponse, Response};
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
 use super::{Query, QueryError};
-use crate::http::PLAIN_TEXT;
 use crate::http::client::Client;
-use crate::http::encoding::shared_json::{SharedJson, StoredBytes};
 use crate::http::fair_limit::FairLimit;
 
-/// Maximum number of different queries that are being asked. A page asks up to five at once.
+/// Maximum number of different queries that are being asked.
 const RUNNING_MAX: usize = 8;
 
 /// Maximum number of finished responses that are kept.
 const KEPT_MAX: usize = 16;
 
 /// The parameters that change a response.
-const PARAMETERS: [&str; 9] = ["only", "since", "until", "days", "host", "topology", "format", "project", "enforce"];
+const PARAMETERS: [&str; 5] = ["only", "since", "until", "host", "topology"];
 
-/// The kind of rows, and the parameters as the client wrote them. So `since=10m` stays the same query while time passes.
+/// The parameters as the client wrote them. So `since=10m` stays the same query while time passes.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct ResponseKey(&'static str, [Option<String>; PARAMETERS.len()]);
+pub(super) struct ResponseKey([Option<String>; PARAMETERS.len()]);
 
 impl ResponseKey {
-    pub(super) fn new(rows: &'static str, query: &Query) -> Self {
-        Self(rows, PARAMETERS.map(|name| query.get(name).cloned()))
-    }
-}
-
-/// A finished response. Clones share the text.
-#[derive(Clone, Debug)]
-pub(super) enum SharedResponse {
-    Json(SharedJson),
-    Text(Bytes),
-}
-
-impl IntoResponse for SharedResponse {
-    fn into_response(self) -> Response {
-        match self {
-            Self::Json(json) => json.into_response(),
-            Self::Text(text) => {
-                ([(CONTENT_TYPE, PLAIN_TEXT)], Extension(StoredBytes(text.len())), text).into_response()
-            }
-        }
+    pub(super) fn new(query: &Query) -> Self {
+        Self(PARAMETERS.map(|name| query.get(name).cloned()))
     }
 }
 
@@ -119,7 +95,7 @@ mod tests {
     const LIFETIME: Duration = Duration::from_secs(2);
 
     fn key(number: usize) -> ResponseKey {
-        ResponseKey::new("changes", &[("since".to_owned(), format!("{number}m"))].into())
+        ResponseKey::new(&[("since".to_owned(), format!("{number}m"))].into())
     }
 
     #[tokio::test(start_paused = true)]

@@ -67,7 +67,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 82] = [
+const ROWS: [Row; 79] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -95,9 +95,6 @@ const ROWS: [Row; 82] = [
     get("/api/history/metrics/{t}/{id}"),
     get("/api/history/export"),
     get("/api/changes"),
-    get("/api/ports"),
-    get("/api/unused"),
-    get("/api/policy"),
     row("GET", "/api/events", Kind::Events),
     get("/api/clock"),
     post("/api/assignment"),

@@ -80,6 +80,10 @@ async fn a_removed_route_names_its_replacement() {
         ("POST", "/api/control/peer-b/x%3B%3Ccontainer%3E/docker_stop_container", "/api/hosts/{host}"),
         ("GET", "/api/pipe/1/check", "/exec"),
         ("DELETE", "/api/pipe/1", "/exec"),
+        ("GET", "/api/policy", "/api/map.mmd"),
+        ("GET", "/api/ports?since=7d", "the details of a node"),
+        ("GET", "/api/unused", "/api/topology/containers"),
+        ("GET", "/api/changes?only=missing", "/api/problems"),
     ];
     for (method, path, replacement) in cases {
         let response = served.ask(method, path, &[]).await;

@@ -13,7 +13,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use topology::cluster::ClusterWriter;
-use topology::model::fact::{Container, Fact, Host, NetworkSettings, Port, Protocol};
+use topology::model::fact::{Container, Fact, Host};
 use topology::model::graph::FactChange;
 use topology::{ClockOffset, HostId, HostLiveness, Timestamp};
 use ui::History;
@@ -153,33 +153,21 @@ async fn the_changes_of_all_hosts_are_merged_by_our_clock_and_have_their_nodes()
 }
 
 #[tokio::test]
-async fn each_query_has_its_own_list() {
+async fn the_parameters_of_a_query_are_checked() {
     let mesh = TestMesh::default();
     let mut a = TableHost::start("a", &mesh, 0).await;
     let _b = TableHost::start("b", &mesh, 0).await;
     a.meets(&["b"]);
-    let lists =
-        [("changes?only=new-outside", "changes"), ("changes?only=missing", "missing"), ("unused?days=7", "unused")];
-    for (path, field) in lists {
-        let response = a.ask(&format!("/api/{path}")).await;
-        assert_eq!((list(&response, field).len(), &response["hosts"]), (0, &json!(2)), "{response}");
-        assert_eq!(response.get("memoryBytes").is_some(), field == "unused");
-    }
-    let ports = a.ask("/api/ports").await;
-    let ports: Vec<_> =
-        list(&ports, "ports").iter().map(|port| (text(&port["owner"]["name"]), &port["port"])).collect();
-    assert_eq!(ports, [("web", &json!(80))]);
+    let response = a.ask("/api/changes?only=new-outside").await;
+    assert_eq!((list(&response, "changes").len(), &response["hosts"]), (0, &json!(2)), "{response}");
     assert_eq!(a.ask("/api").await["capabilities"]["changes"], true);
     let wrong = [
         ("changes?only=x", 400),
         ("changes?since=x", 400),
         ("changes?since=1m&until=5m", 400),
         ("changes?since=2999-01-01T00:00:00Z", 400),
-        ("unused?days=31", 400),
-        ("policy?format=x", 400),
-        ("policy?enforce=x", 400),
-        ("ports?topology=x", 404),
-        ("ports?host=x", 404),
+        ("changes?topology=x", 404),
+        ("changes?host=x", 404),
     ];
     for (path, status) in wrong {
         assert_eq!(a.host.served.get(&format!("/api/{path}")).await.status, status, "{path}");
@@ -219,10 +207,6 @@ async fn each_host_without_a_response_is_named_with_its_reason() {
         assert!(host["name"] == name && text(&host["reason"]).contains(reason), "{host}");
     }
     assert!(to_gone.try_recv().is_err(), "nobody waits for a host that is gone");
-    let policy = String::from_utf8(a.host.served.get("/api/policy").await.body.into()).expect("text");
-    for warning in ["# WARNING: old gave no response", "# WARNING: the history begins only at"] {
-        assert!(policy.contains(warning), "{policy}");
-    }
 }
 
 #[tokio::test]
@@ -263,91 +247,20 @@ async fn both_ends_of_a_relation_inside_a_host_get_its_name() {
     let mut a = TableHost::start("a", &mesh, 0).await;
     let end = |host| change_of(host)["subject"].take();
     let at = now().to_string();
-    let missing = |client, server, is_from_server| {
-        json!({
+    let new = |client, server, is_from_server| {
+        let relation = json!({
             "client": end(client), "server": end(server), "isFromServer": is_from_server, "protocol": "tcp", "port": 1, "programs": [],
-            "addresses": [], "firstSeen": at, "lastSeen": at, "connections": 1, "bytesSent": 0, "bytesReceived": 0, "hoursSeen": 1, "hours": 1,
-        })
+            "addresses": [], "firstSeen": at, "lastSeen": at, "connections": 1, "bytesSent": 0, "bytesReceived": 0, "hoursSeen": 1,
+        });
+        json!({ "at": at, "kind": "relation-new", "subject": end("a"), "relation": relation })
     };
-    scripted(
-        &mesh,
-        "x",
-        200,
-        &response_with(&[missing("a", "a", false), missing("a", "b", false), missing("a", "b", true)]),
-    );
+    scripted(&mesh, "x", 200, &response_with(&[new("a", "a", false), new("a", "b", false), new("a", "b", true)]));
     a.meets(&["x"]);
-    let response = a.ask("/api/changes?only=missing").await;
-    let hosts = list(&response, "missing").iter().map(|row| ["client", "server"].map(|end| text(&row[end]["host"])));
+    let response = a.ask("/api/changes?host=x").await;
+    let hosts = list(&response, "changes")
+        .iter()
+        .map(|row| ["client", "server"].map(|end| text(&row["relation"][end]["host"])));
     assert_eq!(Vec::from_iter(hosts), [["x", "x"], ["x", "b"], ["a", "x"]]);
-}
-
-#[tokio::test]
-async fn rules_of_nftables_are_for_one_host() {
-    let mesh = TestMesh::default();
-    let mut a = TableHost::start("a", &mesh, 0).await;
-    let _b = TableHost::start("b", &mesh, 0).await;
-    a.meets(&["b"]);
-    for (query, host, has_web) in [("", "a", true), ("&host=b", "b", false)] {
-        let response = a.host.served.get(&format!("/api/policy?format=nftables{query}")).await;
-        let rules = String::from_utf8_lossy(&response.body);
-        assert!(rules.starts_with(&format!("# Rules of nftables for the containers of {host}.")), "{rules}");
-        assert_eq!((rules.matches("hook forward").count(), rules.contains("10.0.0.3")), (1, has_web), "{rules}");
-        assert_eq!(response.header("content-type"), "text/plain; charset=utf-8");
-    }
-}
-
-#[tokio::test]
-async fn a_host_without_a_response_gets_no_rules() {
-    let mesh = TestMesh::default();
-    let mut a = TableHost::start("a", &mesh, 0).await;
-    let _bare = TestHost::start("peer-bare", &mesh, HostOptions::default()).await;
-    a.meets(&["bare"]);
-    for format in ["nftables", "compose"] {
-        let response = a.host.served.get(&format!("/api/policy?format={format}&host=bare")).await;
-        assert_eq!(response.status, StatusCode::BAD_GATEWAY, "{response:?}");
-        assert!(text(&response.json()["error"]).contains("keeps no table"), "{response:?}");
-    }
-}
-
-#[tokio::test]
-async fn a_host_cannot_add_to_the_policy_of_another_one_with_the_same_name() {
-    let mesh = TestMesh::default();
-    let mut a = TableHost::start("a", &mesh, 0).await;
-    let labels = [("project", "shop"), ("service", "db")];
-    let labels = labels.map(|(label, value)| (format!("com.docker.compose.{label}"), value.to_owned())).into();
-    let ports = vec![Port { container_port: 1, protocol: Protocol::Tcp, published: "0.0.0.0:1".parse().ok() }];
-    let db = Fact::Container(Container {
-        labels,
-        ports,
-        network_settings: Some(NetworkSettings::default()),
-        started_at: Some(topology::Timestamp(1)),
-        ..Container::new(id('1'))
-    });
-    let at = now().to_string();
-    let forged = json!({
-        "server": { "kind": "service", "project": "shop", "name": "db", "host": "a" }, "client": { "kind": "outside", "name": "evil.example" },
-        "protocol": "tcp", "port": 1, "programs": [], "addresses": [], "firstSeen": at, "lastSeen": at, "connections": 1, "bytesSent": 0,
-        "bytesReceived": 0, "hoursSeen": 1,
-    });
-    scripted(&mesh, "twin", 200, &response_with(&[forged]));
-    a.host.served.write(|writer| {
-        writer.apply(&host_id("a"), [FactChange::put(db)]);
-        writer.apply(&host_id("twin"), [FactChange::put(Fact::Host(Host { name: "a".into(), ..Host::default() }))]);
-    });
-    let policy = String::from_utf8(a.host.served.get("/api/policy").await.body.into()).expect("text");
-    assert!(policy.contains("ports: !override []") && !policy.contains("no response"), "{policy}");
-}
-
-#[tokio::test]
-async fn pages_with_different_topologies_share_the_missing_relations() {
-    let mesh = TestMesh::default();
-    let mut a = TableHost::start("a", &mesh, 0).await;
-    let mut requests = scripted(&mesh, "x", 200, &response_with(&[]));
-    a.meets(&["x"]);
-    for topology in ["hosts", "containers"] {
-        assert_eq!(a.ask(&format!("/api/changes?only=missing&topology={topology}")).await["hosts"], 2);
-    }
-    assert!(requests.try_recv().is_ok() && requests.try_recv().is_err());
 }
 
 #[tokio::test]
@@ -359,9 +272,12 @@ async fn a_peer_gets_only_the_history_of_the_host_that_it_asks() {
         ask_on(stream, "GET", &format!("/api/{path}"), &[("host", "a")], "").await.status
     };
     assert_eq!(status("hosts/peer-a/history/answer").await, StatusCode::OK);
+    for removed in ["missing", "ports", "unused", "relations"] {
+        assert_eq!(status(&format!("hosts/peer-a/history/answer?question={removed}")).await, StatusCode::BAD_REQUEST);
+    }
     let recording = ["history", "history/map", "history/metrics/hosts/x", "history/export"];
     let moments = ["report?timestamp=1m", "topology/hosts?timestamp=1m", "live?topology=hosts&timestamp=1m"];
-    for path in ["changes", "ports", "unused", "policy", "events"].into_iter().chain(recording).chain(moments) {
+    for path in ["changes", "events"].into_iter().chain(recording).chain(moments) {
         assert_eq!(status(path).await, StatusCode::FORBIDDEN, "{path}");
     }
 }

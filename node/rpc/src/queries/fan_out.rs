@@ -4,15 +4,14 @@ use std::time::Duration;
 
 use api::queries::{Coverage, HostNote};
 use futures_util::future::join_all;
-use history::relations::{HostResponse, ROWS_MAX};
+use history::relations::{Change, HostResponse, ROWS_MAX, merge_changes};
 use tokio::time::{Instant, timeout_at};
-use topology::HostId;
 
 use super::Tables;
 use super::ask::{AskedHost, HOST_DEADLINE, NoResponse};
 use super::fair_queue::QueryQueue;
 use super::query::HistoryQuery;
-use super::rows::Row;
+use super::rows::adopt_change;
 use super::table::TableRoute;
 
 /// Time limit for all hosts together. A request may take 30 seconds.
@@ -21,71 +20,57 @@ const DEADLINE: Duration = Duration::from_secs(20);
 /// Maximum number of rows of all hosts together. Each host has an equal share, so a busy host cannot displace the others.
 const MERGED_ROWS_MAX: usize = 10_000;
 
-/// Maximum length of the problem of a host. It can name several containers.
+/// Maximum length of the problem of a host.
 const PROBLEM_CHARS_MAX: usize = 600;
 
-/// The responses of several hosts. Times are by our clock.
+/// The rows of several hosts in one list. Times are by our clock.
 #[derive(Debug)]
-pub struct HostResponses<R> {
-    /// The rows of each host that responded.
-    pub rows: Vec<(HostId, Vec<R>)>,
-    /// Which hosts the rows cover.
-    pub coverage: Coverage,
-}
-
-/// The rows of several hosts in one list.
-#[derive(Debug)]
-pub struct MergedResponse<R> {
+pub struct MergedResponse {
     /// The merged rows.
-    pub rows: Vec<R>,
+    pub rows: Vec<Change>,
     /// Which hosts the rows cover.
     pub coverage: Coverage,
 }
 
-/// Returns when all hosts have responded or failed, at the latest after `DEADLINE`. `R` must be the row of this query.
-pub async fn ask_all<R: Row>(tables: &Tables, query: HistoryQuery, mut hosts: Vec<AskedHost>) -> HostResponses<R> {
+/// Returns when all hosts have responded or failed, at the latest after `DEADLINE`.
+pub async fn ask_all(tables: &Tables, query: HistoryQuery, mut hosts: Vec<AskedHost>) -> MergedResponse {
     hosts.sort_by(|one, other| one.name.cmp(&other.name));
     let share = (MERGED_ROWS_MAX / hosts.len().max(1)).clamp(1, ROWS_MAX);
     let queue = QueryQueue::new(&tables.queue);
     let last_start = Instant::now() + DEADLINE - HOST_DEADLINE;
     let asked = hosts.iter().map(|host| ask_one(tables, query, host, share, (&queue, last_start)));
-    let mut all = HostResponses { rows: Vec::new(), coverage: Coverage::default() };
+    let mut all = MergedResponse { rows: Vec::new(), coverage: Coverage::default() };
     for (host, response) in hosts.iter().zip(join_all(asked).await) {
         match response {
             Ok(response) => all.add(host, response),
             Err(reason) => all.coverage.silent_hosts.push(note(host, reason.to_string())),
         }
     }
+    all.rows = merge_changes(all.rows);
     all
 }
 
-async fn ask_one<R: Row>(
+async fn ask_one(
     tables: &Tables,
     history_query: HistoryQuery,
     host: &AskedHost,
     share: usize,
     (queue, last_start): (&QueryQueue<'_>, Instant),
-) -> Result<HostResponse<R>, NoResponse> {
+) -> Result<HostResponse<Change>, NoResponse> {
     let query = format!("{}&rows={share}", history_query.query(host.clock));
     let permit = async { timeout_at(last_start, queue.wait()).await.map_err(|_| NoResponse::NotAsked) };
-    let mut response: HostResponse<R> = host.ask(tables, permit, (TableRoute::Response, &query), share).await?;
+    let mut response: HostResponse<Change> = host.ask(tables, permit, (TableRoute::Response, &query), share).await?;
     response.omitted = response.omitted.saturating_add(response.rows.len().saturating_sub(share) as u64);
     response.rows.truncate(share);
     response.rows.shrink_to_fit();
     Ok(response)
 }
 
-impl<R: Row> HostResponses<R> {
-    /// Merges the rows of all hosts.
-    pub fn merge(self) -> MergedResponse<R> {
-        let rows = self.rows.into_iter().flat_map(|(_, rows)| rows).collect();
-        MergedResponse { rows: R::merge(rows), coverage: self.coverage }
-    }
-
-    fn add(&mut self, host: &AskedHost, response: HostResponse<R>) {
+impl MergedResponse {
+    fn add(&mut self, host: &AskedHost, response: HostResponse<Change>) {
         let HostResponse { known_since, mut rows, omitted, problem } = response;
-        rows.iter_mut().for_each(|row| row.adopt(host));
-        self.rows.push((host.id.clone(), rows));
+        rows.iter_mut().for_each(|row| adopt_change(row, host));
+        self.rows.extend(rows);
         let coverage = &mut self.coverage;
         coverage.problems.extend(problem.map(|problem| note(host, problem.chars().take(PROBLEM_CHARS_MAX).collect())));
         coverage.omitted = coverage.omitted.saturating_add(omitted);

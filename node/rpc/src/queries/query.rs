@@ -11,26 +11,17 @@ use crate::quoted;
 pub enum HistoryQuery {
     Changes { since: Timestamp, until: Option<Timestamp> },
     NewOutside { since: Timestamp, until: Option<Timestamp> },
-    Missing,
-    Ports { since: Timestamp },
-    Unused { since: Timestamp },
-    Relations { since: Timestamp },
 }
 
 impl HistoryQuery {
     /// The query for a host with this clock. Times are milliseconds since 1970.
     pub(super) fn query(self, clock: ClockOffset) -> String {
         let (name, since, until) = match self {
-            Self::Changes { since, until } => ("changes", Some(since), until),
-            Self::NewOutside { since, until } => ("new-outside", Some(since), until),
-            Self::Missing => ("missing", None, None),
-            Self::Ports { since } => ("ports", Some(since), None),
-            Self::Unused { since } => ("unused", Some(since), None),
-            Self::Relations { since } => ("relations", Some(since), None),
+            Self::Changes { since, until } => ("changes", since, until),
+            Self::NewOutside { since, until } => ("new-outside", since, until),
         };
-        let parameter = |name, time: Option<_>| time.map(|time| format!("&{name}={}", clock.theirs(time).0));
-        let times: String = [parameter("since", since), parameter("until", until)].into_iter().flatten().collect();
-        format!("question={name}{times}")
+        let until = until.map(|until| format!("&until={}", clock.theirs(until).0)).unwrap_or_default();
+        format!("question={name}&since={}{until}", clock.theirs(since).0)
     }
 
     /// Reads what [`HistoryQuery::query`] has written.
@@ -40,10 +31,10 @@ impl HistoryQuery {
         Ok(match query.get("question").map_or("changes", String::as_str) {
             "changes" => Self::Changes { since, until },
             "new-outside" => Self::NewOutside { since, until },
-            "missing" => Self::Missing,
-            "ports" => Self::Ports { since },
-            "unused" => Self::Unused { since },
-            "relations" => Self::Relations { since },
+            // Peers of release 0.3 still send these.
+            removed @ ("missing" | "ports" | "unused" | "relations") => {
+                return Err(bad_parameter("question", removed, "it was removed; use `scope changes`"));
+            }
             other => return Err(bad_parameter("question", other, "this version of scope does not know it")),
         })
     }
@@ -66,14 +57,7 @@ mod tests {
     #[test]
     fn a_host_reads_each_query_with_the_times_of_its_own_clock() {
         let all = |since, until| {
-            [
-                HistoryQuery::Changes { since, until: None },
-                HistoryQuery::NewOutside { since, until: Some(until) },
-                HistoryQuery::Missing,
-                HistoryQuery::Ports { since },
-                HistoryQuery::Unused { since },
-                HistoryQuery::Relations { since },
-            ]
+            [HistoryQuery::Changes { since, until: None }, HistoryQuery::NewOutside { since, until: Some(until) }]
         };
         let wanted = all(Timestamp(700), Timestamp(1700));
         for (history_query, want) in all(Timestamp(1000), Timestamp(2000)).into_iter().zip(wanted) {

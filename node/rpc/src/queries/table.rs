@@ -8,7 +8,6 @@ use topology::Timestamp;
 
 use super::query::{HistoryQuery, number};
 use super::{Query, TableError, Tables};
-use crate::clocks::now;
 
 /// Average size that the rows of a response may have. A usual row has 500 bytes.
 const ROW_BYTES: usize = 2 * 1024;
@@ -53,7 +52,6 @@ impl TableRoute {
 async fn read_response(tables: &Tables, host: &str, query: &Query) -> Result<Vec<u8>, TableError> {
     let history_query = HistoryQuery::parse(query)?;
     let rows = number(query, "rows")?.and_then(|rows| usize::try_from(rows).ok()).unwrap_or(ROWS_MAX).min(ROWS_MAX);
-    let cluster = tables.rpc.cluster.borrow().clone();
     // SQLite stores signed numbers.
     let end = |until: Option<Timestamp>| until.unwrap_or(Timestamp(i64::MAX.unsigned_abs()));
     let read = move |table: &Relations| match history_query {
@@ -63,10 +61,6 @@ async fn read_response(tables: &Tables, host: &str, query: &Query) -> Result<Vec
         HistoryQuery::NewOutside { since, until } => {
             table.new_outside(since, end(until), rows).map(|response| encode(response, rows))
         }
-        HistoryQuery::Missing => table.missing(now(), &cluster, rows).map(|response| encode(response, rows)),
-        HistoryQuery::Ports { since } => table.ports(since, &cluster, rows).map(|response| encode(response, rows)),
-        HistoryQuery::Unused { since } => table.unused(since, &cluster, rows).map(|response| encode(response, rows)),
-        HistoryQuery::Relations { since } => table.relations(since, now(), rows).map(|response| encode(response, rows)),
     };
     with_table(tables, host, read).await
 }

@@ -20,7 +20,7 @@ pub(crate) struct StoredHistoryArgs {
 
     /// Disk space for the table of this host's relations; 0 switches it off
     ///
-    /// The file is relations.sqlite in the state directory. `scope changes`, `ports`, `unused`, `events` and `policy` need it.
+    /// The file is relations.sqlite in the state directory. `scope changes` and `scope events` need it.
     #[arg(long, value_name = "SIZE", env = "SCOPE_RELATIONS", default_value = "64MB", value_parser = file_size)]
     relations: u64,
 }

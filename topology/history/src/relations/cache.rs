@@ -18,7 +18,6 @@ use super::row::{Class, Row, RowHead, RowKey};
 use super::schema::{decode, encode, next_id};
 use super::stored_map::{Extent, Stored};
 use super::usage::{Counters, Usage};
-use super::watch::Watch;
 
 /// The cache asks for a fold if it has this number of relations.
 const RELATIONS_FOR_FOLD: usize = 2048;
@@ -97,12 +96,12 @@ impl RelationCache {
 
     /// Adds the newest use of a relation. `is_baseline` says that it has probably begun before the first start. Returns `false` if
     /// there is no room for it.
-    pub(super) fn add(&mut self, key: RowKey, usage: Usage, is_baseline: bool, watch: &Watch) -> bool {
+    pub(super) fn add(&mut self, key: RowKey, usage: Usage, is_baseline: bool) -> bool {
         let is_full = self.relations.len() >= RELATIONS_MAX;
         match self.relations.entry(key) {
             Entry::Occupied(entry) => {
                 let cached = entry.into_mut();
-                let unsaved = if cached.usage.add(usage, watch) { Unsaved::Row } else { Unsaved::Counters };
+                let unsaved = if cached.usage.add(usage) { Unsaved::Row } else { Unsaved::Counters };
                 (cached.unsaved, cached.is_row_outdated) = (cached.unsaved.max(unsaved), true);
             }
             Entry::Vacant(_) if is_full => return false,
@@ -124,7 +123,6 @@ impl RelationCache {
     pub(super) fn look_up(
         &mut self,
         connection: &Connection,
-        watch: &Watch,
         mut admit: impl FnMut(UnknownRelation<'_>) -> rusqlite::Result<(Class, bool)>,
     ) -> rusqlite::Result<()> {
         let mut unknown = Vec::new();
@@ -134,7 +132,7 @@ impl RelationCache {
                 continue;
             };
             let newest = std::mem::replace(&mut cached.usage, row.usage);
-            cached.unsaved = if cached.usage.add(newest, watch) { Unsaved::Row } else { Unsaved::Counters };
+            cached.unsaved = if cached.usage.add(newest) { Unsaved::Row } else { Unsaved::Counters };
             cached.head = Some(row.head);
         }
         unknown.sort_unstable();
@@ -157,10 +155,6 @@ impl RelationCache {
     /// The current usage of a relation, if it is newer than its row.
     pub(super) fn usage(&self, key: &RowKey) -> Option<&Usage> {
         self.relations.get(key).filter(|cached| cached.head.is_some()).map(|cached| &cached.usage)
-    }
-
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&RowKey, &Usage)> {
-        self.relations.iter().map(|(key, cached)| (key, &cached.usage))
     }
 
     /// Whether a search in the table would miss a relation.

@@ -6,7 +6,6 @@ mod tests;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use topology::Cluster;
 use topology::cluster::aggregates::OTHER_ADDRESSES;
 use topology::model::fact::{Container, Listener, Process};
 use topology::model::graph::HostGraph;
@@ -116,8 +115,7 @@ impl End {
         self.kind == EndKind::Outside && self.name == OTHER_ADDRESSES
     }
 
-    /// Stands for clients in a private network whose owner cannot be found, such as a container that has ended before a scan. Unlike
-    /// [`Self::other_addresses`], it opens no port in a policy.
+    /// Stands for clients in a private network whose owner cannot be found, such as a container that has ended before a scan.
     pub(crate) fn unknown_client(host_name: &str) -> Self {
         Self { kind: EndKind::Container, name: "unknown client".to_owned(), ..Self::of_host(host_name) }
     }
@@ -131,13 +129,6 @@ impl End {
     /// Whether this is [`Self::several_clients`].
     pub(crate) fn is_several_clients(&self) -> bool {
         self.kind == EndKind::Host && self.name.strip_prefix(SEVERAL_CLIENTS) == Some(&self.host)
-    }
-
-    /// Whether the end exists and runs now on a live host. True for an end outside the cluster. To ask for many ends, use a
-    /// [`NodeFinder`](super::NodeFinder).
-    #[must_use]
-    pub fn runs(&self, cluster: &Cluster) -> bool {
-        super::NodeFinder::new(cluster, topology::ViewKind::Hosts).runs(self)
     }
 
     fn new(kind: EndKind, name: &str, host: &str) -> Self {

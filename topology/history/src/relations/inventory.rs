@@ -7,7 +7,6 @@ mod container_changes;
 mod differences;
 mod host_changes;
 mod known_container;
-mod last_uses;
 mod port_changes;
 
 use std::sync::Arc;
@@ -20,13 +19,10 @@ use topology::model::fact::SourceState;
 use topology::model::graph::HostGraph;
 
 use super::change_log::ChangeLog;
-use super::open_ports::FoundPort;
 use super::stored_map::{Stored, StoredMap};
 use super::watch::Time;
 use container_changes::KnownContainers;
 use host_changes::KnownHosts;
-pub(super) use known_container::is_tracked;
-pub(super) use last_uses::LastUses;
 use port_changes::KnownPorts;
 
 /// Name of the source of listeners and flows.
@@ -78,7 +74,6 @@ pub(super) struct Inventory {
     containers: KnownContainers,
     ports: KnownPorts,
     pub(super) hosts: KnownHosts,
-    pub(super) last_uses: LastUses,
     /// The facts and the uptime of the last comparison.
     compared: Option<(Arc<HostGraph>, Duration)>,
 }
@@ -91,7 +86,6 @@ impl Inventory {
             containers: KnownContainers::load(connection)?,
             ports: KnownPorts::load(connection)?,
             hosts: KnownHosts::load(connection)?,
-            last_uses: LastUses::load(connection)?,
             compared: None,
         })
     }
@@ -125,7 +119,6 @@ impl Inventory {
         let (containers, ports) = self.outdated_parts(graph, time);
         if containers {
             self.containers.compare(comparison, log);
-            self.last_uses.set_running(self.containers.running_subjects(graph), time);
         }
         if ports {
             self.ports.compare(comparison, &self.containers, log);
@@ -133,19 +126,8 @@ impl Inventory {
         }
     }
 
-    /// Whether a port belongs to a server. `false` for the socket of a UDP client, and while this is uncertain.
-    pub(super) fn is_server(&self, port: &FoundPort<'_>) -> bool {
-        self.ports.is_server(port)
-    }
-
-    pub(super) fn stored_parts(&mut self) -> [&mut dyn Stored; 5] {
-        [
-            &mut self.first_start,
-            &mut self.containers.known,
-            &mut self.ports.known,
-            &mut self.hosts.lost,
-            &mut self.last_uses.known,
-        ]
+    pub(super) fn stored_parts(&mut self) -> [&mut dyn Stored; 4] {
+        [&mut self.first_start, &mut self.containers.known, &mut self.ports.known, &mut self.hosts.lost]
     }
 
     /// Begins and ends the baseline. Returns the time of the first start.

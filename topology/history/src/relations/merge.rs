@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::{Change, MissingRelation, RelationKey, SeenRelation};
+use super::{Change, RelationKey, SeenRelation};
 
 /// Reports of the loss or return of a host are about the same event if they are at most this many milliseconds apart.
 const SAME_EVENT_MS: u64 = 120_000;
@@ -19,14 +19,6 @@ pub fn merge_changes(rows: Vec<Change>) -> Vec<Change> {
         let newer = kind.is_about_other_host().then(|| newer.insert(subject.clone(), (*kind, *at))).flatten();
         newer.is_none_or(|(newer_kind, newer_at)| newer_kind != *kind || newer_at.0 - at.0 > SAME_EVENT_MS)
     });
-    rows
-}
-
-/// Joins missing relations. The one that has ended last comes first.
-#[must_use]
-pub fn merge_missing(rows: Vec<MissingRelation>) -> Vec<MissingRelation> {
-    let mut rows = merge(rows, |missing| Some(&mut missing.relation));
-    rows.sort_by_key(|missing| Reverse(missing.relation.last_seen));
     rows
 }
 

@@ -55,7 +55,7 @@ impl NodeFinder {
     pub fn nodes(&self, end: &End, role: Role, addresses: &[IpAddr]) -> Vec<NodeId> {
         let mut endpoints: Vec<Endpoint> = match end.kind {
             EndKind::Outside => self.outside_endpoints(end, role, addresses),
-            _ => self.endpoints(end).map(|(_, endpoint)| endpoint.clone()).collect(),
+            _ => self.endpoints(end).cloned().collect(),
         };
         endpoints.sort_by_key(|endpoint| !is_running(endpoint));
         let ids = Projection::new(self.kind, &self.cluster);
@@ -71,20 +71,10 @@ impl NodeFinder {
         nodes
     }
 
-    /// See [`End::runs`].
-    #[must_use]
-    pub fn runs(&self, end: &End) -> bool {
-        end.kind == EndKind::Outside
-            || self.endpoints(end).any(|(host, endpoint)| host.life.is_live() && is_running(endpoint))
-    }
-
-    fn endpoints<'a>(&'a self, end: &'a End) -> impl Iterator<Item = (&'a HostEntry, &'a Endpoint)> {
+    fn endpoints<'a>(&'a self, end: &'a End) -> impl Iterator<Item = &'a Endpoint> {
         let hosts = self.hosts.get(&end.host).into_iter().flatten();
         hosts.filter_map(|(id, endpoints)| Some((self.cluster.host(id)?, endpoints))).flat_map(
-            move |(host, endpoints)| {
-                let endpoints = endpoints.get_or_init(|| endpoints_by_end(host)).get(end);
-                endpoints.into_iter().flatten().map(move |endpoint| (host, endpoint))
-            },
+            move |(host, endpoints)| endpoints.get_or_init(|| endpoints_by_end(host)).get(end).into_iter().flatten(),
         )
     }
 

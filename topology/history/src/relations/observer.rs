@@ -44,9 +44,6 @@ use waiting::{Waiting, WaitingUsage};
 /// Minimum time between two attempts to find the ends of waiting usage.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Time after the start from which no usage waits for the facts of other hosts any more.
-pub(super) const SETTLED_AFTER: Duration = ends::START_WAIT.saturating_mul(2).saturating_add(RETRY_INTERVAL);
-
 /// A relation had a connection. If both of its ends are on this host, each end has its own sightings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Sighting {

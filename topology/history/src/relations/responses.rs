@@ -5,7 +5,6 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use topology::Timestamp;
-use topology::describe::ports::Reachable;
 use topology::model::fact::Protocol;
 use topology::model::rfc3339;
 use utoipa::ToSchema;
@@ -77,16 +76,6 @@ pub struct SeenRelation {
     pub hours_seen: u32,
 }
 
-impl SeenRelation {
-    /// Maximum number of addresses that a relation keeps.
-    pub const ADDRESSES_MAX: usize = super::usage::NAMES_MAX;
-
-    /// Whether all its connections have used the loopback interface.
-    pub(crate) fn is_over_loopback(&self) -> bool {
-        !self.addresses.is_empty() && self.addresses.iter().all(|address| address.to_canonical().is_loopback())
-    }
-}
-
 /// Something that has changed on a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -153,89 +142,4 @@ impl ChangeKind {
     pub fn is_about_other_host(self) -> bool {
         matches!(self, Self::HostLost | Self::HostBack)
     }
-}
-
-/// A relation that is usually there, but not now, although both ends run.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct MissingRelation {
-    /// The relation.
-    #[serde(flatten)]
-    pub relation: SeenRelation,
-    /// The length of the period in hours, to compare with [`SeenRelation::hours_seen`].
-    pub hours: u32,
-}
-
-/// A port that is open now.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct OpenPort {
-    /// The container or program that accepts the connections.
-    pub owner: End,
-    /// Name of the listening program. Empty if it is unknown.
-    pub program: String,
-    /// Protocol of the port.
-    pub protocol: Protocol,
-    /// The port on which the program listens.
-    pub port: u16,
-    /// The addresses on which it listens.
-    #[schema(value_type = Vec<String>)]
-    pub addresses: Vec<IpAddr>,
-    /// The addresses and ports of the host at which it is published.
-    #[schema(value_type = Vec<String>)]
-    pub published: Vec<std::net::SocketAddr>,
-    /// The NodePorts, load balancers and Ingresses of Kubernetes that lead to it, as texts for people: `NodePort 30080`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub entrances: Vec<String>,
-    /// From where connections can come, if no firewall blocks them.
-    pub reachable: Reachable,
-    /// The networks of the container.
-    pub networks: Vec<String>,
-    /// Its clients in the period of the query, the most recent one first.
-    pub users: Vec<PortUser>,
-    /// Number of further clients.
-    pub more_users: u64,
-    /// Why it can have further clients that scope does not see, as text for people.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub blind_spot: Option<String>,
-    /// Whether it is published to other machines, although no client has needed this in the whole period.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_needlessly_published: bool,
-}
-
-/// A client of a port.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct PortUser {
-    /// The client.
-    pub client: End,
-    /// Number of its connections since it was first seen.
-    pub connections: u64,
-    /// When a connection was last open.
-    #[serde(with = "rfc3339")]
-    pub last_seen: Timestamp,
-}
-
-/// A running container without incoming connections.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct UnusedContainer {
-    /// Its stable name.
-    pub subject: End,
-    /// The runtime's id.
-    pub id: topology::ContainerId,
-    /// The runtime's name.
-    pub name: String,
-    /// Name of its image.
-    pub image: String,
-    /// When it last had an incoming connection. `None` if the table knows none.
-    #[serde(with = "rfc3339::option")]
-    pub last_used: Option<Timestamp>,
-    /// Whether it listens on a port. A worker without a port never has incoming connections.
-    pub listens: bool,
-    /// When it last had an outgoing connection. `None` if the table knows none.
-    #[serde(with = "rfc3339::option")]
-    pub last_outgoing: Option<Timestamp>,
-    /// The memory that it uses now. `None` if this is not measured.
-    pub memory_bytes: Option<u64>,
 }

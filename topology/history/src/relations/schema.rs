@@ -12,7 +12,7 @@ use crate::database::Schema;
 pub(super) static SCHEMA: Schema = Schema {
     application_id: i32::from_be_bytes(*b"ScRl"),
     // Version 2 has more kinds of changes.
-    migrations: &[|file| file.execute_batch(VERSION_1), |_| Ok(())],
+    migrations: &[|file| file.execute_batch(VERSION_1), |_| Ok(()), |file| file.execute_batch(VERSION_3)],
     delete_oldest,
 };
 
@@ -44,6 +44,9 @@ const VERSION_1: &str = "
 
         -- Rows until this time may have been deleted.
         CREATE TABLE deleted (is_minor INTEGER PRIMARY KEY, until INTEGER NOT NULL) STRICT;";
+
+/// Removes two maps that nothing reads any more. New blobs also lack the pauses of relations and the watched minutes of hours.
+const VERSION_3: &str = "DELETE FROM maps WHERE name IN ('last uses', 'last loss')";
 
 /// Maximum number of rows that one call of [`delete_oldest`] deletes.
 const DELETED_ROWS_MAX: u32 = 128;

@@ -15,9 +15,9 @@ use super::inventory::{Inventory, sees_connections};
 use super::observer::Sighting;
 use super::pending::Pending;
 use super::row::{Class, Row, RowKey, encode_end};
-use super::stored_map::{Extent, Stored, StoredMap};
+use super::stored_map::{Extent, Stored};
 use super::usage::Usage;
-use super::watch::{MINUTE_MS, Time, Watch};
+use super::watch::{Time, Watch};
 use super::{Change, ChangeKind, EndKind, SeenRelation};
 use crate::database::{Database, DatabaseError};
 
@@ -40,30 +40,16 @@ pub(super) struct State {
     folded_at: Duration,
     /// When connections were last left out in this run.
     lost_at: Option<Time>,
-    /// The same for all runs, rounded up to a minute.
-    last_loss: StoredMap<(), Timestamp>,
 }
 
 impl State {
     pub(super) fn load(database: &mut Database) -> Result<Self, DatabaseError> {
-        let (watch, mut inventory, cache, log) = database.read(|file| {
+        let (watch, inventory, cache, log) = database.read(|file| {
             Ok((Watch::load(file)?, Inventory::load(file)?, RelationCache::load(file)?, ChangeLog::load(file)?))
         })?;
-        cache.iter().for_each(|(key, usage)| inventory.last_uses.add(&key.relation, usage.counters.last_seen));
-        let last_loss = database.read(|file| StoredMap::load(file, "last loss"))?;
         let pending = database.read(Pending::load)?;
         let generation = database.generation();
-        Ok(Self {
-            watch,
-            inventory,
-            cache,
-            log,
-            pending,
-            generation,
-            folded_at: Duration::ZERO,
-            lost_at: None,
-            last_loss,
-        })
+        Ok(Self { watch, inventory, cache, log, pending, generation, folded_at: Duration::ZERO, lost_at: None })
     }
 
     /// Takes the time, the facts of this host, and the relations that were used since the last call.
@@ -75,10 +61,9 @@ impl State {
             self.note_loss();
         }
         for sighting in recovered.sightings.into_iter().chain(sightings) {
-            self.inventory.last_uses.add(&sighting.key, sighting.at);
             let usage = Usage::of(&sighting, &self.watch);
             let key = RowKey { relation: sighting.key, is_incoming: sighting.seen_from == Direction::Incoming };
-            if !self.cache.add(key, usage, self.inventory.was_baseline(sighting.at, time), &self.watch) {
+            if !self.cache.add(key, usage, self.inventory.was_baseline(sighting.at, time)) {
                 self.note_loss();
             }
         }
@@ -96,15 +81,6 @@ impl State {
     /// Notes that some connections have just been left out because of a limit.
     pub(super) fn note_loss(&mut self) {
         self.lost_at = self.watch.time();
-        if let Some(time) = self.lost_at {
-            self.last_loss.insert((), Timestamp(time.now.0.div_ceil(MINUTE_MS).saturating_mul(MINUTE_MS)));
-        }
-    }
-
-    /// Why something may have been used since this time although the table does not show it.
-    pub(super) fn loss_since(&self, since: Timestamp) -> Option<String> {
-        let until = self.last_loss.get(&()).filter(|until| **until >= since)?;
-        Some(format!("this host had too many connections until {until}, and some were not counted; rows may be wrong"))
     }
 
     /// Finds out which of the recently used relations are new.
@@ -112,7 +88,7 @@ impl State {
         let Some(time) = self.watch.time() else { return Ok(()) };
         let result = database.read(|file| {
             let mut admission = Admission { file, log: &mut self.log, time, public_ports: BTreeSet::new() };
-            self.cache.look_up(file, &self.watch, |relation| admission.admit(&relation))
+            self.cache.look_up(file, |relation| admission.admit(&relation))
         });
         self.log.release(time);
         result
@@ -160,7 +136,7 @@ impl State {
 
     fn stored_parts(&mut self) -> Vec<&mut dyn Stored> {
         let mut parts: Vec<&mut dyn Stored> =
-            vec![&mut self.watch.hours, &mut self.cache, &mut self.log, &mut self.last_loss, &mut self.pending];
+            vec![&mut self.watch.hours, &mut self.cache, &mut self.log, &mut self.pending];
         parts.extend(self.inventory.stored_parts());
         parts
     }

@@ -15,7 +15,7 @@ use super::row::{Class, Row};
 use super::schema::{MinorRows, SCHEMA, deleted_until};
 use super::state::State;
 use super::watch::hour_of;
-use super::{Change, HostResponse, MissingRelation, OpenPort, RecentChanges, SeenRelation, UnusedContainer};
+use super::{Change, HostResponse, RecentChanges, SeenRelation};
 use crate::database::{BYTES_MIN, Database, DatabaseError};
 
 /// Maximum number of rows in the response of one host.
@@ -121,7 +121,7 @@ impl Relations {
         }
     }
 
-    /// Notes that the usage of the last [`Self::observe`] was incomplete. Responses that depend on this time get a problem.
+    /// Notes that the usage of the last [`Self::observe`] was incomplete. The responses of the next hour get a problem.
     pub fn note_loss(&self) {
         self.lock().state.iter_mut().for_each(State::note_loss);
     }
@@ -172,39 +172,8 @@ impl Relations {
         self.ask(rows_max, |queries| queries.new_outside(since, until))
     }
 
-    /// The relations that were seen in 90 % of the watched hours of the last week, and are silent now although both ends run. The
-    /// silence must have lasted for 10 minutes, and be clearly longer than the usual pauses of the relation.
-    pub fn missing(
-        &self,
-        now: Timestamp,
-        cluster: &Cluster,
-        rows_max: usize,
-    ) -> Result<HostResponse<MissingRelation>, DatabaseError> {
-        self.ask(rows_max, |queries| queries.missing(now, cluster))
-    }
-
-    /// The ports that are open now, with their clients since a time. The ports that are reachable from furthest away come first.
-    pub fn ports(
-        &self,
-        since: Timestamp,
-        cluster: &Cluster,
-        rows_max: usize,
-    ) -> Result<HostResponse<OpenPort>, DatabaseError> {
-        self.ask(rows_max, |queries| queries.ports(since, cluster.host(&self.own), cluster.objects()))
-    }
-
-    /// The containers whose stable name has run since a time without an incoming connection, the largest first. The response is empty
-    /// unless this peer has watched for 90 % of the period.
-    pub fn unused(
-        &self,
-        since: Timestamp,
-        cluster: &Cluster,
-        rows_max: usize,
-    ) -> Result<HostResponse<UnusedContainer>, DatabaseError> {
-        self.ask(rows_max, |queries| Ok(queries.unused(since, cluster.host(&self.own))))
-    }
-
     /// The relations that were used since a time. Regular ones come first, and clients from outside the cluster last.
+    /// No route offers this list: tests use it to check what the table remembers.
     pub fn relations(
         &self,
         since: Timestamp,
@@ -236,7 +205,7 @@ impl Relations {
             let _ = table.save();
         }
         let response = table.read(rows_max.min(ROWS_MAX), query)?;
-        Ok(HostResponse { problem: table.problem().or(response.problem), ..response })
+        Ok(HostResponse { problem: table.problem(), ..response })
     }
 
     /// A panic in one query must not end the history.

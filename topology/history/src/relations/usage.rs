@@ -1,6 +1,5 @@
 //! The times and the counters of a relation.
 
-use std::cmp::Reverse;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
@@ -8,19 +7,10 @@ use topology::Timestamp;
 use topology::model::fact::Protocol;
 
 use super::observer::Sighting;
-use super::watch::{DAY_MS, HOUR_MS, HourSet, MINUTE_MS, Watch, hour_of};
+use super::watch::{HOUR_MS, HourSet, Watch, hour_of};
 
 /// Number of programs, and of addresses, that a relation keeps. These are the newest ones.
-pub(super) const NAMES_MAX: usize = 4;
-
-/// A shorter time without connections is no pause.
-const PAUSE_MIN_MS: u64 = 5 * MINUTE_MS;
-
-/// Number of pauses that a relation keeps. These are the longest ones of the last week.
-const PAUSES_MAX: usize = 8;
-
-/// A pause is usual if the last week had this number of pauses that were at least as long. So two outages are not usual.
-const USUAL_PAUSE_COUNT: usize = 3;
+const NAMES_MAX: usize = 4;
 
 /// The use of a relation in some period. The file has the short names of the fields.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,9 +29,6 @@ pub(super) struct Usage {
     pub(super) addresses: Vec<IpAddr>,
     #[serde(rename = "p")]
     pub(super) published_port: Option<u16>,
-    /// End and length in milliseconds.
-    #[serde(rename = "g")]
-    pauses: Vec<(Timestamp, u64)>,
 }
 
 /// The part of a [`Usage`] that changes all the time.
@@ -67,7 +54,7 @@ impl From<Counters> for [u64; 4] {
 }
 
 /// The later of two times of which `new` was read last. If `old` is far ahead, the clock has been set back, and `old` is wrong.
-pub(super) fn latest(old: Timestamp, new: Timestamp) -> Timestamp {
+fn latest(old: Timestamp, new: Timestamp) -> Timestamp {
     if old.0.saturating_sub(new.0) > HOUR_MS { new } else { old.max(new) }
 }
 
@@ -81,21 +68,14 @@ impl Usage {
             programs: Some(&sighting.program).filter(|name| !name.is_empty()).cloned().into_iter().collect(),
             addresses: (sighting.key.protocol != Protocol::Unix).then_some(sighting.address).into_iter().collect(),
             published_port: sighting.published_port,
-            pauses: Vec::new(),
         }
     }
 
     /// Adds the use in a later period. Returns whether this has changed more than the counters and the choice of the newest names.
-    pub(super) fn add(&mut self, later: Self, watch: &Watch) -> bool {
+    pub(super) fn add(&mut self, later: Self) -> bool {
         let before = self.outline();
-        let last_seen = self.counters.last_seen;
-        let length = later.first_seen.0.saturating_sub(last_seen.0);
-        if length >= PAUSE_MIN_MS && last_seen >= watch.unbroken_since() {
-            self.add_pause((later.first_seen, length));
-        }
-        later.pauses.into_iter().for_each(|pause| self.add_pause(pause));
         self.counters = Counters {
-            last_seen: latest(last_seen, later.counters.last_seen),
+            last_seen: latest(self.counters.last_seen, later.counters.last_seen),
             connections: self.counters.connections.saturating_add(later.counters.connections),
             bytes_sent: self.counters.bytes_sent.saturating_add(later.counters.bytes_sent),
             bytes_received: self.counters.bytes_received.saturating_add(later.counters.bytes_received),
@@ -104,21 +84,6 @@ impl Usage {
         add_newest(&mut self.addresses, later.addresses);
         self.published_port = later.published_port.or(self.published_port);
         self.hours.add(&later.hours) || self.outline() != before
-    }
-
-    /// The longest time without connections that is normal for this relation, in milliseconds.
-    pub(super) fn usual_pause_ms(&self, now: Timestamp) -> u64 {
-        // The additional day gives a regular job the time to replace its old pauses.
-        let recent = self.pauses.iter().filter(|(end, _)| now.0.saturating_sub(end.0) <= 8 * DAY_MS);
-        let mut lengths: Vec<u64> = recent.map(|(_, length)| *length).collect();
-        lengths.sort_unstable_by_key(|length| Reverse(*length));
-        lengths.get(USUAL_PAUSE_COUNT - 1).copied().unwrap_or(0)
-    }
-
-    fn add_pause(&mut self, pause: (Timestamp, u64)) {
-        self.pauses.push(pause);
-        self.pauses.sort_by_key(|(end, length)| Reverse((pause.0.0.abs_diff(end.0) <= 7 * DAY_MS, *length, *end)));
-        self.pauses.truncate(PAUSES_MAX);
     }
 
     fn outline(&self) -> (u32, usize, usize, bool) {

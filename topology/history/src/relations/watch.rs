@@ -1,4 +1,4 @@
-//! The times at which this peer has watched its host. They distinguish a silent relation from downtime of the peer.
+//! The uptime of this peer, and the hours in which it has watched its host.
 //!
 //! Each hour of the clock in which the peer watches gets the next *serial*. An [`HourSet`] contains serials. So neither downtime nor
 //! a wrong clock pushes the real hours out of a set.
@@ -12,9 +12,8 @@ use topology::Timestamp;
 
 use super::stored_map::StoredMap;
 
-pub(super) const MINUTE_MS: u64 = 60_000;
+const MINUTE_MS: u64 = 60_000;
 pub(super) const HOUR_MS: u64 = 60 * MINUTE_MS;
-pub(super) const DAY_MS: u64 = 24 * HOUR_MS;
 
 /// Number of hours that are remembered: 30 days, and the current hour.
 const HOURS_MAX: u32 = 30 * 24 + 1;
@@ -49,8 +48,6 @@ pub(super) fn hour_of(time: Timestamp) -> u32 {
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct WatchedHour {
     serial: u32,
-    /// Bit n is set if the peer has watched in minute n.
-    minutes: u64,
 }
 
 /// The watched times of all runs.
@@ -59,12 +56,11 @@ pub(super) struct Watch {
     /// By [`hour_of`].
     pub(super) hours: StoredMap<u32, WatchedHour>,
     time: Option<Time>,
-    unbroken_since: Timestamp,
 }
 
 impl Watch {
     pub(super) fn load(connection: &Connection) -> rusqlite::Result<Self> {
-        Ok(Self { hours: StoredMap::load(connection, "hours")?, time: None, unbroken_since: Timestamp(u64::MAX) })
+        Ok(Self { hours: StoredMap::load(connection, "hours")?, time: None })
     }
 
     /// Takes a reading of the clock. `is_watching` says whether the probe sees connections.
@@ -74,10 +70,8 @@ impl Watch {
         let passed = Duration::from_millis(now.0.saturating_sub(last.now.0));
         let time = Time { now, uptime: last.uptime + if is_step { passed.min(UPTIME_OF_STEP) } else { passed } };
         self.time = Some(time);
-        self.unbroken_since = if is_step || !is_watching { now } else { self.unbroken_since.min(now) };
         if is_watching {
-            let from = last.now.clamp(self.unbroken_since, now);
-            (from.0 / MINUTE_MS..=now.0 / MINUTE_MS).for_each(|minute| self.add_minute(minute));
+            self.add_hour(hour_of(now));
         }
         time
     }
@@ -87,48 +81,26 @@ impl Watch {
         self.time
     }
 
-    /// Since when the peer watches without an interruption.
-    pub(super) fn unbroken_since(&self) -> Timestamp {
-        self.unbroken_since
-    }
-
     /// The serial of the hour of `time`. `None` if the peer has not watched in this hour.
     pub(super) fn serial(&self, time: Timestamp) -> Option<u32> {
         self.hours.get(&hour_of(time)).map(|hour| hour.serial)
     }
 
-    /// The serials of those hours in a range of [`hour_of`] in which the peer has watched for at least so many minutes.
-    pub(super) fn serials(&self, hours: Range<u32>, minutes_min: u32) -> Vec<u32> {
-        let watched = self.hours.range(hours.start..hours.end.max(hours.start)).map(|(_, hour)| hour);
-        watched.filter(|hour| hour.minutes.count_ones() >= minutes_min).map(|hour| hour.serial).collect()
+    /// The serials of those hours in a range of [`hour_of`] in which the peer has watched.
+    pub(super) fn serials(&self, hours: Range<u32>) -> Vec<u32> {
+        self.hours.range(hours.start..hours.end.max(hours.start)).map(|(_, hour)| hour.serial).collect()
     }
 
-    /// The watched part of a period, in percent. Only its last 30 days count.
-    pub(super) fn percent(&self, since: Timestamp, until: Timestamp) -> u64 {
-        let since = since.max(Timestamp(until.0.saturating_sub(30 * DAY_MS))).min(until);
-        let minutes = since.0 / MINUTE_MS..=until.0 / MINUTE_MS;
-        let is_watched = |minute: &u64| {
-            let hour = self.hours.get(&hour_of(Timestamp(minute * MINUTE_MS)));
-            hour.is_some_and(|hour| hour.minutes >> (minute % 60) & 1 == 1)
-        };
-        100 * minutes.clone().filter(is_watched).count() as u64 / (minutes.end() - minutes.start() + 1)
-    }
-
-    fn add_minute(&mut self, minute: u64) {
-        let hour = hour_of(Timestamp(minute * MINUTE_MS));
-        let bit = 1 << (minute % 60);
-        match self.hours.get(&hour) {
-            Some(known) if known.minutes & bit != 0 => {}
-            Some(_) => self.hours.get_deferred(&hour).into_iter().for_each(|known| known.minutes |= bit),
-            None => {
-                let serial = self.hours.values().map(|hour| hour.serial.saturating_add(1)).max().unwrap_or(0);
-                let oldest = self.hours.iter().find(|(_, hour)| serial - hour.serial >= HOURS_MAX);
-                if let Some(oldest) = oldest.map(|(hour, _)| *hour) {
-                    self.hours.remove(&oldest);
-                }
-                self.hours.insert(hour, WatchedHour { serial, minutes: bit });
-            }
+    fn add_hour(&mut self, hour: u32) {
+        if self.hours.contains_key(&hour) {
+            return;
         }
+        let serial = self.hours.values().map(|hour| hour.serial.saturating_add(1)).max().unwrap_or(0);
+        let oldest = self.hours.iter().find(|(_, hour)| serial - hour.serial >= HOURS_MAX);
+        if let Some(oldest) = oldest.map(|(hour, _)| *hour) {
+            self.hours.remove(&oldest);
+        }
+        self.hours.insert(hour, WatchedHour { serial });
     }
 }
 

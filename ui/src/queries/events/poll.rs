@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use history::relations::RecentChanges;
-use rpc::queries::{AskedHost, BATCH_CHANGES_MAX, NoResponse, Row as _, TableRoute};
+use rpc::queries::{AskedHost, BATCH_CHANGES_MAX, NoResponse, TableRoute, adopt_change};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use topology::{HostId, Timestamp};
@@ -90,7 +90,7 @@ impl HostPoll<'_> {
         let RecentChanges { position, mut changes, missed } = asked.await?;
         let sent = changes.len();
         changes.truncate(BATCH_CHANGES_MAX);
-        changes.iter_mut().for_each(|change| change.adopt(host));
+        changes.iter_mut().for_each(|change| adopt_change(change, host));
         let missed = missed.saturating_add((sent - changes.len()) as u64);
         self.position = Some(position);
         self.write(|log| {

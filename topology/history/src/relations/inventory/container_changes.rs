@@ -97,13 +97,6 @@ impl KnownContainers {
         running.into_iter().for_each(|container| comparer.compare_present(container));
     }
 
-    /// The stable names of the containers that run now.
-    pub(super) fn running_subjects(&self, graph: &HostGraph) -> BTreeSet<End> {
-        let running =
-            self.known.iter().filter(|(id, known)| known.phase == Phase::Running && graph.containers.contains_key(*id));
-        running.map(|(_, container)| container.subject.clone()).collect()
-    }
-
     /// Whether a container with this stable name has just started or ended.
     pub(super) fn is_settling(&self, subject: &End, time: Time) -> bool {
         self.changed_at.get(subject).is_some_and(|uptime| time.since(*uptime) < SETTLING_DURATION)

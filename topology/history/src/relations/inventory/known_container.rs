@@ -18,7 +18,7 @@ use crate::relations::{End, EndKind};
 
 /// Whether the history follows this container. System units and the sandboxes of pods are no containers for their users.
 /// The run of a `CronJob` is news only if it fails.
-pub(in crate::relations) fn is_tracked(container: &Container) -> bool {
+pub(super) fn is_tracked(container: &Container) -> bool {
     let is_routine = container.labels.get(labels::POD_NAME).is_some_and(|pod| is_scheduled_run(pod))
         && !container.last_exit.is_some_and(ContainerExit::is_failure);
     is_described(container) && !container.is_system_unit() && !is_sandbox(container) && !is_routine

@@ -7,6 +7,7 @@ use std::time::Duration;
 use rusqlite::Connection;
 use serde::{Deserialize, Serialize};
 use topology::Timestamp;
+use topology::describe::ports::Reachable;
 use topology::model::fact::Protocol;
 
 use super::container_changes::KnownContainers;
@@ -15,7 +16,7 @@ use crate::relations::change_log::ChangeLog;
 use crate::relations::open_ports::{FoundPort, open_ports};
 use crate::relations::stored_map::StoredMap;
 use crate::relations::watch::Time;
-use crate::relations::{Change, ChangeKind, End, Reachable};
+use crate::relations::{Change, ChangeKind, End};
 
 /// Maximum number of ports. Changes of further ones are not found.
 const PORTS_MAX: usize = 4096;
@@ -38,8 +39,12 @@ pub(super) struct PortKey {
 }
 
 impl PortKey {
-    fn of(FoundPort { row, is_in_host_network, .. }: &FoundPort<'_>) -> Self {
-        Self { namespace: (!is_in_host_network).then(|| row.owner.clone()), protocol: row.protocol, port: row.port }
+    fn of(found: &FoundPort<'_>) -> Self {
+        Self {
+            namespace: (!found.is_in_host_network).then(|| found.owner.clone()),
+            protocol: found.protocol,
+            port: found.port,
+        }
     }
 }
 
@@ -103,10 +108,6 @@ impl KnownPorts {
     /// Whether a later comparison can find a change in the same facts.
     pub(super) fn has_timeouts(&self) -> bool {
         !(self.differing.is_empty() && self.candidates.is_empty())
-    }
-
-    pub(super) fn is_server(&self, port: &FoundPort<'_>) -> bool {
-        !port.may_be_client() || self.known.contains_key(&PortKey::of(port))
     }
 
     pub(super) fn compare(&mut self, comparison: Comparison<'_>, containers: &KnownContainers, log: &mut ChangeLog) {
@@ -197,12 +198,11 @@ fn current_ports(comparison: Comparison<'_>) -> BTreeMap<PortKey, CurrentPort> {
     for found in open_ports(comparison.graph).into_iter().filter(|port| !port.is_ephemeral()) {
         let key = PortKey::of(&found);
         let may_be_client = found.may_be_client();
-        let FoundPort { row, process, container, is_owner_known, .. } = found;
+        let FoundPort { owner, reachable, published, process, container, is_owner_known, .. } = found;
         let started_at =
             process.map(|process| Timestamp(booted_at.0.saturating_add(process.id.start.saturating_mul(TICK_MS))));
         let created_at = container.map(|container| container.created_at).filter(|at| at.0 > 0);
-        let published = row.published.iter().map(std::net::SocketAddr::port).collect();
-        let port = KnownPort { owner: row.owner, reachable: row.reachable, published };
+        let port = KnownPort { owner, reachable, published };
         // Two programs can have one port on different addresses.
         if ports.get(&key).is_none_or(|other| port.is_more_open_than(&other.port)) {
             let owner_since = created_at.or(started_at).unwrap_or_default();

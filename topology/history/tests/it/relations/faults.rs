@@ -6,7 +6,6 @@ use history::relations::ROWS_MAX;
 use topology::{FactKey, Timestamp};
 
 use super::peer::{DAY, HOUR, MINUTE, Peer, Program, SECOND, START};
-use super::queries::unused;
 
 /// A peer with a client and a database, between which it has seen one connection.
 fn peer_with_relation() -> (Peer, Program, Program) {
@@ -36,9 +35,8 @@ fn a_crash_loses_only_what_came_after_the_last_commit() {
         peer.restart(SECOND);
         peer.observe();
         assert_eq!(peer.relations(), [format!("web -> db:5432 {count}")]);
-        let since = Timestamp(used_at.0 + 1);
-        let rows = peer.table.unused(since, &peer.writer.cluster(), 1).unwrap().rows;
-        assert_eq!(rows[0].last_used, Some(used_at));
+        let rows = peer.table.relations(START, peer.now, 1).unwrap().rows;
+        assert_eq!(rows[0].last_seen, used_at);
     }
 }
 
@@ -133,9 +131,6 @@ fn a_clock_that_is_wrong_by_years_for_a_while_wipes_nothing_and_reports_nothing(
         peer.pass_hours(3, |peer, _| peer.connect(&web, &db, 5432));
         let right = std::mem::replace(&mut peer.now, wrong);
         peer.pass(MINUTE);
-        if wrong > right {
-            assert!(!unused(&mut peer, DAY).contains(&"db".to_owned()));
-        }
         peer.connect(&web, &db, 5432);
         peer.pass(20 * MINUTE);
         assert_eq!(peer.changes_since(wrong.min(right)), [""; 0]);
@@ -147,15 +142,5 @@ fn a_clock_that_is_wrong_by_years_for_a_while_wipes_nothing_and_reports_nothing(
         let relation = &response.rows[0];
         assert_eq!((relation.connections, relation.hours_seen, relation.last_seen), (39, 4, right));
         assert_eq!((response.known_since, peer.changes_since(right).len()), (START, 0));
-        assert_eq!(unused(&mut peer, 2 * HOUR), ["web"]);
     }
-}
-
-#[test]
-fn the_relations_of_a_period_say_if_the_peer_has_not_run_in_it() {
-    let (mut peer, ..) = peer_with_relation();
-    peer.restart(6 * DAY);
-    peer.pass(MINUTE);
-    let problem = peer.table.relations(Timestamp(peer.now.0 - 5 * DAY), peer.now, ROWS_MAX).unwrap().problem;
-    assert!(problem.as_ref().is_some_and(|text| text.contains("watched only 0 %")), "{problem:?}");
 }

@@ -6,8 +6,6 @@ use history::relations::ROWS_MAX;
 use topology::model::fact::Direction;
 
 use super::peer::{HOUR, MINUTE, Peer, Program, SECOND, START};
-use super::ports::ports;
-use super::queries::unused;
 
 /// One connection with each of `count` addresses in the Internet.
 fn flood(peer: &mut Peer, owner: &Program, direction: Direction, first: u32, count: u32) {
@@ -18,7 +16,7 @@ fn flood(peer: &mut Peer, owner: &Program, direction: Direction, first: u32, cou
 }
 
 #[test]
-fn clients_from_the_internet_are_users_of_a_port_but_only_one_change() {
+fn clients_from_the_internet_are_remembered_but_only_one_change() {
     let mut peer = Peer::started();
     let [web, monitor] = ["web", "monitor"].map(|name| peer.run(name, "app:1"));
     peer.listen(&web, "0.0.0.0:443");
@@ -33,9 +31,6 @@ fn clients_from_the_internet_are_users_of_a_port_but_only_one_change() {
         changes,
         ["RelationNew 93.0.0.1 -> web:443: the first client from outside; further ones are not listed"]
     );
-    let port = ports(&mut peer, START).remove(0);
-    assert_eq!((port.users.len(), port.more_users), (16, 185));
-    assert_eq!(port.users[15].client.name, "monitor");
     let response = peer.table.relations(START, peer.now, 10).unwrap();
     assert_eq!((response.rows[0].key.client.name.as_str(), response.omitted), ("monitor", 191));
 }
@@ -99,8 +94,6 @@ fn a_full_file_deletes_the_rows_of_floods_and_keeps_older_relations() {
     assert!(response.rows.len() < 1600 && response.known_since > START, "{} rows", response.rows.len());
     assert_eq!(response.rows[0].key.client.name, "backup");
     assert_eq!(peer.table.status().known_since, Some(START), "all changes and all other relations are kept");
-    assert!(ports(&mut peer, START).iter().any(|port| port.users.is_empty()));
-    assert_eq!(unused(&mut peer, 4 * HOUR), ["backup", "db"], "a server whose clients were deleted is not unused");
 }
 
 #[test]

@@ -185,9 +185,9 @@ impl Peer {
         keys.iter().for_each(|key| self.remove(key));
     }
 
-    /// Sets the state of Docker. The connections probe and eBPF work.
+    /// Sets the state of Docker. The connections probe works.
     pub(super) fn set_docker(&mut self, state: SourceState) {
-        let sources = [("docker", state), ("connections", SourceState::Ok), (ProbeStatus::EBPF, SourceState::Ok)];
+        let sources = [("docker", state), ("connections", SourceState::Ok)];
         let status = |(name, state): (&str, _)| {
             (name.into(), SourceStatus { state, mode: String::new(), reason: String::new() })
         };
@@ -325,6 +325,6 @@ pub(super) fn publish(container: &mut Container, at: &str, container_port: u16) 
     container.ports.push(Port { container_port, protocol: Protocol::Tcp, published: Some(at.parse().unwrap()) });
 }
 
-pub(super) fn relation_text(relation: &SeenRelation) -> String {
+fn relation_text(relation: &SeenRelation) -> String {
     format!("{} -> {}:{}", relation.key.client, relation.key.server, relation.key.port)
 }

@@ -1,17 +1,13 @@
 //! Open ports, and their changes.
 
-use history::relations::{OpenPort, ROWS_MAX};
-use topology::model::fact::{Direction, Fact, Listener, ListenerKey, Protocol, SourceState};
-use topology::{Netns, Timestamp};
+use topology::Netns;
+use topology::describe::ports::HostPort;
+use topology::model::fact::{Fact, Listener, ListenerKey, Protocol};
 
-use super::peer::{HOUR, MINUTE, Peer, SECOND, START, publish};
-
-pub(super) fn ports(peer: &mut Peer, since: Timestamp) -> Vec<OpenPort> {
-    peer.table.ports(since, &peer.writer.cluster(), ROWS_MAX).unwrap().rows
-}
+use super::peer::{MINUTE, Peer, SECOND, START, own, publish};
 
 #[test]
-fn each_port_has_one_row_with_its_owner_and_its_reach() {
+fn each_port_is_one_change_with_its_owner_and_its_reach() {
     let mut peer = Peer::started();
     let web = peer.run_with("web", "nginx:1", |container| {
         ["0.0.0.0:8080", "[::]:8080"].iter().for_each(|at| publish(container, at, 80));
@@ -28,22 +24,18 @@ fn each_port_has_one_row_with_its_owner_and_its_reach() {
     peer.listen(&dig, "0.0.0.0:45678/udp");
     peer.pass(MINUTE);
 
-    let text = |port: &OpenPort| {
-        format!(
-            "{} {} {} {:?} {:?} {:?}",
-            port.owner, port.program, port.port, port.addresses, port.published, port.reachable
-        )
-    };
+    let mut opened = peer.changes_since(START);
+    opened.retain(|change| change.starts_with("PortOpened"));
+    opened.sort();
     let want = [
-        "web nginx 80 [0.0.0.0, ::] [0.0.0.0:8080, [::]:8080] Network",
-        "web nginx 53 [0.0.0.0] [] ContainerNetworks",
-        "admin  90 [] [127.0.0.1:9000] ContainerNetworks",
-        "exporter exporter 9100 [172.17.0.1] [] ContainerNetworks",
-        "redis redis 8080 [127.0.0.1] [] Host",
-        "web nginx 81 [127.0.0.1] [] Container",
+        "PortOpened admin: 90/tcp, reachable from container networks, published at 9000",
+        "PortOpened exporter: 9100/tcp, reachable from container networks",
+        "PortOpened redis: 8080/udp, reachable from its host",
+        "PortOpened web: 53/udp, reachable from container networks",
+        "PortOpened web: 80/tcp, reachable from other machines, published at 8080",
+        "PortOpened web: 81/tcp, reachable from its container",
     ];
-    assert_eq!(ports(&mut peer, START).iter().map(text).collect::<Vec<_>>(), want);
-    assert_eq!(peer.changes_since(START).iter().filter(|change| change.starts_with("PortOpened")).count(), want.len());
+    assert_eq!(opened, want);
 }
 
 #[test]
@@ -53,31 +45,10 @@ fn the_sockets_of_dns_queries_are_no_open_ports() {
     for port in [1024, 13484, 30801, 45678] {
         let socket = peer.listen(&resolver, &format!("0.0.0.0:{port}/udp"));
         peer.pass(10 * SECOND);
-        assert_eq!(ports(&mut peer, START), []);
         peer.remove(&socket);
     }
     peer.pass(MINUTE);
     assert_eq!(peer.changes_since(START), [""; 0]);
-}
-
-#[test]
-fn a_port_lists_its_clients_of_the_period() {
-    let mut peer = Peer::started();
-    let [web, backup, db] = ["web", "backup", "db"].map(|name| peer.run(name, "app:1"));
-    peer.listen(&db, "0.0.0.0:5432");
-    peer.connect(&backup, &db, 5432);
-    peer.pass(HOUR / 2);
-    let since = peer.now;
-    for _ in 0..2 {
-        peer.connect(&web, &db, 5432);
-        peer.pass(MINUTE);
-    }
-    let mut users = |since| {
-        let users = ports(&mut peer, since).remove(0).users;
-        users.iter().map(|user| format!("{} {}", user.client, user.connections)).collect::<Vec<_>>()
-    };
-    assert_eq!(users(START), ["web 2", "backup 1"]);
-    assert_eq!(users(since), ["web 2"]);
 }
 
 #[test]
@@ -106,37 +77,7 @@ fn a_port_of_the_kernel_says_that_its_clients_are_unknown() {
     let mut peer = Peer::started();
     let key = ListenerKey { netns: Netns(1), protocol: Protocol::Udp, address: [0, 0, 0, 0].into(), port: 4789 };
     peer.put(Fact::Listener(Listener { key, v6_only: false, owners: Vec::new() }));
-    peer.pass(MINUTE);
-    assert_eq!(ports(&mut peer, START)[0].blind_spot.as_deref(), Some("scope does not see tunnels of the kernel"));
-}
-
-#[test]
-fn a_port_is_published_needlessly_only_if_all_clients_of_the_period_are_known_to_connect_directly() {
-    let mut peer = Peer::started();
-    let run = |peer: &mut Peer, name, port: u16| {
-        let server = peer.run_with(name, "app:1", |container| publish(container, &format!("0.0.0.0:{port}"), 80));
-        peer.listen(&server, "0.0.0.0:80");
-        server
-    };
-    let [_, direct, visited, dialled] =
-        [("idle", 81), ("direct", 82), ("visited", 83), ("dialled", 84)].map(|(name, port)| run(&mut peer, name, port));
-    let client = peer.run("client", "app:1");
-    peer.pass(MINUTE);
-    let since = peer.now;
-    peer.connect(&client, &direct, 80);
-    peer.flow(&visited, Direction::Incoming, [10, 0, 0, 9].into(), 80);
-    peer.connect(&client, &dialled, 80);
-    peer.usage.iter_mut().rev().take(2).for_each(|usage| usage.via = "10.0.0.1:84".parse().ok());
-    peer.pass(MINUTE);
-    run(&mut peer, "young", 85);
-    peer.pass(MINUTE);
-
-    let needless = |peer: &mut Peer, since| {
-        let needless = ports(peer, since).into_iter().filter(|port| port.is_needlessly_published);
-        needless.map(|port| port.owner.name).collect::<Vec<_>>()
-    };
-    assert_eq!(needless(&mut peer, since), [""; 0], "without eBPF, short connections can be missing");
-    peer.set_docker(SourceState::Ok);
-    assert_eq!(needless(&mut peer, since), ["direct", "idle"]);
-    assert_eq!(needless(&mut peer, Timestamp(START.0 - HOUR)), [""; 0]);
+    let cluster = peer.writer.cluster();
+    let ports = HostPort::all(&cluster.host(&own()).unwrap().graph);
+    assert_eq!(ports[0].blind_spot(), Some("scope does not see tunnels of the kernel"));
 }

@@ -1,7 +1,7 @@
 //! The ends of sightings lead back to the nodes of the map.
 
 use topology::model::fact::{Container, ContainerState};
-use topology::{HostLiveness, NodeId, View, ViewKind, ViewOptions};
+use topology::{NodeId, View, ViewKind, ViewOptions};
 
 use super::*;
 use crate::relations::{NodeFinder, Role};
@@ -38,18 +38,14 @@ fn the_nodes_of_a_relation_have_an_edge_in_each_view() {
 }
 
 #[test]
-fn an_end_runs_while_one_of_its_containers_runs_on_a_live_host() {
+fn the_running_containers_of_an_end_come_first() {
     let mut world = World::new();
     let stopped = Container { state: ContainerState::Exited(0), ..service("web", 10, "") };
     let end = End::of_container("a", &stopped);
     let running = service("web", 20, "");
     let want = [&running, &stopped].map(|container| NodeId::Container(container.id.clone()));
     world.put("a", Fact::Container(stopped));
-    assert!(!end.runs(&world.writer.cluster()));
     world.container("a", running);
     let cluster = world.writer.cluster();
-    assert!(end.runs(&cluster));
     assert_eq!(NodeFinder::new(&cluster, ViewKind::Containers).nodes(&end, Role::Server, &[]), want);
-    world.writer.set_life(&peer("a"), HostLiveness::Gone { since: world.now });
-    assert!(!end.runs(&world.writer.cluster()));
 }
