@@ -64,11 +64,10 @@ pub(crate) fn hashes(
         command: hash(command),
         variables: has_variables.then(|| variables.collect()),
         mounts: (container.omitted.mounts == 0).then(|| mounts.collect::<BTreeMap<_, _>>()),
-        ..SettingHashes::default()
     }
 }
 
-pub(crate) fn hash(value: impl Hash) -> u64 {
+fn hash(value: impl Hash) -> u64 {
     static KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
     KEY.hash_one(value)
 }

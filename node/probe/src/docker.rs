@@ -36,7 +36,6 @@ mod exchange;
 mod exits;
 #[cfg(test)]
 mod fake_daemon;
-mod network_settings;
 pub(crate) mod ports;
 mod publisher;
 mod registry;

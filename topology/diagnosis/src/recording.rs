@@ -98,8 +98,7 @@ impl HostChanges {
         if let Fact::Container(container) = &mut fact
             && let Some(Settings { command, variables, mounts }) = self.settings.get(&container.id).cloned()
         {
-            container.setting_hashes =
-                Some(Arc::new(SettingHashes { command, variables, mounts, ..Default::default() }));
+            container.setting_hashes = Some(Arc::new(SettingHashes { command, variables, mounts }));
         }
         fact
     }
@@ -189,7 +188,6 @@ fn recorded(mut fact: Fact) -> Option<Fact> {
             container.labels.retain(|label, _| is_kept(label));
             container.env.clear();
             container.mounts.clear();
-            container.network_settings = None;
         }
         Fact::Process(process) => {
             process.user.clear();

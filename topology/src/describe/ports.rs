@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::model::fact::{Container, InterfaceAddress, Listener, ListenerKey, LocalBridge, Process, Protocol};
-use crate::model::graph::{HostGraph, NetworkKind};
+use crate::model::graph::HostGraph;
 use crate::model::id::{ContainerId, Netns};
 
 /// The address of Docker's DNS server in each container. Its ports are random, and do not belong to the container.
@@ -186,10 +186,7 @@ impl<'a> RunningContainers<'a> {
         let is_bound =
             |interface: &InterfaceAddress| bound.is_some_and(|at| at.is_unspecified() || at == interface.address);
         let addresses = self.graph.addresses_in(key.map(|key| key.netns));
-        if addresses
-            .iter()
-            .any(|interface| is_bound(interface) && self.graph.network_kind(interface) == NetworkKind::Lan)
-        {
+        if addresses.iter().any(|interface| is_bound(interface) && self.graph.is_in_lan(interface)) {
             return Reachable::Network;
         }
         if owner.is_some_and(|owner| owner.network_mode == "none") {

@@ -16,7 +16,6 @@ mod workload_report;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
-use std::path::Path;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -28,7 +27,7 @@ use crate::model::metrics::MetricSummary;
 use crate::model::services::{NAME_BYTES_MAX, ServiceRule};
 pub use certificate::Certificate;
 pub use change::{Change, ChangeAction, ComparedSettings, Difference, Edit, SettingList};
-pub use container::{ContainerExit, ExitCause, NetworkSettings, ResourceLimits, SettingHashes};
+pub use container::{ContainerExit, ExitCause, ResourceLimits, SettingHashes};
 pub use log_note::{LogClass, LogNote};
 pub use object::{
     CompleteSet, Dialled, IngressRoute, Member, Object, ObjectKind, PodOwner, PodStatus, ServicePort, ServiceSpec,
@@ -250,9 +249,6 @@ pub struct Container {
     /// Addresses by name of the network.
     #[serde(default)]
     pub networks: BTreeMap<String, Vec<IpAddr>>,
-    /// How its networks and ports were configured. `None` if this is unknown.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub network_settings: Option<NetworkSettings>,
     /// Exposed and published ports.
     #[serde(default)]
     pub ports: Vec<Port>,
@@ -335,7 +331,6 @@ impl Container {
             hostname: String::new(),
             network_mode: String::new(),
             networks: BTreeMap::new(),
-            network_settings: None,
             ports: Vec::new(),
             mounts: Vec::new(),
             labels: BTreeMap::new(),
@@ -632,20 +627,6 @@ impl UnixListener {
     #[must_use]
     pub fn address_of(inode: u64) -> IpAddr {
         Ipv6Addr::from_bits(0xfebf << 112 | u128::from(inode)).into()
-    }
-
-    /// Whether programs outside of `container` can reach this socket of it. True for a relative path if it has any volume.
-    #[must_use]
-    pub fn is_shared_by(&self, container: &Container) -> bool {
-        // `/var/run` is a link to `/run`.
-        fn real(path: &str) -> &Path {
-            Path::new(path.strip_prefix("/var").filter(|rest| Path::new(rest).starts_with("/run")).unwrap_or(path))
-        }
-        if self.path.starts_with('@') {
-            return container.is_in_host_network() || container.network_of().is_some();
-        }
-        let mut volumes = container.mounts.iter().filter(|mount| !mount.source.is_empty() && !mount.read_only);
-        volumes.any(|mount| !self.path.starts_with('/') || real(&self.path).starts_with(real(&mount.target)))
     }
 
     /// Applies our limit to the path that a peer sent.

@@ -17,7 +17,6 @@ use crate::model::key::FactKey;
 use crate::model::services::ServiceRule;
 use crate::model::shared_map::{MapEntry, SharedMap};
 
-pub use networking::NetworkKind;
 pub use replicas::{Replica, ReplicaNames};
 
 /// A change of one key of an origin.

@@ -96,7 +96,6 @@ impl Redaction {
             hostname: _,
             network_mode: _,
             networks: _,
-            network_settings: _,
             ports: _,
             mounts: _,
             is_application: _,

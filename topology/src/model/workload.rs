@@ -199,8 +199,3 @@ pub fn replica_name(container: &Container) -> String {
     let is_id = |text: &str| text.len() == 12 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     name.split_once('_').filter(|(prefix, _)| is_id(prefix)).map_or(name, |(_, name)| name).to_owned()
 }
-/// The parts of a setting that can be the name of a container or a network, such as `db` in `postgres://db:5432`.
-pub fn name_words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|character: char| !(character.is_ascii_alphanumeric() || "._-".contains(character)))
-        .filter(|word| !word.is_empty())
-}

@@ -9,12 +9,12 @@ use bollard::models::{
     ImageInspect, MountPoint,
 };
 use topology::model::fact::{
-    Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Image, Mount, ResourceLimits, SettingHashes,
+    Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Image, Mount, ResourceLimits,
 };
 use topology::{ImageId, Timestamp};
 
 use super::event::id_of;
-use super::{ShownVariables, network_settings, ports};
+use super::{ShownVariables, ports};
 use crate::container_settings::{ReportedLimits, hashes};
 use crate::limits::{first, shortened};
 use crate::secrets::{MASK, masked, masked_value};
@@ -74,7 +74,6 @@ pub(super) fn container(
     let settings = response.network_settings.as_ref();
     (container.networks, container.omitted.networks) =
         networks(settings.and_then(|settings| settings.networks.as_ref()));
-    container.network_settings = Some(network_settings::of(response, &container));
     let exposed = response.config.as_ref().and_then(|config| config.exposed_ports.as_deref()).unwrap_or_default();
     (container.ports, container.omitted.ports) =
         ports::of_inspected(settings.and_then(|settings| settings.ports.as_ref()), exposed);
@@ -82,8 +81,7 @@ pub(super) fn container(
     container.setting_hashes = response.config.as_ref().map(|config| {
         let command = (&response.path, &response.args);
         let env = config.env.as_deref().unwrap_or_default();
-        let (names, words) = network_settings::names_and_words(response, &container);
-        Arc::new(SettingHashes { names, words, ..hashes(&container, command, env, variables) })
+        Arc::new(hashes(&container, command, env, variables))
     });
     Some(container)
 }
@@ -349,7 +347,7 @@ pub(super) fn id(text: &str) -> topology::ContainerId {
 mod tests {
     use bollard::models::ContainerConfig;
     use topology::model::codec;
-    use topology::model::fact::{Fact, NetworkSettings, OmittedEntries, Port, Protocol};
+    use topology::model::fact::{Fact, OmittedEntries, Port, Protocol};
 
     use super::*;
 
@@ -396,7 +394,6 @@ mod tests {
             network_mode: "shop".to_owned(),
             networks: [("shop".to_owned(), vec![address("172.30.0.2"), address("fd00:30::2")])].into(),
             mounts: Vec::new(),
-            network_settings: Some(NetworkSettings { configured: ["shop".to_owned()].into(), ..Default::default() }),
             ports: vec![
                 port(53, Protocol::Udp, "0.0.0.0:5353"),
                 port(53, Protocol::Udp, "[::]:5353"),
@@ -683,11 +680,7 @@ mod tests {
         assert_eq!(listed_container(&ContainerSummary::default(), "docker"), None);
         assert_eq!(image(&ImageInspect::default()), None);
         let bare = ContainerInspectResponse { id: Some("ab".to_owned()), ..ContainerInspectResponse::default() };
-        let want = Container {
-            runtime: "podman".to_owned(),
-            network_settings: Some(NetworkSettings::default()),
-            ..Container::new(id("ab"))
-        };
+        let want = Container { runtime: "podman".to_owned(), ..Container::new(id("ab")) };
         assert_eq!(container(&bare, "podman", ShownVariables::Masked), Some(want));
     }
 }

@@ -22,7 +22,6 @@ use topology::{ContainerId, FactKey, ImageId, Timestamp};
 
 use super::event::DockerEventAction;
 use super::exits::{Exits, RunEvent};
-use super::network_settings;
 use crate::image_names::{self, is_same_name};
 use crate::{ContainerInit, ContainerInits};
 
@@ -426,9 +425,7 @@ impl ContainerRegistry {
         let containers = self.removed.iter().map(|(_, container)| container).chain(containers);
         let used: BTreeSet<&ImageId> = containers.clone().filter_map(|container| container.image_id.as_ref()).collect();
         self.images.retain(|id, entry| entry.is_asked || used.contains(id));
-        let mut facts = image_names::facts(containers, self.images.values().filter_map(|entry| entry.image.as_ref()));
-        network_settings::add_named_members(&mut facts);
-        facts
+        image_names::facts(containers, self.images.values().filter_map(|entry| entry.image.as_ref()))
     }
 
     /// All containers with their first processes.

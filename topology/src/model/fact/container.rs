@@ -1,6 +1,6 @@
 //! Parts of the fact of a [`Container`](super::Container): its limits, its last exit, and its settings.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -98,19 +98,6 @@ impl fmt::Display for ContainerExit {
     }
 }
 
-/// What `scope policy` must know before it advises to change the networks or ports of a container.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct NetworkSettings {
-    /// The networks that settings refer to: a fixed address, an alias, a link or an option, or a variable with the name of the network
-    /// or of another member.
-    pub configured: BTreeSet<String>,
-    /// Whether it has joined a network after Compose created it. A new container would lack this network.
-    pub has_manual_network: bool,
-    /// Whether the daemon chooses a port of the host, freely or from a range.
-    pub has_dynamic_port: bool,
-}
-
 /// Hashes of the settings of a container, including secret ones. They show which settings of two containers differ.
 ///
 /// They must stay in the memory of their peer, so this type cannot be serialized. Each run of a peer has another hash key.
@@ -122,10 +109,6 @@ pub struct SettingHashes {
     pub variables: Option<BTreeMap<String, u64>>,
     /// By the path in the container. `None` if there are too many.
     pub mounts: Option<BTreeMap<String, u64>>,
-    /// The names by which other containers can reach it.
-    pub names: Vec<u64>,
-    /// The words in the values of its variables. They can be names of other containers.
-    pub words: Vec<u64>,
 }
 
 /// Keeps the hashes out of logs.

@@ -11,17 +11,6 @@ use crate::model::id::Netns;
 /// Maximum length of a chain of containers in which each uses the namespace of the next one.
 const CHAIN_MAX: usize = 8;
 
-/// The kind of a network of a container, which decides its other members.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NetworkKind {
-    /// The host and its other containers.
-    Bridge,
-    /// Other machines: macvlan, ipvlan, or a bridge that is connected to the network of the host.
-    Lan,
-    /// The host has no address in it. Examples are overlay networks, and those of a rootless runtime.
-    Other,
-}
-
 impl HostGraph {
     /// The network namespace of a running container. `None` while its first process is unknown.
     #[must_use]
@@ -58,15 +47,10 @@ impl HostGraph {
         running().map(|container| (container, owner(container))).collect()
     }
 
-    /// The kind of the network in which a namespace has this address.
-    #[must_use]
-    pub fn network_kind(&self, of_namespace: &InterfaceAddress) -> NetworkKind {
-        match self.interface_towards(of_namespace.address) {
-            _ if of_namespace.is_subinterface => NetworkKind::Lan,
-            Some(of_host) if is_uplink(of_host) => NetworkKind::Lan,
-            Some(_) => NetworkKind::Bridge,
-            None => NetworkKind::Other,
-        }
+    /// Whether other machines are in the network in which a namespace has this address: macvlan, ipvlan, or a bridge that is connected
+    /// to the network of the host.
+    pub(crate) fn is_in_lan(&self, of_namespace: &InterfaceAddress) -> bool {
+        of_namespace.is_subinterface || self.interface_towards(of_namespace.address).is_some_and(is_uplink)
     }
 
     /// The addresses of the host and of its namespaces whose networks are known to contain other machines.
