@@ -21,8 +21,8 @@ const row = (text) => changes().getByRole("row").filter({ hasText: text });
 const tab = (name) => changes().getByRole("tab", { name });
 const marked = (label, mark) => node(label).and(page.locator(`[data-mark="${mark}"]`));
 
-/** The colours of `appearance/palette.ts`. */
-const [RED, GREEN] = ["9c1010", "087b52"];
+/** A colour of `appearance/palette.ts`. */
+const GREEN = "087b52";
 
 /** Waits until the canvas has pixels of a colour, or until it has none. */
 function waitForColour(colour, isShown = true) {
@@ -42,6 +42,7 @@ test("the panel lists what has changed, marks it on the map, and selects it", as
   mock.changes.fill();
   await open();
   const before = await places();
+  assert.deepEqual(mock.changes.asked, [], "nothing is asked while the panel is closed");
   await button().focus();
   await page.keyboard.press("Enter");
   assert.match(await row("nginx:1.26 → nginx:1.27").innerText(), /\d\d:\d\d.*14 min ago\s+Replaced\s+web/s);
@@ -68,29 +69,9 @@ test("the panel lists what has changed, marks it on the map, and selects it", as
   assert.deepEqual(await places(), before);
 });
 
-test("a missing edge is on the map while the panel is closed, and nothing else is asked", async () => {
-  mock.changes.fill();
-  await page.clock.install();
-  await open();
-  const notice = page.getByRole("button", { name: "Changes 1 missing" });
-  assert.equal(await notice.getAttribute("title"), "1 edge is missing: web → redis");
-  await waitForColour(RED);
-  assert.deepEqual(mock.changes.asked, ["api/changes?only=missing&topology=containers"]);
-  await page.goto(`${page.url()}?panel=changes&tab=missing`);
-  assert.match(await row("web → redis").innerText(), /:6379.*166 of 168 hours.*25 min ago/s);
-
-  await page.keyboard.press("c");
-  await changes().waitFor({ state: "detached" });
-  mock.changes.rows.missing = [];
-  await page.clock.fastForward("01:01");
-  await notice.waitFor({ state: "detached" });
-  await waitForColour(RED, false);
-  assert.equal(mock.changes.asked.length, 2);
-});
-
 test("a row shows the map of its time, which has no marks of the present", async () => {
   mock.changes.fill();
-  const { at } = mock.changes.rows.changes.find(({ kind }) => kind === "container-replaced");
+  const { at } = mock.changes.rows.find(({ kind }) => kind === "container-replaced");
   const history = new MockHistory(mock);
   history.record(Date.parse(at) - DAY, [mock.byName("redis")]);
   history.record(
@@ -128,19 +109,12 @@ test("the details of a container have its changes, and the panel has the new des
   assert.match(await row("telemetry").innerText(), /:8443\s+203.0.113.7\s+wget/);
 });
 
-test("the keyboard reaches the ports, which can be sorted and warn of a needless publication", async () => {
+test("the keyboard reaches the new destinations, which fit on a phone", async () => {
   mock.changes.fill();
-  await open("#/containers?panel=changes&tab=missing");
-  await tab("Missing").focus();
+  await open("#/containers?panel=changes");
+  await tab("What changed").focus();
   await page.keyboard.press("ArrowRight");
-  const ports = async () =>
-    (await changes().getByRole("rowheader").allTextContents()).map((text) => parseInt(text));
-  await row("Published, but never used from outside").getByRole("button", { name: "redis" }).waitFor();
-  assert.deepEqual(await ports(), [6379, 80, 3000, 9229]);
-  await changes().getByRole("button", { name: "Port", exact: true }).press("Enter");
-  assert.deepEqual(await ports(), [80, 3000, 6379, 9229]);
-  await row("0.0.0.0:8080").locator("summary").press("Enter");
-  await changes().getByText("client on tokyo: 1,204 connections, last 3 min ago").waitFor();
+  await row("ntpd").waitFor();
   await page.setViewportSize({ width: 390, height: 780 });
   await page.emulateMedia({ colorScheme: "dark" });
   await page.locator('html[data-theme="dark"]').waitFor();
@@ -156,25 +130,6 @@ test("the keyboard reaches the ports, which can be sorted and warn of a needless
   await assertAccessible();
 });
 
-test("the filter shows only unused containers, on the map, in the table and from a link", async () => {
-  mock.changes.fill();
-  await open("#/containers?panel=changes&tab=unused");
-  await changes().getByText("2 containers with 512 MB of memory").waitFor();
-  const names = (name) => changes().getByRole("table", { name }).getByRole("rowheader").allInnerTexts();
-  assert.deepEqual([await names("Servers"), await names("Workers")], [["redis"], ["client"]]);
-  await changes().getByRole("button", { name: "Show only these" }).click();
-  await waitForNodes(["client", "redis"]);
-  await page.getByText("2 hidden by the filter").waitFor();
-  await page.reload();
-  await waitForNodes(["client", "redis"]);
-  await page.keyboard.press("v");
-  await page.getByRole("grid").waitFor();
-  assert.equal(await page.getByRole("grid").getByRole("rowheader").count(), 2);
-  await assertAccessible();
-  await page.keyboard.press("c");
-  await waitForNodes(["client", "web", "api", "redis"]);
-});
-
 test("an incomplete or failed response says so", async () => {
   mock.changes.isOn = true;
   mock.changes.knownForMs = 2 * DAY;
@@ -184,17 +139,17 @@ test("an incomplete or failed response says so", async () => {
     silentHosts: [{ id: "k", name: "kyoto", reason: "no response within 5 s" }],
     problems: [{ id: "o", name: "osaka", reason: "the disk is full" }],
   };
-  await open("#/containers?panel=changes&tab=unused");
-  await changes().getByText("It is too early to say what is unused").waitFor();
+  await open("#/containers?panel=changes&period=7d");
+  await changes().getByText("No change was seen in the last 7 days").waitFor();
   assert.match(
     await changes().innerText(),
-    /kyoto did not respond.*within 5 s.*osaka is incomplete. The disk is full.*17 more rows.*began only 2 d ago.*scope unused/s,
+    /kyoto did not respond.*within 5 s.*osaka is incomplete. The disk is full.*17 more rows.*began only 2 d ago.*scope changes/s,
   );
   mock.changes.error = "too many queries";
-  await tab("Ports").click();
+  await tab("New destinations").click();
   await changes().getByText("Too many queries.").waitFor();
   mock.changes.error = "";
   await changes().getByRole("button", { name: "Ask again" }).click();
-  await changes().getByText("No open port was found").waitFor();
+  await changes().getByText("No new destination was seen").waitFor();
   ignoreErrors("503");
 });

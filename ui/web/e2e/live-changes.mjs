@@ -1,8 +1,7 @@
 /**
  * Checks the panel "Changes" on the page of a real peer:
  *
- *   node e2e/live-changes.mjs '{"url": …, "replacedContainer": …, "newImage": …, "silentHost": …,
- *                               "portOwner": …, "port": …, "portUser": …, "screenshots": DIRECTORY}'
+ *   node e2e/live-changes.mjs '{"url": …, "replacedContainer": …, "newImage": …, "silentHost": …, "screenshots": DIRECTORY}'
  *
  * The names are those of the history, so a service of Compose is `web` or `shop/web`. `screenshots` is optional. The exit code is 0 if
  * the page shows what is expected.
@@ -10,9 +9,7 @@
 import { join } from "node:path";
 import { openBrowser } from "./browser.mjs";
 
-const { url, replacedContainer, newImage, silentHost, portOwner, port, portUser, screenshots } = JSON.parse(
-  process.argv[2],
-);
+const { url, replacedContainer, newImage, silentHost, screenshots } = JSON.parse(process.argv[2]);
 const { page, close } = await openBrowser({ viewport: { width: 1440, height: 900 } });
 const panel = page.getByRole("region", { name: "Changes" });
 /** The rows that have all these texts. */
@@ -26,13 +23,6 @@ try {
   await rows("Replaced", replacedContainer, newImage).first().waitFor();
   await panel.getByText("did not respond, so").filter({ hasText: silentHost }).waitFor();
   await screenshot("changes");
-
-  await panel.getByRole("tab", { name: "Ports" }).click();
-  const owner = rows(new RegExp(`^\\s*${port}/`), portOwner).filter({
-    has: page.locator("details", { hasText: portUser }),
-  });
-  await owner.first().scrollIntoViewIfNeeded();
-  await screenshot("ports");
 } catch (error) {
   console.error(`The panel shows:\n${(await panel.allInnerTexts()).join("\n")}`);
   throw error;

@@ -1,10 +1,9 @@
-/** The mock peer's responses to the queries about the history: `api/changes`, `api/ports` and `api/unused`. */
+/** The mock peer's responses to the queries about the history: `api/changes`. */
 import { sendJson } from "./mock-json.mjs";
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
-const MIB = 1024 * 1024;
 
 export class MockChanges {
   constructor(peer) {
@@ -12,7 +11,7 @@ export class MockChanges {
     /** Whether the peer has the capability `changes`. */
     this.isOn = false;
     /** The rows of the responses, without their `nodes`. */
-    this.rows = { changes: [], missing: [], ports: [], unused: [] };
+    this.rows = [];
     this.knownForMs = 40 * DAY;
     /** Further fields of each response. */
     this.envelope = { omitted: 0, hosts: 1, silentHosts: [], problems: [] };
@@ -24,28 +23,25 @@ export class MockChanges {
 
   /** Returns whether the request was a query. */
   respond(request, response, url, path) {
-    const kind = /^api\/(changes|ports|unused)$/.exec(path)?.[1];
-    if (!kind || !this.isOn) return false;
+    if (path !== "api/changes" || !this.isOn) return false;
     this.asked.push(path + url.search);
-    const body = this.error === "" ? this.report(kind, url.searchParams) : { error: this.error };
+    const body = this.error === "" ? this.report(url.searchParams) : { error: this.error };
     sendJson(request, response, this.error === "" ? 200 : 503, body);
     return true;
   }
 
-  report(kind, params) {
-    const key = params.get("only") === "missing" ? "missing" : kind;
+  report(params) {
     const [, count, unit] = /^(\d+)([mhd])$/.exec(params.get("since")) ?? [];
     const since = this.ago(count * { m: MINUTE, h: HOUR, d: DAY }[unit] || 0);
     const isWanted = ({ at, relation }) =>
       at >= since && (params.get("only") !== "new-outside" || relation?.server.kind === "outside");
-    const rows = this.rows[key].filter((row) => key !== "changes" || isWanted(row));
+    const rows = this.rows.filter(isWanted);
     const nodes = this.peer.view(params.get("topology"));
     return {
       time: this.ago(0),
       knownSince: this.ago(this.knownForMs),
       ...this.envelope,
-      ...(key === "unused" && { memoryBytes: rows.reduce((sum, row) => sum + row.memoryBytes, 0) }),
-      [key]: rows.map((row) => ({ ...row, nodes: nodesOf(row, nodes) })),
+      changes: rows.map((row) => ({ ...row, nodes: nodesOf(row, nodes) })),
     };
   }
 
@@ -90,72 +86,26 @@ export class MockChanges {
       ...change(agoMs, "relation-new", from),
       relation: this.relation(from, to, port, agoMs, more),
     });
-    const user = (name, agoMs) => ({ client: this.end(name), connections: 1204, lastSeen: this.ago(agoMs) });
-    const port = (name, program, number, reachable, published, users) => ({
-      owner: this.end(name),
-      program,
-      protocol: "tcp",
-      port: number,
-      addresses: [reachable === "container" ? "127.0.0.1" : "0.0.0.0"],
-      published,
-      reachable,
-      networks: ["backend"],
-      users,
-      moreUsers: 0,
-      isNeedlesslyPublished: published.length > 0 && users.every(({ client }) => client.kind !== "outside"),
-    });
-    const unused = (name, listens, mebibytes) => ({
-      subject: this.end(name),
-      id: this.peer.byName(name).id.split(";")[0],
-      name,
-      image: this.peer.byName(name).rank,
-      lastUsed: listens ? this.ago(12 * DAY) : null,
-      listens,
-      lastOutgoing: listens ? null : this.ago(MINUTE),
-      memoryBytes: mebibytes * MIB,
-    });
     this.isOn = true;
-    this.rows = {
-      changes: [
-        connected(2 * MINUTE, api, "api.payments.example", 443),
-        connected(3 * MINUTE, client, web, 80, { programs: ["curl"] }),
-        change(4 * MINUTE, "container-created", client, "image alpine:3.22"),
-        change(14 * MINUTE, "container-replaced", web, "image nginx:1.26 → nginx:1.27"),
-        change(35 * MINUTE, "container-gone", "old-job"),
-        connected(2 * HOUR, web, "198.51.100.23", 123, {
-          protocol: "udp",
-          programs: ["ntpd"],
-          addresses: ["198.51.100.23"],
-        }),
-        connected(5 * HOUR, api, "telemetry.example.net", 8443, { programs: ["wget"] }),
-        change(3 * DAY, "container-restarted", redis),
-      ],
-      missing: [
-        {
-          ...this.relation(web, redis, 6379, 25 * MINUTE, { programs: ["nginx"], hoursSeen: 166 }),
-          hours: 168,
-        },
-      ],
-      ports: [
-        port(
-          web,
-          "nginx",
-          80,
-          "network",
-          ["0.0.0.0:8080"],
-          [user("192.0.2.44", MINUTE), user(client, 3 * MINUTE)],
-        ),
-        port(api, "node", 3000, "container-networks", [], [user(web, 5000)]),
-        port(api, "node", 9229, "container", [], []),
-        port(redis, "redis-server", 6379, "network", ["0.0.0.0:6379"], [user(api, 2 * HOUR)]),
-      ],
-      unused: [unused(client, false, 24), unused(redis, true, 488)],
-    };
+    this.rows = [
+      connected(2 * MINUTE, api, "api.payments.example", 443),
+      connected(3 * MINUTE, client, web, 80, { programs: ["curl"] }),
+      change(4 * MINUTE, "container-created", client, "image alpine:3.22"),
+      change(14 * MINUTE, "container-replaced", web, "image nginx:1.26 → nginx:1.27"),
+      change(35 * MINUTE, "container-gone", "old-job"),
+      connected(2 * HOUR, web, "198.51.100.23", 123, {
+        protocol: "udp",
+        programs: ["ntpd"],
+        addresses: ["198.51.100.23"],
+      }),
+      connected(5 * HOUR, api, "telemetry.example.net", 8443, { programs: ["wget"] }),
+      change(3 * DAY, "container-restarted", redis),
+    ];
   }
 }
 
 function nodesOf(row, nodes) {
   const ids = (end) => nodes.filter(({ label }) => label === end?.name).map(({ id }) => id);
-  const { client, server } = row.relation ?? row;
-  return { subject: ids(row.subject ?? row.owner), client: ids(client), server: ids(server) };
+  const { client, server } = row.relation ?? {};
+  return { subject: ids(row.subject), client: ids(client), server: ids(server) };
 }

@@ -151,7 +151,7 @@
           <Outdated />
         {/await}
       {/if}
-      {#if session.hasChanges}
+      {#if session.changesOpen}
         {#await import("./changes/Changes.svelte") then { default: Changes }}
           <Changes {session} {covered} nowMs={peerNowMs} onclose={() => closePanel(session)} />
         {:catch}

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { parseChanges, parseMissing, parseUnused } from "../src/changes/responses";
+import { parseChanges } from "../src/changes/responses";
 import { notesOf } from "../src/changes/notes";
 import { cardOf, marksOf } from "../src/changes/on-map";
 import { choiceOf, queryUrl } from "../src/changes/queries";
-import { keyed, nodesOfUnused } from "../src/changes/rows";
+import { keyed } from "../src/changes/rows";
 import { byId, chain, marksOf as marksFrom, node } from "./fixtures";
 
 const SINCE_MS = Date.parse("2026-01-01T10:00:00Z");
@@ -33,23 +33,13 @@ test("changes become marks of the nodes and edges on the map", () => {
     ["connections that have ended", [relation(["a", "a2"], ["hidden", "c"])], "a>c:new"],
   ];
   for (const [what, changes, marks] of cases)
-    expect(marksOf(parseChanges({ changes }).rows, [], SINCE_MS, MAP), what).toEqual(marksFrom(marks));
+    expect(marksOf(parseChanges({ changes }).rows, SINCE_MS, MAP), what).toEqual(marksFrom(marks));
+  expect(marksOf([], SINCE_MS, MAP)).toBeNull();
 });
 
 test("a new container changes its host, and a relation inside a host has no mark", () => {
   const { rows } = parseChanges({ changes: [about("container-created", "a"), relation(["a"], ["a"])] });
-  expect(marksOf(rows, [], SINCE_MS, { ...MAP, topologyId: "hosts" })).toEqual(marksFrom("a:changed"));
-});
-
-test("a missing relation has an edge from each replica", () => {
-  const { rows } = parseMissing({ missing: [relation(["a", "a2"], ["c"])] });
-  expect(marksOf([], rows, SINCE_MS, MAP)).toEqual(marksFrom("a>c:missing a2>c:missing"));
-  expect(marksOf([], [], SINCE_MS, MAP)).toBeNull();
-});
-
-test("an edge that is on the map is not missing", () => {
-  const { rows } = parseMissing({ missing: [relation(["a"], ["b"])] });
-  expect(marksOf([], rows, SINCE_MS, MAP)).toBeNull();
+  expect(marksOf(rows, SINCE_MS, { ...MAP, topologyId: "hosts" })).toEqual(marksFrom("a:changed"));
 });
 
 test("a row opens its edge if the map has it, and otherwise a node", () => {
@@ -58,15 +48,6 @@ test("a row opens its edge if the map has it, and otherwise a node", () => {
   expect(card(["a"], ["a2", "a"], ["b"])).toEqual({ topologyId: "containers", source: "a", target: "b" });
   expect(card([], ["hidden", "a"], ["c"])).toEqual({ topologyId: "containers", id: "a" });
   expect(card([], [], [])).toBeNull();
-});
-
-test("an unused container does not stand for the other replicas of its service", () => {
-  const unused = [["1;<container>", "12;<container>"], ["nginx;<container_image>"]].map((subject) => ({
-    id: "1",
-    nodes: { subject },
-  }));
-  const ids = parseUnused({ unused }).rows.map((row) => nodesOfUnused(row).subject);
-  expect(ids).toEqual([["1;<container>"], ["nginx;<container_image>"]]);
 });
 
 test("the notes name each silent host, and a history that is shorter than the period", () => {
@@ -92,8 +73,8 @@ test("invalid responses and addresses become empty responses and defaults", () =
     parseChanges({ changes: [{ subject: { name: "a\u202e", project: "p" } }] }).rows[0]?.subject.label,
   ).toBe("p/a\\u202e");
   expect(choiceOf({ tab: "constructor", period: "30d" })).toEqual({ tab: "changes", period: "1h" });
-  expect(queryUrl("http://peer/t/a/#/hosts", "unused", "3d", { topology: "hosts" })).toBe(
-    "http://peer/t/a/api/unused?days=3&topology=hosts",
+  expect(queryUrl("http://peer/t/a/#/hosts", "changes", "7d", { topology: "hosts" })).toBe(
+    "http://peer/t/a/api/changes?since=7d&topology=hosts",
   );
 });
 

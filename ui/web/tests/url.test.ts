@@ -21,9 +21,8 @@ test("parsing a hash returns the original view", () => {
       ...EMPTY_VIEW,
       topologyId: "containers",
       panel: "changes",
-      tab: "unused",
-      period: "3d",
-      onlyUnused: true,
+      tab: "outside",
+      period: "7d",
     },
     { ...EMPTY_VIEW, topologyId: "containers", grouping: "label:team" },
     {

@@ -1,7 +1,6 @@
 <script lang="ts">
   import type { Session } from "../session";
   import QueryResponse from "./QueryResponse.svelte";
-  import type { Change } from "./responses";
   import type { Inquiry } from "./inquiry.svelte";
   import MapThen from "./MapThen.svelte";
   import MarkIcon from "./MarkIcon.svelte";
@@ -14,7 +13,7 @@
 
   interface Props {
     session: Session;
-    inquiry: Inquiry<Change>;
+    inquiry: Inquiry;
     period: Period;
     /** The current time by the peer's clock. */
     nowMs: number;

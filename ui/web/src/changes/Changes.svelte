@@ -1,8 +1,7 @@
 <script lang="ts">
   import { untrack } from "svelte";
   import type { Session } from "../session";
-  import Outdated from "../kit/Outdated.svelte";
-  import { parseChanges, parseMissing } from "./responses";
+  import ChangesPanel from "./ChangesPanel.svelte";
   import { Inquiry } from "./inquiry.svelte";
   import { marksOf } from "./on-map";
   import { choiceOf, PERIOD_MS, QUERIES, queryUrl } from "./queries";
@@ -17,26 +16,13 @@
   }
   let { session, nowMs, covered, onclose }: Props = $props();
 
-  // This component sends the queries whose responses are on the map. It exists also while the panel is closed.
+  // This component sends the query of the open tab, and marks its response on the map.
   const { topologyId } = $derived(session.state.view);
   const { tab, period } = $derived(choiceOf(session.state.view));
 
-  /** Nobody looks for a missing edge. So this is the only query that the page asks while the panel is closed. */
-  const missing = new Inquiry(
-    () =>
-      !session.isPast || session.changesOpen
-        ? queryUrl(document.baseURI, "missing", "7d", { topology: topologyId })
-        : "",
-    () => QUERIES.missing.everyMs,
-    parseMissing,
-  );
   const changes = new Inquiry(
-    () =>
-      session.changesOpen && (tab === "changes" || tab === "outside")
-        ? queryUrl(document.baseURI, tab, period, { topology: topologyId })
-        : "",
+    () => queryUrl(document.baseURI, tab, period, { topology: topologyId }),
     () => QUERIES[tab].everyMs,
-    parseChanges,
   );
 
   $effect(() => {
@@ -45,20 +31,11 @@
     void session.graph;
     const map = { topologyId, nodes: untrack(() => session.allNodes) };
     const sinceMs = (changes.report?.timeMs ?? 0) - PERIOD_MS[period];
-    const rows = missing.report?.rows ?? [];
-    session.liveMarks = marksOf(changes.report?.rows ?? [], rows, sinceMs, map);
-    session.missingEdges = rows.map(({ client, server }) => `${client.label} → ${server.label}`);
+    session.liveMarks = marksOf(changes.report?.rows ?? [], sinceMs, map);
     return () => {
       session.liveMarks = null;
-      session.missingEdges = [];
     };
   });
 </script>
 
-{#if session.changesOpen}
-  {#await import("./ChangesPanel.svelte") then { default: ChangesPanel }}
-    <ChangesPanel {session} {tab} {period} {changes} {missing} {nowMs} {covered} {onclose} />
-  {:catch}
-    <Outdated />
-  {/await}
-{/if}
+<ChangesPanel {session} {tab} {period} {changes} {nowMs} {covered} {onclose} />

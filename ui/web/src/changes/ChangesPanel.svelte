@@ -5,35 +5,29 @@
   import { viewStrings } from "../views/strings";
   import IconButton from "../kit/IconButton.svelte";
   import SegmentedControl from "../kit/SegmentedControl.svelte";
-  import type { Change, MissingRelation } from "./responses";
   import ChangeList from "./ChangeList.svelte";
   import DestinationList from "./DestinationList.svelte";
   import type { Inquiry } from "./inquiry.svelte";
-  import MissingList from "./MissingList.svelte";
-  import PortTable from "./PortTable.svelte";
   import { QUERIES, TABS, type Period, type Tab } from "./queries";
   import { changeStrings } from "./strings";
-  import UnusedList from "./UnusedList.svelte";
 
   interface Props {
     session: Session;
     tab: Tab;
     period: Period;
-    /** The query of the first or the second tab. */
-    changes: Inquiry<Change>;
-    missing: Inquiry<MissingRelation>;
+    /** The query of the open tab. */
+    changes: Inquiry;
     /** The current time by the peer's clock. */
     nowMs: number;
     /** Width in pixels that the details panel covers at the right. */
     covered: number;
     onclose: () => void;
   }
-  let { session, tab, period, changes, missing, nowMs, covered, onclose }: Props = $props();
+  let { session, tab, period, changes, nowMs, covered, onclose }: Props = $props();
 
   const periods = $derived(
     QUERIES[tab].periods.map((value) => ({ value, label: changeStrings.periods[value] })),
   );
-  const missingCount = $derived(missing.report?.rows.length ?? 0);
 
   const buttonOf = (one: Tab): HTMLElement | null => document.getElementById(`changes-tab-${one}`);
 
@@ -72,22 +66,17 @@
           {onkeydown}
         >
           {changeStrings.tabs[one]}
-          {#if one === "missing" && missingCount > 0}<span class="count">{missingCount}</span>{/if}
         </button>
       {/each}
     </div>
     <div class="period minor">
-      {#if periods.length === 1}
-        {changeStrings.fixedPeriod(period)}
-      {:else}
-        <span aria-hidden="true">{changeStrings.periodLabel}</span>
-        <SegmentedControl
-          label={changeStrings.periodLabel}
-          choices={periods}
-          chosen={[period]}
-          onchoose={(value) => session.go.setPeriod(value)}
-        />
-      {/if}
+      <span aria-hidden="true">{changeStrings.periodLabel}</span>
+      <SegmentedControl
+        label={changeStrings.periodLabel}
+        choices={periods}
+        chosen={[period]}
+        onchoose={(value) => session.go.setPeriod(value)}
+      />
     </div>
     <IconButton icon="close" label={strings.close} keys="esc" onclick={onclose} />
   </header>
@@ -101,14 +90,8 @@
     >
       {#if tab === "changes"}
         <ChangeList {session} {period} {nowMs} inquiry={changes} />
-      {:else if tab === "outside"}
-        <DestinationList {session} {period} {nowMs} inquiry={changes} />
-      {:else if tab === "missing"}
-        <MissingList {session} {period} {nowMs} inquiry={missing} />
-      {:else if tab === "ports"}
-        <PortTable {session} {period} {nowMs} />
       {:else}
-        <UnusedList {session} {period} {nowMs} />
+        <DestinationList {session} {period} {nowMs} inquiry={changes} />
       {/if}
     </div>
   {/key}
@@ -141,7 +124,6 @@
   [role="tab"] {
     display: flex;
     align-items: center;
-    gap: 6px;
     block-size: 42px;
     padding-inline: 11px;
     color: var(--muted);
@@ -157,16 +139,6 @@
   [role="tab"][aria-selected="true"] {
     background: linear-gradient(var(--accent) 0 0) bottom / calc(100% - 16px) 2px no-repeat;
     color: var(--text);
-  }
-
-  .count {
-    min-inline-size: 18px;
-    padding-inline: 5px;
-    border-radius: 9px;
-    background: var(--danger-soft);
-    color: var(--danger);
-    font-size: 11px;
-    line-height: 18px;
   }
 
   .period {
@@ -196,11 +168,9 @@
 
     .tabs {
       flex-basis: 100%;
-      justify-content: space-between;
     }
 
     [role="tab"] {
-      gap: 3px;
       padding-inline: 4px;
       font-size: 12px;
     }

@@ -1,4 +1,4 @@
-<script lang="ts" generics="Row">
+<script lang="ts">
   import type { Snippet } from "svelte";
   import type { Session } from "../session";
   import Prose from "../kit/Prose.svelte";
@@ -10,19 +10,17 @@
 
   interface Props {
     session: Session;
-    inquiry: Inquiry<Row>;
+    inquiry: Inquiry;
     period: Period;
     /** The response in one sentence, if it has rows. */
     summary: string;
     /** The response if it has no rows, and what would appear here. */
     empty: string;
     help: string;
-    /** Shown beside the summary. */
-    tools?: Snippet;
     /** The rows. */
     children: Snippet;
   }
-  let { session, inquiry, period, summary, empty, help, tools, children }: Props = $props();
+  let { session, inquiry, period, summary, empty, help, children }: Props = $props();
 
   const { report, failure } = $derived(inquiry);
   const hasRows = $derived(report !== null && report.rows.length > 0);
@@ -33,10 +31,7 @@
   ]);
 </script>
 
-<div class="summary">
-  <p role="status">{hasRows ? summary : ""}</p>
-  {@render tools?.()}
-</div>
+<p class="summary" role="status">{hasRows ? summary : ""}</p>
 <Notes {notes} />
 {#if failure !== null}
   <button type="button" class="button" onclick={() => inquiry.refresh()}>{changeStrings.retry}</button>
@@ -54,10 +49,6 @@
 
 <style>
   .summary {
-    display: flex;
-    flex-wrap: wrap;
-    align-items: center;
-    gap: 6px 12px;
     padding-block: 10px 6px;
     font-weight: 550;
   }

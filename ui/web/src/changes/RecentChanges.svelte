@@ -3,7 +3,6 @@
   import Section from "../kit/Section.svelte";
   import { panelWidth } from "../panels/width";
   import type { Session } from "../session";
-  import { parseChanges } from "./responses";
   import { Inquiry } from "./inquiry.svelte";
   import MarkIcon from "./MarkIcon.svelte";
   import { notesOf } from "./notes";
@@ -32,7 +31,6 @@
   const inquiry = new Inquiry(
     () => queryUrl(document.baseURI, "changes", PERIOD, { topology, host }),
     () => EVERY_MS,
-    parseChanges,
   );
   const { report } = $derived(inquiry);
   const rows = $derived(

@@ -5,8 +5,8 @@
 
   interface Props {
     label: string;
-    /** The titles of the columns, or a complete `thead`. */
-    head: readonly string[] | Snippet;
+    /** The titles of the columns. */
+    head: readonly string[];
     rows: readonly Row[];
     keyOf: (row: Row) => string;
     /**
@@ -24,16 +24,12 @@
   const all = $derived(keyed(rows, keyOf));
 </script>
 
-<table class="data-table" aria-label={label} class:sortable={typeof head === "function"}>
-  {#if typeof head === "function"}
-    {@render head()}
-  {:else}
-    <thead>
-      <tr>
-        {#each head as title (title)}<th scope="col">{title}</th>{/each}
-      </tr>
-    </thead>
-  {/if}
+<table class="data-table" aria-label={label}>
+  <thead>
+    <tr>
+      {#each head as title (title)}<th scope="col">{title}</th>{/each}
+    </tr>
+  </thead>
   <tbody>
     {#each all.slice(0, limit) as { key, row } (key)}
       <tr>{@render cells(row)}</tr>
@@ -65,14 +61,14 @@
     margin-block-start: 8px;
   }
 
-  /* On narrow screens each row is a small card. The titles of the columns remain if they sort the rows. */
+  /* On narrow screens each row is a small card. */
   @container (width < 760px) {
     table,
     tbody {
       display: block;
     }
 
-    table:not(.sortable) thead {
+    table thead {
       position: absolute;
       clip-path: inset(50%);
       inline-size: 1px;
@@ -99,13 +95,6 @@
 
     tbody :global(td:empty) {
       display: none;
-    }
-
-    /* Without the titles of the columns, some values need their own. */
-    tbody :global([data-title]::before) {
-      content: attr(data-title) " ";
-      color: var(--muted);
-      font-size: 12px;
     }
   }
 </style>

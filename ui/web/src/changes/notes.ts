@@ -9,7 +9,7 @@ export interface Note {
   isProblem: boolean;
 }
 
-export function notesOf(report: Report<unknown>, period: Period): Note[] {
+export function notesOf(report: Report, period: Period): Note[] {
   const problems = [
     ...byReason(report.silentHosts).map(([reason, names]) => changeStrings.silent(names, reason)),
     ...byReason(report.problems).map(([reason, names]) => changeStrings.incomplete(names, reason)),
@@ -21,7 +21,7 @@ export function notesOf(report: Report<unknown>, period: Period): Note[] {
 }
 
 /** Whether the history of a host begins after the start of the period. */
-export function isShorter({ knownSinceMs, timeMs }: Report<unknown>, period: Period): boolean {
+function isShorter({ knownSinceMs, timeMs }: Report, period: Period): boolean {
   return knownSinceMs !== null && timeMs - knownSinceMs < PERIOD_MS[period];
 }
 

@@ -3,7 +3,7 @@ import { edgeKey } from "../layout/geometry";
 import type { ChangeMark, ChangeMarks } from "../model/change-marks";
 import type { NodeSummary } from "../protocol/protocol";
 import type { Card } from "../model/url";
-import type { Change, MissingRelation, RowNodes } from "./responses";
+import type { Change, RowNodes } from "./responses";
 
 export interface ShownMap {
   topologyId: string;
@@ -12,16 +12,8 @@ export interface ShownMap {
 
 type Pair = readonly [source: string, target: string];
 
-/** Maximum number of edges for one missing relation. Both its ends can have many replicas. */
-const MISSING_EDGES_MAX = 64;
-
-/** The marks for the changes after `sinceMs`, and for the missing relations. `null` if there are none. */
-export function marksOf(
-  changes: readonly Change[],
-  missing: readonly MissingRelation[],
-  sinceMs: number,
-  map: ShownMap,
-): ChangeMarks | null {
+/** The marks for the changes after `sinceMs`. `null` if there are none. */
+export function marksOf(changes: readonly Change[], sinceMs: number, map: ShownMap): ChangeMarks | null {
   const nodes = new Map<string, ChangeMark>();
   const edges = new Map<string, ChangeMark>();
   for (const change of changes) {
@@ -35,11 +27,6 @@ export function marksOf(
       // A new container also opens its ports. It is still new.
       if (mark && nodes.get(id) !== "new") nodes.set(id, mark);
     }
-  }
-  for (const row of missing) {
-    // An edge can stand for many relations. While the map has it, only the list shows that one of them is missing.
-    const absent = pairsOf(row.nodes, map).filter((pair) => !isOnMap(pair, map));
-    for (const pair of absent.slice(0, MISSING_EDGES_MAX)) edges.set(edgeKey(...pair), "missing");
   }
   return nodes.size + edges.size === 0 ? null : { nodes, edges };
 }

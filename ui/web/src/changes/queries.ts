@@ -1,6 +1,6 @@
 /** The queries that the panel asks, one for each tab, and their periods. */
 
-export const TABS = ["changes", "outside", "missing", "ports", "unused"] as const;
+export const TABS = ["changes", "outside"] as const;
 
 export type Tab = (typeof TABS)[number];
 
@@ -12,7 +12,6 @@ export const PERIOD_MS = {
   "10m": 10 * MINUTE_MS,
   "1h": 60 * MINUTE_MS,
   "1d": DAY_MS,
-  "3d": 3 * DAY_MS,
   "7d": 7 * DAY_MS,
   "30d": 30 * DAY_MS,
 } as const;
@@ -39,24 +38,6 @@ export const QUERIES: Readonly<Record<Tab, Query>> = {
     defaultPeriod: "1d",
     everyMs: 20_000,
     path: (period) => `api/changes?only=new-outside&since=${period}`,
-  },
-  missing: {
-    periods: ["7d"],
-    defaultPeriod: "7d",
-    everyMs: MINUTE_MS,
-    path: () => "api/changes?only=missing",
-  },
-  ports: {
-    periods: ["1d", "7d", "30d"],
-    defaultPeriod: "7d",
-    everyMs: 30_000,
-    path: (period) => `api/ports?since=${period}`,
-  },
-  unused: {
-    periods: ["1d", "3d", "7d", "30d"],
-    defaultPeriod: "7d",
-    everyMs: MINUTE_MS,
-    path: (period) => `api/unused?days=${PERIOD_MS[period] / DAY_MS}`,
   },
 };
 

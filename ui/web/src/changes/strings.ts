@@ -1,13 +1,12 @@
 /** The texts of the panel "Changes". */
 import { formatAge, formatBytes, plural, sentence } from "../model/format";
-import type { Change, OpenPort, Relation } from "./responses";
+import type { Change, Relation } from "./responses";
 import type { Period, Tab } from "./queries";
 
 const PERIODS: Readonly<Record<Period, string>> = {
   "10m": "10 minutes",
   "1h": "hour",
   "1d": "24 hours",
-  "3d": "3 days",
   "7d": "7 days",
   "30d": "30 days",
 };
@@ -20,17 +19,12 @@ export const changeStrings = {
   tabs: {
     changes: "What changed",
     outside: "New destinations",
-    missing: "Missing",
-    ports: "Ports",
-    unused: "Unused",
   } satisfies Record<Tab, string>,
   periodLabel: "Period",
-  fixedPeriod: (period: Period): string => `Compared with ${last(period)}`,
   periods: {
     "10m": "10 min",
     "1h": "1 h",
     "1d": "24 h",
-    "3d": "3 d",
     "7d": "7 d",
     "30d": "30 d",
   } satisfies Record<Period, string>,
@@ -67,19 +61,6 @@ export const changeStrings = {
     process: "Process",
     firstSeen: "First seen",
     traffic: "Traffic",
-    edge: "Edge",
-    lastSeen: "Last seen",
-    usually: "Usually",
-    port: "Port",
-    owner: "Owner",
-    reachable: "Reachable from",
-    users: "Used by",
-    lastUsed: "Last used",
-    container: "Container",
-    image: "Image",
-    lastIncoming: "Last incoming",
-    lastOutgoing: "Last outgoing",
-    memory: "Memory",
   },
 
   changesSummary: (rows: number, period: Period): string =>
@@ -125,53 +106,11 @@ export const changeStrings = {
   traffic: ({ connections, bytes }: Relation): string =>
     plural(connections, "connection", "connections") + (bytes > 0 ? `, ${formatBytes(bytes)}` : ""),
 
-  missingSummary: (rows: number): string =>
-    `${plural(rows, "usual edge is", "usual edges are")} missing, although both ends run`,
-  missingEmpty: "No edge is known to be missing",
-  missingHelp:
-    "An edge is missing if it was seen in 90 % of the hours of the last 7 days, but not in the last 10 minutes, although both ends run. The map then shows it as a dashed red line, also while this panel is closed. In a terminal: `scope changes --missing`",
-  usually: (seen: number, hours: number): string => `in ${seen} of ${plural(hours, "hour", "hours")}`,
   edge: ({ client, server }: Relation): string => `${client.label} → ${server.label}`,
-  port,
-
-  portsSummary: (rows: number, period: Period): string =>
-    `${plural(rows, "open port", "open ports")}, with the clients of ${last(period)}`,
-  portsEmpty: "No open port was found",
-  portsHelp:
-    "This table lists each port on which a container or a program listens, from where it can be reached, and who has used it. In a terminal: `scope ports`",
-  needless: "Published, but never used from outside",
-  needlessCount: (ports: number): string => `${ports} published, but never used from outside`,
-  needlessHint: (period: Period): string =>
-    `No other machine and no container has used the published port in ${last(period)}. If none needs to, publish it on 127.0.0.1 or not at all. \`scope policy\` writes these changes for Compose.`,
-  reaches: {
-    container: "its container",
-    host: "its host",
-    "container-networks": "its networks",
-    network: "other machines",
-  } satisfies Record<OpenPort["reachable"], string>,
-  reachHint: "If no firewall blocks it",
-  nobody: (blindSpot: string): string => (blindSpot === "" ? "nobody" : `unknown: ${blindSpot}`),
-  moreUsers: (users: number): string => `and ${users} more`,
-  user: ({ client, connections, lastSeenMs }: OpenPort["users"][number], nowMs: number): string =>
-    `${client.label}${client.host === "" ? "" : ` on ${client.host}`}: ${plural(connections, "connection", "connections")}, last ${ago(lastSeenMs, nowMs)}`,
-
-  unusedSummary: (rows: number, bytes: number, period: Period): string =>
-    `${plural(rows, "container", "containers")} with ${formatBytes(bytes)} of memory had no incoming connection in ${last(period)}`,
-  unusedEmpty: (period: Period): string => `No container was unused in ${last(period)}`,
-  unusedTooEarly: "It is too early to say what is unused",
-  unusedHelp:
-    "A container appears here if it has run for the whole period without an incoming connection. So the history must be as long as the period. In a terminal: `scope unused --days 7`",
-  unusedGroups: { servers: "Servers without clients", workers: "Workers without a port" },
-  unusedGroupHints: {
-    servers: "They listen on a port, but nobody has connected.",
-    workers: "They cannot have incoming connections, and may still do their work.",
-  },
-  onlyUnused: "Show only these",
-  notSeen: "not seen",
 } as const;
 
 /** `:443` or `:53/udp`. The history joins very many ports to port 0. */
-function port({ port, protocol }: Pick<Relation, "port" | "protocol">): string {
+function port({ port, protocol }: Relation): string {
   if (protocol === "unix") return "Unix socket";
   return (port === 0 ? "many ports" : `:${port}`) + (protocol === "tcp" ? "" : `/${protocol}`);
 }

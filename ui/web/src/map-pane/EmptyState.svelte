@@ -33,7 +33,7 @@
     {:else}
       <h2>{needsHost ? viewStrings.noHostTitle : viewStrings.emptyTitle(name)}</h2>
       {#if session.hiddenCount > 0}
-        <p>{viewStrings.emptySearch(session.hiddenCount, session.state.view.onlyUnused)}</p>
+        <p>{viewStrings.emptySearch(session.hiddenCount)}</p>
         <button type="button" class="button" onclick={() => session.go.setOnlyFound(false)}
           >{viewStrings.showAll}</button
         >

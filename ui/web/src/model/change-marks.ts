@@ -4,7 +4,7 @@ import type { Folding } from "../overview/folding";
 import type { Graph } from "./graph";
 import { each, type Steps } from "./steps";
 
-/** `missing` is for an edge that is usually there, but not now, although both ends run. It is also for an edge that fails. */
+/** `missing` is for an edge whose connections fail. */
 export type ChangeMark = "new" | "gone" | "changed" | "missing";
 
 export interface ChangeMarks {

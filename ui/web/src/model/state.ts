@@ -49,8 +49,6 @@ export interface State {
   view: View;
   link: LinkState;
   search: SearchState;
-  /** The unused nodes, while the panel "Changes" lists them. */
-  unused: SearchResult | null;
   /** The nodes of the topology `view.topologyId`. */
   nodes: ReadonlyMap<string, NodeSummary>;
   /**
@@ -83,7 +81,6 @@ export type Action =
   | { type: "problems"; problems: readonly Problem[]; silences: readonly Silence[] }
   | { type: "view"; view: View }
   | { type: "found"; result: SearchResult }
-  | { type: "unused"; unused: SearchResult }
   | { type: "searchRefused"; problem: string }
   | { type: "linkUp" }
   | { type: "linkLost"; retryAtMs: number }
@@ -109,7 +106,6 @@ export const INITIAL: State = {
   silences: [],
   view: EMPTY_VIEW,
   search: NO_SEARCH,
-  unused: null,
   link: { status: "connecting" },
   nodes: new Map(),
   options: {},
@@ -142,8 +138,6 @@ export function reduce(state: State, action: Action): State {
       return withFilter(state, show(state, action.view));
     case "found":
       return withFilter(state, { ...state, search: { result: action.result, problem: "" } });
-    case "unused":
-      return withFilter(state, { ...state, unused: action.unused });
     case "searchRefused":
       return { ...state, search: { ...state.search, problem: action.problem } };
     case "linkUp":
@@ -182,7 +176,6 @@ export function defaultTopology(topologies: readonly Topology[]): string {
 
 /** The result that decides which nodes are on the map. `null` if all nodes are. */
 export function filterOf(state: State): SearchResult | null {
-  if (state.view.onlyUnused) return state.unused;
   return state.view.onlyFound ? state.search.result : null;
 }
 
@@ -200,7 +193,6 @@ function show(state: State, view: View): State {
     view,
     // The live stream is closed while the page shows the past.
     link: view.at === "" ? state.link : INITIAL.link,
-    unused: view.tab === state.view.tab && view.topologyId === state.view.topologyId ? state.unused : null,
     search: isSearch ? state.search : NO_SEARCH,
     detail: sameCard(card, topCard(state.view)) ? state.detail : detail,
   };

@@ -91,8 +91,6 @@ export interface View {
   /** The tab of the panel "Changes", and its period: see `changes/queries.ts`. Empty for the default. */
   tab: string;
   period: string;
-  /** Whether the map leaves out the nodes that this panel does not list as unused. Never set together with `onlyFound`. */
-  onlyUnused: boolean;
   table: TableView;
   settings: Readonly<Partial<Record<Setting, string>>>;
 }
@@ -118,7 +116,6 @@ export const EMPTY_VIEW: View = {
   panel: "",
   tab: "",
   period: "",
-  onlyUnused: false,
   table: DEFAULT_TABLE,
   settings: {},
 };
@@ -214,7 +211,6 @@ export function parseHash(hash: string): View {
     panel: PANELS.find((panel) => panel === params.get(PANEL)) ?? "",
     tab: params.get(TAB) ?? "",
     period: params.get(PERIOD) ?? "",
-    onlyUnused: params.get(ONLY) === "unused",
     table: parseTable(params),
     settings: Object.fromEntries([...params].filter(([key]) => SETTINGS.some((name) => name === key))),
   };
@@ -244,7 +240,6 @@ export function formatHash(view: View): string {
   if (view.panel !== "") params.set(PANEL, view.panel);
   if (view.tab !== "") params.set(TAB, view.tab);
   if (view.period !== "") params.set(PERIOD, view.period);
-  if (view.onlyUnused) params.set(ONLY, "unused");
   if (view.mode !== "map") params.set(MODE, view.mode);
   addTable(params, view.table);
   for (const [name, value] of Object.entries(view.settings)) if (value !== "") params.set(name, value);
@@ -259,8 +254,8 @@ export function screenOf({ settings }: View): Screen | "" {
 
 /** Views with the same result have the same layout. A spot belongs to one layout. */
 export function layoutOf(view: View): string {
-  const { topologyId, grouping, onlyFound, onlyUnused, query, focus, inside } = view;
-  return [topologyId, grouping, onlyFound ? query : "", onlyUnused, focus, ...inside].join();
+  const { topologyId, grouping, onlyFound, query, focus, inside } = view;
+  return [topologyId, grouping, onlyFound ? query : "", focus, ...inside].join();
 }
 
 /** The moment whose state the page shows: the later one of two compared moments. Empty while the page is live. */

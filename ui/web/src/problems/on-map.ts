@@ -194,7 +194,7 @@ export function withOverlay(nodes: Nodes, overlay: ProblemOverlay | null): Nodes
   return all;
 }
 
-/** Adds the failing edges to the marks. They look like missing edges, and have a reason. */
+/** Adds the failing edges to the marks. */
 export function withFailures(marks: ChangeMarks | null, overlay: ProblemOverlay | null): ChangeMarks | null {
   if (!overlay || overlay.failures.size === 0) return marks;
   const edges = new Map(marks?.edges);

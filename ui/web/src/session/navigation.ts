@@ -105,7 +105,7 @@ export class Navigation {
     const isOther = topologyId !== this.store.state.view.topologyId;
     const node = isOther ? undefined : this.store.nodes.get(id);
     this.openTopology(topologyId);
-    const whole = { inside: [], cards: [], query: "", onlyFound: false, onlyUnused: false };
+    const whole = { inside: [], cards: [], query: "", onlyFound: false };
     this.navigate(
       { ...this.store.state.view, ...whole, mode: "map", focus: node ? focusOf(node) : id },
       isOther ? "replace" : "push",
@@ -136,15 +136,11 @@ export class Navigation {
 
   /** Opens a panel below the map instead of the open one. `tab` is a tab of the panel "Changes". */
   setPanel(panel: Panel, tab = ""): void {
-    this.navigate({ ...this.store.state.view, panel, tab, period: "", onlyUnused: false });
+    this.navigate({ ...this.store.state.view, panel, tab, period: "" });
   }
 
   setPeriod(period: string): void {
     this.navigate({ ...this.store.state.view, period }, "replace");
-  }
-
-  setOnlyUnused(onlyUnused: boolean): void {
-    this.navigate({ ...this.store.state.view, ...WHOLE_MAP, onlyUnused, onlyFound: false, cards: [] });
   }
 
   /** Shows the view in the URL, after the user has changed it. */
@@ -212,7 +208,7 @@ export class Navigation {
   }
 
   setOnlyFound(onlyFound: boolean): void {
-    this.navigate({ ...this.store.state.view, ...WHOLE_MAP, onlyFound, onlyUnused: false }, "replace");
+    this.navigate({ ...this.store.state.view, ...WHOLE_MAP, onlyFound }, "replace");
   }
 
   setLineMode(lines: LineMode): void {
@@ -262,7 +258,6 @@ export class Navigation {
       ...wanted,
       settings: leavesProblem && how !== "correct" ? { ...wanted.settings, problem: "" } : wanted.settings,
       pathTo,
-      onlyUnused: wanted.onlyUnused && !wanted.onlyFound,
       spot: layoutOf(wanted) === layoutOf(this.store.state.view) ? wanted.spot : "",
     };
     const hash = withToken(formatHash(view), screenToken);

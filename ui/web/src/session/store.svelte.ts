@@ -5,7 +5,7 @@ import type { ChangeMarks } from "../model/change-marks";
 import { EMPTY_MODEL, nextModel } from "../model/map-model";
 import { entered, parse, partOf, roomOf, titleIn } from "../overview/overview";
 import type { Diff, Topology } from "../protocol/protocol";
-import { idsOf, type SearchResult } from "../search/search";
+import { idsOf } from "../search/search";
 import { filterOf, flatten, INITIAL, reduce, type Action, type State } from "../model/state";
 import { JobQueue, NEW_SLICE, type Steps } from "../model/steps";
 import { momentOf, parseHash, screenOf, topCard, type NodeCard, type Setting, type View } from "../model/url";
@@ -97,7 +97,7 @@ export class Store {
   readonly mapEdgeStats = $derived(this.model.mapEdgeStats);
   /** The differences between two compared moments, by the ids of `allNodes`. */
   changeMarks = $state.raw<ChangeMarks | null>(null);
-  /** The recent changes and the missing edges of the live map. */
+  /** The recent changes of the live map. */
   liveMarks = $state.raw<ChangeMarks | null>(null);
   /** What the problems add to the map. */
   readonly overlay = $derived(this.model.overlay);
@@ -105,8 +105,6 @@ export class Store {
   readonly openProblem = $derived(this.setting("problem"));
   /** The marks that the map shows. */
   readonly marks = $derived(this.changeMarks ?? withFailures(this.liveMarks, this.overlay));
-  /** The names of the missing edges. */
-  missingEdges = $state.raw<readonly string[]>([]);
   readonly hasPast = $derived(this.state.peer?.hasHistory === true);
   readonly hasChanges = $derived(this.state.peer?.hasChanges === true);
   readonly changesOpen = $derived(this.hasChanges && this.state.view.panel === "changes");
@@ -130,10 +128,6 @@ export class Store {
     return topology.id === this.shown.view.topologyId && this.shown.loaded && !this.changeMarks
       ? this.model.ownCount
       : topology.nodeCount;
-  }
-
-  setUnused(unused: SearchResult): void {
-    this.dispatch({ type: "unused", unused });
   }
 
   /** The empty text is the default of each setting. */

@@ -110,7 +110,7 @@
           <span>{strings.edgeCount(session.graph.edgeCount)}</span>
           {#if hidden > 0}<span>{viewStrings.hiddenCount(hidden)}</span>{/if}
           {#if session.hiddenCount > 0}
-            <span>{viewStrings.hiddenBySearch(session.hiddenCount, session.state.view.onlyUnused)}</span>
+            <span>{viewStrings.hiddenBySearch(session.hiddenCount)}</span>
           {/if}
         </p>
       {/if}

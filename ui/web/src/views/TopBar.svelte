@@ -15,7 +15,6 @@
   let { context, onhelp }: Props = $props();
 
   const { session, account } = $derived(context);
-  const missing = $derived(session.missingEdges);
   const shown = $derived(
     session.topologies.filter(
       (main) =>
@@ -51,17 +50,12 @@
         type="button"
         id="changes-button"
         class="bar-button"
-        title={missing.length > 0 ? viewStrings.missingEdges(missing) : viewStrings.changesHint}
+        title={viewStrings.changesHint}
         aria-expanded={session.changesOpen}
         onclick={() => session.go.setPanel(session.changesOpen ? "" : "changes")}
       >
         <Icon name="changes" size={15} />
         <span class="wide-only">{viewStrings.changes}</span>
-        {#if missing.length > 0}
-          <span class="count missing"
-            >{missing.length} <span class="wide-only">{viewStrings.missing}</span></span
-          >
-        {/if}
       </button>
     {/if}
   {/if}
@@ -160,11 +154,6 @@
   nav button[aria-current] .count {
     background: var(--accent-soft);
     color: var(--accent);
-  }
-
-  .missing {
-    background: var(--danger-soft);
-    color: var(--danger);
   }
 
   header > :global(.search) {

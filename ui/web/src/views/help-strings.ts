@@ -59,6 +59,6 @@ export const helpStrings = {
     "A stack represents several nodes. Pale and dashed: stopped. Two bars: paused. Hatched with a clock: no current data; the label shows the age. " +
     "Red with “!”: in trouble. Amber with “!”: a warning. +3: three more neighbours, which are pale. 37 →: 37 clients, and → 9: nine servers; point at the node to see their lines. " +
     "A card is a folded group: a click opens it, like a click on the title of a box. A double click on a node shows only its clients and dependencies. A dot: appeared in the last minute. You can drag nodes; tidying up places them again. " +
-    "Green plus: new. Amber wave: changed. Red minus: gone. A dashed red line: a usual edge is missing. " +
+    "Green plus: new. Amber wave: changed. Red minus: gone. A dashed red line: its connections fail. " +
     "Arrows point from client to server.",
 } as const;

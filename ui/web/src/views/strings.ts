@@ -35,7 +35,7 @@ export const viewStrings = {
     { value: "new:10m", label: "New" },
   ],
   changes: "Changes",
-  changesHint: "What has changed, what is missing, open ports, and unused containers (c)",
+  changesHint: "What has changed, and new destinations (c)",
 
   groupingLabel: "Boxes",
   groupings: {
@@ -97,8 +97,7 @@ export const viewStrings = {
   emptyNoProbes: "No host has sent data yet. After a start this takes a few seconds.",
   emptyHidden: (nodes: number): string =>
     `${plural(nodes, "node is", "nodes are")} hidden by the options in the menu View.`,
-  emptySearch: (nodes: number, isFilter: boolean): string =>
-    `The ${isFilter ? "filter" : "search"} hides ${plural(nodes, "node", "nodes")}.`,
+  emptySearch: (nodes: number): string => `The search hides ${plural(nodes, "node", "nodes")}.`,
   showAll: "Show all nodes",
   emptyQuiet: (topology: string): string =>
     `All sources work. There is nothing in ${topology} at the moment.`,
@@ -172,13 +171,8 @@ export const viewStrings = {
   linesLabel: "Line width",
   lines: { plain: "Plain", connections: "Connections", traffic: "Traffic", requests: "Requests" },
 
-  missing: "missing",
-  missingEdges: (edges: readonly string[]): string =>
-    `${plural(edges.length, "edge is", "edges are")} missing: ${edges.slice(0, 2).join(" · ")}${edges.length > 2 ? " · …" : ""}`,
-
   hiddenCount: (hidden: number): string => `${hidden} hidden by options`,
-  hiddenBySearch: (hidden: number, isFilter: boolean): string =>
-    `${hidden} hidden by the ${isFilter ? "filter" : "search"}`,
+  hiddenBySearch: (hidden: number): string => `${hidden} hidden by the search`,
   leftOut: (more: number): string => `${plural(more, "node is", "nodes are")} not shown: the map is full`,
   zoomIn: "Zoom in",
   zoomOut: "Zoom out",
