@@ -47,7 +47,7 @@ peers=("${peers[@]:0:3}")
 options=${secret:+--secret-file /etc/scope/join.secret }${peers[*]}
 
 scope=/usr/local/bin/scope
-# Without systemd, the peer of an older version is stopped first, because its flags are not in the settings file.
+# Without systemd, a running peer is stopped first, because its flags may not be in the settings file.
 start="[ -d /run/systemd/system ] || $scope stop 2>/dev/null; $scope install --yes $options"
 
 for host in "$@"; do

@@ -325,12 +325,9 @@ mod tests {
         let files = [
             (".scope-new-epoch", false),
             (".scope-new-identity.key", false),
-            (".tmpA1b2C3", false), // from an earlier version
-            ("run.new", false),    // from an earlier version
             ("scope.log", true),
             ("notes.new", true),
             (".tmp", true),
-            (".tmp-backup", true),
         ];
         for (name, _) in files {
             fs::write(dir.path().join(name), "x").unwrap();

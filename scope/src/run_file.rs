@@ -43,7 +43,7 @@ pub(crate) struct RunFile {
 pub(crate) struct RunSettings {
     /// All settings as arguments.
     pub(crate) arguments: Vec<String>,
-    /// The settings with their origins. Version 0.2.0 has none.
+    /// The settings with their origins.
     pub(crate) origins: Vec<ShownSetting>,
     /// The file may be missing.
     pub(crate) settings_file: Option<PathBuf>,

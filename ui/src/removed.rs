@@ -8,23 +8,6 @@ use crate::http::error::ApiError;
 
 /// The path of each removed route, and the message for its clients.
 const REMOVED: &[(&str, &str)] = &[
-    (
-        "/api/map.svg",
-        "SVG diagrams were removed; use /api/map.mmd for Mermaid, or save an SVG from the menu Share of the page",
-    ),
-    ("/api/map.d2", "D2 diagrams were removed; use /api/map.mmd for Mermaid"),
-    (
-        "/api/sharing",
-        "the groups of shared networks and volumes were removed; use /api/search/containers?q=network:NAME or q=mount:NAME",
-    ),
-    (
-        "/api/control/{*path}",
-        "the controls of Weave Scope were removed; use the routes below /api/hosts/{host}, such as POST /api/hosts/{host}/containers/{id}/stop",
-    ),
-    (
-        "/api/pipe/{*path}",
-        "the pipes of Weave Scope were removed; open a terminal with the WebSocket /api/hosts/{host}/containers/{id}/exec, or with `scope exec`",
-    ),
     ("/api/policy", "policies were removed; /api/map.mmd shows which workloads connect to each other"),
     ("/api/ports", "the list of ports was removed; the details of a node, /api/topology/{t}/{id}, have its open ports"),
     (

@@ -388,11 +388,7 @@ fn parts_from_last(path: &Path) -> Vec<OsString> {
 }
 
 fn is_temporary(name: &[u8]) -> bool {
-    // Earlier versions of scope used other names: `run.new`, and `.tmp` with six random letters and digits.
-    let is_random = |rest: &[u8]| rest.len() == 6 && rest.iter().all(u8::is_ascii_alphanumeric);
     name.starts_with(TEMPORARY_PREFIX.as_bytes())
-        || name == b"run.new"
-        || name.strip_prefix(b".tmp").is_some_and(is_random)
 }
 
 fn failed<E: Into<io::Error>>(action: &'static str, path: PathBuf) -> impl FnOnce(E) -> StateDirError {

@@ -46,7 +46,8 @@ pub(crate) struct Announcement {
     is_end_unsure: bool,
     /// Whether the target knows that it has begun.
     is_announced: bool,
-    /// Only 0.2.0 reads this.
+    /// Unused, but 0.3.0 cannot read an announcement without it.
+    #[serde(default)]
     has_lost_host: bool,
     /// When this peer has noticed its end.
     #[serde(skip)]

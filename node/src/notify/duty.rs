@@ -22,7 +22,7 @@ pub(super) struct Offer {
 }
 
 impl Offer {
-    /// The status of the source. Its mode is for example `ntfy PROOF, sends 0a1b2c3d`. Version 0.2.0 ignores all before the comma.
+    /// The status of the source. Its mode is for example `ntfy PROOF, sends 0a1b2c3d`.
     pub(super) fn status(self, target: &NotifyTarget, own: &HostId, failure: Option<&str>) -> SourceStatus {
         let kind = target.proven_kind(own);
         let mode = match self.role {

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, ensure};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use topology::ViewKind;
@@ -16,10 +16,6 @@ pub(crate) struct MapArgs {
     /// Draw only the nodes that this search finds, such as `project:shop`. `'project:"shop"'` needs the exact name
     #[arg(value_name = "WORDS")]
     pub(crate) words: Vec<String>,
-
-    /// Earlier releases had several formats, so scripts may still pass `--format mermaid`
-    #[arg(long, hide = true)]
-    format: Option<String>,
 
     /// The kind of nodes to draw
     #[arg(long, default_value = "containers", value_parser = PossibleValuesParser::new(ViewKind::ALL.map(ViewKind::id)))]
@@ -50,24 +46,18 @@ pub(crate) struct MapArgs {
 }
 
 /// Endings of files in which people expect something else than Mermaid.
-const OTHER_ENDINGS: [&str; 6] = ["png", "jpg", "jpeg", "pdf", "dot", "json"];
+const OTHER_ENDINGS: [&str; 8] = ["svg", "d2", "png", "jpg", "jpeg", "pdf", "dot", "json"];
 
 impl MapArgs {
     /// # Errors
-    /// If `--format`, or else the name of the file, asks for another format than Mermaid.
+    /// If the name of the file asks for another format than Mermaid.
     pub(crate) fn check_format(&self) -> Result<()> {
         let file = self.output.as_ref().or(self.check.as_ref());
         let ending = file.and_then(|file| file.extension()?.to_str()).unwrap_or_default().to_ascii_lowercase();
-        match self.format.as_deref().unwrap_or(&ending) {
-            "mermaid" => Ok(()),
-            "svg" => bail!(
-                "SVG diagrams were removed: use Mermaid, as in `scope map --output map.mmd`, or save an SVG from the menu Share of the page"
-            ),
-            "d2" => bail!("D2 diagrams were removed: use Mermaid, as in `scope map --output map.mmd`"),
-            format if self.format.is_some() || OTHER_ENDINGS.contains(&format) => {
-                bail!("cannot write the format {format}: use .mmd for Mermaid, or the menu Share of the page")
-            }
-            _ => Ok(()),
-        }
+        ensure!(
+            !OTHER_ENDINGS.contains(&ending.as_str()),
+            "cannot write the format {ending}: use .mmd for Mermaid, or the menu Share of the page"
+        );
+        Ok(())
     }
 }

@@ -73,7 +73,7 @@ pub(crate) fn rotate(args: &RotateSecretArgs) -> Result<()> {
     let [overlap, join, operator] = [OVERLAP_FILE, JOIN_FILE, OPERATOR_FILE].map(|name| argument(&args.dir, name));
     let steps = format!(
         "\
-Created the new secret and operator key. Upgrade hosts with scope 0.1.0 first.
+Created the new secret and operator key.
 1. On each host, replace the secret by {overlap}, and restart the peer.
 2. When all hosts have it, do the same with {join}.
 The old secret, the old operator key and its tokens work until step 2 is complete. After step 1, use the new key:

@@ -62,16 +62,10 @@ impl HostRequests {
         let path = format!("/api/hosts/{host}/{path}");
         let token = match &self.signer {
             Some(signer) => {
-                let Nonce { nonce, accepts_delegation, .. } =
-                    self.peer.get(&format!("/api/hosts/{host}/nonce")).await?;
+                let Nonce { nonce, .. } = self.peer.get(&format!("/api/hosts/{host}/nonce")).await?;
                 let proof =
                     TokenClaims::proof(signer.id, Role::Host, host, SignedRequest::new(&nonce, method.as_str(), &path));
-                Some(
-                    signer.key.sign(&TokenClaims {
-                        person: self.peer.person.clone().filter(|_| accepts_delegation),
-                        ..proof
-                    }),
-                )
+                Some(signer.key.sign(&TokenClaims { person: self.peer.person.clone(), ..proof }))
             }
             None => None,
         };

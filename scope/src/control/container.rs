@@ -116,9 +116,6 @@ async fn apply_to(requests: &HostRequests, change: &Change, container: &NamedCon
         http1::read(response.into_body(), RESULT_BYTES_MAX).await.map_err(|error| anyhow!("{error}; {unknown}"))?;
     let StillWorking { message, succeeded } = serde_json::from_slice(&body).context(unknown)?;
     let message = fitted(&message, REASON_COLUMNS_MAX);
-    ensure!(
-        succeeded.with_context(|| format!("{message}; the host runs an older version of scope, so {unknown}"))?,
-        message
-    );
+    ensure!(succeeded.with_context(|| format!("{message}; {unknown}"))?, message);
     Ok(())
 }

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use api::client::{PeerWebSocket, encoded};
-use api::control::Nonce;
 use api::printable::{REASON_COLUMNS_MAX, fitted};
 use api::terminal::{ClientMessage, Output, OutputChannel, PROTOCOL, ServerMessage, TerminalSize};
 use futures_util::stream::{SplitSink, SplitStream};
@@ -97,11 +96,6 @@ async fn target(requests: &HostRequests, args: &ExecArgs, mode: Mode) -> Result<
         _ => {}
     }
     let host = container.host.to_string();
-    if !options.is_empty() {
-        let nonce: Nonce = requests.peer.get(&format!("/api/hosts/{host}/nonce")).await?;
-        let reason = "runs an older version of scope, which would ignore --user, --env and --workdir: upgrade it";
-        ensure!(nonce.accepts_exec_options, "the host of {} {reason}", label(container));
-    }
     let command: String = args.command.iter().map(|word| format!("command={}&", encoded(word))).collect();
     let id = encoded(container.id.as_str());
     let tty = u8::from(mode.tty);

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Error, Result, anyhow, ensure};
 use api::client::{ApiRequest, ClientError, encoded};
-use api::control::{MULTIPLEXED, Nonce};
+use api::control::MULTIPLEXED;
 use api::printable::fitted;
 use futures_util::future::join_all;
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _};
@@ -73,7 +73,6 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<()> {
             merge: LogMerge::new(options, is_merged),
             query: query(args, options.has_times),
             follow: args.follow,
-            is_search: args.grep.is_some() || args.level.is_some(),
             known: VecDeque::new(),
             failure: None,
         };
@@ -114,7 +113,6 @@ struct LogReader {
     query: Vec<String>,
     /// Whether to wait for new lines, successors and new replicas.
     follow: bool,
-    is_search: bool,
     /// The containers whose logs were requested.
     known: VecDeque<ContainerId>,
     /// Why the output is incomplete.
@@ -213,10 +211,6 @@ impl LogReader {
     }
 
     async fn request(&self, container: &NamedContainer, tail: Option<u32>) -> Result<LogBody> {
-        if self.is_search {
-            let nonce: Nonce = self.requests.peer.get(&format!("/api/hosts/{}/nonce", container.host)).await?;
-            ensure!(nonce.accepts_log_search, "its host needs a newer version of scope for --grep and --level");
-        }
         let query: Vec<String> = self.query.iter().cloned().chain(tail.map(|tail| format!("tail={tail}"))).collect();
         let path = format!("containers/{}/logs?{}", encoded(container.id.as_str()), query.join("&"));
         let request = self.requests.request(Method::GET, container.host.as_str(), path.trim_end_matches('?')).await?;

@@ -44,10 +44,8 @@ pub(crate) fn problems(args: &ProblemsArgs) -> Result<()> {
         Ok(response)
     })?;
     if let Some(reference) = &args.reference {
-        // A peer of 0.2.0 ignores the parameter.
-        let is_found = matches!(&response.problems[..], [only] if !only.reference.is_empty());
         ensure!(
-            is_found,
+            !response.problems.is_empty(),
             "this peer knows no outage with the reference, ID or subject {}; `scope problems --since 7d` lists those that it knows",
             escaped(reference)
         );

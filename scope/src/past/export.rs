@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use api::client::{ApiRequest, LocalPeer};
-use api::past::REDACTED_HEADER;
 use http_body_util::BodyExt as _;
 use hyper::Method;
 use hyper::body::Body as _;
@@ -57,10 +56,6 @@ async fn download(peer: &LocalPeer, args: &ExportArgs, file: &mut File) -> Resul
     progress.show("The peer writes the file …");
     let path = format!("/api/history/export?from={}{}&redact={}", args.from, parameter("to", args.to), args.redact);
     let response = peer.send(ApiRequest::new(Method::GET, path)).await?;
-    ensure!(
-        !args.redact || response.headers().get(REDACTED_HEADER).is_some_and(|value| value == "true"),
-        "the running peer is too old for --redact: restart it with this version of scope"
-    );
     let mut body = response.into_body();
     let total = body.size_hint().exact();
     let mut received = 0;

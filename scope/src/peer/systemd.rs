@@ -47,11 +47,10 @@ pub(super) fn installed_unit() -> Option<String> {
     fs::read_to_string(SERVICE_FILE).ok()
 }
 
-/// The command line in a service. Up to version 0.2.0, it had the settings.
-pub(super) fn command_line(unit: &str) -> Option<Vec<String>> {
-    let unit = unit.replace("\\\n", " ");
-    let command = unit.lines().rev().find_map(|line| line.strip_prefix("ExecStart="))?;
-    shlex::split(&command.replace("%%", "%").replace("$$", "$"))
+/// Whether the command of a service has flags. They may protect the host, so a new service must not drop them.
+fn has_flags(unit: &str) -> bool {
+    let command = unit.lines().rfind(|line| line.starts_with("ExecStart="));
+    command.is_some_and(|command| !command.trim_end().ends_with(" launch"))
 }
 
 /// Checks that a service can run this program.
@@ -61,6 +60,10 @@ pub(super) fn check() -> Result<()> {
     ensure!(
         !fs::read_link(SERVICE_FILE).is_ok_and(|target| target == Path::new("/dev/null")),
         "the unit {NAME} is masked: run `sudo systemctl unmask {NAME}` first"
+    );
+    ensure!(
+        !installed_unit().is_some_and(|unit| has_flags(&unit)),
+        "the flags in {SERVICE_FILE} would be lost: remove them from its ExecStart, and add them to this command"
     );
     ensure!(
         only_root_can_change(&program).with_context(|| format!("cannot inspect {}", program.display()))?,
@@ -182,10 +185,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_quoted_word_is_read_again() {
-        let word = r#"/100% "secret" key"#;
-        let unit = SERVICE.replace(COMMAND, &format!("scope launch --secret-file {}", quoted(word).expect("a word")));
-        assert_eq!(command_line(&unit).expect("a command"), ["scope", "launch", "--secret-file", word]);
+    fn flags_in_a_unit_are_noticed() {
+        assert!(!has_flags(SERVICE));
+        assert!(has_flags(&SERVICE.replace(COMMAND, "scope launch --local")));
+    }
+
+    #[test]
+    fn special_characters_are_quoted() {
+        assert_eq!(quoted(r#"/100% "secret" key"#).expect("a word"), r#""/100%% \"secret\" key""#);
         quoted(Path::new("/a\nExecStart=/b")).expect_err("a line break would start another setting");
     }
 

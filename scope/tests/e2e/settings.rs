@@ -70,19 +70,13 @@ fn two_commands_secure_two_hosts_and_no_guide_opens_them_again() {
 }
 
 #[test]
-fn the_flags_of_an_older_unit_move_into_the_settings() {
+fn a_service_can_have_another_state_directory() {
     let lab = lab!();
     let host = lab.host("alpha");
     let systemd = boot(&host);
-    systemd.run("scope", &["secret", "new", "/root/my keys"]);
-    let old_command = "scope launch --secret-file \"/root/my keys/join.secret\" db1:4030\n";
-    let unit = systemd.run("scope", &["install", "--print"]).replace("scope launch\n", old_command);
-    fs::write(systemd.path("/etc/systemd/system/scope.service"), unit).expect("the directory is writable");
-    systemd.run("scope", &["install", "--no-ebpf", "--state-dir", "/srv/scope"]);
+    systemd.run("scope", &["install", "--yes", "--no-ebpf", "--state-dir", "/srv/scope"]);
     let status = systemd.run("scope", &["status"]);
-    for part in ["protected by a secret", "SCOPE_PEERS=db1:4030", "SCOPE_STATE_DIR=/srv/scope"] {
-        assert!(status.contains(part), "{status}");
-    }
+    assert!(status.contains("SCOPE_STATE_DIR=/srv/scope"), "{status}");
 }
 
 #[test]

@@ -258,7 +258,7 @@ fn the_unit_of_the_hosted_service_serves_port_443_without_root() {
         fs::write(files.join(name), text).expect("a new file");
     }
     let vm = Vm::with_system("bookworm", &[&built_by("make dist", "dist"), &files]);
-    // The database belongs to root at first, as after release 0.1.0.
+    // The database belongs to root at first.
     vm.run("dpkg --install /test/dist/scope_*.deb && scope tenant add older");
     vm.run("install -D --mode=600 --target-directory=/etc/scope /test/tls/*.pem");
     vm.run("install -D --mode=644 --target-directory=/etc/systemd/system/scope-service.service.d /test/tls/tls.conf");

@@ -74,21 +74,12 @@ fn only_force_removes_a_running_container_and_accepts_a_missing_one() {
 
 #[test]
 fn a_slow_change_succeeds_only_if_the_host_says_so() {
-    // Version 0.1.0 does not wait for the result.
-    for (succeeded, code, text) in [(json!(true), 0, ""), (json!(false), 1, "why"), (Value::Null, 1, "older version")] {
+    for (succeeded, code, text) in [(json!(true), 0, ""), (json!(false), 1, "why"), (Value::Null, 1, "unknown")] {
         let body = json!({ "message": "why", "succeeded": succeeded });
         let peer = FakePeer::start(move |_| FakeResponse::Json(202, body.clone()));
         let output = run(&mut container(&peer, &["stop", "web"]));
         assert!(output.status.code() == Some(code) && said(&output).contains(text), "{output:?}");
     }
-}
-
-#[test]
-fn an_older_host_gets_no_command_whose_options_it_would_ignore() {
-    let peer = FakePeer::start(|_| FakeResponse::Json(200, json!({ "nonce": "n1" })));
-    let output = run(scope("exec", peer.state_dir()).args(["--user", "nobody", "db", "true"]));
-    assert!(output.status.code() == Some(125) && said(&output).contains("older version"), "{output:?}");
-    assert_eq!(targets(&peer.requests()), [format!("GET /api/hosts/{OTHER_HOST}/nonce")]);
 }
 
 #[test]

@@ -4,11 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use history::recording::{Recording, Replay};
-use serde_json::Value;
 use testkit::wait::{ensure, poll};
 
 use crate::command::{run, said, scope};
-use crate::fake_peer::{FakePeer, FakeResponse};
 
 #[test]
 fn only_a_redacted_export_has_no_variables() {
@@ -36,13 +34,4 @@ fn only_a_redacted_export_has_no_variables() {
             .max()
     });
     assert_eq!(have_variables, [Some(true), Some(false)]);
-}
-
-#[test]
-fn no_file_is_exported_if_the_peer_ignores_the_redaction() {
-    let peer = FakePeer::start(|_| FakeResponse::Json(200, Value::Null));
-    let file = peer.state_dir().join("incident");
-    let output = run(scope("export", peer.state_dir()).arg("--redact").arg(&file));
-    assert!(said(&output).contains("too old for --redact"), "{}", said(&output));
-    assert_eq!((output.status.code(), file.exists()), (Some(1), false));
 }

@@ -12,7 +12,7 @@ fn a_written_diagram_passes_the_check_until_it_differs_from_the_map() {
     let launch = run(scope("launch", &state_dir).args(["--detach", "--demo", "5", "--http-addr", "127.0.0.1:0"]));
     let map = |arguments: &[&str]| run(scope("map", &state_dir).current_dir(&directory).args(arguments));
     let searched = map(&["--group", "none", "service:web", "or", "service:redis"]);
-    let hosts = map(&["--format", "mermaid", "--topology", "hosts"]);
+    let hosts = map(&["--topology", "hosts"]);
     let written = map(&["--output", "map.mmd"]);
     let empty = map(&["--output", "map.mmd", "no-such-container"]);
     let unknown_format = map(&["--output", "map.png"]);
@@ -39,22 +39,5 @@ fn a_written_diagram_passes_the_check_until_it_differs_from_the_map() {
     assert_eq!(different.status.code(), Some(4));
     for (output, cause) in [(&missing, "cannot read"), (&empty, "no nodes"), (&unknown_format, "format png")] {
         assert!(output.status.code() == Some(1) && said(output).contains(cause), "{}", said(output));
-    }
-}
-
-#[test]
-fn a_removed_format_names_its_replacement() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let cases = [
-        (["--format", "svg"], "the menu Share"),
-        (["--output", "map.svg"], "the menu Share"),
-        (["--format", "d2"], "use Mermaid"),
-        (["--check", "map.d2"], "use Mermaid"),
-    ];
-    for (arguments, replacement) in cases {
-        let output = run(scope("map", directory.path()).args(arguments));
-        let message = said(&output);
-        assert_eq!(output.status.code(), Some(1), "{message}");
-        assert!(message.contains("were removed") && message.contains(replacement), "{message}");
     }
 }

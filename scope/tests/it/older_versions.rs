@@ -59,9 +59,6 @@ const STATE_FILES: [&str; 4] = ["identity.key", "epoch", "revoked.json", "audit.
 const SILENCES: &str = "silences.json";
 const PROBLEMS: &str = "problems.json";
 
-/// This version has neither silences nor problems.
-const FIRST_VERSION: &str = "0.1.0";
-
 /// The files of `scope secret new`, and the file `token` with a token of the operator.
 const KEYS: &str = "keys";
 
@@ -132,10 +129,8 @@ fn the_revocations_silences_and_problems_of_older_versions_lose_no_field() {
     for version in versions() {
         let state = version.join(STATE);
         check::<RevokedToken>(&state.join("revoked.json"));
-        if !version.ends_with(FIRST_VERSION) {
-            check::<Silence>(&state.join(SILENCES));
-            check::<Problem>(&state.join(PROBLEMS));
-        }
+        check::<Silence>(&state.join(SILENCES));
+        check::<Problem>(&state.join(PROBLEMS));
     }
 }
 

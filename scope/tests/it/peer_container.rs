@@ -139,12 +139,3 @@ fn every_reason_why_no_container_can_start_has_a_solution() {
     }
     assert!(docker.requests().iter().all(|request| request.target.starts_with("GET ")), "nothing was changed");
 }
-
-#[test]
-fn the_removed_scope_command_names_its_replacement() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let output = run(scope("command", directory.path()).args(["--controls", "host", "db1"]));
-    let message = said(&output);
-    assert_eq!(output.status.code(), Some(2), "{message}");
-    assert!(message.contains("was removed") && message.contains("scope launch --container"), "{message}");
-}

@@ -14,7 +14,7 @@ fn no_command_uses_a_state_directory_that_others_can_write_to() {
     fs::write(&target, "precious").expect("a new file");
     fs::create_dir(&state_dir).expect("a new directory");
     fs::set_permissions(&state_dir, Permissions::from_mode(0o777)).expect("the owner may change the mode");
-    for name in ["lock", "epoch", "identity.key", "scope.log", "run.json", "run.new"] {
+    for name in ["lock", "epoch", "identity.key", "scope.log", "run.json"] {
         symlink(&target, state_dir.join(name)).expect("a new link");
     }
     let port = ["--no-probe", "--http-addr", "127.0.0.1:0", "--mesh-addr", "127.0.0.1:0"];

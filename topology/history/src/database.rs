@@ -3,7 +3,7 @@
 //! - A transaction is on the disk when `Database::write` returns: the file uses a write-ahead log with `synchronous=FULL`.
 //! - After an error, the connection is closed. The next call opens it again, and SQLite recovers from the log.
 //! - A damaged file is renamed, and a new one is started. So no content of the file can prevent a start.
-//! - A file of an older version is migrated. A file of a newer version is never changed.
+//! - A file of an older version is migrated, or renamed if it is too old. A file of a newer version is never changed.
 //! - The file stops growing before the disk is full. It then reuses the space of its oldest rows.
 //! - If the disk is full or read-only, queries still read the file and its log.
 
@@ -70,6 +70,8 @@ enum Cause {
          scope to use it"
     )]
     Newer { found: usize, known: usize },
+    #[error("it is too old for this version of scope")]
+    TooOld,
     #[error("it is not a file from `scope export`")]
     NotPortable,
     #[error("{0}")]
@@ -211,7 +213,8 @@ impl Database {
             Some(connection) => connection,
             None if self.is_portable => self.open_portable()?,
             None => match self.open() {
-                Err(Cause::Damaged) => self.set_aside().map_err(Cause::Io).and_then(|()| self.open())?,
+                Err(Cause::Damaged) => self.set_aside_damaged().map_err(Cause::Io).and_then(|()| self.open())?,
+                Err(Cause::TooOld) => self.set_aside_old().map_err(Cause::Io).and_then(|()| self.open())?,
                 opened => opened?,
             },
         };
@@ -264,19 +267,33 @@ impl Database {
         self.connection = None;
         if matches!(cause, Cause::Damaged) && !self.is_portable {
             // If this fails too, the next transaction finds the damage again.
-            let _ = self.set_aside();
+            let _ = self.set_aside_damaged();
         }
         DatabaseError { path: self.path.clone(), cause }
     }
 
     /// Renames the file, so that somebody can rescue its rows. This replaces an earlier damaged file.
-    fn set_aside(&mut self) -> io::Result<()> {
+    fn set_aside_damaged(&mut self) -> io::Result<()> {
         let kept = with_suffix(&self.path, ".damaged");
-        // The log goes first, because it must not be applied to a new file.
-        let _ = fs::rename(with_suffix(&self.path, "-wal"), with_suffix(&kept, "-wal"));
-        fs::rename(&self.path, &kept)?;
-        self.generation += 1;
+        self.move_to(&kept)?;
         warn!(kept = %kept.display(), "a history file is damaged; a new one is started");
+        Ok(())
+    }
+
+    /// Gives the file a name that is still free, so that the version that wrote it can read it later.
+    fn set_aside_old(&mut self) -> io::Result<()> {
+        let mut names = (1..=u16::MAX).map(|number| with_suffix(&self.path, &format!(".old-{number}")));
+        let kept = names.find(|name| !name.exists()).ok_or(io::ErrorKind::AlreadyExists)?;
+        self.move_to(&kept)?;
+        warn!(kept = %kept.display(), "a history file is too old for this version of scope; a new one is started");
+        Ok(())
+    }
+
+    fn move_to(&mut self, kept: &Path) -> io::Result<()> {
+        // The log goes first, because it must not be applied to a new file.
+        let _ = fs::rename(with_suffix(&self.path, "-wal"), with_suffix(kept, "-wal"));
+        fs::rename(&self.path, kept)?;
+        self.generation += 1;
         Ok(())
     }
 }
@@ -326,6 +343,7 @@ mod tests {
 
     pub(super) static SCHEMA: Schema = Schema {
         application_id: 1,
+        oldest_version: 1,
         migrations: &[CREATE],
         delete_oldest: |file| Ok(file.execute("DELETE FROM rows WHERE id = (SELECT min(id) FROM rows)", [])? > 0),
     };

@@ -59,6 +59,7 @@ use store::Store;
 
 static SCHEMA: Schema = Schema {
     application_id: i32::from_be_bytes(*b"ScRe"),
+    oldest_version: 1,
     migrations: &[|file| file.execute_batch(schema::VERSION_1)],
     delete_oldest: retention::delete_oldest,
 };

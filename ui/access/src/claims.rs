@@ -21,14 +21,13 @@ pub const TOKEN_DURATION_MAX: Duration = Duration::from_secs(366 * 86_400);
 pub struct AccessTokenId(pub u64);
 
 impl AccessTokenId {
-    /// An ID that begins with its creation time, like a UUID of version 7 (RFC 9562): 48 bits of milliseconds since 1970. A claim for
-    /// this time is not possible, because version 0.1.0 refuses unknown claims.
+    /// An ID that begins with its creation time, like a UUID of version 7 (RFC 9562): 48 bits of milliseconds since 1970.
     #[must_use]
     pub fn new(now: Timestamp, random: [u8; 2]) -> Self {
         Self(now.as_millisecond().cast_unsigned() << 16 | u64::from(u16::from_be_bytes(random)))
     }
 
-    /// The creation time. The IDs of version 0.1.0 are random, so they give a time within 8,000 years.
+    /// The creation time.
     #[must_use]
     pub fn created(self) -> Timestamp {
         Timestamp::from_millisecond((self.0 >> 16).cast_signed()).unwrap_or(Timestamp::MAX)
@@ -90,7 +89,7 @@ impl TokenClaims {
         self.hosts.is_empty() || self.hosts.iter().any(is_named)
     }
 
-    /// Whether the token is certainly newer than `id`. An ID with an impossible time is from version 0.1.0.
+    /// Whether the token is certainly newer than `id`. An ID with an impossible time counts as older.
     #[must_use]
     pub fn is_newer_than(&self, id: AccessTokenId) -> bool {
         self.id.created() > id.created() && self.id.created() <= self.expires

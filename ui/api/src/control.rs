@@ -22,13 +22,13 @@ pub struct HostRole {
 pub struct Nonce {
     /// Valid for 60 s.
     pub nonce: String,
-    /// Whether the host accepts proofs of delegated keys, and names of people in proofs. Version 0.1.0 does not.
+    /// Whether the host accepts proofs of delegated keys, and names of people in proofs. Always true; 0.3.0 checks it.
     #[serde(default)]
     pub accepts_delegation: bool,
-    /// Whether `exec` has the parameters `user`, `workdir` and `env`. Version 0.1.0 ignores them.
+    /// Whether `exec` has the parameters `user`, `workdir` and `env`. Always true; 0.3.0 checks it.
     #[serde(default)]
     pub accepts_exec_options: bool,
-    /// Whether `logs` has the parameters `grep`, `level`, `until` and `outline`. Version 0.2.0 ignores them.
+    /// Whether `logs` has the parameters `grep`, `level`, `until` and `outline`. Always true; 0.3.0 checks it.
     #[serde(default)]
     pub accepts_log_search: bool,
 }
@@ -64,7 +64,7 @@ pub struct Environment {
 pub struct StillWorking {
     /// A sentence for people.
     pub message: String,
-    /// With the parameter `wait`: the result of the change. Version 0.1.0 does not wait.
+    /// With the parameter `wait`: the result of the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub succeeded: Option<bool>,
 }

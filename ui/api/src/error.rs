@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema, thiserror::Error)]
 #[error("{message}")]
 pub struct Error {
-    /// The kind of the error, for programs. Peers of version 0.1.0 send none.
+    /// The kind of the error, for programs.
     #[serde(default)]
     #[schema(required)]
     pub code: ErrorCode,

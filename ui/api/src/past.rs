@@ -5,7 +5,7 @@ use topology::model::rfc3339;
 use topology::{MetricSample, Timestamp};
 use utoipa::ToSchema;
 
-/// Header of an export: `true` if it is redacted. Release 0.1.0 ignores the parameter `redact`, and does not send this header.
+/// Header of an export: `true` if it is redacted.
 pub const REDACTED_HEADER: &str = "x-scope-redacted";
 
 /// A period of time.

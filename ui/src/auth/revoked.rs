@@ -105,13 +105,11 @@ impl RevokedTokens {
         TokenClaims { request: Some(request), ..TokenClaims::new(id, Role::View, expires) }
     }
 
-    /// The statement that revokes all tokens that are older than the new ID `id`. It never expires, because version 0.1.0 had no limit for the
-    /// lifetime of tokens.
+    /// The statement that revokes all tokens that are older than the new ID `id`. It never expires.
     #[must_use]
     pub fn statement_for_all(id: AccessTokenId) -> TokenClaims {
         let request = Some(SignedRequest::new(STATEMENT_FOR_ALL, "POST", REVOKE_ROUTE));
-        // Version 0.1.0 does not know this claim, so it skips the statement, and does not take its sender for hostile.
-        TokenClaims { request, person: Some("everybody".to_owned()), ..Self::statement(id, Timestamp::MAX) }
+        TokenClaims { request, ..Self::statement(id, Timestamp::MAX) }
     }
 
     /// Adds statements that another host has sent, up to the first one that the operator key has not signed. `verifier` is that of this

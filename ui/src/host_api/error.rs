@@ -11,11 +11,7 @@ use crate::http::error::ApiError;
 pub(crate) enum HostApiError {
     #[error("{0:?} is not the ID of a host")]
     NoHost(String),
-    #[error("{0} runs an older version of scope, which could misuse your login; upgrade it, or use `scope open`")]
-    NeedsUpgrade(String),
-    #[error(
-        "no host has shown its history: a peer stores it unless it runs with --history 0, and version 0.1.0 needs an upgrade"
-    )]
+    #[error("no host has shown its history: a peer stores it unless it runs with --history 0")]
     NoRecording,
     #[error("a peer forwards only requests of its own clients, and this one is for the host {0}")]
     ForwardedTwice(String),
@@ -33,7 +29,6 @@ impl From<HostApiError> for ApiError {
     fn from(error: HostApiError) -> Self {
         let code = match error {
             HostApiError::NoHost(_) => ErrorCode::NotFound,
-            HostApiError::NeedsUpgrade(_) => ErrorCode::UpgradeRequired,
             HostApiError::NoRecording => ErrorCode::NoHistory,
             HostApiError::ForwardedTwice(_) => ErrorCode::Misdirected,
             HostApiError::NeedsWebSocket(_) => ErrorCode::WebsocketRequired,

@@ -141,16 +141,13 @@ pub(super) async fn forward(
             parts.headers.insert(AUTHORIZATION, authorization(&token)?);
         }
         Credential::Signed(signer, role) => {
-            let Nonce { nonce, accepts_delegation, .. } = peer.nonce().await?;
+            let Nonce { nonce, .. } = peer.nonce().await?;
             let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
             let request = SignedRequest::new(&nonce, parts.method.as_str(), path);
             let claims = TokenClaims::proof(token_id(caller), role, host.as_str(), request);
             let proof = match signer {
-                Signer::Operator(key) => {
-                    key.sign(&TokenClaims { person: caller.person.clone().filter(|_| accepts_delegation), ..claims })
-                }
-                Signer::Delegate(key) if accepts_delegation => key.sign(&claims),
-                Signer::Delegate(_) => return Err(HostApiError::NeedsUpgrade(quoted(&name_of(api, host))).into()),
+                Signer::Operator(key) => key.sign(&TokenClaims { person: caller.person.clone(), ..claims }),
+                Signer::Delegate(key) => key.sign(&claims),
             };
             parts.headers.insert(AUTHORIZATION, authorization(&proof)?);
         }

@@ -142,8 +142,7 @@ async fn of_workload(
         stored.from = stored.from.min(from);
         stored.marks.extend(marks);
         stored.problem = stored.problem.or(problem.filter(|_| with_replicas.contains(host)));
-        // A host with 0.2.0 responds with its own metrics.
-        for series in metrics.into_iter().filter(|series| replica_metrics::has_metric(&series.id)) {
+        for series in metrics {
             by_id.entry(series.id).or_default().push(series.samples);
         }
     }

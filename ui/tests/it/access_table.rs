@@ -145,7 +145,7 @@ const ROWS: [Row; 79] = [
     post("/healthz"),
     post("/api/report"),
     get("/api/unknown"),
-    get("/api/map.svg"),
+    get("/api/policy"),
     post("/api/hosts/{host}/containers/{id}/unknown"),
 ];
 

@@ -74,12 +74,6 @@ async fn every_route_responds() {
 async fn a_removed_route_names_its_replacement() {
     let served = Served::start().await;
     let cases = [
-        ("GET", "/api/map.svg?group=host", "the menu Share"),
-        ("GET", "/api/map.d2", "/api/map.mmd"),
-        ("GET", "/api/sharing", "network:NAME"),
-        ("POST", "/api/control/peer-b/x%3B%3Ccontainer%3E/docker_stop_container", "/api/hosts/{host}"),
-        ("GET", "/api/pipe/1/check", "/exec"),
-        ("DELETE", "/api/pipe/1", "/exec"),
         ("GET", "/api/policy", "/api/map.mmd"),
         ("GET", "/api/ports?since=7d", "the details of a node"),
         ("GET", "/api/unused", "/api/topology/containers"),

@@ -281,7 +281,7 @@ async fn a_token_for_one_host_is_refused_by_others() {
 }
 
 #[tokio::test]
-async fn what_a_host_receives_is_useless_elsewhere_and_an_old_host_receives_nothing() {
+async fn what_a_host_receives_is_useless_elsewhere() {
     let (mesh, entry, acting) = start(HostOptions::default()).await;
     let code = json!({ "code": delegation(login(Role::Exec)).reveal() }).to_string();
     let exchanged =
@@ -289,14 +289,10 @@ async fn what_a_host_receives_is_useless_elsewhere_and_an_old_host_receives_noth
     let token = exchanged["token"].as_str().expect("a token");
     // The hostile host asks for a proof with the nonce of its victim.
     let nonce = ask(&entry, &acting, "GET", "nonce", token).await.json();
-    let read_logs = async |nonce: Value| {
-        let nonce = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{nonce}", nonce.to_string().len());
-        let asked = respond(&mesh, "peer-x", [&nonce, "HTTP/1.1 204 No Content\r\n\r\n"]);
-        let response =
-            entry.served.ask("GET", "/api/hosts/peer-x/containers/c/logs", &[("x-scope-token", token)]).await;
-        (response, asked.await.expect("no panic"))
-    };
-    let (_, request) = read_logs(nonce).await;
+    let nonce = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{nonce}", nonce.to_string().len());
+    let asked = respond(&mesh, "peer-x", [&nonce, "HTTP/1.1 204 No Content\r\n\r\n"]);
+    entry.served.ask("GET", "/api/hosts/peer-x/containers/c/logs", &[("x-scope-token", token)]).await;
+    let request = asked.await.expect("no panic");
     let proof = request.lines().find_map(|line| line.split_once(": Bearer ")).expect("a proof").1;
     let certificate = proof.split_once('~').expect("two parts").0;
     for (host, stolen) in
@@ -305,13 +301,10 @@ async fn what_a_host_receives_is_useless_elsewhere_and_an_old_host_receives_noth
         let response = ask(host, &acting, "GET", &format!("containers/{WEB}/logs"), stolen).await;
         assert_eq!(response.status.as_u16(), 401);
     }
-
-    let (response, request) = read_logs(json!({ "nonce": "of version 0.1.0" })).await;
-    assert_eq!((&response.json()["code"], &*request), (&json!("upgrade_required"), ""));
 }
 
 #[tokio::test]
-async fn an_old_token_for_all_hosts_only_views_and_is_not_passed_on() {
+async fn a_token_for_all_hosts_only_views_and_is_not_passed_on() {
     let (mesh, entry, acting) = start(HostOptions::default()).await;
     let token = operator_key(MESH).sign(&login(Role::Host));
     let logs = format!("containers/{WEB}/logs");

@@ -200,7 +200,7 @@ async fn each_host_without_a_response_is_named_with_its_reason() {
         ("gone", "lost contact"),
         ("html", "malformed"),
         ("huge", "too large"),
-        ("old", "older version"),
+        ("old", "status 404"),
     ];
     assert_eq!((list(&response, "silentHosts").len(), &response["hosts"]), (wanted.len(), &json!(1)), "{response}");
     for (host, (name, reason)) in list(&response, "silentHosts").iter().zip(wanted) {

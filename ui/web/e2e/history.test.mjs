@@ -17,7 +17,7 @@ const START = ["client", "web", "api", "redis", "cron"];
 
 /** A file of `scope export`. Its containers exist only in the last 40 seconds. */
 const EXPORT = fileURLToPath(
-  new URL("../../../scope/tests/fixtures/versions/0.2.0/export.sqlite", import.meta.url),
+  new URL("../../../scope/tests/fixtures/versions/0.3.0/export.sqlite", import.meta.url),
 );
 const EXPORT_END_MS = 1_800_000_060_000;
 

@@ -190,15 +190,6 @@ test("the details name the networks and volumes of a container, and the search f
   await waitForNodes([POSTGRES]);
 });
 
-test("an old link to a removed view opens the map, and names the replacement", async () => {
-  const notice = (text) => page.getByRole("status").filter({ hasText: text });
-  const url = await open("#/containers?view=honeycomb");
-  await notice("Choose Resources or Table").waitFor();
-  // Only the hash changes, so the page is not loaded again.
-  await open("#/containers?layer=volumes", url);
-  await notice("mount:NAME").waitFor();
-});
-
 test("two fingers on a touchpad move the map", async () => {
   await open();
   await waitForTexts(page, ["web"]);

@@ -28,7 +28,6 @@ const HOST = "tokyo";
 
 /** Method, path below `api/hosts/{host}/`, role and handler: `router.rs`. */
 const ROUTES = [
-  ["GET", /^nonce$/, "view", "nonce"],
   ["GET", /^actions$/, "view", "hostActions"],
   ["GET", /^containers\/([^/]+)\/actions$/, "view", "containerActions"],
   ["GET", /^containers\/([^/]+)\/logs$/, "logs", "logs"],
@@ -249,10 +248,6 @@ export class MockControls {
     const lines = this.linesOf(url);
     if (url.searchParams.has("outline")) response.end(Buffer.concat(lines.flatMap(frames)));
     else response.end(lines.map(([, time, text]) => `${time} ${text}\n`).join(""));
-  }
-
-  nonce(response, { request }) {
-    sendJson(request, response, 200, { nonce: "1", acceptsLogSearch: true });
   }
 
   /** The lines that a request wants. */

@@ -31,10 +31,7 @@ test("values that the map has are not fetched", async () => {
   expect(fetch).not.toHaveBeenCalled();
 });
 
-test.each([
-  [409, /This host hides them/],
-  [405, /upgrade/],
-])("the status %i is explained", async (status, text) => {
-  show(status, { error: "this host hides them" });
-  await screen.findByText(text);
+test("a refusal is explained", async () => {
+  show(409, { error: "this host hides them" });
+  await screen.findByText(/This host hides them/);
 });

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { removedViewNotice } from "../src/model/removed-views";
 import {
   cardKey,
   CARDS_MAX,
@@ -74,20 +73,6 @@ test("invalid parts of a hash are ignored", () => {
     [`#/c?q=${"x".repeat(1000)}`, { topologyId: "c", query: "x".repeat(QUERY_CHARS_MAX) }],
   ];
   for (const [hash, want] of cases) expect(parseHash(hash), hash).toEqual({ ...EMPTY_VIEW, ...want });
-});
-
-test("an old link to a removed view opens the map, with a notice that names the replacement", () => {
-  const cases: [string, RegExp][] = [
-    ["#/c?view=honeycomb", /Resources or Table/],
-    ["#/c?layer=networks&pin=back", /details.*network:NAME/],
-    ["#/c?pin=photos&layer=volumes", /details.*mount:NAME/],
-    ["#/c?view=map", /^$/],
-    ["#/c", /^$/],
-  ];
-  for (const [hash, want] of cases) {
-    expect(removedViewNotice(hash), hash).toMatch(want);
-    expect(parseHash(hash), hash).toEqual({ ...EMPTY_VIEW, topologyId: "c" });
-  }
 });
 
 test("a card that is opened again moves to the top, and the oldest cards are closed", () => {

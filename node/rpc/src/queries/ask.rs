@@ -40,8 +40,6 @@ pub enum NoResponse {
     TimedOut(Duration),
     #[error("it was not asked in time, because this peer was waiting for other hosts")]
     NotAsked,
-    #[error("it runs an older version of scope, which keeps no history")]
-    OlderVersion,
     #[error("its response is incomplete, malformed or too large")]
     Malformed,
     #[error("{0}")]
@@ -104,7 +102,6 @@ impl AskedHost {
         let body = to_bytes(response.into_body(), bytes_max).await.map_err(|_| NoResponse::Malformed)?;
         match status {
             StatusCode::OK => Ok(body),
-            StatusCode::NOT_FOUND => Err(NoResponse::OlderVersion),
             _ => Err(NoResponse::Failed(match serde_json::from_slice(&body) {
                 Ok(api::Error { message, .. }) => quoted(&message),
                 Err(_) => format!("it responded with the status {status}"),

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use api::auth::KnownToken;
-use api::client::ClientError;
 use api::peers::PeerReport;
 use api::printable::{escaped, fitted};
-use hyper::{Method, StatusCode};
+use hyper::Method;
 use jiff::Timestamp;
 use serde_json::json;
 
@@ -34,12 +33,7 @@ pub(super) async fn list(args: &ReachArgs, json: JsonFlag) -> Result<()> {
 
 /// The tokens that the peer `host` has issued or seen.
 pub(super) async fn tokens_of(requests: &HostRequests, host: &str) -> Result<Vec<KnownToken>> {
-    match requests.peer.json(requests.request(Method::GET, host, "logins").await?).await {
-        Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => {
-            bail!("the peer runs an older version: upgrade and restart it")
-        }
-        tokens => Ok(tokens?),
-    }
+    Ok(requests.peer.json(requests.request(Method::GET, host, "logins").await?).await?)
 }
 
 fn print<'a>(hosts: impl IntoIterator<Item = (String, &'a Vec<KnownToken>)>, json: JsonFlag) -> Result<()> {

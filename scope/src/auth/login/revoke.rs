@@ -25,7 +25,6 @@ pub(super) async fn revoke(args: &RevokeArgs) -> Result<()> {
     let done = if args.all { "All tokens are revoked".to_owned() } else { format!("Token {id} is revoked") };
     let Some(key) = args.reach.key.read()? else {
         peer.send(request).await?;
-        // Version 0.1.0 has no list, and ignores `all`.
         let known = tokens_of(&requests, &requests.about.id).await.context("cannot confirm the revocation")?;
         print_line(format_args!("{done} on this host."))?;
         return match known.iter().find(|token| token.id == id) {
@@ -46,7 +45,7 @@ pub(super) async fn revoke(args: &RevokeArgs) -> Result<()> {
         if args.all {
             return check_none_is_left(args, host).await.map(|()| true);
         }
-        // An older host has no list, but may have seen the token.
+        // A host that does not send its list may have seen the token.
         Ok(tokens_of(&requests, host.id.as_str()).await.map_or(true, |known| known.iter().any(|token| token.id == id)))
     })
     .await?;

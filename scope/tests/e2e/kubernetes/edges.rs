@@ -25,7 +25,7 @@ fn without_credentials_all_edges_are_right_with_iptables() {
     check_node_port_count(&cluster, &peers[1].api());
     check_ended_job(&cluster, &peers[1].api());
 
-    let scope = |command, arguments: &[&str]| succeed(peer::command(&cluster.nodes[0], "edges").args(arguments));
+    let scope = |command, arguments: &[&str]| succeed(peer::command(&cluster.nodes[0], command).args(arguments));
     assert_eq!(scope("exec", &["shop/db", "--", "busybox", "hostname"]), "db-0");
     let changes = scope("changes", &[]);
     let of_runs = changes.lines().filter(|line| line.contains("shop/report") && !line.contains("new connection"));
@@ -33,7 +33,7 @@ fn without_credentials_all_edges_are_right_with_iptables() {
 }
 
 #[test]
-fn with_credentials_edges_and_ports_name_their_services_with_nftables() {
+fn with_credentials_edges_name_their_services_with_nftables() {
     let lab = lab!();
     let cluster = Kubernetes::start(&lab, "nftables");
     let peers = launch_with_credentials(&cluster);

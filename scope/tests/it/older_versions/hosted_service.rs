@@ -9,7 +9,7 @@ use diagnosis::Problem;
 use node::tenant::{ProblemWatch, TenantTarget};
 use serde_json::{Value, json};
 
-use super::{FIRST_VERSION, contains, copy_of, read_json, samples, versions, write_json};
+use super::{contains, copy_of, read_json, samples, versions, write_json};
 use crate::command::{run, said, scope};
 
 /// A state directory.
@@ -33,7 +33,7 @@ fn a_tenant_of_an_older_service_keeps_its_account_and_its_token() {
 
 #[tokio::test]
 async fn a_service_goes_on_with_the_problems_of_an_older_one() {
-    for version in versions().into_iter().filter(|version| !version.ends_with(FIRST_VERSION)) {
+    for version in versions() {
         let state_dir = copy_of(&version.join(SERVICE));
         let accounts = open(state_dir.path()).await;
         let tenant = accounts.tenant("acme").await.expect("the recorded tenant");

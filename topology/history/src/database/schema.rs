@@ -17,6 +17,8 @@ pub(crate) type Migration = fn(&Connection) -> rusqlite::Result<()>;
 pub(crate) struct Schema {
     /// Identifies the kind of file, see <https://sqlite.org/pragma.html#pragma_application_id>.
     pub(crate) application_id: i32,
+    /// A file with a lower version is set aside instead of migrated.
+    pub(crate) oldest_version: usize,
     /// The first migration creates the tables. Never edit a released one, not even a comment in its SQL: append another one.
     ///
     /// A new encoding or enum variant in a blob also needs a migration, which may be empty. Without it, an older peer would take the
@@ -35,13 +37,14 @@ impl Schema {
     /// The version of a file, 0 if it is empty. Reads only the header, because a newer file can have SQL that this SQLite rejects.
     ///
     /// # Errors
-    /// [`Cause::Newer`], or [`Cause::Damaged`] for another kind of file.
+    /// [`Cause::Newer`], [`Cause::TooOld`], or [`Cause::Damaged`] for another kind of file.
     pub(super) fn version_of(&self, file: &Connection) -> Result<usize, Cause> {
         let pragma = |name| file.pragma_query_value(None, name, |row| row.get::<_, i32>(0));
         let known = self.version();
         match (pragma("application_id")?, usize::try_from(pragma("user_version")?)) {
             (0, Ok(0)) if pragma("schema_version")? == 0 => Ok(0),
             (id, Ok(found)) if id == self.application_id && found > known => Err(Cause::Newer { found, known }),
+            (id, Ok(found @ 1..)) if id == self.application_id && found < self.oldest_version => Err(Cause::TooOld),
             (id, Ok(found @ 1..)) if id == self.application_id => Ok(found),
             _ => Err(Cause::Damaged),
         }
@@ -120,6 +123,25 @@ mod tests {
         let (_directory, path) = old_file();
         for _ in 0..2 {
             assert_eq!(rows_with(&mut open(&path, &NEWER), "doubled", 2 * ROW_BYTES), ROWS);
+        }
+    }
+
+    #[test]
+    fn a_file_that_is_too_old_is_set_aside_and_replaces_no_other() {
+        static STRICT: Schema = Schema { oldest_version: 2, migrations: &[CREATE, RENAME], ..SCHEMA };
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("file");
+        // After a crash, only the log has the row.
+        for (bytes, has_crashed) in [(1, false), (2, true)] {
+            let mut old = open(&path, &SCHEMA);
+            add(&mut old, bytes);
+            old.read(|file| file.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, has_crashed)).unwrap();
+            drop(old);
+            assert_eq!(rows_with(&mut open(&path, &STRICT), "doubled", bytes), 0);
+            fs::remove_file(&path).unwrap();
+        }
+        for (bytes, suffix) in [(1, ".old-1"), (2, ".old-2")] {
+            assert_eq!(rows_with(&mut open(&with_suffix(&path, suffix), &SCHEMA), "bytes", bytes), 1);
         }
     }
 

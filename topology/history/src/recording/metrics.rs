@@ -1,26 +1,18 @@
 //! Charts of the past, from the stored samples.
 
-use std::collections::HashMap;
-
 use rusqlite::{Connection, OptionalExtension as _};
-use topology::cluster::ClusterWriter;
 use topology::model::metrics::MetricHistory;
 use topology::replica_metrics::RESTARTS;
 use topology::{ContainerId, HostId, MetricValue, Timestamp};
 
-use super::host_source::HostSource;
+use super::Recording;
 use super::samples::{Lineage, Sample, SampleReader};
 use super::schema::{Based, Position};
-use super::sources::SourceReader;
-use super::timeline::{Run, Timeline};
-use super::{Recording, entries};
+use super::timeline::Run;
 use crate::database::DatabaseError;
 
 /// Maximum number of samples in a [`MetricSeries`].
 pub const POINTS_MAX: usize = 500;
-
-/// Maximum number of past moments whose facts one chart reads, to find the workloads of the containers in samples of 0.2.0.
-const LOOK_UPS_MAX: usize = 32;
 
 /// The thing on a host whose metrics are wanted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,7 +74,7 @@ impl Recording {
             // The recorder can take the lock between two samples.
             all.push(self.store().database.read(|connection| {
                 let Some(sample) = reader.read(connection, point)? else { return Ok(Vec::new()) };
-                let containers = selector.select(connection, point.position, &sample, of)?;
+                let containers = selector.select(&sample, of);
                 Ok(values(&sample, stay, of, &containers))
             })?);
         }
@@ -133,31 +125,14 @@ fn choose_points(connection: &Connection, spans: &[Span]) -> rusqlite::Result<Ve
 struct ContainerSelector {
     /// That of the wanted container, once a sample has had it.
     wanted: Option<Lineage>,
-    /// From the facts of past moments, by the prefixes of the IDs.
-    looked_up: HashMap<u64, Lineage>,
-    look_ups: usize,
-    reader: SourceReader,
 }
 
 impl ContainerSelector {
-    fn select(
-        &mut self,
-        connection: &Connection,
-        at: Position,
-        sample: &Sample,
-        of: &Measured,
-    ) -> rusqlite::Result<Vec<(u64, Lineage)>> {
+    fn select(&mut self, sample: &Sample, of: &Measured) -> Vec<(u64, Lineage)> {
         if matches!(of, Measured::Host | Measured::Process(_)) {
-            return Ok(Vec::new());
+            return Vec::new();
         }
-        let is_unknown = |(id, lineage): (u64, Option<Lineage>)| lineage.is_none() && !self.looked_up.contains_key(&id);
-        if sample.containers().any(is_unknown) && self.look_ups < LOOK_UPS_MAX {
-            self.look_up(connection, at, sample)?;
-        }
-        let with_lineage = |(id, stored): (u64, Option<Lineage>)| {
-            (id, stored.or_else(|| self.looked_up.get(&id).copied()).unwrap_or_default())
-        };
-        let mut all: Vec<_> = sample.containers().map(with_lineage).collect();
+        let mut all: Vec<_> = sample.containers().collect();
         match of {
             Measured::Container(id) => {
                 let own = all.iter().find(|(other, _)| *other == id.prefix()).copied();
@@ -170,22 +145,7 @@ impl ContainerSelector {
             }
             _ => all.retain(|(_, lineage)| *of == Measured::Workload(lineage.workload as u32)),
         }
-        Ok(all)
-    }
-
-    /// Reads the facts that the recording host had at the time of a sample.
-    fn look_up(&mut self, connection: &Connection, at: Position, sample: &Sample) -> rusqlite::Result<()> {
-        self.look_ups += 1;
-        let timeline = Timeline::load(connection)?;
-        let Some(run) = timeline.runs.iter().rfind(|run| run.start <= at) else { return Ok(()) };
-        let sources = self.reader.read(connection, (None, run), at)?;
-        let empty = HostSource::default();
-        let source = sources.recorded.get(&run.own).unwrap_or(&empty);
-        let mut writer = ClusterWriter::default();
-        entries::apply(&mut writer, &[&run.own], |_| source.changes_since(&empty));
-        let found = writer.cluster().host(&run.own).map(|host| Lineage::of_all(&host.graph)).unwrap_or_default();
-        self.looked_up.extend(sample.containers().map(|(id, _)| (id, found.get(&id).copied().unwrap_or_default())));
-        Ok(())
+        all
     }
 }
 

@@ -47,7 +47,7 @@ pub(super) struct Lineage {
 
 impl Lineage {
     /// The lineage of the containers of a host, by the prefixes of their IDs.
-    pub(super) fn of_all(graph: &HostGraph) -> HashMap<u64, Self> {
+    fn of_all(graph: &HostGraph) -> HashMap<u64, Self> {
         let of_workloads =
             graph.containers.values().filter(|container| !container.is_system_unit() && !is_sandbox(container));
         let named = of_workloads.filter(|container| !container.name.is_empty());
@@ -103,12 +103,12 @@ impl Sample {
         Timestamp(self.containers.at)
     }
 
-    /// The containers that have values, by the prefixes of their IDs. A sample of 0.2.0 does not have their lineage.
-    pub(super) fn containers(&self) -> impl Iterator<Item = (u64, Option<Lineage>)> {
+    /// The containers that have values, by the prefixes of their IDs.
+    pub(super) fn containers(&self) -> impl Iterator<Item = (u64, Lineage)> {
         let table = &self.containers;
         let lineage = |row| {
             let [workload, replica, restarts] = [0, 1, 2].map(|at| table.value(LINEAGE_COLUMN + at, Some(row)));
-            (!table.column(LINEAGE_COLUMN).is_empty()).then_some(Lineage { workload, replica, restarts })
+            Lineage { workload, replica, restarts }
         };
         table.keys.iter().copied().zip((0..).map(lineage))
     }
@@ -265,7 +265,6 @@ fn container_table(block: &ContainerMetrics, graph: &HostGraph) -> MetricTable {
     MetricTable::new(at.0, containers, &columns)
 }
 
-/// Tables of older versions have no columns with rates.
 fn container_block(table: &MetricTable) -> MetricBlock {
     let rates = |column| table.column(column).iter().map(|code| ByteRate(*code as u16)).collect();
     MetricBlock::Containers(ContainerMetrics {
@@ -376,21 +375,6 @@ fn narrow(column: &[u64]) -> Vec<u32> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_sample_of_an_older_version_has_containers_without_rates() {
-        let old = Sample { containers: MetricTable::new(9, &[1], &[vec![2], vec![3], vec![4]]), ..Sample::default() };
-        let read = Sample::decode(&old.encode(&Sample::default()), &Sample::default()).expect("readable");
-        let want = ContainerMetrics {
-            at: Timestamp(9),
-            containers: vec![1],
-            cpu: vec![2],
-            memory_kib: vec![3],
-            memory_max_kib: vec![4],
-            ..ContainerMetrics::default()
-        };
-        assert_eq!(read.blocks(&Sample::default()).collect::<Vec<_>>(), [MetricBlock::Containers(want)]);
-    }
 
     #[test]
     fn the_figures_of_requests_are_stored_and_can_be_added() {

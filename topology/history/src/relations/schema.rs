@@ -10,6 +10,7 @@ use super::watch::HOUR_MS;
 use crate::database::Schema;
 
 pub(super) static SCHEMA: Schema = Schema {
+    oldest_version: 2,
     application_id: i32::from_be_bytes(*b"ScRl"),
     // Version 2 has more kinds of changes.
     migrations: &[|file| file.execute_batch(VERSION_1), |_| Ok(()), |file| file.execute_batch(VERSION_3)],

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::table::{Column, METRICS};
+use super::table::METRICS;
 use super::{MetricRow, MetricSample, SampleSelection};
 use crate::cluster::Cluster;
 use crate::view::collection::Collection;
@@ -12,12 +12,6 @@ pub const RESTARTS: &str = "restarts";
 
 /// Time between two samples that a host sends, in milliseconds.
 const LIVE_STEP_MS: u64 = 2000;
-
-/// Whether workloads have the metric with this ID.
-#[must_use]
-pub fn has_metric(id: &str) -> bool {
-    id == RESTARTS || METRICS.iter().any(|metric| metric.id == id && matches!(metric.column, Column::Container(_)))
-}
 
 /// The value of two replicas together. This is their sum, but the worst share of errors and the worst latency stand for all.
 pub(super) fn combined(id: &str, one: f64, other: f64) -> f64 {

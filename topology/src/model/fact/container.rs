@@ -50,7 +50,7 @@ pub enum ExitCause {
     OutOfMemory,
     /// Somebody has asked the runtime to stop it.
     Requested,
-    /// Somebody has asked the runtime to kill it at once. Peers of 0.2.0 send `Requested` instead.
+    /// Somebody has asked the runtime to kill it at once.
     Killed,
     /// A unit has failed before it was ready. Its exit code can be unknown.
     FailedStart,

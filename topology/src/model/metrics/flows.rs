@@ -47,7 +47,7 @@ macro_rules! counters {
             /// The requests of the flows that have any, by their serials, ascending.
             #[serde(skip_serializing_if = "Vec::is_empty")]
             pub requests: Vec<(u32, RequestSample)>,
-            /// The details of these requests, on the way to another peer. The encoding of a sample has no room for them, because 0.2.0
+            /// The details of these requests, on the way to another peer. The encoding of a sample has no room for them, because 0.3.0
             /// must be able to read it.
             #[serde(skip_serializing_if = "Vec::is_empty")]
             pub request_details: Vec<(u32, RequestDetails)>,

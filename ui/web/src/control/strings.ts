@@ -55,7 +55,6 @@ export const paneStrings = {
   logNoMatch: (range: string): string => `No line matches (${range.toLowerCase()}). New ones appear here.`,
   logBack: "Back to the results",
   logOlder: "Loading older lines…",
-  logOldHost: "its host needs a newer version of scope to search its logs",
   logProject: (project: string): string => `All of ${project}`,
   logProblem: "Whole problem",
   logGone: "The container was removed. If it gets a successor, its lines follow here.",

@@ -171,9 +171,6 @@ const RESERVED: ReadonlySet<string> = new Set([
   // A token in the hash is no part of the view.
   "login",
   "token",
-  // Old links can have the parameters of the layers: see `removed-views.ts`.
-  "layer",
-  "pin",
   ...TABLE_PARAMS,
   ...SETTINGS,
 ]);

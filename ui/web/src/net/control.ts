@@ -56,11 +56,6 @@ export function logsUrl(
   });
 }
 
-/** What the peer of the target's host can do. */
-export function nonceUrl(page: string, target: Target): string {
-  return targetUrl(page, { ...target, kind: "host" }, "nonce", {});
-}
-
 /** The values of a container's environment variables. */
 export function environmentUrl(page: string, target: Target): string {
   return targetUrl(page, target, "environment", {});

@@ -82,7 +82,7 @@ export function socketProtocols(protocol: string): string[] {
 
 /**
  * Like {@link socketProtocols}, for WebSockets that need a protocol only to send the token. Without a token, no protocol is
- * offered. Older peers would not select any of the offered protocols, and then the browser would close the connection.
+ * offered.
  */
 export function optionalProtocols(): string[] {
   return token === "" ? [] : socketProtocols("scope");

@@ -46,8 +46,6 @@
   });
   const note = $derived.by(() => {
     if (!outcome || outcome.ok) return hasValues ? "" : obstacle;
-    // Release 0.1.0 reads the path as that of a change, which needs POST.
-    if (outcome.status === 405) return panelStrings.values.oldHost;
     return sentence(outcome.message) || panelStrings.values.unreachable;
   });
 </script>

@@ -29,7 +29,6 @@ export const panelStrings = {
     login: "The values stay on the host. To see them, log in with `scope login --role logs`.",
     past: "The values are not recorded. Only the host of an existing container has them.",
     hosted: "The values stay on the host. `scope open` with the operator key shows them.",
-    oldHost: "To see the values, upgrade scope on this host.",
     unreachable: "The values are missing, because the peer does not respond.",
   },
   connectionColumns: { name: "Name", count: "Recent", open: "Open", sent: "Sent", received: "Received" },

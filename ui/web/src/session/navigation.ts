@@ -1,11 +1,9 @@
 /** Changes what the user looks at. The URL contains the whole view, so each change goes through the URL. */
-import { notice } from "../kit/notice.svelte";
 import type { Options } from "../net/api";
 import { isFramed, screenToken } from "../net/token";
 import type { Grouping } from "../overview/grouping";
 import { withToken } from "../account/login";
 import { entered, focusOf } from "../overview/overview";
-import { removedViewNotice } from "../model/removed-views";
 import { defaultTopology } from "../model/state";
 import { DEFAULT_TABLE, type TableView } from "../table/table-view";
 import {
@@ -145,14 +143,7 @@ export class Navigation {
 
   /** Shows the view in the URL, after the user has changed it. */
   followUrl(): void {
-    this.explainOldLink();
     this.store.dispatch({ type: "view", view: this.withTopology(parseHash(location.hash)) });
-  }
-
-  /** Names the replacement if the URL selects a view that was removed. */
-  explainOldLink(): void {
-    const text = removedViewNotice(location.hash);
-    if (text !== "") notice.show(text, "problem");
   }
 
   /** Replaces an unknown topology in the URL by the default one. */

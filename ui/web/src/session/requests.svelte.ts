@@ -73,7 +73,6 @@ export class Requests {
    * longer accepts the token.
    */
   start(ondenied: () => void): () => void {
-    this.go.explainOldLink();
     const view = parseHash(location.hash);
     // Most hosts have containers. So their stream opens at once, without waiting for the list of topologies.
     this.store.dispatch({ type: "view", view: { ...view, topologyId: view.topologyId || "containers" } });

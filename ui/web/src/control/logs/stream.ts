@@ -5,15 +5,13 @@
  * So a few followed logs would block all other requests.
  */
 import type { Target } from "../control";
-import { errorOf, get } from "../../net/api";
-import { logsUrl, nonceUrl, type LogRange } from "../../net/control";
+import { errorOf } from "../../net/api";
+import { logsUrl, type LogRange } from "../../net/control";
 import { retryDelayMs } from "../../net/retry";
 import { authorization, optionalProtocols } from "../../net/token";
-import { fields } from "../../protocol/parse";
-import { paneStrings } from "../strings";
 import { FrameReader } from "./frames";
 import { LineReader, type LogLine } from "./lines";
-import { Resume, sortKey } from "./resume";
+import { Resume } from "./resume";
 
 /** The peer closes the WebSocket with this code when it has sent the whole log. */
 const COMPLETE = 1000;
@@ -51,14 +49,7 @@ export async function readOlder(
   if (!response.ok) throw new Error(await errorOf(response));
   const lines = new LineReader();
   const pieces = new FrameReader().read(new Uint8Array(await response.arrayBuffer()));
-  // Version 0.2.0 ignores `until`.
-  return pieces.flatMap((piece) => lines.read(piece)).filter(({ time }) => sortKey(time) <= sortKey(until));
-}
-
-/** Version 0.2.0 would ignore a search, and send all lines. */
-async function isOldHost(target: Target, signal: AbortSignal): Promise<boolean> {
-  const response = await get(nonceUrl(document.baseURI, target), signal);
-  return response.type === "ok" && fields<"Nonce">(response.body)?.acceptsLogSearch !== true;
+  return pieces.flatMap((piece) => lines.read(piece));
 }
 
 export class LogStream {
@@ -84,10 +75,6 @@ export class LogStream {
 
   private async run(): Promise<void> {
     let state: LogState = { type: "loading" };
-    if (this.isSearching && (await isOldHost(this.target, this.off.signal))) {
-      if (!this.off.signal.aborted) this.events.onState({ type: "refused", reason: paneStrings.logOldHost });
-      return;
-    }
     while (!this.off.signal.aborted && state.type !== "refused") {
       state = await this.read();
       if (this.off.signal.aborted) return;
