@@ -6,7 +6,6 @@
 //! [`tenant`] runs the peer that a service has in the mesh of one customer.
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
-pub mod control;
 mod control_config;
 mod control_setup;
 mod demo;
@@ -30,6 +29,7 @@ mod start;
 mod tasks;
 pub mod tenant;
 
+pub use control;
 pub use control_config::{ControlConfig, PemCertificate};
 pub use control_setup::{CONTROL_SOCKET, ControlSetupError};
 pub use demo::DemoConfig;

@@ -10,6 +10,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use access::Role as AccessRole;
+use control::{Controls, UnitControls};
 use diagnosis::Quote;
 use gossip::mesh::Role;
 use probe::connections::{AggregateChannels, FlowsToMark, UsageQueue};
@@ -25,7 +26,6 @@ use tokio_util::sync::CancellationToken;
 use topology::{ClusterId, HostId};
 use ui::control::HostControls;
 
-use crate::control::{Controls, UnitControls};
 use crate::control_setup::ControlSetup;
 use crate::demo::{DemoChannels, DemoLogs, DemoTask};
 use crate::history_thread::{self, HistoryThread};

@@ -33,14 +33,17 @@ const DEPENDENTS_MAX: usize = 32;
 
 /// The systemd units of this host.
 #[derive(Clone)]
-pub(crate) struct UnitControls {
-    pub(crate) own: HostId,
+pub struct UnitControls {
+    /// The ID of this host.
+    pub own: HostId,
     /// The facts of this host say which units are applications.
-    pub(crate) cluster: watch::Receiver<Cluster>,
-    pub(crate) units: watch::Receiver<Units>,
-    pub(crate) proc_root: PathBuf,
-    /// See [`ControlConfig::covers_units`](crate::ControlConfig::covers_units).
-    pub(crate) is_opted_in: bool,
+    pub cluster: watch::Receiver<Cluster>,
+    /// The units as systemd reports them.
+    pub units: watch::Receiver<Units>,
+    /// Where the host's `/proc` is mounted.
+    pub proc_root: PathBuf,
+    /// Whether the roles `logs` and `lifecycle` cover the units that are applications. Otherwise all need the role `host`.
+    pub is_opted_in: bool,
 }
 
 impl UnitControls {

@@ -203,8 +203,8 @@ mod tests {
     use ui::control::OutputStream;
 
     use super::*;
-    use crate::control::processes::HostProcesses;
-    use crate::control::sessions::FILE;
+    use crate::processes::HostProcesses;
+    use crate::sessions::FILE;
 
     /// Time limit of a wait, long enough for a busy machine.
     const PATIENCE: Duration = Duration::from_secs(20);

@@ -10,7 +10,7 @@ use ui::control::{ContainerPhase, ControlError, ControlFuture, HostAccess, Termi
 
 use super::client::{DockerClient, DockerRequest};
 use super::terminal::{DETACH_KEYS, connect};
-use crate::control::sessions::TerminalSessions;
+use crate::sessions::TerminalSessions;
 
 /// After the end of the output, Docker reports the end of the container within this time.
 const END_TIMEOUT: Duration = Duration::from_secs(2);

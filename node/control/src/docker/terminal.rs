@@ -13,7 +13,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use ui::control::{Output, OutputStream};
 
 use super::frames::{OutputDecoder, OutputPiece, PIECE_BYTES_MAX};
-use crate::control::pty::END_OF_INPUT;
+use crate::pty::END_OF_INPUT;
 
 /// Keys after which Docker closes the connection to a terminal. This cannot be switched off. The program gets the first key only
 /// when the next key follows. By default, the first key is Ctrl-P, with which people get the last command of their shell. Nobody

@@ -21,9 +21,9 @@ use ui::control::{ContainerPhase, ControlError, ControlFuture, Terminal, Termina
 use super::client::{DockerClient, DockerRequest, RESPONSE_TIMEOUT};
 use super::no_such_container;
 use super::terminal::{DETACH_KEYS, connect};
-use crate::control::processes::{ProcessSession, SessionStart};
-use crate::control::runtime::{ExecRequest, default_shell};
-use crate::control::sessions::{OpenSession, START_TIMEOUT, TerminalSessions};
+use crate::processes::{ProcessSession, SessionStart};
+use crate::runtime::{ExecRequest, default_shell};
+use crate::sessions::{OpenSession, START_TIMEOUT, TerminalSessions};
 
 /// Time limit for Docker to report an exit code.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -283,7 +283,7 @@ mod tests {
     use gossip::identity::state_dir::StateDir;
 
     use super::*;
-    use crate::control::processes::HostProcesses;
+    use crate::processes::HostProcesses;
 
     #[tokio::test]
     async fn a_command_cannot_be_started_through_a_remote_daemon() {

@@ -15,7 +15,7 @@ use tokio::net::unix::pipe;
 use tokio::task::spawn_blocking;
 use ui::control::{ControlError, LogOptions, Output, OutputChannel, OutputStream};
 
-use crate::control::host_shell::{PATH, namespaces};
+use crate::host_shell::{PATH, namespaces};
 
 /// Maximum size of an entry as JSON. A longer one is replaced by a note.
 const ENTRY_BYTES_MAX: u64 = 1 << 20;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde::Deserialize;
 use ui::control::{ContainerPhase, ContainerState};
 
-use crate::control::host_reach::HostReach;
-use crate::control::processes::HostProcesses;
+use crate::host_reach::HostReach;
+use crate::processes::HostProcesses;
 
 /// A part of Docker's response to an inspection.
 #[derive(Clone, Debug, Deserialize)]
@@ -155,7 +155,7 @@ mod tests {
     use ui::control::ControlError;
 
     use super::*;
-    use crate::control::sessions::TerminalSessions;
+    use crate::sessions::TerminalSessions;
 
     macro_rules! fixture {
         ($name:literal) => {

@@ -30,10 +30,10 @@ use super::CriContainer;
 use super::tasks::{
     Any, CloseIoRequest, DeleteProcessRequest, ExecProcessRequest, ResizePtyRequest, StartRequest, WaitRequest,
 };
-use crate::control::processes::SessionStart;
-use crate::control::pty::END_OF_INPUT;
-use crate::control::runtime::{ExecRequest, default_shell};
-use crate::control::sessions::{OpenSession, TerminalSessions};
+use crate::processes::SessionStart;
+use crate::pty::END_OF_INPUT;
+use crate::runtime::{ExecRequest, default_shell};
+use crate::sessions::{OpenSession, TerminalSessions};
 
 /// Name of the type that describes a process, in containerd's API.
 const PROCESS_TYPE: &str = "types.containerd.io/opencontainers/runtime-spec/1/Process";

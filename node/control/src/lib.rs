@@ -9,6 +9,7 @@
 //! - `processes.rs`: signals to processes. A signal never reaches a newer process with the same pid.
 //! - `sessions.rs`: kills the processes that a terminal session leaves behind. If the peer was killed, its next run does this.
 //! - `masked_json.rs`: removes secrets from a runtime's description of a container.
+#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 mod cri;
 mod docker;
@@ -39,9 +40,8 @@ use ui::control::{
 };
 
 pub use self::docker::frames::{OutputDecoder, OutputPiece};
+pub use self::units::UnitControls;
 pub use ui::control::OutputChannel;
-
-pub(crate) use self::units::UnitControls;
 
 use self::cri::Cri;
 use self::docker::Docker;
@@ -72,7 +72,7 @@ pub struct Controls {
 
 impl Controls {
     /// Controls for the host whose `/proc` is at `proc_root`, and for the containers of its runtimes. Also ends the terminal sessions
-    /// that an earlier run of this peer has left behind. For `secret_files`, see [`crate::ControlConfig::secret_files`].
+    /// that an earlier run of this peer has left behind. A container that can reach one of `secret_files` needs the role `host`.
     ///
     /// # Panics
     /// Outside of a Tokio runtime.
@@ -97,12 +97,14 @@ impl Controls {
     }
 
     /// The same controls, which also act on systemd units.
-    pub(crate) fn with_units(self, units: UnitControls) -> Self {
+    #[must_use]
+    pub fn with_units(self, units: UnitControls) -> Self {
         Self { units: Some(units), ..self }
     }
 
     /// The same controls, which also know the quotes of the judge.
-    pub(crate) fn with_quotes(self, quotes: watch::Receiver<Vec<Quote>>) -> Self {
+    #[must_use]
+    pub fn with_quotes(self, quotes: watch::Receiver<Vec<Quote>>) -> Self {
         Self { quotes, ..self }
     }
 
