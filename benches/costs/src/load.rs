@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use testkit::hosts::chain;
 use testkit::hosts::host::Host;
@@ -28,9 +27,6 @@ const PAIRS: usize = 10;
 
 /// Port of the servers.
 const PORT: u16 = 80;
-
-/// Longest wait for a load to start, on a busy machine.
-const BOUND: Duration = Duration::from_secs(180);
 
 /// A time longer than any measurement, in seconds.
 const FOREVER: &str = "1000000";
@@ -150,7 +146,7 @@ fn crowd(host: &Host, wanted: usize) -> Process {
     let missing = wanted.saturating_sub(processes(host) + 1);
     let script = format!("i=0; while [ $i -lt {missing} ]; do sleep {FOREVER} & i=$((i+1)); done; wait");
     let shell = Process::applet(host, &["sh", "-c", &script]);
-    wait_for("all processes of the host", BOUND, || {
+    wait_for("all processes of the host", || {
         let running = processes(host);
         ensure(running >= wanted, || format!("{running} processes"))
     });

@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 
-/// Timeout of a command. The slowest commands create a container on a busy machine.
-const BOUND: Duration = Duration::from_secs(120);
+use crate::wait::WAIT_MAX;
 
 /// Runs a command to its end and returns its output.
 ///
@@ -17,12 +16,12 @@ const BOUND: Duration = Duration::from_secs(120);
 /// If the command cannot be started, or still runs after two minutes. A command that still runs is killed first.
 #[track_caller]
 pub fn output(command: &mut Command) -> Output {
-    output_within(command, BOUND)
+    output_within(command, WAIT_MAX)
 }
 
 /// Like [`output`], with another timeout.
 #[track_caller]
-pub fn output_within(command: &mut Command, bound: Duration) -> Output {
+pub(crate) fn output_within(command: &mut Command, bound: Duration) -> Output {
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let child = child.unwrap_or_else(|error| panic!("{command:?}: {error}"));
     let process = pidfd_open(Pid::from_child(&child), PidfdFlags::empty()).expect("the child was not waited for yet");
@@ -46,7 +45,7 @@ pub fn succeed(command: &mut Command) -> String {
 /// Reads the first line that a child prints, without the line break. Empty if the child ends without output.
 ///
 /// # Panics
-/// If the child neither prints a line nor ends within [`BOUND`].
+/// If the child neither prints a line nor ends within [`WAIT_MAX`].
 #[track_caller]
 pub(crate) fn read_line(child: &mut Child) -> String {
     let stdout = child.stdout.take().expect("stdout is a pipe");
@@ -54,7 +53,7 @@ pub(crate) fn read_line(child: &mut Child) -> String {
         let mut line = String::new();
         BufReader::new(stdout).read_line(&mut line).map(|_| line)
     });
-    let line = line.recv_timeout(BOUND).unwrap_or_else(|_| panic!("a child printed nothing for {BOUND:?}"));
+    let line = line.recv_timeout(WAIT_MAX).unwrap_or_else(|_| panic!("a child printed nothing for {WAIT_MAX:?}"));
     line.expect("pipes are readable").trim_end().to_owned()
 }
 

@@ -1,7 +1,6 @@
 //! A process on a test host. The test starts `nsenter`, which starts the process in the namespaces of the host.
 
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -11,9 +10,6 @@ use crate::runtimes::image::link_applets;
 
 /// Directory on the host with the same programs as in the image.
 const APPLETS: &str = "/run/applets";
-
-/// Longest wait for a process to end after SIGKILL, on a busy machine.
-const END_BOUND: Duration = Duration::from_secs(10);
 
 /// A running process. Dropping this value kills the process.
 pub struct Process {
@@ -62,8 +58,8 @@ impl Process {
 
     /// Waits for the process to end and returns its exit status.
     #[track_caller]
-    pub fn wait_exit(&mut self, bound: Duration) -> ExitStatus {
-        wait_for("the process's end", bound, || self.status().ok_or_else(|| "still running".to_owned()))
+    pub fn wait_exit(&mut self) -> ExitStatus {
+        wait_for("the process's end", || self.status().ok_or_else(|| "still running".to_owned()))
     }
 }
 
@@ -75,7 +71,7 @@ impl Drop for Process {
         }
         // Waits until nsenter has ended. It ends after it has reaped the process, so the process is then gone from the
         // host's `/proc`.
-        let reaped = poll(END_BOUND, || self.status().ok_or_else(|| "still running".to_owned()));
+        let reaped = poll(|| self.status().ok_or_else(|| "still running".to_owned()));
         if reaped.is_err() {
             let _ = self.nsenter.kill();
             let _ = self.nsenter.wait();

@@ -6,15 +6,14 @@ pub mod process;
 
 use std::time::{Duration, Instant};
 
-/// Time after which a test stops waiting. It only ends a test that has failed.
-const PATIENCE: Duration = Duration::from_secs(120);
+use crate::wait::WAIT_MAX;
 
 /// Interval between two attempts of [`wait_for`].
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// Awaits `work`. Panics with `what` if it does not end.
 pub async fn in_time<T>(what: &str, work: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, work).await.unwrap_or_else(|_| panic!("{what}: not within {PATIENCE:?}"))
+    tokio::time::timeout(WAIT_MAX, work).await.unwrap_or_else(|_| panic!("{what}: not within {WAIT_MAX:?}"))
 }
 
 /// Repeats `attempt` until it succeeds. Panics with `what` and the last error if it never does.
@@ -23,7 +22,7 @@ pub async fn wait_for<T>(what: &str, mut attempt: impl AsyncFnMut() -> Result<T,
     loop {
         match attempt().await {
             Ok(result) => return result,
-            Err(why) => assert!(started.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}: {why}"),
+            Err(why) => assert!(started.elapsed() < WAIT_MAX, "{what}: not within {WAIT_MAX:?}: {why}"),
         }
         tokio::time::sleep(PAUSE).await;
     }

@@ -3,6 +3,11 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+/// The limit of each wait. It ends a test that has failed, and says nothing about how fast the program should be.
+///
+/// It is shorter than the five minutes after which a peer lists all containers again, so that tests notice a lost event of Docker.
+pub const WAIT_MAX: Duration = Duration::from_secs(240);
+
 /// Shortest and longest pause between two attempts. The pause is a tenth of the time since the first attempt, because attempts take
 /// CPU time from the programs that the tests wait for.
 const PAUSES: [Duration; 2] = [Duration::from_millis(25), Duration::from_millis(500)];
@@ -10,18 +15,18 @@ const PAUSES: [Duration; 2] = [Duration::from_millis(25), Duration::from_millis(
 /// Repeats `attempt` until it succeeds, and returns its result.
 ///
 /// # Panics
-/// After `bound`. The message contains `what` and the error of the last attempt.
+/// After [`WAIT_MAX`]. The message contains `what` and the error of the last attempt.
 #[track_caller]
-pub fn wait_for<T>(what: &str, bound: Duration, attempt: impl FnMut() -> Result<T, String>) -> T {
-    poll(bound, attempt).unwrap_or_else(|why| panic!("{what}: not within {bound:?}: {why}"))
+pub fn wait_for<T>(what: &str, attempt: impl FnMut() -> Result<T, String>) -> T {
+    poll(attempt).unwrap_or_else(|why| panic!("{what}: not within {WAIT_MAX:?}: {why}"))
 }
 
 /// Like [`wait_for`], but returns the error of the last attempt and does not panic. For use in `drop`.
-pub fn poll<T>(bound: Duration, mut attempt: impl FnMut() -> Result<T, String>) -> Result<T, String> {
+pub fn poll<T>(mut attempt: impl FnMut() -> Result<T, String>) -> Result<T, String> {
     let start = Instant::now();
     loop {
         match attempt() {
-            Err(_) if start.elapsed() < bound => thread::sleep((start.elapsed() / 10).clamp(PAUSES[0], PAUSES[1])),
+            Err(_) if start.elapsed() < WAIT_MAX => thread::sleep((start.elapsed() / 10).clamp(PAUSES[0], PAUSES[1])),
             result => return result,
         }
     }

@@ -9,7 +9,7 @@ use testkit::hosts::host::Host;
 use testkit::hosts::lab::Lab;
 use testkit::lab;
 use testkit::peers::api::Api;
-use testkit::peers::mesh::{MEET_BOUND, Mesh, lives, stale};
+use testkit::peers::mesh::{Mesh, lives, stale};
 use testkit::peers::peer::{self, Peer};
 use testkit::wait::{ensure, wait_for};
 
@@ -19,9 +19,6 @@ const HOUR: i64 = 3600;
 /// Maximum difference between an age that a peer shows and the real age. A small difference is normal, because the test
 /// reads the real age a moment later.
 const AGE_TOLERANCE: Duration = Duration::from_secs(60);
-
-/// Time limit for a report. If a round trip fails, the next one follows after a summary, which comes every 30 s.
-const REPORT_BOUND: Duration = Duration::from_secs(100);
 
 #[test]
 fn a_host_whose_clock_is_an_hour_ahead_is_live_with_correct_metrics_and_ages() {
@@ -53,11 +50,11 @@ fn a_wrong_clock_is_reported_once_until_it_is_corrected_and_uptimes_stay_right()
     right.api().wait_member("gamma");
     let wrong = launch_faked(&hosts[1], &["FAKETIME_TIMESTAMP_FILE=/run/faketime", "FAKETIME_NO_CACHE=1"], &seed);
     let mesh = Mesh { peers: vec![right, wrong, other], hosts: hosts.into() };
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     for (ahead, text) in [(24 * HOUR, "24 h ahead"), (-24 * HOUR, "24 h behind"), (-4, " s behind"), (0, "")] {
         set_clock(ahead);
         for (api, (clock, subject)) in mesh.apis().iter().zip([(0, "beta"), (ahead, "this host"), (0, "beta")]) {
-            wait_for(&format!("an offset of {ahead} s at {}", api.address()), REPORT_BOUND, || {
+            wait_for(&format!("an offset of {ahead} s at {}", api.address()), || {
                 ["alpha", "beta"].iter().try_for_each(|host| check_host(api, clock, host))?;
                 check_report(api, (ahead != 0).then_some((subject, text)), ahead - clock)?;
                 let problems = api.json("/api/problems")?["problems"].take();
@@ -96,23 +93,21 @@ fn check_clock(lab: &Lab, ahead: i64) {
     let wrong = launch_skewed(&hosts[1], ahead, &seed);
     let other = Peer::launch(&hosts[2], &["--no-docker", &seed]);
     let mesh = Mesh { peers: vec![right, wrong, other], hosts: hosts.into() };
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     let clocks = mesh.apis().iter().map(|api| offset_of(api).expect("the peer responds")).collect::<Vec<_>>();
     assert!(clocks[0].abs() < 60 && clocks[2].abs() < 60, "clocks {clocks:?}");
     assert!((clocks[1] - ahead).abs() < 60, "clocks {clocks:?}");
 
     for (api, clock) in mesh.apis().iter().zip(clocks) {
         for host in ["alpha", "beta", "gamma"] {
-            wait_for(&format!("{host} with metrics and uptime at {}", api.address()), MEET_BOUND, || {
-                check_host(api, clock, host)
-            });
+            wait_for(&format!("{host} with metrics and uptime at {}", api.address()), || check_host(api, clock, host));
         }
         let shown = lives(&api.view("hosts").expect("the view"));
         assert!(shown.values().all(Option::is_none), "no host is stale: {shown:?}");
         let processes = api.view("processes?unconnected=show").expect("the view");
         assert!(processes.nodes.values().all(|node| stale(node).is_none()), "no process is stale");
         let members = api.members().expect("the peer responds");
-        assert!(members.iter().all(|member| member.life == "live" && member.silence < MEET_BOUND), "{members:?}");
+        assert!(members.iter().all(|member| member.life == "live" && member.silence < AGE_TOLERANCE), "{members:?}");
     }
 }
 

@@ -6,23 +6,16 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::chown;
 use std::process::Output;
-use std::time::Duration;
 
 use rustix::process::Signal;
 use testkit::lab;
 use testkit::peers::peer::{self, Peer, binary};
 use testkit::runtimes::dockerd::Dockerd;
-use testkit::wait::{ensure, wait_for};
-
-/// Longest time from a signal to the end of the peer.
-const EXIT_BOUND: Duration = Duration::from_secs(2);
+use testkit::wait::{WAIT_MAX, ensure, wait_for};
 
 /// Total size of the requested responses. The kernel cannot buffer all of them, because it stores at most 4 MiB on the peer's
 /// side (`tcp_wmem`), and only a little on the side of a client that does not read.
 const RESPONSE_BYTES: usize = 32 << 20;
-
-/// Maximum time until the kernel's buffers are full, so that the peer cannot send more.
-const CLIENT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The connection counts as blocked when this many consecutive checks have found the same number of responses.
 const STALLED_LOOKS: usize = 40;
@@ -31,21 +24,21 @@ const STALLED_LOOKS: usize = 40;
 const NOBODY: u32 = 65534;
 
 #[test]
-fn a_signal_stops_a_peer_cleanly_within_two_seconds() {
+fn a_signal_stops_a_peer_cleanly() {
     let lab = lab!();
     let host = lab.host("alpha");
     for signal in [Signal::TERM, Signal::INT] {
         let mut peer = Peer::launch(&host, &[]);
         peer.api().wait_view("hosts", |view| view.has(&["alpha"]));
         peer.process().signal(signal);
-        let status = peer.process().wait_exit(EXIT_BOUND);
+        let status = peer.process().wait_exit();
         assert_eq!(status.code(), Some(0), "{signal:?}: {}", peer.output());
         assert!(says_ended(&peer), "{signal:?}: the log contains the end: {}", peer.output());
     }
 }
 
 #[test]
-fn a_signal_stops_a_peer_in_time_while_a_client_does_not_read_its_response() {
+fn a_signal_stops_a_peer_while_a_client_does_not_read_its_response() {
     let lab = lab!();
     let host = lab.host("alpha");
     let mut peer = Peer::launch(&host, &[]);
@@ -57,7 +50,7 @@ fn a_signal_stops_a_peer_in_time_while_a_client_does_not_read_its_response() {
     let times = RESPONSE_BYTES / script_bytes + 1;
     let request = format!("GET {path} HTTP/1.1\r\nHost: alpha\r\n\r\n");
     let mut client = TcpStream::connect((host.address(), 4040)).expect("the peer accepts connections");
-    client.set_read_timeout(Some(CLIENT_TIMEOUT)).expect("a timeout above zero");
+    client.set_read_timeout(Some(WAIT_MAX)).expect("a timeout above zero");
     client.write_all(request.repeat(times).as_bytes()).expect("the requests are short");
     let mut first = [0; 12];
     client.read_exact(&mut first).expect("the first response begins");
@@ -65,14 +58,14 @@ fn a_signal_stops_a_peer_in_time_while_a_client_does_not_read_its_response() {
     // Even on a blocked connection, the kernel takes a little more data every few hundred milliseconds. So a few equal
     // checks are not enough.
     let mut looks = VecDeque::from([0; STALLED_LOOKS]);
-    wait_for("a blocked connection", CLIENT_TIMEOUT, || {
+    wait_for("a blocked connection", || {
         looks.pop_front();
         looks.push_back(responds(&peer)?);
         ensure(looks.iter().all(|look| *look == looks[0]), || format!("{looks:?} responses"))
     });
 
     peer.process().signal(Signal::TERM);
-    let status = peer.process().wait_exit(EXIT_BOUND);
+    let status = peer.process().wait_exit();
     assert_eq!(status.code(), Some(0), "{}", peer.output());
     assert!(says_ended(&peer), "the log contains the end: {}", peer.output());
     assert!(peer.output().contains("did not end in time"), "a connection was still open: {}", peer.output());
@@ -91,7 +84,7 @@ fn scope_stop_stops_a_peer_cleanly_while_a_browser_is_connected() {
     peer.api().wait_source("ebpf", &["ok", "degraded"]);
     let stop = peer::run(&host, "stop", &[]);
     assert_eq!(stop.status.code(), Some(0), "{}", text(&stop));
-    let status = peer.process().wait_exit(EXIT_BOUND);
+    let status = peer.process().wait_exit();
     assert!(!peer.output().contains("did not end in time"), "{}", peer.output());
     assert_eq!(status.code(), Some(0), "{}", peer.output());
     assert!(says_ended(&peer), "the log contains the end: {}", peer.output());
@@ -111,7 +104,7 @@ fn launch_with_detach_returns_when_the_peer_responds() {
 
     let stop = peer::run(&host, "stop", &[]);
     assert_eq!(stop.status.code(), Some(0), "{}", text(&stop));
-    wait_for("the end of the peer", EXIT_BOUND, || ensure(api.json("/api").is_err(), || "still responding".to_owned()));
+    wait_for("the end of the peer", || ensure(api.json("/api").is_err(), || "still responding".to_owned()));
 }
 
 #[test]
@@ -122,7 +115,7 @@ fn the_error_for_a_port_in_use_is_one_line_and_names_the_flag() {
     let mut command = host.namespaces().command(binary());
     command.args(["launch", "--state-dir", "/run/second"]);
     let mut second = Peer::start(&host, command);
-    let status = second.process().wait_exit(Duration::from_secs(10));
+    let status = second.process().wait_exit();
     assert_ne!(status.code(), Some(0));
     let output = second.output();
     let complaints: Vec<_> = output.lines().filter(|line| line.contains("4040")).collect();

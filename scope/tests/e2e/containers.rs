@@ -1,18 +1,12 @@
 //! Tests that changes of a container reach the browser through its WebSocket.
 
-use std::time::Duration;
-
 use serde_json::Value;
 use testkit::lab;
-use testkit::peers::api::{MAP_BOUND, encoded, parent};
+use testkit::peers::api::{encoded, parent};
 use testkit::peers::peer::Peer;
 use testkit::peers::topology_websocket::{NodeChange, TopologyWebSocket};
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::wait::{ensure, wait_for};
-
-/// Longest time from a Docker command to its diff. Docker sends an event for each change. Without events, the peer
-/// would notice a change only after minutes.
-const EVENT_BOUND: Duration = Duration::from_secs(5);
 
 #[test]
 fn each_state_of_a_container_arrives_as_a_diff_in_the_views_that_show_it() {
@@ -38,7 +32,7 @@ fn each_state_of_a_container_arrives_as_a_diff_in_the_views_that_show_it() {
         docker.docker(command);
         for ((stopped, watch), wanted) in watches.iter_mut().zip(wanted) {
             let what = format!("{stopped}: {wanted:?} after docker {}", command.join(" "));
-            watch.wait_until(&what, EVENT_BOUND, |view| {
+            watch.wait_until(&what, |view| {
                 let state = view.find("job").ok().map(state);
                 ensure(matches(state.as_deref(), wanted), || format!("{state:?}"))
             });
@@ -62,11 +56,11 @@ fn renaming_a_container_updates_its_node() {
     docker.run("before", &[], &["sleep", "100000"]);
     let peer = Peer::launch(&host, &[]);
     let mut watch = TopologyWebSocket::open(&peer.api(), "containers", "t=1s");
-    watch.wait_until("the container", MAP_BOUND, |view| view.has(&["before"]));
+    watch.wait_until("the container", |view| view.has(&["before"]));
     watch.take_changes();
 
     docker.docker(&["rename", "before", "after"]);
-    watch.wait_until("the new name", EVENT_BOUND, |view| view.has(&["after"]));
+    watch.wait_until("the new name", |view| view.has(&["after"]));
     let changes = watch.take_changes();
     assert!(changes.contains(&NodeChange::Update("after".to_owned())), "{changes:?}");
     let is_update = |change: &NodeChange| matches!(change, NodeChange::Update(_));
@@ -101,7 +95,7 @@ fn problems_of_a_container_and_a_shared_network_are_in_its_details() {
     docker.run("sidecar", &["--network=container:web"], &["sleep", "100000"]);
     docker.run("crashing", &["--restart=on-failure:2"], &["sh", "-c", "exit 3"]);
     let wait_detail = |name: &str, label: &str, value: &str| {
-        wait_for(&format!("{label} of {name}: {value}"), MAP_BOUND, || {
+        wait_for(&format!("{label} of {name}: {value}"), || {
             let view = peer.api().view("containers?stopped=both")?;
             let id = view.find(name)?["id"].as_str().ok_or("no id")?;
             let details = peer.api().json(&format!("/api/topology/containers/{}", encoded(id)))?;

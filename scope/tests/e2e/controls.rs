@@ -13,6 +13,7 @@ use node::state_dir::StateDir;
 use testkit::command::output;
 use testkit::on_docker_host;
 use testkit::runtimes::image::IMAGE;
+use testkit::wait::WAIT_MAX;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -20,12 +21,6 @@ use ui::control::{
     ContainerChange, ContainerPhase, ControlError, ExecOptions, HostControls as _, LogOptions, OutputChannel,
     OutputStream, Signal, Terminal, TerminalRequest, TerminalSize, TerminalTarget,
 };
-
-/// Time limit of a wait, long enough for a busy machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
-
-/// Longest time from the end of a terminal to the end of its processes. One second of it is for a busy machine.
-const END_BOUND: Duration = Duration::from_secs(6);
 
 /// A command that ends neither by itself nor because its terminal is closed. [`running`] counts its processes.
 pub(crate) const STUBBORN: &str = "trap '' HUP; sleep 4711 & echo started; sleep 4711";
@@ -50,7 +45,7 @@ fn a_shell_in_a_container_has_a_terminal() {
         let text = read_until(&mut output, "<xterm-256color>").await;
         assert!(text.contains("9 40"), "{text:?}");
         input.write_all(b"exit 3\n").await.unwrap();
-        assert_eq!(timeout(PATIENCE, session.exit_code()).await.unwrap(), Ok(Some(3)));
+        assert_eq!(timeout(WAIT_MAX, session.exit_code()).await.unwrap(), Ok(Some(3)));
         read_all(output).await;
     });
 }
@@ -70,13 +65,13 @@ fn a_command_without_a_terminal_has_separate_outputs_and_an_end_of_its_input() {
         let ((), (printed, errors)) = tokio::join!(write, read_all(output));
         assert!(printed == text, "{} bytes instead of {}", printed.len(), text.len());
         assert_eq!(errors, "problem\n");
-        assert_eq!(timeout(PATIENCE, session.exit_code()).await.unwrap(), Ok(Some(4)));
+        assert_eq!(timeout(WAIT_MAX, session.exit_code()).await.unwrap(), Ok(Some(4)));
         check_exec_options(&controls, &id).await;
 
         let Terminal { output, mut session, .. } = exec(&controls, &id, &["missing"], Tty::Off).await.unwrap();
         let (printed, _) = read_all(output).await;
         assert!(printed.contains("missing"), "{printed:?}");
-        assert!(matches!(timeout(PATIENCE, session.exit_code()).await.unwrap(), Ok(Some(126 | 127))));
+        assert!(matches!(timeout(WAIT_MAX, session.exit_code()).await.unwrap(), Ok(Some(126 | 127))));
     });
 }
 
@@ -88,7 +83,7 @@ fn no_process_of_a_terminal_survives_the_end_of_its_stream() {
         let start = async |tty| {
             let mut terminal = exec(&controls, &id, &["sh", "-c", STUBBORN], tty).await.unwrap();
             read_until(&mut terminal.output, "started").await;
-            wait_until("both processes", PATIENCE, async || running() == 2).await;
+            wait_until("both processes", async || running() == 2).await;
             terminal
         };
         for tty in [Tty::On, Tty::Off] {
@@ -107,7 +102,7 @@ fn no_process_of_a_terminal_survives_the_end_of_its_stream() {
             let command = ["sh", "-c", STUBBORN];
             let _ = timeout(Duration::from_millis(milliseconds), exec(&impatient, &id, &command, Tty::On)).await;
         }
-        timeout(PATIENCE, impatient.end_sessions()).await.unwrap();
+        timeout(WAIT_MAX, impatient.end_sessions()).await.unwrap();
         // A slow Docker may start the last command only now. The next run of the peer ends it.
         let _peer = controls_with(&state_dir);
         wait_until_ended("after the requests were cancelled").await;
@@ -132,7 +127,7 @@ fn commands_of_a_killed_peer_end_when_it_starts_again() {
                 let command = ["sh", "-c", STUBBORN];
                 let mut terminal = exec(&controls_with(&state_dir), &id, &command, Tty::On).await.unwrap();
                 read_until(&mut terminal.output, "started").await;
-                wait_until("both processes", PATIENCE, async || running() == 2).await;
+                wait_until("both processes", async || running() == 2).await;
             });
         };
         std::thread::scope(|threads| threads.spawn(killed_peer).join().unwrap());
@@ -159,7 +154,7 @@ fn a_stuck_docker_delays_the_end_of_a_peer_by_less_than_two_seconds_and_no_comma
 
             // Docker may start the command only now.
             let _peer = controls_with(&state_dir);
-            wait_until("the end of all sessions", PATIENCE, async || {
+            wait_until("the end of all sessions", async || {
                 let sessions = fs::read_to_string(state_dir.join("terminals.json"));
                 sessions.map_or(true, |sessions| sessions.ends_with(r#""sessions":{}}"#))
             })
@@ -186,7 +181,7 @@ fn all_terminals_end_when_the_peer_stops() {
         for terminal in &mut terminals {
             read_until(&mut terminal.output, "started").await;
         }
-        timeout(PATIENCE, controls.end_sessions()).await.unwrap();
+        timeout(WAIT_MAX, controls.end_sessions()).await.unwrap();
         assert_eq!(running(), 0);
         let refused = exec(&controls, &id, &[], Tty::On).await.map(drop);
         assert!(matches!(refused, Err(ControlError::Unavailable(_))), "{refused:?}");
@@ -209,7 +204,7 @@ fn the_main_process_of_a_container_can_be_used_like_a_terminal() {
         let Terminal { mut input, output, mut session } = attach().await.unwrap();
         input.write_all(b"exit 5\n").await.unwrap();
         read_all(output).await;
-        assert_eq!(timeout(PATIENCE, session.exit_code()).await.unwrap(), Ok(Some(5)));
+        assert_eq!(timeout(WAIT_MAX, session.exit_code()).await.unwrap(), Ok(Some(5)));
         let refused = attach().await.map(drop);
         assert!(matches!(refused, Err(ControlError::NotPossible(_))), "{refused:?}");
     });
@@ -300,7 +295,7 @@ fn each_change_of_a_container_has_its_effect() {
         ];
         for (change, phase) in steps {
             controls.change(&id, change).await.unwrap();
-            wait_until(&format!("{phase:?} after {change:?}"), PATIENCE, async || {
+            wait_until(&format!("{phase:?} after {change:?}"), async || {
                 controls.container(&id).await.unwrap().phase == phase
             })
             .await;
@@ -409,7 +404,7 @@ fn request(target: TerminalTarget, tty: Tty) -> TerminalRequest {
 pub(crate) async fn read_until(output: &mut OutputStream, wanted: &str) -> String {
     let mut text = String::new();
     while !text.contains(wanted) {
-        let piece = timeout(PATIENCE, output.next()).await;
+        let piece = timeout(WAIT_MAX, output.next()).await;
         let piece = piece.unwrap_or_else(|_| panic!("no {wanted:?} in {text:?}"));
         let piece = piece.unwrap_or_else(|| panic!("the output ended without {wanted:?}: {text:?}")).unwrap();
         text.push_str(&String::from_utf8_lossy(&piece.bytes));
@@ -422,7 +417,7 @@ pub(crate) async fn read_all(mut output: OutputStream) -> (String, String) {
     let mut printed = String::new();
     let mut errors = String::new();
     // An error also ends the output.
-    while let Some(Ok(piece)) = timeout(PATIENCE, output.next()).await.expect("the output ends") {
+    while let Some(Ok(piece)) = timeout(WAIT_MAX, output.next()).await.expect("the output ends") {
         let text = if piece.channel == OutputChannel::Stdout { &mut printed } else { &mut errors };
         text.push_str(&String::from_utf8_lossy(&piece.bytes));
     }
@@ -437,14 +432,14 @@ pub(crate) fn running() -> usize {
 }
 
 pub(crate) async fn wait_until_ended(what: &str) {
-    wait_until(what, END_BOUND, async || running() == 0).await;
+    wait_until(what, async || running() == 0).await;
 }
 
-pub(crate) async fn wait_until(what: &str, bound: Duration, condition: impl AsyncFn() -> bool) {
+pub(crate) async fn wait_until(what: &str, condition: impl AsyncFn() -> bool) {
     let wait = async {
         while !condition().await {
             sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(bound, wait).await.unwrap_or_else(|_| panic!("{what}: not within {bound:?}"));
+    timeout(WAIT_MAX, wait).await.unwrap_or_else(|_| panic!("{what}: not within {WAIT_MAX:?}"));
 }

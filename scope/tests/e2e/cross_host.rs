@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use testkit::hosts::sockets::{self, Awaited};
 use testkit::lab;
-use testkit::peers::api::{Api, MAP_BOUND, View, label, parent};
-use testkit::peers::mesh::{MEET_BOUND, Mesh, common_graph};
+use testkit::peers::api::{Api, View, label, parent};
+use testkit::peers::mesh::{Mesh, common_graph};
 use testkit::peers::peer::Peer;
 use testkit::process::Process;
 use testkit::runtimes::dockerd::Dockerd;
@@ -41,7 +41,7 @@ fn all_peers_show_the_same_graph_with_the_edges_between_hosts() {
     let mesh = Mesh::on(hosts, &[]);
     let zeta = lab.host("zeta");
     let watcher = Peer::launch(&zeta, &["--no-probe", &mesh.peers[0].api().address().to_string()]);
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     let apis = [mesh.apis(), vec![watcher.api()]].concat();
     for api in &apis {
         api.wait_view("containers", |view| view.has_exactly(&CONTAINERS, &EDGES));
@@ -54,7 +54,7 @@ fn all_peers_show_the_same_graph_with_the_edges_between_hosts() {
     for topology in
         ["hosts", "containers", "containers?stopped=both", "containers-by-image", "processes?unconnected=hide"]
     {
-        let graph = wait_for("the same graph on all hosts", MAP_BOUND, || common_graph(&apis, topology));
+        let graph = wait_for("the same graph on all hosts", || common_graph(&apis, topology));
         assert!(!graph.is_empty(), "{topology}");
     }
 }

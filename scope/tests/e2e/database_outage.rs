@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 use testkit::lab;
 use testkit::logs::{Log, measured};
-use testkit::peers::api::MAP_BOUND;
 use testkit::peers::service::FEW_SOURCES;
 use testkit::peers::service_machines::ServiceMachines;
 use testkit::peers::topology_websocket::TopologyWebSocket;
@@ -40,18 +39,18 @@ fn the_maps_of_a_service_stay_live_while_its_database_is_away() {
 
     let customer = &mut cluster.customers[0];
     customer.peer.process().signal(Signal::TERM);
-    customer.peer.process().wait_exit(MAP_BOUND);
+    customer.peer.process().wait_exit();
     customer.peer = cluster.service.launch(&customer.host, &customer.tenant.token, &FEW_SOURCES);
     measured("a restarted host is on the map without the database", cluster.wait_live(Instant::now()));
     let mut new_browser = TopologyWebSocket::open(&unused_invitation.api, "hosts", "");
-    new_browser.wait_until("the host", MAP_BOUND, |view| view.has(&[cluster.customers[0].name]));
+    new_browser.wait_until("the host", |view| view.has(&[cluster.customers[0].name]));
     holds_for("`scope tenant add` waits", OUTAGE.saturating_sub(cut.elapsed()), || {
         ensure(add.status().is_none(), || log.text())
     });
 
     cluster.database.remove_firewall();
     let returned = Instant::now();
-    assert!(add.wait_exit(MAP_BOUND).success(), "{}", log.text());
+    assert!(add.wait_exit().success(), "{}", log.text());
     measured("`scope tenant add` ends after the database has returned", returned.elapsed());
     let late = cluster.service.invite("late");
     let host = lab.host("late");

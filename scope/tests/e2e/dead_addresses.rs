@@ -6,7 +6,6 @@ use std::time::Instant;
 use testkit::hosts::host::Host;
 use testkit::lab;
 use testkit::logs::measured;
-use testkit::peers::mesh::MEET_BOUND;
 use testkit::peers::peer::{Peer, STATE_DIR};
 use testkit::servers::scripted_dns::{Reply, serve};
 use testkit::wait::{ensure, wait_for};
@@ -32,7 +31,7 @@ fn a_peer_joins_through_the_only_live_address_of_its_names() {
     let peer = Peer::launch(&joiner, &["--no-probe", "dead.test", "many.test"]);
     peer.wait_link("a link");
     measured("joined through one of 500 addresses", start.elapsed());
-    wait_for("the address for the next run", MEET_BOUND, || {
+    wait_for("the address for the next run", || {
         let file = std::fs::read_to_string(joiner.namespaces().path(&format!("{STATE_DIR}/joined-through")));
         ensure(file.as_ref().is_ok_and(|text| *text == format!("{live}:4030\n")), || format!("{file:?}"))
     });

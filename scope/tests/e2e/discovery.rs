@@ -1,23 +1,19 @@
 //! Tests discovery by DNS: peers find each other, and the records of ended peers are removed.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use rustix::process::Signal;
 use testkit::hosts::host::Host;
 use testkit::hosts::lab::v6;
 use testkit::lab;
 use testkit::logs::measured;
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::{self, Peer};
 use testkit::servers::dns_server::{BindDnsServer, KEY_FILE};
 use testkit::wait::{ensure, wait_for};
 
 const NAME: &str = "scope.weave.local";
-
-/// Longest wait until the records of a killed peer are removed. A killed peer counts as gone after 30 s of silence.
-/// Then the other peers wait for different times, so that usually only one of them removes the records.
-const PRUNE_BOUND: Duration = Duration::from_secs(60);
 
 #[test]
 fn peers_find_each_other_in_dns_and_only_live_peers_are_listed() {
@@ -31,9 +27,9 @@ fn peers_find_each_other_in_dns_and_only_live_peers_are_listed() {
     let mut peers: Vec<_> = hosts.iter().map(|host| Peer::spawn(host, &arguments)).collect();
     peers.iter_mut().for_each(Peer::wait_serving);
     let mut mesh = Mesh { peers, hosts: hosts.into() };
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     measured("three peers found each other by DNS", start.elapsed());
-    wait_for("the records of all three", MEET_BOUND, || lists(&dns, &mesh.hosts));
+    wait_for("the records of all three", || lists(&dns, &mesh.hosts));
 
     let killed = Instant::now();
     mesh.peers[1].process().signal(Signal::KILL);
@@ -41,7 +37,7 @@ fn peers_find_each_other_in_dns_and_only_live_peers_are_listed() {
     assert!(stop.status.success(), "{}", String::from_utf8_lossy(&stop.stderr));
     assert_eq!(lists(&dns, &mesh.hosts[..2]), Ok(()), "a stopped peer removes its records");
 
-    wait_for("the removal of a killed peer's records", PRUNE_BOUND, || lists(&dns, &mesh.hosts[..1]));
+    wait_for("the removal of a killed peer's records", || lists(&dns, &mesh.hosts[..1]));
     measured("the records of a killed peer are removed", killed.elapsed());
     let status = peer::run(&mesh.hosts[0], "status", &[]);
     let text = String::from_utf8_lossy(&status.stdout).into_owned();

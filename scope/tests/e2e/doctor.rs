@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 use testkit::command::output;
 use testkit::hosts::host::Host;
 use testkit::lab;
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::{self, Peer, binary};
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::servers::dns_server::BindDnsServer;
@@ -78,7 +78,7 @@ fn a_working_host_passes_all_checks_and_does_not_join_the_mesh() {
 fn without_a_peer_argument_the_peers_of_the_running_peer_are_checked() {
     let lab = lab!();
     let mesh = Mesh::launch(&lab, &["alpha", "beta"], &["--no-docker", "--no-dns", "--no-ebpf"]);
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     mesh.peers[1].api().wait_member("alpha");
     Diagnosis::of(&mesh.hosts[1], &["--no-dns"])
         .says("ok", "mesh port", "the peer of this host listens")
@@ -98,7 +98,7 @@ fn the_flags_of_the_running_peer_apply() {
     let _own = Peer::without_probes(&here, &flags);
     for host in [&here, &there] {
         let path = host.namespaces().path(&format!("{}/run.json", peer::STATE_DIR));
-        let run = wait_for("the run file", MEET_BOUND, || fs::read_to_string(&path).map_err(|error| error.to_string()));
+        let run = wait_for("the run file", || fs::read_to_string(&path).map_err(|error| error.to_string()));
         assert!(!run.contains(&secret), "{run}");
     }
     Diagnosis::of(&here, &[]).says("FAIL", "name", "typo").says("ok", "secret", &address).says(
@@ -159,7 +159,7 @@ fn the_way_back_leads_to_the_port_that_the_running_peer_advertises() {
     let advertised = format!("{}:14030", here.address());
     let own = Peer::without_probes(&here, &["--advertise-addr", &advertised]);
     let _other = Peer::without_probes(&there, &[]);
-    wait_for("the advertised address", MEET_BOUND, || {
+    wait_for("the advertised address", || {
         let report = own.api().json("/api/peers")?.to_string();
         ensure(report.contains(&advertised), || report)
     });

@@ -1,8 +1,6 @@
 //! Breaks an application in several independent ways at once. Each cause must be one critical problem, until it is repaired.
 //! The tests in `all` are part of `make test-all`.
 
-use std::time::Duration;
-
 use rustix::process::Signal;
 use serde_json::Value;
 use testkit::hosts::host::Host;
@@ -16,9 +14,6 @@ use testkit::servers::scripted_dns::{Reply, serve};
 use testkit::wait::{ensure, wait_for};
 
 use crate::queries::{ask, wait_line};
-
-/// Longest wait for a diagnosis, or for its end.
-pub(crate) const PROBLEM_BOUND: Duration = Duration::from_secs(150);
 
 /// One way to break the server `shop/NAME` or its client `shop/NAME-client`.
 struct Drill {
@@ -100,7 +95,7 @@ impl<'a> Shop<'a> {
     /// Waits until the client has used its server regularly.
     fn wait_used(&self, name: &str, connections: usize) {
         wait_line(self.host, "edges", &[], &[&format!("{name}-client")]);
-        wait_for("the connections", PROBLEM_BOUND, || {
+        wait_for("the connections", || {
             let log = self.docker.docker(&["logs", &format!("{name}-client")]);
             ensure(log.lines().count() >= connections, || log)
         });
@@ -119,7 +114,7 @@ impl<'a> Shop<'a> {
     /// Waits until exactly these problems are critical.
     #[track_caller]
     fn wait_critical(&self, summaries: &[&str]) -> Vec<Value> {
-        wait_for(&format!("{summaries:?}"), PROBLEM_BOUND, || {
+        wait_for(&format!("{summaries:?}"), || {
             let found = self.critical(&[]);
             let has = |summary: &&str| {
                 found.iter().any(|problem| problem["summary"].as_str().is_some_and(|text| text.starts_with(summary)))
@@ -176,7 +171,7 @@ fn three_outages_are_three_problems_with_their_causes_also_after_a_restart() {
     assert_eq!(of_one.matches("FAILING").count(), 1, "{of_one}");
 
     assert!(ask(&host, "silence", &["db", "--for", "1h"]).rows.contains("shop/db is silenced for 1 h on alpha"));
-    wait_for("the stored symptoms", PROBLEM_BOUND, || {
+    wait_for("the stored symptoms", || {
         let stored = host.run("cat", &[&format!("{STATE_DIR}/symptoms.json")]);
         ensure(stored.matches("has_worked").count() >= drills.len(), || stored)
     });
@@ -185,7 +180,7 @@ fn three_outages_are_three_problems_with_their_causes_also_after_a_restart() {
     peer.process().signal(Signal::KILL);
     drop(peer);
     let _peer = launch(&host);
-    wait_for("the same problems", PROBLEM_BOUND, || {
+    wait_for("the same problems", || {
         ensure(beginnings(shop.critical(&[])) == before, || ask(&host, "problems", &[]).rows)
     });
     wait_line(&host, "problems", &[], &["silenced on alpha for another 5"]);

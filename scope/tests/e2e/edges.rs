@@ -9,7 +9,7 @@ use testkit::hosts::chain;
 use testkit::hosts::host::Host;
 use testkit::hosts::sockets::{self, Awaited};
 use testkit::lab;
-use testkit::peers::api::{MAP_BOUND, View, label, parent};
+use testkit::peers::api::{View, label, parent};
 use testkit::peers::peer::Peer;
 use testkit::process::Process;
 use testkit::runtimes::dockerd::Dockerd;
@@ -212,7 +212,7 @@ fn an_edge_shows_the_bytes_per_second_in_each_direction() {
         let sent = edge["sent"].as_f64().unwrap_or_default();
         ensure((sent - PUSHED).abs() < PUSHED * 0.15, || format!("sent is not about {PUSHED}: {edge}"))
     };
-    wait_for("the byte rate of the edge", MAP_BOUND, is_right);
+    wait_for("the byte rate of the edge", is_right);
     holds_for("the byte rate of the edge", Duration::from_secs(20), is_right);
     let edge = look().expect("the node exists");
     assert!(edge["received"].as_f64().is_some_and(|received| received < PUSHED / 1000.0), "too much received: {edge}");

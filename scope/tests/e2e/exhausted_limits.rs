@@ -1,16 +1,11 @@
 //! Tests that exhausted limits of real containers become problems, and that the details show their usage.
 
-use std::time::Duration;
-
 use serde_json::Value;
 use testkit::lab;
-use testkit::peers::api::{MAP_BOUND, encoded};
+use testkit::peers::api::encoded;
 use testkit::peers::peer::{self, Peer};
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::wait::{ensure, wait_for};
-
-/// A limit must be exhausted for a while.
-const PROBLEM_BOUND: Duration = Duration::from_secs(120);
 
 #[test]
 fn exhausted_limits_and_a_frozen_server_are_problems() {
@@ -40,7 +35,7 @@ fn exhausted_limits_and_a_frozen_server_are_problems() {
         "alpha/toucher inodes-full",
         "alpha/writer disk-full",
     ];
-    wait_for("the problems", PROBLEM_BOUND, || {
+    wait_for("the problems", || {
         let output = peer::run(&host, "problems", &["--json"]);
         let response: Value = serde_json::from_slice(&output.stdout).map_err(|_| format!("{output:?}"))?;
         let problems = response["problems"].as_array().into_iter().flatten();
@@ -54,7 +49,7 @@ fn exhausted_limits_and_a_frozen_server_are_problems() {
     for (name, usage) in
         [("leaker", "9 of 10"), ("healthy", "1 of 64"), ("healthy", " of 64 MB"), ("writer", "Space in receipts")]
     {
-        wait_for(usage, MAP_BOUND, || {
+        wait_for(usage, || {
             let view = peer.api().view("containers")?;
             let id = encoded(view.find(name)?["id"].as_str().unwrap_or_default());
             let tables = peer.api().json(&format!("/api/topology/containers/{id}"))?["node"]["tables"].to_string();

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use testkit::lab;
-use testkit::peers::api::MAP_BOUND;
 use testkit::peers::peer::{self, Peer};
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::servers::scripted_dns::{Reply, serve};
@@ -52,7 +51,7 @@ fn refused_and_dropped_connections_and_wrong_names_are_problems_of_their_clients
         "alpha/waiting silent.test lookup-timed-out".to_owned(),
         "alpha/inside gone no-such-name".to_owned(),
     ]);
-    wait_for("the failing edges", 2 * MAP_BOUND, || {
+    wait_for("the failing edges", || {
         let response = peer.api().json("/api/problems")?;
         let problems = response["problems"].as_array().into_iter().flatten();
         let edges = problems.filter_map(|problem| problem["edges"].as_array()).flatten().map(|edge| {

@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use testkit::command::output;
 use testkit::hosts::host::Host;
 use testkit::hosts::sockets::Awaited;
-use testkit::peers::api::{Api, MAP_BOUND, View};
+use testkit::peers::api::{Api, View};
 use testkit::peers::browser;
-use testkit::peers::mesh::{MEET_BOUND, Mesh, lives, stale};
+use testkit::peers::mesh::{Mesh, lives, stale};
 use testkit::peers::peer::{self, Peer, STATE_DIR, binary};
 use testkit::process::Process;
 use testkit::runtimes::dockerd::Dockerd;
@@ -39,7 +39,7 @@ fn the_page_shows_a_killed_host_a_replaced_container_and_a_removed_edge_as_they_
     beta.run_server("db", &[], 5432);
     beta.run_server("web", &[], 80);
     let mut mesh = Mesh::on(hosts, &["--no-ebpf"]);
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     let api = mesh.peers[0].api();
     api.wait_view("containers", |view| view.has(&["db", "web"]));
     // These containers start later, so that the arrow keys find a change before the incident.
@@ -60,7 +60,7 @@ fn the_page_shows_a_killed_host_a_replaced_container_and_a_removed_edge_as_they_
     gamma.run_server("last-words", &[], 1);
     api.wait_view("containers", |view| view.has(&["last-words"]));
     mesh.peers[2].process().signal(Signal::KILL);
-    let after = wait_for("a map without the edge", 2 * MAP_BOUND, || {
+    let after = wait_for("a map without the edge", || {
         record(&api, |view| {
             view.has_exactly(&["db", "web", "api", "cache", "last-words"], &[])?;
             ensure(stale(view.find("cache")?).is_some(), || "the host of cache is live".to_owned())
@@ -81,7 +81,7 @@ fn the_page_shows_a_killed_host_a_replaced_container_and_a_removed_edge_as_they_
 
     // The history survives the end of the peer that has recorded it. While this peer did not run, the hosts are unknown.
     mesh.peers[0].process().signal(Signal::KILL);
-    wait_for("the end of the peer", MEET_BOUND, || ensure(api.json("/healthz").is_err(), || "it responds".to_owned()));
+    wait_for("the end of the peer", || ensure(api.json("/healthz").is_err(), || "it responds".to_owned()));
     let between = Timestamp::now();
     mesh.peers[0] = Peer::launch(&mesh.hosts[0], &[]);
     as_before(&at(&api, "containers", before).expect("the past")).expect("the map as it was");
@@ -129,7 +129,7 @@ fn a_peer_restarts_on_a_full_disk_with_its_key_and_its_past() {
     let before = recorded_host(&api);
     for (epoch, signal) in [(2, Signal::TERM), (3, Signal::KILL)] {
         peer.process().signal(signal);
-        peer.process().wait_exit(MEET_BOUND);
+        peer.process().wait_exit();
         fill_disk(&host);
         peer = Peer::launch(&host, &FEW_SOURCES);
         assert_eq!(api.json("/api").expect("a response")["id"], id, "{signal:?}");
@@ -152,7 +152,7 @@ fn a_new_peer_starts_on_a_full_disk_with_a_temporary_key() {
 
     host.run("rm", &[&format!("{STATE_DIR}/filler")]);
     wait_problem(&peer.api(), None);
-    wait_for("a command that finds the peer", MAP_BOUND, || {
+    wait_for("a command that finds the peer", || {
         let status = peer::run(&host, "status", &[]);
         ensure(status.status.success(), || format!("{status:?}"))
     });
@@ -189,7 +189,7 @@ fn a_disk_that_becomes_read_only_is_reported_and_keeps_the_past() {
     assert_eq!(response["hosts"], 1, "{changes:?}");
 
     peer.process().signal(Signal::TERM);
-    assert!(peer.process().wait_exit(MEET_BOUND).success());
+    assert!(peer.process().wait_exit().success());
     let peer = launch();
     assert!(peer.output().contains("/var/lib/scope is read-only"), "{}", peer.output());
 }
@@ -200,7 +200,7 @@ fn a_peer_runs_without_the_history_of_a_newer_version_and_does_not_change_it() {
     let host = lab.host("alpha");
     let stop = |mut peer: Peer| {
         peer.process().signal(Signal::TERM);
-        assert!(peer.process().wait_exit(MEET_BOUND).success());
+        assert!(peer.process().wait_exit().success());
     };
     let files = ["history.sqlite", "relations.sqlite"];
     // The version is at offset 60, see <https://sqlite.org/fileformat.html#the_database_header>.
@@ -244,7 +244,7 @@ fn fill_disk(host: &Host) {
 /// Waits for a time at which the file has the live host `alpha`.
 #[track_caller]
 pub(crate) fn recorded_host(api: &Api) -> Timestamp {
-    wait_for("a recorded host", MAP_BOUND, || {
+    wait_for("a recorded host", || {
         // A query about the past writes the changes up to that time.
         let time = Timestamp::from_second(Timestamp::now().as_second() - 1).expect("a valid time");
         let hosts = lives(&at(api, "hosts", time)?);
@@ -255,7 +255,7 @@ pub(crate) fn recorded_host(api: &Api) -> Timestamp {
 /// Waits until the map is accepted, and returns a time at which the history has such a map.
 #[track_caller]
 pub(crate) fn recorded(api: &Api, accept: impl Fn(&View) -> Result<(), String>) -> Timestamp {
-    wait_for("a recorded map", MAP_BOUND, || record(api, &accept))
+    wait_for("a recorded map", || record(api, &accept))
 }
 
 /// Checks the map of two seconds ago. So the arrow keys do not take the next change as a part of the last one.
@@ -271,7 +271,7 @@ pub(crate) fn at(api: &Api, topology: &str, time: Timestamp) -> Result<View, Str
 /// Waits until the recording has a problem with this text, or has data and no problem.
 #[track_caller]
 fn wait_problem(api: &Api, wanted: Option<&str>) {
-    wait_for("the state of the history", MAP_BOUND, || {
+    wait_for("the state of the history", || {
         let history = api.json("/api/history")?;
         let is_wanted = match (wanted, history["problem"].as_str()) {
             (Some(wanted), Some(problem)) => problem.contains(wanted),

@@ -9,14 +9,12 @@ use serde_json::Value;
 use testkit::hosts::host::Host;
 use testkit::hosts::systemd::Systemd;
 use testkit::lab;
-use testkit::peers::api::{Api, MAP_BOUND, View};
+use testkit::peers::api::{Api, View};
 use testkit::peers::browser::{self, picture};
 use testkit::peers::peer::{self, Peer, binary};
 use testkit::process::Process;
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::wait::{ensure, holds_for, wait_for};
-
-use crate::drills::PROBLEM_BOUND;
 
 /// The view that the page shows first.
 const FIRST_SCREEN: &str = "containers?system=application";
@@ -58,7 +56,7 @@ fn units_are_workloads_and_each_of_their_failures_is_one_problem() {
     holds_for("no problem", Duration::from_secs(10), || has_problems(&api, &[]));
 
     systemd.run("systemctl", &["kill", "--signal=KILL", "nginx", "queue"]);
-    wait_for("the crash before an automatic restart", MAP_BOUND, || {
+    wait_for("the crash before an automatic restart", || {
         let changes = systemd.run("scope", &["changes"]);
         ensure(changes.lines().any(|line| line.contains("queue") && line.contains("exit code 137")), || changes)
     });
@@ -84,7 +82,7 @@ fn units_that_use_the_same_server_have_their_own_requests() {
     let api = install(&systemd, &host, &[]);
     systemd.run("systemd-run", &["--unit=faulty", "redis-cli", "-r", "-1", "-i", "0.3", "get"]);
 
-    wait_for("errors only for one client", PROBLEM_BOUND, || {
+    wait_for("errors only for one client", || {
         let view = api.view("workloads")?;
         let id = |name| view.find(name).map(|node| node["id"].as_str().unwrap_or_default());
         let share_of_errors = |client| {
@@ -132,7 +130,7 @@ fn the_controls_of_units_need_the_role_host_unless_the_host_has_opted_in() {
     }
     write_unit(&systemd, "guard.service", "[Unit]\nRequires=nginx.service\n[Service]\nExecStart=/bin/sleep 1000");
     systemd.run("systemctl", &["start", "guard"]);
-    wait_for("a refusal", MAP_BOUND, || {
+    wait_for("a refusal", || {
         let output = systemd.run("sh", &["-c", &format!("{}; true", with_key("logs nginx"))]);
         ensure(output.contains("guard.service is a part of the host, and would stop with nginx.service"), || output)
     });
@@ -262,7 +260,7 @@ fn wait_clients(api: &Api, server: &str) {
 
 #[track_caller]
 pub(crate) fn wait_problems(api: &Api, wanted: &[&str]) {
-    wait_for(&format!("the problems {wanted:?}"), PROBLEM_BOUND, || has_problems(api, wanted));
+    wait_for(&format!("the problems {wanted:?}"), || has_problems(api, wanted));
 }
 
 /// `wanted` has the beginnings of `SEVERITY: SUMMARY`, in alphabetical order.

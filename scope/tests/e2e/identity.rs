@@ -2,24 +2,20 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::time::Duration;
 
 use rustix::process::Signal;
 use testkit::hosts::host::Host;
 use testkit::lab;
 use testkit::peers::api::Api;
-use testkit::peers::mesh::{MEET_BOUND, Mesh, lives};
+use testkit::peers::mesh::{Mesh, lives};
 use testkit::peers::peer::{Peer, STATE_DIR};
 use testkit::wait::{ensure, wait_for};
-
-/// Longest wait for a host to appear or to disappear, on a busy machine.
-const BOUND: Duration = Duration::from_secs(60);
 
 #[test]
 fn copies_of_a_state_directory_take_new_keys() {
     let lab = lab!();
     let mut mesh = Mesh::launch(&lab, &["third", "original"], &["--no-docker"]);
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     let original = mesh.peers[1].api().wait_member("original").id;
 
     // The first copy meets the original only through the third peer. The second copy dials the original.
@@ -28,10 +24,10 @@ fn copies_of_a_state_directory_take_new_keys() {
         copy_identity(&mesh.hosts[1], &host);
         mesh.peers.push(Peer::launch(&host, &["--no-docker", &mesh.hosts[seed].address().to_string()]));
         mesh.hosts.push(host);
-        mesh.wait_met(BOUND);
+        mesh.wait_met();
     }
     for api in mesh.apis() {
-        wait_for("the original with its key", MEET_BOUND, || {
+        wait_for("the original with its key", || {
             let member = api.member("original")?;
             ensure(member.id == original, || format!("{member:?}"))
         });
@@ -44,7 +40,7 @@ fn copies_of_a_state_directory_take_new_keys() {
 fn a_host_is_replaced_after_its_state_is_lost_and_disappears_after_its_leave_message() {
     let lab = lab!();
     let mut mesh = Mesh::launch(&lab, &["alpha", "beta"], &["--no-docker"]);
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     let alpha = mesh.peers[0].api();
     let seed = mesh.hosts[0].address().to_string();
     let launch = |name| Peer::launch(&mesh.hosts[1], &["--no-docker", "--hostname", name, &seed]);
@@ -57,7 +53,7 @@ fn a_host_is_replaced_after_its_state_is_lost_and_disappears_after_its_leave_mes
     wait_hosts(&alpha, &["alpha", "new"]);
 
     new.process().signal(Signal::TERM);
-    new.process().wait_exit(BOUND);
+    new.process().wait_exit();
     wait_hosts(&alpha, &["alpha"]);
 
     fs::remove_dir_all(&state).and_then(|()| fs::rename(&saved, &state)).expect("the host's own /run is writable");
@@ -76,7 +72,7 @@ pub(crate) fn copy_identity(from: &Host, to: &Host) {
 #[track_caller]
 fn wait_hosts(api: &Api, names: &[&str]) {
     let want: BTreeSet<String> = names.iter().map(|name| (*name).to_owned()).collect();
-    wait_for(&format!("the hosts {names:?}"), BOUND, || {
+    wait_for(&format!("the hosts {names:?}"), || {
         let shown: BTreeSet<String> = lives(&api.view("hosts")?).into_keys().collect();
         let listed: BTreeSet<String> = api.members()?.into_iter().map(|member| member.host).collect();
         ensure(shown == want && listed == want, || format!("the map shows {shown:?}, the list has {listed:?}"))

@@ -1,7 +1,6 @@
 //! Tests of peers whose PEER does not respond, or is no longer the same peer.
 
 use testkit::lab;
-use testkit::peers::mesh::MEET_BOUND;
 use testkit::peers::peer::{Peer, STATE_DIR, command};
 use testkit::wait::{ensure, wait_for};
 
@@ -22,7 +21,7 @@ fn a_seed_that_is_reinstalled_without_state_and_peers_is_found_again() {
     drop(seed);
     for member in &members {
         // The pauses between dials grow only after some failures.
-        wait_for("many failed dials", MEET_BOUND * 2, || {
+        wait_for("many failed dials", || {
             ensure(member.output().matches("dial failed").count() >= 20, || member.output())
         });
     }
@@ -38,16 +37,16 @@ fn a_peer_says_why_it_cannot_join_until_it_has_a_link() {
     let peer = Peer::launch(&joiner, &[FLAGS[0], FLAGS[1], &address]);
     let problems = || peer.api().json("/api/peers").map(|response| response["mesh"]["problems"].to_string());
     let message = format!("cannot reach any other peer: {address} (connection refused)");
-    wait_for("the problem", MEET_BOUND * 2, || problems().and_then(|shown| ensure(shown.contains(&message), || shown)));
+    wait_for("the problem", || problems().and_then(|shown| ensure(shown.contains(&message), || shown)));
 
     let _seed_peer = Peer::launch(&seed, &FLAGS);
-    wait_for("no problem", MEET_BOUND * 2, || problems().and_then(|shown| ensure(shown == "[]", || shown)));
+    wait_for("no problem", || problems().and_then(|shown| ensure(shown == "[]", || shown)));
     assert_eq!(peer.output().matches(&message).count(), 1, "{}", peer.output());
 }
 
 #[track_caller]
 fn wait_for_live_peers(peer: &Peer, count: usize) {
-    wait_for("live peers", MEET_BOUND * 2, || {
+    wait_for("live peers", || {
         let members = peer.api().members()?;
         ensure(members.iter().filter(|member| member.life == "live").count() == count, || format!("{members:?}"))
     });

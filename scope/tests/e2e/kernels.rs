@@ -1,7 +1,7 @@
 //! Runs the eBPF programs on the kernels of Debian, from the oldest to the newest. Each version has another verifier, and other
 //! layouts of its structs. The Makefile has the same suites. The tests in modules are part of `make test-all`.
 
-use testkit::hosts::vm::{VM_BOUND, Vm};
+use testkit::hosts::vm::Vm;
 use testkit::wait::{ensure, wait_for};
 use testkit::{lab, logs};
 
@@ -98,11 +98,9 @@ mod without_btf {
         let customer =
             "while sleep 0.1; do wget -qO- http://127.0.0.1/cgi-bin/order; echo >>/www/sent; done 2>/dev/null";
         run_isolated(&vm, "shop", &format!("httpd -h /www; {customer}"));
-        wait_for("the usual requests", VM_BOUND, || {
-            vm.try_run(&format!("[ $(wc -l </www/sent) -ge {REQUESTS_FOR_A_PAST} ]"))
-        });
+        wait_for("the usual requests", || vm.try_run(&format!("[ $(wc -l </www/sent) -ge {REQUESTS_FOR_A_PAST} ]")));
         vm.run("echo 500 Broken >/www/status");
-        let problems = wait_for("the errors", VM_BOUND, || {
+        let problems = wait_for("the errors", || {
             let problems = vm.try_run("scope problems; true")?;
             ensure(problems.contains("httpd fails"), || problems.clone()).map(|()| problems)
         });
@@ -119,15 +117,10 @@ fn check(vm: &Vm) {
     check_lockdown(vm);
 }
 
-/// Checks that a command with [`DOCTOR`] fails, and prints all texts of `wanted`. The doctor gives the sources a minute, which can be
-/// too short under emulation on a busy machine. Only then does it run again.
+/// Checks that a command with [`DOCTOR`] fails, and prints all texts of `wanted`.
 fn check_doctor(vm: &Vm, command: &str, wanted: &[&str]) {
-    wait_for(&format!("a report with {wanted:?}"), VM_BOUND, || {
-        let report = vm.try_run(command).expect_err("a check fails");
-        let has_all = wanted.iter().all(|text| report.contains(text));
-        assert!(has_all || report.contains("no response within"), "{report}");
-        ensure(has_all, || report)
-    });
+    let report = vm.try_run(command).expect_err("a check fails");
+    assert!(wanted.iter().all(|text| report.contains(text)), "{wanted:?}: {report}");
 }
 
 /// The verifier accepts the programs that need no BTF.
@@ -144,7 +137,7 @@ fn check_lockdown(vm: &Vm) {
 
 fn check_connections(vm: &Vm) {
     vm.run("for name in server early client; do ln -s traffic /bin/$name; done; server serve 80 &");
-    let wait_socket = |state| wait_for(state, VM_BOUND, || vm.try_run(&format!("netstat -atn | grep {state}")));
+    let wait_socket = |state| wait_for(state, || vm.try_run(&format!("netstat -atn | grep {state}")));
     wait_socket("LISTEN");
     // The tracer does not see this connection begin. The second eBPF program finds its process.
     vm.run("early once 127.0.0.1:80 100000 &");
@@ -154,12 +147,12 @@ fn check_connections(vm: &Vm) {
     vm.run("traffic checks 127.0.0.1:81 1 &");
     vm.check_count("processes", ("client", "server"), 100, "client burst 127.0.0.1:80 100 &");
     let edges = [("client", "server"), ("early", "server")];
-    wait_for("both edges", VM_BOUND, || {
+    wait_for("both edges", || {
         vm.view("processes?unconnected=hide")?.has_exactly(&["client", "early", "server"], &edges)
     });
     vm.run("traffic answer 82 & traffic hold 1 127.0.0.1:82 &");
     vm.wait_requests("processes");
-    wait_for("refused connections", VM_BOUND, || {
+    wait_for("refused connections", || {
         let problems = vm.json("/api/problems")?.to_string();
         ensure(problems.contains("127.0.0.1:81: refused"), || problems.clone())
     });

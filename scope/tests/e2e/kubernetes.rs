@@ -10,7 +10,7 @@ use testkit::peers::api::Api;
 use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::Peer;
 use testkit::runtimes::image::IMAGE;
-use testkit::runtimes::kubernetes::{CLUSTER_BOUND, ControlPlane, KUBECONFIG, Kubernetes};
+use testkit::runtimes::kubernetes::{ControlPlane, KUBECONFIG, Kubernetes};
 use testkit::wait::{ensure, wait_for};
 
 /// Serves HTTP on port 8080. It goes on for some seconds after SIGTERM, until kube-proxy sends the clients elsewhere.
@@ -97,7 +97,7 @@ fn deploy_shop(cluster: &Kubernetes) {
 }
 
 fn wait_shop(api: &Api) {
-    wait_for("the edges of the shop", CLUSTER_BOUND, || api.view(WORKLOADS)?.has_exactly(&SHOP, &SHOP_EDGES));
+    wait_for("the edges of the shop", || api.view(WORKLOADS)?.has_exactly(&SHOP, &SHOP_EDGES));
 }
 
 /// All containers have the same name, so only their pods tell them apart.
@@ -153,7 +153,7 @@ fn row(api: &Api, view: &str, label: &str, id: &str) -> Result<String, String> {
 
 #[track_caller]
 fn wait_row(api: &Api, view: &str, label: &str, id: &str, wanted: &str) {
-    wait_for(&format!("{id} of {label}"), CLUSTER_BOUND, || {
+    wait_for(&format!("{id} of {label}"), || {
         row(api, view, label, id).and_then(|found| ensure(found == wanted, || found))
     });
 }

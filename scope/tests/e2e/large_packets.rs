@@ -2,7 +2,6 @@
 
 use std::io::{self, Write};
 use std::net::IpAddr;
-use std::time::Duration;
 
 use testkit::command::output;
 use testkit::hosts::host::Host;
@@ -10,15 +9,12 @@ use testkit::hosts::lab::v6;
 use testkit::lab;
 use testkit::peers::api::{View, label};
 use testkit::peers::closed_mesh::{self, control};
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::{Peer, run};
 use testkit::process::Process;
 use testkit::wait::{ensure, wait_for};
 
 use crate::queries::wait_line;
-
-/// Longest wait for a link to fall silent, or for the next check of a path, on a busy machine.
-const NOTICE_BOUND: Duration = Duration::from_secs(90);
 
 /// The facts of this number of processes need large packets.
 const MANY: usize = 150;
@@ -34,7 +30,7 @@ fn peers_work_on_a_path_that_loses_large_packets_and_report_it_until_it_is_repai
     hosts.iter().for_each(|host| lose_incoming_packets(host, 1300));
     let _processes = many_processes(&hosts[1]);
     let mesh = Mesh::on(hosts.into(), &["--no-docker"]);
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     mesh.peers[0].api().wait_view(PROCESSES, has_many);
     for (here, other) in [(0, 1), (1, 0)] {
         wait_report(&mesh.peers[here], mesh.hosts[other].address().into());
@@ -45,7 +41,7 @@ fn peers_work_on_a_path_that_loses_large_packets_and_report_it_until_it_is_repai
 
     mesh.hosts.iter().for_each(Host::remove_firewall);
     for peer in &mesh.peers {
-        wait_for("the end of the report", NOTICE_BOUND, || {
+        wait_for("the end of the report", || {
             let problems = problems(peer)?;
             ensure(!problems.contains("MTU"), || problems)
         });
@@ -66,7 +62,7 @@ fn a_link_over_ipv6_recovers_if_one_direction_begins_to_lose_large_packets() {
 
     lose_incoming_packets(&hosts[1], 700);
     let _processes = many_processes(&hosts[0]);
-    wait_for("the new processes on the other map", NOTICE_BOUND, || has_many(&peers[1].api().view(PROCESSES)?));
+    wait_for("the new processes on the other map", || has_many(&peers[1].api().view(PROCESSES)?));
     wait_report(&peers[1], v6(2).into());
 }
 
@@ -110,7 +106,7 @@ fn has_many(processes: &View) -> Result<(), String> {
 
 #[track_caller]
 fn wait_report(peer: &Peer, other: IpAddr) {
-    wait_for("the report of the path", NOTICE_BOUND, || {
+    wait_for("the report of the path", || {
         let problems = problems(peer)?;
         ensure(problems.contains(&format!("{other} {MESSAGE}")), || problems)
     });

@@ -3,7 +3,6 @@
 use rustix::thread::CapabilitySet as Set;
 use testkit::hosts::chain;
 use testkit::lab;
-use testkit::peers::api::MAP_BOUND;
 use testkit::peers::peer::Peer;
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::runtimes::image::IMAGE;
@@ -65,7 +64,7 @@ fn the_report_contains_every_kind_of_node_of_a_docker_host() {
     let peer = Peer::launch(&host, &[]);
 
     for topology in ["Host", "Process", "Container", "ContainerImage", "Endpoint"] {
-        wait_for(&format!("{topology} nodes in the report"), MAP_BOUND, || {
+        wait_for(&format!("{topology} nodes in the report"), || {
             let report = peer.api().json("/api/report")?;
             let nodes = report[topology]["nodes"].as_object().ok_or("no such topology")?;
             ensure(!nodes.is_empty(), || "none".to_owned())

@@ -3,7 +3,7 @@
 use testkit::hosts::host::Host;
 use testkit::hosts::lab::ip;
 use testkit::lab;
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::{self, Peer};
 use testkit::wait::{ensure, wait_for};
 
@@ -25,16 +25,16 @@ fn peers_join_and_respond_to_requests_at_link_local_addresses() {
         Peer::launch(beta, &["--no-docker", "[fe80::1%12]:4030"]),
         Peer::launch(gamma, &["--no-docker", "fe80::1%link0"]),
     ];
-    wait_for("a message about the missing interface", MEET_BOUND, || {
+    wait_for("a message about the missing interface", || {
         ensure(peers[2].output().contains("no network interface link0"), || peers[2].output())
     });
     add_interface(gamma, "fe80::3", "13");
     let mesh = Mesh { peers, hosts: hosts.into() };
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
 
     // Beta and gamma know each other only from addresses without zones.
     for (api, zone) in mesh.apis().iter().zip(["%11]", "%12]", "%13]"]) {
-        wait_for("links to both other peers, in the zone of this host", MEET_BOUND, || {
+        wait_for("links to both other peers, in the zone of this host", || {
             let peers = api.json("/api/peers")?["peers"].as_array().cloned().unwrap_or_default();
             assert!(peers.iter().all(|peer| !peer["addresses"].to_string().contains('%')), "{peers:?}");
             let links = peers.iter().filter(|peer| peer["link"].to_string().contains(zone));

@@ -6,9 +6,9 @@ use rustix::process::Signal;
 use testkit::command::output;
 use testkit::hosts::host::Host;
 use testkit::lab;
-use testkit::peers::api::{Api, MAP_BOUND};
+use testkit::peers::api::Api;
 use testkit::peers::closed_mesh::{self, OPERATOR_KEY, control};
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::{self, Peer, STATE_DIR, binary};
 use testkit::wait::{ensure, wait_for};
 
@@ -25,7 +25,7 @@ fn scope_open_shows_the_time_before_its_start() {
     let mesh = closed_mesh::launch_with(laptop.namespaces(), vec![lab.host("alpha")], &FEW_SOURCES);
     let before = recorded_host(&mesh.peers[0].api()).to_string();
     let _map = open(&laptop, &mesh.hosts[0]);
-    wait_for("a past map", MAP_BOUND, || {
+    wait_for("a past map", || {
         let map = peer::run(&laptop, "map", &["--at", &before, "--topology", "hosts"]);
         ensure(String::from_utf8_lossy(&map.stdout).contains("alpha"), || format!("{map:?}"))
     });
@@ -39,7 +39,7 @@ fn a_revocation_succeeds_only_if_all_live_hosts_confirm_and_reaches_hosts_that_r
     let laptop = lab.host("laptop");
     let hosts = ["alpha", "beta", "gamma"].map(|name| lab.host(name));
     let mut mesh = closed_mesh::launch_with(laptop.namespaces(), hosts.into(), &FEW_SOURCES);
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     let token = view_token(&laptop, OPERATOR_KEY);
     let apis: Vec<_> = mesh.apis().into_iter().map(|api| api.with_token(token.clone())).collect();
     let id = apis[1].json("/api/login").expect("a valid token")["id"].as_str().expect("an ID").to_owned();
@@ -62,14 +62,14 @@ fn a_revocation_succeeds_only_if_all_live_hosts_confirm_and_reaches_hosts_that_r
     fs::remove_dir(obstacle).expect("an empty directory");
 
     stop(&mut mesh.peers[2]);
-    wait_for("the confirmation of two hosts", MEET_BOUND, || {
+    wait_for("the confirmation of two hosts", || {
         let (is_done, printed) = login(&["revoke", &id]);
         ensure(is_done && printed.contains("on 2 of 2 hosts"), || printed)
     });
     assert_eq!([&apis[0], &apis[1], &mesh.peers[0].api()].map(status), [401, 401, 200]);
     stop(&mut map);
     mesh.peers[2] = launch(&mesh, 2);
-    wait_for("the revocation on gamma", MEET_BOUND, || {
+    wait_for("the revocation on gamma", || {
         let log = mesh.peers[2].output();
         ensure(status(&apis[2]) == 401 && log.contains(&format!("{id} on all hosts")), || log)
     });
@@ -85,7 +85,7 @@ fn the_guide_shuts_a_stolen_host_out_without_splitting_the_map() {
     let laptop = lab.host("laptop");
     let hosts = ["alpha", "beta", "stolen"].map(|name| lab.host(name));
     let mut mesh = closed_mesh::launch_with(laptop.namespaces(), hosts.into(), &FEW_SOURCES);
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     let follow = |start: &str| {
         let line = GUIDE.lines().find(|line| line.starts_with(start)).expect("a command of the guide");
         let command = line.replacen("scope", binary(), 1);
@@ -107,7 +107,7 @@ fn the_guide_shuts_a_stolen_host_out_without_splitting_the_map() {
             // The new run gets facts over a link, and metrics over a connection for requests.
             let api = mesh.peers[number].api().with_token(token.clone());
             api.wait_metrics(["beta", "alpha"][number]);
-            wait_for("the state of the overlap", MEET_BOUND, || {
+            wait_for("the state of the overlap", || {
                 let report = api.json("/api/peers")?.to_string();
                 ensure(report.contains("still work") == (file == "overlap.secret"), || report)
             });
@@ -117,7 +117,7 @@ fn the_guide_shuts_a_stolen_host_out_without_splitting_the_map() {
         assert_eq!(status(&peer.api().with_token(old.clone())), 401);
     }
     let stolen = mesh.peers[2].api().with_token(old);
-    wait_for("the refusal of the old secret", MEET_BOUND, || {
+    wait_for("the refusal of the old secret", || {
         let report = stolen.json("/api/peers")?;
         let is_alone = report["peers"].as_array().into_iter().flatten().all(|peer| peer["link"].is_null());
         ensure(is_alone && report["mesh"]["problems"].to_string().contains("secret"), || report.to_string())
@@ -127,7 +127,7 @@ fn the_guide_shuts_a_stolen_host_out_without_splitting_the_map() {
 fn open(laptop: &Host, host: &Host) -> Peer {
     let map =
         Peer::start(laptop, control(laptop.namespaces(), &["open"], &["--no-browser", &host.address().to_string()]));
-    wait_for("a link", MEET_BOUND, || ensure(map.output().contains("#login="), || map.output()));
+    wait_for("a link", || ensure(map.output().contains("#login="), || map.output()));
     map
 }
 
@@ -138,7 +138,7 @@ fn launch(mesh: &Mesh, number: usize) -> Peer {
 
 fn stop(peer: &mut Peer) {
     peer.process().signal(Signal::TERM);
-    assert!(peer.process().wait_exit(MEET_BOUND).success());
+    assert!(peer.process().wait_exit().success());
 }
 
 fn view_token(laptop: &Host, key: &str) -> Option<String> {

@@ -3,31 +3,25 @@
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use rustix::process::Signal;
 use serde_json::Value;
-use testkit::command::{output, output_within};
+use testkit::command::output;
 use testkit::hosts::lab::{Lab, OUTSIDE};
 use testkit::lab;
 use testkit::logs::measured;
-use testkit::peers::api::{Api, MAP_BOUND};
+use testkit::peers::api::Api;
 use testkit::peers::browser::{self, picture};
 use testkit::peers::closed_mesh::{self, OPERATOR_KEY, control};
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::{self, Peer, STATE_DIR, binary};
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::servers::webhook;
-use testkit::wait::{ensure, wait_for};
+use testkit::wait::{WAIT_MAX, ensure, wait_for};
 
 use crate::history::show;
 use crate::queries::{ask, wait_line};
-
-/// Longest time until a problem has its quote, or has ended.
-const PROBLEM_BOUND: Duration = Duration::from_secs(120);
-
-/// Longest search of a large log, by the unoptimised program on a busy machine.
-const SEARCH_BOUND: Duration = Duration::from_secs(480);
 
 /// It is in a log, but in no command line, which would be a fact.
 const MARKER: &str = "zebracrossing";
@@ -62,7 +56,7 @@ impl Shop {
         let api = start(&docker[1], "api", FAILING);
         let operator = hosts[0].namespaces().clone();
         let mesh = closed_mesh::launch_with(&operator, hosts.into(), arguments);
-        mesh.wait_met(MEET_BOUND);
+        mesh.wait_met();
         mesh.peers[0].api().wait_view("workloads", |view| view.has(&["web", "api"]));
         Self { mesh, docker, api }
     }
@@ -70,7 +64,7 @@ impl Shop {
     /// Returns the problem as a viewer on the other host gets it.
     fn fail(&self) -> Value {
         self.docker[1].docker(&["exec", &self.api, "sh", "-c", "echo >/fail"]);
-        wait_for("a problem with a log", PROBLEM_BOUND, || {
+        wait_for("a problem with a log", || {
             let problem = self.problem("")?;
             ensure(problem["logs"].is_array(), || problem.to_string()).map(|()| problem)
         })
@@ -109,7 +103,7 @@ fn the_text_of_a_log_reaches_only_readers_with_the_role_and_outlasts_its_contain
     let problem = shop.fail();
     assert_eq!(problem["summary"], "shop/api has crashed: exit code 3; its log reports an invalid configuration");
 
-    let next = || messages.recv_timeout(PROBLEM_BOUND).expect("a notification");
+    let next = || messages.recv_timeout(WAIT_MAX).expect("a notification");
     let mut notifications = std::iter::repeat_with(next).filter(|message| message["problem"]["subject"] == "shop/api");
     let beginning = notifications.next().expect("the iterator has no end");
     for api in shop.mesh.apis() {
@@ -136,14 +130,14 @@ fn the_text_of_a_log_reaches_only_readers_with_the_role_and_outlasts_its_contain
     }
 
     shop.docker[1].docker(&["rm", &shop.api]);
-    wait_for("the end", PROBLEM_BOUND, || ensure(shop.problem("").is_err(), || "it lasts".to_owned()));
+    wait_for("the end", || ensure(shop.problem("").is_err(), || "it lasts".to_owned()));
     let both = format!("{beginning} {}", notifications.next().expect("the iterator has no end"));
     assert!(both.contains("invalid configuration") && !both.contains(MARKER), "{both}");
     let mut old = shop.mesh.peers.remove(1);
     old.process().signal(Signal::TERM);
-    old.process().wait_exit(MAP_BOUND);
+    old.process().wait_exit();
     let _new = Peer::launch(beta, &["--secret-file", closed_mesh::JOIN_SECRET, &alpha.address().to_string()]);
-    wait_for("the line of the ended problem", MEET_BOUND, || {
+    wait_for("the line of the ended problem", || {
         let listed = shop.with_key("problems", &["--since", "1h"]);
         ensure(listed.contains(&line), || listed)
     });
@@ -251,7 +245,7 @@ fn a_search_finds_the_last_line_of_a_large_log() {
     assert!(printed(peer::command(&host, "logs").args(["busy", "--tail", "2"])).contains("request 250000 was"));
     for filter in [["--grep", "ne+dle"], ["--level", "error"]] {
         let start = Instant::now();
-        let found = output_within(peer::command(&host, "logs").arg("busy").args(filter), SEARCH_BOUND);
+        let found = output(peer::command(&host, "logs").arg("busy").args(filter));
         assert!(found.status.success() && found.stderr.is_empty() && found.stdout == b"ERROR needle\n", "{found:?}");
         measured(&format!("{} in 30 MB", filter[0]), start.elapsed());
     }

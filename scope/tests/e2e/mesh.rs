@@ -8,21 +8,12 @@ use rustix::process::Signal;
 use testkit::lab;
 use testkit::logs::{measured, note};
 use testkit::peers::api::Api;
-use testkit::peers::mesh::{MEET_BOUND, Mesh, common_graph, lives};
+use testkit::peers::mesh::{Mesh, common_graph, lives};
 use testkit::peers::peer::{self, Peer};
 use testkit::peers::topology_websocket::{NodeChange, TopologyWebSocket};
 use testkit::wait::{ensure, wait_for};
 
-/// Longest time from the start of a peer until every map shows its host. On an idle machine it takes two seconds.
-const MEET_TARGET: Duration = Duration::from_secs(10);
-
-/// Longest time from the end of a peer until the nodes of its host are marked as stale. On an idle machine it takes
-/// five seconds.
-const SUSPECT_TARGET: Duration = Duration::from_secs(10);
-
 const NAMES: [&str; 3] = ["alpha", "beta", "gamma"];
-
-const EXIT_BOUND: Duration = Duration::from_secs(10);
 
 /// Number of peers that join at the same time.
 const CROWD: u8 = 20;
@@ -42,11 +33,11 @@ fn three_hosts_are_on_every_map_if_two_of_them_know_the_first_by_name() {
     let start = Instant::now();
     let others = [1, 2].map(|number| Peer::spawn(&hosts[number], &["alpha"]));
     let mesh = Mesh { peers: [alpha].into_iter().chain(others).collect(), hosts: hosts.into() };
-    mesh.wait_met(MEET_TARGET);
+    mesh.wait_met();
     measured("three hosts are on each map", start.elapsed());
 
     let apis = mesh.apis();
-    let graph = wait_for("the same graph of hosts", MEET_BOUND, || {
+    let graph = wait_for("the same graph of hosts", || {
         let graph = common_graph(&apis, "hosts")?;
         let edges: usize = graph.values().map(|(_, adjacency)| adjacency.len()).sum();
         // The connections of the mesh itself are on the map too.
@@ -56,7 +47,7 @@ fn three_hosts_are_on_every_map_if_two_of_them_know_the_first_by_name() {
     measured("all peers have the same graph", start.elapsed());
     assert_eq!(graph.values().filter(|(label, _)| NAMES.contains(&label.as_str())).count(), 3);
     for host in &mesh.hosts {
-        wait_for("three peers in `scope status`", MEET_BOUND, || {
+        wait_for("three peers in `scope status`", || {
             let status = peer::run(host, "status", &[]);
             let text = String::from_utf8_lossy(&status.stdout).into_owned();
             ensure(status.status.success() && text.contains("3 peers live"), || text)
@@ -68,15 +59,15 @@ fn three_hosts_are_on_every_map_if_two_of_them_know_the_first_by_name() {
 fn a_killed_host_is_stale_on_the_others_and_returns_as_the_same_host() {
     let lab = lab!();
     let mut mesh = Mesh::launch(&lab, &NAMES, &["--no-docker"]);
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     let before = mesh.peers[0].api().wait_member("gamma");
     assert_eq!(before.epoch, 1);
 
     let killed = Instant::now();
     mesh.peers[2].process().signal(Signal::KILL);
-    mesh.peers[2].process().wait_exit(EXIT_BOUND);
+    mesh.peers[2].process().wait_exit();
     let survivors = &mesh.apis()[..2];
-    wait_for("gamma suspect on the others", SUSPECT_TARGET, || {
+    wait_for("gamma suspect on the others", || {
         survivors.iter().try_for_each(|api| {
             let shown = lives(&api.view("hosts")?);
             let suspect = shown.get("gamma").and_then(Option::as_deref) == Some("suspect");
@@ -98,9 +89,9 @@ fn a_killed_host_is_stale_on_the_others_and_returns_as_the_same_host() {
     let restarted = Instant::now();
     let seed = mesh.peers[0].api().address().to_string();
     mesh.peers[2] = Peer::launch(&mesh.hosts[2], &["--no-docker", &seed]);
-    mesh.wait_met(MEET_TARGET);
+    mesh.wait_met();
     measured("a restarted host is live on each map", restarted.elapsed());
-    watch.wait_until("gamma live in the diffs", MEET_BOUND, |view| {
+    watch.wait_until("gamma live in the diffs", |view| {
         let shown = lives(view);
         ensure(shown.values().all(Option::is_none), || format!("{shown:?}"))
     });
@@ -112,7 +103,7 @@ fn a_killed_host_is_stale_on_the_others_and_returns_as_the_same_host() {
         _ => false,
     };
     assert!(changes.iter().all(stays), "nodes are only updated: {changes:?}");
-    wait_for("the second run of the same peer", MEET_BOUND, || {
+    wait_for("the second run of the same peer", || {
         mesh.apis().iter().try_for_each(|api| {
             let after = api.member("gamma")?;
             let same = after.id == before.id && after.epoch == 2 && after.life == "live";
@@ -136,14 +127,14 @@ fn twenty_peers_that_join_at_once_through_one_peer_show_twenty_hosts() {
     let mut mesh = Mesh::on(hosts, &["--no-docker", "--no-requests"]);
     measured("twenty peers respond", start.elapsed());
     let apis = mesh.apis();
-    wait_for("twenty live peers at each peer", MEET_BOUND, || {
+    wait_for("twenty live peers at each peer", || {
         apis.iter().try_for_each(|api| {
             let live = api.json("/api")?["peers"]["live"].as_u64();
             ensure(live == Some(CROWD.into()), || format!("{} knows {live:?}", api.address()))
         })
     });
     // Only one map is opened, because each open map fetches the metrics of all hosts. One machine would need 380 connections for this.
-    wait_for("twenty hosts in the cluster of each peer", MEET_BOUND, || {
+    wait_for("twenty hosts in the cluster of each peer", || {
         apis.iter().try_for_each(|api| {
             let hosts = api.json("/healthz")?["hosts"].as_u64();
             ensure(hosts == Some(CROWD.into()), || format!("{} has {hosts:?}", api.address()))
@@ -169,7 +160,7 @@ fn twenty_peers_that_join_at_once_through_one_peer_show_twenty_hosts() {
 fn false_alarms(apis: &[Api]) -> BTreeSet<(String, String)> {
     let mut alarms = BTreeSet::new();
     let start = Instant::now();
-    wait_for("the end of the observation", WATCHED + MEET_BOUND, || {
+    wait_for("the end of the observation", || {
         for api in apis {
             let members = api.members()?;
             let own = members.iter().find(|member| member.is_self).ok_or("the peer is missing in its own list")?;

@@ -1,7 +1,5 @@
 //! Peers and the hosted service send notifications and heartbeats.
 
-use std::time::Duration;
-
 use rustix::process::Signal;
 use serde_json::Value;
 use testkit::command::{output, succeed};
@@ -9,7 +7,7 @@ use testkit::hosts::lab::OUTSIDE;
 use testkit::lab;
 use testkit::logs::Log;
 use testkit::peers::browser;
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::{self, Peer, STATE_DIR};
 use testkit::peers::service::write_private;
 use testkit::peers::service_machines::{METRICS_PORT, ServiceMachines};
@@ -17,10 +15,7 @@ use testkit::process::Process;
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::servers::tls::CertificateAuthority;
 use testkit::servers::webhook;
-use testkit::wait::{ensure, wait_for};
-
-/// Longest time until a message arrives. The end of a problem needs half a minute.
-const MESSAGE_BOUND: Duration = Duration::from_secs(120);
+use testkit::wait::{WAIT_MAX, ensure, wait_for};
 
 const SECRET: &str = "topic-of-anna";
 
@@ -37,9 +32,9 @@ fn an_outage_causes_one_notification_and_one_recovery_although_the_sender_is_kil
     wait_sender(&mesh.peers);
     // A working sender keeps the duty, so the host with the container is not killed.
     let last = Peer::launch(&host, &[&flags[..], &[&mesh.peers[0].api().address().to_string()]].concat());
-    wait_for("a standby", MEET_BOUND, || ensure(mode(&last).ends_with("standby"), || mode(&last)));
+    wait_for("a standby", || ensure(mode(&last).ends_with("standby"), || mode(&last)));
     let next = |subject: &str| loop {
-        let message = messages.recv_timeout(MESSAGE_BOUND).expect("a message");
+        let message = messages.recv_timeout(WAIT_MAX).expect("a message");
         // The lost hosts are warnings too.
         if message["problem"]["subject"] == subject {
             break message;
@@ -79,13 +74,13 @@ fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
     docker.run("db", &[], &["sleep", "100000"]);
     let _peer = cluster.service.launch(&host, &acme.token, &["--no-ebpf"]);
     acme.wait_hosts(&["acme", "gamma"]);
-    let owner = wait_for("the owner", MEET_BOUND, || cluster.owner(&acme.api));
+    let owner = wait_for("the owner", || cluster.owner(&acme.api));
     for name in ["acme", "globex"] {
         cluster.service.tenant(&["notify", "add", name, &url, "--warnings"]);
     }
     // The machine can have problems of its own, such as a full disk.
     let next = || loop {
-        let message = messages.recv_timeout(MESSAGE_BOUND).expect("a message");
+        let message = messages.recv_timeout(WAIT_MAX).expect("a message");
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let problem = &message["problem"];
         let link = text(&message["link"]);
@@ -104,7 +99,7 @@ fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
     assert!(beginning.starts_with("acme: firing") && beginning.ends_with("gamma/db is paused"), "{beginning}");
     let metrics = format!("http://localhost:{METRICS_PORT}/metrics");
     // The numbers of a round are set after its state is stored.
-    wait_for("the problem in the metrics", MEET_BOUND, || {
+    wait_for("the problem in the metrics", || {
         let text = cluster.machines[owner].run("curl", &["-sf", &metrics.replace("metrics", "readyz"), &metrics]);
         let has = |line: &str| text.lines().any(|other| other == line);
         ensure(
@@ -113,13 +108,13 @@ fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
             || text,
         )
     });
-    wait_for("the usage", MEET_BOUND, || {
+    wait_for("the usage", || {
         let list = cluster.service.tenant(&["list"]);
         ensure(list.lines().any(|line| line.starts_with("acme") && line.contains("2 of 500")), || list)
     });
 
     // The only host of globex dies together with the processes of both tenants.
-    let other_owner = wait_for("the other owner", MEET_BOUND, || cluster.owner(&cluster.customers[1].tenant.api));
+    let other_owner = wait_for("the other owner", || cluster.owner(&cluster.customers[1].tenant.api));
     [owner, other_owner].into_iter().for_each(|index| cluster.processes[index].process().signal(Signal::KILL));
     cluster.customers[1].peer.process().signal(Signal::KILL);
     docker.docker(&["unpause", "db"]);
@@ -130,9 +125,8 @@ fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
         [beginning.replace("firing", "resolved"), "globex: firing critical globex does not respond".to_owned()]
     );
     for (customer, is_listed) in [(0, true), (2, false)] {
-        let problems = wait_for("the ended problems", MEET_BOUND, || {
-            cluster.customers[customer].tenant.api.json("/api/problems?since=1d")
-        });
+        let problems =
+            wait_for("the ended problems", || cluster.customers[customer].tenant.api.json("/api/problems?since=1d"));
         assert_eq!(problems.to_string().contains("gamma/db is paused"), is_listed, "{problems}");
     }
 }
@@ -152,7 +146,7 @@ fn the_link_opens_its_problem_after_a_login_and_after_its_end() {
         &["--no-ebpf", "--secret", &secret, "--notify", &url, "--notify-warnings", "--public-url", page],
     );
     let mut about_db =
-        std::iter::from_fn(|| messages.recv_timeout(MESSAGE_BOUND).ok()).filter(|it| it["problem"]["kind"] == "paused");
+        std::iter::from_fn(|| messages.recv_timeout(WAIT_MAX).ok()).filter(|it| it["problem"]["kind"] == "paused");
     docker.docker(&["pause", "db"]);
     let beginning = about_db.next().expect("a message");
     docker.docker(&["unpause", "db"]);
@@ -181,7 +175,7 @@ fn e_mail_arrives_only_over_a_connection_that_the_url_allows() {
     server.args(["-c", include_str!("mail_server.py"), &address.to_string(), "/run/mail.pem"]);
     server.stdout(inbox.writer()).stderr(inbox.writer());
     let _server = Process::spawn(server);
-    wait_for("the mail server", MESSAGE_BOUND, || ensure(inbox.text().contains("ready\n"), || inbox.text()));
+    wait_for("the mail server", || ensure(inbox.text().contains("ready\n"), || inbox.text()));
 
     let login = "scope@example.org:pass%2Fword";
     let cases = [
@@ -221,7 +215,7 @@ fn the_heartbeat_reaches_a_monitor_that_starts_late() {
     let mut monitor = host.namespaces().command("busybox");
     monitor.args(["httpd", "-f", "-p", "8080", "-h", "/run"]);
     let _monitor = Process::spawn(monitor);
-    wait_for("a successful call", MESSAGE_BOUND, || {
+    wait_for("a successful call", || {
         peer.api().source("heartbeat").and_then(|source| ensure(source["state"] == "ok", || source.to_string()))
     });
     assert!(!peer.api().get("/api/report").expect("a response").1.contains(SECRET) && !peer.output().contains(SECRET));
@@ -238,7 +232,7 @@ fn mode(peer: &Peer) -> String {
 
 /// The position of the only sender.
 fn wait_sender(peers: &[Peer]) -> usize {
-    wait_for("one sender", MEET_BOUND, || {
+    wait_for("one sender", || {
         let modes: Vec<String> = peers.iter().map(mode).collect();
         let standbys = modes.iter().filter(|mode| mode.ends_with("standby")).count();
         let sender = modes.iter().position(|mode| mode.ends_with(", sends"));

@@ -7,7 +7,6 @@ use memchr::memmem;
 use testkit::command::output;
 use testkit::hosts::host::Host;
 use testkit::lab;
-use testkit::peers::mesh::MEET_BOUND;
 use testkit::peers::peer::{Peer, STATE_DIR, binary};
 use testkit::wait::{ensure, wait_for};
 
@@ -29,7 +28,7 @@ fn the_status_names_each_host_with_an_incompatible_version() {
         let version = env!("CARGO_PKG_VERSION");
         let name = other.namespaces().name();
         let wanted = format!("{} runs scope/{version} (host {name}), which is incompatible", other.address());
-        wait_for(&wanted, MEET_BOUND, || {
+        wait_for(&wanted, || {
             let status = host.run(binary(), &["status", "--state-dir", STATE_DIR]);
             ensure(status.contains(&wanted), || status.clone())
         });

@@ -2,7 +2,7 @@
 
 use testkit::hosts::host::Host;
 use testkit::lab;
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::Peer;
 
 #[test]
@@ -34,6 +34,6 @@ fn peers_reach_each_other_although_all_hosts_have_the_same_service_addresses() {
 /// The second and the third peer know each other only through the first one. Metrics need a direct connection.
 #[track_caller]
 fn check_direct_connection(mesh: &Mesh) {
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     mesh.peers[1].api().wait_metrics("gamma");
 }

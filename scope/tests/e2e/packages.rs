@@ -3,7 +3,6 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use testkit::command::succeed;
 use testkit::hosts::host::Host;
@@ -17,9 +16,6 @@ use testkit::wait::wait_for;
 
 /// Where dpkg stores its own files.
 const OF_DPKG: &str = "/var/lib/dpkg/";
-
-/// Longest wait for an SSH server to accept connections, on a busy machine.
-const SSH_BOUND: Duration = Duration::from_secs(20);
 
 #[test]
 fn the_package_starts_nothing_by_itself_and_leaves_nothing_behind() {
@@ -158,9 +154,7 @@ fn ssh_server(host: &Host, keys: &Path) -> (Process, Log) {
     command.stdout(log.writer()).stderr(log.writer());
     let server = Process::spawn(command);
     let address = (host.address(), 22);
-    wait_for("an SSH server", SSH_BOUND, || {
-        std::net::TcpStream::connect(address).map(drop).map_err(|error| error.to_string())
-    });
+    wait_for("an SSH server", || std::net::TcpStream::connect(address).map(drop).map_err(|error| error.to_string()));
     (server, log)
 }
 

@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use testkit::hosts::chain;
 use testkit::lab;
 use testkit::peers::browser::{self, picture};
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::Peer;
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::wait::{ensure, wait_for};
@@ -33,7 +33,7 @@ fn the_page_shows_the_chain_in_a_browser() {
 fn the_page_lists_the_peers_and_shows_a_killed_peer_as_suspect() {
     let lab = lab!();
     let mut mesh = Mesh::launch(&lab, &["alpha", "beta"], &["--no-docker"]);
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     let live = picture("peers-live.png");
     let suspect = picture("peers-suspect.png");
     let mut script = page_of(&mesh.peers[0]);
@@ -41,7 +41,7 @@ fn the_page_lists_the_peers_and_shows_a_killed_peer_as_suspect() {
     script.arg("--screenshot").arg(&live).arg("--screenshot-later").arg(&suspect);
     thread::scope(|scope| {
         let page = scope.spawn(|| browser::run(&mut script));
-        wait_for("a page that shows both peers", browser::SCRIPT_BOUND, || {
+        wait_for("a page that shows both peers", || {
             ensure(live.is_file() || page.is_finished(), || "no screenshot yet".to_owned())
         });
         mesh.peers[1].process().signal(Signal::KILL);

@@ -7,7 +7,7 @@ use testkit::hosts::network_partition::NetworkPartition;
 use testkit::lab;
 use testkit::logs::measured;
 use testkit::peers::api::Api;
-use testkit::peers::mesh::{MEET_BOUND, Member, Mesh, common_graph, lives};
+use testkit::peers::mesh::{Member, Mesh, common_graph, lives};
 use testkit::process::Process;
 use testkit::wait::{ensure, wait_for};
 
@@ -15,10 +15,6 @@ const NAMES: [&str; 5] = ["alpha", "beta", "gamma", "delta", "epsilon"];
 
 /// Number of hosts on the first side.
 const SPLIT: usize = 2;
-
-/// Time limit of each wait. On an idle machine, the split is shown after five seconds, and its end after two. Overloaded peers wait
-/// longer on purpose.
-const BOUND: Duration = Duration::from_secs(60);
 
 /// Duration of the partition. By its end, the peers have given up all connections to the other side. The environment
 /// variable `SCOPE_E2E_CUT_SECONDS` sets another duration.
@@ -30,14 +26,14 @@ const PROCESSES: &str = "processes?unconnected=show";
 fn each_side_of_a_partition_shows_the_other_as_stale_and_all_agree_after_it() {
     let lab = lab!();
     let mesh = Mesh::launch(&lab, &NAMES, &["--no-docker"]);
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     let apis = mesh.apis();
     let sides = [(&apis[..SPLIT], &NAMES[SPLIT..]), (&apis[SPLIT..], &NAMES[..SPLIT])];
 
     let (left, right) = mesh.hosts.split_at(SPLIT);
     let cut = NetworkPartition::between(left, right);
     let start = Instant::now();
-    wait_for("each side stale on the other", BOUND, || {
+    wait_for("each side stale on the other", || {
         sides.iter().try_for_each(|(here, others)| here.iter().try_for_each(|api| shows_stale(api, others)))
     });
     measured("each side is stale on the other", start.elapsed());
@@ -46,19 +42,19 @@ fn each_side_of_a_partition_shows_the_other_as_stale_and_all_agree_after_it() {
     for (here, others) in &sides {
         for api in *here {
             api.wait_view(PROCESSES, |view| view.has(&[if others.len() == SPLIT { "cat" } else { "sleep" }]));
-            wait_for("a long silence", cut_time() + MEET_BOUND, || silence(api, others, cut_time()));
+            wait_for("a long silence", || silence(api, others, cut_time()));
         }
     }
 
     cut.heal();
     let start = Instant::now();
-    mesh.wait_met(BOUND);
+    mesh.wait_met();
     measured("after the partition, all hosts are live on each map", start.elapsed());
-    wait_for("the new processes on each map", BOUND, || {
+    wait_for("the new processes on each map", || {
         apis.iter().try_for_each(|api| api.view(PROCESSES)?.has(&["cat", "sleep"]))
     });
     measured("after the partition, the new processes are on each map", start.elapsed());
-    wait_for("peers without missing versions", BOUND, || {
+    wait_for("peers without missing versions", || {
         apis.iter().try_for_each(|api| {
             let members = api.members()?;
             let is_well = |member: &Member| member.life == "live" && member.lag == 0;
@@ -67,7 +63,7 @@ fn each_side_of_a_partition_shows_the_other_as_stale_and_all_agree_after_it() {
     });
     measured("after the partition, no peer has missing versions", start.elapsed());
     for topology in [PROCESSES, "hosts"] {
-        wait_for("the same graph on each map", BOUND, || common_graph(&apis, topology));
+        wait_for("the same graph on each map", || common_graph(&apis, topology));
     }
     measured("after the partition, all peers have the same graphs", start.elapsed());
 }

@@ -14,8 +14,8 @@ use testkit::hosts::chain;
 use testkit::hosts::host::Host;
 use testkit::hosts::lab::Lab;
 use testkit::lab;
-use testkit::peers::api::{Api, MAP_BOUND};
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::api::Api;
+use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::{STATE_DIR, binary};
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::runtimes::podman::Podman;
@@ -50,9 +50,6 @@ exec runc "$@"
 const LIMITED_SETTINGS: &str =
     r#"{ "runtimes": { "limited": { "path": "/run/limited-runc" } }, "default-runtime": "limited" }"#;
 
-/// Longest time for a peer to end.
-const EXIT_BOUND: Duration = Duration::from_secs(2);
-
 /// Time within which Docker would start the container again, if its restart policy required this.
 const RESTART_TIME: Duration = Duration::from_secs(2);
 
@@ -72,7 +69,7 @@ fn peers_in_containers_show_the_same_map_as_peers_on_the_hosts() {
     let on_hosts: Vec<_> = mesh.iter().map(|peer| wait_complete(&peer.api())).collect();
     for mut peer in mesh {
         peer.process().signal(Signal::TERM);
-        peer.process().wait_exit(EXIT_BOUND);
+        peer.process().wait_exit();
     }
 
     let seed = hosts[0].address().to_string();
@@ -80,7 +77,7 @@ fn peers_in_containers_show_the_same_map_as_peers_on_the_hosts() {
     launch(&hosts[1], PROGRAM, &[&seed]);
     for (host, on_host) in hosts.iter().zip(on_hosts) {
         let api = Api::at(host.address());
-        wait_for("the same map as without containers", MAP_BOUND, || {
+        wait_for("the same map as without containers", || {
             let shown = shown(&api)?;
             let different: Vec<_> = shown.symmetric_difference(&on_host).collect();
             ensure(different.is_empty(), || format!("{different:#?}"))
@@ -110,7 +107,7 @@ fn the_commands_on_the_host_work_for_a_peer_in_a_container() {
     let status = run(&host, "status", &[]);
     assert!(status.status.success() && text(&status).contains("protected by a secret"), "{}", text(&status));
     docker.run("talker", &[], &["sh", "-c", "echo hello; exec sleep 100000"]);
-    wait_for("the log of another container", MAP_BOUND, || {
+    wait_for("the log of another container", || {
         let logs = text(&run(&host, "logs", &["talker"]));
         ensure(logs.contains("hello"), || logs)
     });
@@ -215,7 +212,7 @@ fn the_old_peer_runs_again_if_a_newer_one_does_not_work() {
         assert!(text(&refused).contains("--services"), "the reason: {}", text(&refused));
         assert_eq!(containers_and_images(&docker), [CONTAINER, image(&old)]);
         assert_eq!(docker.engine().inspect(CONTAINER)["Id"], old["Id"]);
-        wait_for("the old peer with its secret", MAP_BOUND, || {
+        wait_for("the old peer with its secret", || {
             let status = text(&run(&host, "status", &[]));
             ensure(status.contains("protected by a secret"), || status)
         });
@@ -339,7 +336,7 @@ fn a_container_without_the_right_options_says_which_are_missing() {
     for (options, missing) in cases {
         let run = [&["run", "--detach", "--name=incomplete"], options, &[&image, "scope", "launch"]].concat();
         docker.docker(&run);
-        wait_for(missing, MAP_BOUND, || {
+        wait_for(missing, || {
             let mut logs = host.namespaces().command("docker");
             let log = text(&output(logs.args(["logs", "incomplete"])));
             ensure(log.contains(missing), || log)
@@ -416,7 +413,7 @@ fn command(host: &Host, program: &str, subcommand: &str) -> Command {
 fn wait_complete(api: &Api) -> Shown {
     let edges = [&chain::EDGES[..], &[("remote", "published")]].concat();
     api.wait_view("containers", |view| view.has_exactly(&CONTAINERS, &edges));
-    wait_for("all sources", MEET_BOUND, || {
+    wait_for("all sources", || {
         let shown = shown(api)?;
         let sources: Vec<_> = shown.iter().filter(|line| line.starts_with("source")).collect();
         // A source without a mode does not work yet.

@@ -17,6 +17,7 @@ use serde_json::Value;
 use testkit::hosts::host::Host;
 use testkit::on_host;
 use testkit::runtimes::containerd::Containerd;
+use testkit::wait::WAIT_MAX;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -26,8 +27,7 @@ use ui::control::{
 };
 
 use crate::controls::{
-    PATIENCE, STUBBORN, Tty, check_exec_options, exec, read_all, read_until, running, state_dir, wait_until,
-    wait_until_ended,
+    STUBBORN, Tty, check_exec_options, exec, read_all, read_until, running, state_dir, wait_until, wait_until_ended,
 };
 
 /// Asks containerd whether it knows a command in a container. Without `exec_id`, the request is about the main process.
@@ -64,7 +64,7 @@ async fn controls() -> (Controls, String) {
 async fn controls_with(state_dir: &Path) -> (Controls, String) {
     let runtimes = Config::all(ShownVariables::Masked);
     let socket = Path::new("/run/containerd/containerd.sock");
-    let client = RuntimeClient::connect(socket, PATIENCE).await.unwrap();
+    let client = RuntimeClient::connect(socket, WAIT_MAX).await.unwrap();
     let id = client.call(&ListContainersRequest {}).await.unwrap().containers.remove(0).id;
     // Without a probe, the controls ask each runtime whether it has the container.
     let (_, runtime_containers) = watch::channel(RuntimeContainers::default());
@@ -96,7 +96,7 @@ fn a_shell_in_a_container_of_a_pod_has_a_terminal() {
         let text = read_until(&mut output, "<xterm-256color>").await;
         assert!(text.contains("9 40"), "{text:?}");
         input.write_all(b"exit 3\n").await.unwrap();
-        assert_eq!(timeout(PATIENCE, session.exit_code()).await.unwrap(), Ok(Some(3)));
+        assert_eq!(timeout(WAIT_MAX, session.exit_code()).await.unwrap(), Ok(Some(3)));
         read_all(output).await;
     });
 }
@@ -115,7 +115,7 @@ fn a_command_in_a_pod_has_separate_outputs_and_an_end_of_its_input() {
         let ((), (printed, errors)) = tokio::join!(write, read_all(output));
         assert!(printed == text, "{} bytes instead of {}", printed.len(), text.len());
         assert_eq!(errors, "problem\n");
-        assert_eq!(timeout(PATIENCE, session.exit_code()).await.unwrap(), Ok(Some(4)));
+        assert_eq!(timeout(WAIT_MAX, session.exit_code()).await.unwrap(), Ok(Some(4)));
         check_exec_options(&controls, &id).await;
 
         let refused = exec(&controls, &id, &["missing"], Tty::Off).await.map(drop);
@@ -130,7 +130,7 @@ fn no_process_in_a_pod_survives_the_end_of_its_terminal() {
         for tty in [Tty::On, Tty::Off] {
             let mut terminal = exec(&controls, &id, &["sh", "-c", STUBBORN], tty).await.unwrap();
             read_until(&mut terminal.output, "started").await;
-            wait_until("both processes", PATIENCE, async || running() == 2).await;
+            wait_until("both processes", async || running() == 2).await;
             drop(terminal);
             wait_until_ended("after the terminal was dropped").await;
         }
@@ -141,7 +141,7 @@ fn no_process_in_a_pod_survives_the_end_of_its_terminal() {
             let command = ["sh", "-c", STUBBORN];
             let _ = timeout(Duration::from_millis(milliseconds), exec(&impatient, &id, &command, Tty::On)).await;
         }
-        timeout(PATIENCE, impatient.end_sessions()).await.unwrap();
+        timeout(WAIT_MAX, impatient.end_sessions()).await.unwrap();
         // A slow containerd may start the last command only now. The next run of the peer ends it.
         let _peer = controls_with(&state_dir).await;
         wait_until_ended("after the requests were cancelled").await;
@@ -162,14 +162,14 @@ fn containerd_forgets_a_command_that_it_never_started() {
         let mark = sessions["sessions"].as_object().unwrap().keys().next().unwrap();
         kill_process(shim, Signal::CONT).unwrap();
 
-        let client = RuntimeClient::connect(Path::new("/run/containerd/containerd.sock"), PATIENCE).await.unwrap();
+        let client = RuntimeClient::connect(Path::new("/run/containerd/containerd.sock"), WAIT_MAX).await.unwrap();
         let request = GetProcessRequest { container_id: id, exec_id: format!("scope-{mark}") };
         let is_known = async || match client.call(&request).await {
             Ok(Empty {}) => true,
             Err(error) => !error.is_not_found(),
         };
-        wait_until("the late command", PATIENCE, &is_known).await;
-        wait_until("no command", PATIENCE, async || !is_known().await).await;
+        wait_until("the late command", &is_known).await;
+        wait_until("no command", async || !is_known().await).await;
     });
 }
 

@@ -6,8 +6,8 @@ use std::process::Command;
 use serde_json::Value;
 use testkit::hosts::sockets::{self, Awaited};
 use testkit::lab;
-use testkit::peers::api::{Api, MAP_BOUND, encoded};
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::api::{Api, encoded};
+use testkit::peers::mesh::Mesh;
 use testkit::process::Process;
 use testkit::runtimes::image::TRAFFIC;
 use testkit::wait::{ensure, wait_for};
@@ -29,7 +29,7 @@ const INIT: u64 = 1;
 fn hundreds_of_clients_are_published_as_an_aggregate_and_listed_on_demand() {
     let lab = lab!();
     let mesh = Mesh::launch(&lab, &["alpha", "beta"], &["--no-docker"]);
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     let alpha = &mesh.hosts[0];
     let beta = &mesh.hosts[1];
     let _server = Process::applet(alpha, &[TRAFFIC, "answer", &PORT.to_string()]);
@@ -44,9 +44,9 @@ fn hundreds_of_clients_are_published_as_an_aggregate_and_listed_on_demand() {
     let [alpha_id, beta_id] =
         ["alpha", "beta"].map(|name| hosts.find(name).expect("checked")["id"].as_str().expect("text"));
     for api in &apis {
-        wait_for("the addresses in the details", MAP_BOUND, || check_details(api, alpha_id));
+        wait_for("the addresses in the details", || check_details(api, alpha_id));
     }
-    let published = wait_for("the named addresses and one aggregate", MAP_BOUND, || {
+    let published = wait_for("the named addresses and one aggregate", || {
         let published = published_addresses(&apis[1]);
         ensure(published.len() as u64 == NAMED + 1, || format!("{published:?}")).map(|()| published)
     });
@@ -55,7 +55,7 @@ fn hundreds_of_clients_are_published_as_an_aggregate_and_listed_on_demand() {
     let aggregated = (0..CLIENTS).map(|number| client(number).to_string()).find(|address| !published.contains(address));
     let aggregated = aggregated.expect("most addresses are aggregated");
     beta.run("ip", &["address", "add", &format!("{aggregated}/32"), "dev", "eth0"]);
-    wait_for("a flow of its own for the address of a host", MAP_BOUND, || {
+    wait_for("a flow of its own for the address of a host", || {
         let edge = apis[1].edge("hosts", beta_id, alpha_id)?;
         ensure(list(&edge["relations"]).any(|relation| relation["address"] == *aggregated), || edge.to_string())?;
         let edge = apis[1].edge("hosts", INTERNET, alpha_id)?;

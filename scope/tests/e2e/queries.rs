@@ -1,15 +1,13 @@
 //! Tests the commands that ask all hosts about their history.
 
 use std::net::TcpListener;
-use std::time::Duration;
 
 use serde_json::Value;
 use testkit::hosts::host::Host;
 use testkit::hosts::lab::ip;
 use testkit::lab;
 use testkit::logs::Log;
-use testkit::peers::api::MAP_BOUND;
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::{self, Peer};
 use testkit::process::Process;
 use testkit::runtimes::dockerd::Dockerd;
@@ -18,9 +16,6 @@ use testkit::wait::{ensure, wait_for};
 
 /// An address in the Internet. The lab's router has it.
 const OUTSIDE: &str = "203.0.113.9";
-
-/// Longest wait for a response. A host waits up to half a minute for the name of an outside address.
-const RESPONSE_BOUND: Duration = Duration::from_secs(90);
 
 /// A new table reports no relation as new in its first 10 s.
 const WARM_UP_SECONDS: i64 = 11;
@@ -43,7 +38,7 @@ fn a_peer_responds_to_queries_about_the_history_of_all_hosts() {
     let mut peers = Mesh::launch_on(&hosts, &[]);
     // Only eBPF sees short connections with their process.
     for (peer, host) in peers.iter().zip(["alpha", "beta"]) {
-        wait_for("eBPF", MAP_BOUND, || {
+        wait_for("eBPF", || {
             let source = peer.api().source_of(host, "ebpf")?;
             ensure(source["state"] == "ok", || source.to_string())
         });
@@ -74,7 +69,7 @@ fn a_peer_responds_to_queries_about_the_history_of_all_hosts() {
         &[],
         &["replaced", "beta/shop/db", "variables added: DB_PASSWORD; process limit none → 99"],
     );
-    wait_for("the event", RESPONSE_BOUND, || has_line(&events.text(), &["replaced", "beta/shop/db"]));
+    wait_for("the event", || has_line(&events.text(), &["replaced", "beta/shop/db"]));
     assert_eq!(events.text().matches("alpha/client  to beta/shop/web 80/tcp").count(), 1, "both hosts report it");
 
     let week = ask(alpha, "changes", &["--since", "7d"]);
@@ -87,7 +82,7 @@ fn a_peer_responds_to_queries_about_the_history_of_all_hosts() {
         "{without_beta:?}"
     );
     assert!(without_beta.rows.contains("alpha/client"), "{without_beta:?}");
-    wait_for("the note", RESPONSE_BOUND, || has_line(&events.text(), &["no response from beta"]));
+    wait_for("the note", || has_line(&events.text(), &["no response from beta"]));
     wait_line(alpha, "changes", &[], &["host lost  ", "  beta  ", "seen from alpha"]);
 }
 
@@ -140,7 +135,7 @@ fn run_service(docker: &Dockerd, name: &str, options: &[&str], port: u16) {
 
 /// Waits until the tables of both hosts respond, and take further relations as new.
 fn wait_for_tables(host: &Host) {
-    wait_for("the tables of both hosts", MEET_BOUND, || {
+    wait_for("the tables of both hosts", || {
         let response: Value =
             serde_json::from_str(&ask(host, "changes", &["--json"]).rows).map_err(|error| error.to_string())?;
         let second = |field: &str| Some(response[field].as_str()?.parse::<jiff::Timestamp>().ok()?.as_second());
@@ -166,7 +161,7 @@ pub(crate) fn ask(host: &Host, command: &str, flags: &[&str]) -> Printed {
 /// Repeats a command until one line of its output contains all `parts`. Returns the output.
 #[track_caller]
 pub(crate) fn wait_line(host: &Host, command: &str, flags: &[&str], parts: &[&str]) -> String {
-    wait_for(&format!("scope {command} {flags:?}"), RESPONSE_BOUND, || {
+    wait_for(&format!("scope {command} {flags:?}"), || {
         let Printed { rows, notes, .. } = ask(host, command, flags);
         has_line(&rows, parts).map_err(|why| why + &notes)?;
         Ok(rows)

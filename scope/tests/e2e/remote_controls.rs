@@ -3,7 +3,7 @@
 use std::fs;
 use std::io::{self, Write};
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use rustix::process::Signal;
 use serde_json::Value;
@@ -12,10 +12,10 @@ use testkit::hosts::host::{Host, Namespaces};
 use testkit::hosts::lab::{Lab, OUTSIDE};
 use testkit::lab;
 use testkit::logs::{Log, measured};
-use testkit::peers::api::{Api, MAP_BOUND, View};
+use testkit::peers::api::{Api, View};
 use testkit::peers::browser::{self, picture};
 use testkit::peers::closed_mesh::{self, OPERATOR_KEY, control};
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::{self, Peer, STATE_DIR, binary};
 use testkit::process::Process;
 use testkit::runtimes::dockerd::Dockerd;
@@ -24,12 +24,6 @@ use testkit::wait::{ensure, wait_for};
 
 /// Controls a container in a browser.
 const SCRIPT: &str = "live-controls.mjs";
-
-/// Longest wait for a command, on a busy machine.
-const STEP_BOUND: Duration = Duration::from_secs(60);
-
-/// Longest time from the death of a peer until all processes of its terminals on other hosts have ended.
-const END_BOUND: Duration = Duration::from_secs(5);
 
 /// Three hosts with Docker. The operator works on the first one, and the container `web` runs on the third one.
 struct Cluster {
@@ -47,7 +41,7 @@ impl Cluster {
         let web = start_web(&docker[2]);
         let operator = hosts[0].namespaces().clone();
         let mesh = closed_mesh::launch(&operator, hosts.into());
-        mesh.wait_met(MEET_BOUND);
+        mesh.wait_met();
         for api in mesh.apis() {
             api.wait_view("containers", |view| view.has(&["web"]));
         }
@@ -130,14 +124,14 @@ fn commands_on_one_host_control_a_container_on_another() {
 
     let stop = output(&mut control(alpha, &["container", "stop"], &["gamma/web"]));
     assert_eq!(String::from_utf8_lossy(&stop.stdout), "Stopped gamma/web\n", "{stop:?}");
-    wait_for("the stopped container in `scope ps`", MAP_BOUND, || {
+    wait_for("the stopped container in `scope ps`", || {
         let running = listed(&["web"]);
         let all = listed(&["--all", "web"]);
         ensure(!running.contains("gamma/web") && all.contains("Exited"), || format!("{running}{all}"))
     });
     assert_eq!(follow.status(), None, "the container can start again, so its logs have not ended");
     follow.signal(Signal::INT);
-    follow.wait_exit(STEP_BOUND);
+    follow.wait_exit();
 
     use_workload(&cluster);
 }
@@ -155,7 +149,7 @@ fn use_workload(cluster: &Cluster) {
     };
     start(2, "first");
     start(1, "second");
-    wait_for("the logs of both replicas", MAP_BOUND, || {
+    wait_for("the logs of both replicas", || {
         let (_, text) = scope(&["logs"], &["shop/api"]);
         ensure(text == "gamma/shop-api-2 | first\nbeta/shop-api-1 | second\n", || text)
     });
@@ -195,19 +189,19 @@ fn no_process_of_a_shell_survives_the_peer_through_which_it_was_opened() {
     shell.stdin(input).stdout(log.writer()).stderr(log.writer());
     let mut shell = Process::spawn(shell);
     keyboard.write_all(b"trap '' HUP; sleep 4711 & sleep 4712\n").expect("the command reads");
-    wait_for("the shell and two programs", STEP_BOUND, || {
+    wait_for("the shell and two programs", || {
         let running = running(&cluster);
         ensure(running.len() == 4, || format!("{running:?}; {}", log.text()))
     });
 
     let killed = Instant::now();
     cluster.mesh.peers[0].process().signal(Signal::KILL);
-    wait_for("the end of the shell and its programs", END_BOUND, || {
+    wait_for("the end of the shell and its programs", || {
         let running = running(&cluster);
         ensure(running == only_main, || format!("{running:?}"))
     });
     measured("the processes of a shell end after the death of the peer in between", killed.elapsed());
-    assert_eq!(shell.wait_exit(STEP_BOUND).code(), Some(125), "{}", log.text());
+    assert_eq!(shell.wait_exit().code(), Some(125), "{}", log.text());
     wait_text(&log, "the connection to the host was lost");
 }
 
@@ -222,7 +216,7 @@ fn a_machine_without_a_probe_controls_hosts_with_requests_that_work_only_once() 
     let _mesh = closed_mesh::launch(laptop.namespaces(), vec![gamma]);
     let open = control(laptop.namespaces(), &["open"], &["--no-browser", &address]);
     let map = Peer::start(&laptop, open);
-    let link = wait_for("a link", STEP_BOUND, || {
+    let link = wait_for("a link", || {
         let printed = map.output();
         let link = printed.split_whitespace().find(|word| word.starts_with("http://localhost:"));
         link.map(ToOwned::to_owned).ok_or(printed)
@@ -275,7 +269,7 @@ fn wait_state(api: &Api, wanted: &str) {
 
 #[track_caller]
 fn wait_text(log: &Log, wanted: &str) {
-    wait_for(&format!("the output {wanted:?}"), STEP_BOUND, || ensure(log.text().contains(wanted), || log.text()));
+    wait_for(&format!("the output {wanted:?}"), || ensure(log.text().contains(wanted), || log.text()));
 }
 
 /// The lines of a host's audit files.

@@ -6,7 +6,7 @@ use serde_json::Value;
 use testkit::lab;
 use testkit::logs::measured;
 use testkit::peers::api::{Api, parent};
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::Peer;
 use testkit::wait::{ensure, holds_for, wait_for};
 
@@ -20,7 +20,7 @@ fn metrics_cross_the_mesh_only_for_a_viewer() {
     let [alpha, beta] = [0, 1].map(|peer| mesh.peers[peer].api());
     // The cost of a source is part of the metrics, and `/api/probes` does not count as a viewer.
     let has_metrics = |api: &Api, host| Ok::<_, String>(api.source_of(host, "process")?["cpuPercent"].is_number());
-    wait_for("both hosts to know each other, and to have measured their sources", MEET_BOUND, || {
+    wait_for("both hosts to know each other, and to have measured their sources", || {
         has_metrics(&alpha, "beta").and(has_metrics(&beta, "alpha"))?;
         ensure(has_metrics(&alpha, "alpha")? && has_metrics(&beta, "beta")?, || "no costs".to_owned())
     });
@@ -48,7 +48,7 @@ fn a_host_behind_a_one_way_firewall_shows_its_metrics_on_neighbours_and_on_other
     let mesh = Mesh::on(hosts.into(), &["--no-docker"]);
     let viewers: Vec<Api> = mesh.peers[..8].iter().map(Peer::api).collect();
     for is_neighbour in [true, false] {
-        let viewer = wait_for("a viewer", MEET_BOUND, || {
+        let viewer = wait_for("a viewer", || {
             let viewer = viewers.iter().find(|api| has_link(api, "hidden") == Some(is_neighbour));
             viewer.ok_or_else(|| format!("no peer with is_neighbour = {is_neighbour}"))
         });

@@ -1,14 +1,13 @@
 //! Real clients in containers send known numbers of requests to real servers.
 
 use std::fs;
-use std::time::Duration;
 
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use testkit::hosts::host::Host;
 use testkit::hosts::sockets::Awaited;
 use testkit::lab;
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::mesh::Mesh;
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::servers::tls::CertificateAuthority;
 use testkit::wait::{ensure, wait_for};
@@ -108,7 +107,7 @@ fn check_real_servers(hosts: Vec<Host>, state: &str, relations_max: usize) {
         run(&beta, name, &Vec::from_iter(published.chain([option.to_owned()])), script);
     }
     SERVERS.iter().for_each(|(name, _, ports, _)| beta.wait_socket(name, Awaited::Listener(ports[0])));
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     mesh.peers.iter().for_each(|peer| _ = peer.api().wait_source("requests", &[state]));
 
     let cases = || SERVERS.iter().flat_map(|(name, _, ports, _)| ports.iter().map(move |port| (*name, *port)));
@@ -138,7 +137,7 @@ fn check_real_servers(hosts: Vec<Host>, state: &str, relations_max: usize) {
     // The edges disappear 45 seconds after their last connection, so each is checked while the clients go on to the next port.
     let mut open = Vec::from_iter(routes.iter().flat_map(|(route, _)| cases().map(move |case| (*route, case))));
     while !open.is_empty() {
-        wait_for("the requests to one more port", Duration::from_secs(60), || {
+        wait_for("the requests to one more port", || {
             let before = open.len();
             let mut errors = Vec::new();
             open.retain(|(route, (name, port))| {
@@ -152,7 +151,7 @@ fn check_real_servers(hosts: Vec<Host>, state: &str, relations_max: usize) {
 
     for peer in &mut mesh.peers {
         peer.process().signal(Signal::KILL);
-        peer.process().wait_exit(MEET_BOUND);
+        peer.process().wait_exit();
     }
     assert_eq!(mesh.hosts[0].run("curl", &["-s", &format!("http://{address}/ok")]), "ok");
 }

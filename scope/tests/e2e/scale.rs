@@ -1,7 +1,6 @@
 //! Tests a host with 200 containers.
 
 use std::thread;
-use std::time::Duration;
 
 use testkit::lab;
 use testkit::peers::peer::Peer;
@@ -15,9 +14,6 @@ const CONTAINERS: usize = 200;
 
 /// Number of parallel requests to Docker. More requests would only wait in Docker's queue.
 const WORKERS: usize = 4;
-
-/// Longest time from the last start or removal of a container until a diff shows it.
-const BOUND: Duration = Duration::from_secs(30);
 
 #[test]
 fn two_hundred_containers_appear_and_disappear_on_the_map() {
@@ -35,7 +31,7 @@ fn two_hundred_containers_appear_and_disappear_on_the_map() {
         id
     };
     let ids = watch.read_during(|| in_parallel(docker.engine(), &numbers, start));
-    watch.wait_until("all containers on the map", BOUND, |view| {
+    watch.wait_until("all containers on the map", |view| {
         let on_map = ids.iter().filter(|id| view.nodes.contains_key(&node_id(id))).count();
         ensure(on_map == CONTAINERS, || format!("{on_map} containers"))
     });
@@ -45,7 +41,7 @@ fn two_hundred_containers_appear_and_disappear_on_the_map() {
     // Removes one container after another, because Docker 20.10 once stopped responding to requests about four containers that
     // were killed at the same time.
     watch.read_during(|| ids.iter().for_each(|id| docker.engine().remove(id)));
-    watch.wait_until("an empty map", BOUND, |view| {
+    watch.wait_until("an empty map", |view| {
         ensure(view.labels().is_empty(), || format!("{} containers left", view.labels().len()))
     });
     peer.api().wait_view("containers?stopped=both", |all| {

@@ -1,16 +1,11 @@
 //! Tests that only peers with the secret can join the mesh.
 
 use std::fs;
-use std::time::Duration;
 
 use testkit::hosts::host::Host;
 use testkit::lab;
-use testkit::peers::mesh::MEET_BOUND;
 use testkit::peers::peer::{self, Peer, binary};
 use testkit::wait::{ensure, wait_for};
-
-/// Longest time from the start of a peer until the log reports that it cannot join.
-const COMPLAINT_BOUND: Duration = Duration::from_secs(20);
 
 /// Path of the secret file on each host.
 const SECRET_FILE: &str = "/run/secret";
@@ -108,9 +103,7 @@ fn wait_complaint(peer: &Peer, address: &str) {
         let about = |line: &&str| line.contains("cannot join") && line.contains(&format!("{address}:"));
         output.lines().filter(about).map(ToOwned::to_owned).collect::<Vec<_>>()
     };
-    wait_for(&format!("a log line about {address}"), COMPLAINT_BOUND, || {
-        ensure(!complaints().is_empty(), || peer.output())
-    });
+    wait_for(&format!("a log line about {address}"), || ensure(!complaints().is_empty(), || peer.output()));
     let complaints = complaints();
     assert_eq!(complaints.len(), 1, "only one line: {complaints:#?}");
     assert!(complaints[0].contains("--secret"), "the line names the flag: {complaints:?}");
@@ -120,7 +113,7 @@ fn wait_complaint(peer: &Peer, address: &str) {
 /// output must also explain how to protect it.
 #[track_caller]
 fn assert_status(host: &Host, open: bool) {
-    wait_for("the mesh in `scope status`", MEET_BOUND, || {
+    wait_for("the mesh in `scope status`", || {
         let status = peer::run(host, "status", &[]);
         let text = String::from_utf8_lossy(&status.stdout).into_owned();
         let wanted = if open { "scope init" } else { "protected by a secret" };

@@ -11,7 +11,7 @@ use testkit::command::output;
 use testkit::hosts::host::Host;
 use testkit::hosts::lab::Lab;
 use testkit::hosts::site::Site;
-use testkit::peers::api::{MAP_BOUND, encoded};
+use testkit::peers::api::encoded;
 use testkit::peers::browser;
 use testkit::peers::closed_mesh::{OPERATOR_KEY, control};
 use testkit::peers::peer::{self, Peer, binary};
@@ -75,7 +75,7 @@ impl World {
         let mut open = control(self.laptop.namespaces(), &["open"], &flags);
         open.args(self.service.trust(&self.laptop));
         let open = Peer::start(&self.laptop, open);
-        wait_for("both containers in `scope ps`", MAP_BOUND, || {
+        wait_for("both containers in `scope ps`", || {
             let listed = text(&peer::run(&self.laptop, "ps", &[]));
             ensure(listed.contains("alpha/web") && listed.contains("beta/client"), || listed)
         });
@@ -127,9 +127,9 @@ fn the_service_cannot_control_hosts_but_the_operator_can() {
 
     let other_key = new_public_key(&world.laptop, "/run/other-keys");
     world.peers[1].process().signal(Signal::TERM);
-    world.peers[1].process().wait_exit(MAP_BOUND);
+    world.peers[1].process().wait_exit();
     world.peers[1] = world.service.launch(&world.hosts[1], &world.tenant.token, &["--operator", &other_key]);
-    wait_for("a refusal of the operator's key", MAP_BOUND, || {
+    wait_for("a refusal of the operator's key", || {
         let refused = world.control(&["container", "stop"], &["beta/client"]);
         assert!(!refused.status.success(), "{refused:?}");
         ensure(text(&refused).contains("another operator key"), || text(&refused))

@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 use testkit::lab;
 use testkit::logs::{Log, measured};
-use testkit::peers::api::MAP_BOUND;
 use testkit::peers::browser;
 use testkit::peers::service::{Marker, Tenant};
 use testkit::peers::service_machines::ServiceMachines;
@@ -31,19 +30,19 @@ fn pages_are_live_again_after_their_process_is_killed() {
     let mut page = Process::spawn(page);
     let wait_page = |name: &str| {
         let line = format!("the page shows {name}");
-        wait_for(&line, browser::SCRIPT_BOUND, || ensure(log.text().contains(&line), || log.text()));
+        wait_for(&line, || ensure(log.text().contains(&line), || log.text()));
     };
     wait_page(&before.name);
 
-    let owner = wait_for("the owner", MAP_BOUND, || cluster.owner(&api));
+    let owner = wait_for("the owner", || cluster.owner(&api));
     cluster.processes[owner].process().signal(Signal::KILL);
     let killed = Instant::now();
     let after = Marker::named(&cluster.customers[0].host, "after-the-kill".to_owned());
     measured("all maps show a new process after kill -9", cluster.wait_live(killed));
     wait_page(&after.name);
     measured("an open page shows a new process after kill -9", killed.elapsed());
-    assert!(page.wait_exit(browser::SCRIPT_BOUND).success(), "{}", log.text());
-    assert_ne!(wait_for("the new owner", MAP_BOUND, || cluster.owner(&api)), owner);
+    assert!(page.wait_exit().success(), "{}", log.text());
+    assert_ne!(wait_for("the new owner", || cluster.owner(&api)), owner);
 }
 
 #[test]
@@ -59,7 +58,7 @@ fn all_tenants_return_during_a_rolling_restart() {
         for machine in 0..cluster.machines.len() {
             let process = &mut cluster.processes[machine];
             process.process().signal(Signal::TERM);
-            assert!(process.process().wait_exit(MAP_BOUND).success(), "{}", process.output());
+            assert!(process.process().wait_exit().success(), "{}", process.output());
             cluster.serve_again(machine);
             cluster.wait_live(Instant::now());
         }
@@ -74,12 +73,12 @@ fn a_frozen_process_loses_its_tenants_and_gets_them_back() {
     let lab = lab!();
     let mut cluster = ServiceMachines::start(&lab);
     let api = cluster.customers[0].tenant.api.clone();
-    let owner = wait_for("the owner", MAP_BOUND, || cluster.owner(&api));
+    let owner = wait_for("the owner", || cluster.owner(&api));
 
     // nginx does not notice that a process hangs. It still sends a third of all connections there.
     cluster.processes[owner].process().signal(Signal::STOP);
     measured("all maps show a new process after SIGSTOP", cluster.wait_live(Instant::now()));
-    assert_ne!(wait_for("the new owner", MAP_BOUND, || cluster.owner(&api)), owner);
+    assert_ne!(wait_for("the new owner", || cluster.owner(&api)), owner);
 
     cluster.processes[owner].process().signal(Signal::CONT);
     let resumed = Instant::now();
@@ -87,7 +86,7 @@ fn a_frozen_process_loses_its_tenants_and_gets_them_back() {
     for machine in &cluster.machines {
         let direct =
             cluster.service.api_at(machine.address(), cluster.customers[0].name).with_token(Some(invitation.clone()));
-        wait_for("the first owner, at each process", MAP_BOUND, || {
+        wait_for("the first owner, at each process", || {
             let now = cluster.owner(&direct)?;
             ensure(now == owner, || format!("the owner is {now}"))
         });

@@ -10,7 +10,6 @@ use testkit::hosts::host::Host;
 use testkit::hosts::lab::OUTSIDE;
 use testkit::lab;
 use testkit::logs::{measured, note};
-use testkit::peers::api::MAP_BOUND;
 use testkit::peers::peer::{self, Peer};
 use testkit::peers::service::{FEW_SOURCES, Marker, Service};
 use testkit::peers::topology_websocket::TopologyWebSocket;
@@ -58,14 +57,14 @@ fn revoking_ends_open_connections() {
     let mut socket = TopologyWebSocket::open(&guest.api, "hosts", "");
     service.tenant(&["revoke", "acme", &guest.invitation]);
     // The socket responds to the pings of the service, so only the revocation can end it.
-    socket.wait_end(MAP_BOUND);
+    socket.wait_end();
     let (status, reason) = guest.api.get("/api/topology").expect("the service responds");
     assert!(status == 401 && reason.contains("invitation"), "{status}: {reason}");
     Marker::start(&host).wait_on(&tenant.api);
 
     service.tenant(&["revoke", "acme", &tenant.token]);
     wait_problem(&host, &peer, "revoked");
-    wait_for("a map without a live host", MAP_BOUND, || {
+    wait_for("a map without a live host", || {
         let members = tenant.api.members()?;
         ensure(members.iter().all(|member| member.is_self || member.life != "live"), || format!("{members:?}"))
     });
@@ -91,7 +90,7 @@ fn a_host_reports_a_proxy_that_does_not_respond_and_uses_it_when_it_does() {
 
     http_proxy::start(proxy);
     tenant.wait_hosts(&["alpha"]);
-    wait_for("a status without the problem", MAP_BOUND, || {
+    wait_for("a status without the problem", || {
         let status = status(&host);
         ensure(status.contains(&service.url()) && !status.contains("proxy"), || status)
     });
@@ -155,7 +154,7 @@ fn a_host_stays_connected_during_a_rename_and_returns_after_a_restart() {
     assert_eq!(connection(), Some(before));
 
     process.process().signal(Signal::TERM);
-    assert!(process.process().wait_exit(MAP_BOUND).success(), "{}", process.output());
+    assert!(process.process().wait_exit().success(), "{}", process.output());
     wait_problem(&host, &peer, "refused");
     let marker = Marker::start(&host);
     let _process = service.serve(&machine, &[]);
@@ -167,7 +166,7 @@ fn a_host_stays_connected_during_a_rename_and_returns_after_a_restart() {
 /// Waits until `scope status` and the log of the peer both show a problem that contains `words`.
 #[track_caller]
 fn wait_problem(host: &Host, peer: &Peer, words: &str) {
-    let problem = wait_for(&format!("a problem with {words:?}"), MAP_BOUND, || {
+    let problem = wait_for(&format!("a problem with {words:?}"), || {
         let output = peer::run(host, "status", &["--json"]);
         let state: Value = serde_json::from_slice(&output.stdout).map_err(|_| format!("{output:?}"))?;
         let problems = &state["peers"]["mesh"]["problems"];

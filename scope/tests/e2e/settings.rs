@@ -2,21 +2,16 @@
 
 use std::fs;
 use std::io::Write as _;
-use std::time::Duration;
 
 use testkit::command::output;
 use testkit::hosts::host::Host;
 use testkit::hosts::systemd::Systemd;
 use testkit::lab;
 use testkit::peers::api::Api;
-use testkit::peers::mesh::MEET_BOUND;
 use testkit::peers::peer::{STATE_DIR, binary};
 use testkit::wait::{ensure, wait_for};
 
 const GUIDES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/guides");
-
-/// Longest time until a full log is rotated, on a busy machine.
-const ROTATION_BOUND: Duration = Duration::from_secs(60);
 
 #[test]
 fn two_commands_secure_two_hosts_and_no_guide_opens_them_again() {
@@ -54,7 +49,7 @@ fn two_commands_secure_two_hosts_and_no_guide_opens_them_again() {
             assert_secured(command);
         }
     }
-    let status = wait_for("the other host", MEET_BOUND * 3, || {
+    let status = wait_for("the other host", || {
         let status = on_alpha("scope status");
         ensure(status.contains("2 peers live"), || status.clone()).map(|()| status)
     });
@@ -162,7 +157,7 @@ fn a_detached_peer_reports_an_unknown_name_and_limits_its_log() {
         .open(&log)
         .and_then(|mut log| log.write_all(&vec![b'\n'; 10_000_000]))
         .expect("/run has room");
-    wait_for("a new log", ROTATION_BOUND, || ensure(log.with_extension("log.1").exists(), String::new));
+    wait_for("a new log", || ensure(log.with_extension("log.1").exists(), String::new));
     shell(&host, "scope stop").expect("the peer runs");
     let text = fs::read_to_string(log).expect("the new log");
     assert!(text.contains("ended") && text.len() < 100_000);

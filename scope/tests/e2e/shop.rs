@@ -12,8 +12,6 @@ use testkit::runtimes::dockerd::Dockerd;
 use testkit::runtimes::image::IMAGE;
 use testkit::wait::{ensure, wait_for};
 
-use crate::drills::PROBLEM_BOUND;
-
 const WEB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../ui/web");
 
 /// Project, service, number of containers, port, and the services that it uses. Servers come before their clients.
@@ -80,7 +78,7 @@ fn the_map_of_a_shop_is_readable_and_responds_to_queries() {
         let retry = format!("while sleep 1; do nc -w 1 {database} 5432 -e true; done");
         docker.docker(&["exec", "--detach", client, "sh", "-c", &retry]);
     }
-    wait_for("the clients of the dead database", PROBLEM_BOUND, || {
+    wait_for("the clients of the dead database", || {
         let problems = api.json("/api/problems")?;
         let problem = &problems["problems"][0];
         let has_all_edges = problem["edges"].as_array().is_some_and(|all| all.len() == 3);

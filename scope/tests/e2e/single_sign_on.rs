@@ -6,8 +6,7 @@ use testkit::hosts::host::Host;
 use testkit::hosts::lab::OUTSIDE;
 use testkit::lab;
 use testkit::logs::{self, Log};
-use testkit::peers::browser::{self, SCRIPT_BOUND};
-use testkit::peers::mesh::MEET_BOUND;
+use testkit::peers::browser::{self};
 use testkit::peers::peer::{self, Peer, STATE_DIR};
 use testkit::peers::service::{FEW_SOURCES, Service, write_private};
 use testkit::process::Process;
@@ -60,7 +59,7 @@ fn a_person_signs_in_and_opens_a_shell_on_another_host() {
     // The provider does not run yet.
     let token = peer::run(&hosts[0], "login", &["--token", "--role", "view"]).stdout;
     peers[0].log_in(String::from_utf8_lossy(&token).trim());
-    wait_for("all hosts", MEET_BOUND, || {
+    wait_for("all hosts", || {
         hosts.iter().try_for_each(|host| peers[0].api().member(host.namespaces().name()).map(drop))
     });
 
@@ -88,11 +87,11 @@ fn only_members_see_a_tenant_until_they_are_removed() {
     let log = Log::create("browser");
     page.stdout(log.writer()).stderr(log.writer());
     let mut page = Process::spawn(page);
-    wait_for("the member", SCRIPT_BOUND, || {
+    wait_for("the member", || {
         ensure(log.text().contains("the member sees the map") || page.status().is_some(), || log.text())
     });
     service.tenant(&["member", "remove", "acme", "carol@example.org"]);
-    assert!(page.wait_exit(SCRIPT_BOUND).success(), "{}", log.text());
+    assert!(page.wait_exit().success(), "{}", log.text());
     for line in ["tenant added", "service token added", "member added", "host joined", "signed in", "member ended"] {
         assert!(process.output().contains(line), "{line}: {}", process.output());
     }
@@ -137,7 +136,7 @@ mod gitea {
             let response = output(host.namespaces().command("curl").args(["-sf", &url]).args(flags));
             serde_json::from_slice::<Value>(&response.stdout).map_err(|_| log.text())
         };
-        let discovery = wait_for("Gitea", MEET_BOUND * 3, || ask(".well-known/openid-configuration", &[]));
+        let discovery = wait_for("Gitea", || ask(".well-known/openid-configuration", &[]));
         ask("api/v1/orgs", &["--json", r#"{"username":"ops"}"#]).expect("an organization");
         let client = json!({ "name": "scope", "confidential_client": true, "redirect_uris": [PAGE] }).to_string();
         let client = ask("api/v1/user/applications/oauth2", &["--json", &client]).expect("a client");

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use testkit::command::succeed;
-use testkit::hosts::vm::{VM_BOUND, Vm};
+use testkit::hosts::vm::Vm;
 use testkit::lab;
 use testkit::logs::{built_by, note};
 use testkit::runtimes::image::IMAGE;
@@ -113,7 +113,7 @@ fn the_unit_of_a_peer_drops_capabilities_and_does_not_confine_the_host_shell() {
     start("exec");
     // DAC_OVERRIDE, KILL, NET_BROADCAST, NET_ADMIN, NET_RAW, SYS_PTRACE and SYS_ADMIN.
     assert_eq!(process_status(&vm, "scope", "CapBnd"), "0000000000283822");
-    wait_for("the containers", VM_BOUND, || vm.view("containers")?.has(&["web", "backup"]));
+    wait_for("the containers", || vm.view("containers")?.has(&["web", "backup"]));
     assert_eq!(vm.run("scope exec web -- cat /proc/1/comm"), "traffic");
     let refused = vm.run("! scope exec backup -- cat /backup/default/scope");
     assert!(refused.contains("secrets of scope in /etc/default/scope"), "{refused}");
@@ -175,7 +175,7 @@ fn start_servers(vm: &Vm) {
 }
 
 fn wait_servers(vm: &Vm) {
-    wait_for("the first screen", VM_BOUND, || {
+    wait_for("the first screen", || {
         let view = vm.view("containers?system=application")?;
         view.has_exactly(&["nginx", "redis-server", "shop"], &[("shop", "nginx"), ("shop", "redis-server")])?;
         // The agent of the test queries the peer.
@@ -186,7 +186,7 @@ fn wait_servers(vm: &Vm) {
 
 #[track_caller]
 fn wait_problems(vm: &Vm, wanted: &[&str]) {
-    wait_for("the problems", VM_BOUND, || has_problems(vm, wanted));
+    wait_for("the problems", || has_problems(vm, wanted));
 }
 
 /// `wanted` has the subject and the kind of each problem, in alphabetical order.
@@ -223,7 +223,7 @@ fn the_services_of_a_swarm_have_edges_through_virtual_addresses_and_the_ingress(
     wait_replicas("front", 1);
     create("nowhere", "--constraint node.labels.absent==1", "true");
     vm.run(&docker_run("visitor", "", "while sleep 1; do nc 10.91.0.1 8080 </dev/null; done"));
-    wait_for("the edges and the replicas", VM_BOUND, || {
+    wait_for("the edges and the replicas", || {
         let view = vm.view("workloads")?;
         view.has_exactly(&["back", "front", "nowhere", "visitor"], &[("front", "back"), ("visitor", "back")])?;
         let to_replicas = vm.view("containers")?.edges().iter().filter(|(_, to)| to.starts_with("back.")).count();
@@ -232,7 +232,7 @@ fn the_services_of_a_swarm_have_edges_through_virtual_addresses_and_the_ingress(
             format!("{to_replicas} edges, {states:?}")
         })
     });
-    wait_for("the error of a task", VM_BOUND, || {
+    wait_for("the error of a task", || {
         let problems = vm.json("/api/problems")?.to_string();
         ensure(problems.contains("swarm/nowhere cannot be scheduled: no suitable node"), || problems)
     });
@@ -275,7 +275,7 @@ fn the_unit_of_the_hosted_service_serves_port_443_without_root() {
     vm.run("scope install --yes --service-token-file /etc/scope/shop.token --service-ca /etc/scope/ca.pem");
     let token = vm.run("scope tenant invite shop --token 2>/dev/null");
     let curl = format!("curl --silent --show-error --cacert /etc/scope/ca.pem --oauth2-bearer {token}");
-    wait_for("the host on the map of the tenant", VM_BOUND, || {
+    wait_for("the host on the map of the tenant", || {
         let hosts = vm.try_run(&format!("{curl} https://127.0.0.1/t/shop/api/topology/hosts"))?;
         ensure(hosts.contains(r#""label":"vm""#), || hosts)
     });
@@ -362,7 +362,7 @@ fn check_metrics(vm: &Vm) {
     let fill = |file: &str, mib: u32| format!("busybox dd if=/dev/zero of={file} bs=1M count={mib}");
     let script = format!("{}; {}; while :; do :; done", fill("/cached", 10), fill("/dev/shm/used", 20));
     vm.run(&docker_run("busy", "--cpus 0.25 --memory 64m", &script));
-    let agreed = wait_for("the figures of `docker stats`", VM_BOUND, || {
+    let agreed = wait_for("the figures of `docker stats`", || {
         let stats = vm.run("docker stats --no-stream --format '{{.CPUPerc}}{{.MemUsage}}' busy");
         let figures: Vec<f64> = stats.split(['%', 'M']).map_while(|figure| figure.parse().ok()).collect();
         let [docker_cpu, docker_mib] = figures[..] else { return Err(stats) };

@@ -8,7 +8,6 @@ use testkit::command::output;
 use testkit::hosts::host::Host;
 use testkit::hosts::lab::{Lab, ip};
 use testkit::lab;
-use testkit::peers::mesh::MEET_BOUND;
 use testkit::peers::peer::{self, Peer, STATE_DIR};
 use testkit::servers::scripted_dns::{self, Reply};
 use testkit::wait::{ensure, holds_for, wait_for};
@@ -42,7 +41,7 @@ fn private_hosts_need_no_flags_and_a_public_one_reads_nothing_until_it_is_allowe
 
     drop(first);
     let _first = Peer::launch(&alpha, &["--allow-from", "203.0.113.0/28"]);
-    wait_for("the whole map", MEET_BOUND * 4, || third.api().view("hosts")?.has(&["alpha", "beta", "outsider"]));
+    wait_for("the whole map", || third.api().view("hosts")?.has(&["alpha", "beta", "outsider"]));
     assert!(reads(&outsider, &seed, "/api/report"));
     // The flag applies only to the peer that has it.
     wait_for_command(|| second.output());
@@ -133,7 +132,7 @@ fn a_local_peer_dials_neither_the_mesh_name_nor_its_former_neighbours() {
     let earlier = hosts.map(|host| Peer::without_probes(host, &[]));
     let neighbour = Peer::without_probes(&other, &[&local.address().to_string(), &loopback.address().to_string()]);
     for file in hosts.map(|host| host.namespaces().path(&format!("{STATE_DIR}/neighbours"))) {
-        wait_for("the stored neighbour", MEET_BOUND * 2, || {
+        wait_for("the stored neighbour", || {
             let text = std::fs::read_to_string(&file).unwrap_or_default();
             ensure(text.contains(&address.to_string()), || text)
         });
@@ -143,9 +142,7 @@ fn a_local_peer_dials_neither_the_mesh_name_nor_its_former_neighbours() {
     let neighbour = Peer::without_probes(&other, &[]);
     scripted_dns::serve(53, move |_| Some(Reply { addresses: vec![address], ..Reply::default() }));
     let _peers = [Peer::spawn(&local, &["--local"]), Peer::launch(&loopback, &["--mesh-addr", "127.0.0.1"])];
-    wait_for("the local page", MEET_BOUND * 2, || {
-        ensure(peer::run(&local, "status", &[]).status.success(), String::new)
-    });
+    wait_for("the local page", || ensure(peer::run(&local, "status", &[]).status.success(), String::new));
     assert!(reads(&local, "127.0.0.1", "/api/report"));
     assert!([4030, 4040].into_iter().all(|port| TcpStream::connect((local.address(), port)).is_err()));
     // Former neighbours would be dialled after five seconds.
@@ -186,10 +183,10 @@ fn printed(host: &Host, command: &str) -> String {
 
 #[track_caller]
 fn wait_for_command(text: impl Fn() -> String) {
-    wait_for("the command", MEET_BOUND * 4, || ensure(text().contains(COMMAND), &text));
+    wait_for("the command", || ensure(text().contains(COMMAND), &text));
 }
 
 #[track_caller]
 fn wait_for_link(peer: &Peer) {
-    wait_for("a link", MEET_BOUND * 2, || ensure(peer.output().contains(" connected"), || peer.output()));
+    wait_for("a link", || ensure(peer.output().contains(" connected"), || peer.output()));
 }

@@ -8,8 +8,8 @@ use rustix::process::Signal;
 use testkit::hosts::host::Host;
 use testkit::lab;
 use testkit::logs::{self, built_by};
-use testkit::peers::api::{Api, MAP_BOUND, View};
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::api::{Api, View};
+use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::{Peer, STATE_DIR, binary};
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::wait::{WATCH_PAUSE, ensure, wait_for};
@@ -69,9 +69,9 @@ fn three_hosts_are_upgraded_one_by_one_and_keep_the_map_the_history_and_the_toke
         let (away, gap) = with_gap_in_map(&neighbour, || {
             let stopped = Instant::now();
             mesh.peers[number].process().signal(Signal::TERM);
-            assert!(mesh.peers[number].process().wait_exit(MEET_BOUND).success());
+            assert!(mesh.peers[number].process().wait_exit().success());
             mesh.peers[number] = launch(&mesh.hosts[number], binary());
-            mesh.wait_met(MEET_BOUND);
+            mesh.wait_met();
             let away = stopped.elapsed();
             check_mesh(&mesh, &dockers, number);
             away
@@ -119,7 +119,7 @@ fn check_mesh(mesh: &Mesh, dockers: &[Dockerd], round: usize) {
                 *container
             );
         }
-        wait_for("the changes of all hosts", MAP_BOUND, || {
+        wait_for("the changes of all hosts", || {
             let response = api.json("/api/changes?since=1h")?;
             let changes = response["changes"].to_string();
             let has_all = new.iter().all(|name| changes.contains(name.as_str()));

@@ -8,7 +8,6 @@ use std::path::Path;
 use testkit::hosts::host::Host;
 use testkit::peers::browser;
 use testkit::peers::closed_mesh::{self, OPERATOR_KEY};
-use testkit::peers::mesh::MEET_BOUND;
 use testkit::peers::peer::{self, binary};
 use testkit::process::Process;
 use testkit::runtimes::dockerd::Dockerd;
@@ -43,7 +42,7 @@ fn each_view_of_the_page_shows_real_containers() {
 
     let operator = alpha.namespaces().clone();
     let mesh = closed_mesh::launch_with(&operator, vec![alpha, beta], &["--allow-embed", EMBEDDING_SITE]);
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     mesh.peers[0].api().wait_view("containers", |view| view.has(&["proxy", "cruncher"]));
     check_diagrams(&mesh.hosts);
 
@@ -89,7 +88,7 @@ fn check_diagrams(hosts: &[Host]) {
         r#"n_proxy_alpha -->|"80"| n_web_alpha"#,
         r#"n_web_alpha -->|"5432"| n_db_alpha"#,
     ];
-    wait_for("equal diagrams with the connections of the gallery", MEET_BOUND, || {
+    wait_for("equal diagrams with the connections of the gallery", || {
         let printed = |host| peer::run(host, "map", &["--group", "none"]).stdout;
         let [one, other] = [&hosts[0], &hosts[1]].map(|host| String::from_utf8_lossy(&printed(host)).into_owned());
         ensure(one == other && edges.iter().all(|edge| one.contains(edge)), || format!("{one}\n{other}"))

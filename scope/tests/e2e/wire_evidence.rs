@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use testkit::hosts::host::Host;
 use testkit::lab;
-use testkit::peers::api::{MAP_BOUND, encoded};
+use testkit::peers::api::encoded;
 use testkit::peers::peer::{self, Peer};
 use testkit::process::Process;
 use testkit::servers::tls::CertificateAuthority;
@@ -48,12 +48,12 @@ fn an_expired_certificate_and_the_code_of_an_error_are_named() {
         repeat(&format!("redis-cli -h {address} set key value")),
     ];
 
-    wait_for("the certificate in the details", MAP_BOUND, || {
+    wait_for("the certificate in the details", || {
         let id = encoded(api.view("containers")?.find("nginx")?["id"].as_str().unwrap_or_default());
         let details = api.json(&format!("/api/topology/containers/{id}"))?.to_string();
         ensure(details.contains("on port 443 until"), || details)
     });
-    wait_for("the usual requests", 3 * MAP_BOUND, || {
+    wait_for("the usual requests", || {
         let response = api.json("/api/topology/containers/edges")?;
         let edges = response["edges"].as_array().into_iter().flatten();
         let with_past = edges.filter(|edge| edge["requests"]["total"].as_u64() >= Some(REQUESTS_FOR_A_PAST));

@@ -3,9 +3,9 @@
 use jiff::Timestamp;
 use serde_json::Value;
 use testkit::lab;
-use testkit::peers::api::{Api, MAP_BOUND, encoded};
+use testkit::peers::api::{Api, encoded};
 use testkit::peers::browser::{self, picture};
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::mesh::Mesh;
 use testkit::peers::peer;
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::runtimes::image::IMAGE;
@@ -29,7 +29,7 @@ fn after_three_deployments_one_chart_has_all_samples_and_three_marks() {
     };
     let mut deployed_at = deploy(1);
     let mesh = Mesh::on(hosts, &["--no-ebpf"]);
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     // This peer has to ask the other one for the samples.
     let api = mesh.peers[0].api();
     let first_sample = wait_sample(&api, deployed_at);
@@ -39,7 +39,7 @@ fn after_three_deployments_one_chart_has_all_samples_and_three_marks() {
     }
 
     for topology in ["workloads", "containers"] {
-        wait_for("three marks", MAP_BOUND, || {
+        wait_for("three marks", || {
             let chart = chart(&api, topology)?;
             let marks = Vec::from_iter(list(&chart["marks"]).map(|mark| format!("{} {}", mark["kind"], mark["text"])));
             let is_deployment = |(mark, version): (&String, u32)| {
@@ -56,7 +56,7 @@ fn after_three_deployments_one_chart_has_all_samples_and_three_marks() {
 
 /// Waits until the workload has a stored sample that is newer than `since`, and returns its time.
 fn wait_sample(api: &Api, since: Timestamp) -> Timestamp {
-    wait_for("a stored sample", MAP_BOUND, || {
+    wait_for("a stored sample", || {
         let chart = chart(api, "workloads")?;
         sample_times(&chart).into_iter().find(|at| *at > since).ok_or_else(|| chart.to_string())
     })

@@ -2,12 +2,10 @@
 
 use std::io;
 use std::process::{Child, Command};
-use std::time::{Duration, Instant};
+
+use testkit::wait::{ensure, wait_for};
 
 use crate::command::{run, said, scope};
-
-/// Longest wait for a peer to respond, on a busy machine.
-const BOUND: Duration = Duration::from_secs(20);
 
 /// A running peer. Dropping this value kills the peer.
 struct Peer(Child);
@@ -31,13 +29,11 @@ fn a_peer_and_its_commands_work_with_closed_output_pipes() {
         .stderr(closed());
     let mut peer = Peer(launch.spawn().expect("cargo has built scope"));
 
-    let start = Instant::now();
-    let mut status = run(scope("status", state_dir).stdout(closed()));
-    while !status.status.success() {
+    let status = wait_for("a peer that responds", || {
         assert!(peer.0.try_wait().expect("a child of this test").is_none(), "the peer ended");
-        assert!(start.elapsed() < BOUND, "{}", said(&status));
-        status = run(scope("status", state_dir).stdout(closed()));
-    }
+        let status = run(scope("status", state_dir).stdout(closed()));
+        ensure(status.status.success(), || said(&status)).map(|()| status)
+    });
     assert_eq!(said(&status), "");
 
     let stop = run(scope("stop", state_dir).stdout(closed()));

@@ -2,11 +2,8 @@
 
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
-use std::thread;
-use std::time::{Duration, Instant};
 
-/// Longest wait for a peer to start, on a busy machine.
-const START_BOUND: Duration = Duration::from_secs(30);
+use testkit::wait::{ensure, wait_for};
 
 /// The command `scope SUBCOMMAND --state-dir …`, not started yet.
 pub(crate) fn scope(subcommand: &str, state_dir: &Path) -> Command {
@@ -34,12 +31,10 @@ pub(crate) fn launch(state_dir: &Path, log: impl Into<Stdio>) -> KilledOnDrop {
     launch.stdout(Stdio::null()).stderr(log);
     launch.args(["--no-probe", "--no-dns", "--http-addr", "127.0.0.1:0", "--mesh-addr", "127.0.0.1:0"]);
     let mut peer = KilledOnDrop(launch.spawn().expect("cargo has built scope"));
-    let start = Instant::now();
-    while !state_dir.join("run.json").exists() {
+    wait_for("a peer that serves", || {
         assert_eq!(peer.0.try_wait().expect("our own child"), None, "the peer ended");
-        assert!(start.elapsed() < START_BOUND, "the peer does not serve");
-        thread::sleep(Duration::from_millis(10));
-    }
+        ensure(state_dir.join("run.json").exists(), || "no run file".to_owned())
+    });
     peer
 }
 

@@ -1,7 +1,6 @@
 //! Tests `scope export --redact`.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use history::recording::{Recording, Replay};
 use testkit::wait::{ensure, poll};
@@ -16,7 +15,7 @@ fn only_a_redacted_export_has_no_variables() {
     let exports = [("plain", None), ("redacted", Some("--redact"))].map(|(name, flag)| {
         let file = state_dir.join(name);
         // The export fails until the peer has recorded its first map.
-        poll(Duration::from_secs(60), || {
+        poll(|| {
             let output = run(scope("export", state_dir).args(flag).arg(&file));
             ensure(output.status.success(), || said(&output)).map(|()| file.clone())
         })

@@ -6,7 +6,6 @@ use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
 
 use gossip::identity::secret::OperatorKey;
 use node::service::{ServiceToken, TenantId, TokenId, TokenSecret};
@@ -50,14 +49,7 @@ fn write(directory: &Path, name: &str, text: &str) -> String {
 
 /// Repeats `attempt` until it returns something.
 fn wait_for<T>(what: &str, attempt: impl Fn() -> Option<T>) -> T {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    loop {
-        if let Some(found) = attempt() {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "waited in vain for {what}");
-        std::thread::sleep(Duration::from_millis(100));
-    }
+    testkit::wait::wait_for(what, || attempt().ok_or_else(String::new))
 }
 
 /// A peer in the background. Dropping it stops the peer.

@@ -17,7 +17,7 @@ use testkit::peers::api::Api;
 use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::Peer;
 use testkit::peers::service::FEW_SOURCES;
-use testkit::runtimes::kubernetes::{CLUSTER_BOUND, ControlPlane, KUBECONFIG};
+use testkit::runtimes::kubernetes::{ControlPlane, KUBECONFIG};
 use testkit::wait::{ensure, wait_for};
 
 const NODES: [&str; 3] = ["alpha", "beta", "gamma"];
@@ -64,7 +64,7 @@ fn main() {
 }
 
 fn wait_services(api: &Api, count: u64) {
-    wait_for("the Services", CLUSTER_BOUND, || {
+    wait_for("the Services", || {
         let found = api.view("services?system=application")?.labels().len();
         ensure(found as u64 == count, || found.to_string())
     });

@@ -6,7 +6,6 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
-use std::time::Duration;
 use std::{fs, process};
 
 use crate::command::{output, read_line};
@@ -16,9 +15,6 @@ const INIT_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/init.sh"
 
 /// Prefix of the names of the hosts' cgroups. The pid of the test run and the number of the host follow.
 const CGROUP_PREFIX: &str = "scope-e2e";
-
-/// Longest wait for a host's init to kill all processes and remove the cgroups, on a busy machine.
-const SHUTDOWN_BOUND: Duration = Duration::from_secs(20);
 
 /// A running test host. Dropping it kills all its processes and removes everything that belongs to it.
 pub struct Host {
@@ -137,7 +133,7 @@ impl Namespaces {
 impl Drop for Host {
     fn drop(&mut self) {
         drop(self.unshare.stdin.take());
-        let gone = poll(SHUTDOWN_BOUND, || match self.unshare.try_wait() {
+        let gone = poll(|| match self.unshare.try_wait() {
             Ok(Some(_)) => Ok(()),
             Ok(None) => Err("still running".to_owned()),
             Err(error) => Err(error.to_string()),

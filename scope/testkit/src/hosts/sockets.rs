@@ -1,13 +1,9 @@
 //! Reads the kernel's socket tables. Tests use them to wait until a connection exists, before they look for it on the map.
 
 use std::fs;
-use std::time::Duration;
 
 use super::host::Namespaces;
 use crate::wait::{ensure, wait_for};
-
-/// Longest wait for a container to listen or connect, on a busy machine.
-const BOUND: Duration = Duration::from_secs(60);
 
 /// A socket for which a test waits in a network namespace.
 #[derive(Clone, Copy, Debug)]
@@ -26,7 +22,7 @@ pub enum Awaited {
 /// it.
 #[track_caller]
 pub fn wait(namespaces: &Namespaces, pid: u64, awaited: Awaited) {
-    wait_for(&format!("process {pid} of {}: {awaited:?}", namespaces.name()), BOUND, || {
+    wait_for(&format!("process {pid} of {}: {awaited:?}", namespaces.name()), || {
         let sockets = table(namespaces, pid);
         ensure(sockets.iter().any(|socket| socket.is(awaited)), || format!("{sockets:?}"))
     });

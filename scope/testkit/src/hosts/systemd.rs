@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::Duration;
 
 use super::host::{Host, Namespaces, only_child};
 use crate::command::output;
@@ -11,9 +10,6 @@ use crate::process::Process;
 use crate::wait::wait_for;
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/systemd.sh");
-
-/// Longest wait until systemd has started, on a busy machine.
-const BOUND: Duration = Duration::from_secs(60);
 
 /// A running systemd, with the network of its host and the files of this machine. Dropping this value kills all its services.
 pub struct Systemd {
@@ -33,7 +29,7 @@ impl Systemd {
         let mut command = host.command("bash");
         command.args([SCRIPT, host.cgroup()]).stdout(log.writer()).stderr(log.writer());
         let mut process = Process::spawn(command);
-        let init = wait_for("systemd", BOUND, || {
+        let init = wait_for("systemd", || {
             if let Some(status) = process.status() {
                 panic!("systemd ended: {status}: {}", log.text());
             }

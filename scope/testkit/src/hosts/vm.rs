@@ -19,8 +19,8 @@ use crate::peers::peer::binary;
 use crate::runtimes::image;
 use crate::wait::{ensure, wait_for};
 
-/// Longest wait for a boot, a command or a change of the map. Emulation is about ten times slower than this machine.
-pub const VM_BOUND: Duration = Duration::from_secs(300);
+/// Timeout of a whole boot or command, such as an installation. Emulation is about ten times slower than this machine.
+const VM_BOUND: Duration = Duration::from_secs(300);
 
 /// The agent prints this after a boot and after each command, followed by the exit status.
 const END_OF_OUTPUT: &str = "@@status ";
@@ -155,7 +155,7 @@ impl Vm {
     /// Waits until the sources with these names work.
     #[track_caller]
     pub fn wait_sources(&self, names: &[&str]) {
-        wait_for(&format!("the sources {names:?}"), VM_BOUND, || {
+        wait_for(&format!("the sources {names:?}"), || {
             let sources = self.sources()?;
             let works = |name: &&str| sources.iter().any(|source| source["name"] == *name && source["state"] == "ok");
             ensure(names.iter().all(works), || format!("{sources:?}"))
@@ -165,7 +165,7 @@ impl Vm {
     /// Waits until an edge of a topology has counted requests, and has their latency.
     #[track_caller]
     pub fn wait_requests(&self, topology: &str) {
-        wait_for("the requests", VM_BOUND, || {
+        wait_for("the requests", || {
             let edges = self.json(&format!("/api/topology/{topology}/edges"))?;
             let mut all = edges["edges"].as_array().into_iter().flatten().map(|edge| &edge["requests"]);
             ensure(all.any(|requests| requests["total"].as_u64() >= Some(3) && requests["p95Micros"].is_u64()), || {
@@ -184,9 +184,9 @@ impl Vm {
     /// One connection must stay open. Otherwise the edge can disappear before a slow machine has served it.
     #[track_caller]
     pub fn check_count(&self, topology: &str, (client, server): (&str, &str), made: u64, command: &str) {
-        let lost_before = wait_for("the number of losses", VM_BOUND, || self.lost_events());
+        let lost_before = wait_for("the number of losses", || self.lost_events());
         self.run(command);
-        wait_for(&format!("{made} connections"), VM_BOUND, || {
+        wait_for(&format!("{made} connections"), || {
             let opened = self.traced_edge(topology, client, server)?["opened"].as_u64().ok_or("no count")?;
             let lost = self.lost_events()? - lost_before;
             let both = format!("{opened} of {made} connections are counted, and {lost} events are lost");

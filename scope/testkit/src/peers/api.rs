@@ -17,9 +17,6 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// Maximum size of a response, in bytes.
 const BODY_BYTES_MAX: u64 = 64 << 20;
 
-/// Longest wait for a change to appear on the map. Weave Scope's tests waited a minute too.
-pub const MAP_BOUND: Duration = Duration::from_secs(60);
-
 /// The API of one peer, or of one tenant of a service.
 #[derive(Clone)]
 pub struct Api {
@@ -110,7 +107,7 @@ impl Api {
     /// Waits until `accept` returns `Ok` for the view, and returns that view.
     #[track_caller]
     pub fn wait_view(&self, topology: &str, mut accept: impl FnMut(&View) -> Result<(), String>) -> View {
-        wait_for(&format!("the {topology} view"), MAP_BOUND, || {
+        wait_for(&format!("the {topology} view"), || {
             let view = self.view(topology)?;
             accept(&view).map_err(|why| format!("{why}; {}", view.describe()))?;
             Ok(view)
@@ -144,7 +141,7 @@ impl Api {
     /// Waits until the state of a source is one of `states`, and returns its status.
     #[track_caller]
     pub fn wait_source(&self, name: &str, states: &[&str]) -> Value {
-        wait_for(&format!("the source {name} to be one of {states:?}"), MAP_BOUND, || {
+        wait_for(&format!("the source {name} to be one of {states:?}"), || {
             let source = self.source(name)?;
             let state = source["state"].as_str().unwrap_or_default();
             if states.contains(&state) { Ok(source) } else { Err(source.to_string()) }

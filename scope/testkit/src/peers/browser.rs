@@ -12,7 +12,7 @@ use crate::logs;
 pub const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../ui/web/e2e");
 
 /// Timeout of a whole script. A script has up to a hundred steps, and names the step that fails. So this ends only a script that hangs.
-pub const SCRIPT_BOUND: Duration = Duration::from_secs(600);
+const SCRIPT_BOUND: Duration = Duration::from_secs(600);
 
 /// The command that runs the script with this name in the lab's network.
 pub fn script(name: &str) -> Command {

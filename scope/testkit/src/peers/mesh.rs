@@ -11,12 +11,6 @@ use crate::hosts::host::Host;
 use crate::hosts::lab::Lab;
 use crate::wait::{ensure, wait_for};
 
-/// Longest wait for peers to find each other on a busy machine, in tests that do not measure this time.
-pub const MEET_BOUND: Duration = Duration::from_secs(30);
-
-/// Longest wait for the metrics of another host. A connection that hangs must time out first.
-const METRICS_BOUND: Duration = Duration::from_secs(90);
-
 /// The peers of a mesh. `peers[i]` runs on `hosts[i]`.
 pub struct Mesh {
     pub peers: Vec<Peer>,
@@ -74,10 +68,10 @@ impl Mesh {
 
     /// Waits until each peer shows all hosts, and none of them is stale.
     #[track_caller]
-    pub fn wait_met(&self, bound: Duration) {
+    pub fn wait_met(&self) {
         let apis = self.apis();
         let all: BTreeMap<_, _> = self.hosts.iter().map(|host| (host.namespaces().name().to_owned(), None)).collect();
-        wait_for("all hosts, live, on the map of each", bound, || {
+        wait_for("all hosts, live, on the map of each", || {
             apis.iter().try_for_each(|api| {
                 let shown = lives(&api.view("hosts")?);
                 ensure(shown == all, || format!("{} shows {shown:?}", api.address()))
@@ -90,7 +84,7 @@ impl Peer {
     /// Waits until the log shows the first link. `what` describes it.
     #[track_caller]
     pub fn wait_link(&self, what: &str) {
-        wait_for(what, MEET_BOUND, || ensure(self.output().contains(" connected "), || self.output()));
+        wait_for(what, || ensure(self.output().contains(" connected "), || self.output()));
     }
 }
 
@@ -98,7 +92,7 @@ impl Api {
     /// Looks at the map until the metrics of `host` have arrived. They need a direct connection for requests.
     #[track_caller]
     pub fn wait_metrics(&self, host: &str) {
-        wait_for(&format!("the metrics of {host}"), METRICS_BOUND, || {
+        wait_for(&format!("the metrics of {host}"), || {
             self.view("processes?unconnected=show")?;
             ensure(self.source_of(host, "process")?["cpuPercent"].is_number(), || "no metrics".to_owned())
         });
@@ -125,7 +119,7 @@ impl Api {
     /// missing at first.
     #[track_caller]
     pub fn wait_member(&self, host: &str) -> Member {
-        wait_for(&format!("the peer of {host}"), MEET_BOUND, || self.member(host))
+        wait_for(&format!("the peer of {host}"), || self.member(host))
     }
 }
 

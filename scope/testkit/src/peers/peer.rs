@@ -3,7 +3,6 @@
 use std::cell::Cell;
 use std::process::{Command, Output};
 use std::sync::LazyLock;
-use std::time::Duration;
 
 use super::api::Api;
 use crate::command::output;
@@ -14,9 +13,6 @@ use crate::wait::wait_for;
 
 /// State directory of the peers, in the host's own `/run`.
 pub const STATE_DIR: &str = "/run/scope";
-
-/// Longest wait for a peer to respond, on a busy machine.
-const BOUND: Duration = Duration::from_secs(90);
 
 /// The library that changes the clock. The dynamic linker replaces `$LIB` by the machine's library directory.
 const FAKETIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
@@ -95,7 +91,7 @@ impl Peer {
     #[track_caller]
     pub fn wait_serving(&mut self) {
         let api = self.api();
-        wait_for("a peer that serves", BOUND, || {
+        wait_for("a peer that serves", || {
             if let Some(status) = self.process.status() {
                 panic!("the peer ended: {status}: {}", self.log.text());
             }

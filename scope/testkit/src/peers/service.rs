@@ -7,7 +7,7 @@ use std::os::unix::fs::symlink;
 use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use super::api::{Api, MAP_BOUND};
+use super::api::Api;
 use super::mesh::lives;
 use super::peer::{self, Peer, STATE_DIR, binary};
 use crate::command::output;
@@ -92,7 +92,7 @@ impl Service {
             }
         }
         let mut process = Peer::start(machine, command);
-        wait_for("a service that is ready", MAP_BOUND, || {
+        wait_for("a service that is ready", || {
             assert_eq!(process.process().status(), None, "the service ended: {}", process.output());
             ensure(process.output().contains("The service is at "), || process.output())
         });
@@ -165,7 +165,7 @@ impl Tenant {
     /// Waits until [`Tenant::shows_hosts`] succeeds.
     #[track_caller]
     pub fn wait_hosts(&self, names: &[&str]) {
-        wait_for(&format!("the hosts {names:?}"), MAP_BOUND, || self.shows_hosts(names));
+        wait_for(&format!("the hosts {names:?}"), || self.shows_hosts(names));
     }
 }
 
@@ -196,7 +196,7 @@ impl Marker {
 
     #[track_caller]
     pub fn wait_on(&self, api: &Api) {
-        wait_for("a new process on the map", MAP_BOUND, || self.is_on(api));
+        wait_for("a new process on the map", || self.is_on(api));
     }
 }
 

@@ -10,7 +10,7 @@ use std::fs;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use super::api::{Api, MAP_BOUND};
+use super::api::Api;
 use super::peer::Peer;
 use super::service::{FEW_SOURCES, Marker, PORT, Service, Tenant};
 use crate::hosts::host::Host;
@@ -91,7 +91,7 @@ impl ServiceMachines {
     pub fn wait_live(&self, since: Instant) -> Duration {
         let markers: Vec<_> = self.customers.iter().map(|customer| Marker::start(&customer.host)).collect();
         for (customer, marker) in self.customers.iter().zip(&markers) {
-            wait_for(&format!("a live map of {}", customer.name), MAP_BOUND, || {
+            wait_for(&format!("a live map of {}", customer.name), || {
                 marker.is_on(&customer.tenant.api)?;
                 customer.tenant.shows_hosts(&[customer.name])
             });

@@ -11,7 +11,7 @@ use tungstenite::client::IntoClientRequest;
 use tungstenite::{Error, Message, WebSocket};
 
 use super::api::{Api, View, label};
-use crate::wait::wait_for;
+use crate::wait::{WAIT_MAX, wait_for};
 
 /// Timeout of one read. After each read, the caller's time limit is checked.
 const READ_TIMEOUT: Duration = Duration::from_millis(50);
@@ -64,13 +64,8 @@ impl TopologyWebSocket {
 
     /// Reads diffs until `accept` returns `Ok` for the view. Returns the time at which `accept` succeeded.
     #[track_caller]
-    pub fn wait_until(
-        &mut self,
-        what: &str,
-        bound: Duration,
-        mut accept: impl FnMut(&View) -> Result<(), String>,
-    ) -> Instant {
-        let end = Instant::now() + bound;
+    pub fn wait_until(&mut self, what: &str, mut accept: impl FnMut(&View) -> Result<(), String>) -> Instant {
+        let end = Instant::now() + WAIT_MAX;
         loop {
             let view = self.view();
             let Err(why) = accept(&view) else {
@@ -78,7 +73,7 @@ impl TopologyWebSocket {
             };
             let rest = end.saturating_duration_since(Instant::now());
             if self.next_diff(rest).is_none() {
-                panic!("{what}: not within {bound:?}: {why}; changes {:?}", self.changes);
+                panic!("{what}: not within {WAIT_MAX:?}: {why}; changes {:?}", self.changes);
             }
         }
     }
@@ -117,8 +112,8 @@ impl TopologyWebSocket {
 
     /// Reads and ignores all messages until the connection ends.
     #[track_caller]
-    pub fn wait_end(&mut self, bound: Duration) {
-        wait_for("the end of the WebSocket", bound, || match self.socket.read() {
+    pub fn wait_end(&mut self) {
+        wait_for("the end of the WebSocket", || match self.socket.read() {
             Err(Error::Io(error)) if is_timeout(&error) => Err("still open".to_owned()),
             Ok(Message::Close(_)) | Err(_) => Ok(()),
             Ok(message) => Err(format!("received {message}")),

@@ -3,7 +3,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 use node::probe::cri::messages::ListImagesRequest;
 use node::probe::cri::{RuntimeClient, RuntimeError, RuntimeRequest};
@@ -14,10 +13,7 @@ use super::image::{self, IMAGE};
 use crate::hosts::host::{Host, Namespaces};
 use crate::logs::Log;
 use crate::process::Process;
-use crate::wait::{ensure, wait_for};
-
-/// Time limit for the start of containerd, and for each of its responses, on a busy machine.
-const BOUND: Duration = Duration::from_secs(60);
+use crate::wait::{WAIT_MAX, ensure, wait_for};
 
 const SOCKET: &str = "/run/containerd/containerd.sock";
 
@@ -87,7 +83,7 @@ impl Containerd {
         image::archive(&self.namespaces.path("/run/image.tar"), name, entrypoint, add_files);
         self.namespaces.run("sh", &["-c", "ctr --namespace k8s.io images import /run/image.tar && rm /run/image.tar"]);
         // The CRI plugin learns of the new image by an event, which can arrive a moment later.
-        wait_for("the image", BOUND, || {
+        wait_for("the image", || {
             let images = self.call(&ListImagesRequest {}).map_err(|error| error.to_string())?.images;
             ensure(images.iter().any(|image| image.repo_tags.iter().any(|tag| tag.ends_with(name))), || {
                 format!("{images:?}")
@@ -102,7 +98,7 @@ impl Containerd {
         let mut command = self.namespaces.command("containerd");
         command.args(["--config", SETTINGS_FILE]).stdout(self.log.writer()).stderr(self.log.writer());
         let mut process = Process::spawn(command);
-        wait_for("a containerd that serves", BOUND, || {
+        wait_for("a containerd that serves", || {
             if let Some(status) = process.status() {
                 panic!("containerd ended: {status}");
             }
@@ -175,9 +171,9 @@ impl Containerd {
 
     fn call<R: RuntimeRequest>(&self, request: &R) -> Result<R::Response, RuntimeError> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        runtime
-            .expect("the kernel can create an epoll instance")
-            .block_on(async { RuntimeClient::connect(&self.namespaces.path(SOCKET), BOUND).await?.call(request).await })
+        runtime.expect("the kernel can create an epoll instance").block_on(async {
+            RuntimeClient::connect(&self.namespaces.path(SOCKET), WAIT_MAX).await?.call(request).await
+        })
     }
 }
 

@@ -1,7 +1,6 @@
 //! A Docker daemon on a test host. Its data is in the host's `/run`, its socket at Docker's default path.
 
 use std::fs;
-use std::time::Duration;
 
 use super::engine::Engine;
 use super::image::{self, IMAGE};
@@ -10,9 +9,6 @@ use crate::hosts::sockets::{self, Awaited};
 use crate::logs::Log;
 use crate::process::Process;
 use crate::wait::wait_for;
-
-/// Longest wait for a daemon to respond, on a busy machine.
-const BOUND: Duration = Duration::from_secs(60);
 
 /// Settings of the daemon, used instead of `/etc/docker/daemon.json`.
 const SETTINGS_FILE: &str = "/run/daemon.json";
@@ -58,7 +54,7 @@ impl Dockerd {
             .stdout(self.log.writer())
             .stderr(self.log.writer());
         let mut process = Process::spawn(command);
-        wait_for("a Docker daemon that serves", BOUND, || {
+        wait_for("a Docker daemon that serves", || {
             if let Some(status) = process.status() {
                 panic!("the Docker daemon ended: {status}");
             }

@@ -9,7 +9,6 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -23,9 +22,6 @@ use crate::peers::service::write_private;
 use crate::process::Process;
 use crate::servers::tls::CertificateAuthority;
 use crate::wait::{ensure, wait_for};
-
-/// Longest wait for a change in a cluster, on a busy machine.
-pub const CLUSTER_BOUND: Duration = Duration::from_secs(240);
 
 /// The credentials of an administrator, on each host that has [joined](ControlPlane::admit).
 pub const KUBECONFIG: &str = "/run/admin.conf";
@@ -126,7 +122,7 @@ impl ControlPlane {
     /// Repeats `kubectl` until it succeeds.
     #[track_caller]
     pub fn wait(&self, arguments: &str) {
-        wait_for(arguments, CLUSTER_BOUND, || {
+        wait_for(arguments, || {
             let output = output(&mut self.command(&format!("kubectl {arguments}")));
             ensure(output.status.success(), || String::from_utf8_lossy(&output.stderr).into_owned())
         });

@@ -1,7 +1,6 @@
 //! podman on a test host, with its API at the default path. Its data is in the host's `/run`.
 
 use std::fs;
-use std::time::Duration;
 
 use super::engine::Engine;
 use super::image::{self, IMAGE};
@@ -9,9 +8,6 @@ use crate::hosts::host::{Host, Namespaces};
 use crate::logs::Log;
 use crate::process::Process;
 use crate::wait::wait_for;
-
-/// Longest wait for the API to respond, on a busy machine.
-const BOUND: Duration = Duration::from_secs(60);
 
 /// Options of all commands. The settings of the machine are not used.
 const OPTIONS: [&str; 4] =
@@ -65,7 +61,7 @@ impl Podman {
         api.stdout(log.writer()).stderr(log.writer());
         let api = Process::spawn(api);
         let engine = Engine::at(namespaces.path(socket));
-        wait_for("podman's API", BOUND, || engine.ping());
+        wait_for("podman's API", || engine.ping());
         image::import(&namespaces, command[0], &command[1..]);
         let command = command.into_iter().map(str::to_owned).collect();
         Self { namespaces, command, container_options, _api: api }

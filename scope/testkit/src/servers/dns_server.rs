@@ -5,7 +5,6 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::Duration;
 
 use crate::command::output;
 use crate::hosts::host::Host;
@@ -13,9 +12,6 @@ use crate::hosts::lab::Lab;
 use crate::logs::Log;
 use crate::process::Process;
 use crate::wait::wait_for;
-
-/// Longest wait for the first answer, on a busy machine.
-const BOUND: Duration = Duration::from_secs(30);
 
 /// Directory of the server's files, on its host.
 const DIR: &str = "/run/dns";
@@ -54,7 +50,7 @@ impl BindDnsServer {
         command.args(["-g", "-4", "-n", "1", "-c", &format!("{DIR}/named.conf")]);
         command.stdout(log.writer()).stderr(log.writer());
         let mut named = Self { process: Process::spawn(command), _log: log, host };
-        wait_for("a DNS server that answers", BOUND, || {
+        wait_for("a DNS server that answers", || {
             if let Some(status) = named.process.status() {
                 panic!("named ended: {status}");
             }

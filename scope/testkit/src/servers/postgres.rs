@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, geteuid, kill_process};
 use tempfile::TempDir;
 
+use crate::wait::WAIT_MAX;
+
 const USER: &str = "scope";
 pub const PASSWORD: &str = "password-of-the-test";
 
 /// Where Debian installs the versions of PostgreSQL.
 const VERSIONS_DIR: &str = "/usr/lib/postgresql";
-
-const START_TIME_MAX: Duration = Duration::from_secs(120);
 
 /// A server with an empty database. Dropping it ends the server and deletes its files.
 pub struct Postgres {
@@ -66,7 +66,7 @@ impl Postgres {
         }
         self.server = Some(command.stdout(Stdio::null()).stderr(log).spawn().expect("postgres starts"));
 
-        let deadline = Instant::now() + START_TIME_MAX;
+        let deadline = Instant::now() + WAIT_MAX;
         loop {
             let log = fs::read_to_string(self.path("log")).expect("the log exists");
             if log.contains("ready to accept connections") {

@@ -20,7 +20,9 @@ use topology::model::graph::FactChange;
 use topology::model::metrics::{MetricBlock, MetricSummary, SAMPLES_MAX};
 use topology::{HostId, Timestamp};
 
-use super::{PATIENCE, random};
+use super::random;
+
+use crate::wait::WAIT_MAX;
 
 /// As on a real host.
 const SUMMARY_INTERVAL: Duration = Duration::from_secs(30);
@@ -99,8 +101,8 @@ impl TestHost {
 
     async fn wait_until(&self, what: &str, is_reached: impl Fn(&UplinkStatus) -> bool) {
         let mut status = self.status.clone();
-        let reached = tokio::time::timeout(PATIENCE, status.wait_for(is_reached)).await.is_ok_and(|seen| seen.is_ok());
-        assert!(reached, "{what}: not within {PATIENCE:?}: {:?}", *self.status.borrow());
+        let reached = tokio::time::timeout(WAIT_MAX, status.wait_for(is_reached)).await.is_ok_and(|seen| seen.is_ok());
+        assert!(reached, "{what}: not within {WAIT_MAX:?}: {:?}", *self.status.borrow());
     }
 }
 

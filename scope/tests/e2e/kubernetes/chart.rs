@@ -9,7 +9,7 @@ use testkit::peers::browser::{self, picture};
 use testkit::peers::closed_mesh::OPERATOR_KEY;
 use testkit::peers::peer::binary;
 use testkit::peers::service::Service;
-use testkit::runtimes::kubernetes::{CLUSTER_BOUND, Kubernetes};
+use testkit::runtimes::kubernetes::Kubernetes;
 use testkit::wait::{ensure, wait_for};
 
 use super::{deploy_shop, pod_of, wait_row, wait_shop};
@@ -99,7 +99,7 @@ fn the_controls_need_their_cluster_role() {
     assert!(limit().contains("SCOPE_CONTROLS=lifecycle"), "shells are off too: {}", limit());
     assert!(limit().contains("webhook"), "the peer has read the URL in the Secret: {}", limit());
     install(&cluster, ",existingSecret=keys,controls=true");
-    wait_for("the new role", CLUSTER_BOUND, || scope("scale shop/web 3"));
+    wait_for("the new role", || scope("scale shop/web 3"));
     wait_row(&api, "workloads", "web", "state", "3 of 3 ready");
 
     assert!(limit().contains("SCOPE_CONTROLS=exec"), "{}", limit());

@@ -9,7 +9,7 @@ use testkit::command::succeed;
 use testkit::lab;
 use testkit::peers::api::Api;
 use testkit::peers::peer;
-use testkit::runtimes::kubernetes::{CLUSTER_BOUND, Kubernetes};
+use testkit::runtimes::kubernetes::Kubernetes;
 use testkit::wait::{ensure, holds_for, wait_for};
 
 use super::{SERVER, deploy_shop, launch_with_credentials, object, pod_spec, service, wait_shop, with, workload};
@@ -62,7 +62,7 @@ fn each_broken_workload_is_one_problem_with_its_cause() {
         ("shop/stuck", "is stuck in a rollout"),
         ("shop/too-large", "cannot be scheduled: 0/2 nodes are available: 2 Insufficient cpu"),
     ];
-    wait_for("the problems", CLUSTER_BOUND, || {
+    wait_for("the problems", || {
         let found = problems(&api)?;
         let is_found =
             |(subject, text): &(&str, &str)| found.get(*subject).is_some_and(|summary| summary.contains(text));
@@ -78,9 +78,9 @@ fn each_broken_workload_is_one_problem_with_its_cause() {
         .control_plane
         .kubectl("--namespace shop delete deployments,pods --all --cascade=foreground --grace-period=1");
     // Only a running kubelet removes the crashed containers.
-    wait_for("the end of the problems", CLUSTER_BOUND, || has_no_problem(&api));
+    wait_for("the end of the problems", || has_no_problem(&api));
     cluster.kill_kubelet();
-    wait_for("the problem of the node", CLUSTER_BOUND, || {
+    wait_for("the problem of the node", || {
         let found = problems(&api)?;
         ensure(
             found.len() == 1 && found.get("beta").is_some_and(|summary| summary.contains("is not ready as a node")),

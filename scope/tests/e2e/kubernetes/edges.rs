@@ -7,7 +7,7 @@ use testkit::command::succeed;
 use testkit::lab;
 use testkit::peers::api::Api;
 use testkit::peers::peer;
-use testkit::runtimes::kubernetes::{CLUSTER_BOUND, Kubernetes};
+use testkit::runtimes::kubernetes::Kubernetes;
 use testkit::wait::{ensure, wait_for};
 
 use super::{
@@ -50,7 +50,7 @@ fn with_credentials_edges_name_their_services_with_nftables() {
     );
 
     for text in ["via shop/web:80", "via shop/door:80"] {
-        wait_for(text, CLUSTER_BOUND, || {
+        wait_for(text, || {
             let printed = succeed(&mut peer::command(&cluster.nodes[0], "edges"));
             ensure(printed.contains(text), || printed)
         });
@@ -66,7 +66,7 @@ fn without_ebpf_the_edges_between_pods_are_right() {
     // Nothing shows which pod in the network of a node has opened a short connection.
     let labels = Vec::from_iter(SHOP.into_iter().filter(|name| *name != "agent"));
     let wanted = Vec::from_iter(SHOP_EDGES.into_iter().filter(|(from, to)| from != to && *from != "agent"));
-    wait_for("the edges", CLUSTER_BOUND, || {
+    wait_for("the edges", || {
         let view = peers[0].api().view(WORKLOADS)?;
         let found = Vec::from_iter(view.edges_among(&labels).into_iter().filter(|(from, to)| from != to));
         ensure(found == wanted, || format!("{found:?}"))
@@ -82,7 +82,7 @@ fn check_ended_job(cluster: &Kubernetes, api: &Api) {
     wait_row(api, WORKLOADS, "once", "state", "ended");
     // The edge can be missing for a moment, until the runtime has reported the end of the pod.
     let mut missing_at = Instant::now();
-    wait_for("an edge that outlasts the job", CLUSTER_BOUND, || {
+    wait_for("an edge that outlasts the job", || {
         let found = api.view(WORKLOADS)?.has_exactly(&["once", "db"], &[("once", "db")]);
         found.inspect_err(|_| missing_at = Instant::now())?;
         ensure(missing_at.elapsed() > Duration::from_secs(10), || "the edge is new".to_owned())
@@ -101,11 +101,9 @@ fn check_node_port_count(cluster: &Kubernetes, api: &Api) {
     plane.apply(&[pod("sink", "exec traffic serve 80"), service("sink", "sink", ports)]);
     plane.wait("--namespace shop wait --for condition=Ready pod/sink");
     let address = format!("{}:30081", cluster.nodes[1].address());
-    wait_for("the NodePort", CLUSTER_BOUND, || {
-        std::net::TcpStream::connect(&address).map_err(|error| error.to_string())
-    });
+    wait_for("the NodePort", || std::net::TcpStream::connect(&address).map_err(|error| error.to_string()));
     plane.apply(&[pod("counter", &format!("exec traffic burst {address} 100"))]);
-    wait_for("100 connections", CLUSTER_BOUND, || {
+    wait_for("100 connections", || {
         let view = api.view("pods")?;
         let id = |app| view.find(&pod_of(plane, app)).map(|node| node["id"].as_str().unwrap_or_default());
         let edge = api.edge("pods", id("counter")?, id("sink")?)?;

@@ -8,7 +8,7 @@ use testkit::lab;
 use testkit::peers::api::Api;
 use testkit::peers::mesh::Mesh;
 use testkit::peers::service::{FEW_SOURCES, Service};
-use testkit::runtimes::kubernetes::{CLUSTER_BOUND, ControlPlane, GUEST_KUBECONFIG, KUBECONFIG};
+use testkit::runtimes::kubernetes::{ControlPlane, GUEST_KUBECONFIG, KUBECONFIG};
 use testkit::wait::{ensure, wait_for};
 
 use super::{SERVER, pod_spec, row, service, wait_row, workload};
@@ -57,7 +57,7 @@ impl Members {
 
 #[track_caller]
 fn wait_without_gap(api: &Api, mut is_reached: impl FnMut() -> Result<(), String>) {
-    wait_for("the objects", CLUSTER_BOUND, || {
+    wait_for("the objects", || {
         for view in ["workloads", "services"] {
             api.view(view).and_then(|view| view.has(&["web"])).expect("no object vanishes");
         }
@@ -72,7 +72,7 @@ fn flags(kubeconfig: &str) -> Vec<&str> {
 /// Waits until exactly one of the hosts is the watcher, and returns its position.
 #[track_caller]
 fn wait_watcher(api: &Api, hosts: &[&str]) -> usize {
-    wait_for("one watcher", CLUSTER_BOUND, || {
+    wait_for("one watcher", || {
         let is_watcher = |index: &usize| {
             api.source_of(hosts[*index], "kubernetes").is_ok_and(|source| source["mode"] == "whole cluster")
         };
@@ -139,7 +139,7 @@ fn two_clusters_with_equal_names_stay_apart() {
     let peers = clusters
         .each_ref()
         .map(|cluster| Mesh::launch_on(&cluster.hosts, &[&flags(KUBECONFIG)[..], &[&seed]].concat()));
-    wait_for("both Deployments", CLUSTER_BOUND, || {
+    wait_for("both Deployments", || {
         let view = peers[0][0].api().view("workloads")?;
         let mut states = Vec::from_iter(view.nodes.values().map(|node| node["labelMinor"].to_string()));
         states.sort();

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use testkit::hosts::lab::Lab;
-use testkit::peers::api::{Api, MAP_BOUND, View, label, parent};
+use testkit::peers::api::{Api, View, label, parent};
 use testkit::peers::peer::Peer;
 use testkit::wait::{ensure, holds_for, wait_for};
 
@@ -21,11 +21,6 @@ const PEER: &str = "scope";
 const CONTAINERS: &str = "containers?pseudo=show&system=all";
 /// The view of processes that have connections.
 const PROCESSES: &str = "processes?unconnected=hide";
-
-/// Longest wait until the map shows exactly the expected edges. An edge stays for 45 s after its last connection. If a
-/// process passes a connection to another process, the peer needs up to 30 s to find the new owner. The remaining time is
-/// for a busy machine.
-const EDGES_BOUND: Duration = Duration::from_secs(100);
 
 /// Time for which the edges must stay correct. Sockets are read once per second, so this includes at least one more scan.
 const SETTLED: Duration = Duration::from_millis(1500);
@@ -54,7 +49,7 @@ pub(super) fn check(lab: &Lab, row: &Row, modes: &[Mode]) {
         let wanted = Wanted::of(row, mode);
         for api in &apis {
             let what = format!("{mode:?}: the edges at {}", api.address());
-            wait_for(&what, EDGES_BOUND, || wanted.is_shown(api, &world));
+            wait_for(&what, || wanted.is_shown(api, &world));
         }
         check_ends(&apis[0], row, &world, mode);
         holds_for(&format!("{mode:?}: the edges"), SETTLED, || {
@@ -101,7 +96,7 @@ fn check_sources(api: &Api, world: &World, mode: Mode) {
     for host in &world.hosts {
         let host = host.namespaces().name();
         for (source, flag) in SWITCHES {
-            wait_for(&format!("{mode:?}: {source} of {host} at {}", api.address()), MAP_BOUND, || {
+            wait_for(&format!("{mode:?}: {source} of {host} at {}", api.address()), || {
                 let status = api.source_of(host, source)?;
                 let is_reported = if mode.flags().contains(&flag) {
                     let reason = status["reason"].as_str().unwrap_or_default();
@@ -125,7 +120,7 @@ fn check_ends(api: &Api, row: &Row, world: &World, mode: Mode) {
             Expect::Unseen { .. } => continue,
         };
         for (from, to) in case.edges {
-            wait_for(&format!("{mode:?}: {from} → {to}, confirmed: {confirmed}"), MAP_BOUND, || {
+            wait_for(&format!("{mode:?}: {from} → {to}, confirmed: {confirmed}"), || {
                 let edge = edge_between(api, world, from, to)?;
                 ensure(edge["confirmed"] == confirmed, || edge.to_string())
             });

@@ -1,11 +1,8 @@
 //! Checks that short connections are counted correctly.
 
-use std::time::Duration;
-
 use serde_json::Value;
 use testkit::lab;
 use testkit::logs::note;
-use testkit::peers::api::MAP_BOUND;
 use testkit::wait::{ensure, wait_for};
 
 use super::check::edge_between;
@@ -16,9 +13,6 @@ use super::rows::one_host::SHORT_LIVED;
 /// Largest allowed error of the count, in percent. The count is too low if connections are missed, and too high if some are
 /// counted twice.
 const OFF_MAX: f64 = 1.0;
-
-/// Longest wait for the client, which needs ten seconds on an idle machine.
-const CLIENT_BOUND: Duration = Duration::from_secs(60);
 
 #[test]
 fn a_thousand_connections_per_second_are_counted_with_one_percent_error_310() {
@@ -32,13 +26,13 @@ fn a_thousand_connections_per_second_are_counted_with_one_percent_error_310() {
     let docker = world.docker();
     let to = format!("{}:80", docker.address("server", "bridge", "IPAddress"));
     docker.run("client", &[], &["traffic", "connect", &to, "1000", "1", "10"]);
-    let made = wait_for("the client's count", CLIENT_BOUND, || {
+    let made = wait_for("the client's count", || {
         let said = docker.docker(&["logs", "client"]);
         said.strip_prefix("made ").and_then(|count| count.parse::<u32>().ok()).ok_or(said)
     });
     assert!(made > 9_000, "the client opened only {made} of 10,000 connections");
 
-    let edge = wait_for("the edge with its count", MAP_BOUND, || {
+    let edge = wait_for("the edge with its count", || {
         let edge = edge_between(&api, &world, "client", "server")?;
         let off = (100.0 * counted(&edge) / f64::from(made) - 100.0).abs();
         ensure(off <= OFF_MAX, || format!("of {made}: {edge}"))?;

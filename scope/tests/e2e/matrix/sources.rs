@@ -5,7 +5,7 @@ use serde_json::Value;
 use testkit::hosts::lab::OUTSIDE;
 use testkit::hosts::sockets::Awaited;
 use testkit::lab;
-use testkit::peers::api::{Api, MAP_BOUND};
+use testkit::peers::api::Api;
 use testkit::peers::peer;
 use testkit::process::Process;
 use testkit::runtimes::dockerd::Dockerd;
@@ -44,14 +44,14 @@ fn a_peer_without_btf_reports_it_and_loads_ebpf_when_btf_appears_313_315() {
     let status = peer::run(host, "status", &[]);
     let status = String::from_utf8_lossy(&status.stdout).into_owned();
     assert!(status.contains(reason), "`scope status` shows the reason: {status}");
-    wait_for("the edge without eBPF", MAP_BOUND, || {
+    wait_for("the edge without eBPF", || {
         let edge = edge_between(&api, &world, "client", "server")?;
         ensure(!is_seen_by_ebpf(&edge), || edge.to_string())
     });
 
     host.run("umount", &[BTF]);
     api.wait_source("ebpf", &["ok"]);
-    wait_for("the edge with eBPF", MAP_BOUND, || {
+    wait_for("the edge with eBPF", || {
         let edge = edge_between(&api, &world, "client", "server")?;
         ensure(is_seen_by_ebpf(&edge), || edge.to_string())
     });
@@ -73,22 +73,22 @@ fn lost_events_of_connection_tracking_are_counted_and_repaired() {
     let mut peers = world.launch(Mode::Full);
     let api = peers[0].api();
     api.wait_source("conntrack", &["ok"]);
-    wait_for("the edge of the first client", MAP_BOUND, || has_exactly(&api, &world, &["early"]));
+    wait_for("the edge of the first client", || has_exactly(&api, &world, &["early"]));
 
     let peer = peers[0].process();
     peer.signal(Signal::STOP);
     let mut storm = Process::applet(host, &["traffic", "storm", &format!("{OUTSIDE}:9"), STORM_FLOWS]);
-    assert!(storm.wait_exit(MAP_BOUND).success(), "the storm ended without an error");
+    assert!(storm.wait_exit().success(), "the storm ended without an error");
     // The event for this flow is lost too. The peer finds the flow only if it reads the whole table again.
     ask(docker, "late");
     peer.signal(Signal::CONT);
 
-    wait_for("lost events of connection tracking", MAP_BOUND, || {
+    wait_for("lost events of connection tracking", || {
         let source = api.source("conntrack")?;
         let is_said = source["state"] == "degraded" && source["reason"] != "";
         ensure(is_said && source["lost"].as_u64() > Some(0), || source.to_string())
     });
-    wait_for("the right edges", MAP_BOUND, || has_exactly(&api, &world, &["early", "late"]));
+    wait_for("the right edges", || has_exactly(&api, &world, &["early", "late"]));
 }
 
 /// Starts a container that sends datagrams to `server` from an unconnected socket.

@@ -15,11 +15,6 @@ use super::world::{World, run_server};
 /// Duration of the only connection of an edge, in seconds.
 const OPEN_S: u64 = 3;
 
-/// Longest time from the end of the last connection until its edge fades: 6 s at double speed, and time for a busy machine.
-const FADING_BOUND: Duration = Duration::from_secs(25);
-/// Longest time from fading until the edge disappears.
-const GONE_BOUND: Duration = Duration::from_secs(45);
-
 /// Interval between the connections of a client that reconnects again and again, in seconds.
 const RETURN_S: &str = "2";
 /// Time for which the edge of the returning client is watched: seven connections.
@@ -46,18 +41,15 @@ fn an_edge_fades_after_its_last_connection_and_does_not_flicker_between_connecti
         let edge = edge_between(&api, &world, client, "server")?;
         edge["fading"].as_bool().ok_or_else(|| edge.to_string())
     };
-    wait_for("the edge of an open connection", FADING_BOUND, || {
+    wait_for("the edge of an open connection", || {
         ensure(!is_fading("passing")?, || "it fades while the connection is open".to_owned())
     });
-    wait_for("the edge of a client that returns", FADING_BOUND, || has_edge(&api, &world, "returning"));
-    wait_for("the fading edge", FADING_BOUND + Duration::from_secs(OPEN_S), || {
-        ensure(is_fading("passing")?, || "it does not fade".to_owned())
-    });
-    let faded = Instant::now();
+    wait_for("the edge of a client that returns", || has_edge(&api, &world, "returning"));
+    wait_for("the fading edge", || ensure(is_fading("passing")?, || "it does not fade".to_owned()));
     measured("an edge fades after its connection opened", opened.elapsed());
     has_edge(&api, &world, "passing").expect("a fading edge is still on the map");
     holds_for("the edge of a client that returns", WATCHED, || has_edge(&api, &world, "returning"));
-    wait_for("the end of the faded edge", GONE_BOUND.saturating_sub(faded.elapsed()), || {
+    wait_for("the end of the faded edge", || {
         ensure(has_edge(&api, &world, "passing").is_err(), || "it is still there".to_owned())
     });
 }

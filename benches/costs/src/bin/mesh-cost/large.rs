@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use rustix::process::Signal;
 use testkit::hosts::lab::Lab;
 use testkit::hosts::network_partition::NetworkPartition;
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::mesh::Mesh;
 use testkit::runtimes::dockerd::Dockerd;
 
 use crate::waits::{self, VIEWER};
@@ -163,7 +163,7 @@ impl Run<'_> {
         for (number, peer) in peers.iter_mut().enumerate() {
             let stopped = Timestamp::now();
             peer.process().signal(Signal::TERM);
-            peer.process().wait_exit(MEET_BOUND);
+            peer.process().wait_exit();
             self.ended.push((number, peer.output()));
             *peer = load::start_peer(&hosts[number], &hosts[0], &self.build.program, LOG, FLAGS);
             away.push(stopped..Timestamp::now() + REJOIN_WITHIN);

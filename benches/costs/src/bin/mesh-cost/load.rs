@@ -13,7 +13,7 @@ use rustix::net::{AddressFamily, SocketType};
 use testkit::command::output;
 use testkit::hosts::host::Host;
 use testkit::hosts::lab::Lab;
-use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::{self, Peer};
 use testkit::process::Process;
 use testkit::runtimes::dockerd::Dockerd;
@@ -111,7 +111,7 @@ pub(crate) fn wait_complete(mesh: &Mesh) {
 /// Waits until a peer knows this number of live hosts.
 pub(crate) fn wait_knows(peer: &Peer, hosts: usize) {
     let api = peer.api();
-    wait_for("all hosts, live", 4 * MEET_BOUND, || {
+    wait_for("all hosts, live", || {
         let live = api.members()?.iter().filter(|member| member.life == "live" && !member.host.is_empty()).count();
         ensure(live == hosts, || format!("{} knows {live} live hosts", api.address()))
     });

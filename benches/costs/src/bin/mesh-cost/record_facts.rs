@@ -10,7 +10,6 @@ use history::recording::{Recording, Replay};
 use rustix::process::Signal;
 use serde_json::json;
 use testkit::hosts::lab::Lab;
-use testkit::peers::mesh::MEET_BOUND;
 use testkit::peers::peer;
 use topology::model::graph::HostGraph;
 use topology::{Cluster, HostId, Timestamp};
@@ -37,7 +36,7 @@ pub(crate) fn record() {
     thread::sleep(Duration::from_millis(LENGTH_MS) + Duration::from_secs(5));
     let own = HostId::new(&mesh.peers[0].api().wait_member("host0").id).expect("the id of a peer");
     mesh.peers[0].process().signal(Signal::TERM);
-    mesh.peers[0].process().wait_exit(MEET_BOUND);
+    mesh.peers[0].process().wait_exit();
     // SQLite resolves the links in a path, and would leave the host's file system.
     let copy = tempfile::NamedTempFile::new().expect("a temporary file");
     let file = mesh.hosts[0].namespaces().path(&format!("{}/history.sqlite", peer::STATE_DIR));

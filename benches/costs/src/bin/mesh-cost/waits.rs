@@ -18,9 +18,6 @@ use testkit::wait::ensure;
 
 use crate::{Build, load, warm_up};
 
-/// Longest wait for one change. After this time the measurement fails.
-const BOUND: Duration = Duration::from_secs(60);
-
 /// The host whose map is watched. The changes happen on host 0.
 pub(crate) const VIEWER: usize = 5;
 
@@ -62,7 +59,7 @@ pub(crate) fn watch(mesh: &Mesh, topology: &str, query: &str) -> TopologyWebSock
 /// Nobody has looked at a map before, so no connection for requests is open.
 fn first_metrics(mesh: &Mesh) -> Duration {
     let opened = Instant::now();
-    let seen = watch(mesh, "processes", "t=1s").wait_until("metrics of all servers", BOUND, |view| {
+    let seen = watch(mesh, "processes", "t=1s").wait_until("metrics of all servers", |view| {
         let has_metrics = |node: &&Value| node["metrics"].as_array().is_some_and(|all| !all.is_empty());
         let measured = view.nodes.values().filter(has_metrics).filter_map(|node| parent(node, "hosts"));
         let hosts = measured.collect::<BTreeSet<_>>().len();
@@ -83,7 +80,7 @@ pub(crate) fn new_containers(mesh: &Mesh, docker: &Dockerd, samples: u64) -> Vec
                 Instant::now()
             });
             let is_shown = |view: &View| ensure(view.nodes.contains_key(&node), || "not there".to_owned());
-            let seen = map.wait_until("the container", BOUND, is_shown);
+            let seen = map.wait_until("the container", is_shown);
             seen.saturating_duration_since(starter.join().expect("Docker starts the container"))
         })
     };
@@ -108,7 +105,7 @@ fn new_edges(mesh: &Mesh, samples: u64) -> Vec<Duration> {
         map.read_during(|| thread::sleep(PAUSE));
         let started = Instant::now();
         client.close_input();
-        map.wait_until("the edge", BOUND, |view| has_edge(view, "", &format!("response {port}"))) - started
+        map.wait_until("the edge", |view| has_edge(view, "", &format!("response {port}"))) - started
     };
     pairs.iter_mut().zip(&ports).map(sample).collect()
 }
@@ -122,7 +119,7 @@ fn new_processes(mesh: &Mesh, samples: u64) -> Vec<Duration> {
         let started = Instant::now();
         let script = format!("exec /run/applets/{TRAFFIC} hold 1 {address} >/dev/null 2>&1");
         let _client = Process::applet(&mesh.hosts[1], &["sh", "-c", &script]);
-        map.wait_until("the edge", BOUND, |view| has_edge(view, "hold 1", &format!("response {port}"))) - started
+        map.wait_until("the edge", |view| has_edge(view, "hold 1", &format!("response {port}"))) - started
     };
     (10_000..10_000 + samples).map(sample).collect()
 }
@@ -141,7 +138,7 @@ fn lasting_clients(mesh: &Mesh, samples: u64) -> Vec<Duration> {
         map.read_during(|| thread::sleep(2 * PAUSE));
         let started = Instant::now();
         shell.signal(Signal::USR1);
-        map.wait_until("the edge", BOUND, |view| has_edge(view, "hold 1", &format!("response {port}"))) - started
+        map.wait_until("the edge", |view| has_edge(view, "hold 1", &format!("response {port}"))) - started
     };
     (11_000..11_000 + samples).map(sample).collect()
 }
@@ -163,7 +160,7 @@ fn udp_edges(mesh: &Mesh, docker: &Dockerd, samples: u64) -> Vec<Duration> {
         let pid = docker.engine().inspect(id)["State"]["Pid"].to_string();
         let started = Instant::now();
         mesh.hosts[0].run("sh", &["-c", &format!("kill -USR1 {pid}")]);
-        map.wait_until("the edge", BOUND, |view| has_edge(view, "", &format!("serve-udp {port}"))) - started
+        map.wait_until("the edge", |view| has_edge(view, "", &format!("serve-udp {port}"))) - started
     };
     clients.iter().map(sample).collect()
 }
@@ -187,5 +184,5 @@ fn killed_peer(mesh: &mut Mesh) -> Duration {
     let mut map = watch(mesh, "hosts", "t=1s");
     let killed = Instant::now();
     mesh.peers[0].process().signal(Signal::KILL);
-    map.wait_until("a silent host", BOUND, |view| ensure(lives(view)["host0"].is_some(), || "live".to_owned())) - killed
+    map.wait_until("a silent host", |view| ensure(lives(view)["host0"].is_some(), || "live".to_owned())) - killed
 }

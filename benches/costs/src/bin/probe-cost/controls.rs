@@ -12,7 +12,6 @@ use std::time::Instant;
 
 use testkit::hosts::lab::Lab;
 use testkit::peers::closed_mesh::{self, control};
-use testkit::peers::mesh::MEET_BOUND;
 use testkit::runtimes::dockerd::Dockerd;
 
 use crate::table::milliseconds;
@@ -32,7 +31,7 @@ pub(crate) fn measure(keys: u64, log_megabytes: u64) {
     write_logs(&docker, log_megabytes * 1_000_000);
     let [alpha, gamma] = [&hosts[0], &hosts[1]].map(|host| host.namespaces().clone());
     let mesh = closed_mesh::launch(&alpha, hosts.into());
-    mesh.wait_met(MEET_BOUND);
+    mesh.wait_met();
     for api in mesh.apis() {
         api.wait_view("containers", |view| view.has(&["terminal", "log"]));
     }

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use testkit::hosts::host::Host;
 use testkit::hosts::lab::Lab;
-use testkit::peers::api::MAP_BOUND;
 use testkit::peers::peer::{Peer, program};
 use testkit::process::Process;
 use testkit::wait::{ensure, wait_for};
@@ -45,7 +44,7 @@ pub(crate) fn measure(duration: Duration) {
     let servers =
         ["exec nginx -e stderr -c /run/nginx.conf", "exec -a redis-server redis-check-rdb --save '' >/dev/null"];
     let _servers = servers.map(|script| serve(&host, script));
-    wait_for("the servers", MAP_BOUND, || {
+    wait_for("the servers", || {
         let listening = host.run("ss", &["-Hltn"]);
         ensure(listening.contains(":80 ") && listening.contains(":6379 "), || listening)
     });

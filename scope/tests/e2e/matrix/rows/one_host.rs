@@ -1,7 +1,5 @@
 //! Connections within one host, without published ports.
 
-use std::time::Duration;
-
 use testkit::hosts::lab::Lab;
 use testkit::hosts::sockets::Awaited;
 use testkit::process::Process;
@@ -221,7 +219,7 @@ pub(crate) const LINK_LOCAL: Row = Row::still(
 #[track_caller]
 fn link_local(world: &World, container: &str) -> String {
     let pid = world.docker().engine().inspect(container)["State"]["Pid"].to_string();
-    wait_for("a link-local address", Duration::from_secs(30), || {
+    wait_for("a link-local address", || {
         let scope = ["-6", "-oneline", "address", "show", "dev", "eth0", "scope", "link", "-tentative"];
         let shown = world.hosts[0].run("nsenter", &[&["--target", &pid, "--net", "ip"], &scope[..]].concat());
         let address = shown.split_whitespace().find_map(|word| word.strip_suffix("/64"));
@@ -285,7 +283,7 @@ fn server_in_a_namespace_without_a_process(lab: &Lab) -> World {
         host.run("ip", &command.split(' ').collect::<Vec<_>>());
     }
     let server = Process::applet(host, &["traffic", "serve-in", "/run/netns/empty", "7000"]);
-    wait_for("the listener", Duration::from_secs(20), || {
+    wait_for("the listener", || {
         let sockets = host.run("ip", &["netns", "exec", "empty", "cat", "/proc/net/tcp6"]);
         ensure(sockets.lines().count() > 1, || "no socket".to_owned())
     });

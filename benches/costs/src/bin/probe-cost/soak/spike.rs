@@ -30,9 +30,6 @@ const TIMES: usize = 3;
 /// namespaces.
 const STAY: Duration = Duration::from_secs(10);
 
-/// Longest wait until the peer shows all processes, on a busy machine.
-const BOUND: Duration = Duration::from_secs(120);
-
 const LIMITS: MemoryLimits = MemoryLimits { is_limited_during_load: false, returned_within: Duration::from_secs(120) };
 
 /// Prints the memory of a peer before, during and after the spike. Returns whether the peer gave the memory back in
@@ -52,13 +49,13 @@ pub(super) fn run() -> bool {
 
 fn come_and_go(host: &Host, api: &Api) {
     let spike = start(host);
-    wait_for("all processes on the map", BOUND, || {
+    wait_for("all processes on the map", || {
         let shown = sleeping(api)?;
         ensure(shown >= PROCESSES, || format!("{shown} processes"))
     });
     thread::sleep(STAY);
     drop(spike);
-    wait_for("the end of all processes on the map", BOUND, || {
+    wait_for("the end of all processes on the map", || {
         let shown = sleeping(api)?;
         ensure(shown < NAMESPACES, || format!("{shown} processes"))
     });
