@@ -97,6 +97,11 @@ fn is_known_without_flag(name: &str) -> bool {
 fn nearest<'a>(name: &str, known: &'a BTreeSet<String>) -> Option<&'a String> {
     let name = name.to_ascii_uppercase();
     let mistakes = |other: &&String| damerau_levenshtein(&name, other);
+    // An environment can have hundreds of variables, so the cheap comparison comes first.
+    let beginning = String::from_iter(name.chars().take(PREFIX.len()));
+    if damerau_levenshtein(&beginning, PREFIX) > MISTAKES_MAX {
+        return None;
+    }
     let is_near = |other: &&String| mistakes(other) <= MISTAKES_MAX || name.starts_with(other.as_str());
     known.iter().filter(is_near).min_by_key(mistakes)
 }
