@@ -21,6 +21,8 @@ DESTDIR ?=
 P ?=
 # For the commands that run Rust tests: runs only the tests whose names contain this text.
 NAME ?=
+# For `make test-all`: runs only these groups.
+ONLY ?=
 # For `make record-incidents`: a folder of benches/incidents/labs.
 LAB ?=
 # For `make bench-merge`: another checkout of this project, to compare with.
@@ -49,7 +51,8 @@ FUZZ_CASES ?= 10
 # it again.
 MODULES := $(WEB)/node_modules/.package-lock.json
 PAGE := $(WEB)/dist/index.html
-PAGE_SOURCES := $(shell find $(WEB)/src $(WEB)/public -type f 2>/dev/null) \
+# Each check writes schema.d.ts again. It has only types, so it must not cause a new page, and with that a new program.
+PAGE_SOURCES := $(shell find $(WEB)/src $(WEB)/public -type f ! -name schema.d.ts 2>/dev/null) \
 	$(filter-out $(WEB)/package-lock.json,$(wildcard $(WEB)/*.json $(WEB)/*.ts $(WEB)/*.js $(WEB)/index.html))
 
 # For `scope version`.
@@ -71,12 +74,16 @@ OPTIMISED := $(TARGET)/optimised
 # The suites of Debian whose kernels scope/tests/e2e/kernels.rs boots: the oldest and the newest, and those between them.
 KERNELS := bullseye trixie-backports
 OTHER_KERNELS := bookworm trixie
-HAS_VM := $(filter x86_64,$(shell uname -m))
 
 # Sets of tests, see https://nexte.st/docs/filtersets/.
 NEEDS_ROOT := test(needs_root::)
-OTHER_MODES := test(/^matrix::other_modes::/) - test(/::(short_lived_310|masquerade_320)$$/)
-END_TO_END := binary(e2e) - test(/^(dist|drills::all|kernels|kubernetes|openapi|requests::without_btf|single_sign_on::gitea|stock_debian|upgrade)::/) - ($(OTHER_MODES))
+OTHER_MODES := test(/^matrix::other_modes::/)
+END_TO_END := binary(e2e) - test(/^(dist|drills::all|kernels|kubernetes|openapi|requests::without_btf|single_sign_on::gitea|stock_debian|upgrade)::/) - $(OTHER_MODES)
+QUICK := test(/^($(shell grep '^[a-z]' scope/tests/e2e/quick.txt | paste -sd '|'))/)
+
+# The browser tests with synthetic hosts, and those of `make test`. For charts and the past, it has tests with real hosts.
+PAGE_TESTS := $(basename $(basename $(notdir $(wildcard $(WEB)/e2e/*.test.mjs))))
+QUICK_PAGE_TESTS := controls jobs kiosk login problems service table
 
 # $(call run-tests,WRAPPER,FLAGS OF CARGO,SET OF TESTS,FLAGS OF NEXTEST): builds tests as the caller, and runs them in the wrapper.
 define run-tests
@@ -151,24 +158,44 @@ install: setup-run $(PAGE) ## build the program with full optimisation, and inst
 .PHONY: page
 page: setup-run $(PAGE) ## build the web page
 
-TEST_STAGES := setup check-format check-features check-page compile unit doc-tests unit-as-root page-e2e e2e $(if $(HAS_VM),test-kernels)
-LONG_STAGES := lint check-docs check-licences incidents test-other-kernels test-without-btf test-arm64 test-clang test-drills test-kubernetes \
-	test-modes test-openapi test-gitea test-labs fuzz fuzz-facts test-upgrade test-dist test-vm advisories
-
 .PHONY: check
 check: setup-unit $(PAGE) ## check the format, the lints and the unit tests of the crate P
 	$(if $(P),,$(error name a crate, for example `make check P=topology`. `cargo tree --depth 0` lists them))
 	cargo fmt --package $(P) --check
 	$(call run-tests,$(AS_USER),--package $(P) --package workspace-features --tests,not $(NEEDS_ROOT))
 
+# The packages that only the end-to-end tests need are installed while the compiler works.
 .PHONY: test
-test: ## run what CI runs: all unit tests, and each feature end to end
-	$(if $(HAS_VM),,@echo "The stage test-kernels is left out, because it needs x86_64.")
-	@scripts/stages.sh $(TEST_STAGES)
+test: ## run what CI runs: all unit tests and replays, every check of access, and each feature once from end to end
+	@scripts/stages.sh setup-unit page+check-format+check-features compile+setup+check-page unit doc-tests unit-as-root quick-page-e2e quick-e2e
+
+# CONTRIBUTING.md says which groups a change needs. A group should take at most 45 minutes on two slow cores.
+TEST_GROUPS := quick lint hosts page api diagnosis connections kubernetes labs fuzz upgrade dist
+# The virtual machines need a machine with x86_64.
+TEST_GROUPS += $(if $(filter x86_64,$(shell uname -m)),kernels clang without-btf arm64 vm-1 vm-2 vm-3)
+.PHONY: $(TEST_GROUPS:%=group-%)
+group-quick: test
+group-lint: setup-unit lint check-docs check-licences
+group-hosts: other-e2e
+group-page: other-page-e2e
+group-api: test-openapi test-gitea
+group-diagnosis: test-drills incidents fuzz-facts
+group-connections: test-modes
+group-kernels: test-kernels test-other-kernels
+group-fuzz: $(PAGE) fuzz
+group-clang group-without-btf group-arm64 group-kubernetes group-labs group-upgrade group-dist: group-%: test-%
+group-vm-1 group-vm-2 group-vm-3: group-vm-%:
+	@$(MAKE) --no-print-directory test-vm PART=$*/3
 
 .PHONY: test-all
-test-all: ## run `make test` and the long tests
-	@IN_TEST_ALL=1 scripts/stages.sh $(TEST_STAGES) $(LONG_STAGES)
+test-all: ## run all groups of tests, or those in ONLY, unless they have passed with the same files
+	$(if $(NAME)$(LAB),$(error with NAME or LAB, a group would pass without its own tests: choose groups with ONLY))
+	$(if $(filter-out $(TEST_GROUPS),$(ONLY)),$(error the groups are: $(TEST_GROUPS)))
+	@scripts/stages.sh --resume $(addprefix group-,$(or $(ONLY),$(TEST_GROUPS)))
+
+.PHONY: test-groups
+test-groups: ## list the groups of `make test-all`
+	@echo $(TEST_GROUPS)
 
 .PHONY: setup
 setup: ## install missing packages that the tests need
@@ -192,9 +219,8 @@ check-licences: setup-deny
 	cargo deny --locked check licenses sources
 
 .PHONY: advisories
-advisories: setup-deny ## look for dependencies with known vulnerabilities, if the database of RustSec can be reached
-	@if cargo deny fetch db; then cargo deny --locked check advisories; \
-	else echo "NOT CHECKED: cannot fetch the advisories"; [ -n "$(IN_TEST_ALL)" ]; fi
+advisories: setup-deny ## look for dependencies with known vulnerabilities in the database of RustSec
+	cargo deny --locked check advisories
 
 # Without --target, cargo merges the build of a crate for macros with that for the program if both have the same features.
 features-of = cargo tree --locked --quiet --target $$(rustc --print host-tuple) --prefix none --format '{p} {f}' $(1) | sed 's/ (\*)//' | sort -u
@@ -205,10 +231,9 @@ check-features:
 		echo "These crates have more features in the workspace: see scope/tests/features/Cargo.toml"; false; fi
 
 .PHONY: check-page
-check-page: $(MODULES)
+check-page: $(PAGE)
 	cd $(WEB) && npm run check
 	cd $(WEB) && npm test
-	$(MAKE) --no-print-directory $(PAGE)
 	cd $(WEB) && npm run size
 
 # With --workspace, all commands use the same features of the dependencies, so the dependencies are compiled only once. `make lint` checks
@@ -264,10 +289,13 @@ simulate: ## simulate meshes of 100 and 1,000 peers; takes 40 minutes and 8 GB o
 	cargo run --locked --profile optimised --package gossip-sim -- --peers 1000 \
 		--scenario "join storm,at rest,a tenth busy,all busy" --check gossip/sim/baselines/1000.txt
 
-.PHONY: page-e2e
-page-e2e: setup $(PAGE) ## test the web page in a browser, with synthetic hosts
+.PHONY: page-e2e quick-page-e2e other-page-e2e
+page-e2e: ## test the web page in a browser, with synthetic hosts
+quick-page-e2e: PAGE_TESTS := $(QUICK_PAGE_TESTS)
+other-page-e2e: PAGE_TESTS := $(filter-out $(QUICK_PAGE_TESTS),$(PAGE_TESTS))
+page-e2e quick-page-e2e other-page-e2e: setup $(PAGE)
 	$(LINTING_CARGO) build --locked --quiet --workspace --tests
-	cd $(WEB) && SCOPE_BIN=$(abspath $(TARGET))/debug/scope npm run e2e
+	cd $(WEB) && SCOPE_BIN=$(abspath $(TARGET))/debug/scope node --test --test-concurrency=3 $(PAGE_TESTS:%=e2e/%.test.mjs)
 
 .PHONY: unit-as-root
 unit-as-root: setup $(PAGE) ## run the unit tests that need root
@@ -281,6 +309,12 @@ setup-e2e: setup $(PAGE)
 .PHONY: e2e
 e2e: setup-e2e ## test the real program on several hosts, made of namespaces, each with its own Docker
 	$(call run-e2e,$(END_TO_END))
+
+.PHONY: quick-e2e other-e2e
+quick-e2e: setup-e2e
+	$(call run-e2e,$(QUICK))
+other-e2e: setup-e2e
+	$(call run-e2e,$(END_TO_END) - $(QUICK))
 
 .PHONY: test-kernels
 test-kernels: setup-e2e ## run the eBPF programs on the oldest and the newest kernel of Debian, in virtual machines
@@ -359,7 +393,7 @@ test-dist: setup-e2e dist ## test the program that `make dist` builds
 .PHONY: test-vm
 test-vm: setup-vm setup-e2e dist ## test the files of `make dist` on a stock Debian 11 and 12, in virtual machines
 	@$(AS_ROOT) scripts/vm-image.sh system bullseye bookworm
-	$(call run-e2e,test(/^stock_debian::/))
+	$(call run-e2e,test(/^stock_debian::/),$(if $(PART),--partition count:$(PART)))
 
 .PHONY: edges
 edges: ## regenerate the table in docs/reference/connections.md from the end-to-end tests

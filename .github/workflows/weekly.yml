@@ -6,13 +6,25 @@ on:
 permissions:
   contents: read
 jobs:
+  list:
+    runs-on: ubuntu-24.04
+    outputs:
+      targets: ${{ steps.list.outputs.targets }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - id: list
+        run: echo "targets=$(make test-groups | jq -Rc 'split(" ") | map("group-" + .) + ["advisories"]')" >>"$GITHUB_OUTPUT"
   check:
+    needs: list
     strategy:
       fail-fast: false
       matrix:
-        target: [test-all, advisories]
+        target: ${{ fromJSON(needs.list.outputs.targets) }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 360
+    # Each job also builds the programs that it tests.
+    timeout-minutes: 120
     container:
       image: rust:1.95-bookworm
       options: --privileged

@@ -1,5 +1,5 @@
 //! Runs the eBPF programs on the kernels of Debian, from the oldest to the newest. Each version has another verifier, and other
-//! layouts of its structs. The Makefile has the same suites. The tests in modules are part of `make test-all`.
+//! layouts of its structs. The Makefile has the same suites. These tests are part of `make test-all`.
 
 use testkit::hosts::vm::Vm;
 use testkit::wait::{ensure, wait_for};

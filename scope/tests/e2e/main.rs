@@ -2,8 +2,8 @@
 //! and a browser.
 //!
 //! Each test creates its own network and hosts from namespaces (the crate `testkit`). This needs root and the packages that `make
-//! setup` installs. `cargo test` does not run these tests. `make e2e` and `make test` do, and `make e2e NAME=published` runs
-//! only the tests whose names contain `published`. The logs and screenshots of a run remain in `target/e2e/`.
+//! setup` installs. `cargo test` does not run these tests. `make e2e` does, `make e2e NAME=published` runs only the tests whose names
+//! contain `published`, and `make test` those in `quick.txt`. The logs and screenshots of a run remain in `target/e2e/`.
 
 mod clock;
 mod command_line;
@@ -68,3 +68,13 @@ mod upgrade;
 mod views;
 mod wire_evidence;
 mod workload_charts;
+
+/// Otherwise a renamed test would leave `make test` without notice.
+#[test]
+fn each_line_of_the_quick_list_selects_a_test() {
+    let program = std::env::current_exe().expect("the path of this program");
+    let tests = testkit::command::succeed(std::process::Command::new(program).arg("--list"));
+    for line in include_str!("quick.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        assert!(tests.lines().any(|test| test.starts_with(line)), "no test begins with {line}");
+    }
+}

@@ -34,7 +34,7 @@ macro_rules! rows {
             }
         )+
 
-        /// `make test` runs these tests for a few rows, `make test-modes` for all.
+        /// `make test` runs these tests for one row, `make test-modes` for all.
         mod other_modes {
             use super::*;
 
