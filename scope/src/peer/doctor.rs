@@ -42,7 +42,8 @@ pub(crate) fn doctor(DoctorArgs { json, launch }: DoctorArgs, file: &SettingsFil
     let mut report = Report { json: json.is_set.then(Vec::new), ..Report::default() };
     let mut warnings = settings::check::warnings(file);
     if let Err(error) = settings::check::errors(file) {
-        report.print([Verdict::Failed.of("settings", format!("the next start will fail: {error}"))])?;
+        let failed = |mistake: &str| Verdict::Failed.of("settings", format!("the next start will fail: {mistake}"));
+        report.print(error.to_string().lines().map(failed))?;
     }
     if let Err(error) = kept_secret::restore(&mut launch)
         && launch.running.find().is_err()

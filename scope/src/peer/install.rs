@@ -1,6 +1,8 @@
 //! `scope install`: adds the flags to the settings file, and starts the peer again with that file. If the peer does not start, the
 //! earlier settings return.
 
+use std::io::ErrorKind;
+use std::net::{SocketAddr, TcpListener};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, anyhow, ensure};
@@ -27,6 +29,7 @@ pub(crate) fn install(InstallArgs { mut launch, print, yes }: InstallArgs, setti
         print_line(format_args!("# {}", systemd::SERVICE_FILE))?;
         systemd::unit(&installation.launch)?.lines().try_for_each(print_line)?;
         installation.print_changes()?;
+        installation.launch.page().map_or(Ok(()), check_address)?;
         return installation.check_settings();
     }
     installation.check()?;
@@ -47,6 +50,13 @@ pub(crate) fn install(InstallArgs { mut launch, print, yes }: InstallArgs, setti
     let launch = installation.apply(|| Ok(()))?;
     let peer = local_peer::find(&launch.running)?;
     block_on(Announcement::new(&launch).print_with_lookups(&peer, launch.running.find()?.http_addr))
+}
+
+/// Checks that this host has the address of the page. The port cannot be checked, because a running peer may have it.
+fn check_address(page: SocketAddr) -> Result<()> {
+    let is_missing = TcpListener::bind((page.ip(), 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable);
+    ensure!(!is_missing, "this host has no address {}: see --http-addr or SCOPE_HTTP_ADDR", page.ip());
+    Ok(())
 }
 
 /// New settings that are not written yet.

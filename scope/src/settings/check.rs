@@ -81,6 +81,14 @@ pub(crate) fn warnings(file: &SettingsFile) -> Vec<String> {
         Some(format!("{name} is not a setting, and is ignored: did you mean {}?", nearest(&name, &known)?))
     }));
     warnings.extend(REMOVED.iter().filter(|removed| !removed.protected).filter_map(|removed| removed.message(file)));
+    for (place, assignment) in file.assignments() {
+        if let Ok((name, value)) = assignment
+            && flags.contains_key(name)
+            && file.get(name) != Some(value)
+        {
+            warnings.push(format!("{place}: {name} has no effect, because a later line sets it again"));
+        }
+    }
 
     let is_secret = |name: &str| flags.get(name).is_some_and(Arg::is_hide_env_values_set);
     let secret = file.variables().into_iter().find(|(name, value)| is_secret(name) && !value.is_empty());

@@ -116,7 +116,8 @@ impl Setting {
         Command::new("scope").disable_help_flag(true).arg(alone).try_get_matches_from(words).map(drop).map_err(
             |mut error| {
                 error.insert(ContextKind::InvalidArg, ContextValue::String(self.variable.clone()));
-                anyhow!("{}", error.to_string().trim_start_matches("error: ").trim_end())
+                let lines = error.to_string();
+                anyhow!(Vec::from_iter(lines.trim_start_matches("error: ").split_whitespace()).join(" "))
             },
         )
     }

@@ -66,6 +66,12 @@ fn a_switch_needs_a_clear_yes_or_no() {
 }
 
 #[test]
+fn the_check_before_a_restart_finds_the_address_of_another_host() {
+    let state_dir = state_dir_with("SCOPE_HTTP_ADDR=203.0.113.77:4040");
+    assert!(said(&run(&mut check(state_dir.path()))).contains("has no address 203.0.113.77"));
+}
+
+#[test]
 fn a_link_to_a_missing_file_is_not_an_empty_file() {
     let state_dir = tempfile::tempdir().expect("a directory");
     symlink("missing", state_dir.path().join("settings")).expect("a new link");
@@ -73,13 +79,16 @@ fn a_link_to_a_missing_file_is_not_an_empty_file() {
 }
 
 #[test]
-fn a_harmless_removed_setting_and_a_readable_secret_are_only_warnings() {
-    let state_dir = state_dir_with("SCOPE_PROXY_LEVEL=logs\nSCOPE_HEARTBEAT=http://127.0.0.1:9/\nSCOPE_LOG=warn\n");
+fn a_harmless_removed_setting_a_repeated_one_and_a_readable_secret_are_only_warnings() {
+    let state_dir = state_dir_with(
+        "SCOPE_PROXY_LEVEL=logs\nSCOPE_HEARTBEAT=http://127.0.0.1:9/\nSCOPE_LOG=warn\nSCOPE_CONTROLS=view\nSCOPE_CONTROLS=logs\n",
+    );
     fs::set_permissions(state_dir.path().join("settings"), Permissions::from_mode(0o644)).expect("our own file");
     let log = tempfile::NamedTempFile::new().expect("a file");
     drop(launch(state_dir.path(), log.reopen().expect("our own file")));
     let log = fs::read_to_string(log.path()).expect("our own file");
     assert!(log.contains("settings:1: SCOPE_PROXY_LEVEL was removed") && log.contains("chmod 600"), "{log}");
+    assert!(log.contains("settings:4: SCOPE_CONTROLS has no effect"), "{log}");
     assert!(!log.contains("INFO"), "a variable without a flag applies too: {log}");
 }
 
