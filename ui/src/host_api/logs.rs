@@ -199,7 +199,9 @@ impl LogQuery {
 fn filter_of(pattern: Option<&str>, level: Option<Level>) -> Result<Filter, ApiError> {
     Filter::new(pattern, level).map_err(|reason| {
         let value = quoted(pattern.unwrap_or_default());
-        let message = format!("grep={value:?} is not valid: {reason}; a backslash makes a special character literal");
+        let message = format!(
+            "grep={value:?} is not a valid regular expression: {reason}; a backslash makes a special character literal"
+        );
         ApiError::new(ErrorCode::BadParameter, &message)
     })
 }
