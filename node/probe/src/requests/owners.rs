@@ -81,6 +81,12 @@ impl<'a> Owners<'a> {
         }
     }
 
+    /// Whether the process of a flow is known to be in another cgroup than the client of a row.
+    pub(super) fn is_in_other_cgroup(&mut self, flow: &Flow, key: &RequestKey) -> bool {
+        let FlowOwner::Process(process) = flow.key.owner else { return false };
+        key.direction == Direction::Outgoing && (self.cgroup_of)(process).is_some_and(|own| own != key.cgroup)
+    }
+
     /// A process that listens on the port of an incoming row. `None` if different programs do.
     pub(super) fn server(&self, key: &RequestKey) -> Option<FlowOwner> {
         let wanted = (key.netns, key.protocol.transport(), key.port);

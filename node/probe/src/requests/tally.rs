@@ -81,7 +81,12 @@ impl Tally {
         for (mut row, waited) in std::mem::take(&mut self.waiting).into_iter().chain(new) {
             let RequestKey { netns, direction, port, protocol, .. } = row.key;
             let flow = owners.flow(&row.key);
-            if flow.is_none() && waited < WAITING_ROUNDS {
+            // Until the facts have the flow of a new client, that of another client of the same server fits too.
+            let is_certain = flow.is_some_and(|flow| {
+                let last_key = self.flows.get(&flow.serial).and_then(|series| series.key);
+                last_key.is_some_and(|last| last.cgroup == row.key.cgroup) || !owners.is_in_other_cgroup(flow, &row.key)
+            });
+            if !is_certain && waited < WAITING_ROUNDS {
                 self.waiting.push((row, waited + 1));
                 continue;
             }
@@ -196,7 +201,7 @@ mod tests {
     use topology::cluster::aggregates::aggregate_address;
     use topology::model::fact::{Fact, Flow, FlowKey, FlowOwner, Protocol};
     use topology::model::graph::FactChange;
-    use topology::{HostId, Netns, Timestamp};
+    use topology::{HostId, Netns, ProcessId, Timestamp};
 
     use super::*;
 
@@ -240,6 +245,46 @@ mod tests {
         assert_eq!(round(&mut tally, &[(1, "10.0.0.1", 1)], &[("10.0.0.1", 2, 0)]), [(1, 7)]);
         assert_eq!(round(&mut tally, &[(2, "10.0.0.1", 2)], &[("10.0.0.1", 1, 0)]), [(2, 8)]);
         assert_eq!(round(&mut tally, &[(2, "10.0.0.1", 2)], &[("10.0.0.1", 100, 80)]), [(2, 0)], "multiplexed");
+    }
+
+    /// Takes one request from a cgroup. Each client is a process with one flow, and its number is its pid, its cgroup and the serial.
+    fn client_round(tally: &mut Tally, clients: &[u32], cgroup: u32) -> Vec<(u32, u64)> {
+        let mut writer = ClusterWriter::default();
+        let host = HostId::new("host").unwrap();
+        let direction = Direction::Outgoing;
+        let remote = "10.0.0.1".parse().unwrap();
+        for &pid in clients {
+            let owner = FlowOwner::Process(ProcessId { pid, start: 0 });
+            let key = FlowKey { owner, direction, protocol: Protocol::Tcp, remote, port: 443 };
+            writer.apply(&host, [FactChange::put(Fact::Flow(Flow::new(key, pid, Netns(1), Timestamp(0))))]);
+        }
+        let key = RequestKey { netns: Netns(1), cgroup, direction, remote, port: 443, protocol: RequestProtocol::Tls };
+        let counts = RequestCounts { responses: 1, ..RequestCounts::default() };
+        let rows = vec![RequestRow { key, counts, out_of_turn: 0, shows_tls: false }];
+        tally.take(
+            &writer.cluster().host(&host).unwrap().graph,
+            &mut |process| Some(process.pid),
+            rows,
+            Duration::from_secs(2),
+        );
+        tally.report(false).flows.iter().map(|(serial, sample)| (*serial, sample.totals[0])).collect()
+    }
+
+    #[test]
+    fn the_first_requests_of_a_client_do_not_count_for_another_one() {
+        let mut tally = Tally::default();
+        assert_eq!(client_round(&mut tally, &[1], 1), [(1, 1)]);
+        assert_eq!(client_round(&mut tally, &[1], 2), [(1, 1)]);
+        assert_eq!(client_round(&mut tally, &[1, 2], 2), [(1, 1), (2, 2)]);
+    }
+
+    #[test]
+    fn requests_of_a_process_that_has_moved_wait_only_once() {
+        let mut tally = Tally::default();
+        for _ in 0..WAITING_ROUNDS {
+            assert_eq!(client_round(&mut tally, &[1], 2), []);
+        }
+        assert_eq!(client_round(&mut tally, &[1], 2), [(1, u64::from(WAITING_ROUNDS) + 1)]);
     }
 
     #[test]
