@@ -59,7 +59,17 @@ impl Process {
     /// Waits for the process to end and returns its exit status.
     #[track_caller]
     pub fn wait_exit(&mut self) -> ExitStatus {
-        wait_for("the process's end", || self.status().ok_or_else(|| "still running".to_owned()))
+        wait_for("the process's end", || self.reap())
+    }
+
+    /// The exit status of a process that should end.
+    fn reap(&mut self) -> Result<ExitStatus, String> {
+        if let Some(status) = self.status() {
+            return Ok(status);
+        }
+        // If the process was ever stopped, nsenter has stopped itself too, and does not continue with it.
+        send(self.nsenter.id(), Signal::CONT)?;
+        Err("still running".to_owned())
     }
 }
 
@@ -71,7 +81,7 @@ impl Drop for Process {
         }
         // Waits until nsenter has ended. It ends after it has reaped the process, so the process is then gone from the
         // host's `/proc`.
-        let reaped = poll(|| self.status().ok_or_else(|| "still running".to_owned()));
+        let reaped = poll(|| self.reap());
         if reaped.is_err() {
             let _ = self.nsenter.kill();
             let _ = self.nsenter.wait();
