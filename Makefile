@@ -279,8 +279,8 @@ fuzz: setup ## fuzz the classifier of packets and the decoders of messages from 
 	done
 
 .PHONY: fuzz-facts
-fuzz-facts: ## change the facts of recorded outages at random, and look for panics on their way to views and problems
-	@cargo run --locked --quiet --package incidents -- fuzz $(FUZZ_CASES) $(NAME)
+fuzz-facts: build-incidents ## change the facts of recorded outages at random, and look for panics on their way to views and problems
+	@$(TARGET)/debug/incidents fuzz $(FUZZ_CASES) $(NAME)
 
 .PHONY: simulate
 simulate: ## simulate meshes of 100 and 1,000 peers; takes 40 minutes and 8 GB of memory
@@ -347,14 +347,18 @@ test-clang: setup ## run the tests of all kernels with the eBPF programs from th
 test-drills: setup-e2e ## break an application in thirteen ways, and check each diagnosis
 	$(call run-e2e,test(/^drills::all::/))
 
+# With workspace-features, this shares the build of the tests.
+.PHONY: build-incidents
+build-incidents:
+	@$(LINTING_CARGO) build --locked --quiet --package incidents --package workspace-features --bins --tests
+
 .PHONY: incidents
-incidents: ## replay the recorded outages of real applications, and check each diagnosis; NAME selects some
-	@cargo run --locked --quiet --package incidents -- $(NAME)
+incidents: build-incidents ## replay the recorded outages of real applications, and check each diagnosis; NAME selects some
+	@$(TARGET)/debug/incidents $(NAME)
 
 .PHONY: record-incidents
-record-incidents: setup-labs build ## run the outages NAME of the lab LAB, and renew their recordings
+record-incidents: setup-labs build build-incidents ## run the outages NAME of the lab LAB, and renew their recordings
 	$(if $(LAB),,$(error name a lab, for example `make record-incidents LAB=web NAME=api-hangs`. The labs are in benches/incidents/labs))
-	cargo build --locked --quiet --package incidents
 	$(SUDO) env "PATH=$(PATH)" LAB_DIR=$(LAB_DIR) SCOPE_BIN=$(abspath $(TARGET))/release/scope INCIDENTS_BIN=$(abspath $(TARGET))/debug/incidents \
 		benches/incidents/lab $(LAB) renew $(NAME)
 
