@@ -49,7 +49,7 @@ pub(crate) fn compile(source: &str) -> Result<Regex, BadPattern> {
     })
 }
 
-/// What a pattern costs at most. It ignores flags such as `(?-i)`, so they cannot hide anything.
+/// What a pattern costs at most. Each class counts as case-insensitive, even after `(?-i)`.
 #[derive(Default)]
 struct Cost {
     /// The characters that case folding visits. They decide the time of compiling.
@@ -92,7 +92,7 @@ impl Cost {
     }
 }
 
-/// How often the automaton contains a repeated expression.
+/// How many copies of a repeated expression are compiled: one for `a*`, and five for `a{2,5}`.
 fn copies_of(repetition: &RepetitionKind) -> u64 {
     let RepetitionKind::Range(range) = repetition else { return 1 };
     let (RepetitionRange::Exactly(count) | RepetitionRange::AtLeast(count) | RepetitionRange::Bounded(_, count)) =
