@@ -115,22 +115,23 @@ fn no_process_of_a_terminal_survives_the_end_of_its_stream() {
     });
 }
 
+/// Runs `work` in its own runtime. The tasks that it leaves behind end like those of a killed peer, without doing anything else.
+fn as_peer<T: Send>(work: impl AsyncFnOnce() -> T + Send) -> T {
+    let peer = || tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(work());
+    std::thread::scope(|threads| threads.spawn(peer).join().unwrap())
+}
+
 #[test]
 fn commands_of_a_killed_peer_end_when_it_starts_again() {
     on_docker_host!(async {
         let id = start("shell", &[], &["sleep", "100000"]);
         let state_dir = state_dir();
-        let killed_peer = || {
-            // When the runtime is dropped, its tasks end like those of a killed peer, without doing anything else.
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-            runtime.block_on(async {
-                let command = ["sh", "-c", STUBBORN];
-                let mut terminal = exec(&controls_with(&state_dir), &id, &command, Tty::On).await.unwrap();
-                read_until(&mut terminal.output, "started").await;
-                wait_until("both processes", async || running() == 2).await;
-            });
-        };
-        std::thread::scope(|threads| threads.spawn(killed_peer).join().unwrap());
+        as_peer(async || {
+            let command = ["sh", "-c", STUBBORN];
+            let mut terminal = exec(&controls_with(&state_dir), &id, &command, Tty::On).await.unwrap();
+            read_until(&mut terminal.output, "started").await;
+            wait_until("both processes", async || running() == 2).await;
+        });
         assert_eq!(running(), 2, "nobody has ended the command yet");
         let _peer = controls_with(&state_dir);
         wait_until_ended("after the peer has started again").await;
@@ -144,11 +145,16 @@ fn a_stuck_docker_delays_the_end_of_a_peer_by_less_than_two_seconds_and_no_comma
         let docker = fs::read_to_string("/run/docker.pid").unwrap();
         for milliseconds in [10, 40, 80] {
             let state_dir = state_dir();
-            let controls = controls_with(&state_dir);
-            let command = ["sh", "-c", STUBBORN];
-            let _terminal = timeout(Duration::from_millis(milliseconds), exec(&controls, &id, &command, Tty::On)).await;
-            run("kill", &["-STOP", docker.trim()]);
-            let stopped = timeout(Duration::from_secs(2), controls.end_sessions()).await;
+            let stopped = as_peer(async || {
+                let controls = controls_with(&state_dir);
+                let command = ["sh", "-c", STUBBORN];
+                let _terminal =
+                    timeout(Duration::from_millis(milliseconds), exec(&controls, &id, &command, Tty::On)).await;
+                run("kill", &["-STOP", docker.trim()]);
+                // In virtual time, only the peer's own waits count, and not the speed of this machine.
+                tokio::time::pause();
+                timeout(Duration::from_secs(2), controls.end_sessions()).await
+            });
             run("kill", &["-CONT", docker.trim()]);
             stopped.unwrap_or_else(|_| panic!("the peer does not stop after {milliseconds} ms"));
 

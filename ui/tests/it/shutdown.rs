@@ -6,14 +6,17 @@ use axum::http::StatusCode;
 use futures_util::StreamExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{Instant, advance, sleep, timeout};
+use tokio::time::{Instant, advance, pause, sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 
 use super::harness::{LARGE_BYTES, Served, extra};
 
-/// Time limit for a shutdown in tests. The server itself allows half a second.
-const BOUND: Duration = Duration::from_secs(10);
+/// Waits in virtual time. The server gives its clients half a second, and their own timeouts would end them after ten.
+async fn assert_ends_promptly(served: &mut Served) {
+    pause();
+    timeout(Duration::from_secs(5), &mut served.task).await.expect("in time").expect("no panic").expect("no error");
+}
 
 #[tokio::test]
 async fn shutdown_closes_websockets_and_idle_connections() {
@@ -32,7 +35,7 @@ async fn shutdown_closes_websockets_and_idle_connections() {
         other => panic!("{other:?} is no close frame"),
     };
     assert_eq!((frame.code, frame.reason.as_str()), (CloseCode::Away, "the peer is shutting down"));
-    timeout(BOUND, &mut served.task).await.expect("in time").expect("no panic").expect("no error");
+    assert_ends_promptly(&mut served).await;
     idle.read_to_end(&mut Vec::new()).await.expect("closed without a reset");
     assert!(TcpStream::connect(served.address).await.is_err(), "nobody listens");
 }
@@ -54,7 +57,7 @@ async fn an_unread_response_does_not_delay_the_shutdown() {
     let mut served = Served::start().await;
     let _stream = served.ask_without_reading().await;
     served.stop.cancel();
-    timeout(BOUND, &mut served.task).await.expect("in time").expect("no panic").expect("no error");
+    assert_ends_promptly(&mut served).await;
 }
 
 #[tokio::test(start_paused = true)]
