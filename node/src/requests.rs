@@ -154,12 +154,11 @@ mod tests {
     use api::peers::{PeerLinkReport, ReportedLiveness};
     use gossip_net::swarm::{self, SwarmHandle};
     use libp2p_identity::Keypair;
+    use testwait::WAIT_MAX;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio_util::sync::CancellationToken;
 
     use super::*;
-
-    const PATIENCE: Duration = Duration::from_secs(60);
 
     fn report(id: &str, host: &str, addresses: &[SocketAddr]) -> PeerReport {
         PeerReport {
@@ -196,17 +195,17 @@ mod tests {
         let streams = MeshStreams::new(a.requests, mesh);
 
         let host = HostId::new(&known).unwrap();
-        let mut ours = timeout(PATIENCE, streams.open(&host)).await.unwrap().unwrap();
-        let mut theirs = timeout(PATIENCE, accepted.recv()).await.unwrap().unwrap();
+        let mut ours = timeout(WAIT_MAX, streams.open(&host)).await.unwrap().unwrap();
+        let mut theirs = timeout(WAIT_MAX, accepted.recv()).await.unwrap().unwrap();
         assert_eq!(theirs.peer.as_str(), a.peer.to_string());
         ours.write_all(b"GET /").await.unwrap();
         let mut request = [0; 5];
-        timeout(PATIENCE, theirs.stream.read_exact(&mut request)).await.unwrap().unwrap();
+        timeout(WAIT_MAX, theirs.stream.read_exact(&mut request)).await.unwrap().unwrap();
         assert_eq!(&request, b"GET /");
 
         let error = async |id: &str| {
             let host = HostId::new(id).unwrap();
-            timeout(PATIENCE, streams.open(&host)).await.unwrap().err().unwrap().0
+            timeout(WAIT_MAX, streams.open(&host)).await.unwrap().err().unwrap().0
         };
         let text = error(&lost).await;
         assert!(text.starts_with("cannot reach db2: another peer responded"), "{text}");

@@ -194,10 +194,10 @@ impl Account {
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
-    use std::time::Duration;
 
     use futures_util::StreamExt as _;
     use gossip::identity::state_dir::StateDir;
+    use testwait::WAIT_MAX;
     use tokio::io::AsyncWriteExt as _;
     use tokio::time::timeout;
     use ui::control::OutputStream;
@@ -205,9 +205,6 @@ mod tests {
     use super::*;
     use crate::processes::HostProcesses;
     use crate::sessions::FILE;
-
-    /// Time limit of a wait, long enough for a busy machine.
-    const PATIENCE: Duration = Duration::from_secs(20);
 
     const SIZE: TerminalSize = TerminalSize { columns: 91, rows: 17 };
 
@@ -245,7 +242,7 @@ mod tests {
         async fn read_until(output: &mut OutputStream, wanted: &str) -> String {
             let mut text = String::new();
             while !text.contains(wanted) {
-                let piece = timeout(PATIENCE, output.next()).await;
+                let piece = timeout(WAIT_MAX, output.next()).await;
                 let piece = piece.unwrap_or_else(|_| panic!("no {wanted:?} in {text:?}"));
                 let piece = piece.unwrap_or_else(|| panic!("the output ended without {wanted:?}: {text:?}")).unwrap();
                 text.push_str(&String::from_utf8_lossy(&piece.bytes));
@@ -265,8 +262,8 @@ mod tests {
             input.write_all(b"stty size\n").await.unwrap();
             read_until(&mut output, "9 40").await;
             input.write_all(b"exit 3\n").await.unwrap();
-            assert_eq!(timeout(PATIENCE, session.exit_code()).await.unwrap(), Ok(Some(3)));
-            while let Some(piece) = timeout(PATIENCE, output.next()).await.unwrap() {
+            assert_eq!(timeout(WAIT_MAX, session.exit_code()).await.unwrap(), Ok(Some(3)));
+            while let Some(piece) = timeout(WAIT_MAX, output.next()).await.unwrap() {
                 piece.unwrap();
             }
         }
@@ -280,11 +277,11 @@ mod tests {
                 let pid = start_stubborn(&mut terminal).await;
                 let sleep = sessions.processes().open(pid).unwrap();
                 if is_stop {
-                    timeout(PATIENCE, sessions.end_all()).await.unwrap();
+                    timeout(WAIT_MAX, sessions.end_all()).await.unwrap();
                 } else {
                     drop(terminal);
                 }
-                timeout(PATIENCE, sleep.ended()).await.unwrap();
+                timeout(WAIT_MAX, sleep.ended()).await.unwrap();
             }
         }
 
@@ -301,7 +298,7 @@ mod tests {
                         tokio::task::yield_now().await;
                     }
                 };
-                timeout(PATIENCE, is_stored).await.unwrap();
+                timeout(WAIT_MAX, is_stored).await.unwrap();
                 pid
             });
             // Stops all tasks at once, as if the peer was killed.
@@ -309,7 +306,7 @@ mod tests {
             runtime().block_on(async {
                 let sleep = HostProcesses::new("/proc".into()).open(pid).unwrap();
                 let _sessions = sessions(state_dir.path());
-                timeout(PATIENCE, sleep.ended()).await.unwrap();
+                timeout(WAIT_MAX, sleep.ended()).await.unwrap();
             });
         }
     }

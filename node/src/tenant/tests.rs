@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use gossip_net::service::{ServiceToken, TokenId, TokenSecret, UplinkRole, authenticate, websocket_accept};
 use hyper::header::{HeaderMap, HeaderName};
+use testwait::WAIT_MAX;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -85,5 +86,5 @@ async fn eventually<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) ->
             }
         }
     };
-    tokio::time::timeout(Duration::from_secs(60), found).await.unwrap_or_else(|_| panic!("timed out: {what}"))
+    tokio::time::timeout(WAIT_MAX, found).await.unwrap_or_else(|_| panic!("timed out: {what}"))
 }

@@ -17,4 +17,5 @@ pub mod process;
 pub mod runtimes;
 pub mod servers;
 pub mod synthetic;
-pub mod wait;
+
+pub use testwait as wait;

@@ -305,6 +305,7 @@ impl Serialize for NodesById<'_> {
 #[cfg(test)]
 mod tests {
     use prometheus_client::registry::Registry;
+    use testwait::WAIT_MAX;
 
     use super::*;
     use crate::PeerAbout;
@@ -323,6 +324,6 @@ mod tests {
             done.send(shared.cluster().version() == shared.version())
         });
         // The limit only turns a deadlock into a failure.
-        assert_eq!(result.recv_timeout(Duration::from_secs(60)), Ok(true));
+        assert_eq!(result.recv_timeout(WAIT_MAX), Ok(true));
     }
 }

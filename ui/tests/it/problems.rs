@@ -1,11 +1,10 @@
 //! Open, ended and silenced problems in `/api/problems`.
 
-use std::time::Duration;
-
 use access::{Role, TokenClaims};
 use axum::http::StatusCode;
 use jiff::SignedDuration;
 use serde_json::Value;
+use testwait::WAIT_MAX;
 use tokio::time::timeout;
 use topology::model::fact::{Container, Fact, Silence, Symptom, SymptomEndpoint, SymptomKind};
 use topology::model::graph::FactChange;
@@ -75,7 +74,7 @@ fn publish(to: &mut TestHost, origin: &str, silences: impl IntoIterator<Item = S
 
 async fn wait_stored(host: &TestHost, is_wanted: impl Fn(&[&Silence]) -> bool) {
     let mut changes = host.silences.changes();
-    let found = timeout(Duration::from_secs(60), changes.wait_for(|all| is_wanted(&Vec::from_iter(all.values()))));
+    let found = timeout(WAIT_MAX, changes.wait_for(|all| is_wanted(&Vec::from_iter(all.values()))));
     assert!(found.await.is_ok(), "{:?}", stored(host));
 }
 

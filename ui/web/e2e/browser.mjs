@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { chromium } from "playwright-core";
 
-/** Time limit of each action. It is long because the machine may be busy. */
-export const STEP_MS = 90_000;
+/** Time limit of each action: the same as in the Rust tests (node/base/testwait). */
+export const STEP_MS = 240_000;
 
 const FLAGS = [
   "--headless",

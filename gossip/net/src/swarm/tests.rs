@@ -8,6 +8,7 @@ use libp2p::identify;
 use libp2p::swarm::SwarmEvent;
 use libp2p::swarm::{ConnectionId, Stream};
 use libp2p_identity::Keypair;
+use testwait::WAIT_MAX;
 use tokio_util::sync::CancellationToken;
 
 use super::address::multiaddr;
@@ -16,10 +17,8 @@ use super::requests::ConnectionAcceptor;
 use super::transport::transport;
 use super::*;
 
-const PATIENCE: Duration = Duration::from_secs(60);
-
 async fn within<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, future).await.expect("timed out")
+    tokio::time::timeout(WAIT_MAX, future).await.expect("timed out")
 }
 
 fn config() -> Config {

@@ -206,6 +206,7 @@ mod tests {
     use std::io::Write as _;
 
     use futures_util::StreamExt as _;
+    use testwait::WAIT_MAX;
     use tokio::sync::oneshot;
     use tokio::time::timeout;
 
@@ -219,7 +220,7 @@ mod tests {
     async fn text(stream: &mut OutputStream, last: &str) -> String {
         let mut text = String::new();
         while !text.ends_with(last) || last.is_empty() {
-            let Some(output) = timeout(Duration::from_secs(20), stream.next()).await.unwrap() else { break };
+            let Some(output) = timeout(WAIT_MAX, stream.next()).await.unwrap() else { break };
             text.push_str(std::str::from_utf8(&output.unwrap().bytes).unwrap());
         }
         text

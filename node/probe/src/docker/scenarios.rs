@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use rustix::process::geteuid;
+use testwait::WAIT_MAX;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use topology::model::fact::{Container, ContainerState, Fact, Image, SourceState, SourceStatus};
@@ -19,9 +20,6 @@ use super::convert::id;
 use super::fake_daemon::{FakeDaemon, IMAGE, NO_PROCESS, REFUSAL, Refusal};
 use super::{Config, DockerProbeChannels, DockerTiming, ShownVariables, endpoint, run, run_at, spawn};
 use crate::{ContainerInit, ProbeUpdate, RuntimeContainers, SourceId};
-
-/// Time limit of each wait. It is far longer than the tests normally wait.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A probe under test, and what it published.
 struct Probe {
@@ -81,7 +79,7 @@ fn probe_as(source: SourceId, fake: &FakeDaemon, timing: DockerTiming) -> Probe 
 }
 
 async fn in_time<T>(what: &str, future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, future).await.unwrap_or_else(|_| panic!("timeout while waiting for {what}"))
+    tokio::time::timeout(WAIT_MAX, future).await.unwrap_or_else(|_| panic!("timeout while waiting for {what}"))
 }
 
 /// Waits until the daemon has received at least `count` requests with this name.
@@ -166,7 +164,7 @@ impl Probe {
 async fn after_a_reconnect_the_containers_are_listed_again() {
     let mut fake = FakeDaemon::new(&[("a", "running"), ("b", "running")]);
     fake.start();
-    let mut probe = probe(&fake, DockerTiming { grace: PATIENCE, ..quick() });
+    let mut probe = probe(&fake, DockerTiming { grace: WAIT_MAX, ..quick() });
     probe.shows(&["a=a!", "b=b!"]).await;
     fake.crash().await;
     let source = probe.status(SourceState::Degraded).await;
@@ -565,7 +563,7 @@ async fn a_probe_that_panics_is_off_until_it_restarts() {
 async fn metrics_end_with_the_connection() {
     let mut fake = FakeDaemon::new(&[("a", "running")]);
     fake.start();
-    let mut probe = probe(&fake, DockerTiming { grace: PATIENCE, ..quick() });
+    let mut probe = probe(&fake, DockerTiming { grace: WAIT_MAX, ..quick() });
     probe.shows(&["a=a!"]).await;
     probe.unreadable.send_replace(Arc::new([id("a")].into()));
     probe.metrics(|block| block.containers == [id("a").prefix()]).await;

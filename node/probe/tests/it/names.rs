@@ -12,14 +12,12 @@ use hickory_resolver::proto::rr::{Name, RData, Record, RecordType};
 use probe::connections::netns;
 use probe::names::{self, Config, DnsResolver, RemoteAddresses};
 use probe::{self, ProbeUpdate};
+use testwait::WAIT_MAX;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use topology::model::fact::{Fact, RemoteName, SourceState};
 use topology::{Netns, ProcessId};
-
-/// Time limit of a wait, long enough for a busy machine.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 fn name(text: &str) -> Name {
     Name::from_ascii(text).unwrap()
@@ -106,7 +104,7 @@ impl Probe {
 
     async fn stop(self) {
         self.stop.cancel();
-        timeout(PATIENCE, self.ended).await.expect("the probe ends").unwrap();
+        timeout(WAIT_MAX, self.ended).await.expect("the probe ends").unwrap();
     }
 }
 
@@ -120,7 +118,7 @@ async fn an_address_without_a_dns_answer_is_looked_up_and_its_name_must_have_the
     let [liar, address] = [8, 9].map(|last| IpAddr::from([192, 0, 2, last]));
     probe.want(&[std::process::id()], &[liar, address]);
     let want = RemoteName { address, names: vec![], receivers: vec![], reverse: Some("host.test".to_owned()) };
-    assert_eq!(timeout(PATIENCE, probe.named()).await.unwrap(), [want]);
+    assert_eq!(timeout(WAIT_MAX, probe.named()).await.unwrap(), [want]);
     serving.join().unwrap();
     probe.stop().await;
 }
@@ -187,7 +185,7 @@ mod needs_root {
         let host = Host::start();
         let nobody = SocketAddr::from((Ipv4Addr::LOCALHOST, 9));
         let mut probe = Probe::start(host.door, nobody);
-        let ProbeUpdate::Status(probe::SourceId::Names, status) = timeout(PATIENCE, probe.next()).await.unwrap() else {
+        let ProbeUpdate::Status(probe::SourceId::Names, status) = timeout(WAIT_MAX, probe.next()).await.unwrap() else {
             panic!("a status");
         };
         assert_eq!((status.state, &*status.mode), (SourceState::Ok, "answers and reverse look-ups"));
@@ -204,7 +202,7 @@ mod needs_root {
         };
         let receivers = vec![[netns_of(host.door)].into()];
         let want = RemoteName { address, names: vec!["www.test".to_owned()], receivers, reverse: None };
-        assert_eq!(timeout(PATIENCE, seen).await.unwrap(), [want]);
+        assert_eq!(timeout(WAIT_MAX, seen).await.unwrap(), [want]);
         probe.stop().await;
         drop(host.ask);
         host.thread.join().unwrap();
@@ -249,7 +247,7 @@ table ip dns {
         let names = vec!["bucket.s3.amazonaws.com".to_owned()];
         let receivers = vec![[netns_of(threads[0])].into()];
         let want = RemoteName { address, names, receivers, reverse: None };
-        assert_eq!(timeout(PATIENCE, seen).await.unwrap(), [want]);
+        assert_eq!(timeout(WAIT_MAX, seen).await.unwrap(), [want]);
         probe.stop().await;
     }
 }

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use probe::process::{self, COMMAND_LINE_BYTES_MAX, Config, ProcessProbeChannels, ProcessScanResult, ProcessScanner};
 use probe::schedule::{ClockReading, EarlyRoundTrigger, read_clocks};
 use probe::{ContainerInit, ContainerInits, ProbeUpdate, RuntimeContainers, SourceId, Viewers};
+use testwait::WAIT_MAX;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -683,7 +684,7 @@ fn a_program_that_was_started_through_a_link_in_proc_has_its_own_name() {
     child.stdout.as_mut().expect("a pipe").read_exact(&mut [0]).expect("read");
     let mut scan = ProcessScanner::new(Config::new(PathBuf::from("/proc")));
     let now = read_clocks();
-    let deadline = Instant::now() + Duration::from_secs(20);
+    let deadline = Instant::now() + WAIT_MAX;
     let found = (0..)
         .take_while(|_| Instant::now() < deadline)
         .find_map(|beat| processes(&scan.scan_once(later(now, BEAT * beat), &none())).remove(&child.id()));
@@ -718,7 +719,7 @@ fn a_scan_finds_this_process() {
 
     let mut child = std::process::Command::new("sleep").arg("3600").spawn().expect("a child");
     let pid = child.id();
-    let deadline = Instant::now() + Duration::from_secs(20);
+    let deadline = Instant::now() + WAIT_MAX;
     let found = std::iter::repeat(()).take_while(|()| Instant::now() < deadline).find_map(|()| {
         let scanned = scan.scan_once(later(now, BEAT * 16), &none());
         // During an exec, a program already has its name but no arguments yet.
@@ -785,7 +786,7 @@ mod needs_root {
         assert_eq!(known.borrow().find(&id(WEB)), Some((SourceId::Process, ContainerInit::Pid(2000))));
 
         containers.send_replace(reported(SourceId::Docker, &[("started", Some(4000))]));
-        let update = timeout(Duration::from_secs(60), hub.recv()).await.expect("an early scan");
+        let update = timeout(WAIT_MAX, hub.recv()).await.expect("an early scan");
         let Some(ProbeUpdate::Facts(_, facts)) = update else { panic!("{update:?}") };
         let key = FactKey::Process(ProcessId { pid: 4001, start: 40900 });
         assert!(matches!(&facts[&key], Fact::Process(process) if process.container == Some(id("started"))));

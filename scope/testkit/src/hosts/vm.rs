@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use std::thread;
-use std::time::Duration;
+use std::time::Instant;
 
 use serde_json::Value;
 use tempfile::TempDir;
@@ -17,10 +17,7 @@ use crate::logs::{self, Log};
 use crate::peers::api::{View, edge_path};
 use crate::peers::peer::binary;
 use crate::runtimes::image;
-use crate::wait::{ensure, wait_for};
-
-/// Timeout of a whole boot or command, such as an installation. Emulation is about ten times slower than this machine.
-const VM_BOUND: Duration = Duration::from_secs(300);
+use crate::wait::{WAIT_MAX, ensure, wait_for};
 
 /// The agent prints this after a boot and after each command, followed by the exit status.
 const END_OF_OUTPUT: &str = "@@status ";
@@ -34,6 +31,8 @@ const ARM64: &str =
 pub struct Vm {
     qemu: Child,
     lines: Receiver<String>,
+    /// The time of each command, to find out why a test is slow.
+    commands: Log,
     _console: Log,
     _files: TempDir,
 }
@@ -97,7 +96,7 @@ impl Vm {
         let output = BufReader::new(qemu.stdout.take().expect("stdout is a pipe"));
         let (sender, lines) = mpsc::channel();
         thread::spawn(move || output.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
-        let vm = Self { qemu, lines, _console: console, _files: files };
+        let vm = Self { qemu, lines, commands: Log::create("commands"), _console: console, _files: files };
         vm.read_output("the boot").expect("the agent runs");
         logs::note(&vm.run("uname -sr"));
         vm
@@ -116,15 +115,19 @@ impl Vm {
     }
 
     fn read_output(&self, command: &str) -> Result<String, String> {
+        let start = Instant::now();
         let mut output = String::new();
-        loop {
-            let line = self.lines.recv_timeout(VM_BOUND).unwrap_or_else(|error| panic!("{command}: {error}: {output}"));
+        let result = loop {
+            let line = self.lines.recv_timeout(WAIT_MAX).unwrap_or_else(|error| panic!("{command}: {error}: {output}"));
             match line.strip_prefix(END_OF_OUTPUT) {
-                Some("0") => return Ok(output.trim().to_owned()),
-                Some(_) => return Err(output),
+                Some("0") => break Ok(output.trim().to_owned()),
+                Some(_) => break Err(output),
                 None => output.extend([&line, "\n"]),
             }
-        }
+        };
+        writeln!(self.commands.writer(), "{:6.1} s  {command}", start.elapsed().as_secs_f64())
+            .expect("the disk has room");
+        result
     }
 
     /// Shuts the system down in order, and waits until it has booted again.
@@ -139,7 +142,7 @@ impl Vm {
     /// Reads a route of the peer on this machine.
     pub fn json(&self, path: &str) -> Result<Value, String> {
         // This ends before the wait for the guest does, so that a failure shows which of them hangs.
-        let seconds = VM_BOUND.as_secs() / 2;
+        let seconds = WAIT_MAX.as_secs() / 2;
         let wget = format!("/test/busybox timeout {seconds} /test/busybox wget -qO- 'http://127.0.0.1:4040{path}'");
         let body = self.try_run(&format!("{wget} || ! echo \"exit status $?\""));
         let is_ended_by_timeout = body.as_ref().is_err_and(|error| error.contains("exit status 143"));

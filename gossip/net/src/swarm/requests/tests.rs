@@ -2,14 +2,13 @@
 
 use futures::{AsyncReadExt as _, AsyncWriteExt as _};
 use libp2p_identity::Keypair;
+use testwait::WAIT_MAX;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::*;
 use crate::streams::{Response, Socket};
 use crate::swarm::dial::DialError;
 use crate::swarm::{SwarmHandle, start};
-
-const PATIENCE: Duration = Duration::from_secs(60);
 
 const DATA: u8 = 0;
 const WINDOW_UPDATE: u8 = 1;
@@ -18,7 +17,7 @@ const GO_AWAY: u8 = 3;
 const OPENS: u16 = 1;
 
 async fn within<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, future).await.expect("timed out")
+    tokio::time::timeout(WAIT_MAX, future).await.expect("timed out")
 }
 
 fn config() -> Config {

@@ -6,13 +6,11 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use gossip_net::discovery::{self, Config, DiscoveryStatus, LookupOutcome, MeshAddresses, RegistrationStatus};
+use testwait::WAIT_MAX;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
-
-/// Maximum time of each wait. If a wait takes longer, the test fails.
-const PATIENCE: Duration = Duration::from_secs(30);
 
 pub(super) struct DiscoveryPeer {
     view: watch::Sender<MeshAddresses>,
@@ -66,7 +64,7 @@ impl DiscoveryPeer {
         let mut status = self.status.clone();
         let complete = |status: &DiscoveryStatus| !status.names.is_empty() && wanted(status);
         let last = self.status.clone();
-        match tokio::time::timeout(PATIENCE, status.wait_for(complete)).await {
+        match tokio::time::timeout(WAIT_MAX, status.wait_for(complete)).await {
             Ok(status) => status.expect("discovery is running").clone(),
             Err(_) => panic!("the last status is {:?}", *last.borrow()),
         }
@@ -106,9 +104,9 @@ pub(super) async fn within(otherwise: &str, mut condition: impl FnMut() -> bool)
 }
 
 async fn bounded<T>(otherwise: &str, awaited: impl Future<Output = T>) -> T {
-    match tokio::time::timeout(PATIENCE, awaited).await {
+    match tokio::time::timeout(WAIT_MAX, awaited).await {
         Ok(value) => value,
-        Err(_) => panic!("{otherwise} after {} s", PATIENCE.as_secs()),
+        Err(_) => panic!("{otherwise} after {} s", WAIT_MAX.as_secs()),
     }
 }
 

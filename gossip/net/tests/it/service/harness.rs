@@ -3,7 +3,6 @@
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use gossip::PeerId;
@@ -18,6 +17,7 @@ use hyper::Request;
 use hyper::body::Incoming;
 use hyper::header::{CONNECTION, SEC_WEBSOCKET_ACCEPT, UPGRADE};
 use hyper_util::rt::TokioIo;
+use testwait::WAIT_MAX;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
@@ -28,7 +28,7 @@ pub(super) type Response = hyper::Response<Full<Bytes>>;
 
 /// Fails the test if `work` never ends.
 pub(super) async fn soon<T>(work: impl Future<Output = T>) -> T {
-    tokio::time::timeout(Duration::from_secs(60), work).await.expect("the test waits for ever")
+    tokio::time::timeout(WAIT_MAX, work).await.expect("the test waits for ever")
 }
 
 /// Starts an HTTP server on a free port.

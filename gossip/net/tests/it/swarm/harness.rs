@@ -9,16 +9,14 @@ use bytes::Bytes;
 use gossip::PeerId;
 use gossip_net::swarm::{self, Config, NetworkCommand, NetworkEvent, SwarmHandle};
 use libp2p_identity::Keypair;
+use testwait::WAIT_MAX;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
-/// Maximum time of each wait. On an idle machine, every wait is much shorter.
-const PATIENCE: Duration = Duration::from_secs(60);
-
-/// Waits for a future, and fails the test after [`PATIENCE`].
+/// Waits for a future, and fails the test after [`WAIT_MAX`].
 pub(super) async fn within<T>(what: &str, future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, future).await.unwrap_or_else(|_| panic!("timed out while waiting for {what}"))
+    tokio::time::timeout(WAIT_MAX, future).await.unwrap_or_else(|_| panic!("timed out while waiting for {what}"))
 }
 
 /// Settings of a peer that listens on the loopback interface and pings often.

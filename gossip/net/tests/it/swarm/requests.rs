@@ -9,6 +9,7 @@ use gossip_net::swarm::{
     Config, DialError, IncomingRequestStream, NetworkCommand, NetworkEvent, RequestStream, RequestStreamError,
 };
 use libp2p_identity::Keypair;
+use testwait::WAIT_MAX;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
@@ -313,7 +314,7 @@ async fn a_peer_that_can_be_dialled_is_not_called() {
     let calls = a.swarm.requests.dial_back_calls();
     // A slow handshake would cause a call, so the clock stands still. A paused clock does not jump while a blocking task runs.
     let (_running, ended) = std::sync::mpsc::channel::<()>();
-    tokio::task::spawn_blocking(move || ended.recv_timeout(Duration::from_secs(60)));
+    tokio::task::spawn_blocking(move || ended.recv_timeout(WAIT_MAX));
     tokio::time::pause();
     a.stream_to(&mut b).await;
     assert!(!calls.has_changed().unwrap());

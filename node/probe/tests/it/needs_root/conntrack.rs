@@ -4,7 +4,7 @@ mod follower;
 pub(crate) mod world;
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use flows::AddressTranslation;
 use probe::connections::conntrack::{
@@ -13,11 +13,9 @@ use probe::connections::conntrack::{
 };
 use probe::connections::netlink::DumpExtent;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use testwait::WAIT_MAX;
 use topology::model::fact::Protocol;
 use world::{Connection, TestNetwork, UdpPair, addr};
-
-/// Longest wait for an event.
-const PATIENCE: Duration = Duration::from_secs(10);
 
 /// TCP connections and UDP sockets of all tested kinds. They stay open.
 struct Traffic {
@@ -111,8 +109,8 @@ fn follow(
         if is_enough(table) {
             return;
         }
-        assert!(start.elapsed() < PATIENCE, "{:?}", lines(table.entries()));
-        let timeout = Timespec::try_from(PATIENCE).expect("a valid time");
+        assert!(start.elapsed() < WAIT_MAX, "{:?}", lines(table.entries()));
+        let timeout = Timespec::try_from(WAIT_MAX).expect("a valid time");
         let _ = poll(&mut [PollFd::new(&*listener, PollFlags::IN)], Some(&timeout));
     }
 }

@@ -19,6 +19,7 @@ use probe::connections::sock_diag::{self, SocketQuery};
 use rustix::io::{FdFlags, fcntl_setfd};
 use rustix::net::sockopt::set_socket_linger;
 use rustix::net::{AddressFamily, SocketType, bind, connect, socket};
+use testwait::WAIT_MAX;
 use topology::model::fact::Direction::{self, Incoming, Outgoing};
 use topology::model::fact::Failure;
 use topology::{Netns, ProcessId};
@@ -26,9 +27,6 @@ use topology::{Netns, ProcessId};
 use crate::new_netns::enter_new_netns;
 
 const PROC: &str = "/proc";
-
-/// Time limit of a wait. The expected events take milliseconds, so this is long enough even for a busy machine.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Each test holds this lock, so only one test runs at a time. Otherwise a child process of another test would have copies
 /// of this test's sockets for a moment, and could be the last process that closes them. Also, many connections in one test
@@ -56,7 +54,7 @@ fn load() -> (Tracer, NewConnectionEvents) {
 /// The connections that ended in `netns`, one row per relation. Drains the tracer until it has reported `count` connections.
 fn ended(tracer: &mut Tracer, netns: Netns, count: u64) -> (Vec<EndedConnections>, Drained) {
     let mut rows = Vec::new();
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + WAIT_MAX;
     loop {
         let mut more = Vec::new();
         let drained = tracer.drain(&mut more).expect("readable");
@@ -367,7 +365,7 @@ fn connections_that_do_not_fit_are_counted_as_lost() {
             connect(&socket, &local(&listener)).expect("accepted");
             drop((socket, listener.accept().expect("connected")));
         }
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_MAX;
         let mut rows = Vec::new();
         loop {
             let drained = tracer.drain(&mut rows).expect("readable");
@@ -439,7 +437,7 @@ fn a_client_in_a_series_is_news_only_if_it_still_runs_at_the_second_check() {
             child
         };
         // On a busy machine, a process can be too slow for a series. Then the test tries again.
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_MAX;
         loop {
             assert!(Instant::now() < deadline, "no client has continued a series");
             for _ in 0..2 {
@@ -481,7 +479,7 @@ fn a_watcher_reports_namespaces_with_news_until_it_is_dropped() {
             // The test may no longer receive.
             let _ = sender.send(news.namespaces);
         });
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_MAX;
         drop(connect_to(&listen(Ipv4Addr::LOCALHOST, 0)));
         while !receiver.recv_timeout(deadline - Instant::now()).expect("a report").contains(&netns) {}
         drop(watcher.expect("a thread"));
@@ -509,7 +507,7 @@ fn holders_are_all_processes_that_have_a_socket_open() {
             (client.as_fd(), BTreeSet::from([us()])),
             (server.as_fd(), BTreeSet::from([us()])),
         ];
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_MAX;
         loop {
             let mut holders = Vec::new();
             tracer.holders(&mut holders).expect("readable");

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use probe::cgroup::CgroupMounts;
 use probe::connections::ebpf::{LoadError, RequestCounter};
+use testwait::WAIT_MAX;
 use topology::Netns;
 use topology::model::fact::Direction;
 use topology::model::metrics::{RequestCounts, RequestProtocol};
@@ -169,7 +170,7 @@ fn requests_without_a_response_are_listed_with_their_age() {
     ];
     let began = Instant::now();
     while waiting(&counter) != want {
-        assert!(began.elapsed() < Duration::from_secs(60), "{:?}", waiting(&counter));
+        assert!(began.elapsed() < WAIT_MAX, "{:?}", waiting(&counter));
         std::thread::sleep(Duration::from_millis(50));
     }
     talk(&http, &[OK]);

@@ -6,14 +6,11 @@ use std::process::{Command, Stdio};
 
 use rustix::process::{Pid, Resource, Rlimit, Signal, WaitOptions, kill_process, waitpid};
 use rustix::thread::{CapabilitySet, CapabilitySets, set_capabilities};
+use testwait::WAIT_MAX;
 
 use super::*;
 use crate::connections::netns::cache::{REDUMP_INTERVALS, UDP_REDUMP_INTERVALS};
 use crate::new_netns::{enter_new_netns, with_new_netns};
-
-/// Maximum time of each wait. The events that the tests wait for take milliseconds, so this is enough even on a busy
-/// machine.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Adds an interface with two addresses to the namespace this thread is in.
 fn addresses_up() {
@@ -236,18 +233,18 @@ fn closed_connections_are_included_only_on_request() {
             drop(trio.client);
             assert_eq!(trio.server.read(&mut [0]).unwrap(), 0, "the client's FIN has arrived");
             // While the kernel replaces the client's socket by a smaller one, a dump can miss both sockets.
-            let deadline = Instant::now() + PATIENCE;
+            let deadline = Instant::now() + WAIT_MAX;
             while states(true).0 != "CloseWait FinWait2" {
                 assert!(Instant::now() < deadline, "{}", states(true).0);
             }
             // Another test may start a process. Between fork and exec, that process has copies of our sockets, so a socket
             // that we closed stays open until the exec.
-            let deadline = Instant::now() + PATIENCE;
+            let deadline = Instant::now() + WAIT_MAX;
             while states(false).0 != "CloseWait" {
                 assert!(Instant::now() < deadline, "{}", states(false).0);
             }
             drop(trio.server);
-            let deadline = Instant::now() + PATIENCE;
+            let deadline = Instant::now() + WAIT_MAX;
             let (mut left, mut dumped) = states(false);
             while !left.is_empty() {
                 assert!(Instant::now() < deadline, "{left}");

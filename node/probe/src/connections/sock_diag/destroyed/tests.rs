@@ -1,3 +1,5 @@
+use testwait::WAIT_MAX;
+
 use super::listener::parse;
 use super::*;
 
@@ -128,7 +130,7 @@ mod needs_root {
         let namespaces: NetnsProcesses = ourselves();
         let mut feed = spawn(Path::new(PROC));
         let ends = short_connection(Ipv4Addr::LOCALHOST.into(), b"hello");
-        let deadline = std::time::Instant::now() + Duration::from_secs(10);
+        let deadline = std::time::Instant::now() + WAIT_MAX;
         loop {
             let batch = feed.drain(&namespaces);
             assert_eq!(batch.health, DestroyListenerHealth::Everywhere);

@@ -8,9 +8,10 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::process::{Command, Stdio};
 use std::sync::mpsc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use rustix::thread::gettid;
+use testwait::WAIT_MAX;
 
 use crate::new_netns::enter_new_netns;
 
@@ -34,9 +35,6 @@ table inet nat {
         ip saddr 10.40.0.0/24 udp dport 54 masquerade
     }
 }";
-
-/// Time limit of a wait for the other end.
-const PATIENCE: Duration = Duration::from_secs(30);
 
 /// A thread in its own network namespace that runs jobs.
 pub(crate) struct TestNetns {
@@ -154,7 +152,7 @@ pub(super) struct UdpPair {
 impl UdpPair {
     pub(super) fn exchange(&self, named: SocketAddr) {
         for socket in [&self.there, &self.here] {
-            socket.set_read_timeout(Some(PATIENCE)).expect("a valid time");
+            socket.set_read_timeout(Some(WAIT_MAX)).expect("a valid time");
         }
         self.there.send_to(b"ask", named).expect("there is a route");
         let (_, from) = self.here.recv_from(&mut [0; 9]).expect("asked");
@@ -179,7 +177,7 @@ fn listen(real: SocketAddr) -> TcpListener {
 /// Waits until `to`, where nobody listens, refuses a connection. A new link cannot be used until the kernel has found the
 /// neighbour's address, which takes seconds if the kernel is busy.
 fn wait_reached(to: &str) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + WAIT_MAX;
     while let Err(error) = TcpStream::connect(to) {
         if error.kind() == ErrorKind::ConnectionRefused {
             return;

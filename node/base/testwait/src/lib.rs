@@ -1,4 +1,4 @@
-//! Waits for conditions, with a time limit.
+//! Waits for conditions, with one time limit for the tests of all crates. The test kit exports this crate as `wait`.
 
 use std::thread;
 use std::time::{Duration, Instant};
