@@ -10,7 +10,7 @@ use regex_syntax::ast::{Ast, ClassPerlKind, ClassSet, ClassSetItem, RepetitionKi
 /// Maximum length of a pattern. The search of the map has the same limit.
 const SOURCE_BYTES_MAX: usize = 1000;
 
-/// Maximum of [`Cost::folded_chars`], in classes that contain all of Unicode.
+/// Maximum of [`Cost::folded_chars`], in classes as large as `[\s\S]`.
 const FULL_CLASSES_MAX: u64 = 8;
 
 /// Maximum of [`Cost::elements`].
@@ -79,7 +79,7 @@ impl Cost {
     }
 
     fn check(&self) -> Result<(), BadPattern> {
-        let limit = if self.folded_chars > FULL_CLASSES_MAX * ALL_CHARS {
+        let limit = if self.folded_chars > FULL_CLASSES_MAX * (FEW_CHARS + ALL_CHARS) {
             format!(r"{FULL_CLASSES_MAX} classes as large as [\s\S]")
         } else if self.elements > ELEMENTS_MAX {
             format!("{ELEMENTS_MAX} elements, with repetitions written out")
@@ -135,6 +135,7 @@ mod tests {
             ("ошибка|größe", "ОШИБКА"),
             ("^[а-яё]+$", "СБОЙ"),
             (r"begin[\s\S]*end", "BEGIN and END"),
+            (&r"[\s\S]".repeat(8), "8 pieces"),
             (r"[\w.+-]+@[\w.-]+", "to Jörg@example.org"),
             (r"(\d{1,3}\.){3}\d{1,3}", "from 10.0.0.1"),
             (r"\S+ [^ ]+ [^ ]+ [^ ]+ [^ ]+ [^ ]+ [^ ]+ [^ ]+ [^ ]+ [^\s]+", "0 1 2 3 4 5 6 7 8 9"),
