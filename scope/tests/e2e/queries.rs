@@ -105,6 +105,8 @@ fn changes_keep_the_causes_that_docker_reports() {
         wait_line(&host, "changes", &[], &["created", name]);
         docker.docker(&["exec", "--detach", name, "sh", "-c", "echo >/go"]);
     }
+    // Docker refuses to update a container while it exits.
+    wait_line(&host, "changes", &[], &["restarted", "crashing", "by its restart policy"]);
     docker.docker(&["update", "--cpus=0.5", "crashing"]);
     docker.docker(&["network", "create", "back"]);
     docker.docker(&["network", "connect", "back", "worker"]);
@@ -112,7 +114,6 @@ fn changes_keep_the_causes_that_docker_reports() {
     docker.docker(&["start", "hungry"]);
     peer.api().wait_view("containers", |view| view.has(&["hungry"]));
     for row in [
-        ["restarted", "crashing", "by its restart policy"],
         ["stopped", "crashing", "exit code 3"],
         ["stopped", "job", "exit code 4"],
         ["stopped", "hungry", "exit code 137, out of memory (limit 16 MB)"],
