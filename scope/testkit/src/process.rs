@@ -1,6 +1,7 @@
 //! A process on a test host. The test starts `nsenter`, which starts the process in the namespaces of the host.
 
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::thread;
 
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -17,7 +18,7 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts a command that was created with `Namespaces::command`.
+    /// Starts a command that was created with `Namespaces::command`. Outside the hosts, `unshare --fork` can stand in for `nsenter`.
     pub fn spawn(mut command: Command) -> Self {
         Self { nsenter: command.spawn().expect("nsenter was found") }
     }
@@ -75,16 +76,20 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // An error means that the process has already ended.
-        if let Some(pid) = self.pid() {
-            let _ = send(pid, Signal::KILL);
-        }
         // Waits until nsenter has ended. It ends after it has reaped the process, so the process is then gone from the
         // host's `/proc`.
-        let reaped = poll(|| self.reap());
-        if reaped.is_err() {
+        let reaped = poll(|| {
+            self.reap().inspect_err(|_| {
+                // The process may not exist yet, or no longer.
+                if let Some(pid) = self.pid() {
+                    let _ = send(pid, Signal::KILL);
+                }
+            })
+        });
+        if let Err(why) = reaped {
             let _ = self.nsenter.kill();
             let _ = self.nsenter.wait();
+            assert!(thread::panicking(), "a killed process: {why}");
         }
     }
 }

@@ -139,8 +139,7 @@ impl Drop for Host {
             Err(error) => Err(error.to_string()),
         });
         if let Err(why) = gone {
-            // No panic here: the thread may already be panicking.
-            eprintln!("host {}: {why}", self.namespaces.name);
+            assert!(std::thread::panicking(), "host {}: {why}", self.namespaces.name);
         }
     }
 }
