@@ -49,7 +49,7 @@ pub(crate) fn compile(source: &str) -> Result<Regex, BadPattern> {
     })
 }
 
-/// What a pattern costs at most. Each class counts as case-insensitive, even after `(?-i)`.
+/// An upper bound of the cost of a pattern. It assumes that the whole pattern ignores case, which is the more expensive mode.
 #[derive(Default)]
 struct Cost {
     /// The characters that case folding visits. They decide the time of compiling.
