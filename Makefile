@@ -349,8 +349,8 @@ test-drills: setup-e2e ## break an application in thirteen ways, and check each 
 
 # With workspace-features, this shares the build of the tests.
 .PHONY: build-incidents
-build-incidents:
-	@$(LINTING_CARGO) build --locked --quiet --package incidents --package workspace-features --bins --tests
+build-incidents: $(PAGE)
+	@$(LINTING_CARGO) build --locked --package incidents --package workspace-features --bins --tests
 
 .PHONY: incidents
 incidents: build-incidents ## replay the recorded outages of real applications, and check each diagnosis; NAME selects some
