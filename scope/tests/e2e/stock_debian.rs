@@ -53,6 +53,7 @@ fn a_peer_in_a_container_works_and_returns_after_a_reboot() {
     let vm = boot("bookworm");
     vm.run("cp /test/dist/scope /usr/local/bin && scope launch --container");
     check_peer(&vm);
+    check_cgroups(&vm);
     check_reboot(&vm);
     vm.run("scope stop");
 }
@@ -64,6 +65,7 @@ fn a_peer_in_a_container_works_on_debian_11() {
     let vm = boot("bullseye");
     vm.run("cp /test/dist/scope /usr/local/bin && scope launch --container");
     check_peer(&vm);
+    check_cgroups(&vm);
 }
 
 #[test]
@@ -94,6 +96,7 @@ fn the_package_works_and_returns_after_a_reboot() {
     vm.run("dpkg --install /test/dist/scope_*.deb && systemctl enable --now scope");
     vm.run("grep --quiet '^tokio .*: MIT' /usr/share/doc/scope/NOTICES");
     check_peer(&vm);
+    check_cgroups(&vm);
     check_reboot(&vm);
     // The state can be on a disk of its own.
     vm.run("mount --bind /var/lib/scope /var/lib/scope && dpkg --purge scope && umount /var/lib/scope && rmdir /var/lib/scope");
@@ -316,6 +319,11 @@ fn check_peer(vm: &Vm) {
     vm.run(&docker_run("asking", "", "until traffic hold 1 10.9.0.100:82; do sleep 1; done"));
     vm.wait_requests("containers");
     vm.run("docker rm --force asking");
+}
+
+/// This takes minutes under emulation, so it runs only once for each confinement and kernel. `scope install` and the package have the
+/// same unit, and a peer in the background is not confined.
+fn check_cgroups(vm: &Vm) {
     check_metrics(vm);
     check_problems(vm);
 }
