@@ -349,7 +349,7 @@ test-drills: setup-e2e ## break an application in thirteen ways, and check each 
 
 # With workspace-features, this shares the build of the tests.
 .PHONY: build-incidents
-build-incidents: $(PAGE)
+build-incidents: setup-unit $(PAGE)
 	@$(LINTING_CARGO) build --locked --package incidents --package workspace-features --bins --tests
 
 .PHONY: incidents
