@@ -164,7 +164,7 @@ impl Probe {
 async fn after_a_reconnect_the_containers_are_listed_again() {
     let mut fake = FakeDaemon::new(&[("a", "running"), ("b", "running")]);
     fake.start();
-    let mut probe = probe(&fake, DockerTiming { grace: WAIT_MAX, ..quick() });
+    let mut probe = probe(&fake, DockerTiming { grace: 2 * WAIT_MAX, ..quick() });
     probe.shows(&["a=a!", "b=b!"]).await;
     fake.crash().await;
     let source = probe.status(SourceState::Degraded).await;
@@ -563,7 +563,7 @@ async fn a_probe_that_panics_is_off_until_it_restarts() {
 async fn metrics_end_with_the_connection() {
     let mut fake = FakeDaemon::new(&[("a", "running")]);
     fake.start();
-    let mut probe = probe(&fake, DockerTiming { grace: WAIT_MAX, ..quick() });
+    let mut probe = probe(&fake, DockerTiming { grace: 2 * WAIT_MAX, ..quick() });
     probe.shows(&["a=a!"]).await;
     probe.unreadable.send_replace(Arc::new([id("a")].into()));
     probe.metrics(|block| block.containers == [id("a").prefix()]).await;

@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
 
 use http_body_util::{BodyExt, Empty};
 use hyper::body::{Bytes, Incoming};
@@ -9,7 +10,6 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response};
 use hyper_util::rt::TokioIo;
-use testwait::WAIT_MAX;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -41,9 +41,9 @@ impl WeaveApi {
         self.address
     }
 
-    /// The next request: method, path and body.
+    /// The next request: method, path and body. The time limit is shorter than the interval at which all requests are repeated.
     pub(super) async fn request(&mut self) -> String {
-        let request = tokio::time::timeout(WAIT_MAX, self.requests.recv());
+        let request = tokio::time::timeout(Duration::from_secs(30), self.requests.recv());
         request.await.expect("a request in time").unwrap()
     }
 }

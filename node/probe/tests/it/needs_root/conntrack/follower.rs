@@ -1,11 +1,11 @@
 //! The thread that follows conntrack.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use probe::connections::conntrack::{ConntrackFollower, ConntrackHealth, spawn};
 use probe::schedule::EarlyRoundTrigger;
 use rustix::thread::{CapabilitySet, CapabilitySets, set_capabilities};
-use testwait::WAIT_MAX;
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -13,6 +13,10 @@ use topology::model::fact::SourceState;
 
 use super::world::{TestNetns, TestNetwork};
 use super::{expected, flush, lines, traffic};
+
+/// Time limit of a wait. It is shorter than the interval of repairs, which would hide a missed event. Without events, the follower reads
+/// the table every 10 s.
+const PATIENCE: Duration = Duration::from_secs(30);
 
 /// A running follower, and the token that stops it.
 struct Following {
@@ -36,7 +40,7 @@ impl Following {
     /// Waits until the health is as wanted, and returns it.
     async fn until(&self, is_wanted: impl Fn(&ConntrackHealth) -> bool) -> ConntrackHealth {
         let mut health = self.follower.health();
-        let reached = timeout(WAIT_MAX, health.wait_for(|health| is_wanted(health))).await;
+        let reached = timeout(PATIENCE, health.wait_for(|health| is_wanted(health))).await;
         reached.expect("in time").expect("the thread runs").clone()
     }
 
@@ -49,7 +53,7 @@ impl Following {
 /// Waits until the thread has ended.
 async fn has_ended(mut health: watch::Receiver<ConntrackHealth>) {
     let closed = async { while health.changed().await.is_ok() {} };
-    timeout(WAIT_MAX, closed).await.expect("the thread ends");
+    timeout(PATIENCE, closed).await.expect("the thread ends");
 }
 
 fn proc() -> PathBuf {
