@@ -7,11 +7,10 @@ use std::{fmt, fs};
 use anyhow::{Context, Result, ensure};
 use diagnosis::Problem;
 use regex::Regex;
-use serde::{Deserialize, Deserializer};
+use serde::Deserialize;
 
 use crate::recording::Recording;
 use crate::replay::Outcome;
-use crate::variant::Variant;
 
 /// How good a diagnosis is. The best is first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -22,6 +21,8 @@ pub(crate) enum Verdict {
     Right,
     /// The subjects are right, but the texts do not say what is wrong with them.
     NoCause,
+    /// The subjects are right in the end, but another one was blamed for a while, or a statement is wrong.
+    Misleading,
     WrongSubject,
     TooMany,
     WarningOnly,
@@ -34,6 +35,7 @@ impl fmt::Display for Verdict {
         f.write_str(match self {
             Self::Right => "right",
             Self::NoCause => "NO CAUSE",
+            Self::Misleading => "MISLEADING",
             Self::WrongSubject => "WRONG SUBJECT",
             Self::TooMany => "TOO MANY",
             Self::WarningOnly => "WARNING ONLY",
@@ -48,7 +50,9 @@ impl fmt::Display for Verdict {
 pub(crate) struct Expected {
     /// Empty for routine work.
     pub(crate) causes: Vec<Cause>,
-    /// The worst verdict that passes, for an outage that needs evidence which scope does not collect yet.
+    /// Statements that no problem may make, not even a warning.
+    wrong: Option<Pattern>,
+    /// The worst verdict that passes, for an outage that scope does not get right yet.
     #[serde(default)]
     pub(crate) at_least: Verdict,
 }
@@ -56,16 +60,23 @@ pub(crate) struct Expected {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Cause {
-    /// Matches a part of the subject.
-    #[serde(deserialize_with = "pattern")]
-    subject: Regex,
-    /// Matches a part of the summary or of the evidence.
-    #[serde(deserialize_with = "pattern")]
-    text: Regex,
+    subject: String,
+    /// A second subject that is just as right.
+    or: Option<String>,
+    /// What a person would change. It must be in the summary or the evidence, apart from the name of the subject.
+    text: Pattern,
 }
 
-fn pattern<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Regex, D::Error> {
-    Regex::new(&String::deserialize(deserializer)?).map_err(serde::de::Error::custom)
+#[derive(Debug, Deserialize)]
+#[serde(try_from = "String")]
+struct Pattern(Regex);
+
+impl TryFrom<String> for Pattern {
+    type Error = regex::Error;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        Regex::new(&text).map(Self)
+    }
 }
 
 pub(crate) struct Incident {
@@ -94,20 +105,30 @@ pub(crate) fn all(wanted: &str) -> Result<Vec<Incident>> {
 }
 
 impl Incident {
+    pub(crate) fn is_routine(&self) -> bool {
+        self.expected.causes.is_empty()
+    }
+
     pub(crate) fn recording(&self) -> Result<Recording> {
         Recording::read(&self.file).with_context(|| self.file.display().to_string())
     }
 
-    pub(crate) fn verdict(&self, outcome: &Outcome, variant: Variant) -> Verdict {
+    pub(crate) fn verdict(&self, outcome: &Outcome) -> Verdict {
         let causes = &self.expected.causes;
         let critical: Vec<&Problem> = outcome.critical().collect();
-        let matches =
-            |pattern: &Regex, text: &str| pattern.is_match(text) || pattern.is_match(&variant.original_names(text));
-        let has_subject = |cause: &Cause, problem: &Problem| matches(&cause.subject, &problem.subject);
-        let has_text = |cause: &Cause, problem: &Problem| {
-            has_subject(cause, problem)
-                && problem.evidence.iter().chain([&problem.summary]).any(|text| matches(&cause.text, text))
+        let original = |text: &str| outcome.renaming.undo(text);
+        let says = |problem: &Problem, Pattern(pattern): &Pattern| {
+            let sentences = problem.evidence.iter().chain([&problem.summary, &problem.impact]);
+            sentences
+                .map(|sentence| original(&sentence.replace(&format!("{} ", problem.subject), "")))
+                .any(|text| pattern.is_match(&text))
         };
+        let is_subject =
+            |cause: &Cause, name: &str| cause.or.iter().chain([&cause.subject]).any(|right| *right == original(name));
+        let has_subject = |cause: &Cause, problem: &Problem| is_subject(cause, &problem.subject);
+        let has_text = |cause: &Cause, problem: &Problem| has_subject(cause, problem) && says(problem, &cause.text);
+        let has_blamed_another = outcome.blamed.iter().any(|name| !causes.iter().any(|cause| is_subject(cause, name)));
+        let is_wrong = |problem| self.expected.wrong.as_ref().is_some_and(|wrong| says(problem, wrong));
         let all_have = |has: &dyn Fn(&Cause, &Problem) -> bool| {
             causes.iter().all(|cause| critical.iter().any(|problem| has(cause, problem)))
         };
@@ -118,6 +139,7 @@ impl Incident {
             _ if critical.is_empty() => Verdict::WarningOnly,
             count if count.max(outcome.most_critical_at_once) > causes.len() => Verdict::TooMany,
             _ if !all_have(&has_subject) => Verdict::WrongSubject,
+            _ if has_blamed_another || outcome.problems.iter().any(is_wrong) => Verdict::Misleading,
             _ if !all_have(&has_text) => Verdict::NoCause,
             _ => Verdict::Right,
         }

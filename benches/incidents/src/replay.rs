@@ -1,17 +1,17 @@
 //! Runs the judges of all peers, the diagnosis and the tracker on a recording.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use diagnosis::{Judge, Moment, Problem, Severity, Tracker, diagnose};
+use diagnosis::{Judge, Moment, Outage, Phase, Problem, Severity, Tracker, diagnose};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::Fact;
 use topology::model::graph::FactChange;
 use topology::{Cluster, FactKey, HostId, Timestamp, Timing};
 
 use crate::recording::Recording;
-use crate::variant::Variant;
+use crate::variant::{Renaming, Variant};
 
 /// The result of a replay, as the first peer reports it.
 #[derive(Debug, Default)]
@@ -25,8 +25,15 @@ pub(crate) struct Outcome {
     pub(crate) most_critical_at_once: usize,
     /// The number of critical problems, open or ended, at the end of the recording.
     pub(crate) critical_in_hindsight: usize,
+    /// The same for warnings.
+    pub(crate) warnings_in_hindsight: usize,
+    /// Whether a critical problem is still open at the end, about a minute after the repair.
+    pub(crate) is_stuck: bool,
+    /// The subjects of all critical problems that were old enough for a notification, at any time.
+    pub(crate) blamed: BTreeSet<String>,
     /// Each new list of problems, with its time.
     pub(crate) story: String,
+    pub(crate) renaming: Renaming,
 }
 
 impl Outcome {
@@ -47,6 +54,7 @@ struct Peer {
 }
 
 pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
+    let mut outcome = Outcome { renaming: variant.renaming(recording), ..Outcome::default() };
     let recording = &*variant.of(recording);
     let mut peers: Vec<Peer> =
         recording.peers.iter().map(|rounds| Peer::new(rounds[0].peer.clone(), rounds[0].at)).collect();
@@ -59,7 +67,6 @@ pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
     rounds.sort_by_key(|(_, round)| round.at);
 
     let mut tracker = Tracker::default();
-    let mut outcome = Outcome::default();
     let mut told = String::new();
     for (position, round) in rounds {
         let peer = &mut peers[position];
@@ -81,7 +88,11 @@ pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
         let seconds = recording.times.broken.seconds_until(now.at);
         let critical = current.iter().filter(|problem| is_critical(problem)).count();
         outcome.critical_after_s = outcome.critical_after_s.or((critical > 0).then_some(seconds));
+        outcome.is_stuck = critical > 0;
         outcome.most_critical_at_once = outcome.most_critical_at_once.max(critical);
+        let firing = tracker.outages().iter().filter(|outage| outage.phase() == Phase::Firing);
+        let notified = firing.filter_map(Outage::current).filter(|problem| is_critical(problem));
+        outcome.blamed.extend(notified.map(|problem| problem.subject.clone()));
         let text: String = current.iter().map(in_words).collect();
         if std::mem::replace(&mut told, text) != told {
             let stage = if now.at < recording.times.mended { "" } else { ", after the repair" };
@@ -93,6 +104,7 @@ pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
         }
     }
     outcome.critical_in_hindsight = tracker.saved().iter().filter(|problem| is_critical(problem)).count();
+    outcome.warnings_in_hindsight = tracker.outages().len() - outcome.critical_in_hindsight;
     outcome
 }
 

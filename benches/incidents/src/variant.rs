@@ -1,4 +1,4 @@
-//! Changes of a recording that must not change its diagnosis.
+//! Changes of a recording that should not change its diagnosis.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -18,6 +18,7 @@ use topology::model::signal::Signal;
 use topology::model::workload::{Workload, is_monitor};
 
 use crate::recording::Recording;
+use crate::traffic;
 
 /// All times move by this many milliseconds, which is no multiple of a round or a minute.
 const SHIFT_MS: u64 = 400 * 86_400_000 + 37_777;
@@ -38,6 +39,9 @@ pub(crate) enum Variant {
     ReorderedHosts,
     /// All hosts, projects, workloads and images have other names, in the opposite order. Only monitors keep theirs.
     OtherNames,
+    FewRequests,
+    ManyRequests,
+    LostSamples,
 }
 
 impl fmt::Display for Variant {
@@ -47,12 +51,28 @@ impl fmt::Display for Variant {
             Self::ShiftedTimes => "with shifted times",
             Self::ReorderedHosts => "with reordered hosts",
             Self::OtherNames => "with other names",
+            Self::FewRequests => "with a tenth of the requests",
+            Self::ManyRequests => "with ten times the requests",
+            Self::LostSamples => "with lost samples",
         })
     }
 }
 
 impl Variant {
-    pub(crate) const OTHERS: [Self; 3] = [Self::ShiftedTimes, Self::ReorderedHosts, Self::OtherNames];
+    pub(crate) const ALL: [Self; 7] = [
+        Self::Original,
+        Self::ShiftedTimes,
+        Self::ReorderedHosts,
+        Self::OtherNames,
+        Self::FewRequests,
+        Self::ManyRequests,
+        Self::LostSamples,
+    ];
+
+    /// Whether the judges see other evidence than in the lab, so that they may fairly come to another result.
+    pub(crate) fn changes_evidence(self) -> bool {
+        matches!(self, Self::FewRequests | Self::ManyRequests | Self::LostSamples)
+    }
 
     pub(crate) fn of(self, recording: &Recording) -> Cow<'_, Recording> {
         let changed = |change: &dyn Fn(&str, &mut Value)| {
@@ -70,8 +90,16 @@ impl Variant {
             let peers = recording.peers.iter().map(|rounds| rounds.iter().map(round).collect());
             Cow::Owned(Recording { times: edited(&recording.times, change), peers: peers.collect() })
         };
+        let with_traffic = |change: fn(&mut Round)| {
+            let mut recording = recording.clone();
+            recording.peers.iter_mut().flatten().for_each(change);
+            Cow::Owned(recording)
+        };
         match self {
             Self::Original => Cow::Borrowed(recording),
+            Self::FewRequests => with_traffic(traffic::thin_out),
+            Self::ManyRequests => with_traffic(traffic::multiply),
+            Self::LostSamples => with_traffic(traffic::lose_samples),
             Self::ShiftedTimes => changed(&|_, value| {
                 if let Some(time) = value.as_u64().filter(|number| TIMES.contains(number)) {
                     *value = (time + SHIFT_MS).into();
@@ -99,9 +127,19 @@ impl Variant {
         if self == Self::ShiftedTimes { 3000 } else { 0 }
     }
 
-    /// Reverses the change of the names in a text. This garbles all other words.
-    pub(crate) fn original_names(self, text: &str) -> String {
-        with_words(text, |_| self == Self::OtherNames)
+    pub(crate) fn renaming(self, recording: &Recording) -> Renaming {
+        Renaming(if self == Self::OtherNames { words_of_names(recording) } else { BTreeSet::new() })
+    }
+}
+
+/// The words of a recording that a variant replaces.
+#[derive(Debug, Default)]
+pub(crate) struct Renaming(BTreeSet<String>);
+
+impl Renaming {
+    /// Gives a text the names of the lab again.
+    pub(crate) fn undo(&self, text: &str) -> String {
+        with_words(text, |word| self.0.contains(&with_words(word, |_| true)))
     }
 }
 
