@@ -18,9 +18,17 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts a command that was created with `Namespaces::command`. Outside the hosts, `unshare --fork` can stand in for `nsenter`.
+    /// Starts a command that was created with `Namespaces::command` or [`Self::command_outside`].
     pub fn spawn(mut command: Command) -> Self {
         Self { nsenter: command.spawn().expect("nsenter was found") }
+    }
+
+    /// A command that runs outside the hosts. `unshare --fork` stands in for `nsenter`.
+    #[must_use]
+    pub fn command_outside(program: &str) -> Command {
+        let mut command = Command::new("unshare");
+        command.args(["--fork", program]);
+        command
     }
 
     /// Starts a program of the image, such as `nc` or `sleep`, outside containers. Its standard input stays open.

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::FileExt as _;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::thread;
 
 use jiff::Timestamp;
@@ -287,9 +287,8 @@ pub(crate) fn show(host: &Host, file: &str) -> (Process, Api) {
     let copy = logs::directory().join(file.rsplit('/').next().unwrap_or(file));
     std::fs::copy(host.namespaces().path(file), &copy).expect("the file exists");
     let (output, writer) = std::io::pipe().expect("a pipe");
-    // A `Process` is the child of another program.
-    let mut command = Command::new("unshare");
-    command.args(["--fork", binary(), "show", "--no-browser"]).arg(copy).stdin(Stdio::null()).stdout(writer);
+    let mut command = Process::command_outside(binary());
+    command.args(["show", "--no-browser"]).arg(copy).stdin(Stdio::null()).stdout(writer);
     let program = Process::spawn(command);
     let link = BufReader::new(output).lines().map_while(Result::ok).find(|line| line.contains("#token="));
     let link = link.expect("the program prints a link");

@@ -2,7 +2,6 @@
 //! that need a whole machine.
 
 use std::fs;
-use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -234,8 +233,8 @@ fn customer(host: &Host, port: u16) -> Process {
 
 /// Runs a command outside the cluster again and again.
 pub(crate) fn repeat(command: &str) -> Process {
-    let mut shell = Command::new("unshare");
-    shell.args(["--fork", "sh", "-c", &format!("while sleep 0.3; do {command} >/dev/null 2>&1; done")]);
+    let mut shell = Process::command_outside("sh");
+    shell.args(["-c", &format!("while sleep 0.3; do {command} >/dev/null 2>&1; done")]);
     Process::spawn(shell)
 }
 
