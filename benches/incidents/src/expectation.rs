@@ -63,7 +63,8 @@ pub(crate) struct Cause {
     subject: String,
     /// A second subject that is just as right.
     or: Option<String>,
-    /// What a person would change. It must be in the summary or the evidence, apart from the name of the subject.
+    /// Words that name the cause, such as a setting or a limit. The summary, the impact or the evidence must contain them. The name of
+    /// the subject does not count as a match.
     text: Pattern,
 }
 
