@@ -6,11 +6,13 @@ use std::time::Duration;
 /// All peers of a mesh must have the same value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
-    /// Time for which a signal must be bad before it can be critical.
+    /// Requests and connections within this time can belong to one visit, so together they count as one observation.
+    pub burst: Duration,
+    /// Time for which a limit must be exhausted, or connections must fail after a stop or a start, before this is critical.
     pub signal_hold: Duration,
     /// Time for which a state must last. Such a symptom is never critical by itself.
     pub state_hold: Duration,
-    /// Time for which requests must be bad. Failed connections and limits need less, so they can explain the requests at once.
+    /// Time for which requests must be bad after a stop or a start. Connections need less, so they can explain the requests at once.
     pub requests_hold: Duration,
     /// Time between two writes of the symptoms to the disk, while there are any.
     pub symptoms_saved_every: Duration,
@@ -25,6 +27,7 @@ pub struct Timing {
 impl Timing {
     /// The times of a peer outside of tests.
     pub const REAL: Self = Self {
+        burst: Duration::from_secs(10),
         // Half a minute, so that a redeployment causes no alarm, and the inaccuracy of two rounds of the judge.
         signal_hold: Duration::from_secs(34),
         state_hold: Duration::from_secs(6),
@@ -43,6 +46,7 @@ impl Timing {
     #[must_use]
     pub fn faster(self, factor: u32) -> Self {
         Self {
+            burst: self.burst / factor,
             signal_hold: self.signal_hold / factor,
             state_hold: self.state_hold / factor,
             requests_hold: self.requests_hold / factor,

@@ -1,5 +1,5 @@
 //! The files with which an outage outlasts a restart of the peer: the destinations that have worked, the reports about
-//! the workloads, the current symptoms, and the quotes from logs.
+//! the workloads, the usual requests, the current symptoms, and the quotes from logs.
 
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use tracing::{debug, warn};
 const DESTINATIONS_FILE: &str = "destinations.json";
 const REPORTS_FILE: &str = "workloads.json";
 const SYMPTOMS_FILE: &str = "symptoms.json";
+const REQUESTS_FILE: &str = "requests.json";
 const QUOTES_FILE: &str = "quotes.json";
 
 /// Maximum size of a file that is read.
@@ -26,6 +27,9 @@ const DESTINATIONS_EVERY: Duration = Duration::from_mins(5);
 /// Minimum time between two writes of the reports.
 const REPORTS_EVERY: Duration = Duration::from_mins(1);
 
+/// The usual requests are written after a minute, and then at growing intervals up to this one. Later requests add less and less.
+const REQUESTS_EVERY: Duration = Duration::from_mins(15);
+
 /// Older symptoms are not restored, because they may have ended while the peer did not run.
 const SYMPTOMS_AGE_MAX: Duration = Duration::from_secs(45);
 
@@ -35,6 +39,7 @@ pub(super) struct JudgeFiles {
     /// When each file may be written again.
     destinations_due: Duration,
     reports_due: Duration,
+    requests_due: Duration,
     symptoms_due: Duration,
     has_unsaved_quotes: bool,
     /// The content of the files.
@@ -55,12 +60,14 @@ impl JudgeFiles {
             reports.clone(),
             if is_recent { symptoms.clone() } else { Vec::new() },
         );
+        judge.restore_usual_requests(read(&directory, REQUESTS_FILE));
         judge.restore_quotes(read(&directory, QUOTES_FILE));
         Self {
             directory,
             symptoms_saved_every: timing.symptoms_saved_every,
             destinations_due: Duration::from_mins(1),
             reports_due: REPORTS_EVERY,
+            requests_due: Duration::from_mins(1),
             symptoms_due: Duration::ZERO,
             has_unsaved_quotes: false,
             symptoms,
@@ -77,7 +84,10 @@ impl JudgeFiles {
         }
         let mut files = Vec::new();
         let has_changed = self.symptoms != judge.symptoms();
-        let saves_symptoms = now.uptime >= self.symptoms_due && (has_changed || !self.symptoms.is_empty());
+        // A symptom that has ended must not come back with a restart.
+        let has_ended = |old: &Symptom| judge.symptoms().iter().all(|symptom| symptom.serial != old.serial);
+        let is_due = now.uptime >= self.symptoms_due || self.symptoms.iter().any(has_ended);
+        let saves_symptoms = is_due && (has_changed || !self.symptoms.is_empty());
         if saves_symptoms {
             self.symptoms = judge.symptoms().to_vec();
             self.symptoms_due = now.uptime + self.symptoms_saved_every;
@@ -93,6 +103,10 @@ impl JudgeFiles {
             self.reports = judge.reports().to_vec();
             self.reports_due = now.uptime + REPORTS_EVERY;
             files.push((REPORTS_FILE, json(&self.reports)));
+        }
+        if now.uptime >= self.requests_due {
+            self.requests_due = now.uptime + now.uptime.min(REQUESTS_EVERY);
+            files.push((REQUESTS_FILE, json(&judge.usual_requests())));
         }
         if std::mem::take(&mut self.has_unsaved_quotes) && !judge.quotes().is_empty() {
             files.push((QUOTES_FILE, json(&judge.quotes())));
@@ -143,9 +157,14 @@ mod tests {
         let (mut judge, mut files) = start(0);
         judge.restore(Default::default(), Vec::new(), vec![symptom.clone()]);
         files.save(&mut judge, Moment { uptime: Duration::ZERO, at: Timestamp(100_000) }, false);
-        files.writer.unwrap().await.unwrap();
+        files.writer.take().unwrap().await.unwrap();
 
         assert_eq!(start(105_000).0.symptoms(), [symptom]);
         assert_eq!(start(3_600_000).0.symptoms(), []);
+
+        judge.restore(Default::default(), Vec::new(), Vec::new());
+        files.save(&mut judge, Moment { uptime: Judge::INTERVAL, at: Timestamp(102_000) }, false);
+        files.writer.expect("the end of a symptom is written at once").await.unwrap();
+        assert_eq!(start(105_000).0.symptoms(), []);
     }
 }

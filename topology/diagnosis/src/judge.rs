@@ -10,7 +10,7 @@
 //! the logs of suspects ─────────────▶ quotes ────────┘
 //! ```
 //!
-//! A signal must be bad for [`Timing::signal_hold`] before it can be critical, so a redeployment causes no alarm.
+//! The module `evidence` decides when bad requests or connections are more than chance.
 
 mod certificates;
 mod changes;
@@ -18,6 +18,7 @@ mod closed_ports;
 mod conditions;
 mod crashes;
 mod dependencies;
+mod evidence;
 mod exchanges;
 mod failing_edges;
 mod past_use;
@@ -31,7 +32,7 @@ use std::mem::discriminant;
 use std::time::Duration;
 
 use topology::cluster::HostEntry;
-use topology::model::fact::{Fact, Symptom, SymptomEndpoint, SymptomKind, WorkloadReport};
+use topology::model::fact::{Container, Fact, Symptom, SymptomEndpoint, SymptomKind, WorkloadReport};
 use topology::model::signal::Signal;
 use topology::{Cluster, HostId, Timing};
 
@@ -45,12 +46,10 @@ use past_use::PastUse;
 use quotes::Quotes;
 pub use quotes::{LogReading, LogRequest, Quote};
 use requests::Requests;
+pub use requests::UsualRequests;
 
 /// A use or a crash of a workload matters for a symptom that begins within this time.
 const RECENT: Duration = Duration::from_mins(15);
-
-/// Failing connections and requests are reported as pending after this time, so that they are known before their effects are symptoms.
-const PENDING_AFTER: Duration = Duration::from_secs(12);
 
 /// A symptom from before a restart lasts for this time, unless the judge finds it again.
 const RESTORED_KEPT: Duration = Duration::from_secs(60);
@@ -68,14 +67,44 @@ struct Round<'a> {
     timing: &'a Timing,
 }
 
+impl<'a> Round<'a> {
+    /// The container of an endpoint, if it runs.
+    fn running(self, endpoint: &SymptomEndpoint) -> Option<(&'a HostEntry, &'a Container)> {
+        let host = self.cluster.host(endpoint.host.as_ref()?)?;
+        let container = host.graph.containers.get(endpoint.container.as_ref()?)?;
+        container.state.has_processes().then_some((host, container))
+    }
+
+    fn runs(self, endpoint: &SymptomEndpoint) -> bool {
+        self.running(endpoint).is_some_and(|(_, container)| container.state.is_running())
+    }
+
+    /// Whether an endpoint has neither stopped nor started since an uptime. True for one without a container.
+    fn has_run_since(self, endpoint: &SymptomEndpoint, uptime: Duration) -> bool {
+        let seconds = (self.now.uptime - uptime).as_secs();
+        endpoint.container.is_none()
+            || self.running(endpoint).is_some_and(|(host, container)| {
+                container.started_at.is_none_or(|at| host.clock.ours(at).seconds_until(self.now.at) >= seconds)
+            })
+    }
+}
+
+/// How sure the judge is that a signal is bad.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    /// It can explain a problem, but opens none.
+    Pending,
+    /// See [`Symptom::serial`] and [`Symptom::is_early`].
+    Symptom { serial: u32, is_early: bool },
+}
+
 /// A signal that is bad.
 #[derive(Debug)]
 struct Verdict {
     subject: SymptomEndpoint,
     kind: SymptomKind,
     since: Moment,
-    /// Identifies its symptom. `None` while it is pending.
-    serial: Option<u32>,
+    stage: Stage,
     /// See [`Symptom::is_outage`].
     is_outage: bool,
 }
@@ -152,6 +181,17 @@ impl Judge {
         self.quotes.all = quotes;
     }
 
+    /// Continues with the [usual requests](Self::usual_requests) from before a restart.
+    pub fn restore_usual_requests(&mut self, usual: UsualRequests) {
+        self.requests.restore(usual);
+    }
+
+    /// What the judge has learned about the requests of this host.
+    #[must_use]
+    pub fn usual_requests(&self) -> UsualRequests {
+        self.requests.usual()
+    }
+
     /// Takes the signals and the logs since the last round. Call this every [`Self::INTERVAL`], then publish [`Self::facts`], and read the
     /// logs of [`Self::log_requests`].
     pub fn round(&mut self, now: Moment, cluster: &Cluster, signals: &[Signal], logs: &[LogReading]) {
@@ -167,9 +207,10 @@ impl Judge {
         let mut verdicts = self.conditions.round(round, signals, &self.past, &mut self.serials);
         verdicts.extend(self.failing.round(round, signals, &self.past, &mut self.serials));
         verdicts.extend(self.requests.round(round, &exchanges, &mut self.serials));
-        let (lasting, pending): (Vec<_>, Vec<_>) = verdicts.into_iter().partition(|verdict| verdict.serial.is_some());
+        let (lasting, pending): (Vec<_>, Vec<_>) =
+            verdicts.into_iter().partition(|verdict| verdict.stage != Stage::Pending);
 
-        let mut symptoms: Vec<Symptom> = lasting.into_iter().map(|verdict| self.symptom(verdict)).collect();
+        let mut symptoms: Vec<Symptom> = lasting.into_iter().filter_map(|verdict| self.symptom(verdict)).collect();
         self.restored.retain(|_| now.uptime < RESTORED_KEPT);
         symptoms.extend(self.restored.iter().cloned());
         sort_by_importance(&mut symptoms);
@@ -233,8 +274,8 @@ impl Judge {
     }
 
     /// A symptom keeps its beginning, and the use and the servers that it has found once.
-    fn symptom(&mut self, Verdict { subject, mut kind, since, serial, is_outage }: Verdict) -> Symptom {
-        let serial = serial.unwrap_or_default();
+    fn symptom(&mut self, Verdict { subject, mut kind, since, stage, is_outage }: Verdict) -> Option<Symptom> {
+        let Stage::Symptom { serial, is_early } = stage else { return None };
         let restored =
             self.restored.iter().position(|old| old.subject.name == subject.name && is_same(&old.kind, &kind));
         let restored = restored.map(|position| self.restored.remove(position));
@@ -251,12 +292,13 @@ impl Judge {
             }
             None => Vec::new(),
         };
-        Symptom {
+        Some(Symptom {
+            is_early: is_early && old.is_none_or(|old| old.is_early),
             is_in_use: old.is_some_and(|old| old.is_in_use) || self.past.was_in_use(&subject.name, since.uptime),
             is_outage: is_outage || old.is_some_and(|old| old.is_outage),
             servers,
             ..Symptom::new(serial, subject, kind, began)
-        }
+        })
     }
 
     fn new_reports(&self, round: Round<'_>, pending: Vec<Verdict>) -> Vec<WorkloadReport> {

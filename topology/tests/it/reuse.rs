@@ -288,6 +288,7 @@ fn fact_change(cluster: &Cluster, host: &HostId, change: Change) -> Option<FactC
                 since,
                 is_in_use: true,
                 is_outage: false,
+                is_early: false,
                 change: String::new(),
                 servers: Vec::new(),
             })))

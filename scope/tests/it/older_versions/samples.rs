@@ -212,6 +212,7 @@ fn symptoms() -> impl Iterator<Item = Fact> {
             since: Timestamp(1),
             is_in_use: true,
             is_outage: true,
+            is_early: false,
             change,
             servers,
         })

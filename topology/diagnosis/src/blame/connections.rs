@@ -86,6 +86,7 @@ fn finding(failed: &Failed<'_>, context: &Context<'_>) -> Finding {
     let is_harm =
         (edge.has_worked || !edge.lost.is_empty()) && !is_monitor && !failed.uses_other_replicas(context.facts);
     finding.severity = (!reported.is_pending).then_some(if is_harm { Severity::Critical } else { Severity::Warning });
+    finding.is_early = reported.symptom.is_early;
     let seen = seen_by_client(edge);
     let position = if finding.subject.name == client.name { 0 } else { finding.evidence.len() };
     finding.evidence.insert(position, format!("{} {seen}", client.name));

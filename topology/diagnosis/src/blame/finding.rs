@@ -17,6 +17,8 @@ pub(super) struct Finding {
     pub(super) since: Timestamp,
     /// `None` if it can explain a problem, but opens none.
     pub(super) severity: Option<Severity>,
+    /// See [`Symptom::is_early`].
+    pub(super) is_early: bool,
     pub(super) evidence: Vec<String>,
     /// The name of the client that is harmed, if it is known.
     pub(super) client: Option<String>,
@@ -46,6 +48,7 @@ impl Finding {
             statement,
             since,
             severity: Some(Severity::Warning),
+            is_early: false,
             evidence: Vec::new(),
             client: None,
             detail: Detail::None,
@@ -102,6 +105,12 @@ impl Finding {
 
     pub(super) fn edge(&self) -> Option<&ProblemEdge> {
         if let Detail::Connections(edge, _) = &self.detail { Some(edge) } else { None }
+    }
+
+    /// Whether connections fail, or nearly all requests.
+    pub(super) fn is_total(&self) -> bool {
+        self.edge().is_some()
+            || self.requests().is_some_and(|requests| matches!(requests.worse, Worse::Errors(90.., _)))
     }
 
     /// Whether it has the figures of a client, and not those of the server.
@@ -181,6 +190,7 @@ fn of_requests(facts: &Facts<'_>, reported: &Reported<'_>, degradation: &Degrada
     let severity = finding.severity.filter(|_| !reported.is_pending);
     Some(Finding {
         severity,
+        is_early: symptom.is_early,
         evidence: vec![text],
         client,
         detail: Detail::Requests(Box::new(degradation.clone())),
@@ -202,9 +212,6 @@ fn of_closed_port(facts: &Facts<'_>, symptom: &Symptom, port: u16) -> Finding {
 
 /// A workload in a crash loop can end before its connections fail. So its servers that do not run get a finding too.
 fn of_own_state(facts: &Facts<'_>, Reported { symptom, is_pending, .. }: &Reported<'_>) -> Vec<Finding> {
-    if *is_pending {
-        return Vec::new();
-    }
     let subject = &symptom.subject;
     let replica = facts.container_of(subject);
     let statement = Statement::of_symptom(&symptom.kind, replica.map(|replica| replica.container));
@@ -225,6 +232,9 @@ fn of_own_state(facts: &Facts<'_>, Reported { symptom, is_pending, .. }: &Report
         detail,
         ..Finding::of_replica(subject.clone(), replica, statement, symptom.since).critical_if(is_critical)
     };
+    if *is_pending {
+        return vec![Finding { severity: None, ..own }];
+    }
     let of_server = |server| Finding {
         client: Some(subject.name.clone()),
         ..Finding::of_absence(facts, server, symptom.since).critical_if(true)

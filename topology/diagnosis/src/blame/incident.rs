@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::facts::Replica;
 use super::finding::Finding;
 use super::graph::Graph;
 use super::is_within;
@@ -104,9 +105,38 @@ impl<'g> Incident<'g> {
         self.members.iter().flat_map(|name| &graph.node(name).findings)
     }
 
+    /// Whether its early findings can be those of a backup, a restart or a rollout: one of its workloads, or a server of these, was
+    /// changed, was stopped on request, or has just started.
+    fn has_grace(&self, graph: &'g Graph<'g>) -> bool {
+        let Some(harm) = self.findings(graph).filter(|finding| finding.is_early).map(|finding| finding.since).min()
+        else {
+            return false;
+        };
+        let is_near = |at| is_within(at, harm, [TOGETHER_MS; 2]);
+        let is_maintained = |replica: &Replica<'_>| {
+            let was_stopped = replica.container.last_exit.is_none_or(|exit| !exit.is_failure());
+            replica.started_at().is_some_and(is_near)
+                || (!replica.runs() && was_stopped && replica.ended_at().is_none_or(is_near))
+        };
+        let servers = self.members.iter().flat_map(|name| graph.node(name).servers.keys());
+        let mut names = servers.chain([&self.cause.subject]).map(String::as_str).chain(self.members.iter().copied());
+        self.cause.basis() == Basis::Change
+            || self.findings(graph).any(|finding| {
+                matches!(finding.statement.kind, Kind::Removed | Kind::Stopped | Kind::Paused | Kind::NoEndpoints)
+            })
+            || names.any(|name| graph.facts.replicas(name).iter().any(is_maintained))
+    }
+
     /// That of its worst finding, unless its findings prove more together. `None` if it opens no problem.
     pub(super) fn severity(&self, graph: &'g Graph<'g>) -> Option<Severity> {
-        let lasting = || self.findings(graph).filter(|finding| finding.severity.is_some());
+        let has_grace = self.has_grace(graph);
+        // A partial failure without a known fault needs more time to show its cause.
+        let is_urgent =
+            |finding: &Finding| finding.is_critical() && (finding.is_total() || self.cause.basis() == Basis::Fault);
+        let counts = |finding: &&Finding| {
+            finding.severity.is_some() && (!finding.is_early || (is_urgent(finding) && !has_grace))
+        };
+        let lasting = || self.findings(graph).filter(counts);
         let worst = lasting().filter_map(|finding| finding.severity).min()?;
         let cause = graph.find(&self.cause.subject).map(|(_, node)| node);
         // A server that does not run has no long polls.

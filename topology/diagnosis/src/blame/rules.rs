@@ -232,7 +232,8 @@ fn one_suspect_logs_new_errors<'g>(case: &Case<'g>) -> Option<Verdict<'g>> {
 
 /// The subject fails one request for each request that it sends to a server whose errors scope cannot see.
 fn mirrors_an_opaque_server<'g>(case: &Case<'g>) -> Option<Verdict<'g>> {
-    let server = case.best.requests()?.mirrors.as_ref()?;
+    case.best.requests()?;
+    let server = case.node.findings.iter().find_map(|finding| finding.requests()?.mirrors.as_ref())?;
     Some(case.blame(&server.name, Reason::OpaqueEdge))
 }
 

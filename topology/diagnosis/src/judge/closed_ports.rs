@@ -1,7 +1,7 @@
 //! Notices when a port that clients outside the cluster use has closed, and refuses them. These clients have no peer that could report
 //! their failing connections.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use topology::model::workload::programs::{is_infrastructure, program_name};
 use topology::{Endpoint, Netns};
 
 use super::conditions::{Observation, Topic};
+use super::evidence::{Evidence, Outcome};
 use super::{RECENT, Round};
 use crate::{Moment, endpoint};
 
@@ -23,12 +24,6 @@ const PORTS_MAX: usize = 1024;
 
 /// A port with more clients than this is public, so every address counts as a client.
 const CLIENTS_MAX: usize = 8;
-
-/// A symptom needs this number of rounds with refusals within this time.
-const REPEATED: (usize, Duration) = (3, Duration::from_secs(120));
-
-/// An outage needs this number of rounds with refusals within this time. Monitors and scanners ask less often.
-const FREQUENT: (usize, Duration) = (5, Duration::from_secs(32));
 
 /// A client that sends no more bytes than this for each connection only checks whether the port is open. Its FIN counts as a byte.
 const CHECK_BYTES_MAX: u64 = 4;
@@ -43,11 +38,10 @@ struct UsedPort {
     /// At most one more than [`CLIENTS_MAX`].
     clients: BTreeSet<IpAddr>,
     has_aggregated_clients: bool,
-    /// When it last had a client, or refused clients frequently.
+    /// When it last had a client, or refused one that is no scanner.
     needed_at: Duration,
     is_closed: bool,
-    /// The recent rounds with refusals, the oldest first.
-    refused_at: VecDeque<Moment>,
+    refusals: Option<Evidence>,
 }
 
 /// By the number of the port.
@@ -67,7 +61,7 @@ impl ClosedPorts {
         for (&port, used) in self.0.iter_mut().rev() {
             used.is_closed = !open.contains(&port);
             used.note_refusals(port, round, signals);
-            observations.extend(used.observation(port, round.now));
+            observations.extend(used.observation(port));
         }
         observations
     }
@@ -102,7 +96,7 @@ impl UsedPort {
             has_aggregated_clients: false,
             needed_at: Duration::ZERO,
             is_closed: false,
-            refused_at: VecDeque::new(),
+            refusals: None,
         }
     }
 
@@ -123,24 +117,33 @@ impl UsedPort {
             || (!is_private(address) && self.clients.iter().filter(|client| !is_private(**client)).count() > 1)
     }
 
-    fn note_refusals(&mut self, port: u16, Round { now, host, .. }: Round<'_>, signals: &[Signal]) {
-        let is_own = |address| host.graph.host.networks.iter().any(|network| network.address == address);
-        let is_refusal = |signal: &Signal| matches!(*signal, Signal::Refused { server, client } if server.port() == port && is_own(server.ip()) && self.is_client(client));
-        if signals.iter().any(is_refusal) {
-            self.refused_at.push_back(now);
+    fn note_refusals(&mut self, port: u16, round: Round<'_>, signals: &[Signal]) {
+        if !self.is_closed {
+            self.refusals = None;
+            return;
         }
-        self.refused_at.retain(|at| self.is_closed && now.uptime - at.uptime <= REPEATED.1);
+        let now = round.now.uptime;
+        let is_own = |address| round.host.graph.host.networks.iter().any(|network| network.address == address);
+        for signal in signals {
+            let Signal::Refused { server, client } = *signal else { continue };
+            if server.port() != port || !is_own(server.ip()) || !self.is_client(client) {
+                continue;
+            }
+            let refusals = self.refusals.get_or_insert_with(|| Evidence::new(round.now, 0.0));
+            // Scanners must not keep a retired port on the list for ever.
+            let is_busy = now > refusals.bad_at && now - refusals.bad_at < round.timing.burst;
+            if is_busy || self.clients.contains(&client) {
+                self.needed_at = now;
+            }
+            refusals.observe(round, Outcome::Bad);
+        }
     }
 
-    fn observation(&mut self, port: u16, now: Moment) -> Option<Observation> {
-        let since = *self.refused_at.front().filter(|_| self.refused_at.len() >= REPEATED.0)?;
-        let is_outage = self.refused_at.iter().filter(|at| now.uptime - at.uptime <= FREQUENT.1).count() >= FREQUENT.0;
-        if is_outage {
-            self.needed_at = now.uptime;
-        }
+    fn observation(&self, port: u16) -> Option<Observation> {
+        let since = self.refusals.as_ref().filter(|refusals| refusals.is_confirmed())?.since;
         let observation =
             Observation::new(self.server.clone(), Topic::State("port"), SymptomKind::PortClosed(port), since);
-        Some(Observation { is_outage, ..observation })
+        Some(Observation { is_outage: true, ..observation })
     }
 }
 

@@ -19,7 +19,7 @@ use super::crashes::Crashes;
 use super::past_use::PastUse;
 use super::runtimes::Runtimes;
 use super::transport::Transport;
-use super::{Round, Serials, Verdict};
+use super::{Round, Serials, Stage, Verdict};
 use crate::Moment;
 
 /// The usual time between two samples of a limit.
@@ -214,11 +214,15 @@ impl Condition {
         let Observation { subject, topic, kind, since, is_outage } = &self.observation;
         let age = self.bad_at - since.uptime;
         let hold = if matches!(topic, Topic::Limit(..)) { round.timing.signal_hold } else { round.timing.state_hold };
-        (age >= hold).then(|| Verdict {
+        (age >= hold.min(round.timing.burst)).then(|| Verdict {
             subject: subject.clone(),
             kind: kind.clone(),
             since: *since,
-            serial: Some(*self.serial.get_or_insert_with(|| serials.next())),
+            stage: if age < hold {
+                Stage::Pending
+            } else {
+                Stage::Symptom { serial: *self.serial.get_or_insert_with(|| serials.next()), is_early: false }
+            },
             is_outage: *is_outage && age >= round.timing.signal_hold,
         })
     }

@@ -146,7 +146,7 @@ impl Dependencies {
         let links = self.links_of(&client);
         if let Some(link) = links.servers.get_mut(&key) {
             // A server with replicas keeps its first one, so that the report stays the same.
-            if link.dependency.server.host != dependency.server.host && !runs(round, &link.dependency.server) {
+            if link.dependency.server.host != dependency.server.host && !round.runs(&link.dependency.server) {
                 link.dependency.server = dependency.server;
             }
         } else if !is_full && links.has_room_for(&dependency) {
@@ -181,12 +181,6 @@ impl Dependencies {
         let new = || Links { subject: subject.clone(), servers: BTreeMap::new(), outside_clients: BTreeMap::new() };
         self.workloads.entry(subject.name.clone()).or_insert_with(new)
     }
-}
-
-fn runs(round: Round<'_>, server: &SymptomEndpoint) -> bool {
-    let host = server.host.as_ref().and_then(|host| round.cluster.host(host));
-    let container = host.zip(server.container.as_ref()).and_then(|(host, id)| host.graph.containers.get(id));
-    container.is_some_and(|container| container.state.is_running())
 }
 
 impl Links {

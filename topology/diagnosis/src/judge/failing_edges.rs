@@ -1,14 +1,13 @@
 //! Finds the destinations at which a client keeps failing.
 //!
-//! A *streak* begins with a failure, and ends when the attempts succeed or stop. It becomes a symptom when its failures span
-//! [`Timing::signal_hold`]. The key of a streak is the workload of the client, so the streak survives a restart or a replacement of the client.
+//! A *streak* begins with a failure, and its [`Evidence`] decides when it is a symptom and when it ends. The key of a streak is the workload
+//! of the client, so the streak survives a restart or a replacement of the client.
 
 use std::collections::BTreeMap;
 use std::mem::discriminant;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use topology::Timing;
 use topology::cluster::HostEntry;
 use topology::model::fact::{Container, FailingEdge, Failure, SymptomEndpoint, SymptomKind};
 use topology::model::graph::HostGraph;
@@ -16,8 +15,9 @@ use topology::model::signal::{Destination, Signal};
 use topology::model::workload::Workload;
 use topology::{Cluster, Netns};
 
+use super::evidence::{Evidence, Outcome};
 use super::past_use::{self, PastUse};
-use super::{PENDING_AFTER, Round, Serials, Verdict};
+use super::{RECENT, Round, Serials, Stage, Verdict};
 use crate::{Moment, endpoint};
 
 /// Maximum number of streaks of a client towards addresses that have not worked, and also towards names. A port scan fills only these.
@@ -26,51 +26,31 @@ const UNKNOWN_PER_CLIENT_MAX: usize = 32;
 /// Maximum number of streaks.
 const STREAKS_MAX: usize = 2048;
 
-/// Number of rounds with failures that a symptom needs.
-const ROUNDS_MIN: u32 = 3;
-
-/// A streak ends after a success, if no failure follows for this time.
-const RECOVERY: Duration = Duration::from_secs(8);
-
-/// A connection that waits for its handshake can still fail for this time after its server has returned.
-const RETRANSMISSION: Duration = Duration::from_secs(18);
-
 /// For this time after the beginning of a streak, it is checked whether its client has lost a server.
 const LOSS_CHECKED: Duration = Duration::from_mins(10);
 
 /// The mesh notices the loss of a host within this time.
 const LOSS_NOTICED: Duration = Duration::from_secs(50);
 
-/// Without a success, a streak ends after three of its longest pauses, but within these times. Clients retry with a backoff.
-const SILENCE: [Duration; 2] = [Duration::from_secs(20), Duration::from_secs(15 * 60)];
-
-/// The assumed pause of a client that has failed in one round only.
-const FIRST_PAUSE: Duration = Duration::from_secs(60);
-
-/// A streak ends if there are more than this many successes for each failure.
-const SUCCESSES_PER_FAILURE_MAX: f64 = 4.0;
-
-/// The weight of older attempts in this ratio shrinks by this factor in each round.
-const DECAY: f64 = 0.9;
+/// A round is good if there are more than this many successes for each failure.
+const SUCCESSES_PER_FAILURE_MAX: u64 = 4;
 
 #[derive(Debug)]
 struct Streak {
+    /// The replica that has failed first, and the one that has failed last.
     client: SymptomEndpoint,
+    last_client: SymptomEndpoint,
     netns: Netns,
     failure: Failure,
-    since: Moment,
-    failed_at: Duration,
-    longest_pause: Option<Duration>,
-    rounds: u32,
-    first_success: Option<Duration>,
-    has_succeeded_since: bool,
-    /// Recent attempts, see [`DECAY`].
-    failures: f64,
-    successes: f64,
-    /// The serial number and the content of its symptom.
-    verdict: Option<(u32, FailingEdge)>,
-    /// Its content before it is a symptom.
-    pending: Option<FailingEdge>,
+    evidence: Evidence,
+    /// The attempts of this round.
+    failures: u64,
+    successes: u64,
+    /// Whether its last attempt has succeeded.
+    is_connected: bool,
+    /// The longest time between two failures.
+    longest_pause: Duration,
+    published: Option<(Stage, FailingEdge)>,
 }
 
 /// Attempts of one client in one round.
@@ -101,7 +81,8 @@ impl FailingEdges {
         let mut verdicts = Vec::new();
         for streaks in self.streaks.values_mut() {
             streaks.retain(|destination, streak| {
-                streak.goes_on(round, destination, past) && !streak.is_outdated(round, past)
+                streak.end_round(round, destination, past);
+                !streak.evidence.is_over() && !streak.is_outdated(round, past)
             });
             verdicts.extend(
                 streaks
@@ -135,7 +116,7 @@ impl FailingEdges {
         for attempts in all {
             let streaks = self.streaks.entry(attempts.client.name.clone()).or_default();
             if let Some(streak) = streaks.get_mut(&attempts.destination) {
-                streak.add(&attempts, round.now.uptime);
+                streak.add(&attempts);
                 continue;
             }
             let Some(failure) = attempts.failure.filter(|_| room > 0) else { continue };
@@ -144,8 +125,9 @@ impl FailingEdges {
             let alike = streaks.iter().filter(|(other, _)| discriminant(*other) == discriminant(&attempts.destination));
             if !has_worked && alike.clone().count() >= UNKNOWN_PER_CLIENT_MAX {
                 // The streaks of a scan have one round each, and give way to later ones.
-                let single = alike.filter(|(_, streak)| streak.rounds == 1 && streak.failed_at < round.now.uptime);
-                let Some(oldest) = single.min_by_key(|(_, streak)| streak.failed_at).map(|(key, _)| key.clone()) else {
+                let single = alike.filter(|(_, streak)| streak.longest_pause.is_zero() && streak.failures == 0);
+                let Some(oldest) = single.min_by_key(|(_, streak)| streak.evidence.bad_at).map(|(key, _)| key.clone())
+                else {
                     continue;
                 };
                 streaks.remove(&oldest);
@@ -171,39 +153,70 @@ fn attempts(graph: &HostGraph, signals: &[Signal]) -> Vec<Attempts> {
 impl Streak {
     fn new(client: SymptomEndpoint, netns: Netns, failure: Failure, count: u64, now: Moment) -> Self {
         Self {
+            last_client: client.clone(),
             client,
             netns,
             failure,
-            since: now,
-            failed_at: now.uptime,
-            longest_pause: None,
-            rounds: 1,
-            first_success: None,
-            has_succeeded_since: false,
-            failures: count as f64,
-            successes: 0.0,
-            verdict: None,
-            pending: None,
+            evidence: Evidence::new(now, 0.0),
+            failures: count,
+            successes: 0,
+            is_connected: false,
+            longest_pause: Duration::ZERO,
+            published: None,
         }
     }
 
-    fn add(&mut self, attempts: &Attempts, now: Duration) {
-        self.has_succeeded_since = attempts.failure.is_none();
+    fn add(&mut self, attempts: &Attempts) {
+        self.is_connected = attempts.failure.is_none();
         let Some(failure) = attempts.failure else {
-            self.successes += attempts.count as f64;
-            self.first_success.get_or_insert(now);
+            self.successes = self.successes.saturating_add(attempts.count);
             return;
         };
-        self.failures += attempts.count as f64;
-        if now > self.failed_at {
-            self.longest_pause = self.longest_pause.max(Some(now - self.failed_at));
-            self.failed_at = now;
-            self.rounds = self.rounds.saturating_add(1);
-        }
+        self.failures = self.failures.saturating_add(attempts.count);
+        self.last_client.clone_from(&attempts.client);
         // A symptom keeps its first form. Otherwise it would change with each replica that fails.
-        if self.verdict.is_none() && self.pending.is_none() {
+        if self.published.is_none() {
             self.client = attempts.client.clone();
             self.failure = failure;
+        }
+    }
+
+    /// A client that has connected needs no further attempts, so its silence is good. After a failure, silence says nothing.
+    fn end_round(&mut self, round: Round<'_>, destination: &Destination, past: &PastUse) {
+        let failures = std::mem::take(&mut self.failures);
+        let successes = std::mem::take(&mut self.successes);
+        let has_failed = failures > 0 && successes <= failures.saturating_mul(SUCCESSES_PER_FAILURE_MAX);
+        let has_other_way = self.has_other_way(round, destination, past, has_failed);
+        if has_failed && !has_other_way {
+            self.longest_pause = self.longest_pause.max(round.now.uptime - self.evidence.bad_at);
+            self.evidence.observe(round, Outcome::Bad);
+        } else if self.is_connected || has_other_way {
+            self.evidence.observe(round, Outcome::Good);
+        }
+    }
+
+    /// Whether the client reaches its server, although no attempt at this destination shows it.
+    fn has_other_way(&self, round: Round<'_>, destination: &Destination, past: &PastUse, has_failed: bool) -> bool {
+        let now = round.now.uptime;
+        // The flows from before the first failure still count as open for a while.
+        if now - self.evidence.since.uptime < round.timing.flow_fades_after {
+            return false;
+        }
+        let mut in_use = past.used_by(&self.client.name).filter(|(.., at)| *at == now);
+        match destination {
+            // The client falls back from IPv6 to IPv4, or the other way round.
+            Destination::Address(failing) => {
+                let known = past.server_at(&(*failing, None));
+                in_use.any(|(other, server, _)| {
+                    let is_same = known.is_none_or(|known| known.server.name == server.name);
+                    is_same && other.port() == failing.port() && other.is_ipv4() != failing.is_ipv4()
+                })
+            }
+            // scope does not see all successful look-ups, but it sees the connections that follow.
+            Destination::Name(_) if has_failed => false,
+            Destination::Name(name) => past
+                .server_called(&self.client.name, name)
+                .is_some_and(|known| in_use.any(|(_, server, _)| server.name == known.server.name)),
         }
     }
 
@@ -214,74 +227,40 @@ impl Streak {
         past: &PastUse,
         serials: &mut Serials,
     ) -> Option<Verdict> {
-        let age = round.now.uptime - self.since.uptime;
-        if self.verdict.is_none() && self.is_sustained(round.timing) {
-            self.verdict = Some((serials.next(), self.edge(round, destination, past)));
+        // A connection that waits for its handshake can still fail for a while after its server has returned.
+        let grace = round.timing.signal_hold * if self.is_connected { 2 } else { 1 };
+        let stage = self.evidence.stage(grace, serials)?;
+        let since = self.evidence.since;
+        let age = round.now.uptime - since.uptime;
+        let old = self.published.take().filter(|(old, _)| discriminant(old) == discriminant(&stage));
+        let mut edge = old.map_or_else(|| self.edge(round, destination, past), |(_, edge)| edge);
+        if !edge.has_worked && (!edge.lost.is_empty() || age <= LOSS_CHECKED) {
+            edge.lost = past.lost_by(&self.client.name, since.uptime);
         }
-        let (serial, edge) = match &mut self.verdict {
-            Some((serial, edge)) => {
-                if !edge.has_worked && (!edge.lost.is_empty() || age <= LOSS_CHECKED) {
-                    edge.lost = past.lost_by(&self.client.name, self.since.uptime);
-                }
-                edge.is_host_lost |= age <= LOSS_NOTICED && !has_live_host(&edge.server, round.cluster);
-                (Some(*serial), edge.clone())
-            }
-            None if self.has_succeeded_since || self.failed_at - self.since.uptime < PENDING_AFTER => return None,
-            None => {
-                let edge = self.pending.take().unwrap_or_else(|| self.edge(round, destination, past));
-                (None, Some(self.pending.insert(edge)).filter(|edge| edge.has_worked)?.clone())
-            }
-        };
+        edge.is_host_lost |= age <= LOSS_NOTICED && !has_live_host(&edge.server, round.cluster);
+        self.published = Some((stage, edge.clone()));
+        let is_reported = stage != Stage::Pending || (is_needed(&edge) && !self.is_connected);
         let kind = SymptomKind::Failing(Box::new(edge));
-        Some(Verdict { subject: self.client.clone(), kind, since: self.since, serial, is_outage: false })
+        is_reported.then(|| Verdict { subject: self.client.clone(), kind, since, stage, is_outage: false })
     }
 
-    fn is_sustained(&self, timing: &Timing) -> bool {
-        let may_have_recovered = self.first_success.is_some_and(|at| self.failed_at < at + RETRANSMISSION);
-        self.rounds >= ROUNDS_MIN && !may_have_recovered && self.failed_at - self.since.uptime >= timing.signal_hold
-    }
-
-    /// Ends a round. Returns whether the streak goes on.
-    fn goes_on(&mut self, round: Round<'_>, destination: &Destination, past: &PastUse) -> bool {
-        let now = round.now.uptime;
-        let silence = now.saturating_sub(self.failed_at);
-        let silence_max = (3 * self.longest_pause.unwrap_or(FIRST_PAUSE)).clamp(SILENCE[0], SILENCE[1]);
-        let mostly_succeeds = self.successes > SUCCESSES_PER_FAILURE_MAX * self.failures;
-        self.failures *= DECAY;
-        self.successes *= DECAY;
-        let uses_now = |is_wanted: &dyn Fn(SocketAddr, &SymptomEndpoint) -> bool| {
-            past.used_by(&self.client.name).any(|(address, server, at)| at == now && is_wanted(address, server))
-        };
-        let has_other_way = || match destination {
-            // The client falls back from IPv6 to IPv4, or the other way round.
-            Destination::Address(failing) => {
-                let known = past.server_at(&(*failing, None));
-                self.failed_at - self.since.uptime >= PENDING_AFTER
-                    && uses_now(&|other, server| {
-                        let is_same = known.is_none_or(|known| known.server.name == server.name);
-                        is_same && other.port() == failing.port() && other.is_ipv4() != failing.is_ipv4()
-                    })
-            }
-            // scope does not see all successful look-ups, but it sees the connections that follow.
-            Destination::Name(name) => {
-                let server = || past.server_called(&self.client.name, name);
-                silence >= RECOVERY
-                    && server().is_some_and(|known| uses_now(&|_, other| other.name == known.server.name))
-            }
-        };
-        let has_recovered = self.has_succeeded_since && silence >= RECOVERY;
-        !(has_recovered || silence > silence_max || mostly_succeeds || has_other_way())
-    }
-
-    /// Whether the server of its symptom has returned with its host, has started since the last failure, or works at another address.
-    /// A client with a long backoff notices this only much later.
-    fn is_outdated(&self, Round { now, cluster, .. }: Round<'_>, past: &PastUse) -> bool {
-        if self.verdict.as_ref().is_some_and(|(_, edge)| edge.is_host_lost && has_live_host(&edge.server, cluster)) {
+    /// Whether the failures say nothing about the present. The client has given up or was replaced, or the server has returned with its
+    /// host, has started since the last failure, or works at another address. A client with a long backoff notices this only much later.
+    fn is_outdated(&self, round: Round<'_>, past: &PastUse) -> bool {
+        let Round { now, cluster, timing, .. } = round;
+        let edge = self.published.as_ref().map(|(_, edge)| edge);
+        let silence = now.uptime - self.evidence.bad_at;
+        if silence > RECENT || edge.is_some_and(|edge| edge.is_host_lost && has_live_host(&edge.server, cluster)) {
             return true;
         }
-        let silence = now.uptime - self.failed_at;
-        let edge = self.verdict.as_ref().map(|(_, edge)| edge).or(self.pending.as_ref());
-        let Some(FailingEdge { server, destination, has_worked: true, .. }) = edge.filter(|_| silence >= RECOVERY)
+        let is_overdue = silence > (3 * self.longest_pause).max(timing.burst);
+        if is_overdue
+            && edge
+                .is_some_and(|edge| !is_needed(edge) || !round.has_run_since(&self.last_client, self.evidence.bad_at))
+        {
+            return true;
+        }
+        let Some(FailingEdge { server, destination, has_worked: true, .. }) = edge.filter(|_| silence >= timing.burst)
         else {
             return false;
         };
@@ -292,7 +271,7 @@ impl Streak {
             new.any(|container| SymptomEndpoint::of_container(&host.graph, container).name == server.name)
         };
         server.host.as_ref().and_then(|host| cluster.host(host)).is_some_and(has_started)
-            || (silence > self.longest_pause.unwrap_or_default()
+            || (silence > self.longest_pause
                 && past.used_by(&self.client.name).any(|(address, other, at)| {
                     at == now.uptime && other.name == server.name && address.to_string() != *destination
                 }))
@@ -360,6 +339,11 @@ impl Streak {
             |container| SymptomEndpoint::of_container(graph, container),
         )
     }
+}
+
+/// Whether a destination has worked, or has taken the place of one that did.
+fn is_needed(edge: &FailingEdge) -> bool {
+    edge.has_worked || !edge.lost.is_empty()
 }
 
 /// True for a server outside the cluster too.

@@ -46,18 +46,18 @@ fn refuse(shop: &mut Shop, client: &str, period_seconds: u64) {
 }
 
 #[test]
-fn a_closed_port_is_an_outage_if_it_refuses_its_clients_frequently() {
+fn a_closed_port_is_an_outage_if_it_refuses_three_visits() {
     type Case<'a> = (&'a [&'a str], Incident, &'a str, u64, &'a [&'a str]);
     let public = ["203.0.113.1", "203.0.113.2"];
     let close_listener: Incident = |shop| {
         shop.apply("b", FactChange::Remove(FactKey::Listener(FRONT.listener(Ipv4Addr::UNSPECIFIED).key)));
     };
     // Columns: the earlier clients, what happens, the refused address, the seconds between its attempts, the problems.
-    let cases: [Case<'_>; 7] = [
+    let cases: [Case<'_>; 8] = [
         (&[CUSTOMER], stop, CUSTOMER, 4, &["Critical front stopped []"]),
         (&[CUSTOMER], close_listener, CUSTOMER, 4, &["Critical front port-closed []"]),
-        // A monitor.
-        (&[CUSTOMER], stop, CUSTOMER, 20, &["Warning front stopped []"]),
+        (&[CUSTOMER], stop, CUSTOMER, 40, &["Critical front stopped []"]),
+        (&[CUSTOMER], stop, CUSTOMER, 60, &[]),
         // A scanner, which only a public server cannot tell from a customer.
         (&[CUSTOMER], stop, STRANGER, 4, &[]),
         (&public, stop, STRANGER, 4, &["Critical front stopped []"]),

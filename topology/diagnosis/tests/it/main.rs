@@ -4,6 +4,7 @@
 mod causes;
 mod closed_ports;
 mod outages;
+mod quiet_servers;
 mod reports;
 mod requests;
 mod shop;

@@ -31,7 +31,10 @@ fn a_killed_database_is_one_problem_until_it_works_again() {
     shop.signals.clear();
     shop.change(DB, |_| {});
     [API, WORKER].into_iter().for_each(|client| shop.open(client, Direction::Outgoing, DB_AT));
-    shop.pass(24);
+    shop.attempt(WORKER, DB_AT, None, 1);
+    shop.pass(2);
+    shop.signals.clear();
+    shop.pass(22);
     assert_eq!(shop.lines(), [""; 0]);
 }
 
@@ -241,6 +244,7 @@ fn routine_work_is_never_critical() {
             (1000..1100).for_each(|port| shop.attempt(API, &format!("172.17.1.4:{port}"), Some(Failure::Refused), 1));
         }),
         ("a redeployment with a connection that still waits", |shop| {
+            shop.deploy(DB);
             shop.attempt(API, DB_AT, Some(Failure::TimedOut), 1);
             shop.pass(28);
             shop.attempt(API, DB_AT, None, 2);

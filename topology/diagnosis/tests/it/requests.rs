@@ -42,7 +42,8 @@ fn requests_are_a_problem_of_the_last_server_whose_requests_have_become_worse() 
         ([FAST; 2], [FAILING, FAST], 50, "Critical api failing [web]"),
         ([FAST; 2], [SLOW; 2], 50, "Critical db slow [api web worker]"),
         ([FAST; 2], [(1, 2000), FAST], 50, "Warning api failing []"),
-        ([FAST; 2], [FAILING; 2], 30, ""),
+        ([FAST; 2], [FAILING; 2], 18, ""),
+        ([FAST; 2], [FAILING; 2], 24, "Critical db failing [api web worker]"),
         ([SLOW; 2], [SLOW; 2], 600, ""),
         ([FAILING; 2], [FAILING; 2], 600, ""),
     ];

@@ -318,6 +318,7 @@ impl Shop {
                 old.reports().to_vec(),
                 old.symptoms().to_vec(),
             );
+            judge.restore_usual_requests(old.usual_requests());
         }
     }
 }

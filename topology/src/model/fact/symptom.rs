@@ -30,6 +30,9 @@ pub struct Symptom {
     /// Whether it is critical although no client fails, for example because a service has stayed dead after a crash.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_outage: bool,
+    /// Whether it has lasted no longer than a restart takes. It opens no problem then if a stop or a start can explain it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_early: bool,
     /// A change of the subject just before, as text for people: `replaced: image api:1.0 → api:1.1`. Empty if there was none. Only 0.3.0
     /// fills it. The diagnosis reads [`WorkloadReport::changes`](super::WorkloadReport::changes).
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -56,6 +59,7 @@ impl Symptom {
             since,
             is_in_use: false,
             is_outage: false,
+            is_early: false,
             change: String::new(),
             servers: Vec::new(),
         }

@@ -89,6 +89,7 @@ impl Twin {
             since: Timestamp(jiff::Timestamp::now().as_millisecond().unsigned_abs()),
             is_in_use: true,
             is_outage: false,
+            is_early: false,
             change: String::new(),
             servers: Vec::new(),
         })

@@ -318,7 +318,7 @@ fn a_halted_server_explains_its_clients_also_over_an_edge_that_is_rarely_used() 
     ];
     for (halt, want) in halts {
         let mut shop = Shop::new();
-        shop.serve_outside(WORKER, fast(1, 0));
+        shop.serve_outside(WORKER, fast(4, 0));
         shop.call(WORKER, DB_AT, Postgres, fast(1, 0));
         shop.pass(2);
         shop.call(WORKER, DB_AT, Postgres, fast(0, 0));

@@ -1,0 +1,115 @@
+//! Servers with one visit a minute.
+
+use topology::model::fact::{Direction, Failure};
+use topology::model::metrics::RequestProtocol::Http;
+use topology::model::metrics::{RequestCounts, RequestDetails};
+
+use crate::shop::{API, API_AT, DB_AT, PAYMENT_AT, Shop, WEB, after, fast, unanswered};
+
+const NONE: [&str; 0] = [];
+
+impl Shop {
+    /// In each of some minutes, `web` gets these requests in one burst.
+    fn visit(&mut self, minutes: usize, counts: &RequestCounts) {
+        for _ in 0..minutes {
+            self.serve_outside(WEB, counts.clone());
+            self.pass(2);
+            self.signals.clear();
+            self.pass(58);
+        }
+    }
+}
+
+/// The shop after ten good visits. `web` has long had no server that could be a suspect.
+fn quiet_shop() -> Shop {
+    let mut shop = Shop::new();
+    shop.close(WEB, API_AT);
+    shop.pass(3600);
+    shop.visit(10, &fast(3, 0));
+    shop
+}
+
+#[test]
+fn three_failed_visits_are_an_outage_however_many_requests_each_has() {
+    for failed in [fast(1, 1), fast(500, 500), unanswered(1)] {
+        let mut shop = quiet_shop();
+        shop.visit(2, &failed);
+        assert_eq!(shop.lines(), NONE, "{failed:?}");
+        shop.visit(1, &failed);
+        assert_eq!(shop.lines(), ["Critical web failing []"], "{failed:?}");
+    }
+}
+
+#[test]
+fn only_good_visits_end_an_outage() {
+    let mut shop = quiet_shop();
+    shop.visit(3, &fast(1, 1));
+    shop.pass(3600);
+    assert_eq!(shop.lines(), ["Critical web failing []"]);
+    shop.visit(2, &fast(3, 0));
+    assert_eq!(shop.lines(), NONE);
+}
+
+#[test]
+fn what_is_usual_survives_a_restart_of_the_peer() {
+    let mut shop = quiet_shop();
+    shop.restart_peers();
+    shop.visit(3, &fast(1, 1));
+    assert_eq!(shop.lines(), ["Critical web failing []"]);
+}
+
+#[test]
+fn a_server_that_often_fails_needs_more_failed_visits() {
+    let mut shop = quiet_shop();
+    for _ in 0..20 {
+        shop.visit(1, &fast(1, 1));
+        shop.visit(4, &fast(3, 0));
+    }
+    shop.visit(4, &fast(1, 1));
+    assert!(!shop.was_critical);
+    shop.visit(4, &fast(1, 1));
+    assert!(shop.was_critical);
+}
+
+#[test]
+fn a_new_edge_is_judged_by_the_past_of_its_client() {
+    for (earlier, is_critical) in [(fast(4, 0), true), (fast(4, 4), false), (fast(0, 0), false)] {
+        let mut shop = Shop::new();
+        shop.call(API, DB_AT, Http, earlier);
+        shop.pass(120);
+        shop.open(API, Direction::Outgoing, "203.0.113.9:80");
+        shop.call(API, "203.0.113.9:80", Http, fast(1, 1));
+        shop.pass(60);
+        assert_eq!(shop.was_critical, is_critical);
+    }
+}
+
+#[test]
+fn failed_connections_add_up_across_the_pauses_between_visits() {
+    let mut shop = Shop::new();
+    for _ in 0..3 {
+        assert_eq!(shop.lines(), NONE);
+        shop.fail(API, [PAYMENT_AT; 2], Failure::Refused);
+        shop.pass(4);
+        shop.signals.clear();
+        shop.pass(300);
+    }
+    assert_eq!(shop.lines(), ["Critical payment refused [api]"]);
+}
+
+#[test]
+fn a_usual_long_poll_is_no_problem_when_the_visitors_have_left() {
+    let mut shop = Shop::new();
+    for poll in 0..80 {
+        for seconds in (2..30).step_by(2) {
+            let details =
+                RequestDetails { waiting: 1, waited_micros: seconds * 1_000_000, ..RequestDetails::default() };
+            let visit = if poll < 20 && seconds == 10 { 30 } else { 0 };
+            shop.serve_outside(WEB, RequestCounts { details, ..fast(visit, 0) });
+            shop.pass(2);
+        }
+        shop.serve_outside(WEB, after(1, 30_000));
+        shop.pass(2);
+        assert_eq!(shop.lines(), NONE, "poll {poll}");
+    }
+}
