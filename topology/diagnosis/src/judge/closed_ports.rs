@@ -130,9 +130,10 @@ impl UsedPort {
                 continue;
             }
             let refusals = self.refusals.get_or_insert_with(|| Evidence::new(round.now, 0.0));
-            // Scanners must not keep a retired port on the list for ever.
+            // Scanners and monitors must not keep a retired port on the list for ever.
             let is_busy = now > refusals.bad_at && now - refusals.bad_at < round.timing.burst;
-            if is_busy || self.clients.contains(&client) {
+            let exists = self.server.container.as_ref().is_some_and(|id| round.host.graph.containers.contains_key(id));
+            if is_busy || (exists && self.clients.contains(&client)) {
                 self.needed_at = now;
             }
             refusals.observe(round, Outcome::Bad);

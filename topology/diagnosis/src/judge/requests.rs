@@ -29,10 +29,13 @@ use usual::{Harm, Period};
 const WINDOW: Duration = Duration::from_secs(30);
 const WINDOW_ROUNDS: usize = (WINDOW.as_secs() / Judge::INTERVAL.as_secs()) as usize;
 
-/// A call without requests is forgotten after this time. A longer latency is the usual one after this time.
+/// A replica without requests is forgotten after this time. A longer latency is the usual one after this time.
 const FORGOTTEN: Duration = Duration::from_hours(6);
 
-/// Maximum number of calls.
+/// The past of a call outlasts a weekend without requests.
+const PAST_KEPT: Duration = Duration::from_hours(4 * 24);
+
+/// Maximum number of calls. Then those that have been idle for [`RECENT`] make room.
 const CALLS_MAX: usize = 4096;
 
 /// The usual requests of a host, in the form in which they outlast a restart.
@@ -110,8 +113,8 @@ impl Requests {
     pub(super) fn round(&mut self, round: Round<'_>, exchanges: &Exchanges<'_>, serials: &mut Serials) -> Vec<Verdict> {
         let now = round.now.uptime;
         exchanges.all.iter().for_each(|exchange| self.take(exchange, now));
-        self.calls
-            .retain(|_, call| now - call.used_at < if call.past.shows(Harm::Errors) { FORGOTTEN } else { RECENT });
+        let kept = if self.is_full() { RECENT } else { PAST_KEPT };
+        self.calls.retain(|_, call| now - call.used_at < kept || call.troubles().next().is_some());
         if !exchanges.has_pause || !exchanges.all.is_empty() {
             self.mirrors.follow(&exchanges.all);
             for (key, call) in &mut self.calls {
@@ -206,7 +209,10 @@ impl Call {
         } else {
             let others = self.replicas.values().filter(|other| !std::ptr::eq(*other, replica));
             of_others = period_of(others, Duration::ZERO, WINDOW);
-            Some(&of_others).filter(|others| others.rounds > 0)?
+            if !of_others.shows(harm) {
+                return Some(good);
+            }
+            &of_others
         };
         if usual.bad(harm, newest) == 0 {
             return Some(good);
@@ -232,13 +238,20 @@ impl Call {
         })
     }
 
-    /// Silence is no recovery. But old requests say nothing about an end that has stopped or started since.
+    /// Silence is no recovery. But old requests say nothing about an end that has stopped or started since, or about a replica
+    /// whose work the others have taken over.
     fn forget_outdated(&mut self, round: Round<'_>) {
+        let full_windows = self.replicas.values().filter(|replica| replica.recent.len() == WINDOW_ROUNDS);
+        let taken_over_at = full_windows.map(|replica| replica.recent[0].0).max().unwrap_or_default();
         self.replicas.retain(|own, replica| {
             let used_at = replica.recent.back().map_or(Duration::ZERO, |(at, _)| *at);
             let is_unchanged = |end| round.has_run_since(end, used_at);
-            round.now.uptime - used_at < WINDOW
-                || (is_unchanged(own) && (replica.troubles.is_empty() || self.other.iter().all(is_unchanged)))
+            let silence = round.now.uptime - used_at;
+            let is_in_service = silence < FORGOTTEN && used_at >= taken_over_at;
+            silence < WINDOW
+                || (is_in_service
+                    && is_unchanged(own)
+                    && (replica.troubles.is_empty() || self.other.iter().all(is_unchanged)))
         });
     }
 
@@ -281,6 +294,8 @@ impl Call {
                 && replica.recent.back().is_some_and(|(at, _)| *at >= since.uptime)
                 && round.runs(other)
         };
+        // A new server can return errors by design, as the health check of a standby does. Only their effects make them critical.
+        let may_be_usual = self.is_expected_to_work && self.past.rounds == 0;
         let degradation = Degradation {
             client: if is_server { key.other.clone() } else { key.own.clone() },
             server: self
@@ -289,7 +304,7 @@ impl Call {
                 .filter(|_| !is_server)
                 .map(|server| SymptomEndpoint { container: None, ..server }),
             port: key.port,
-            is_severe: level == Level::Gross && (!self.may_poll(key) || harm == Harm::Handshakes),
+            is_severe: level == Level::Gross && !may_be_usual && (!self.may_poll(key) || harm == Harm::Handshakes),
             makes_wait: deviation.makes_wait,
             is_from_start: since.uptime.saturating_sub(replica.began_at) < round.timing.burst,
             has_good_replica: is_server && round.runs(subject) && self.replicas.iter().any(is_good),

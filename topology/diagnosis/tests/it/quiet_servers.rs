@@ -2,7 +2,7 @@
 
 use topology::model::fact::{Direction, Failure};
 use topology::model::metrics::RequestProtocol::Http;
-use topology::model::metrics::{RequestCounts, RequestDetails};
+use topology::model::metrics::{ErrorCode, RequestCounts, RequestDetails};
 
 use crate::shop::{API, API_AT, DB_AT, PAYMENT_AT, Shop, WEB, after, fast, unanswered};
 
@@ -73,14 +73,14 @@ fn a_server_that_often_fails_needs_more_failed_visits() {
 
 #[test]
 fn a_new_edge_is_judged_by_the_past_of_its_client() {
-    for (earlier, is_critical) in [(fast(4, 0), true), (fast(4, 4), false), (fast(0, 0), false)] {
+    for (earlier, is_problem) in [(fast(4, 0), true), (fast(4, 4), false), (fast(0, 0), false)] {
         let mut shop = Shop::new();
         shop.call(API, DB_AT, Http, earlier);
         shop.pass(120);
         shop.open(API, Direction::Outgoing, "203.0.113.9:80");
         shop.call(API, "203.0.113.9:80", Http, fast(1, 1));
         shop.pass(60);
-        assert_eq!(shop.was_critical, is_critical);
+        assert_eq!(shop.lines(), Vec::from_iter(is_problem.then_some("Warning 203.0.113.9 failing [api]")));
     }
 }
 
@@ -112,4 +112,22 @@ fn a_usual_long_poll_is_no_problem_when_the_visitors_have_left() {
         shop.pass(2);
         assert_eq!(shop.lines(), NONE, "poll {poll}");
     }
+}
+
+#[test]
+fn a_scanner_or_some_slower_pages_are_no_problem_but_a_refused_key_is() {
+    let status = |number| RequestCounts::of_responses(8, ErrorCode { protocol: Http, number });
+    for (visit, want) in [(status(404), ""), (after(1, 400), ""), (status(403), "Warning web rejecting []")] {
+        let mut shop = quiet_shop();
+        shop.visit(5, &visit);
+        assert_eq!(shop.lines().concat(), want);
+    }
+}
+
+#[test]
+fn what_is_usual_outlasts_a_night_without_visitors() {
+    let mut shop = quiet_shop();
+    shop.pass(7 * 3600);
+    shop.visit(3, &fast(1, 1));
+    assert_eq!(shop.lines(), ["Critical web failing []"]);
 }

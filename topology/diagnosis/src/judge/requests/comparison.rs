@@ -17,6 +17,9 @@ const REJECTED: f64 = 0.4;
 /// This number of waiting requests is a deviation even if the other requests get their responses.
 const CROWD: u32 = 10;
 
+/// A response within this many microseconds keeps nobody waiting.
+const FAST_MICROS: u64 = 1_000_000;
+
 /// A difference between the recent requests and the usual ones.
 #[derive(Clone, Debug)]
 pub(super) struct Deviation {
@@ -105,18 +108,25 @@ impl Comparison<'_> {
 
     fn latency(&self) -> Option<Level> {
         let [now, _] = self.shares();
-        let is_long = self.recent.counts.latency.percentile(95)? >= POLL_MICROS;
+        let most = self.recent.counts.latency.percentile(95)?;
+        // A single visitor can ask only for pages that always take a little longer.
+        if most <= FAST_MICROS && !self.usual.is_busy() {
+            return None;
+        }
+        let is_long = most >= POLL_MICROS;
         // The share of long polls rises when the other requests become fewer, but their rate does not.
         (now >= GROSS && self.has_rate_risen(2.0)).then(|| if is_long { self.level_of_waits() } else { Level::Gross })
     }
 
-    /// The requests of a scanner come on top of the successful ones, and do not take their place.
+    /// The requests of a scanner come on top of the successful ones, and do not take their place. On a quiet server they can be the
+    /// only ones, so the status 404 says nothing there.
     fn rejections(&self) -> Option<Level> {
         let [now, usual] = self.shares();
         let successes = |counts: &RequestCounts| {
             counts.requests().saturating_sub(counts.failures() + u64::from(counts.client_errors))
         };
         let is_deviation = matches!(self.protocol, RequestProtocol::Http | RequestProtocol::Fastcgi)
+            && (self.usual.is_busy() || self.code().is_some_and(|code| code.number != 404))
             && now >= usual + REJECTED
             && self.have_fallen_to(1.0 - REJECTED, successes);
         is_deviation.then_some(Level::Gross)
@@ -128,8 +138,7 @@ impl Comparison<'_> {
         let usual_count =
             self.usual.per_second(self.usual.counts.details.waiting.into()) * Judge::INTERVAL.as_secs_f64();
         // A quiet server or a batch job often has no responses for a while.
-        let is_busy = self.usual.pause() <= 4 * Judge::INTERVAL;
-        let has_stalled = is_busy && self.have_fallen_to(1.0 - GROSS, |counts| counts.responses.into());
+        let has_stalled = self.usual.is_busy() && self.have_fallen_to(1.0 - GROSS, |counts| counts.responses.into());
         // A watch of gRPC waits for its first message.
         let is_crowd = count >= CROWD && self.protocol != RequestProtocol::Grpc;
         let polls_max = if self.protocol.has_no_long_polls() {
@@ -143,7 +152,9 @@ impl Comparison<'_> {
 
     /// Handshakes without a request have taken the place of the requests.
     fn handshakes(&self) -> Option<Level> {
-        (self.has_rate_risen(1.5) && self.have_fallen_to(GROSS, |counts| counts.responses.into()))
+        let has_expired = self.code().is_some_and(|code| code.class() == ErrorClass::CertificateExpired);
+        let may_be_scanner = !self.usual.is_busy() && !has_expired;
+        (!may_be_scanner && self.has_rate_risen(1.5) && self.have_fallen_to(GROSS, |counts| counts.responses.into()))
             .then_some(Level::Gross)
     }
 
@@ -183,7 +194,7 @@ impl Comparison<'_> {
     /// The client of a long poll waits for each request, so fast requests become much fewer when it is idle. The requests to a server that
     /// hangs often keep coming.
     fn level_of_waits(&self) -> Level {
-        let was_fast = self.usual.counts.latency.percentile(95).is_some_and(|most| most <= POLL_MICROS / 5);
+        let was_fast = self.usual.counts.latency.percentile(95).is_some_and(|most| most <= FAST_MICROS);
         // A worker with long jobs polls more often when it is idle, but it gets less than one response a second.
         let of_workers = if self.harm == Harm::Slow { 1.0 } else { 0.0 };
         let keep_coming = self.recent.per_second(self.waits()) > self.polls_per_second_max().max(of_workers);

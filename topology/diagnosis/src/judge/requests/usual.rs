@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use topology::model::metrics::RequestCounts;
 
 use super::WINDOW;
+use crate::Judge;
 
 /// Number of rounds with requests that show whether these usually succeed.
 const ROUNDS_MIN: u64 = 3;
@@ -127,6 +128,11 @@ impl Period {
     /// The mean for a round with requests.
     pub(super) fn per_round(&self, count: u64) -> f64 {
         count as f64 / self.rounds.max(1) as f64
+    }
+
+    /// Whether at least one round in four has requests, so that their absence means something.
+    pub(super) fn is_busy(&self) -> bool {
+        self.pause() <= 4 * Judge::INTERVAL
     }
 
     /// The mean time from one round with requests to the next.
