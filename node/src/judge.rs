@@ -18,7 +18,8 @@ use probe::signals::SignalQueue;
 use probe::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
-use topology::model::fact::{Fact, SourceState, SourceStatus};
+use topology::cluster::HostEntry;
+use topology::model::fact::{Direction, Fact, SourceState, SourceStatus};
 use topology::model::signal::Signal;
 use topology::{Cluster, FactKey, HostId, Timing};
 use ui::control::HostControls;
@@ -41,7 +42,7 @@ pub(crate) struct JudgeTask {
     /// Where the judge keeps what must outlast a restart. `None` if this peer stores nothing about its host.
     pub(crate) state_dir: Option<StateDir>,
     pub(crate) updates: UpdateSender,
-    /// Reads the logs of suspects. `None` if the operator has turned off all access to logs.
+    /// Reads the logs. `None` if the operator has turned off all access to logs.
     pub(crate) controls: Option<Arc<dyn HostControls>>,
     pub(crate) quotes: watch::Sender<Vec<Quote>>,
     /// Gets the inputs of each round.
@@ -63,7 +64,9 @@ impl JudgeTask {
         let mut files =
             self.state_dir.map(|directory| JudgeFiles::restore(directory, self.timing, &mut judge, read_clocks().at));
         self.quotes.send_replace(judge.quotes().to_vec());
-        let mut recording = self.recording.map(|file| RecordingFile::new(self.own, file));
+        let mut recording = self
+            .recording
+            .map(|file| RecordingFile::new(self.own.clone(), file, self.controls.clone().map(LogReader::new)));
         let mut reader = self.controls.map(LogReader::new);
         let mut published_facts = BTreeMap::new();
         let mut published_status = None;
@@ -73,13 +76,15 @@ impl JudgeTask {
             let cluster = self.cluster.borrow().clone();
             let (mut signals, dropped) = self.signals.take();
             signals.extend(self.faults.borrow().signals());
+            signals.extend(cluster.host(&self.own).and_then(short_connections));
             let refusals_error = self.refusals.take(&judge.closed_ports()).map(|refused| signals.extend(refused)).err();
             let logs = reader.as_mut().map(LogReader::take_finished).unwrap_or_default();
             judge.round(now, &cluster, &signals, &logs);
             if let Some(reader) = &mut reader {
                 judge.log_requests().iter().cloned().for_each(|request| reader.start(request));
             }
-            if !logs.is_empty() {
+            let has_new_quotes = !logs.is_empty() && *self.quotes.borrow() != judge.quotes();
+            if has_new_quotes {
                 self.quotes.send_replace(judge.quotes().to_vec());
             }
             if let Some(recording) = &mut recording {
@@ -87,7 +92,7 @@ impl JudgeTask {
             }
             drop(cluster);
             if let Some(files) = &mut files {
-                files.save(&mut judge, now, !logs.is_empty());
+                files.save(&mut judge, now, has_new_quotes);
             }
             if dropped > 0 || judge.is_overloaded() {
                 overloaded_at = Some(now.uptime);
@@ -118,6 +123,14 @@ impl HostFaults {
         let clock = self.has_wrong_clock.then_some(Signal::WrongClock);
         clock.into_iter().chain(self.loses_large_packets.then_some(Signal::LargePacketsLost))
     }
+}
+
+fn short_connections(host: &HostEntry) -> Option<Signal> {
+    let metrics = host.metrics.newest().2?;
+    let outgoing = host.graph.flows.values().filter(|flow| flow.open && flow.key.direction == Direction::Outgoing);
+    let is_short = |serial: &u32| metrics.figures(*serial).is_none_or(|figures| figures.ended >= figures.open);
+    let short: Vec<u32> = outgoing.map(|flow| flow.serial).filter(is_short).collect();
+    (!short.is_empty()).then_some(Signal::ShortConnections(short))
 }
 
 /// `since_overload` is the time since a signal, a symptom or a dependency was last left out. `refusals_error` says why refusals are unknown.

@@ -10,10 +10,12 @@ pub struct Timing {
     pub burst: Duration,
     /// Time for which a limit must be exhausted, or connections must fail after a stop or a start, before this is critical.
     pub signal_hold: Duration,
-    /// Time for which a state must last. Such a symptom is never critical by itself.
+    /// Time for which a state must last before it is a warning.
     pub state_hold: Duration,
     /// Time for which requests must be bad after a stop or a start. Connections need less, so they can explain the requests at once.
     pub requests_hold: Duration,
+    /// Time for which a health check must fail before this is critical without harm to a client.
+    pub health_hold: Duration,
     /// Time between two writes of the symptoms to the disk, while there are any.
     pub symptoms_saved_every: Duration,
     /// An outage ends after its problem has been missing for this time.
@@ -32,6 +34,7 @@ impl Timing {
         signal_hold: Duration::from_secs(34),
         state_hold: Duration::from_secs(6),
         requests_hold: Duration::from_secs(40),
+        health_hold: Duration::from_mins(2),
         symptoms_saved_every: Duration::from_secs(15),
         outage_gap: Duration::from_secs(30),
         // The edge of a client that connects every ten seconds never fades.
@@ -50,6 +53,7 @@ impl Timing {
             signal_hold: self.signal_hold / factor,
             state_hold: self.state_hold / factor,
             requests_hold: self.requests_hold / factor,
+            health_hold: self.health_hold / factor,
             symptoms_saved_every: self.symptoms_saved_every / factor,
             outage_gap: self.outage_gap / factor,
             flow_fades_after: self.flow_fades_after / factor,

@@ -52,6 +52,9 @@ pub(crate) struct Expected {
     pub(crate) causes: Vec<Cause>,
     /// Statements that no problem may make, not even a warning.
     wrong: Option<Pattern>,
+    /// Whether nothing happens at all, so that even a warning is a false alarm.
+    #[serde(default)]
+    is_healthy: bool,
     /// The worst verdict that passes, for an outage that scope does not get right yet.
     #[serde(default)]
     pub(crate) at_least: Verdict,
@@ -134,6 +137,7 @@ impl Incident {
             causes.iter().all(|cause| critical.iter().any(|problem| has(cause, problem)))
         };
         match outcome.critical_in_hindsight {
+            _ if self.expected.is_healthy && outcome.warnings_in_hindsight > 0 => Verdict::FalseAlarm,
             0 if causes.is_empty() => Verdict::Right,
             _ if causes.is_empty() => Verdict::FalseAlarm,
             _ if outcome.problems.is_empty() => Verdict::Missed,

@@ -1,5 +1,6 @@
 //! Replays recorded outages of real applications in virtual time, and checks each diagnosis. See `README.md`.
 
+mod archive;
 mod expectation;
 mod fuzz;
 mod recording;

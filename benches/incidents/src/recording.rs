@@ -1,6 +1,6 @@
 //! The file of one outage: compressed lines of JSON. The first line has its [`Times`], and each further one a round of one peer.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -12,6 +12,8 @@ use topology::cluster::ClusterWriter;
 use topology::model::graph::HostGraph;
 use topology::model::signal::Signal;
 use topology::{Netns, Timestamp};
+
+use crate::archive::Archive;
 
 /// When the lab began and ended the outage.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -53,24 +55,34 @@ impl Recording {
     }
 }
 
-/// Records the rounds of a period again, so that the first one has all facts.
+/// Records the rounds of a period again, so that the first one has all facts and all logs.
 fn cut(lines: &str, period: &Range<Timestamp>) -> Result<Vec<Round>> {
     let mut writer = ClusterWriter::default();
     let mut recorders = BTreeMap::new();
     let mut rounds = Vec::new();
+    let mut archive = Archive::default();
+    let mut containers = BTreeSet::new();
     // The peer can be in the middle of the last line.
     for line in lines.split_inclusive('\n').filter(|line| line.ends_with('\n')) {
         let mut round: Round = serde_json::from_str(line)?;
         round.apply(&mut writer);
+        round.logs.iter().for_each(|reading| archive.add(reading));
+        if round.is_first {
+            recorders.clear();
+        }
         if period.contains(&round.at) {
             let cluster = writer.cluster();
             let own = cluster.host(&round.peer).map(|host| namespaces(&host.graph)).unwrap_or_default();
             // All hosts of a lab share one kernel, so a peer also sees the failed connections of the others.
             round.signals.retain(|signal| !matches!(signal, Signal::Attempts { netns, .. } if !own.contains(netns)));
             let recorder = recorders.entry(round.peer.clone()).or_insert_with(|| Recorder::new(round.peer.clone()));
-            rounds.push(recorder.round(round.at, &cluster, &round.signals, &round.logs));
+            rounds.push(recorder.round(round.at, &cluster, &round.signals, &[]));
+            containers
+                .extend(cluster.host(&round.peer).into_iter().flat_map(|host| host.graph.containers.keys().cloned()));
         }
     }
+    let first = rounds.first_mut().context("the period has no rounds")?;
+    first.logs = containers.iter().filter_map(|container| archive.excerpt(container, period)).collect();
     Ok(rounds)
 }
 

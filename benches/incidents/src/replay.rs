@@ -4,13 +4,16 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use diagnosis::recording::Round;
 use diagnosis::{Judge, Moment, Outage, Phase, Problem, Severity, Tracker, diagnose};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::Fact;
 use topology::model::graph::FactChange;
 use topology::{Cluster, FactKey, HostId, Timestamp, Timing};
 
+use crate::archive::Archive;
 use crate::recording::Recording;
+use crate::traffic::failed_visits;
 use crate::variant::{Renaming, Variant};
 
 /// The result of a replay, as the first peer reports it.
@@ -22,6 +25,8 @@ pub(crate) struct Outcome {
     pub(crate) cluster: Cluster,
     /// From the beginning of the outage to the first critical problem.
     pub(crate) critical_after_s: Option<u64>,
+    /// See [`failed_visits`].
+    pub(crate) failed_visits: usize,
     pub(crate) most_critical_at_once: usize,
     /// The number of critical problems, open or ended, at the end of the recording.
     pub(crate) critical_in_hindsight: usize,
@@ -46,6 +51,7 @@ struct Peer {
     id: HostId,
     judge: Judge,
     started_at: Timestamp,
+    logs: Archive,
     cluster: ClusterWriter,
     /// The results of its judge.
     published: BTreeMap<FactKey, Fact>,
@@ -56,8 +62,8 @@ struct Peer {
 pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
     let mut outcome = Outcome { renaming: variant.renaming(recording), ..Outcome::default() };
     let recording = &*variant.of(recording);
-    let mut peers: Vec<Peer> =
-        recording.peers.iter().map(|rounds| Peer::new(rounds[0].peer.clone(), rounds[0].at)).collect();
+    outcome.failed_visits = failed_visits(recording);
+    let mut peers: Vec<Peer> = recording.peers.iter().map(|rounds| Peer::new(rounds)).collect();
     let mut rounds: Vec<_> = recording
         .peers
         .iter()
@@ -70,10 +76,18 @@ pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
     let mut told = String::new();
     for (position, round) in rounds {
         let peer = &mut peers[position];
+        if round.is_first && round.at > peer.started_at {
+            peer.restart(round.at);
+            if position == 0 {
+                tracker = Tracker::restored(tracker.saved(), round.at);
+            }
+        }
         let now = Moment { uptime: Duration::from_millis(round.at.0 - peer.started_at.0), at: round.at };
         round.apply(&mut peer.cluster);
         let cluster = peer.receive(now.at);
-        peer.judge.round(now, &cluster, &round.signals, &round.logs);
+        let logs =
+            Vec::from_iter(peer.judge.log_requests().iter().filter_map(|request| peer.logs.read(request, now.at)));
+        peer.judge.round(now, &cluster, &round.signals, &logs);
         let changes = peer.publish();
         for other in peers.iter_mut().filter(|other| other.id != round.peer && !changes.is_empty()) {
             other.inbox.push_back((Timestamp(now.at.0 + variant.mesh_delay_ms()), round.peer.clone(), changes.clone()));
@@ -109,16 +123,24 @@ pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
 }
 
 impl Peer {
-    fn new(id: HostId, started_at: Timestamp) -> Self {
+    fn new(rounds: &[Round]) -> Self {
+        let id = rounds[0].peer.clone();
         let judge = Judge::new(id.clone(), Timing::REAL);
         Self {
             id,
             judge,
-            started_at,
+            started_at: rounds[0].at,
+            logs: Archive::of(rounds),
             cluster: ClusterWriter::default(),
             published: BTreeMap::new(),
             inbox: VecDeque::new(),
         }
+    }
+
+    fn restart(&mut self, at: Timestamp) {
+        self.judge = self.judge.restarted();
+        self.started_at = at;
+        self.published.clear();
     }
 
     /// Takes what has arrived. Nothing arrives from a silent host until it returns.

@@ -44,7 +44,17 @@ pub(crate) fn print(name: &str) -> Result<ExitCode> {
     }
     println!("\n{:28} OUTAGES NOTICED SUBJECT RIGHT SECONDS STUCK WARNINGS   ROUTINE ALARMS WARNINGS", "VARIANT");
     Variant::ALL.into_iter().for_each(|variant| print_score(variant, &runs));
-    Ok(if runs.iter().any(Run::has_failed) { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+
+    let quiet = runs.iter().filter(|run| run.variant == Variant::FewRequests && !run.incident.is_routine());
+    let visible = Vec::from_iter(quiet.filter(|run| run.outcome.failed_visits >= 3));
+    let noticed = visible.iter().filter(|run| run.verdict <= Verdict::TooMany).count();
+    println!(
+        "\n{}, {} outages still have three failed visits, and {noticed} of them are noticed",
+        Variant::FewRequests,
+        visible.len()
+    );
+    let misses_too_many = name.is_empty() && 10 * noticed < 9 * visible.len();
+    Ok(if misses_too_many || runs.iter().any(Run::has_failed) { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
 /// Prints how each diagnosis develops, as recorded and in the variants that are worse than expected.

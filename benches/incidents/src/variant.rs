@@ -83,6 +83,7 @@ impl Variant {
             let round = |round: &Round| Round {
                 peer: round.peer.clone(),
                 at: edited(&round.at, change),
+                is_first: round.is_first,
                 hosts: edited(&round.hosts, change),
                 signals: round.signals.iter().map(signal).collect(),
                 logs: round.logs.iter().map(|log| self.of_log(log)).collect(),
@@ -120,7 +121,12 @@ impl Variant {
     fn of_log(self, log: &LogReading) -> LogReading {
         let shift = Duration::from_millis(if self == Self::ShiftedTimes { SHIFT_MS } else { 0 });
         let lines = log.lines.iter().map(|line| Line { time: line.time + shift, ..line.clone() });
-        LogReading { container: log.container.clone(), lines: lines.collect(), ..*log }
+        LogReading {
+            container: log.container.clone(),
+            lines: lines.collect(),
+            health_check: log.health_check.clone(),
+            ..*log
+        }
     }
 
     pub(crate) fn mesh_delay_ms(self) -> u64 {

@@ -1,5 +1,5 @@
 //! The files with which an outage outlasts a restart of the peer: the destinations that have worked, the reports about
-//! the workloads, the usual requests, the current symptoms, and the quotes from logs.
+//! the workloads, what is usual, the current symptoms, and the quotes from logs.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use tracing::{debug, warn};
 const DESTINATIONS_FILE: &str = "destinations.json";
 const REPORTS_FILE: &str = "workloads.json";
 const SYMPTOMS_FILE: &str = "symptoms.json";
-const REQUESTS_FILE: &str = "requests.json";
+const USUAL_FILE: &str = "usual.json";
 const QUOTES_FILE: &str = "quotes.json";
 
 /// Maximum size of a file that is read.
@@ -27,8 +27,8 @@ const DESTINATIONS_EVERY: Duration = Duration::from_mins(5);
 /// Minimum time between two writes of the reports.
 const REPORTS_EVERY: Duration = Duration::from_mins(1);
 
-/// The usual requests are written after a minute, and then at growing intervals up to this one. Later requests add less and less.
-const REQUESTS_EVERY: Duration = Duration::from_mins(15);
+/// What is usual is written after a minute, and then at growing intervals up to this one. Later observations add less and less.
+const USUAL_EVERY: Duration = Duration::from_mins(15);
 
 /// Older symptoms are not restored, because they may have ended while the peer did not run.
 const SYMPTOMS_AGE_MAX: Duration = Duration::from_secs(45);
@@ -39,7 +39,7 @@ pub(super) struct JudgeFiles {
     /// When each file may be written again.
     destinations_due: Duration,
     reports_due: Duration,
-    requests_due: Duration,
+    usual_due: Duration,
     symptoms_due: Duration,
     has_unsaved_quotes: bool,
     /// The content of the files.
@@ -60,14 +60,16 @@ impl JudgeFiles {
             reports.clone(),
             if is_recent { symptoms.clone() } else { Vec::new() },
         );
-        judge.restore_usual_requests(read(&directory, REQUESTS_FILE));
+        if let Some(usual) = read(&directory, USUAL_FILE) {
+            judge.restore_usual(usual);
+        }
         judge.restore_quotes(read(&directory, QUOTES_FILE));
         Self {
             directory,
             symptoms_saved_every: timing.symptoms_saved_every,
             destinations_due: Duration::from_mins(1),
             reports_due: REPORTS_EVERY,
-            requests_due: Duration::from_mins(1),
+            usual_due: Duration::from_mins(1),
             symptoms_due: Duration::ZERO,
             has_unsaved_quotes: false,
             symptoms,
@@ -76,9 +78,9 @@ impl JudgeFiles {
         }
     }
 
-    /// Writes the files that are due. The quotes change only in a round that `has_read_logs`.
-    pub(super) fn save(&mut self, judge: &mut Judge, now: Moment, has_read_logs: bool) {
-        self.has_unsaved_quotes |= has_read_logs;
+    /// Writes the files that are due.
+    pub(super) fn save(&mut self, judge: &mut Judge, now: Moment, has_new_quotes: bool) {
+        self.has_unsaved_quotes |= has_new_quotes;
         if self.writer.as_ref().is_some_and(|writer| !writer.is_finished()) {
             return;
         }
@@ -104,9 +106,9 @@ impl JudgeFiles {
             self.reports_due = now.uptime + REPORTS_EVERY;
             files.push((REPORTS_FILE, json(&self.reports)));
         }
-        if now.uptime >= self.requests_due {
-            self.requests_due = now.uptime + now.uptime.min(REQUESTS_EVERY);
-            files.push((REQUESTS_FILE, json(&judge.usual_requests())));
+        if now.uptime >= self.usual_due {
+            self.usual_due = now.uptime + now.uptime.min(USUAL_EVERY);
+            files.push((USUAL_FILE, json(&judge.usual())));
         }
         if std::mem::take(&mut self.has_unsaved_quotes) && !judge.quotes().is_empty() {
             files.push((QUOTES_FILE, json(&judge.quotes())));

@@ -4,19 +4,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use diagnosis::{LogReading, LogRequest};
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use logs::{Line, cleaned};
 use probe::secrets::masked;
+use serde_json::Value;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tracing::debug;
 use ui::control::{ControlError, HostControls, LastLines, last_lines};
 
-/// The limits of each of the three parts of a reading.
-const PART: LastLines = LastLines { until: Timestamp::MAX, count: 400, bytes_max: 256 << 10, may_read_all: false };
-
-/// The first errors are within this time after the beginning of a request.
-const FIRST_ERRORS_WITHIN: SignedDuration = SignedDuration::from_secs(25);
+/// The limits of each part of a reading.
+const PART: LastLines =
+    LastLines { until: Timestamp::MAX, count: LogRequest::PART_LINES_MAX, bytes_max: 256 << 10, may_read_all: false };
 
 /// Time limit of a reading.
 const DEADLINE: Duration = Duration::from_secs(10);
@@ -32,19 +31,16 @@ impl LogReader {
         Self { controls, running: JoinSet::new() }
     }
 
-    pub(super) fn start(&mut self, LogRequest { container, beginning }: LogRequest) {
+    pub(super) fn start(&mut self, request: LogRequest) {
         let controls = self.controls.clone();
         self.running.spawn(async move {
-            let mut lines = Vec::new();
-            let result = timeout(DEADLINE, read(&*controls, container.as_str(), beginning.exact(), &mut lines)).await;
-            if !matches!(result, Ok(Ok(_))) {
-                debug!(%container, ?result, "cannot read the whole log of a suspect");
+            let container = request.container.clone();
+            let mut reading = LogReading { container, lines: Vec::new(), has_start: false, health_check: Vec::new() };
+            let result = timeout(DEADLINE, read(&*controls, &request, &mut reading)).await;
+            if !matches!(result, Ok(Ok(()))) {
+                debug!(container = %request.container, ?result, "cannot read the whole log for the diagnosis");
             }
-            LogReading {
-                container,
-                lines: lines.iter().filter(|line| !line.is_rest).map(harmless).collect(),
-                has_start: matches!(result, Ok(Ok(true))),
-            }
+            reading
         });
     }
 
@@ -54,24 +50,30 @@ impl LogReader {
     }
 }
 
-/// Reads the newest lines, the first ones of the problem, and those before it. So a flood hides neither the first error nor what is usual.
-/// Returns whether it has reached the start of the log.
-async fn read(
-    host: &dyn HostControls,
-    id: &str,
-    beginning: Timestamp,
-    all: &mut Vec<Line>,
-) -> Result<bool, ControlError> {
-    let first_errors = beginning.saturating_add(FIRST_ERRORS_WITHIN).unwrap_or(beginning);
-    let mut has_start = false;
-    for end in [Timestamp::MAX, first_errors, beginning] {
-        let oldest = all.first().map_or(Timestamp::MAX, |line| line.time);
-        let mut lines = last_lines(host, id, LastLines { until: end.min(oldest), ..PART }).await?;
-        has_start = lines.len() < PART.count as usize;
-        lines.retain(|line| line.time < oldest);
-        all.splice(..0, lines);
+/// After an error, `reading` has what was read before it.
+async fn read(host: &dyn HostControls, request: &LogRequest, reading: &mut LogReading) -> Result<(), ControlError> {
+    let id = request.container.as_str();
+    if request.is_unhealthy
+        && let Ok(inspection) = host.inspect(id).await
+    {
+        reading.health_check = failed_check(&inspection).unwrap_or_default();
     }
-    Ok(has_start)
+    for end in [Timestamp::MAX].into_iter().chain(request.ends_of_parts().map(topology::Timestamp::exact)) {
+        let oldest = reading.lines.first().map_or(Timestamp::MAX, |line| line.time);
+        let lines = last_lines(host, id, LastLines { until: end.min(oldest), ..PART }).await?;
+        reading.has_start = lines.len() < PART.count as usize;
+        reading.lines.splice(..0, lines.iter().filter(|line| line.time < oldest && !line.is_rest).map(harmless));
+    }
+    Ok(())
+}
+
+/// The exit code and the output of the last failed health check, from the response of Docker or Podman. They keep at most 4 KB of it.
+fn failed_check(inspection: &Value) -> Option<Vec<Line>> {
+    let check = inspection["State"]["Health"]["Log"].as_array()?.iter().rfind(|check| check["ExitCode"] != 0)?;
+    let time = check["Start"].as_str()?.parse().ok()?;
+    let text = format!("exit code {}\n{}", check["ExitCode"], check["Output"].as_str()?);
+    let lines = text.split(['\r', '\n']).take(PART.count as usize);
+    Some(lines.map(|text| Line { time, text: cleaned(text, masked), ..Line::default() }).collect())
 }
 
 fn harmless(line: &Line) -> Line {
@@ -97,6 +99,13 @@ mod tests {
             let line = harmless(&Line { text: text.to_owned(), ..Line::default() });
             assert!(!line.text.contains("hunter2") && line.text.contains("***"), "{line:?}");
         }
+    }
+
+    #[test]
+    fn the_output_of_a_health_check_is_masked() {
+        let check = serde_json::json!({"Start": "2027-01-02T06:00:00.5+01:00", "ExitCode": 1, "Output": "0%\rpassword=hunter2"});
+        let lines = failed_check(&serde_json::json!({"State": {"Health": {"Log": [check]}}})).unwrap();
+        assert_eq!(Vec::from_iter(lines.iter().map(|line| &line.text)), ["exit code 1", "0%", "password=***"]);
     }
 
     #[test]

@@ -164,8 +164,8 @@ pub(crate) struct LaunchArgs {
 
     /// Append the inputs of the diagnosis to FILE, so that a wrong diagnosis can be replayed
     ///
-    /// The file has names, addresses and figures, but no command lines, values of variables or paths of mounts. During a problem, it also
-    /// gets lines from the logs of the suspects, with masked secrets. It needs up to 256 MB.
+    /// The file has names, addresses and figures, but no command lines, values of variables or paths of mounts. It also gets
+    /// the logs of all containers and applications, with masked secrets. It needs up to 256 MB.
     #[arg(long, value_name = "FILE", env = "SCOPE_RECORD_DIAGNOSIS", conflicts_with_all = ["no_probe", "demo", "container"])]
     pub(crate) record_diagnosis: Option<PathBuf>,
 

@@ -27,6 +27,7 @@ use crate::problem::{PROBLEMS_MAX, Problem};
 use facts::Facts;
 use graph::Graph;
 pub use objects::qualified;
+pub(crate) use rules::TOGETHER_MS;
 
 /// Harm follows a change at most this many milliseconds later. After that, the workload has been healthy for a while.
 const AFTER_CHANGE_MS: u64 = 30_000;

@@ -4,13 +4,15 @@
 //! ```text
 //! failed connections and look-ups ──▶ failing edges ─┐
 //! requests ─────────────────────────▶ requests ──────┼──▶ symptoms
+//! own edges after a change ─────────▶ shifts ────────┤
+//! the logs at their ends ───────────▶ new errors ────┤
 //! usage of limits, containers ──────▶ conditions ────┘
 //! own edges, requests ──────────────▶ dependencies ──┬──▶ reports
 //! containers ───────────────────────▶ changes ───────┤
 //! the logs of suspects ─────────────▶ quotes ────────┘
 //! ```
 //!
-//! The module `evidence` decides when bad requests or connections are more than chance.
+//! The module `evidence` decides when bad observations are more than chance.
 
 mod certificates;
 mod changes;
@@ -21,16 +23,21 @@ mod dependencies;
 mod evidence;
 mod exchanges;
 mod failing_edges;
+mod new_errors;
 mod past_use;
 mod quotes;
 mod requests;
 mod runtimes;
+mod services;
+mod shifts;
 mod transport;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::hash::{DefaultHasher, Hasher};
 use std::mem::discriminant;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use topology::cluster::HostEntry;
 use topology::model::fact::{Container, Fact, Symptom, SymptomEndpoint, SymptomKind, WorkloadReport};
 use topology::model::signal::Signal;
@@ -41,15 +48,23 @@ use changes::Changes;
 use conditions::Conditions;
 use dependencies::Dependencies;
 use failing_edges::FailingEdges;
+use new_errors::{Baselines, LogWatcher};
 pub use past_use::Destinations;
 use past_use::PastUse;
 use quotes::Quotes;
 pub use quotes::{LogReading, LogRequest, Quote};
-use requests::Requests;
-pub use requests::UsualRequests;
+use requests::{Requests, UsualRequests};
+use services::{Excuses, Services};
+use shifts::Shifts;
 
 /// A use or a crash of a workload matters for a symptom that begins within this time.
 const RECENT: Duration = Duration::from_mins(15);
+
+/// What is usual outlasts a weekend without traffic.
+const PAST_KEPT: Duration = Duration::from_hours(4 * 24);
+
+/// A container that has run for this time has worked. This ends a crash loop.
+const STABLE: Duration = Duration::from_secs(60);
 
 /// A symptom from before a restart lasts for this time, unless the judge finds it again.
 const RESTORED_KEPT: Duration = Duration::from_secs(60);
@@ -64,6 +79,8 @@ struct Round<'a> {
     cluster: &'a Cluster,
     /// The host of the judge.
     host: &'a HostEntry,
+    /// Changes with the facts and the edges of the host, and when one of its flows opens or closes.
+    version: u64,
     timing: &'a Timing,
 }
 
@@ -77,6 +94,12 @@ impl<'a> Round<'a> {
 
     fn runs(self, endpoint: &SymptomEndpoint) -> bool {
         self.running(endpoint).is_some_and(|(_, container)| container.state.is_running())
+    }
+
+    /// Whether a container of this host has been running for some time.
+    fn has_run_for(self, container: &Container, time: Duration) -> bool {
+        container.state.is_running()
+            && container.started_at.is_none_or(|at| at.seconds_until(self.now.at) >= time.as_secs())
     }
 
     /// Whether an endpoint has neither stopped nor started since an uptime. True for one without a container.
@@ -120,6 +143,15 @@ impl Serials {
     }
 }
 
+/// What is usual on a host, in the form in which it outlasts a restart.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Usual {
+    requests: UsualRequests,
+    traffic: Shifts,
+    errors: Baselines,
+    excuses: Excuses,
+}
+
 /// Turns the signals of one host into its symptoms and its reports about workloads.
 #[derive(Debug)]
 pub struct Judge {
@@ -131,6 +163,9 @@ pub struct Judge {
     requests: Requests,
     dependencies: Dependencies,
     changes: Changes,
+    services: Services,
+    shifts: Shifts,
+    watcher: LogWatcher,
     quotes: Quotes,
     serials: Serials,
     symptoms: Vec<Symptom>,
@@ -156,6 +191,9 @@ impl Judge {
             requests: Requests::default(),
             dependencies: Dependencies::default(),
             changes: Changes::default(),
+            services: Services::default(),
+            shifts: Shifts::default(),
+            watcher: LogWatcher::default(),
             quotes: Quotes::default(),
             serials: Serials::default(),
             symptoms: Vec::new(),
@@ -181,15 +219,33 @@ impl Judge {
         self.quotes.all = quotes;
     }
 
-    /// Continues with the [usual requests](Self::usual_requests) from before a restart.
-    pub fn restore_usual_requests(&mut self, usual: UsualRequests) {
-        self.requests.restore(usual);
+    /// Continues with what was [usual](Self::usual) before a restart.
+    pub fn restore_usual(&mut self, usual: Usual) {
+        self.requests.restore(usual.requests);
+        self.shifts = usual.traffic;
+        self.watcher.baselines = usual.errors;
+        self.services.restore(usual.excuses);
     }
 
-    /// What the judge has learned about the requests of this host.
+    /// What the judge has learned about the workloads of this host.
     #[must_use]
-    pub fn usual_requests(&self) -> UsualRequests {
-        self.requests.usual()
+    pub fn usual(&self) -> Usual {
+        Usual {
+            requests: self.requests.usual(),
+            traffic: self.shifts.saved(),
+            errors: self.watcher.baselines.clone(),
+            excuses: self.services.excuses.clone(),
+        }
+    }
+
+    /// A judge that knows what this one would have saved before a restart, for replays.
+    #[must_use]
+    pub fn restarted(&mut self) -> Self {
+        let mut new = Self::new(self.own.clone(), self.timing);
+        new.restore(self.take_unsaved_destinations().unwrap_or_default(), self.reports.clone(), self.symptoms.clone());
+        new.restore_usual(self.usual());
+        new.restore_quotes(self.quotes().to_vec());
+        new
     }
 
     /// Takes the signals and the logs since the last round. Call this every [`Self::INTERVAL`], then publish [`Self::facts`], and read the
@@ -197,20 +253,27 @@ impl Judge {
     pub fn round(&mut self, now: Moment, cluster: &Cluster, signals: &[Signal], logs: &[LogReading]) {
         let Some(host) = cluster.host(&self.own) else { return };
         let timing = self.timing;
-        let round = Round { now, cluster, host, timing: &timing };
+        let round = Round { now, cluster, host, version: version_of(host), timing: &timing };
         let exchanges = exchanges::of_round(round, signals);
         self.past.follow(round);
         self.changes.follow(round);
         self.dependencies.follow(round, &exchanges);
-        self.quotes.round(round, logs);
+        self.services.follow(round, &exchanges, &self.symptoms);
+        self.quotes.round(round, logs, &self.watcher);
 
+        let mut observations = self.shifts.round(round, signals, &exchanges, &self.dependencies);
+        observations.extend(self.watcher.round(round, logs, &mut self.quotes.requests));
+        observations.into_iter().for_each(|observation| self.conditions.note(observation, round));
         let mut verdicts = self.conditions.round(round, signals, &self.past, &mut self.serials);
+        for verdict in &mut verdicts {
+            self.services.judge(round, verdict, &self.past);
+        }
         verdicts.extend(self.failing.round(round, signals, &self.past, &mut self.serials));
         verdicts.extend(self.requests.round(round, &exchanges, &mut self.serials));
         let (lasting, pending): (Vec<_>, Vec<_>) =
             verdicts.into_iter().partition(|verdict| verdict.stage != Stage::Pending);
 
-        let mut symptoms: Vec<Symptom> = lasting.into_iter().filter_map(|verdict| self.symptom(verdict)).collect();
+        let mut symptoms: Vec<Symptom> = lasting.into_iter().filter_map(|verdict| self.symptom(verdict, now)).collect();
         self.restored.retain(|_| now.uptime < RESTORED_KEPT);
         symptoms.extend(self.restored.iter().cloned());
         sort_by_importance(&mut symptoms);
@@ -219,6 +282,9 @@ impl Judge {
             || self.reports.len() > WorkloadReport::PER_HOST_MAX
             || self.failing.is_full()
             || self.requests.is_full()
+            || self.services.is_full()
+            || self.shifts.is_full()
+            || self.watcher.is_full()
             || self.dependencies.is_full();
         symptoms.truncate(Symptom::PER_HOST_MAX);
         self.reports.truncate(WorkloadReport::PER_HOST_MAX);
@@ -243,7 +309,7 @@ impl Judge {
         symptoms.chain(self.reports.iter().cloned().map(Fact::Workload))
     }
 
-    /// The logs that a later round needs. There are none without a problem.
+    /// The logs that a later round needs.
     #[must_use]
     pub fn log_requests(&self) -> &[LogRequest] {
         &self.quotes.requests
@@ -274,7 +340,11 @@ impl Judge {
     }
 
     /// A symptom keeps its beginning, and the use and the servers that it has found once.
-    fn symptom(&mut self, Verdict { subject, mut kind, since, stage, is_outage }: Verdict) -> Option<Symptom> {
+    fn symptom(
+        &mut self,
+        Verdict { subject, mut kind, since, stage, is_outage }: Verdict,
+        now: Moment,
+    ) -> Option<Symptom> {
         let Stage::Symptom { serial, is_early } = stage else { return None };
         let restored =
             self.restored.iter().position(|old| old.subject.name == subject.name && is_same(&old.kind, &kind));
@@ -292,10 +362,13 @@ impl Judge {
             }
             None => Vec::new(),
         };
+        // A server that serves again is no outage, even if it still reports its fault. After a restart, the holds begin again.
+        let can_recover = matches!(kind, SymptomKind::Unhealthy | SymptomKind::Frozen)
+            && now.uptime > self.timing.health_hold + RESTORED_KEPT;
         Some(Symptom {
             is_early: is_early && old.is_none_or(|old| old.is_early),
             is_in_use: old.is_some_and(|old| old.is_in_use) || self.past.was_in_use(&subject.name, since.uptime),
-            is_outage: is_outage || old.is_some_and(|old| old.is_outage),
+            is_outage: is_outage || old.is_some_and(|old| old.is_outage && !can_recover),
             servers,
             ..Symptom::new(serial, subject, kind, began)
         })
@@ -327,6 +400,14 @@ impl Reports {
     }
 }
 
+/// The version of the entry itself ignores whether a flow is open. On a quiet host, nothing else may change for a long time.
+fn version_of(host: &HostEntry) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write_u64(host.version);
+    host.graph.flows.values().filter(|flow| flow.open).for_each(|flow| hasher.write_u32(flow.serial));
+    hasher.finish()
+}
+
 /// Puts the symptoms last that cannot be critical. One workload with many symptoms does not hide the others.
 fn sort_by_importance(symptoms: &mut [Symptom]) {
     symptoms.sort_by_key(|symptom| match &symptom.kind {
@@ -348,7 +429,13 @@ fn is_same(one: &SymptomKind, other: &SymptomKind) -> bool {
         (SymptomKind::Degraded(one), SymptomKind::Degraded(other)) => {
             (&one.client, &one.server, one.port) == (&other.client, &other.server, other.port)
         }
-        (SymptomKind::Exhausted { .. } | SymptomKind::Filling { .. } | SymptomKind::Stalled { .. }, _) => one == other,
+        (
+            SymptomKind::Exhausted { .. }
+            | SymptomKind::Filling { .. }
+            | SymptomKind::Stalled { .. }
+            | SymptomKind::Shifted { .. },
+            _,
+        ) => one == other,
         _ => discriminant(one) == discriminant(other),
     }
 }

@@ -35,6 +35,9 @@ pub struct Round {
     pub peer: HostId,
     /// By the clock of this peer.
     pub at: Timestamp,
+    /// Whether the peer has just started, so that it knows no earlier facts.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_first: bool,
     /// The changes since the last round. `None` for a host that has left the map.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub hosts: BTreeMap<HostId, Option<HostChanges>>,
@@ -75,6 +78,9 @@ struct Settings {
 impl Round {
     /// Applies its changes to the cluster of the previous round.
     pub fn apply(&self, writer: &mut ClusterWriter) {
+        if self.is_first {
+            *writer = ClusterWriter::default();
+        }
         for (peer, changes) in &self.hosts {
             let Some(changes) = changes else {
                 writer.forget(peer);
@@ -109,7 +115,7 @@ impl HostChanges {
 pub struct Recorder {
     own: HostId,
     /// The cluster of the last round.
-    previous: Cluster,
+    previous: Option<Cluster>,
     /// The serial number of each hash of a setting.
     numbers: HashMap<u64, u64>,
 }
@@ -118,12 +124,13 @@ impl Recorder {
     /// A recorder whose first round has all facts.
     #[must_use]
     pub fn new(own: HostId) -> Self {
-        Self { own, previous: Cluster::default(), numbers: HashMap::new() }
+        Self { own, previous: None, numbers: HashMap::new() }
     }
 
     /// Records the arguments of one round of the judge.
     pub fn round(&mut self, at: Timestamp, cluster: &Cluster, signals: &[Signal], logs: &[LogReading]) -> Round {
-        let previous = std::mem::replace(&mut self.previous, cluster.clone());
+        let is_first = self.previous.is_none();
+        let previous = self.previous.replace(cluster.clone()).unwrap_or_default();
         let departed = previous.hosts().filter(|(peer, _)| cluster.host(peer).is_none());
         let mut hosts: BTreeMap<_, _> = departed.map(|(peer, _)| (peer.clone(), None)).collect();
         for (peer, host) in cluster.hosts() {
@@ -132,7 +139,7 @@ impl Recorder {
                 hosts.insert(peer.clone(), Some(changes));
             }
         }
-        Round { peer: self.own.clone(), at, hosts, signals: signals.to_vec(), logs: logs.to_vec() }
+        Round { peer: self.own.clone(), at, is_first, hosts, signals: signals.to_vec(), logs: logs.to_vec() }
     }
 
     fn changes(&mut self, old: Option<&HostEntry>, new: &HostEntry) -> HostChanges {

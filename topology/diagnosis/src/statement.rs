@@ -56,6 +56,7 @@ pub enum Kind {
     LookupFailed,
     RecordMissing,
     Refused,
+    Shifted,
     StaleAddress,
     TimedOut,
     Unacknowledged,
@@ -232,6 +233,10 @@ impl Statement {
             SymptomKind::PacketLoss { to, .. } => {
                 Self::new(Kind::PacketLoss, Sign, format!("loses packets to {}", to.name))
             }
+            SymptomKind::Shifted { server, .. } => {
+                Self::new(Kind::Shifted, Sign, format!("no longer uses {} as usual", server.name))
+            }
+            SymptomKind::NewErrors => Self::new(Kind::Shifted, Sign, "keeps logging a new error"),
             SymptomKind::Starved(_) => Self::new(Kind::NoisyNeighbour, Sign, "waits for the CPU"),
             SymptomKind::Failing(edge) if edge.lost.is_empty() => {
                 Self::new(Kind::FailingDestination, Harmless, seen_by_client(edge))
@@ -289,6 +294,13 @@ impl Statement {
         let in_brackets = code.map(|code| format!(" ({code})")).unwrap_or_default();
         if let Some((weight, cause)) = degradation.error.and_then(|code| cause_of(code.class(), client)) {
             return Self::new(Kind::Failing, weight, cause + &in_brackets);
+        }
+        if let Some(deadline) = degradation.deadline_micros.map(latency) {
+            return Self::new(
+                Kind::Slow,
+                Weight::Sign,
+                format!("is too slow: {} gives up after about {deadline}", client.unwrap_or("its client")),
+            );
         }
         let (kind, predicate) = match (degradation.worse, degradation.waiting) {
             (Worse::Errors(percent, _), _) => (Kind::Failing, format!("fails {percent} % of requests{in_brackets}")),

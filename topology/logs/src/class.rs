@@ -35,6 +35,7 @@ const PHRASES: [(LogClass, &[&str]); 17] = [
             "access denied for user",
             "login (failed|was refused)",
             "invalid (credentials|password)",
+            "not authori[sz]ed",
             "no pg_hba.conf entry",
             r"\b(NOAUTH|WRONGPASS|ACCESS_REFUSED)\b",
         ],

@@ -32,7 +32,7 @@ const OUTPUT_AFTER_EXIT: SignedDuration = SignedDuration::from_millis(100);
 /// A message that has occurred before is new again after a silence of at least this time, which is also [`SILENCE_FACTOR`] times its
 /// current interval. So the second outage of a day is explained too.
 const SILENCE_MIN: SignedDuration = SignedDuration::from_secs(30);
-const SILENCE_FACTOR: i32 = 10;
+pub(crate) const SILENCE_FACTOR: i32 = 10;
 
 /// A baseline of this length contains the usual errors. That of a busy log is shorter, and proves only that a message is new if it would be
 /// there [`EXPECTED_MIN`] times at its current frequency.
@@ -43,7 +43,7 @@ const EXPECTED_MIN: usize = 3;
 const CAUSE_WEIGHT: u8 = 3;
 
 /// Words for a failure, in a line without a level.
-static FAILURE: LazyLock<Regex> = LazyLock::new(|| {
+pub(crate) static FAILURE: LazyLock<Regex> = LazyLock::new(|| {
     pattern(
         r"(?i)\b(error|fatal|fail(ed|ure)|cannot|can't|could not|unable to|invalid|denied|refused|not found|required)\b",
     )
@@ -60,8 +60,8 @@ static CLOSING: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// A line of an access log. Its text comes from the client.
-static REQUEST: LazyLock<Regex> =
-    LazyLock::new(|| pattern(r#""(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) [^"]*" \d{3}"#));
+pub(crate) static REQUEST: LazyLock<Regex> =
+    LazyLock::new(|| pattern(r#""(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) [^"]*" (?<status>\d{3})"#));
 
 /// The lines of a log from before and after the beginning of a problem.
 #[derive(Clone, Copy, Debug)]
@@ -260,14 +260,30 @@ impl Series<'_> {
     }
 
     fn quote(&self, position: usize) -> QuotedMessage {
-        let (message, headline) = &self.since[position];
+        let count = self.since.len().try_into().unwrap_or(u32::MAX);
+        QuotedMessage { count, ..QuotedMessage::of(self.since[position].0) }
+    }
+}
+
+impl QuotedMessage {
+    /// The message in the output of a health check that names a cause, or else its last one. `None` if the output is empty.
+    #[must_use]
+    pub fn of_health_check(output: &[Line]) -> Option<Self> {
+        let messages = messages(output);
+        let quotes = messages.iter().map(Self::of).filter(|quote| !quote.headline.is_empty());
+        let best = quotes.max_by_key(|quote| quote.class != LogClass::Other)?;
+        Some(Self { headline: shown(&format!("health check: {}", best.headline), HEADLINE_BYTES_MAX), ..best })
+    }
+
+    pub(crate) fn of(message: &Message<'_>) -> Self {
+        let headline = message.headline();
         let lines = message.lines.iter().filter(|_| message.lines.len() > 1).take(LINES_MAX);
-        QuotedMessage {
+        Self {
             time: message.time(),
-            headline: shown(headline, HEADLINE_BYTES_MAX),
+            headline: shown(&headline, HEADLINE_BYTES_MAX),
             lines: lines.map(|line| shown(&line.text, LINE_BYTES_MAX)).collect(),
-            count: self.since.len().try_into().unwrap_or(u32::MAX),
-            class: self.class,
+            count: 1,
+            class: class_of(&headline),
         }
     }
 }

@@ -10,6 +10,7 @@
 //! - A *line* has the time at which the container runtime has received it.
 //! - A *message* is a line with those that continue it, such as a stack trace. It has a [`Level`] and a headline.
 //! - A *template* is a message without its variable values. [`explain`] uses templates to find the messages that are new.
+//!   [`NewErrors`] follows such messages over several readings.
 #![forbid(unsafe_code)]
 
 mod class;
@@ -20,6 +21,7 @@ mod line;
 mod message;
 mod outline;
 mod record;
+mod repetition;
 mod search_pattern;
 mod template;
 
@@ -28,6 +30,7 @@ pub use filter::Filter;
 pub use level::{Level, UnknownLevel};
 pub use line::{Line, LineSplitter, cleaned, without_escapes};
 pub use outline::{Outline, Outliner, Part};
+pub use repetition::{NewErrors, UsualErrors};
 pub use search_pattern::BadPattern;
 
 /// Compiles one of our own patterns. They need only ASCII, which is much faster at word boundaries.

@@ -110,6 +110,7 @@ impl Demo {
                 mirrors: None,
                 error: None,
                 waiting: None,
+                deadline_micros: None,
             }))
         });
         let dead = self.servers_of(container).find(|(_, server)| server.exit().is_some());
@@ -148,7 +149,14 @@ impl Demo {
             let limits = Difference::Limits(Box::new(SEARCH_LIMITS.map(memory_limit)));
             report.changes.push(Change { at, action: ChangeAction::Updated, differences: vec![limits] });
             let class = LogClass::OutOfMemory;
-            report.logs.push(LogNote { container: container.id(), since, class, count: 1, is_before_crash: true });
+            report.logs.push(LogNote {
+                container: container.id(),
+                since,
+                class,
+                count: 1,
+                is_before_crash: true,
+                is_of_health_check: false,
+            });
         }
         report
     }

@@ -34,7 +34,9 @@ pub use object::{
     Trouble, TroubleKind, WatchOffer,
 };
 pub use silence::{Silence, SilenceProof};
-pub use symptom::{Degradation, FailingEdge, Failure, Limit, Stall, Symptom, SymptomEndpoint, SymptomKind, Worse};
+pub use symptom::{
+    Degradation, FailingEdge, Failure, Limit, Shift, Stall, Symptom, SymptomEndpoint, SymptomKind, Worse,
+};
 pub use workload_report::{Dependency, Traffic, Visibility, WorkloadReport};
 
 /// One fact about a host.
@@ -221,6 +223,9 @@ pub struct Container {
     /// Result of its health check; `None` if it has no health check.
     #[serde(default)]
     pub health: Option<ContainerHealth>,
+    /// While it is unhealthy: the time of the first failed check in a row. A runtime remembers only five checks, so this can be too late.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check_failed_at: Option<Timestamp>,
     /// The runtime's flag that the kernel has killed one of its processes for lack of memory. Some runtimes keep it after a restart,
     /// so see [`Self::is_out_of_memory`].
     #[serde(default)]
@@ -322,6 +327,7 @@ impl Container {
             started_at: None,
             state: ContainerState::default(),
             health: None,
+            check_failed_at: None,
             oom_killed: false,
             oom_kill_at: None,
             last_exit: None,

@@ -88,6 +88,7 @@ impl Redaction {
             started_at: _,
             state: _,
             health: _,
+            check_failed_at: _,
             oom_killed: _,
             oom_kill_at: _,
             last_exit: _,

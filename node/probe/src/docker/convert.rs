@@ -60,6 +60,8 @@ pub(super) fn container(
     if let Some(state) = &response.state {
         container.state = state_of(state);
         container.health = state.health.as_ref().and_then(|health| health_of(health.status?.as_ref()));
+        container.check_failed_at =
+            first_failed_check(state).filter(|_| container.health == Some(ContainerHealth::Unhealthy));
         container.oom_killed = state.oom_killed.unwrap_or_default();
         container.last_exit = exit(state).filter(|_| !container.state.has_processes());
         container.started_at = state.started_at.as_deref().and_then(time);
@@ -231,6 +233,13 @@ fn listed_state(status: &str) -> ContainerState {
     }
 }
 
+/// When the failed checks at the end of the log of the health check began.
+fn first_failed_check(state: &InspectedState) -> Option<Timestamp> {
+    let checks = state.health.as_ref()?.log.as_ref()?;
+    let first = checks.iter().rev().take_while(|check| check.exit_code != Some(0)).last()?;
+    time(first.start.as_deref()?)
+}
+
 fn health_of(status: &str) -> Option<ContainerHealth> {
     match status {
         "starting" => Some(ContainerHealth::Starting),
@@ -384,6 +393,7 @@ mod tests {
             started_at: "2026-11-22T09:35:16.350510373Z".parse().ok(),
             state: ContainerState::Running,
             health: None,
+            check_failed_at: None,
             oom_killed: false,
             oom_kill_at: None,
             last_exit: None,
@@ -482,6 +492,15 @@ mod tests {
         assert_eq!(got.id.as_str(), "2dcbbfe24415a15dd09bc64a7cb9fca789c33536e86f243b12fc3eebef75ee86");
         assert_eq!(got.tags, ["example/toolbox:1.0", "toolbox:latest"]);
         assert!(got.size_bytes > 1_000_000 && got.labels["maintainer"] == "a b", "{got:?}");
+    }
+
+    #[test]
+    fn a_health_check_fails_since_its_last_success() {
+        let check =
+            |(code, second)| serde_json::json!({"ExitCode": code, "Start": format!("1970-01-01T00:00:0{second}Z")});
+        let log = [(1, 1), (0, 2), (-1, 3), (1, 4)].map(check);
+        let state = serde_json::from_value(serde_json::json!({"Health": {"Log": log}})).expect("a state");
+        assert_eq!(first_failed_check(&state), Some(Timestamp(3000)));
     }
 
     #[test]

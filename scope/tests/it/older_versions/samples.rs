@@ -11,7 +11,7 @@ use topology::model::fact::{
     Certificate, Change, ChangeAction, CompleteSet, ContainerExit, ContainerHealth, Degradation, Dependency,
     Difference, Edit, ExitCause, Fact, FailingEdge, Failure, IngressRoute, InterfaceAddress, Limit, LogClass, LogNote,
     Member, Mount, Namespace, Object, ObjectKind, PodStatus, ProbeStatus, Protocol, RemoteName, ServicePort,
-    ServiceSpec, SettingList, Silence, SilenceProof, SourceState, SourceStatus, Stall, Symptom, SymptomEndpoint,
+    ServiceSpec, SettingList, Shift, Silence, SilenceProof, SourceState, SourceStatus, Stall, Symptom, SymptomEndpoint,
     SymptomKind, Traffic, Trouble, TroubleKind, UnixListener, Visibility, WatchOffer, WorkloadReport, Worse,
 };
 use topology::model::metrics::{ErrorCode, MetricSummary, RequestProtocol};
@@ -73,6 +73,7 @@ pub(super) fn sample() -> Vec<Fact> {
         if let Fact::Container(container) = fact {
             container.is_application = true;
             container.health = Some(ContainerHealth::Healthy);
+            container.check_failed_at = Some(Timestamp(1));
             container.mounts = vec![Mount {
                 target: "/data".to_owned(),
                 kind: "volume".to_owned(),
@@ -164,6 +165,7 @@ fn symptoms() -> impl Iterator<Item = Fact> {
         SymptomKind::Degraded(Box::new(Degradation {
             error: Some(ErrorCode { protocol: RequestProtocol::Http, number: 503 }),
             waiting: Some(3),
+            deadline_micros: Some(2_000_000),
             client: "shop/api".to_owned(),
             server: Some(endpoint("shop/db")),
             port: 5432,
@@ -179,6 +181,7 @@ fn symptoms() -> impl Iterator<Item = Fact> {
         .map(|limit| SymptomKind::Exhausted { limit, object: "/data".to_owned(), max: 64 });
     let exit = |cause| ContainerExit { at: Timestamp(1), code: 137, cause };
     let stalled = |stall| SymptomKind::Stalled { other: endpoint("shop/db"), is_client: true, stall };
+    let shifted = |shift| SymptomKind::Shifted { server: endpoint("shop/db"), port: 5432, shift };
     let others = [
         Crashed(exit(ExitCause::OutOfMemory)),
         CrashLoop(exit(ExitCause::Requested)),
@@ -200,6 +203,10 @@ fn symptoms() -> impl Iterator<Item = Fact> {
         Frozen,
         WrongClock,
         LargePacketsLost,
+        shifted(Shift::Ended),
+        shifted(Shift::Moved(22)),
+        shifted(Shift::Short),
+        SymptomKind::NewErrors,
     ];
     (1..).zip(failing.into_iter().chain(degraded).chain(exhausted).chain(others)).map(|(serial, kind)| {
         let subject = endpoint("shop/api");
@@ -230,6 +237,7 @@ fn log_note() -> LogNote {
         class: LogClass::LoginRefused,
         count: 3,
         is_before_crash: true,
+        is_of_health_check: true,
     }
 }
 

@@ -74,6 +74,7 @@ fn quoted(name: &str, KnownLog { host, note, .. }: &KnownLog) -> QuotedLog {
 
 fn log_evidence(name: &str, note: &LogNote) -> String {
     match (note.is_before_crash, note.class, note.count) {
+        (_, class, _) if note.is_of_health_check => format!("the health check of {name} reports {class}"),
         (true, LogClass::Other, _) => format!("the last lines in the log of {name} probably say why it ended"),
         (true, class, _) => format!("the log of {name} reports {class} just before the end"),
         (false, LogClass::Other, 1) => format!("the log of {name} has a new error"),
@@ -158,17 +159,32 @@ impl<'g> Description<'g> {
     fn cause_in_log(&self, kind: Kind) -> Option<String> {
         let lacks_cause = matches!(
             kind,
-            Kind::Crashed | Kind::CrashLoop | Kind::FailedStart | Kind::StartLimit | Kind::Failing | Kind::Unhealthy
+            Kind::Crashed
+                | Kind::CrashLoop
+                | Kind::FailedStart
+                | Kind::StartLimit
+                | Kind::Failing
+                | Kind::Unhealthy
+                | Kind::Shifted
         );
-        let class = self.node?.log(self.since)?.note.class;
-        let owner =
-            if self.seen_at == self.subject { "its log".to_owned() } else { format!("the log of {}", self.subject) };
+        let LogNote { class, is_of_health_check, .. } = self.node?.log(self.since)?.note;
+        let owner = if is_of_health_check {
+            "the health check".to_owned()
+        } else if self.seen_at == self.subject {
+            "its log".to_owned()
+        } else {
+            format!("the log of {}", self.subject)
+        };
         (lacks_cause && self.lead.error_class().is_none() && class != LogClass::Other)
             .then(|| format!("; {owner} reports {class}"))
     }
 
-    /// Empty if the evidence does not end at an opaque edge or at a comparison.
+    /// Empty if the evidence does not end at an opaque edge, at a comparison or at shifted traffic.
     fn suspects(&self) -> Vec<&'g str> {
+        if self.lead.statement.kind == Kind::Shifted {
+            let ends = [self.seen_at].into_iter().chain(self.lead.client.as_deref());
+            return [self.subject].into_iter().chain(ends.filter(|end| *end != self.subject)).collect();
+        }
         let is_sure = self.seen_at == self.subject
             && (self.lead.requests().is_none()
                 || !matches!(self.incident.cause.reason, Reason::DeepestHarm | Reason::Log));

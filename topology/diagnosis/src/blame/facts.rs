@@ -193,6 +193,9 @@ impl<'a> Facts<'a> {
         };
         match &mut symptom.kind {
             SymptomKind::Failing(edge) => edge.server = self.server(host, &edge.server, edge.destination.parse().ok()),
+            SymptomKind::Shifted { server, port, .. } => {
+                *server = self.server(host, server, address_of(server, Some(*port)));
+            }
             SymptomKind::Degraded(degradation) => {
                 let port = degradation.port;
                 degradation.client =

@@ -1,11 +1,12 @@
 //! Findings: statements about subjects. Each symptom gives one, but not always about the workload that has reported it.
 
 use topology::Timestamp;
-use topology::model::fact::{Degradation, Limit, Symptom, SymptomEndpoint, SymptomKind, Worse};
+use topology::model::fact::{ContainerHealth, Degradation, Limit, Symptom, SymptomEndpoint, SymptomKind, Worse};
 use topology::model::metrics::{ErrorClass, ErrorCode};
+use topology::model::workload::{Orchestrator, Workload, WorkloadKind, labels};
 
 use super::facts::{Facts, Replica, Reported};
-use super::{connections, objects, pairs};
+use super::{TOGETHER_MS, connections, objects, pairs};
 use crate::problem::{ProblemEdge, Severity};
 use crate::statement::{Kind, Statement, Weight};
 
@@ -113,6 +114,16 @@ impl Finding {
             || self.requests().is_some_and(|requests| matches!(requests.worse, Worse::Errors(90.., _)))
     }
 
+    /// Whether requests end with an error, or without a response.
+    pub(super) fn has_failures(&self) -> bool {
+        self.requests().is_some_and(|requests| matches!(requests.worse, Worse::Errors(..)))
+    }
+
+    /// See [`Degradation::is_from_start`].
+    pub(super) fn is_from_start(&self) -> bool {
+        self.requests().is_some_and(|requests| requests.is_from_start)
+    }
+
     /// Whether it has the figures of a client, and not those of the server.
     pub(super) fn is_from_client(&self) -> bool {
         self.requests().is_some_and(|requests| requests.server.is_some())
@@ -143,6 +154,8 @@ pub(super) fn all<'a>(facts: &'a Facts<'a>) -> Vec<Finding> {
             SymptomKind::Failing(_)
             | SymptomKind::Stalled { .. }
             | SymptomKind::PacketLoss { .. }
+            | SymptomKind::Shifted { .. }
+            | SymptomKind::NewErrors
             | SymptomKind::Starved(_) => {}
             SymptomKind::Degraded(degradation) => findings.extend(of_requests(facts, reported, degradation)),
             SymptomKind::PortClosed(port) => findings.push(of_closed_port(facts, &reported.symptom, *port)),
@@ -170,7 +183,7 @@ fn of_requests(facts: &Facts<'_>, reported: &Reported<'_>, degradation: &Degrada
     let name = facts.container_of(server).map_or_else(|| server.name.clone(), Replica::name);
     let mut text = format!("{name} {} on port {}", statement.predicate, degradation.port);
     match degradation.worse {
-        Worse::Errors(share, usual) if class_of(degradation).is_some() => {
+        Worse::Errors(share, usual) if class_of(degradation).is_some() || degradation.deadline_micros.is_some() => {
             text = format!("{text}: {share} % fail, and usually {usual} %");
         }
         Worse::Errors(_, usual) | Worse::Rejections(_, usual) => text = format!("{text}, and usually {usual} %"),
@@ -215,15 +228,8 @@ fn of_own_state(facts: &Facts<'_>, Reported { symptom, is_pending, .. }: &Report
     let subject = &symptom.subject;
     let replica = facts.container_of(subject);
     let statement = Statement::of_symptom(&symptom.kind, replica.map(|replica| replica.container));
-    // A unit and a container can have the same name.
-    let is_same_kind = |other: &Replica<'_>| {
-        replica.is_none_or(|own| own.container.id.is_host_workload() == other.container.id.is_host_workload())
-    };
-    let others_carry_on = || {
-        matches!(symptom.kind, SymptomKind::Crashed(_))
-            && facts.replicas(&subject.name).iter().any(|other| other.runs() && is_same_kind(other))
-    };
-    let is_critical = (statement.harms_clients && symptom.is_in_use) || (symptom.is_outage && !others_carry_on());
+    let is_harmful = symptom.is_outage || (statement.harms_clients && symptom.is_in_use);
+    let is_critical = is_harmful && !others_carry_on(facts, symptom, replica);
     let detail = match symptom.kind {
         SymptomKind::Exhausted { limit: Limit::Space | Limit::Inodes, max, .. } => Detail::FileSystem(max),
         _ => Detail::None,
@@ -240,4 +246,40 @@ fn of_own_state(facts: &Facts<'_>, Reported { symptom, is_pending, .. }: &Report
         ..Finding::of_absence(facts, server, symptom.since).critical_if(true)
     };
     [own].into_iter().chain(symptom.servers.iter().filter(|server| facts.is_down(server)).map(of_server)).collect()
+}
+
+/// Whether another replica does the work of one that is broken.
+fn others_carry_on(facts: &Facts<'_>, symptom: &Symptom, own: Option<Replica<'_>>) -> bool {
+    // A unit and a container can have the same name, and so do all containers of a pod.
+    let is_alike = |other: &&Replica<'_>| {
+        own.is_none_or(|own| {
+            own.container.id.is_host_workload() == other.container.id.is_host_workload()
+                && own.container.labels.get(labels::POD_CONTAINER) == other.container.labels.get(labels::POD_CONTAINER)
+        })
+    };
+    let is_frozen = |other: &Replica<'_>| {
+        let mut frozen = other.host.graph.symptoms.values().filter(|symptom| symptom.kind == SymptomKind::Frozen);
+        frozen.any(|symptom| symptom.subject.container.as_ref() == Some(&other.container.id))
+    };
+    let works = |other: &&Replica<'_>| {
+        other.runs()
+            && other.host.life.is_live()
+            && other.container.health != Some(ContainerHealth::Unhealthy)
+            && !is_frozen(other)
+    };
+    let others = || facts.replicas(&symptom.subject.name).iter().filter(is_alike).filter(works);
+    match symptom.kind {
+        SymptomKind::Crashed(_) | SymptomKind::Unhealthy | SymptomKind::Frozen => others().next().is_some(),
+        SymptomKind::CrashLoop(first) => others().any(|other| {
+            // The replicas of the loop run now and then too.
+            let is_stable = other.container.started_at.is_some_and(|at| {
+                at < first.at || own.is_some_and(|own| own.container.started_at > Some(Timestamp(at.0.saturating_add(TOGETHER_MS))))
+            });
+            // Without an orchestrator, nothing moves its clients to another host.
+            let takes_clients = symptom.subject.host.as_ref() == Some(&other.host.graph.peer)
+                || matches!(Workload::of(other.container).kind, WorkloadKind::Orchestrated(by) if by != Orchestrator::Compose);
+            is_stable && (takes_clients || !symptom.is_in_use)
+        }),
+        _ => false,
+    }
 }

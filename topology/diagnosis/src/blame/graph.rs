@@ -354,7 +354,15 @@ impl Node {
             let explanation = (is_old_warning, statement.weight, is_lasting, !statement.harms_clients);
             // But a server on another host often cannot name the client whose login it refuses.
             let source = (finding.error_class().is_some() && finding.client.is_none(), finding.is_from_client());
-            (explanation, !finding.is_critical(), source, finding.since, statement.predicate.clone())
+            // Shifted traffic is all that is left to say if nothing has an error code.
+            (
+                explanation,
+                statement.kind == Kind::Shifted,
+                !finding.is_critical(),
+                source,
+                finding.since,
+                statement.predicate.clone(),
+            )
         });
         self.findings.truncate(FINDINGS_MAX);
     }

@@ -120,7 +120,9 @@ impl<'g> Incident<'g> {
         };
         let servers = self.members.iter().flat_map(|name| graph.node(name).servers.keys());
         let mut names = servers.chain([&self.cause.subject]).map(String::as_str).chain(self.members.iter().copied());
+        // Nobody knows whether a server outside the cluster restarts on request. A pause leaves no trace but the waiting.
         self.cause.basis() == Basis::Change
+            || self.findings(graph).any(|finding| finding.subject.host.is_none() || finding.makes_wait())
             || self.findings(graph).any(|finding| {
                 matches!(finding.statement.kind, Kind::Removed | Kind::Stopped | Kind::Paused | Kind::NoEndpoints)
             })
@@ -145,9 +147,8 @@ impl<'g> Incident<'g> {
         // A long poll of an outside service does not make the requests to its client fail.
         let is_outside = cause.and_then(|node| node.endpoint.as_ref()).is_some_and(|endpoint| endpoint.host.is_none());
         let fails_for_outside_server = is_outside
-            && lasting().any(|finding| {
-                finding.subject.host.is_some() && finding.makes_wait() && finding.statement.kind == Kind::Failing
-            });
+            && lasting()
+                .any(|finding| finding.subject.host.is_some() && finding.makes_wait() && finding.has_failures());
         let rejects_since_change =
             self.cause.basis() == Basis::Change && lasting().any(|finding| finding.statement.kind == Kind::Rejecting);
         Some(if waits_for_halted_server || fails_for_outside_server || rejects_since_change {

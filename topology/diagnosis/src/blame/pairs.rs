@@ -1,10 +1,11 @@
-//! The findings of the symptoms that have two ends: stalled connections, lost packets and noisy neighbours. They are about another subject
-//! than the one that has reported them.
+//! The findings of the symptoms that have two ends: shifted traffic, stalled connections, lost packets and noisy neighbours. They are
+//! about another subject than the one that has reported them.
 
-use topology::model::fact::{Stall, Symptom, SymptomEndpoint, SymptomKind};
+use topology::model::fact::{Shift, Stall, Symptom, SymptomEndpoint, SymptomKind};
 
 use super::facts::Facts;
 use super::finding::{Detail, Finding};
+use super::{BEFORE_CHANGE_MS, is_within};
 use crate::statement::{Kind, Statement, Weight};
 
 /// `others` are the findings of all other symptoms.
@@ -15,6 +16,7 @@ pub(super) fn findings(facts: &Facts<'_>, others: &[Finding]) -> Vec<Finding> {
         SymptomKind::Stalled { other, is_client, stall } => {
             Some(of_stall(symptom, other, *is_client, *stall)).filter(|_| facts.lost_with(other).is_none())
         }
+        SymptomKind::Shifted { server, port, shift } => of_shift(facts, symptom, server, *port, *shift),
         SymptomKind::PacketLoss { to, percent } => Some(of_loss(symptom, to, *percent)),
         // Pressure alone is no problem.
         SymptomKind::Starved(neighbour) if is_slow(&symptom.subject) => {
@@ -25,6 +27,37 @@ pub(super) fn findings(facts: &Facts<'_>, others: &[Finding]) -> Vec<Finding> {
         _ => None,
     };
     facts.symptoms.iter().filter_map(|reported| of_symptom(&reported.symptom)).collect()
+}
+
+/// Deployments shift traffic on purpose, so this needs new errors at one end. Other findings describe an end that does not run.
+fn of_shift(
+    facts: &Facts<'_>,
+    symptom: &Symptom,
+    server: &SymptomEndpoint,
+    port: u16,
+    shift: Shift,
+) -> Option<Finding> {
+    let client = &symptom.subject.name;
+    let errors = facts.symptoms.iter().map(|reported| &reported.symptom).find(|errors| {
+        errors.kind == SymptomKind::NewErrors
+            && [client, &server.name].contains(&&errors.subject.name)
+            && is_within(errors.since, symptom.since, [BEFORE_CHANGE_MS; 2])
+    })?;
+    let is_down =
+        |end: &SymptomEndpoint| facts.is_down(end) && !facts.replicas(&end.name).iter().any(|replica| replica.runs());
+    if is_down(server) || is_down(&symptom.subject) || facts.lost_with(server).is_some() {
+        return None;
+    }
+    let predicate = match shift {
+        Shift::Ended => format!("no longer gets traffic from {client}"),
+        Shift::Moved(new) => format!("gets the traffic of {client} on port {new} instead of {port}"),
+        Shift::Short => format!("loses its connection from {client} again and again"),
+    };
+    let server = facts.replica_of(server).map_or_else(|| server.clone(), |replica| facts.endpoint_of(replica));
+    let mut finding =
+        explanation(&server, Statement::new(Kind::Shifted, Weight::Sign, predicate), &symptom.subject, symptom);
+    finding.evidence.push(format!("since then, {} keeps logging a new error", errors.subject.name));
+    Some(finding.critical_if(true))
 }
 
 /// Backpressure can be intended, and a pool can hold a dead connection. So a stall only explains other harm.

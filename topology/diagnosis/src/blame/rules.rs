@@ -14,7 +14,7 @@ use super::{is_just_before, is_within};
 use crate::statement::{Kind, KindClass, Weight};
 
 /// Two things begin at about the same time if they are at most this many milliseconds apart. Hosts sample at intervals, and clients wait.
-pub(super) const TOGETHER_MS: u64 = 60_000;
+pub(crate) const TOGETHER_MS: u64 = 60_000;
 
 /// An effect begins at most this many milliseconds after its cause. Later harm is a problem of its own.
 pub(super) const EFFECT_LATER_MS: u64 = 300_000;
@@ -153,7 +153,11 @@ fn is_near_a_change<'g>(case: &Case<'g>) -> Option<Verdict<'g>> {
         case.graph.clients_of(case.name, |edge| (edge.is_harmed || edge.is_host_harmed) && may_be_caused_by_client);
     let with_change = |other: &Reached<'g>| {
         let own = other.node.since().filter(|since| is_within(*since, case.since, [TOGETHER_MS; 2]));
-        let change = change_before(other.node, case.since).or_else(|| own_change(other.node, own?))?;
+        let is_its_first_call = |finding: &Finding| {
+            finding.is_from_start() && finding.is_from_client() && finding.client.as_deref() == Some(other.name)
+        };
+        let change = change_before(other.node, case.since, case.node.findings.iter().any(is_its_first_call))
+            .or_else(|| own_change(other.node, own?))?;
         Some(case.blame(other.name, Reason::Change(change)))
     };
     case.servers.iter().chain(&clients).find_map(with_change)
@@ -249,8 +253,7 @@ fn has_only_an_opaque_server<'g>(case: &Case<'g>) -> Option<Verdict<'g>> {
 /// The requests to the subject hang. scope sees that its servers respond, except for one, to which it is still connected. A request inside
 /// TLS can look answered, because the server sends session tickets first.
 fn waits_for_its_last_opaque_server<'g>(case: &Case<'g>) -> Option<Verdict<'g>> {
-    let hangs =
-        |finding: &Finding| finding.makes_wait() && (finding.statement.kind == Kind::Failing || finding.may_be_idle());
+    let hangs = |finding: &Finding| finding.makes_wait() && (finding.has_failures() || finding.may_be_idle());
     if !hangs(case.best) {
         return None;
     }
@@ -262,7 +265,7 @@ fn waits_for_its_last_opaque_server<'g>(case: &Case<'g>) -> Option<Verdict<'g>> 
 
 /// Whether an edge would not show the kind of harm that a finding is about.
 pub(super) fn hides(edge: &Edge, finding: &Finding) -> bool {
-    if finding.statement.kind == Kind::Slow { edge.hides_latency } else { edge.is_opaque }
+    if finding.statement.kind == Kind::Slow && !finding.has_failures() { edge.hides_latency } else { edge.is_opaque }
 }
 
 fn only<T>(mut all: impl Iterator<Item = T>) -> Option<T> {
@@ -310,20 +313,16 @@ impl<'g> Case<'g> {
     }
 }
 
-/// The last change of a node that is just before some harm.
-fn change_before(node: &Node, harm: Timestamp) -> Option<&KnownChange> {
-    node.changes.iter().rfind(|change| is_just_before(change.at, harm))
+/// The last change of a node that is just before some harm. If its very first requests were bad, a slow start or a time without visitors
+/// may lie between both.
+fn change_before(node: &Node, harm: Timestamp, has_never_worked: bool) -> Option<&KnownChange> {
+    let is_before = |at| is_just_before(at, harm) || (has_never_worked && is_within(at, harm, [EFFECT_LATER_MS, 0]));
+    node.changes.iter().rfind(|change| is_before(change.at))
 }
 
-/// The change that explains the harm of a node. If its very first requests were bad, a slow start may lie between both.
+/// The change that explains the harm of a node.
 fn own_change(node: &Node, harm: Timestamp) -> Option<&KnownChange> {
-    let has_never_worked = node
-        .findings
-        .iter()
-        .any(|finding| finding.requests().is_some_and(|requests| requests.is_from_start && requests.server.is_none()));
-    let before_slow_start =
-        || node.changes.iter().rfind(|change| has_never_worked && is_within(change.at, harm, [EFFECT_LATER_MS, 0]));
-    change_before(node, harm).or_else(before_slow_start)
+    change_before(node, harm, node.findings.iter().any(|finding| finding.is_from_start() && !finding.is_from_client()))
 }
 
 /// One image often has several programs, such as a server and its workers. If the main process is unknown, the image decides.

@@ -1,7 +1,7 @@
 //! Judges the states of containers and of the host, and the usage of limits.
 //!
-//! A *condition* begins when a signal is bad, and becomes a symptom when the signal has stayed bad for a time. A symptom ends when its
-//! signal has not been bad for a while. So a value that swings around a threshold causes one symptom.
+//! A *condition* is a signal that is bad. Its [`Evidence`] decides when it becomes a symptom, and when it ends. So a value that swings
+//! around a threshold causes one symptom.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,21 +12,20 @@ use topology::model::fact::{
 };
 use topology::model::graph::HostGraph;
 use topology::model::signal::{Holder, Signal};
+use topology::{Timestamp, Timing};
 
 use super::certificates::Certificates;
 use super::closed_ports::ClosedPorts;
 use super::crashes::Crashes;
+use super::evidence::{Evidence, Outcome};
 use super::past_use::PastUse;
 use super::runtimes::Runtimes;
 use super::transport::Transport;
 use super::{Round, Serials, Stage, Verdict};
 use crate::Moment;
 
-/// The usual time between two samples of a limit.
-const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
-
-/// A measured condition ends after this number of intervals without a bad sample.
-const GRACE_INTERVALS: f32 = 3.2;
+/// Probes repeat a bad sample within this time, unless they are delayed. A longer silence is a good sample.
+const REPEATED_WITHIN: Duration = Duration::from_secs(12);
 
 /// Maximum number of conditions.
 const CONDITIONS_MAX: usize = 4096;
@@ -51,10 +50,30 @@ pub(super) enum Topic {
     Starved,
     /// The connections to the host or workload with this name: their stall, or else their loss.
     Path(String, Option<Stall>),
-    /// A state of one replica, or of the host. It is observed in each round.
+    /// A state of one replica, or of the host.
     State(&'static str),
     /// The same for a whole workload, because Kubernetes and Swarm create a new container for each restart.
     WorkloadState(&'static str),
+    /// The shifted traffic to this server and port.
+    Route(String, u16),
+    /// The new errors since the shift of this time.
+    Log(Timestamp),
+}
+
+impl Topic {
+    /// Whether a probe measures it at intervals. The others are observed in each round.
+    fn is_sampled(&self) -> bool {
+        matches!(self, Self::Limit(..) | Self::Filling(_) | Self::Frozen | Self::Starved | Self::Path(..))
+    }
+
+    /// The time for which it must be bad.
+    fn hold(&self, timing: &Timing) -> Duration {
+        match self {
+            Self::Limit(..) => timing.signal_hold,
+            Self::Route(..) | Self::Log(_) => Duration::ZERO,
+            _ => timing.state_hold,
+        }
+    }
 }
 
 /// A signal that is bad in this round.
@@ -63,7 +82,7 @@ pub(super) struct Observation {
     pub(super) subject: SymptomEndpoint,
     pub(super) topic: Topic,
     pub(super) kind: SymptomKind,
-    /// Counts only if the condition is new.
+    /// Counts only if the condition is new. Its uptime begins the hold, and its time of day can be earlier.
     pub(super) since: Moment,
     /// Whether it is critical by itself, once it has lasted for [`Timing::signal_hold`](topology::Timing::signal_hold).
     pub(super) is_outage: bool,
@@ -83,15 +102,13 @@ impl Observation {
 #[derive(Debug)]
 struct Condition {
     observation: Observation,
-    bad_at: Duration,
-    /// `None` until it is a symptom.
-    serial: Option<u32>,
+    evidence: Evidence,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Conditions {
     conditions: BTreeMap<(SymptomEndpoint, Topic), Condition>,
-    /// The time between the last two samples, if it was longer than [`SAMPLE_INTERVAL`].
+    /// The time between the last two samples, if the probe has delayed them.
     delayed_interval: Option<Duration>,
     crashes: Crashes,
     runtimes: Runtimes,
@@ -121,8 +138,8 @@ impl Conditions {
             self.delayed_interval = None;
         }
         for signal in signals {
-            if let Some(observation) = self.of_signal(signal, graph, now) {
-                self.note(observation, now);
+            if let Some(observation) = self.of_signal(signal, round) {
+                self.note(observation, round);
             }
         }
         let mut observations: Vec<_> =
@@ -132,34 +149,42 @@ impl Conditions {
         observations.extend(self.transport.round(round, signals));
         observations.extend(self.certificates.round(round, signals));
         observations.extend(self.runtimes.round(round, past));
-        observations.into_iter().for_each(|observation| self.note(observation, now));
+        observations.into_iter().for_each(|observation| self.note(observation, round));
 
-        let grace = self.delayed_interval.unwrap_or(SAMPLE_INTERVAL).mul_f32(GRACE_INTERVALS);
-        self.conditions.retain(|(_, topic), condition| match topic {
-            Topic::State(_) | Topic::WorkloadState(_) => condition.bad_at == now.uptime,
-            _ => now.uptime - condition.bad_at <= grace,
+        let silence_max = REPEATED_WITHIN.max(2 * self.delayed_interval.unwrap_or_default());
+        self.conditions.retain(|(_, topic), Condition { evidence, .. }| {
+            let silence = now.uptime - evidence.bad_at;
+            if silence > silence_max {
+                evidence.observe(round, Outcome::Good);
+            }
+            if topic.is_sampled() { !evidence.is_over() } else { silence.is_zero() }
         });
         self.conditions.values_mut().filter_map(|condition| condition.verdict(round, serials)).collect()
     }
 
-    fn note(&mut self, mut observation: Observation, now: Moment) {
+    pub(super) fn note(&mut self, observation: Observation, round: Round<'_>) {
         let key = observation.key();
-        let old = self.conditions.remove(&key);
-        observation.since = old.as_ref().map_or(observation.since, |old| old.observation.since);
+        let mut evidence = match (self.conditions.remove(&key), &observation.topic) {
+            (Some(old), _) => old.evidence,
+            (None, Topic::Limit(..)) => Evidence::new(observation.since, 0.0),
+            (None, _) => Evidence::certain(observation.since),
+        };
+        evidence.observe(round, Outcome::Bad);
         if self.conditions.len() < CONDITIONS_MAX {
-            self.conditions
-                .insert(key, Condition { observation, bad_at: now.uptime, serial: old.and_then(|old| old.serial) });
+            self.conditions.insert(key, Condition { observation, evidence });
         }
     }
 
-    fn of_signal(&mut self, signal: &Signal, graph: &HostGraph, now: Moment) -> Option<Observation> {
+    fn of_signal(&mut self, signal: &Signal, round: Round<'_>) -> Option<Observation> {
+        let now = round.now;
+        let graph = &round.host.graph;
         let of_host = |topic, kind| Observation::new(SymptomEndpoint::of_host(graph), Topic::State(topic), kind, now);
         match signal {
             &Signal::Usage { ref holder, limit, ref object, percent, max } => {
                 let kind = SymptomKind::Exhausted { limit, object: object.clone(), max };
                 let observation =
                     Observation::new(subject(graph, holder)?, Topic::Limit(limit, object.clone()), kind, now);
-                self.is_exhausted(&observation, percent, thresholds(limit)).then_some(observation)
+                self.is_exhausted(&observation, percent, thresholds(limit), round.timing).then_some(observation)
             }
             Signal::Filling { holder, object, max } => {
                 let kind = SymptomKind::Filling { object: object.clone(), max: *max };
@@ -183,7 +208,7 @@ impl Conditions {
                 let observation = of_host("clock", SymptomKind::WrongClock);
                 // A time from before a step of the clock can be days off, so the condition begins again.
                 let old = self.conditions.get(&observation.key());
-                (!old.is_some_and(|old| has_stepped(old.observation.since, now))).then_some(observation)
+                (!old.is_some_and(|old| has_stepped(old.evidence.since, now))).then_some(observation)
             }
             Signal::LargePacketsLost => Some(of_host("packets", SymptomKind::LargePacketsLost)),
             Signal::Attempts { .. }
@@ -192,17 +217,26 @@ impl Conditions {
             | Signal::Stalled { .. }
             | Signal::Segments { .. }
             | Signal::Requests { .. }
+            | Signal::ShortConnections(_)
             | Signal::RequestsPaused => None,
         }
     }
 
     /// A clearly good sample also ends a condition that is no symptom yet.
-    fn is_exhausted(&mut self, observation: &Observation, percent: u8, (begin, end): (u8, u8)) -> bool {
+    fn is_exhausted(
+        &mut self,
+        observation: &Observation,
+        percent: u8,
+        (begin, end): (u8, u8),
+        timing: &Timing,
+    ) -> bool {
         let key = observation.key();
         match self.conditions.get(&key) {
-            Some(Condition { serial: Some(_), .. }) => return percent >= end,
+            Some(old) if old.evidence.span() >= timing.signal_hold => return percent >= end,
             // Another process of the same workload can have had a bad sample in this round.
-            Some(old) if percent < end && old.bad_at < observation.since.uptime => drop(self.conditions.remove(&key)),
+            Some(old) if percent < end && old.evidence.bad_at < observation.since.uptime => {
+                self.conditions.remove(&key);
+            }
             _ => {}
         }
         percent >= begin
@@ -211,19 +245,19 @@ impl Conditions {
 
 impl Condition {
     fn verdict(&mut self, round: Round<'_>, serials: &mut Serials) -> Option<Verdict> {
-        let Observation { subject, topic, kind, since, is_outage } = &self.observation;
-        let age = self.bad_at - since.uptime;
-        let hold = if matches!(topic, Topic::Limit(..)) { round.timing.signal_hold } else { round.timing.state_hold };
-        (age >= hold.min(round.timing.burst)).then(|| Verdict {
+        let Observation { subject, topic, kind, is_outage, .. } = &self.observation;
+        let hold = topic.hold(round.timing);
+        let stage = match self.evidence.stage(hold, serials)? {
+            Stage::Symptom { is_early: true, .. } if matches!(topic, Topic::Limit(..)) => Stage::Pending,
+            Stage::Symptom { is_early: true, .. } => return None,
+            stage => stage,
+        };
+        Some(Verdict {
             subject: subject.clone(),
             kind: kind.clone(),
-            since: *since,
-            stage: if age < hold {
-                Stage::Pending
-            } else {
-                Stage::Symptom { serial: *self.serial.get_or_insert_with(|| serials.next()), is_early: false }
-            },
-            is_outage: *is_outage && age >= round.timing.signal_hold,
+            since: self.evidence.since,
+            stage,
+            is_outage: *is_outage && self.evidence.span() >= round.timing.signal_hold,
         })
     }
 }
@@ -234,7 +268,16 @@ fn of_container(graph: &HostGraph, container: &Container, now: Moment) -> Option
         (ContainerState::Running, Some(ContainerHealth::Unhealthy)) => ("unhealthy", SymptomKind::Unhealthy),
         _ => return None,
     };
-    Some(Observation::new(SymptomEndpoint::of_container(graph, container), Topic::State(topic), kind, now))
+    let at = container
+        .check_failed_at
+        .filter(|_| kind == SymptomKind::Unhealthy)
+        .map_or(now.at, |at| at.max(container.started_at.unwrap_or(at)));
+    Some(Observation::new(
+        SymptomEndpoint::of_container(graph, container),
+        Topic::State(topic),
+        kind,
+        Moment { at, ..now },
+    ))
 }
 
 /// Whether somebody has set the clock between two moments.

@@ -12,14 +12,11 @@ use topology::{ContainerId, Timestamp};
 
 use super::conditions::{Observation, Topic};
 use super::past_use::PastUse;
-use super::{RECENT, Round};
+use super::{RECENT, Round, STABLE};
 use crate::Moment;
 
 /// Number of crashes that make a loop.
 const CRASHES_MIN: usize = 3;
-
-/// A container that has run for this time has worked. This ends a crash loop.
-const STABLE: Duration = Duration::from_secs(60);
 
 /// A single OOM kill is shown for this time.
 const FIRST_KILL_SHOWN: Duration = Duration::from_mins(5);
@@ -63,6 +60,13 @@ impl Crashes {
         let dead =
             symptoms.iter().filter(|symptom| symptom.is_outage && matches!(symptom.kind, SymptomKind::Crashed(_)));
         self.dead.extend(dead.filter_map(|symptom| symptom.subject.container.clone()));
+        for symptom in symptoms {
+            if let SymptomKind::CrashLoop(first) = symptom.kind {
+                let series = Series::new(first, Moment { uptime: Duration::ZERO, at: symptom.since });
+                self.crashes
+                    .insert(symptom.subject.name.clone(), Series { count: CRASHES_MIN, longest_gap: STABLE, ..series });
+            }
+        }
     }
 
     pub(super) fn round(&mut self, round: Round<'_>, past: &PastUse) -> Vec<Observation> {
@@ -81,6 +85,7 @@ impl Crashes {
                 |exit: ContainerExit| (exit.code, exit.cause) == (0, ExitCause::Unknown) && exit.at > began_at;
             if container.last_exit.is_some_and(has_completed)
                 && !container.is_application
+                && !is_pod(container)
                 && self.completed.len() < COMPLETED_MAX
             {
                 self.completed.insert(SymptomEndpoint::of_container(graph, container).name);
@@ -95,15 +100,20 @@ impl Crashes {
             // The runtimes of Kubernetes do not say whether a stop was requested. But a rollout restarts no container.
             if !is_pod(container) || container.restart_count > 0 {
                 self.count_crash(round, container, exit, is_down);
-                crashed.push((subject, is_down));
+                let is_starting = container.state.is_running() && !round.has_run_for(container, STABLE);
+                crashed.push((subject, is_down || is_starting));
             }
         }
-        let is_down = |name: &str| crashed.iter().any(|(subject, is_down)| *is_down && subject.name == name);
-        self.crashes.retain(|name, series| now - series.seen_at <= STABLE || is_down(name));
+        // The backoff of Docker grows to a minute, so the time since the last crash does not show that a container is stable.
+        let is_unstable =
+            |name: &str| crashed.iter().any(|(subject, is_unstable)| *is_unstable && subject.name == name);
+        self.crashes.retain(|name, series| now - series.seen_at <= STABLE || is_unstable(name));
         for (subject, _) in crashed {
             let is_loop = |series: &&Series| series.count >= CRASHES_MIN && series.has_lasted(round);
             if let Some(series) = self.crashes.get(&subject.name).filter(is_loop) {
-                observations.push(Observation::new(subject, LOOP, SymptomKind::CrashLoop(series.first), series.since));
+                let is_outage = !self.completed.contains(&subject.name);
+                let kind = SymptomKind::CrashLoop(series.first);
+                observations.push(Observation { is_outage, ..Observation::new(subject, LOOP, kind, series.since) });
             }
         }
         observations
@@ -187,8 +197,9 @@ impl Crashes {
         let age = now.uptime - series.seen_at;
         if series.has_lasted(round) {
             let kind = if exit.is_some() { SymptomKind::CrashLoop(series.first) } else { SymptomKind::OomKills };
+            let is_outage = exit.is_some() && !self.completed.contains(&subject.name);
             return (age <= (3 * series.longest_gap).max(STABLE))
-                .then(|| Observation::new(subject, LOOP, kind, series.since));
+                .then(|| Observation { is_outage, ..Observation::new(subject, LOOP, kind, series.since) });
         }
         let was_started_by_person =
             exit.zip(container.started_at).is_some_and(|(exit, start)| exit.at.seconds_until(start) > RESTART_WITHIN_S);

@@ -78,8 +78,8 @@ struct RoundState {
 pub(super) struct Dependencies {
     /// By the name of the workload.
     workloads: BTreeMap<String, Links>,
-    /// The links that were open in the last version of the host that was read.
-    open: (u64, Vec<(String, ServerKey)>),
+    /// The links that were open in the last version of the host that was read, each with the serial of a flow.
+    open: (u64, Vec<(u32, String, ServerKey)>),
     count: usize,
 }
 
@@ -98,12 +98,12 @@ impl Dependencies {
         let now = round.now;
         let is_all_well = round.cluster.hosts().all(|(_, host)| host.graph.symptoms.is_empty() && host.life.is_live());
         let state = RoundState { has_pause: exchanges.has_pause, is_all_well };
-        if self.open.0 != round.host.version {
+        if self.open.0 != round.version {
             let flows = round.host.flows_with_edges().filter(|(flow, _)| flow.open);
             let open = flows.filter_map(|(flow, edge)| self.take_edge(round, flow, edge?)).collect();
-            self.open = (round.host.version, open);
+            self.open = (round.version, open);
         }
-        for (client, server) in &self.open.1 {
+        for (_, client, server) in &self.open.1 {
             if let Some(link) = self.workloads.get_mut(client).and_then(|links| links.servers.get_mut(server)) {
                 link.take_open(now);
             }
@@ -134,12 +134,20 @@ impl Dependencies {
         }
     }
 
+    /// The serial, the client and the server of each open flow.
+    pub(super) fn open(&self) -> impl Iterator<Item = (u32, &SymptomEndpoint, &Dependency)> {
+        self.open.1.iter().filter_map(|(serial, client, server)| {
+            let links = self.workloads.get(client)?;
+            Some((*serial, &links.subject, &links.servers.get(server)?.dependency))
+        })
+    }
+
     pub(super) fn is_full(&self) -> bool {
         self.count >= LINKS_MAX
     }
 
-    /// Returns the key of the link, if the edge has one.
-    fn take_edge(&mut self, round: Round<'_>, flow: &Flow, edge: &Edge) -> Option<(String, ServerKey)> {
+    /// Returns the entry for `open`, if the edge has one.
+    fn take_edge(&mut self, round: Round<'_>, flow: &Flow, edge: &Edge) -> Option<(u32, String, ServerKey)> {
         let (client, dependency) = endpoint::dependency(round.cluster, &round.host.graph, flow, edge)?;
         let key = (dependency.server.name.clone(), dependency.port);
         let is_full = self.is_full();
@@ -153,7 +161,7 @@ impl Dependencies {
             links.servers.insert(key.clone(), Link::new(dependency, round.now.uptime));
             self.count += 1;
         }
-        Some((client.name, key))
+        Some((flow.serial, client.name, key))
     }
 
     fn take_exchange(&mut self, exchange: &Exchange<'_>, now: Moment) {

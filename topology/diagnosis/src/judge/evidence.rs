@@ -51,6 +51,8 @@ pub(super) struct Evidence {
     good_in_a_row: f64,
     sum: f64,
     highest_sum: f64,
+    /// The beginning of a visit that has been good so far.
+    open_visit: Option<Duration>,
     serial: Option<u32>,
 }
 
@@ -67,10 +69,16 @@ impl Evidence {
             good_in_a_row: 0.0,
             sum: 0.0,
             highest_sum: 0.0,
+            open_visit: None,
             serial: None,
         };
         evidence.add(Outcome::Bad, 1.0);
         evidence
+    }
+
+    /// Begins with an observation that leaves no doubt, such as the state of a container.
+    pub(super) fn certain(since: Moment) -> Self {
+        Self { bad: 1.0 / CHANCE_MIN, sum: CONFIRMED, highest_sum: CONFIRMED, ..Self::new(since, 0.0) }
     }
 
     pub(super) fn observe(&mut self, round: Round<'_>, outcome: Outcome) {
@@ -78,9 +86,37 @@ impl Evidence {
         self.add(outcome, pause.div_duration_f64(round.timing.burst).min(1.0));
     }
 
+    /// Like [`Self::observe`], for each round of a server. A visitor often gets a page before its other requests fail, so a visit is good
+    /// only once it has ended. `None` stands for a round without requests.
+    pub(super) fn observe_visit(&mut self, round: Round<'_>, outcome: Option<Outcome>) {
+        let now = round.now.uptime;
+        let burst = round.timing.burst;
+        if self.open_visit.take_if(|began_at| now - *began_at >= burst).is_some() {
+            self.add(Outcome::Good, 1.0);
+        }
+        match outcome {
+            Some(Outcome::Good) if now - self.observed_at >= burst => {
+                self.observed_at = now;
+                self.open_visit = Some(now);
+            }
+            Some(Outcome::Bad) if self.open_visit.take().is_some() => {
+                self.observed_at = now;
+                self.add(Outcome::Bad, 1.0);
+            }
+            Some(Outcome::Good) if self.open_visit.is_some() => self.observed_at = now,
+            Some(outcome) => self.observe(round, outcome),
+            None => {}
+        }
+    }
+
     /// Whether the signal has recovered, or its bad observations were chance.
     pub(super) fn is_over(&self) -> bool {
         self.sum <= 0.0 || -self.good_in_a_row * self.log_ratio(Outcome::Good) >= RECOVERED
+    }
+
+    /// The time from its first bad observation to its last one.
+    pub(super) fn span(&self) -> Duration {
+        self.bad_at - self.since.uptime
     }
 
     pub(super) fn is_confirmed(&self) -> bool {
@@ -93,7 +129,7 @@ impl Evidence {
             return (self.highest_sum >= PENDING).then_some(Stage::Pending);
         }
         let serial = *self.serial.get_or_insert_with(|| serials.next());
-        Some(Stage::Symptom { serial, is_early: self.bad_at - self.since.uptime < grace })
+        Some(Stage::Symptom { serial, is_early: self.span() < grace })
     }
 
     fn add(&mut self, outcome: Outcome, trials: f64) {

@@ -34,6 +34,13 @@ pub(super) struct Exchange<'a> {
     pub(super) counts: &'a RequestCounts,
 }
 
+impl Exchange<'_> {
+    /// Whether a workload calls itself, as its health check does.
+    pub(super) fn is_internal(&self) -> bool {
+        self.other.as_ref().is_some_and(|other| other.name == self.own.name)
+    }
+}
+
 /// Leaves out the requests of monitors and of the infrastructure.
 pub(super) fn of_round<'a>(round: Round<'_>, signals: &'a [Signal]) -> Exchanges<'a> {
     if signals.is_empty() {

@@ -70,7 +70,7 @@ pub(super) struct PastUse {
     destinations: HashMap<Dialled, Known>,
     /// When each workload of this host, and the host itself, last had a client.
     served: HashMap<String, Duration>,
-    /// The version of the host's entry that was read last, and the time of that reading.
+    /// The version of the host that was read last, and the time of that reading.
     read: (u64, Duration),
     /// The time of the last call of [`Self::follow`]. Everything that was in use at the last reading is still in use then.
     now: Duration,
@@ -93,15 +93,15 @@ impl PastUse {
     }
 
     /// Reads the edges of this host, if they have changed.
-    pub(super) fn follow(&mut self, Round { now, cluster, host, .. }: Round<'_>) {
+    pub(super) fn follow(&mut self, Round { now, cluster, host, version, .. }: Round<'_>) {
         let before = std::mem::replace(&mut self.now, now.uptime);
-        let (version, read_at) = self.read;
-        if version == host.version {
+        let (read_version, read_at) = self.read;
+        if read_version == version {
             return;
         }
         let times = self.destinations.values_mut().flat_map(|known| known.uses.values_mut().map(|used| &mut used.last));
         times.chain(self.served.values_mut()).filter(|last| **last == read_at).for_each(|last| *last = before);
-        self.read = (host.version, now.uptime);
+        self.read = (version, now.uptime);
         for (flow, edge) in host.flows_with_edges().filter(|(flow, _)| flow.open) {
             if let Some(edge) = edge.filter(|edge| !endpoint::is_of_infrastructure(edge)) {
                 self.take_edge(cluster, &host.graph, flow, edge);
@@ -173,7 +173,12 @@ impl PastUse {
 
     /// Whether a workload or the host has had a client shortly before a time, or since.
     pub(super) fn was_in_use(&self, name: &str, at: Duration) -> bool {
-        self.served.get(name).is_some_and(|last| at.saturating_sub(self.time(*last)) <= RECENT)
+        self.served_at(name).is_some_and(|last| at.saturating_sub(last) <= RECENT)
+    }
+
+    /// When a workload or the host has last had a connection from a client.
+    pub(super) fn served_at(&self, name: &str) -> Option<Duration> {
+        self.served.get(name).map(|last| self.time(*last))
     }
 
     /// The server that has last responded at an address.

@@ -1,6 +1,6 @@
 //! Decides which logs of this host a problem needs, and keeps the messages that explain it. Their text never becomes a fact.
 //!
-//! A log is read a few times after the beginning of a problem, and never without one.
+//! A log is read a few times after the beginning of a problem.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use logs::{Excerpt, Line, QuotedMessage, explain};
 use serde::{Deserialize, Serialize};
-use topology::model::fact::{Container, ContainerExit, ExitCause, LogNote, SymptomEndpoint};
+use topology::model::fact::{Container, ContainerExit, ContainerHealth, ExitCause, LogClass, LogNote, SymptomEndpoint};
 use topology::model::workload::has_log;
 use topology::{ContainerId, Timestamp};
 
+use super::new_errors::LogWatcher;
 use super::{RECENT, Reports, Round};
 use crate::blame::{diagnose, qualified};
 use crate::problem::Problem;
@@ -33,19 +34,40 @@ const PAUSES: [Duration; 3] = [Duration::from_secs(10), Duration::from_secs(30),
 
 /// Maximum number of suspected workloads, and of logs that one round asks for.
 const SUSPECTS_MAX: usize = 64;
-const REQUESTS_MAX: usize = 8;
+pub(super) const REQUESTS_MAX: usize = 8;
 
-/// Maximum number of quotes, each of at most 17 KB. The oldest is forgotten. A single workload cannot displace all others.
+/// Maximum number of quotes, each of at most 27 KB. The oldest is forgotten. A single workload cannot displace all others.
 const QUOTES_MAX: usize = 256;
 const PER_WORKLOAD_MAX: usize = 16;
 
-/// The judge wants the lines of a log from before and after a time.
+/// The judge wants the newest lines of a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogRequest {
     /// A container or a unit of this host.
     pub container: ContainerId,
-    /// The time before which the log shows what is usual.
-    pub beginning: Timestamp,
+    /// The time before which the log shows what is usual, if it also wants the lines from before and after this time.
+    pub beginning: Option<Timestamp>,
+    /// Whether it also wants the output of the last health check.
+    pub is_unhealthy: bool,
+}
+
+impl LogRequest {
+    /// Maximum number of lines in each [part](Self::ends_of_parts).
+    pub const PART_LINES_MAX: u32 = 400;
+
+    /// A request for nothing else.
+    #[must_use]
+    pub fn newest_lines(container: ContainerId) -> Self {
+        Self { container, beginning: None, is_unhealthy: false }
+    }
+
+    /// After the newest lines, a reading has the last ones before each of these times. So a flood hides neither the first error nor what
+    /// is usual.
+    pub fn ends_of_parts(&self) -> impl Iterator<Item = Timestamp> {
+        self.beginning
+            .into_iter()
+            .flat_map(|beginning| [Timestamp(beginning.0.saturating_add(EARLIER_MS * 5 / 4)), beginning])
+    }
 }
 
 /// The response to a [`LogRequest`].
@@ -57,6 +79,9 @@ pub struct LogReading {
     pub lines: Vec<Line>,
     /// See [`Excerpt::has_start`].
     pub has_start: bool,
+    /// The output of the last health check, if it has failed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub health_check: Vec<Line>,
 }
 
 /// The messages of one log that explain one problem.
@@ -92,6 +117,8 @@ struct Suspect {
 struct Schedule {
     readings: usize,
     due_at: Duration,
+    /// Whether a reading is on its way. Those for other purposes are too short.
+    is_awaited: bool,
     /// The last crash that a reading has covered.
     crash: Option<Timestamp>,
 }
@@ -110,7 +137,10 @@ pub(super) struct Quotes {
 }
 
 impl Quotes {
-    pub(super) fn round(&mut self, round: Round<'_>, readings: &[LogReading]) {
+    pub(super) fn round(&mut self, round: Round<'_>, readings: &[LogReading], watcher: &LogWatcher) {
+        for reading in readings {
+            self.quote(round, reading, watcher.repeated(&reading.container));
+        }
         self.requests.clear();
         self.suspects.retain(|_, suspect| round.now.uptime - suspect.named_at <= SUSPECTED_FOR);
         let newest = round.host.graph.symptoms.keys().max().copied();
@@ -120,9 +150,6 @@ impl Quotes {
             if !problems.is_empty() {
                 self.find_suspects(round, &problems);
             }
-        }
-        for reading in readings {
-            self.quote(round, reading);
         }
     }
 
@@ -179,30 +206,57 @@ impl Quotes {
         for container in containers {
             let schedule = suspect.logs.entry(container.id.clone()).or_default();
             let crash = crash_of(container, suspect.since);
-            let is_wanted = (is_recent && schedule.readings <= PAUSES.len()) || crash > schedule.crash;
+            let is_unhealthy = container.health == Some(ContainerHealth::Unhealthy);
+            let is_wanted =
+                ((is_recent || is_unhealthy) && schedule.readings <= PAUSES.len()) || crash > schedule.crash;
             if is_wanted && now >= schedule.due_at && self.requests.len() < REQUESTS_MAX {
                 let pause = PAUSES[schedule.readings.min(PAUSES.len() - 1)];
-                *schedule = Schedule { readings: schedule.readings + 1, due_at: now + pause, crash };
-                self.requests.push(LogRequest { container: container.id.clone(), beginning: beginning(suspect.since) });
+                *schedule = Schedule { readings: schedule.readings + 1, due_at: now + pause, crash, is_awaited: true };
+                self.requests.push(LogRequest {
+                    container: container.id.clone(),
+                    beginning: Some(beginning(suspect.since)),
+                    is_unhealthy,
+                });
             }
         }
         self.suspects.insert(name, suspect);
     }
 
-    /// Keeps the result of a reading. If it has none, an earlier one stays.
-    fn quote(&mut self, round: Round<'_>, LogReading { container, lines, has_start }: &LogReading) -> Option<()> {
-        let (workload, suspect) = self.suspects.iter().find(|(_, suspect)| suspect.logs.contains_key(container))?;
+    /// Keeps the result of a reading. If it has none, an earlier one stays. `repeated` is an error that has confirmed a shift.
+    fn quote(&mut self, round: Round<'_>, reading: &LogReading, repeated: Option<&QuotedMessage>) -> Option<()> {
+        let LogReading { container, lines, has_start, health_check } = reading;
+        let (workload, suspect) = self.suspects.iter_mut().find(|(_, suspect)| suspect.logs.contains_key(container))?;
         let since = suspect.since;
-        let crash = suspect.logs[container].crash.map(Timestamp::exact);
-        let messages = explain(Excerpt {
+        let schedule = suspect.logs.get_mut(container).filter(|schedule| schedule.is_awaited)?;
+        schedule.is_awaited = false;
+        let crash = schedule.crash.map(Timestamp::exact);
+        let mut messages = explain(Excerpt {
             lines,
             has_start: *has_start,
             beginning: beginning(since).exact(),
             now: round.now.at.exact(),
             crash,
         });
+        if let Some(repeated) = repeated {
+            messages.retain(|message| message.time != repeated.time);
+            messages.insert(0, repeated.clone());
+        }
+        // Most checks only say that the server does not respond, and its log says why.
+        let check = QuotedMessage::of_health_check(health_check);
+        let log_names_cause = messages.first().is_some_and(|message| message.class != LogClass::Other);
+        let is_of_health_check = check.as_ref().is_some_and(|check| check.class.is_own_fault() || !log_names_cause);
+        if let Some(check) = check {
+            messages.insert(usize::from(!is_of_health_check), check);
+        }
         let QuotedMessage { class, count, .. } = *messages.first()?;
-        let note = LogNote { container: container.clone(), since, class, count, is_before_crash: crash.is_some() };
+        let note = LogNote {
+            container: container.clone(),
+            since,
+            class,
+            count,
+            is_before_crash: crash.is_some(),
+            is_of_health_check,
+        };
         self.all.retain(|old| (&old.note.container, old.note.since) != (container, since));
         self.all.push(Quote { workload: workload.clone(), note, messages });
         let mut of_workload = self.all.iter().enumerate().filter(|(_, quote)| quote.workload == *workload);
@@ -216,7 +270,8 @@ impl Quotes {
     }
 }
 
-fn beginning(since: Timestamp) -> Timestamp {
+/// The time before which a log has nothing to do with a problem.
+pub(super) fn beginning(since: Timestamp) -> Timestamp {
     Timestamp(since.0.saturating_sub(EARLIER_MS))
 }
 

@@ -20,7 +20,7 @@ use topology::model::metrics::{RequestCounts, RequestProtocol};
 
 use super::evidence::{Evidence, Outcome};
 use super::exchanges::{Exchange, Exchanges};
-use super::{Judge, RECENT, Round, Serials, Stage, Verdict};
+use super::{Judge, PAST_KEPT, RECENT, Round, Serials, Stage, Verdict};
 use comparison::{Comparison, Deviation, Level};
 use mirrors::Mirrors;
 use usual::{Harm, Period};
@@ -32,15 +32,12 @@ const WINDOW_ROUNDS: usize = (WINDOW.as_secs() / Judge::INTERVAL.as_secs()) as u
 /// A replica without requests is forgotten after this time. A longer latency is the usual one after this time.
 const FORGOTTEN: Duration = Duration::from_hours(6);
 
-/// The past of a call outlasts a weekend without requests.
-const PAST_KEPT: Duration = Duration::from_hours(4 * 24);
-
 /// Maximum number of calls. Then those that have been idle for [`RECENT`] make room.
 const CALLS_MAX: usize = 4096;
 
 /// The usual requests of a host, in the form in which they outlast a restart.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct UsualRequests(Vec<(CallKey, Period)>);
+pub(super) struct UsualRequests(Vec<(CallKey, Period)>);
 
 /// The requests of one client to one port of one server.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -179,6 +176,10 @@ impl Call {
                 }
                 replica.follow(round, &observation);
             }
+            replica.troubles.retain(|_, trouble| {
+                trouble.evidence.observe_visit(round, None);
+                !trouble.evidence.is_over()
+            });
         }
         self.forget_outdated(round);
 
@@ -312,6 +313,7 @@ impl Call {
             mirrors: deviation.mirrors,
             error: deviation.error,
             waiting: deviation.waiting,
+            deadline_micros: deviation.deadline_micros,
         };
         Some(Verdict {
             subject: subject.clone(),
@@ -354,14 +356,11 @@ impl Replica {
                     entry.insert(Trouble { evidence: Evidence::new(round.now, *chance), deviation, published: None });
                 }
                 (Entry::Occupied(mut entry), Some(deviation)) => {
-                    entry.get_mut().evidence.observe(round, Outcome::Bad);
+                    entry.get_mut().evidence.observe_visit(round, Some(Outcome::Bad));
                     entry.get_mut().deviation = deviation;
                 }
                 (Entry::Occupied(mut entry), None) => {
-                    entry.get_mut().evidence.observe(round, Outcome::Good);
-                    if entry.get().evidence.is_over() {
-                        entry.remove();
-                    }
+                    entry.get_mut().evidence.observe_visit(round, Some(Outcome::Good));
                 }
             }
         }

@@ -1,12 +1,14 @@
 //! Scenarios in virtual time. The recordings of real applications are in `benches/incidents`.
 #![expect(clippy::unwrap_used, reason = "helpers of tests")]
 
+mod broken_workloads;
 mod causes;
 mod closed_ports;
 mod outages;
 mod quiet_servers;
 mod reports;
 mod requests;
+mod shifts;
 mod shop;
 mod tracker;
 mod wire_evidence;

@@ -2,7 +2,7 @@
 
 use topology::model::fact::{Direction, Failure};
 use topology::model::metrics::RequestProtocol::Http;
-use topology::model::metrics::{ErrorCode, RequestCounts, RequestDetails};
+use topology::model::metrics::{ErrorCode, Histogram, RequestCounts, RequestDetails};
 
 use crate::shop::{API, API_AT, DB_AT, PAYMENT_AT, Shop, WEB, after, fast, unanswered};
 
@@ -129,5 +129,26 @@ fn what_is_usual_outlasts_a_night_without_visitors() {
     let mut shop = quiet_shop();
     shop.pass(7 * 3600);
     shop.visit(3, &fast(1, 1));
+    assert_eq!(shop.lines(), ["Critical web failing []"]);
+}
+
+#[test]
+fn calls_that_are_cancelled_after_the_same_time_are_too_slow() {
+    for (millis, words) in [([2000, 2010], "is too slow"), ([1000, 9000], "fails 100 % of requests")] {
+        let mut shop = quiet_shop();
+        let cancelled = Histogram::of(millis.map(|millis| (1000 * millis, 1)));
+        shop.visit(3, &RequestCounts { cancelled, ..unanswered(2) });
+        assert!(shop.was_critical && shop.problem().summary.contains(words), "{:?}", shop.problem());
+    }
+}
+
+#[test]
+fn a_visit_has_failed_even_if_its_first_page_has_loaded() {
+    let mut shop = quiet_shop();
+    for _ in 0..3 {
+        shop.serve_outside(WEB, fast(1, 0));
+        shop.pass(4);
+        shop.visit(1, &fast(3, 3));
+    }
     assert_eq!(shop.lines(), ["Critical web failing []"]);
 }

@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use diagnosis::{Judge, LogReading, Moment, Problem, Severity, diagnose};
+use logs::Line;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
     Container, ContainerExit, ContainerState, Direction, ExitCause, Fact, Failure, Flow, FlowKey, FlowOwner, Host,
@@ -89,7 +90,7 @@ pub(crate) struct Shop {
     pub(crate) now: Moment,
     /// The signals that each round repeats, with their hosts.
     pub(crate) signals: Vec<(&'static str, Signal)>,
-    /// The responses to the log requests of the judges, and the number of these requests.
+    /// The responses to the log requests of the judges, and the number of those about a problem.
     pub(crate) logs: Vec<LogReading>,
     pub(crate) log_readings: usize,
     /// The serial number of a flow is its position, from 1.
@@ -197,6 +198,30 @@ impl Shop {
         self.signals.push((service.0, Signal::Usage { holder, limit, object: "80".to_owned(), percent, max: 64 }));
     }
 
+    /// The log of the current container of a service.
+    pub(crate) fn log_of(&mut self, service: Service) -> &mut LogReading {
+        let cluster = self.writer.cluster();
+        let processes = &cluster.host(&peer(service.0)).unwrap().graph.processes;
+        let container = processes.get(&service.process()).unwrap().container.clone().unwrap();
+        let position = self.logs.iter().position(|log| log.container == container).unwrap_or(self.logs.len());
+        if position == self.logs.len() {
+            self.logs.push(LogReading { container, lines: Vec::new(), has_start: true, health_check: Vec::new() });
+        }
+        &mut self.logs[position]
+    }
+
+    /// Lets a service write a line now.
+    pub(crate) fn write(&mut self, service: Service, text: &str) {
+        let line = Line { time: self.now.at.exact(), text: text.to_owned(), ..Line::default() };
+        self.log_of(service).lines.push(line);
+    }
+
+    /// The headlines of the messages that the judges quote.
+    pub(crate) fn quotes(&self) -> Vec<&str> {
+        let messages = self.judges.values().flat_map(Judge::quotes).flat_map(|quote| &quote.messages);
+        messages.map(|message| message.headline.as_str()).collect()
+    }
+
     pub(crate) fn lose_host(&mut self, host: &str) {
         self.judges.remove(host);
         self.writer.set_life(&peer(host), HostLiveness::Gone { since: self.now.at });
@@ -221,7 +246,7 @@ impl Shop {
                 let own = self.own_facts.as_mut().and_then(|all| all.get_mut(*host)).map(ClusterWriter::cluster);
                 let is_wanted = |log: &&LogReading| judge.log_requests().iter().any(|it| it.container == log.container);
                 let logs: Vec<LogReading> = self.logs.iter().filter(is_wanted).cloned().collect();
-                self.log_readings += judge.log_requests().len();
+                self.log_readings += judge.log_requests().iter().filter(|it| it.beginning.is_some()).count();
                 judge.round(self.now, own.as_ref().unwrap_or(&cluster), &signals, &logs);
                 let new = judge.facts();
                 self.writer.apply(&peer(host), old.map(FactChange::Remove).chain(new.map(FactChange::put)));
@@ -311,15 +336,7 @@ impl Shop {
     /// Each judge is replaced by one that knows what the old one has saved.
     pub(crate) fn restart_peers(&mut self) {
         self.now.uptime = Duration::ZERO;
-        for (host, judge) in &mut self.judges {
-            let mut old = std::mem::replace(judge, Judge::new(peer(host), Timing::REAL));
-            judge.restore(
-                old.take_unsaved_destinations().unwrap_or_default(),
-                old.reports().to_vec(),
-                old.symptoms().to_vec(),
-            );
-            judge.restore_usual_requests(old.usual_requests());
-        }
+        self.judges.values_mut().for_each(|judge| *judge = judge.restarted());
     }
 }
 

@@ -21,6 +21,9 @@ pub struct LogNote {
     /// Whether the container has crashed during the problem.
     #[serde(default)]
     pub is_before_crash: bool,
+    /// Whether the message is the output of its health check.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_health_check: bool,
 }
 
 impl LogNote {

@@ -87,6 +87,7 @@ impl Symptom {
             }
             SymptomKind::Exhausted { object, .. } | SymptomKind::Filling { object, .. } => texts.push(object),
             SymptomKind::Stalled { other, .. }
+            | SymptomKind::Shifted { server: other, .. }
             | SymptomKind::PacketLoss { to: other, .. }
             | SymptomKind::Starved(other) => {
                 texts.push(&mut other.name);
@@ -134,6 +135,18 @@ pub enum SymptomKind {
         /// The reason.
         stall: Stall,
     },
+    /// The usual traffic from the subject to a server has shifted, right after a change of one of them. The symptom has the time of this
+    /// change. It is a problem only together with [`Self::NewErrors`].
+    Shifted {
+        /// The server.
+        server: SymptomEndpoint,
+        /// The port on which the subject used to reach it.
+        port: u16,
+        /// What has become of the traffic.
+        shift: Shift,
+    },
+    /// The subject is at one end of [shifted](Self::Shifted) traffic, and keeps logging a new error. Both symptoms have the same time.
+    NewErrors,
     /// The connections from the host to another one lose packets.
     PacketLoss {
         /// The other host.
@@ -228,6 +241,9 @@ pub struct Degradation {
     /// The number of requests that still wait, if these are the bad ones. [`Worse::Latency`] then has the age of the oldest one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<u32>,
+    /// If the bad requests are those that their client cancels after the same time: this time, in microseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deadline_micros: Option<u64>,
 }
 
 /// A figure of requests. The first value is the present one, and the second one is the usual one.
@@ -240,6 +256,18 @@ pub enum Worse {
     Latency(u64, u64),
     /// The share of responses with the status 4xx, in percent. They have taken the place of successful ones.
     Rejections(u8, u8),
+}
+
+/// What has become of the usual traffic to a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Shift {
+    /// It has ended, or goes to another server.
+    Ended,
+    /// It goes to this other port of the server.
+    Moved(u16),
+    /// Lasting connections have turned into a stream of short ones.
+    Short,
 }
 
 /// Why an open TCP connection cannot send its data.

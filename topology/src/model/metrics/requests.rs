@@ -135,6 +135,10 @@ impl Histogram {
         bucket.checked_sub(1).map_or(0, |step| (64 + 16 * u64::from(step % 4)) << (step / 4))
     }
 
+    fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Number of durations.
     #[must_use]
     pub fn count(&self) -> u64 {
@@ -177,6 +181,9 @@ pub struct RequestCounts {
     pub unanswered: u32,
     /// The times to the first byte of the responses. Commands of Redis that block have none.
     pub latency: Histogram,
+    /// Of the unanswered requests, those that their client has given up, with the times that it had waited. Other hosts do not get them.
+    #[serde(default, skip_serializing_if = "Histogram::is_empty")]
+    pub cancelled: Histogram,
     /// What is wrong with them.
     #[serde(default, skip_serializing_if = "RequestDetails::is_empty")]
     pub details: RequestDetails,
@@ -215,24 +222,30 @@ impl RequestCounts {
 
     /// Adds the requests of another period or connection.
     pub fn add(&mut self, other: &Self) {
-        let latency = [&self.latency.0[..], &other.latency.0].concat();
-        *self = Self { details: self.details.joined(&other.details), ..self.zip(other, u32::saturating_add, latency) };
+        let both = |one: &Histogram, other: &Histogram| [&one.0[..], &other.0].concat().into();
+        *self = Self { details: self.details.joined(&other.details), ..self.zip(other, u32::saturating_add, both) };
     }
 
     /// Halves all counts, so that old requests count less.
     pub fn halve(&mut self) {
-        let latency = self.latency.0.iter().map(|(at, count)| (*at, count / 2)).collect();
-        *self = Self { details: self.details.halved(), ..self.zip(self, |count, _| count / 2, latency) };
+        let half = |times: &Histogram, _: &_| Vec::from_iter(times.0.iter().map(|(at, count)| (*at, count / 2))).into();
+        *self = Self { details: self.details.halved(), ..self.zip(self, |count, _| count / 2, half) };
     }
 
-    fn zip(&self, other: &Self, join: fn(u32, u32) -> u32, latency: Vec<(u8, u32)>) -> Self {
+    fn zip(
+        &self,
+        other: &Self,
+        join: fn(u32, u32) -> u32,
+        join_times: fn(&Histogram, &Histogram) -> Histogram,
+    ) -> Self {
         Self {
             responses: join(self.responses, other.responses),
             checked: join(self.checked, other.checked),
             server_errors: join(self.server_errors, other.server_errors),
             client_errors: join(self.client_errors, other.client_errors),
             unanswered: join(self.unanswered, other.unanswered),
-            latency: latency.into(),
+            latency: join_times(&self.latency, &other.latency),
+            cancelled: join_times(&self.cancelled, &other.cancelled),
             details: RequestDetails::default(),
         }
     }
@@ -267,8 +280,15 @@ impl From<RequestSample> for Encoded {
 impl From<Encoded> for RequestSample {
     fn from((protocol, counts, latency, rate, totals, is_sampled): Encoded) -> Self {
         let [responses, checked, server_errors, client_errors, unanswered] = counts;
-        let details = RequestDetails::default();
-        let recent = RequestCounts { responses, checked, server_errors, client_errors, unanswered, latency, details };
+        let recent = RequestCounts {
+            responses,
+            checked,
+            server_errors,
+            client_errors,
+            unanswered,
+            latency,
+            ..RequestCounts::default()
+        };
         Self { protocol, recent, rate, totals, is_sampled }
     }
 }

@@ -33,6 +33,8 @@ pub(super) struct Deviation {
     pub(super) error: Option<ErrorCode>,
     /// See [`Degradation::waiting`](topology::model::fact::Degradation::waiting).
     pub(super) waiting: Option<u32>,
+    /// See [`Degradation::deadline_micros`](topology::model::fact::Degradation::deadline_micros).
+    pub(super) deadline_micros: Option<u64>,
 }
 
 /// The worse one is first.
@@ -87,6 +89,7 @@ impl Comparison<'_> {
             mirrors: self.mirrored.filter(|_| self.harm == Harm::Errors).cloned(),
             error: self.code(),
             waiting,
+            deadline_micros: self.deadline().filter(|_| self.harm == Harm::Errors),
         })
     }
 
@@ -139,8 +142,11 @@ impl Comparison<'_> {
             self.usual.per_second(self.usual.counts.details.waiting.into()) * Judge::INTERVAL.as_secs_f64();
         // A quiet server or a batch job often has no responses for a while.
         let has_stalled = self.usual.is_busy() && self.have_fallen_to(1.0 - GROSS, |counts| counts.responses.into());
+        // Where some request waits most of the time, more of them are just more clients, unless they wait longer.
+        let is_usual_wait =
+            usual_count >= GROSS && self.newest.details.waited_micros <= 2 * self.usual.counts.details.waited_micros;
         // A watch of gRPC waits for its first message.
-        let is_crowd = count >= CROWD && self.protocol != RequestProtocol::Grpc;
+        let is_crowd = count >= CROWD && !is_usual_wait && self.protocol != RequestProtocol::Grpc;
         let polls_max = if self.protocol.has_no_long_polls() {
             1.0
         } else {
@@ -185,6 +191,15 @@ impl Comparison<'_> {
             harm == self.harm && 2 * u64::from(*count) >= bad
         };
         self.recent.counts.details.errors.iter().find(is_of_harm).map(|(code, _)| *code)
+    }
+
+    /// The time after which the client cancels, if this is how most requests fail. People who lose patience do not keep to one time.
+    fn deadline(&self) -> Option<u64> {
+        let counts = &self.recent.counts;
+        let [early, median, late] = [25, 50, 75].map(|percent| counts.cancelled.percentile(percent));
+        let is_same_time = 2 * late? <= 3 * early?;
+        let is_long = median > self.usual.counts.latency.percentile(95);
+        median.filter(|_| is_same_time && is_long && 2 * counts.cancelled.count() >= counts.failures())
     }
 
     fn waits(&self) -> u64 {

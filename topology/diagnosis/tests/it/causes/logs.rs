@@ -1,16 +1,8 @@
 //! Logs that explain a problem.
 
-use ::logs::Line;
-use diagnosis::LogReading;
 use topology::model::fact::{ExitCause, LogClass};
 
 use super::*;
-
-/// Lets a service write a line now.
-fn write(shop: &mut Shop, service: Service, text: &str) {
-    let line = Line { time: shop.now.at.exact(), text: text.to_owned(), ..Line::default() };
-    shop.logs.push(LogReading { container: service.container().id, lines: vec![line], has_start: true });
-}
 
 /// `api` fails, and scope cannot see the errors of its servers `payment` and `admin`.
 fn fail_in_front_of_opaque_servers(logs: &[(Service, &str)]) -> Shop {
@@ -18,7 +10,7 @@ fn fail_in_front_of_opaque_servers(logs: &[(Service, &str)]) -> Shop {
     shop.open(API, Direction::Outgoing, ADMIN_AT);
     shop.see_api();
     shop.fail_api();
-    logs.iter().for_each(|(service, text)| write(&mut shop, *service, text));
+    logs.iter().for_each(|(service, text)| shop.write(*service, text));
     shop.pass(60);
     shop
 }
@@ -26,7 +18,7 @@ fn fail_in_front_of_opaque_servers(logs: &[(Service, &str)]) -> Shop {
 #[test]
 fn a_log_is_read_only_a_few_times_and_opens_no_problem() {
     let mut shop = busy_shop();
-    write(&mut shop, DB, "FATAL out of memory");
+    shop.write(DB, "FATAL out of memory");
     shop.pass(120);
     assert_eq!((shop.lines().len(), shop.log_readings), (0, 0));
     shop.exit(DB, 1, ExitCause::Unknown);
@@ -37,7 +29,7 @@ fn a_log_is_read_only_a_few_times_and_opens_no_problem() {
 #[test]
 fn the_facts_have_the_class_of_the_last_words_and_only_the_judge_has_their_text() {
     let mut shop = busy_shop();
-    write(&mut shop, DB, "FATAL unknown option \"zebra\"");
+    shop.write(DB, "FATAL unknown option \"zebra\"");
     shop.lose_db(1, ExitCause::Unknown);
     shop.pass(60);
     let problem = shop.problem();
