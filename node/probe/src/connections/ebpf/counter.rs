@@ -311,7 +311,8 @@ fn decode(key: &shared::key, row: &shared::row) -> Option<RequestRow> {
     let code = ErrorCode { protocol: key.protocol, number };
     let mut counts = RequestCounts::of_responses(row.counts[shared::RESPONSE], code);
     counts.unanswered = row.counts[shared::UNANSWERED];
-    counts.latency = Vec::from_iter((0..).zip(row.buckets)).into();
+    let times = if number as usize == shared::CANCELLED { &mut counts.cancelled } else { &mut counts.latency };
+    *times = Vec::from_iter((0..).zip(row.buckets)).into();
     counts.details.add_failed_handshakes(row.counts[shared::FAILED_HANDSHAKE], code);
     counts.details.lost_places = row.counts[shared::LOST_PLACE];
     let shows_tls = matches!(key.protocol, RequestProtocol::Tls | RequestProtocol::Multiplexed)

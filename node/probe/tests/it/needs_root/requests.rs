@@ -181,6 +181,23 @@ fn requests_without_a_response_are_listed_with_their_age() {
 }
 
 #[test]
+fn a_request_that_its_client_gives_up_has_the_time_of_its_wait() {
+    let (mut counter, netns) = start();
+    let listener = TcpListener::bind("127.0.0.1:80").expect("a port");
+    let ends = connect(&listener, (Ipv4Addr::LOCALHOST, 80).into());
+    talk(&ends, &[GET]);
+    let [mut client, mut server] = ends;
+    client.set_read_timeout(Some(Duration::from_millis(1200))).expect("a socket");
+    client.read(&mut [0]).expect_err("the server does not respond");
+    client.shutdown(std::net::Shutdown::Write).expect("a socket");
+    assert_eq!(server.read(&mut [0]).expect("the end"), 0);
+    let rows = counter.take_rows().into_iter().filter(|row| row.key.netns == netns && row.counts.requests() > 0);
+    let counts =
+        rows.map(|row| (row.counts.unanswered, row.counts.cancelled.count_from(1_000_000), row.counts.latency.count()));
+    assert_eq!(Vec::from_iter(counts), [(1, 1, 0); 2]);
+}
+
+#[test]
 fn a_full_map_and_a_pause_lose_no_packet() {
     let (mut counter, netns) = start();
     let listener = TcpListener::bind("0.0.0.0:80").expect("a port");

@@ -201,6 +201,10 @@ INLINE void client_frame(const struct streams *streams, struct stream *slot, con
 		event->counts[RESPONSE] = 1;
 	else
 		event->counts[UNANSWERED] = slot->flags & HAS_ASKED && (streams->is_grpc || age_ns(slot, now) > PATIENCE_NS);
+	if (event->counts[UNANSWERED]) {
+		event->code = CANCELLED;
+		event->waited_ns = age_ns(slot, now);
+	}
 	slot->flags = 0;
 }
 

@@ -16,6 +16,8 @@
 
 /* The code of a row which says that a connection has begun with a handshake of TLS, and that this has succeeded. */
 #define DIRECT_TLS 1
+/* The code of a row with the requests that their client has given up. Its buckets have the times that the client had waited. */
+#define CANCELLED 0xfffffffd
 
 enum protocol {
 	OTHER = 0,

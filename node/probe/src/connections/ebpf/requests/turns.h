@@ -216,6 +216,10 @@ INLINE void closes(struct connection *connection, const struct packet *packet, s
 	int always_responds = connection->protocol == HTTP || connection->protocol == FASTCGI;
 
 	event->counts[UNANSWERED] = now - connection->asked_ns > PATIENCE_NS || (is_final && always_responds);
+	if (side == CLIENT && event->counts[UNANSWERED] && !event->counts[RESPONSE]) {
+		event->code = CANCELLED;
+		event->waited_ns = now - connection->asked_ns;
+	}
 	if (is_final || event->counts[UNANSWERED])
 		connection->turn = NONE;
 }
