@@ -51,8 +51,8 @@ pub(super) struct Evidence {
     good_in_a_row: f64,
     sum: f64,
     highest_sum: f64,
-    /// The beginning of a visit that has been good so far.
-    open_visit: Option<Duration>,
+    /// The beginning of a visit after a pause, and its outcome so far.
+    open_visit: Option<(Duration, Outcome)>,
     serial: Option<u32>,
 }
 
@@ -91,21 +91,18 @@ impl Evidence {
     pub(super) fn observe_visit(&mut self, round: Round<'_>, outcome: Option<Outcome>) {
         let now = round.now.uptime;
         let burst = round.timing.burst;
-        if self.open_visit.take_if(|began_at| now - *began_at >= burst).is_some() {
+        if let Some((_, Outcome::Good)) = self.open_visit.take_if(|(began_at, _)| now - *began_at >= burst) {
             self.add(Outcome::Good, 1.0);
         }
-        match outcome {
-            Some(Outcome::Good) if now - self.observed_at >= burst => {
-                self.observed_at = now;
-                self.open_visit = Some(now);
-            }
-            Some(Outcome::Bad) if self.open_visit.take().is_some() => {
-                self.observed_at = now;
-                self.add(Outcome::Bad, 1.0);
-            }
-            Some(Outcome::Good) if self.open_visit.is_some() => self.observed_at = now,
-            Some(outcome) => self.observe(round, outcome),
-            None => {}
+        let Some(outcome) = outcome else { return };
+        if now - self.observed_at >= burst {
+            self.open_visit = Some((now, Outcome::Good));
+        }
+        let Some((_, so_far)) = &mut self.open_visit else { return self.observe(round, outcome) };
+        self.observed_at = now;
+        if outcome == Outcome::Bad {
+            let is_first = std::mem::replace(so_far, outcome) == Outcome::Good;
+            self.add(outcome, if is_first { 1.0 } else { 0.0 });
         }
     }
 

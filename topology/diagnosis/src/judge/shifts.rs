@@ -58,6 +58,10 @@ struct Route {
     server: SymptomEndpoint,
     port: u16,
     first_used_at: Timestamp,
+    /// When its traffic has begun, or has returned after an unusual pause.
+    resumed_at: Timestamp,
+    /// Whether a response has had a good status since then.
+    has_succeeded: bool,
     /// Whether scope can count its requests. Otherwise an open connection counts as traffic.
     has_requests: bool,
     traffic: Habit,
@@ -166,6 +170,8 @@ impl Shifts {
             {
                 route.has_requests = exchange.protocol.has_status();
                 route.traffic.is_hit = true;
+                let counts = exchange.counts;
+                route.has_succeeded |= counts.checked > counts.server_errors.saturating_add(counts.client_errors);
             }
         }
     }
@@ -189,6 +195,11 @@ impl Client {
         self.called_slots = self.called_slots.saturating_add(self.is_called.into());
         let is_called = std::mem::take(&mut self.is_called) || self.called_slots < HITS_MIN;
         for route in &mut self.routes {
+            match (route.traffic.is_broken(), route.traffic.is_hit) {
+                (true, true) => route.resumed_at = now,
+                (true, false) => route.has_succeeded = false,
+                (false, _) => {}
+            }
             route.traffic.end_slot(is_called && !has_pause, now);
             route.lasting_connection.is_hit = !std::mem::take(&mut route.was_interrupted);
             route.lasting_connection.end_slot(std::mem::take(&mut route.is_open), now);
@@ -206,9 +217,10 @@ impl Client {
         let is_successor = |other: &&Route| {
             other.server.name == route.server.name
                 && other.port != route.port
-                && other.first_used_at.0 + TOGETHER_MS > route.traffic.hit_at.0
+                && other.resumed_at.0 + TOGETHER_MS > route.traffic.hit_at.0
         };
         let (shift, habit) = match self.routes.iter().find(is_successor) {
+            Some(other) if other.has_succeeded => return None,
             Some(other) if route.traffic.is_broken() => (Shift::Moved(other.port), &route.traffic),
             _ if route.lasting_connection.is_broken() => (Shift::Short, &route.lasting_connection),
             _ if route.traffic.is_broken() => (Shift::Ended, &route.traffic),
@@ -246,6 +258,8 @@ impl Route {
             server,
             port,
             first_used_at: now,
+            resumed_at: now,
+            has_succeeded: false,
             has_requests: false,
             traffic: Habit { hit_at: now, ..Habit::default() },
             lasting_connection: Habit::default(),

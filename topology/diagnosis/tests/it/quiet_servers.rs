@@ -31,7 +31,7 @@ fn quiet_shop() -> Shop {
 
 #[test]
 fn three_failed_visits_are_an_outage_however_many_requests_each_has() {
-    for failed in [fast(1, 1), fast(500, 500), unanswered(1)] {
+    for failed in [fast(1, 1), fast(6, 1), fast(500, 500), unanswered(1)] {
         let mut shop = quiet_shop();
         shop.visit(2, &failed);
         assert_eq!(shop.lines(), NONE, "{failed:?}");

@@ -1,6 +1,7 @@
 //! Traffic that ends, moves or breaks up after a deployment.
 
 use topology::model::fact::Direction;
+use topology::model::metrics::RequestProtocol::Http;
 use topology::model::signal::Signal;
 
 use crate::shop::{API, API_AT, DB, DB_AT, Incident, PAYMENT, Service, Shop, WEB, WORKER, fast};
@@ -62,7 +63,7 @@ fn a_shift_with_new_errors_at_either_end_is_an_outage_of_the_changed_workload() 
 
 #[test]
 fn half_of_the_evidence_is_no_problem() {
-    let cases: [(&str, Incident); 7] = [
+    let cases: [(&str, Incident); 8] = [
         ("no errors", Shop::deploy_worker_without_db),
         ("no shift", |shop| {
             shop.deploy(WORKER);
@@ -83,6 +84,12 @@ fn half_of_the_evidence_is_no_problem() {
             shop.open(WORKER, Direction::Outgoing, "203.0.113.9:443");
             shop.pass(40);
             shop.close(WORKER, "203.0.113.9:443");
+            shop.repeat(5, WORKER, ERROR);
+        }),
+        ("a new port that works", |shop| {
+            shop.deploy_worker_without_db();
+            shop.open(WORKER, Direction::Outgoing, "172.17.1.4:81");
+            shop.call(WORKER, "172.17.1.4:81", Http, fast(1, 0));
             shop.repeat(5, WORKER, ERROR);
         }),
         ("the errors of a start", |shop| {

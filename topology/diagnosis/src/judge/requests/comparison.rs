@@ -102,7 +102,9 @@ impl Comparison<'_> {
         }
         // Few errors are gross if they are all requests that need one server, and notable if they name their cause.
         let have_multiplied = counts.server_errors > 0 && now >= 4.0 * usual;
-        if have_multiplied && self.mirrored.is_some() {
+        // On a quiet server, the evidence counts visits, and one error spoils a visit.
+        let spoil_visits = self.usual.per_second(self.usual.counts.requests()) < 1.0 && has_risen_by(NOTABLE);
+        if have_multiplied && (self.mirrored.is_some() || spoil_visits) {
             return Some(Level::Gross);
         }
         let names_cause = self.code().is_some_and(|code| code.class() != ErrorClass::Other);
