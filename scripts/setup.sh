@@ -175,6 +175,7 @@ need_for_labs() {
     need_for_test
     need debootstrap "builds the images of the labs" has debootstrap
     need python3 "runs the customers of the labs" test -x /usr/bin/python3
+    need dnsmasq-base "is the DNS server of a lab" has dnsmasq
     need openssl "creates the certificates of a lab" has openssl
     need procps "finds the processes of the labs" has pgrep
 }

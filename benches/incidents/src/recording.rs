@@ -75,6 +75,8 @@ fn cut(lines: &str, period: &Range<Timestamp>) -> Result<Vec<Round>> {
             let own = cluster.host(&round.peer).map(|host| namespaces(&host.graph)).unwrap_or_default();
             // All hosts of a lab share one kernel, so a peer also sees the failed connections of the others.
             round.signals.retain(|signal| !matches!(signal, Signal::Attempts { netns, .. } if !own.contains(netns)));
+            // They also share the root file system of the machine, which grows with other work.
+            round.signals.retain(|signal| !matches!(signal, Signal::Filling { object, .. } if object == "/"));
             let recorder = recorders.entry(round.peer.clone()).or_insert_with(|| Recorder::new(round.peer.clone()));
             rounds.push(recorder.round(round.at, &cluster, &round.signals, &[]));
             containers

@@ -128,6 +128,10 @@ up() {
 break_grpc_bad_deploy() { stock 1.1; }
 mend_grpc_bad_deploy() { stock 1.0; }
 
+# stock needs 3 seconds, and its client has a deadline of 2.
+break_grpc_deadline() { docker_on 2 exec shop-stock-1 touch /tmp/slow; }
+mend_grpc_deadline() { docker_on 2 exec shop-stock-1 rm /tmp/slow; }
+
 # grpc/grpc#33366. stock is killed about every 90 seconds.
 SECONDS_BROKEN[leak-oom]=240
 break_leak_oom() { docker_on 2 exec shop-stock-1 touch /tmp/leak; }

@@ -7,8 +7,6 @@
 
 NETWORK=10.61.0
 HOST_PREFIX=web
-# A copy of ./stack, which the outages edit.
-STACK=$DIR/stack
 
 # The files of Compose read the variables APP, HOSTS and PG.
 compose() { on "$1" env APP="${APP:-}" HOSTS="${HOSTS:-}" PG="${PG:-}" docker-compose --progress quiet --file "$STACK/$2.yml" "${@:3}"; }
@@ -25,28 +23,12 @@ use_certificate() { cat "$STACK/tls/$1.crt" "$STACK/tls/key" >"$STACK/tls/site.p
 
 check() { python3 "$HERE/desk.py" check "$DIR/desk/home/visits"; }
 
-create_certificates() (
-    mkdir "$STACK/tls"
-    cd "$STACK/tls" || exit
-    key=(-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes)
-    openssl req -x509 "${key[@]}" -keyout ca.key -subj /CN=lab -out ca.crt -addext keyUsage=keyCertSign
-    openssl req "${key[@]}" -keyout key -subj /CN=site -out csr
-    for days in 90 0; do
-        openssl x509 -req -in csr -CA ca.crt -CAkey ca.key -days $days -out $days.crt \
-            -extfile <(echo 'subjectAltName=DNS:*.example.test,DNS:api.payments.test')
-    done
-    use_certificate 90
-    chmod a+r ./*
-) 2>/dev/null
-
 up() {
-    local compose archive address
-    compose=$(command -v docker-compose) || fail "docker-compose 2 or newer is missing"
-    ln --symbolic "$(realpath "$compose")" "$DIR/bin/docker-compose"
+    local archive address
+    prepare_stack 'DNS:*.example.test,DNS:api.payments.test'
+    use_certificate 90
+    chmod a+r "$STACK/tls/site.pem"
     archive=$(web_archive)
-    cp -r "$HERE/stack" "$STACK"
-    chmod -R a+rX "$STACK"
-    create_certificates
     start_desk
     for address in 203.0.113.10 198.51.100.7 198.51.100.66; do on desk ip address add $address/32 dev lo; done
     on desk setsid --fork python3 "$HERE/desk.py" serve "$STACK/tls" >"$DIR/desk/serve.log" 2>&1
