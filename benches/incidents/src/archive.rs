@@ -35,7 +35,7 @@ impl Archive {
         }
     }
 
-    /// What a peer would have read at this time.
+    /// Returns the lines that a peer would have read at the time `now`.
     pub(crate) fn read(&self, request: &LogRequest, now: Timestamp) -> Option<LogReading> {
         let log = self.0.get(&request.container)?;
         let mut lines = Vec::new();

@@ -27,7 +27,7 @@ const DESTINATIONS_EVERY: Duration = Duration::from_mins(5);
 /// Minimum time between two writes of the reports.
 const REPORTS_EVERY: Duration = Duration::from_mins(1);
 
-/// What is usual is written after a minute, and then at growing intervals up to this one. Later observations add less and less.
+/// The file `usual.json` is first written after a minute. The interval then doubles, up to this one.
 const USUAL_EVERY: Duration = Duration::from_mins(15);
 
 /// Older symptoms are not restored, because they may have ended while the peer did not run.

@@ -60,7 +60,7 @@ use shifts::Shifts;
 /// A use or a crash of a workload matters for a symptom that begins within this time.
 const RECENT: Duration = Duration::from_mins(15);
 
-/// What is usual outlasts a weekend without traffic.
+/// The baseline of an idle workload is kept for this time, which covers a long weekend.
 const PAST_KEPT: Duration = Duration::from_hours(4 * 24);
 
 /// A container that has run for this time has worked. This ends a crash loop.
@@ -143,7 +143,7 @@ impl Serials {
     }
 }
 
-/// What is usual on a host, in the form in which it outlasts a restart.
+/// The baselines of a host: its usual requests, traffic, log errors and known faults. A peer saves them for its next start.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Usual {
     requests: UsualRequests,
@@ -227,7 +227,7 @@ impl Judge {
         self.services.restore(usual.excuses);
     }
 
-    /// What the judge has learned about the workloads of this host.
+    /// Returns the baselines of this host, so that the peer can save them.
     #[must_use]
     pub fn usual(&self) -> Usual {
         Usual {

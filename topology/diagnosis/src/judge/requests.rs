@@ -83,7 +83,7 @@ struct Trouble {
     published: Option<(Stage, Deviation)>,
 }
 
-/// What one round says about one harm of one replica.
+/// The result of checking the newest requests of a replica for one kind of harm.
 struct Observation {
     harm: Harm,
     /// `None` if the round is good.

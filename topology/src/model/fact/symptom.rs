@@ -142,7 +142,7 @@ pub enum SymptomKind {
         server: SymptomEndpoint,
         /// The port on which the subject used to reach it.
         port: u16,
-        /// What has become of the traffic.
+        /// Whether the traffic has ended, has moved, or has only short connections.
         shift: Shift,
     },
     /// The subject is at one end of [shifted](Self::Shifted) traffic, and keeps logging a new error. Both symptoms have the same time.
@@ -258,7 +258,7 @@ pub enum Worse {
     Rejections(u8, u8),
 }
 
-/// What has become of the usual traffic to a server.
+/// The ways in which the traffic to a server can change after a deployment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Shift {

@@ -1,4 +1,4 @@
-//! What is usual for the requests of one client to one server, and which requests differ from it.
+//! The baseline for the requests of one client to one server, and the ways in which a request can be worse.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
