@@ -221,7 +221,7 @@ pub(crate) fn reference(id: &str, since: Timestamp) -> String {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
-    /// It harms clients, and has lasted for more than half a minute.
+    /// It harms clients for longer than chance or a restart explains, or a service says that it is broken.
     Critical,
     /// Anything else.
     Warning,
