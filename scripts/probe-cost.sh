@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Measures how much CPU and memory a peer uses under several loads, and how fast terminals and logs of other hosts are. Runs the
 # optimised build on test hosts, which are Linux namespaces on this machine. Needs root.
-#   scripts/probe-cost.sh                       measures all loads; takes 20 minutes
+#   scripts/probe-cost.sh                       measures all loads; takes 30 minutes
 #   scripts/probe-cost.sh containers short      measures only the given loads. Possible loads: quiet, containers,
-#                                               connections, short, processes, controls, requests
+#                                               connections, short, processes, controls, requests, sites
 #   scripts/probe-cost.sh soak                  checks for 45 minutes whether a peer returns the memory that it needed
 #   scripts/probe-cost.sh spike clients         runs only the given parts of `soak`. Possible parts: growth, spike, clients
 # Environment variables and their defaults:

@@ -140,6 +140,7 @@ need_for_test() {
     need nghttp2-client "sends the requests of a benchmark" has h2load
     need python3-aiosmtpd "receives the e-mail of the tests" /usr/bin/python3 -c 'import aiosmtpd'
     need caddy "the page is tested behind it" has caddy
+    need fail2ban "checks of sites must not get their host banned" has fail2ban-server
     # This package has only the program. OpenSSH's package would start a server on this machine.
     need dropbear-bin "deploy/install.sh is tested with this SSH server" has dropbear
     need openssh-client "deploy/install.sh uses it" has ssh

@@ -67,6 +67,7 @@ impl FactRandomizer {
             | Fact::Symptom(_)
             | Fact::Workload(_)
             | Fact::Silence(_)
+            | Fact::Site(_)
             | Fact::Summary(_)
             | Fact::Status(_)) => same,
         }

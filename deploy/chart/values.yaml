@@ -10,6 +10,12 @@ existingSecret: ""
 # Whether people can open shells in containers, scale Deployments and StatefulSets, and delete pods.
 controls: false
 
+# URLs that each node calls once a minute, such as "https://example.org/health status=200". Ingresses are checked without this.
+checks: []
+
+# Rules for each node and its containers, such as "disk > 85% for 10m".
+alerts: []
+
 # Further flags of `scope launch`.
 args: []
 

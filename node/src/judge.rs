@@ -21,6 +21,7 @@ use tokio::time::{Instant, sleep};
 use topology::cluster::HostEntry;
 use topology::model::fact::{Direction, Fact, SourceState, SourceStatus};
 use topology::model::signal::Signal;
+use topology::search::AlertRule;
 use topology::{Cluster, FactKey, HostId, Timing};
 use ui::control::HostControls;
 
@@ -38,6 +39,7 @@ pub(crate) struct JudgeTask {
     pub(crate) signals: SignalQueue,
     pub(crate) refusals: Refusals,
     pub(crate) timing: Timing,
+    pub(crate) alerts: Vec<AlertRule>,
     pub(crate) faults: watch::Receiver<HostFaults>,
     /// Where the judge keeps what must outlast a restart. `None` if this peer stores nothing about its host.
     pub(crate) state_dir: Option<StateDir>,
@@ -60,7 +62,7 @@ impl JudgeTask {
     /// Runs until the hub has ended.
     pub(crate) async fn run(mut self) {
         let start = Instant::now();
-        let mut judge = Judge::new(self.own.clone(), self.timing);
+        let mut judge = Judge::new(self.own.clone(), self.timing).with_alerts(self.alerts);
         let mut files =
             self.state_dir.map(|directory| JudgeFiles::restore(directory, self.timing, &mut judge, read_clocks().at));
         self.quotes.send_replace(judge.quotes().to_vec());

@@ -25,10 +25,13 @@ mod redaction;
 mod requests;
 pub mod services_file;
 mod shared_identity;
+mod sites;
 mod start;
+mod state_files;
 mod tasks;
 pub mod tenant;
 
+pub use checks;
 pub use control;
 pub use control_config::{ControlConfig, PemCertificate};
 pub use control_setup::{CONTROL_SOCKET, ControlSetupError};

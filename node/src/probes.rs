@@ -44,8 +44,12 @@ pub struct ProbeConfig {
     pub systemd: bool,
     /// Whether to count requests.
     pub requests: bool,
-    /// Whether to read the certificates of TLS listeners. This needs [`Self::requests`].
+    /// Whether to read the certificates of TLS listeners. Without [`Self::requests`], only that of port 443 is read.
     pub certificates: bool,
+    /// The sites to check.
+    pub checks: checks::CheckConfig,
+    /// The rules of `--alert`.
+    pub alerts: Vec<topology::search::AlertRule>,
     /// Names that the operator gave to services outside the cluster.
     pub services: Vec<topology::model::services::ServiceRule>,
     /// The texts that are removed from the facts before the hub gets them.
@@ -80,6 +84,7 @@ pub(crate) struct ProbeChannels {
     pub(crate) usage: connections::UsageQueue,
     pub(crate) viewers: probe::Viewers,
     pub(crate) signals: probe::signals::SignalQueue,
+    pub(crate) checks: watch::Receiver<connections::CheckConnections>,
 }
 
 /// Starts the configured probes. A probe that fails later does not end the peer.
@@ -90,9 +95,20 @@ pub(crate) fn start(
     config: &ProbeConfig,
     mesh_addresses: Vec<SocketAddr>,
     own_names: Vec<String>,
-    ProbeChannels { updates, runtime_containers, units, flows_to_mark, aggregates, usage, viewers, signals }: ProbeChannels,
+    channels: ProbeChannels,
     tasks: &mut Tasks,
 ) -> io::Result<()> {
+    let ProbeChannels {
+        updates,
+        runtime_containers,
+        units,
+        flows_to_mark,
+        aggregates,
+        usage,
+        viewers,
+        signals,
+        checks,
+    } = channels;
     let updates = redacted(config, updates, tasks);
     let (unmeasured, unreadable) = watch::channel(Arc::default());
     let (table, processes) = watch::channel(Arc::default());
@@ -122,6 +138,7 @@ pub(crate) fn start(
         usage,
         viewers: viewers.clone(),
         signals: signals.clone(),
+        checks,
     };
     let joins = [
         host::spawn(host, updates.clone(), tasks.stop()),
@@ -191,7 +208,7 @@ pub(crate) fn start(
 pub(crate) fn start_on_facts(
     config: &ProbeConfig,
     own: HostId,
-    ProbeChannels { updates, aggregates, signals, .. }: &ProbeChannels,
+    ProbeChannels { updates, aggregates, signals, checks, .. }: &ProbeChannels,
     tasks: &mut Tasks,
 ) {
     let tls_ports = certificates::TlsPorts::default();
@@ -201,15 +218,14 @@ pub(crate) fn start_on_facts(
         let probe = certificates::spawn(root, facts, tls_ports.clone(), signals.clone(), updates.clone(), tasks.stop());
         tasks.spawn(probe);
     } else {
-        let reason =
-            "switched off by --no-certificates, --no-requests or --no-ebpf: certificates that expire cause no warning";
+        let reason = "switched off by --no-certificates: only the certificates of checked sites are read";
         tasks.spawn(report_disabled_source(updates.clone(), SourceId::Certificates, reason.to_owned()));
     }
     if config.requests {
         let root = config.proc_root.clone();
-        let cluster = aggregates.cluster.clone();
+        let facts = (own.clone(), aggregates.cluster.clone());
         let probe =
-            requests::spawn(root, own.clone(), cluster, tls_ports, signals.clone(), updates.clone(), tasks.stop());
+            requests::spawn(root, facts, checks.clone(), tls_ports, signals.clone(), updates.clone(), tasks.stop());
         tasks.spawn(probe);
     } else {
         let reason = "switched off by --no-requests or --no-ebpf: edges have no requests, errors and latency";

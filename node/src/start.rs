@@ -1,7 +1,7 @@
 //! Starts the parts of a peer, and connects them with channels.
 //!
 //! ```text
-//!  network ══ hub ◀── updates ── observers: probes, orchestrators, judge
+//!  network ══ hub ◀── updates ── observers: probes, orchestrators, checks, judge
 //!              └───── cluster ─▶ observers, notifications, history, web server
 //! ```
 
@@ -10,10 +10,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use access::Role as AccessRole;
+use api::sites::CheckResults;
 use control::{Controls, UnitControls};
 use diagnosis::Quote;
 use gossip::mesh::Role;
-use probe::connections::{AggregateChannels, FlowsToMark, UsageQueue};
+use probe::connections::{AggregateChannels, CheckConnections, FlowsToMark, UsageQueue};
 use probe::refusals::Refusals;
 use probe::signals::SignalQueue;
 use probe::{RuntimeContainers, UpdateSender, Viewers};
@@ -37,6 +38,7 @@ use crate::network::NetworkThread;
 use crate::orchestrators::OrchestratorTask;
 use crate::probes::{self, ProbeChannels};
 use crate::shared_identity::SharedIdentity;
+use crate::sites::SiteTask;
 use crate::tasks::Tasks;
 use crate::{Config, ProbeConfig, RunError, agent, host_id, hostname, notify};
 
@@ -99,6 +101,7 @@ impl<'a> Peer<'a> {
         let (viewed_at, viewers) = watch::channel(None);
         let (addresses, aggregated_addresses) = watch::channel(Arc::default());
         let (assignments, assigned) = watch::channel(BTreeSet::new());
+        let (results, check_results) = watch::channel(Arc::default());
         let mut host_controls: Option<Arc<dyn HostControls>> = None;
         if let Some(probes) = &config.probes {
             let (runtime_containers, known_containers) = watch::channel(RuntimeContainers::default());
@@ -120,6 +123,7 @@ impl<'a> Peer<'a> {
                 usage: usage.clone(),
                 viewers: Viewers::new(viewers),
                 signals: SignalQueue::default(),
+                checks: self.start_checks(probes, &mesh, results),
             };
             self.start_orchestrators(probes, &mesh, assigned);
             let (quotes, known_quotes) = watch::channel(Vec::new());
@@ -151,6 +155,7 @@ impl<'a> Peer<'a> {
             .with_history(stores)
             .with_notifications(Arc::new(config.notify.clone()), self.notified.clone())
             .taking_assignments(assignments)
+            .with_check_results(check_results)
             .with_aggregated_addresses(aggregated_addresses);
         // The hosts of a demo have no peers that could send metrics or respond to queries.
         let app = match demo_past {
@@ -227,6 +232,28 @@ impl<'a> Peer<'a> {
         probes::start_orchestrators(probes, &hostname(self.config), task, &mut self.tasks);
     }
 
+    /// Returns the connections that the probes must leave out.
+    fn start_checks(
+        &mut self,
+        probes: &ProbeConfig,
+        mesh: &MeshChannels,
+        results: watch::Sender<Arc<CheckResults>>,
+    ) -> watch::Receiver<CheckConnections> {
+        let (connections, known_connections) = watch::channel(CheckConnections::default());
+        let task = SiteTask {
+            own: self.id.clone(),
+            config: probes.checks.clone(),
+            timing: probes.timing,
+            cluster: mesh.map.cluster.clone(),
+            state_dir: self.config.state_dir.clone(),
+            updates: mesh.updates.clone(),
+            connections,
+            results,
+        };
+        self.tasks.spawn(task.run(self.tasks.stop()));
+        known_connections
+    }
+
     fn start_judge(
         &mut self,
         probes: &ProbeConfig,
@@ -242,6 +269,7 @@ impl<'a> Peer<'a> {
             signals,
             refusals: Refusals::new(probes.proc_root.clone()),
             timing: probes.timing,
+            alerts: probes.alerts.clone(),
             faults: mesh.faults.clone(),
             state_dir: stores.relations.is_some().then(|| self.config.state_dir.clone()),
             updates: mesh.updates.clone(),
@@ -258,7 +286,8 @@ impl<'a> Peer<'a> {
         mesh: &MeshChannels,
         channels: ProbeChannels,
     ) -> Result<(), RunError> {
-        let own_names = [self.config.mesh.dns_names(), self.config.notify.dns_names()].concat();
+        let checked = probes.checks.given.iter().map(|check| check.host().to_owned()).collect();
+        let own_names = [self.config.mesh.dns_names(), self.config.notify.dns_names(), checked].concat();
         probes::start_on_facts(probes, self.id.clone(), &channels, &mut self.tasks);
         probes::start(probes, mesh.listen.clone(), own_names, channels, &mut self.tasks).map_err(RunError::Thread)
     }

@@ -6,4 +6,5 @@ pub(crate) mod open;
 pub(crate) mod problems;
 pub(crate) mod ps;
 pub(crate) mod silence;
+mod sites;
 pub(crate) mod top;

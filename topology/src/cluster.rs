@@ -145,6 +145,14 @@ impl Cluster {
         self.hosts.get(peer).map(|entry| &**entry)
     }
 
+    /// A cluster with one host. Its edges can still lead to the others.
+    #[must_use]
+    pub fn only(&self, peer: &HostId) -> Self {
+        let mut hosts = SharedMap::default();
+        self.hosts.get(peer).into_iter().for_each(|entry| hosts.insert((peer.clone(), entry.clone())));
+        Self { hosts, relations: Arc::default(), ..self.clone() }
+    }
+
     /// Relations of all hosts, with the reports of both ends joined. Relations that clients report come first, in the
     /// order of hosts and flows. Then come relations that only servers report. The first call after a change of facts,
     /// edges or hosts reads the flows of all hosts. Later calls return the stored result.

@@ -21,6 +21,7 @@
 //! A search is parsed into a tree. Each leaf of the tree selects nodes of the view, and the inner vertices combine these
 //! sets.
 
+mod alert;
 mod completion;
 mod evaluation;
 mod fields;
@@ -40,6 +41,7 @@ use crate::cluster::Cluster;
 use crate::model::id::Timestamp;
 use crate::view::node::{Node, NodeId};
 use crate::view::{View, ViewKind};
+pub use alert::AlertRule;
 pub use completion::{FieldCompletion, completions};
 use evaluation::SearchedView;
 pub use missing_metrics::MissingMetrics;
@@ -71,6 +73,9 @@ pub struct SearchResult {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub incomplete: Option<MissingMetrics>,
+    /// Whether the search can be an alert, because it has a comparison or a state.
+    #[serde(rename = "isCondition", skip_serializing_if = "std::ops::Not::not")]
+    pub is_condition: bool,
 }
 
 impl Search {
@@ -89,7 +94,8 @@ impl Search {
         let matches: BTreeMap<NodeId, Vec<String>> =
             searched.find(&self.0).into_iter().map(|(id, reasons)| (id.clone(), reasons)).collect();
         let incomplete = MissingMetrics::of(&self.0, view.kind(), cluster);
-        SearchResult { hidden: view.nodes().count() - matches.len(), matches, incomplete }
+        let is_condition = alert::is_condition(&self.0);
+        SearchResult { hidden: view.nodes().count() - matches.len(), matches, incomplete, is_condition }
     }
 
     /// Whether the result in a view depends on metrics that the summaries of the hosts do not contain.

@@ -16,6 +16,8 @@ pub struct Timing {
     pub requests_hold: Duration,
     /// Time for which a health check must fail before this is critical without harm to a client.
     pub health_hold: Duration,
+    /// Time between two checks of a site that is up.
+    pub check_interval: Duration,
     /// Time between two writes of the symptoms to the disk, while there are any.
     pub symptoms_saved_every: Duration,
     /// An outage ends after its problem has been missing for this time.
@@ -35,6 +37,7 @@ impl Timing {
         state_hold: Duration::from_secs(6),
         requests_hold: Duration::from_secs(40),
         health_hold: Duration::from_mins(2),
+        check_interval: Duration::from_mins(1),
         symptoms_saved_every: Duration::from_secs(15),
         outage_gap: Duration::from_secs(30),
         // The edge of a client that connects every ten seconds never fades.
@@ -54,6 +57,7 @@ impl Timing {
             state_hold: self.state_hold / factor,
             requests_hold: self.requests_hold / factor,
             health_hold: self.health_hold / factor,
+            check_interval: self.check_interval / factor,
             symptoms_saved_every: self.symptoms_saved_every / factor,
             outage_gap: self.outage_gap / factor,
             flow_fades_after: self.flow_fades_after / factor,

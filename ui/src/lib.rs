@@ -2,7 +2,7 @@
 //! It contains no rendering rules. [`topology`] renders the views, and [`rpc`] sends the requests to other peers.
 //!
 //! Each feature is a folder with its own state and a file `routes.rs`. A module imports only modules in the rows below its own, except
-//! that `map` and `status` also use `past`, and `status` uses `page`.
+//! that `map` and `status` also use `past`, and `status` uses `page` and `map`.
 //!
 //! | module | purpose |
 //! | --- | --- |
@@ -56,6 +56,7 @@ mod views;
 
 use std::sync::Arc;
 
+use api::sites::CheckResults;
 use ipnet::IpNet;
 use tokio::sync::{mpsc, watch};
 use topology::Cluster;
@@ -122,6 +123,7 @@ pub struct App {
     controls: Controls,
     assignments: watch::Sender<std::collections::BTreeSet<topology::ClusterId>>,
     aggregated_addresses: watch::Receiver<Arc<AggregatedAddresses>>,
+    check_results: watch::Receiver<Arc<CheckResults>>,
     fetched_metrics: Option<mpsc::Sender<FetchedMetrics>>,
     viewed_at: watch::Sender<Option<std::time::Instant>>,
     clock_requests: Option<ClockRequests>,
@@ -156,6 +158,7 @@ impl App {
             assignments: watch::Sender::default(),
             controls,
             aggregated_addresses,
+            check_results: watch::channel(Arc::default()).1,
             fetched_metrics: None,
             viewed_at: watch::Sender::default(),
             clock_requests: None,
@@ -173,6 +176,12 @@ impl App {
     #[must_use]
     pub fn with_aggregated_addresses(self, aggregated_addresses: watch::Receiver<Arc<AggregatedAddresses>>) -> Self {
         Self { aggregated_addresses, ..self }
+    }
+
+    /// Gives the sites of this host their uptimes and response times.
+    #[must_use]
+    pub fn with_check_results(self, check_results: watch::Receiver<Arc<CheckResults>>) -> Self {
+        Self { check_results, ..self }
     }
 
     /// Sends the current time to `viewed_at` at least once a second while a client or a peer looks at the metrics of this host.

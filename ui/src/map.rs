@@ -9,15 +9,18 @@ pub(crate) mod routes;
 mod screen;
 mod shown;
 pub(crate) mod silences;
+pub(crate) mod sites;
 mod streams;
 mod topologies;
 mod unwatched;
 
 use std::sync::Arc;
 
-use rpc::aggregated_addresses::AggregatedAddressLists;
+use api::sites::CheckResults;
+use rpc::documents::HostDocuments;
 use rpc::metrics::{MetricExchange, Viewers};
 use topology::ViewKind;
+use topology::cluster::aggregates::AggregatedAddresses;
 
 use crate::auth::Auth;
 use crate::map::problem_log::ProblemLog;
@@ -34,7 +37,8 @@ pub(crate) struct MapApi {
     pub(crate) live: Arc<LiveViews>,
     pub(crate) past: Arc<PastApi>,
     pub(crate) metrics: Arc<MetricExchange>,
-    pub(crate) aggregated_addresses: Arc<AggregatedAddressLists>,
+    pub(crate) aggregated_addresses: Arc<HostDocuments<AggregatedAddresses>>,
+    pub(crate) check_results: Arc<HostDocuments<CheckResults>>,
     pub(crate) problems: Arc<ProblemLog>,
     /// The log of a tenant, which also grows while nobody looks. It replaces the ended problems of `problems`.
     pub(crate) stored_problems: Option<Arc<ProblemLog>>,

@@ -119,6 +119,10 @@ impl ServerHandler for Tools {
                 "problems",
                 "What is broken on all hosts, and why. Each problem is one cause with its evidence and its effects, the worst first.",
             ),
+            tool::<problems::SitesQuery>(
+                "sites",
+                "The URLs that the hosts check once a minute, the worst first: state, uptime, response time, certificate and workload.",
+            ),
             tool::<map::SearchQuery>(
                 "search",
                 "Finds containers, workloads, pods, processes or hosts, with their state and their current metrics.",
@@ -153,6 +157,7 @@ impl ServerHandler for Tools {
         let arguments = Value::Object(arguments);
         let result = match &*request.name {
             "problems" => self.call(arguments, problems::problems).await,
+            "sites" => self.call(arguments, problems::sites).await,
             "search" => self.call(arguments, map::search).await,
             "details" => self.call(arguments, map::details).await,
             "edges" => self.call(arguments, map::edges).await,

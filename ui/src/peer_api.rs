@@ -6,12 +6,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::ErrorCode;
+use api::sites::CheckResults;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
-use rpc::aggregated_addresses::AggregatedAddressLists;
+use rpc::documents::HostDocuments;
 use rpc::metrics::{self, MetricExchange};
 use tokio::sync::watch;
+use topology::cluster::aggregates::AggregatedAddresses;
 use topology::{ClusterId, HostId};
 
 use crate::http::client::Client;
@@ -33,7 +35,8 @@ pub(crate) struct PeerApi {
     pub(crate) metrics: Arc<MetricExchange>,
     /// Other peers that get the metrics of this host.
     pub(crate) metric_readers: FairLimit,
-    pub(crate) aggregated_addresses: Arc<AggregatedAddressLists>,
+    pub(crate) aggregated_addresses: Arc<HostDocuments<AggregatedAddresses>>,
+    pub(crate) check_results: Arc<HostDocuments<CheckResults>>,
     /// The clusters that a hosted service has asked this host to watch. A peer of a mesh ignores them.
     pub(crate) assignments: watch::Sender<BTreeSet<ClusterId>>,
 }
@@ -83,6 +86,12 @@ async fn assignment(State(api): State<Arc<PeerApi>>, query: Params, request: Req
 #[utoipa::path(get, path = "/api/hosts/{host}/summed-addresses", responses((status = 200, body = Object)))]
 async fn aggregated_addresses(State(api): State<Arc<PeerApi>>) -> SharedJson {
     api.server.renders.run(|| SharedJson::new(&*api.aggregated_addresses.own())).await
+}
+
+/// For peers: the response times and uptimes that a host has measured.
+#[utoipa::path(get, path = "/api/hosts/{host}/checks", responses((status = 200, body = Object)))]
+async fn check_results(State(api): State<Arc<PeerApi>>) -> SharedJson {
+    api.server.renders.run(|| SharedJson::new(&*api.check_results.own())).await
 }
 
 /// The id of this host, if the request comes from another peer. All members of the mesh may see the map, so they need no token. For

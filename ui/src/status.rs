@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use api::past::Period;
 use api::peers::MeshReport;
+use api::sites::CheckResults;
 use api::status::{About, Capabilities, Health, NotifyResult};
 use axum::Json;
 use axum::extract::State;
@@ -16,12 +17,14 @@ use axum::http::header::CONTENT_TYPE;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use futures_util::future::BoxFuture;
-use topology::Timestamp;
+use rpc::documents::HostDocuments;
+use topology::{HostId, Timestamp};
 
 use crate::History;
 use crate::auth::{AccessError, Auth, Caller, Identity};
 use crate::http::encoding::shared_json::SharedJson;
 use crate::http::error::ApiError;
+use crate::map::sites;
 use crate::page::embedding::EmbedOrigin;
 use crate::server::host_check::check_name;
 use crate::server::metrics::{CurrentCounts, MEDIA_TYPE, encoded};
@@ -47,6 +50,7 @@ pub(crate) struct StatusApi {
     /// See [`History::file_period`].
     pub(crate) file_period: Option<(Timestamp, Timestamp)>,
     pub(crate) store_metrics: StoreMetrics,
+    pub(crate) check_results: Arc<HostDocuments<CheckResults>>,
     pub(crate) embed_origins: Arc<[EmbedOrigin]>,
 }
 
@@ -109,7 +113,10 @@ async fn metrics(State(api): State<Arc<StatusApi>>, caller: Caller, request: Par
     let of_map = || {
         let mut problems = diagnosis::diagnose(&cluster);
         api.auth.silences.mark(&cluster, &mut problems, api.server.clock.now());
-        encoded(&map_metrics::registry(&cluster, &api.server.about.id, &problems))
+        let own_sites = HostId::new(&api.server.about.id).map(|own| {
+            sites::rows(&cluster.only(&own), &[(own, api.check_results.own())].into(), api.server.clock.now())
+        });
+        encoded(&map_metrics::registry(&cluster, &api.server.about.id, &problems, &own_sites.unwrap_or_default()))
     };
     let of_map = api.server.renders.run(of_map).await;
     ([(CONTENT_TYPE, MEDIA_TYPE)], text + of_map.as_str()).into_response()

@@ -36,6 +36,12 @@ spec:
             - launch
             - --secret-file=/etc/scope/join.secret
             - peers.{{ .Release.Namespace }}.svc
+            {{- range .Values.checks }}
+            - {{ print "--check=" . | quote }}
+            {{- end }}
+            {{- range .Values.alerts }}
+            - {{ print "--alert=" . | quote }}
+            {{- end }}
             {{- range .Values.args }}
             - {{ quote . }}
             {{- end }}

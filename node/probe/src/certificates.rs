@@ -1,9 +1,10 @@
 //! The source `certificates`: it reads the certificates of the TLS listeners of this host, because TLS 1.3 hides them from an observer.
 //!
-//! This is the only source that talks to applications. It makes a handshake and sends no data. It does this only with listeners that clients
+//! It makes a handshake and sends no data. It does this only with the server at port 443, and with the listeners that clients
 //! have used with TLS: once a day, when a certificate should have been renewed, and when the handshakes of clients begin to fail.
 
 mod handshake;
+mod stored_names;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -16,12 +17,13 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use topology::describe::proxy_urls::https_names;
-use topology::model::fact::{Certificate, Listener, Process, Protocol, SourceState, SourceStatus};
+use topology::model::fact::{Certificate, Listener, Process, SourceState, SourceStatus};
 use topology::model::graph::HostGraph;
 use topology::model::signal::Signal;
 use topology::{Cluster, HostId, Netns, Timestamp};
 
 pub(crate) use handshake::OWN_ADDRESS;
+pub use handshake::{AnyCertificate, parse};
 
 use crate::connections::netns::run_in_each_netns;
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
@@ -41,8 +43,9 @@ const OVERDUE_INTERVAL_MAX: Duration = Duration::from_mins(15);
 /// A round begins no further handshake after this time.
 const ROUND_TIME_MAX: Duration = Duration::from_secs(3);
 
-/// Maximum number of listeners, and of the names that each is asked for.
+/// Maximum number of listeners, of those of one workload, and of the names that each is asked for.
 const LISTENERS_MAX: usize = 128;
+const PER_WORKLOAD_MAX: usize = 16;
 const NAMES_MAX: usize = 32;
 
 /// A listener that has presented no certificate is read again after this time.
@@ -86,7 +89,7 @@ pub fn spawn(
     stop: CancellationToken,
 ) -> JoinHandle<()> {
     schedule::spawn(SCHEDULE, updates, EarlyRoundTrigger::default(), stop, move || {
-        let mut probe = CertificateProbe { proc_root: proc_root.clone(), readings: BTreeMap::new() };
+        let mut probe = CertificateProbe { proc_root: proc_root.clone(), readings: BTreeMap::new(), is_full: false };
         let own = own.clone();
         let cluster = cluster.clone();
         let ports = ports.clone();
@@ -97,9 +100,9 @@ pub fn spawn(
             if let Some(host) = cluster.host(&own) {
                 signals.send(probe.round(now, &seen, &cluster, &host.graph));
             }
-            let (state, reason) = match probe.readings.len() {
-                LISTENERS_MAX.. => (SourceState::Degraded, "too many TLS listeners: some certificates are not read"),
-                _ => (SourceState::Ok, ""),
+            let (state, reason) = match probe.is_full {
+                true => (SourceState::Degraded, "too many TLS listeners: some certificates are not read"),
+                false => (SourceState::Ok, ""),
             };
             let status = SourceStatus { state, mode: "handshakes".to_owned(), reason: reason.to_owned() };
             RoundReport { updates: Vec::new(), status, other_threads_cpu_time: Duration::ZERO }
@@ -111,6 +114,8 @@ struct CertificateProbe {
     proc_root: PathBuf,
     /// `None` until a listener has been read.
     readings: BTreeMap<Port, Option<Reading>>,
+    /// Whether a limit has left out a listener.
+    is_full: bool,
 }
 
 struct Reading {
@@ -132,25 +137,34 @@ impl CertificateProbe {
         cluster: &Cluster,
         graph: &HostGraph,
     ) -> Vec<Signal> {
-        for (port, _) in seen.iter().filter(|(_, news)| *news == TlsNews::Succeeded) {
-            if self.readings.len() < LISTENERS_MAX {
-                self.readings.entry(*port).or_default();
+        let servers = graph.tcp_servers();
+        let before = self.readings.len();
+        self.readings.retain(|port, _| servers.contains_key(port));
+        self.is_full &= self.readings.len() == before;
+        for (port, (listener, owner)) in &servers {
+            // Process 1 would start the server for a handshake.
+            let is_web_server = serves_https(graph, listener, owner) && owner.id.pid != 1;
+            if !self.readings.contains_key(port) && (is_web_server || seen.contains(&(*port, TlsNews::Succeeded))) {
+                let of_workload = self.readings.keys().filter(|other| servers[other].1.container == owner.container);
+                let has_room = self.readings.len() < LISTENERS_MAX && of_workload.count() < PER_WORKLOAD_MAX;
+                self.readings.extend(has_room.then_some((*port, None)));
+                self.is_full |= !has_room;
             }
         }
-        if self.readings.is_empty() {
-            return Vec::new();
-        }
-        let servers = servers(graph);
-        self.readings.retain(|port, _| servers.contains_key(port));
         let is_due = |(port, reading): &(&Port, &mut Option<Reading>)| {
             reading.as_ref().is_none_or(|reading| {
                 let has_news = seen.contains(&(**port, TlsNews::Failed)) || reading.owner != servers[port].1.id;
                 now.clock >= if has_news { reading.allowed_at } else { reading.due_at }
             })
         };
-        if let Some((port, reading)) = self.readings.iter_mut().find(is_due) {
+        // A container with many listeners waits for the others.
+        let crowd = |netns: Netns| servers.range((netns, 0)..=(netns, u16::MAX)).count();
+        if let Some((port, reading)) =
+            self.readings.iter_mut().filter(is_due).min_by_key(|((netns, _), _)| crowd(*netns))
+        {
             let (listener, owner) = servers[port];
-            let mut certificates = read(&self.proc_root, listener, owner, &names(cluster, graph, listener, owner));
+            let names = names(&self.proc_root, cluster, graph, listener, owner);
+            let mut certificates = read(&self.proc_root, listener, owner, &names);
             let mut at = now.at;
             let mut due_at = now.clock + interval(&certificates, at);
             // The failures after the first reading are news at once.
@@ -177,29 +191,24 @@ impl CertificateProbe {
     }
 }
 
-/// The TCP listeners of applications, each with its oldest process. The server behind a port forwarder has its own listener.
-fn servers(graph: &HostGraph) -> BTreeMap<Port, (&Listener, &Process)> {
-    let tcp = graph.listeners.values().filter(|listener| listener.key.protocol == Protocol::Tcp);
-    let with_owner = tcp.filter_map(|listener| {
-        let owners = listener.owners.iter().filter_map(|id| graph.processes.get(id));
-        // With socket activation, systemd has the listener too.
-        let owner = owners.min_by_key(|owner| (owner.id.pid == 1, owner.id.start))?;
-        let is_application = !owner.is_peer() && !Process::is_forwarder(&owner.name);
-        is_application.then_some(((listener.key.netns, listener.key.port), (&**listener, &**owner)))
-    });
-    with_owner.collect()
+/// Whether the port of HTTPS on the host leads to a listener.
+fn serves_https(graph: &HostGraph, listener: &Listener, owner: &Process) -> bool {
+    let own = graph.container_of(owner);
+    let mut published = own.iter().flat_map(|own| &own.ports).filter(|port| port.container_port == listener.key.port);
+    published.any(|port| port.published.is_some_and(|address| address.port() == HTTPS_PORT))
+        || (graph.host.netns, HTTPS_PORT) == (Some(listener.key.netns), listener.key.port)
 }
 
 /// The names that have led other hosts to this one, and those in the labels for proxies. Only the server behind the port of HTTPS learns
-/// the names of other containers.
-fn names(cluster: &Cluster, graph: &HostGraph, listener: &Listener, owner: &Process) -> Vec<String> {
-    let own = graph.container_of(owner);
-    let mut published = own.iter().flat_map(|own| &own.ports).filter(|port| port.container_port == listener.key.port);
-    let is_proxy = published.any(|port| port.published.is_some_and(|address| address.port() == HTTPS_PORT))
-        || (graph.host.netns, HTTPS_PORT) == (Some(listener.key.netns), listener.key.port);
+/// the names of other containers, and those of stored certificates.
+fn names(proc_root: &Path, cluster: &Cluster, graph: &HostGraph, listener: &Listener, owner: &Process) -> Vec<String> {
+    let is_proxy = serves_https(graph, listener, owner);
     let served =
         graph.containers.values().filter(|container| is_proxy || owner.container.as_ref() == Some(&container.id));
     let mut names: BTreeSet<String> = served.flat_map(|container| https_names(container)).collect();
+    if is_proxy {
+        names.extend(stored_names::below(&proc_root.join(format!("{}/root", owner.id.pid))));
+    }
     for (_, host) in cluster.hosts() {
         let known = graph.host.networks.iter().filter_map(|network| host.graph.names.get(&network.address));
         names.extend(known.flat_map(|known| known.names.clone()));
@@ -251,6 +260,7 @@ mod tests {
                 not_after: Timestamp(lifetime * HOUR),
                 name: String::new(),
                 port: 443,
+                other_names: Vec::new(),
             };
             assert_eq!(
                 interval(&[certificate].into(), Timestamp(age * HOUR)),

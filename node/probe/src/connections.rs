@@ -11,6 +11,7 @@
 pub(crate) mod address_changes;
 mod aggregates;
 mod attempts;
+mod check_connections;
 pub mod conntrack;
 mod conntrack_source;
 mod destroyed_source;
@@ -56,6 +57,7 @@ use super::{ProbeUpdate, ProcessTable, SourceId, UpdateSender, Viewers};
 pub use aggregates::AggregateChannels;
 use aggregates::Aggregates;
 use attempts::ConnectingSockets;
+pub use check_connections::CheckConnections;
 use conntrack_source::ConntrackSource;
 use destroyed_source::DestroyedSocketSource;
 use ebpf_source::EbpfSource;
@@ -141,6 +143,8 @@ pub struct ConnectionProbeChannels {
     pub viewers: Viewers,
     /// Receives the failed attempts to connect.
     pub signals: SignalQueue,
+    /// The connections that are left out because they check sites.
+    pub checks: watch::Receiver<CheckConnections>,
 }
 
 /// Remote addresses of the host's flows, without the host's own addresses.
@@ -313,6 +317,7 @@ impl ConnectionProbe {
             self.destroyed.take(now.clock, !has_ebpf, &self.namespaces, &scans, &self.classifiers, &mut updates);
         ended.extend(destroyed);
         ended.retain(|ended| Some(ended.netns) != scans.own || !self.mesh.has_ended(ended));
+        ended.retain(|ended| !self.channels.checks.borrow().has_ended(ended));
         for ended in &mut ended {
             self.mesh.disown_closed(ended);
             self.scanner.note_use(ended.netns, ended.local, now.clock);
@@ -469,6 +474,8 @@ impl ConnectionProbe {
                 snapshot.sockets.retain(|socket| !self.mesh.has_socket(socket));
             }
             if let Some(snapshot) = &mut snapshot {
+                let checks = self.channels.checks.borrow();
+                snapshot.sockets.retain(|socket| !checks.has_socket(scan.netns, socket));
                 snapshot.sockets.extend(self.unix.clients_in(scan.netns));
             }
             let listeners = self.classifiers.listeners(scan.netns);

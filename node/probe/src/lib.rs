@@ -62,6 +62,8 @@ pub enum SourceId {
     Requests,
     /// The certificates of the TLS listeners of this host.
     Certificates,
+    /// The checks of sites.
+    Checks,
     /// Usage against limits, and stopped processes.
     Limits,
     /// The states of systemd units. The process probe puts them into its facts.
@@ -126,6 +128,7 @@ impl fmt::Display for SourceId {
             Self::Names => "names",
             Self::Requests => "requests",
             Self::Certificates => "certificates",
+            Self::Checks => "checks",
             Self::Limits => "limits",
             Self::Systemd => "systemd",
             Self::Symptoms => "symptoms",

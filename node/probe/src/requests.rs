@@ -27,6 +27,7 @@ use topology::{Cluster, HostId, ProcessId};
 
 use crate::certificates::{OWN_ADDRESS, TlsNews, TlsPorts};
 use crate::cgroup::CgroupMounts;
+use crate::connections::CheckConnections;
 use crate::connections::ebpf::RequestCounter;
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use crate::signals::SignalQueue;
@@ -82,8 +83,8 @@ impl RequestReport {
 /// Outside a tokio runtime.
 pub fn spawn(
     proc_root: PathBuf,
-    own: HostId,
-    cluster: watch::Receiver<Cluster>,
+    (own, cluster): (HostId, watch::Receiver<Cluster>),
+    checks: watch::Receiver<CheckConnections>,
     tls_ports: TlsPorts,
     signals: SignalQueue,
     updates: UpdateSender,
@@ -93,6 +94,7 @@ pub fn spawn(
         let proc_root = proc_root.clone();
         let own = own.clone();
         let cluster = cluster.clone();
+        let checks = checks.clone();
         let signals = signals.clone();
         let tls_ports = tls_ports.clone();
         let mut probe = Err(String::new());
@@ -104,7 +106,12 @@ pub fn spawn(
             }
             let graph = cluster.borrow().host(&own).map(|entry| entry.graph.clone());
             let graph = graph.unwrap_or_else(|| HostGraph::new(own.clone()).into());
-            match probe.as_mut().map_err(|reason| reason.clone()).and_then(|probe| probe.round(&graph, now.clock)) {
+            let checks = checks.borrow().clone();
+            match probe
+                .as_mut()
+                .map_err(|reason| reason.clone())
+                .and_then(|probe| probe.round(&graph, &checks, now.clock))
+            {
                 Ok((found, report)) => {
                     signals.send(found);
                     report
@@ -164,7 +171,12 @@ impl RequestProbe {
         })
     }
 
-    fn round(&mut self, graph: &HostGraph, now: Instant) -> Result<(Vec<Signal>, RoundReport), String> {
+    fn round(
+        &mut self,
+        graph: &HostGraph,
+        checks: &CheckConnections,
+        now: Instant,
+    ) -> Result<(Vec<Signal>, RoundReport), String> {
         let period = now.saturating_duration_since(self.read_at);
         self.read_at = self.read_at.max(now);
         let was_attached = self.counter.is_attached();
@@ -191,6 +203,7 @@ impl RequestProbe {
             if self.counter.basic_because().is_some() {
                 rows = self.namespaces.assign(graph, &mut cgroup_of, rows);
             }
+            rows.retain(|row| !checks.contains(row.key.netns, row.key.direction, row.key.port, row.key.remote));
             for row in rows.iter().filter(|row| row.shows_tls && row.key.direction == Direction::Incoming) {
                 self.tls_ports.note((row.key.netns, row.key.port), TlsNews::Succeeded);
             }

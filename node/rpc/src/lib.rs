@@ -1,15 +1,15 @@
 //! The requests that a peer sends to other peers: for metrics ([`metrics`]), for the time ([`clocks`]), for their history
-//! ([`queries`]), and for the addresses behind aggregated flows ([`aggregated_addresses`]).
+//! ([`queries`]), and for the addresses behind aggregated flows and the results of checks ([`documents`]).
 //!
 //! A request is HTTP/1.1 ([`connection`]) on a stream of the mesh ([`streams`]). The other host may be hostile, so each response has a size
 //! limit and a time limit. This crate knows no routes and no clients: the web server calls it.
 #![forbid(unsafe_code)]
 
-pub mod aggregated_addresses;
 pub mod assignments;
 pub mod clocks;
 pub mod connection;
 pub mod deflate;
+pub mod documents;
 pub mod metrics;
 pub mod queries;
 pub mod streams;

@@ -35,6 +35,7 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
         updates,
         runtime_containers: watch::Sender::default(),
         units: watch::channel(None).0,
+        checks: watch::Sender::default().subscribe(),
         flows_to_mark: connections::FlowsToMark::default(),
         aggregates: connections::AggregateChannels { cluster, names: names::ReceivedNames::default(), addresses },
         usage: connections::UsageQueue::default(),

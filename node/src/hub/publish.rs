@@ -100,7 +100,10 @@ impl Publisher {
             (FactKey::Host | FactKey::Status | FactKey::Services | FactKey::Symptom(_) | FactKey::Member(_), _) => HOST,
             // Other hosts compare its time with their clocks.
             (FactKey::Summary, _) => Priority::Punctual,
-            (FactKey::Container(_) | FactKey::Pod(_) | FactKey::Silence(_) | FactKey::Workload(_), _) => CONTAINERS,
+            (
+                FactKey::Container(_) | FactKey::Pod(_) | FactKey::Silence(_) | FactKey::Site(_) | FactKey::Workload(_),
+                _,
+            ) => CONTAINERS,
             (_, None) => Priority::Correction,
             (FactKey::Image(_) | FactKey::Namespace(_), _) => CONTAINERS,
             (_, Some(Fact::Listener(listener))) => {

@@ -5,21 +5,18 @@ use std::time::Duration;
 
 use diagnosis::{Judge, Moment};
 use gossip::identity::state_dir::StateDir;
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 use tokio::task::{JoinHandle, spawn_blocking};
 use topology::model::fact::{Symptom, WorkloadReport};
 use topology::{Timestamp, Timing};
-use tracing::{debug, warn};
+use tracing::debug;
+
+use crate::state_files::{json, read};
 
 const DESTINATIONS_FILE: &str = "destinations.json";
 const REPORTS_FILE: &str = "workloads.json";
 const SYMPTOMS_FILE: &str = "symptoms.json";
 const USUAL_FILE: &str = "usual.json";
 const QUOTES_FILE: &str = "quotes.json";
-
-/// Maximum size of a file that is read.
-const BYTES_MAX: u64 = 32 << 20;
 
 /// Minimum time between two writes of the destinations, unless the symptoms change.
 const DESTINATIONS_EVERY: Duration = Duration::from_mins(5);
@@ -127,16 +124,6 @@ impl JudgeFiles {
             }
         }));
     }
-}
-
-fn json(content: &impl Serialize) -> Vec<u8> {
-    serde_json::to_vec(content).expect("plain data")
-}
-
-/// A missing or damaged file counts as empty.
-fn read<T: DeserializeOwned + Default>(directory: &StateDir, name: &str) -> T {
-    let bytes = directory.read(name, BYTES_MAX).inspect_err(|error| warn!(%error, "cannot read {name}"));
-    bytes.ok().and_then(|file| serde_json::from_slice(&file?.bytes?).ok()).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -336,11 +336,11 @@ fn with_list(title: String, lines: impl Iterator<Item = String>) -> String {
     text
 }
 
-/// A sentence without line breaks and URLs. It has names that any member of the mesh can choose.
+/// A sentence without line breaks, and without the schemes that make URLs links. It has names that any member of the mesh can choose.
 fn one_line(sentence: &str) -> String {
     let words =
         sentence.split(|letter: char| letter.is_whitespace() || letter.is_control()).filter(|word| !word.is_empty());
-    words.map(|word| if word.contains("://") { "(a link)" } else { word }).collect::<Vec<_>>().join(" ")
+    words.map(|word| word.rsplit("://").next().unwrap_or(word)).collect::<Vec<_>>().join(" ")
 }
 
 /// A text in which chat programs find no mentions and no links.

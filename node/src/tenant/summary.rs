@@ -22,7 +22,7 @@ const NAME_BYTES_MAX: usize = 253;
 pub struct TenantSummary {
     /// The hosts that have not left.
     pub(super) hosts: BTreeMap<HostId, KnownHost>,
-    /// The symptoms, and the objects with a trouble.
+    /// The symptoms, the failing sites, and the objects with a trouble.
     alarms: Arc<BTreeSet<(PeerId, EntryKey)>>,
     /// Counts the changes that can change the problems.
     changes: u64,
@@ -64,13 +64,13 @@ impl TenantSummary {
                 b"silence" | b"complete" => self.changes += 1,
                 b"workload" if !self.alarms.is_empty() => self.changes += 1,
                 b"symptom" => self.set_alarm(peer, change, change.value.is_some()),
-                b"pod" | b"object" => {
-                    let fact = decode(change.key.as_bytes(), change.value.as_deref());
-                    self.set_alarm(
-                        peer,
-                        change,
-                        matches!(fact, Some(Fact::Pod(object) | Fact::Object(object)) if object.trouble.is_some()),
-                    );
+                b"pod" | b"object" | b"site" => {
+                    let is_on = match decode(change.key.as_bytes(), change.value.as_deref()) {
+                        Some(Fact::Pod(object) | Fact::Object(object)) => object.trouble.is_some(),
+                        Some(Fact::Site(site)) => site.is_failing(),
+                        _ => false,
+                    };
+                    self.set_alarm(peer, change, is_on);
                 }
                 _ => {}
             }

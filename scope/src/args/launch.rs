@@ -1,5 +1,6 @@
 //! The flags of `scope launch`. Every flag except `--detach` and `--container` can also be set by an environment variable.
 
+mod checks;
 pub(super) mod control;
 pub(super) mod mesh;
 pub(super) mod notify;
@@ -23,6 +24,7 @@ use node::{DEMO_CONTAINERS_MAX, ProbeConfig, services_file};
 use outbound::Url;
 
 use super::hosted::service::ServiceHostArgs;
+use super::launch::checks::CheckArgs;
 use super::launch::control::ControlArgs;
 use super::launch::mesh::MeshArgs;
 use super::launch::notify::NotifyArgs;
@@ -82,6 +84,9 @@ pub(crate) struct LaunchArgs {
 
     #[command(flatten)]
     pub(crate) notifications: NotifyArgs,
+
+    #[command(flatten)]
+    checks: CheckArgs,
 
     // The heading applies to all further flags.
     #[command(flatten, next_help_heading = "This host")]
@@ -154,7 +159,7 @@ pub(crate) struct LaunchArgs {
     #[arg(long, env = "SCOPE_NO_REQUESTS")]
     pub(crate) no_requests: bool,
 
-    /// Make no TLS handshakes with the listeners of this host: certificates that expire cause no warning. --no-requests implies this
+    /// Make no TLS handshakes with the listeners of this host: only checks of sites read certificates
     #[arg(long, env = "SCOPE_NO_CERTIFICATES")]
     pub(crate) no_certificates: bool,
 
@@ -293,7 +298,9 @@ impl LaunchArgs {
             limits: !self.no_limits,
             systemd: !self.no_systemd,
             requests: !self.no_requests && !self.no_ebpf,
-            certificates: !self.no_certificates && !self.no_requests && !self.no_ebpf,
+            certificates: !self.no_certificates,
+            checks: self.checks.config()?,
+            alerts: self.checks.alert.clone(),
             services: services.unwrap_or_default(),
             redaction: self.service.redaction(),
         }))

@@ -8,7 +8,9 @@ use crate::output::json::JsonFlag;
 
 /// Flags of `scope ps` and `scope top`.
 #[derive(Debug, Args)]
-#[command(override_usage = "scope ps [OPTIONS] [containers|workloads|pods|services|hosts|processes|images] [WORDS]...")]
+#[command(
+    override_usage = "scope ps [OPTIONS] [containers|workloads|pods|services|hosts|processes|images|sites] [WORDS]..."
+)]
 pub(crate) struct PsArgs {
     /// The kind of nodes to list, `containers` if omitted. The other words are a search, such as `nginx port:80`
     ///
@@ -53,6 +55,11 @@ pub(crate) enum Listed {
 }
 
 impl PsArgs {
+    /// The other words, if the first one asks for sites. These are no nodes of a view.
+    pub(crate) fn words_for_sites(&self) -> Option<&[String]> {
+        self.words.split_first().filter(|(first, _)| *first == "sites").map(|(_, others)| others)
+    }
+
     /// The kind of nodes to list, and the words of the search.
     pub(crate) fn wanted(&self) -> (Listed, &[String]) {
         let kind = match self.words.first().map(String::as_str) {

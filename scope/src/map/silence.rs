@@ -96,7 +96,11 @@ async fn find(requests: &HostRequests, known: &Problems, mesh: &MeshReport, name
     let hosts = mesh.peers.iter().filter(|peer| is_host_called(&peer.id, &peer.host, name));
     found.extend(hosts.map(|peer| (peer.host.clone(), [peer.id.clone()].into())));
     // A removed container is only the subject of a problem.
-    let referred = known.problems.iter().find(|problem| problem.reference == name).map(|problem| problem.id.as_str());
+    let referred = known
+        .problems
+        .iter()
+        .find(|problem| problem.reference == name || problem.sites.iter().any(|url| url == name))
+        .map(|problem| problem.id.as_str());
     let is_called = |id: &str, subject: &str| {
         id == referred.unwrap_or(name) || subject == name || subject.rsplit('/').next() == Some(name)
     };

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result};
+use api::map::Problems;
 use api::past::Overview;
 use api::peers::MeshReport;
 use api::printable::{REASON_COLUMNS_MAX, fitted};
@@ -182,6 +183,7 @@ struct RunningPeer {
     mesh: MeshReport,
     probes: Vec<Probe>,
     history: Overview,
+    notify_advice: Option<String>,
 }
 
 impl RunningPeer {
@@ -195,6 +197,7 @@ impl RunningPeer {
             mesh: peer.get("/api/peers").await.ok()?,
             probes: peer.get("/api/probes").await.ok()?,
             history: peer.get("/api/history").await.unwrap_or_default(),
+            notify_advice: peer.get::<Problems>("/api/problems").await.ok().and_then(|problems| problems.notify_advice),
         })
     }
 
@@ -209,6 +212,7 @@ impl RunningPeer {
             .chain(problems)
             .chain(history::problems(&self.history).map(|problem| Verdict::Warning.of("history", problem)))
             .chain(doctor::check_statuses(&sources))
+            .chain(self.notify_advice.iter().map(|advice| Verdict::Warning.of("notify", advice)))
             .collect()
     }
 

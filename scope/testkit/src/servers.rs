@@ -3,6 +3,7 @@
 pub mod dns_server;
 pub mod http_proxy;
 pub mod identity_provider;
+pub mod nginx;
 pub mod postgres;
 pub mod scripted_dns;
 pub mod tls;

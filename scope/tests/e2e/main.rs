@@ -61,6 +61,7 @@ mod service_problems;
 mod settings;
 mod shop;
 mod single_sign_on;
+mod sites;
 mod slow_dns;
 mod stock_debian;
 mod strangers;

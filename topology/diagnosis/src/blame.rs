@@ -20,6 +20,7 @@ mod networks;
 mod objects;
 mod pairs;
 mod rules;
+mod sites;
 
 use topology::{Cluster, Timestamp};
 

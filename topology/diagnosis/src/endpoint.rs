@@ -88,7 +88,8 @@ pub(crate) fn is_of_infrastructure(edge: &Edge) -> bool {
 }
 
 /// Whether an edge shows that somebody needs its server. Monitors and the infrastructure only watch it.
-pub(crate) fn is_use(edge: &Edge) -> bool {
+#[must_use]
+pub fn is_use(edge: &Edge) -> bool {
     let is_monitoring_program = matches!(&edge.client, Endpoint::Process { process, .. } if is_monitor(&process.name));
     !is_of_infrastructure(edge)
         && !is_monitoring_program

@@ -6,6 +6,7 @@
 //! requests ─────────────────────────▶ requests ──────┼──▶ symptoms
 //! own edges after a change ─────────▶ shifts ────────┤
 //! the logs at their ends ───────────▶ new errors ────┤
+//! rules of the operator ────────────▶ alerts ────────┤
 //! usage of limits, containers ──────▶ conditions ────┘
 //! own edges, requests ──────────────▶ dependencies ──┬──▶ reports
 //! containers ───────────────────────▶ changes ───────┤
@@ -14,6 +15,7 @@
 //!
 //! The module `evidence` decides when bad observations are more than chance.
 
+mod alerts;
 mod certificates;
 mod changes;
 mod closed_ports;
@@ -41,9 +43,11 @@ use serde::{Deserialize, Serialize};
 use topology::cluster::HostEntry;
 use topology::model::fact::{Container, Fact, Symptom, SymptomEndpoint, SymptomKind, WorkloadReport};
 use topology::model::signal::Signal;
+use topology::search::AlertRule;
 use topology::{Cluster, HostId, Timing};
 
 use crate::Moment;
+use alerts::Alerts;
 use changes::Changes;
 use conditions::Conditions;
 use dependencies::Dependencies;
@@ -167,6 +171,7 @@ pub struct Judge {
     shifts: Shifts,
     watcher: LogWatcher,
     quotes: Quotes,
+    alerts: Alerts,
     serials: Serials,
     symptoms: Vec<Symptom>,
     reports: Vec<WorkloadReport>,
@@ -195,12 +200,20 @@ impl Judge {
             shifts: Shifts::default(),
             watcher: LogWatcher::default(),
             quotes: Quotes::default(),
+            alerts: Alerts::default(),
             serials: Serials::default(),
             symptoms: Vec::new(),
             reports: Vec::new(),
             restored: Vec::new(),
             is_overloaded: false,
         }
+    }
+
+    /// Also applies these rules. Call this before [`Self::restore`].
+    #[must_use]
+    pub fn with_alerts(mut self, rules: Vec<AlertRule>) -> Self {
+        self.alerts.rules = rules;
+        self
     }
 
     /// Continues from what the judge before a restart knew. Call this before the first round, at the uptime 0.
@@ -211,6 +224,7 @@ impl Judge {
         self.conditions.restore(&symptoms);
         self.restored =
             symptoms.into_iter().map(|symptom| Symptom { serial: self.serials.next(), ..symptom }).collect();
+        self.alerts.restore(&mut self.restored);
         self.symptoms.clone_from(&self.restored);
     }
 
@@ -241,7 +255,7 @@ impl Judge {
     /// A judge that knows what this one would have saved before a restart, for replays.
     #[must_use]
     pub fn restarted(&mut self) -> Self {
-        let mut new = Self::new(self.own.clone(), self.timing);
+        let mut new = Self::new(self.own.clone(), self.timing).with_alerts(self.alerts.rules.clone());
         new.restore(self.take_unsaved_destinations().unwrap_or_default(), self.reports.clone(), self.symptoms.clone());
         new.restore_usual(self.usual());
         new.restore_quotes(self.quotes().to_vec());
@@ -270,6 +284,7 @@ impl Judge {
         }
         verdicts.extend(self.failing.round(round, signals, &self.past, &mut self.serials));
         verdicts.extend(self.requests.round(round, &exchanges, &mut self.serials));
+        verdicts.extend(self.alerts.round(round, &mut self.serials));
         let (lasting, pending): (Vec<_>, Vec<_>) =
             verdicts.into_iter().partition(|verdict| verdict.stage != Stage::Pending);
 
@@ -408,10 +423,11 @@ fn version_of(host: &HostEntry) -> u64 {
     hasher.finish()
 }
 
-/// Puts the symptoms last that cannot be critical. One workload with many symptoms does not hide the others.
+/// Puts alerts and the symptoms that cannot be critical last. One workload with many symptoms does not hide the others.
 fn sort_by_importance(symptoms: &mut [Symptom]) {
     symptoms.sort_by_key(|symptom| match &symptom.kind {
         SymptomKind::Failing(edge) => (!edge.has_worked && edge.lost.is_empty(), symptom.serial),
+        SymptomKind::Alert { .. } => (true, symptom.serial),
         _ => (!symptom.is_in_use && !symptom.is_outage, symptom.serial),
     });
     let mut counts = HashMap::<String, usize>::new();
@@ -431,6 +447,7 @@ fn is_same(one: &SymptomKind, other: &SymptomKind) -> bool {
         }
         (
             SymptomKind::Exhausted { .. }
+            | SymptomKind::Alert { .. }
             | SymptomKind::Filling { .. }
             | SymptomKind::Stalled { .. }
             | SymptomKind::Shifted { .. },

@@ -24,6 +24,7 @@ mod wording;
 use std::time::Duration;
 
 pub use blame::{diagnose, qualified};
+pub use endpoint::is_use;
 pub use judge::{Destinations, Judge, LogReading, LogRequest, Quote, Usual};
 pub use problem::{Basis, PROBLEMS_MAX, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity};
 pub use silences::{ActiveSilence, Silences};

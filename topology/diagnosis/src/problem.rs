@@ -69,6 +69,9 @@ pub struct Problem {
     /// When its first notification was sent. Only the peers that have a target for notifications know this.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "rfc3339::option")]
     pub notified: Option<Timestamp>,
+    /// The URLs of the sites that are down because of it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sites: Vec<String>,
     /// The names of the clients of the subject.
     pub affected: Vec<String>,
     /// The other names whose symptoms belong to this problem, and its earlier subjects.
@@ -129,6 +132,7 @@ impl Problem {
             steps: Vec::new(),
             changes: Vec::new(),
             notified: None,
+            sites: Vec::new(),
             affected: Vec::new(),
             explains: Vec::new(),
             since,

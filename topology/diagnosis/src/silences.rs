@@ -8,7 +8,7 @@ use topology::{Cluster, HostId, Timestamp};
 use utoipa::ToSchema;
 
 use crate::problem::Problem;
-use crate::wording::cut;
+use crate::wording::{cut, without_rule};
 
 /// A silence that lasts. The problems that it covers begin no notification.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -61,7 +61,7 @@ impl Silences {
         for problem in problems {
             // The subject of several lost hosts is the first one. A silence from before their loss means only this host.
             let names_it = |silence: &ActiveSilence| {
-                means(&silence.subject, &problem.subject)
+                [&problem.subject, without_rule(&problem.subject)].iter().any(|it| means(&silence.subject, it))
                     && (!problem.is_of_lost_hosts() || silence.from >= problem.since)
             };
             let for_all = self.0.iter().find(|silence| silence.host.is_none() && names_it(silence));

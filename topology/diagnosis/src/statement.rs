@@ -65,6 +65,7 @@ pub enum Kind {
     // Requests.
     Failing,
     Rejecting,
+    SiteDown,
     Slow,
     // Hosts, and what lies between them.
     DnsFailed,
@@ -83,6 +84,8 @@ pub enum Kind {
     NotStarting,
     StuckRollout,
     Unschedulable,
+    /// A rule of `--alert`.
+    Alert,
     /// The sample of `scope notify test`.
     Test,
     /// A kind of a later version.
@@ -225,6 +228,10 @@ impl Statement {
                     "has a TLS certificate that expires soon: that of {name} on port {port} ends at {not_after}"
                 );
                 Self::new(Kind::CertificateExpiring, Harmless, predicate)
+            }
+            SymptomKind::Alert { rule, values } => {
+                let values = if values.is_empty() { String::new() } else { format!(" ({values})") };
+                Self::new(Kind::Alert, Harmless, format!("matches the alert \"{rule}\"{values}"))
             }
             // The blame has better sentences for these, about their other end.
             SymptomKind::Stalled { other, .. } => {

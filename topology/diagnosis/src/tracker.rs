@@ -369,6 +369,10 @@ impl Outage {
             best.since = best.since.min(other.since);
         }
         best.notified = best.notified.or(other.notified);
+        best.sites.extend(other.sites.iter().cloned());
+        best.sites.sort();
+        best.sites.dedup();
+        best.sites.truncate(LIST_MAX);
         best.add_changes(other.changes.iter().cloned());
         // A log is read some seconds after the beginning, when the first symptoms can have gone already.
         if best.logs.is_empty() && other.id == best.id {

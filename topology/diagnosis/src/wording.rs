@@ -22,6 +22,11 @@ pub(crate) fn listed(names: impl IntoIterator<Item = impl AsRef<str>>) -> String
     }
 }
 
+/// The host or workload in the subject of an alert: `db1` for `db1 (disk > 85% for 10m)`.
+pub(crate) fn without_rule(subject: &str) -> &str {
+    subject.split_once(" (").map_or(subject, |(name, _)| name)
+}
+
 /// The most important part of a change, as a sentence without its subject.
 pub(crate) fn main_part(change: &Change) -> String {
     match change.differences.first() {

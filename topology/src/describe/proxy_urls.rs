@@ -14,6 +14,9 @@ use std::ops::Bound;
 
 use crate::model::fact::Container;
 
+/// The variables of nginx-proxy. They are as public as labels.
+pub const PROXY_VARIABLES: [&str; 4] = ["VIRTUAL_HOST", "VIRTUAL_PATH", "LETSENCRYPT_HOST", "CERT_NAME"];
+
 /// Maximum number of URLs of one container.
 const URLS_MAX: usize = 8;
 
@@ -31,18 +34,27 @@ pub fn https_names(container: &Container) -> Vec<String> {
     of(container).iter().filter_map(name).collect()
 }
 
-/// The first [`URLS_MAX`] URLs of a container. If a proxy serves a place with HTTP and with HTTPS, only HTTPS is listed.
+/// The URLs of a container, as text.
 pub(crate) fn of(container: &Container) -> Vec<String> {
-    let mut urls: Vec<Url> = Vec::new();
-    for url in traefik::urls(&container.labels).chain(caddy::urls(&container.labels)).chain(of_nginx_proxy(container)) {
-        let has_room = urls.len() < URLS_MAX;
-        match urls.iter_mut().find(|known| known.place == url.place) {
-            Some(known) => known.is_https |= url.is_https,
-            None if has_room => urls.push(url),
-            None => {}
+    with_proxies(container).iter().map(|(_, url)| url.to_string()).collect()
+}
+
+/// The first eight URLs of a container, each with the program of its proxy. If a proxy serves a place with HTTP and with HTTPS, only
+/// HTTPS is listed.
+#[must_use]
+pub fn with_proxies(container: &Container) -> Vec<(&'static str, ProxyUrl)> {
+    let of_traefik = traefik::urls(&container.labels).map(|url| ("traefik", url));
+    let of_caddy = caddy::urls(&container.labels).map(|url| ("caddy", url));
+    let of_nginx = of_nginx_proxy(container).map(|url| ("nginx", url));
+    let mut urls: Vec<(_, ProxyUrl)> = Vec::new();
+    for (program, url) in of_traefik.chain(of_caddy).chain(of_nginx) {
+        match urls.iter().position(|(_, known)| known.place == url.place) {
+            Some(known) if url.is_https => urls[known] = (program, url),
+            None if urls.len() < URLS_MAX => urls.push((program, url)),
+            _ => {}
         }
     }
-    urls.iter().map(Url::to_string).collect()
+    urls
 }
 
 /// One way to fulfil the conditions of a proxy. `None` stands for any host or path. The texts are not checked yet.
@@ -63,28 +75,33 @@ fn both<'a>(left: &[Route<'a>], right: &[Route<'a>]) -> Vec<Route<'a>> {
 }
 
 /// A URL that is safe as the target of a link.
-struct Url {
-    is_https: bool,
-    /// Host, port and path.
-    place: String,
+#[derive(Debug)]
+pub struct ProxyUrl {
+    /// Whether the labels ask for TLS.
+    pub is_https: bool,
+    /// The host, the port unless it is the usual one, and the path.
+    pub place: String,
+    /// The port.
+    pub port: u16,
 }
 
-impl Url {
+impl ProxyUrl {
     /// `None` unless `authority` is a host name or an IPv4 address, with an optional port. A path that is a pattern is left out.
-    fn new(is_https: bool, authority: &str, path: &str) -> Option<Self> {
+    #[must_use]
+    pub fn new(is_https: bool, authority: &str, path: &str) -> Option<Self> {
         let usual_port = if is_https { 443 } else { 80 };
         let (host, port) = match authority.split_once(':') {
             Some((host, port)) => (host, port.parse::<u16>().ok().filter(|port| *port > 0)?),
             None => (authority, usual_port),
         };
         let host = is_host(host).then(|| host.to_ascii_lowercase())?;
-        let port = if port == usual_port { String::new() } else { format!(":{port}") };
+        let shown_port = if port == usual_port { String::new() } else { format!(":{port}") };
         let path = if is_plain_path(path) && path != "/" { path } else { "" };
-        Some(Self { is_https, place: format!("{host}{port}{path}") })
+        Some(Self { is_https, place: format!("{host}{shown_port}{path}"), port })
     }
 }
 
-impl fmt::Display for Url {
+impl fmt::Display for ProxyUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}://{}", if self.is_https { "https" } else { "http" }, self.place)
     }
@@ -106,7 +123,9 @@ fn is_host(host: &str) -> bool {
     host.len() <= HOST_BYTES_MAX && host.split('.').all(is_part)
 }
 
-fn is_plain_path(path: &str) -> bool {
+/// Whether a text is a short path without patterns, escapes or a query.
+#[must_use]
+pub fn is_plain_path(path: &str) -> bool {
     path.starts_with('/')
         && path.len() <= PATH_BYTES_MAX
         && path.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte))
@@ -124,13 +143,13 @@ fn entries(list: &str) -> impl Iterator<Item = &str> {
 }
 
 /// `VIRTUAL_HOST` lists the names. A name has a certificate if `LETSENCRYPT_HOST` lists it too, or if `CERT_NAME` is set.
-fn of_nginx_proxy(container: &Container) -> impl Iterator<Item = Url> {
+fn of_nginx_proxy(container: &Container) -> impl Iterator<Item = ProxyUrl> {
     let setting = |name: &str| {
         let variable = container.env.get(name).and_then(Option::as_ref);
         variable.or_else(|| container.labels.get(name)).map_or("", String::as_str)
     };
     entries(setting("VIRTUAL_HOST")).take(URLS_MAX).filter_map(move |host| {
         let is_certified = entries(setting("LETSENCRYPT_HOST")).any(|name| name.eq_ignore_ascii_case(host));
-        Url::new(is_certified || !setting("CERT_NAME").is_empty(), host, setting("VIRTUAL_PATH"))
+        ProxyUrl::new(is_certified || !setting("CERT_NAME").is_empty(), host, setting("VIRTUAL_PATH"))
     })
 }

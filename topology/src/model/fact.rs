@@ -11,6 +11,7 @@ mod container;
 mod log_note;
 mod object;
 mod silence;
+mod site;
 mod symptom;
 mod workload_report;
 
@@ -34,6 +35,7 @@ pub use object::{
     Trouble, TroubleKind, WatchOffer,
 };
 pub use silence::{Silence, SilenceProof};
+pub use site::{CheckFailure, Site, SiteSource, SiteState};
 pub use symptom::{
     Degradation, FailingEdge, Failure, Limit, Shift, Stall, Symptom, SymptomEndpoint, SymptomKind, Worse,
 };
@@ -70,6 +72,8 @@ pub enum Fact {
     Workload(WorkloadReport),
     /// A silence of problems.
     Silence(Silence),
+    /// A URL that the host checks.
+    Site(Site),
     /// A Kubernetes cluster or a Swarm that the host belongs to.
     Member(Member),
     /// A pod of this host, as its API server describes it.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use crate::model::fact::{
     CompleteSet, Container, Fact, Flow, FlowKey, Host, Image, Listener, ListenerKey, Member, Namespace, Object,
-    ProbeStatus, Process, RemoteName, Silence, Symptom, UnixListener, WorkloadReport,
+    ProbeStatus, Process, RemoteName, Silence, Site, Symptom, UnixListener, WorkloadReport,
 };
 use crate::model::id::{ClusterId, ContainerId, HostId, ImageId, Netns, ProcessId};
 use crate::model::key::FactKey;
@@ -76,6 +76,8 @@ pub struct HostGraph {
     pub workloads: FactMap<u64, WorkloadReport>,
     /// The silences that the host has set or verified.
     pub silences: FactMap<u64, Silence>,
+    /// The sites that the host checks. Readers use [`Self::checked_sites`].
+    pub sites: FactMap<u64, Site>,
     /// The Kubernetes cluster and the Swarm that the host belongs to.
     pub members: FactMap<ClusterId, Member>,
     /// The pods of the host, as their API server describes them.
@@ -133,6 +135,7 @@ impl HostGraph {
             symptoms: SharedMap::default(),
             workloads: SharedMap::default(),
             silences: SharedMap::default(),
+            sites: SharedMap::default(),
             members: SharedMap::default(),
             pods: SharedMap::default(),
             objects: SharedMap::default(),
@@ -173,6 +176,10 @@ impl HostGraph {
                 false
             }
             Fact::Silence(silence) => put(&mut self.silences, silence.key(), silence),
+            Fact::Site(site) => {
+                put(&mut self.sites, site.key(), site.bounded());
+                false
+            }
             Fact::Flow(flow) => self.flows.put(flow),
             Fact::Namespace(namespace) => put(&mut self.namespaces, namespace.netns, namespace),
             Fact::RemoteName(name) => put(&mut self.names, name.address, name.bounded()),
@@ -204,6 +211,10 @@ impl HostGraph {
                 false
             }
             FactKey::Silence(key) => remove(&mut self.silences, key),
+            FactKey::Site(key) => {
+                remove(&mut self.sites, key);
+                false
+            }
             FactKey::Flow(key) => remove(&mut self.flows, key),
             FactKey::Namespace(netns) => remove(&mut self.namespaces, netns),
             FactKey::RemoteName(address) => remove(&mut self.names, address),
@@ -241,6 +252,11 @@ impl HostGraph {
             let owners = listener.owners.iter().filter_map(|owner| self.processes.get(owner));
             owners.map(move |process| (&listener.key, &**process, self.container_of(process).map(AsRef::as_ref)))
         })
+    }
+
+    /// The first [`Site::PER_HOST_MAX`] sites.
+    pub fn checked_sites(&self) -> impl Iterator<Item = &Site> {
+        self.sites.values().take(Site::PER_HOST_MAX).map(AsRef::as_ref)
     }
 
     /// The Kubernetes cluster that the host belongs to.

@@ -31,6 +31,8 @@ pub enum FactKey {
     Workload(u64),
     /// A silence.
     Silence(u64),
+    /// A site, by a hash of its URL.
+    Site(u64),
     /// A network namespace.
     Namespace(Netns),
     /// DNS names of a remote address.
@@ -65,6 +67,7 @@ impl Fact {
             Self::Symptom(symptom) => FactKey::Symptom(symptom.serial),
             Self::Workload(report) => FactKey::Workload(report.key()),
             Self::Silence(silence) => FactKey::Silence(silence.key()),
+            Self::Site(site) => FactKey::Site(site.key()),
             Self::Flow(flow) => FactKey::Flow(flow.key),
             Self::Namespace(namespace) => FactKey::Namespace(namespace.netns),
             Self::RemoteName(name) => FactKey::RemoteName(name.address),
@@ -90,6 +93,7 @@ impl fmt::Display for FactKey {
             Self::Symptom(serial) => write!(f, "symptom/{serial}"),
             Self::Workload(key) => write!(f, "workload/{key}"),
             Self::Silence(key) => write!(f, "silence/{key}"),
+            Self::Site(key) => write!(f, "site/{key}"),
             Self::UnixListener(address) => write!(f, "unix/{address}"),
             Self::Container(id) => write!(f, "container/{id}"),
             Self::Image(id) => write!(f, "image/{id}"),
@@ -144,6 +148,7 @@ fn parse(text: &str) -> Option<FactKey> {
         "symptom" => FactKey::Symptom(rest.parse().ok()?),
         "workload" => FactKey::Workload(rest.parse().ok()?),
         "silence" => FactKey::Silence(rest.parse().ok()?),
+        "site" => FactKey::Site(rest.parse().ok()?),
         "member" => FactKey::Member(ClusterId::new(rest).ok()?),
         "pod" => FactKey::Pod(rest.parse().ok()?),
         "object" => FactKey::Object(rest.parse().ok()?),

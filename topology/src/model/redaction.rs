@@ -60,6 +60,7 @@ impl Redaction {
             | Fact::Symptom(_)
             | Fact::Workload(_)
             | Fact::Silence(_)
+            | Fact::Site(_)
             | Fact::Namespace(_)
             | Fact::RemoteName(_)
             | Fact::Services(_)

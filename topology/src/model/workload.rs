@@ -138,11 +138,16 @@ pub fn service_name(workload: &str) -> &str {
 /// nobody has given a name, or a unit that is no application.
 #[must_use]
 pub fn is_job(container: &Container) -> bool {
-    let workload = Workload::of(container);
-    workload.kind == WorkloadKind::Image
+    Workload::of(container).kind == WorkloadKind::Image
         || container.is_system_unit()
-        || workload.name.ends_with(ONE_OFF)
+        || is_one_off(container)
         || container.labels.get(labels::POD_NAME).is_some_and(|pod| is_scheduled_run(pod))
+}
+
+/// Whether `compose run` has started a container. It has the labels of its service.
+#[must_use]
+pub fn is_one_off(container: &Container) -> bool {
+    Workload::of(container).name.ends_with(ONE_OFF)
 }
 
 /// Matches the names of the images and programs that scrape metrics or check health. A test compares it with the pattern of the page.

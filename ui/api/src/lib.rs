@@ -17,6 +17,7 @@ pub mod past;
 pub mod peers;
 pub mod printable;
 pub mod queries;
+pub mod sites;
 pub mod status;
 pub mod terminal;
 

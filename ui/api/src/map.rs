@@ -130,6 +130,9 @@ pub struct Problems {
     /// The start of this peer. It does not know the problems of times at which it did not run. Only with the parameter `since`.
     #[serde(default, rename = "watchedSince", skip_serializing_if = "Option::is_none")]
     pub watched_since: Option<String>,
+    /// A sentence with advice, if nobody would report the death of a host.
+    #[serde(default, rename = "notifyAdvice", skip_serializing_if = "Option::is_none")]
+    pub notify_advice: Option<String>,
 }
 
 /// The response to a request for a silence.

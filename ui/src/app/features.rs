@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use axum::http::HeaderValue;
 use rpc::Rpc;
-use rpc::aggregated_addresses::AggregatedAddressLists;
 use rpc::clocks::{self, ClockRequests};
+use rpc::documents::HostDocuments;
 use rpc::metrics::{self, MetricExchange};
 use tokio::time::interval;
 use tokio_util::sync::CancellationToken;
@@ -102,7 +102,8 @@ impl Features {
         let host = controls.host.clone();
         let auth = Arc::new(auth(server.clone(), controls));
         let exchange = Arc::new(MetricExchange::new(rpc.clone(), live.clone(), app.fetched_metrics, app.viewed_at));
-        let aggregated_addresses = Arc::new(AggregatedAddressLists::new(rpc.clone(), app.aggregated_addresses));
+        let aggregated_addresses = Arc::new(HostDocuments::new(rpc.clone(), app.aggregated_addresses));
+        let check_results = Arc::new(HostDocuments::new(rpc.clone(), app.check_results));
         // The problems of a demo must not get into the file.
         let is_stored = server.hosts == MapHosts::Peers && history.recording.is_some();
         let problems = history.export_dir.as_deref().filter(|_| is_stored).map(ProblemLog::open).unwrap_or_default();
@@ -121,6 +122,7 @@ impl Features {
                 metrics: exchange.clone(),
                 metric_readers: FairLimit::new(METRIC_READERS_MAX),
                 aggregated_addresses: aggregated_addresses.clone(),
+                check_results: check_results.clone(),
                 assignments: app.assignments,
             }),
             status: Arc::new(StatusApi {
@@ -132,6 +134,7 @@ impl Features {
                 history,
                 file_period,
                 store_metrics,
+                check_results: check_results.clone(),
                 embed_origins,
             }),
             map: Arc::new(MapApi {
@@ -142,6 +145,7 @@ impl Features {
                 past,
                 metrics: exchange,
                 aggregated_addresses,
+                check_results,
                 problems,
                 stored_problems: app.stored_problems,
             }),
@@ -171,6 +175,7 @@ impl Features {
             beat.tick().await;
             self.map.views.sweep();
             self.map.aggregated_addresses.sweep();
+            self.map.check_results.sweep();
             self.map.past.sweep();
             self.queries.sweep();
             self.auth.audit.iter().for_each(AuditLog::sweep);

@@ -72,8 +72,16 @@ const OF_WEBSOCKETS: [HeaderName; 6] =
     [CONNECTION, UPGRADE, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION];
 
 /// Endings of the routes that a page or a peer uses before an action, or for details. Requests to them change nothing.
-const READING: [&str; 7] =
-    ["/access", "/actions", "/nonce", "/summed-addresses", "/history/metrics", "/history/answer", "/history/events"];
+const READING: [&str; 8] = [
+    "/access",
+    "/actions",
+    "/nonce",
+    "/summed-addresses",
+    "/checks",
+    "/history/metrics",
+    "/history/answer",
+    "/history/events",
+];
 
 /// Media types of data. Browsers execute none of them.
 const DATA: [&str; 5] = ["application/json", "application/vnd.sqlite3", "text/event-stream", PLAIN_TEXT, MULTIPLEXED];

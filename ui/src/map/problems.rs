@@ -7,7 +7,8 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use diagnosis::{Problem, diagnose};
-use topology::Timestamp;
+use topology::cluster::HostEntry;
+use topology::{Cluster, Timestamp};
 
 use crate::http::encoding::shared_json::SharedJson;
 use crate::http::error::ApiError;
@@ -48,7 +49,12 @@ fn list(api: &MapApi, shown: &Shown, ended_since: Option<Timestamp>, reference: 
         let open = found
             .as_ref()
             .and_then(|found| problems.into_iter().find(|open| found.until.is_none() && open.id == found.id));
-        return Problems { problems: open.or(found).into_iter().collect(), silences, watched_since: None };
+        return Problems {
+            problems: open.or(found).into_iter().collect(),
+            silences,
+            watched_since: None,
+            notify_advice: None,
+        };
     }
     if let Some(since) = ended_since {
         problems.extend(
@@ -61,5 +67,18 @@ fn list(api: &MapApi, shown: &Shown, ended_since: Option<Timestamp>, reference: 
     problems.sort_by_key(|problem| problem.severity);
     // A tenant is also watched while its page does not run.
     let knows_start = ended_since.is_some() && api.stored_problems.is_none();
-    Problems { problems, silences, watched_since: knows_start.then(|| api.server.started.to_string()) }
+    let watched_since = knows_start.then(|| api.server.started.to_string());
+    let notify_advice = notify_advice(&cluster).filter(|_| api.stored_problems.is_none());
+    Problems { problems, silences, watched_since, notify_advice }
+}
+
+/// `None` unless a single host sends notifications, and no monitor expects its heartbeat.
+fn notify_advice(cluster: &Cluster) -> Option<String> {
+    let has_source = |host: &HostEntry, prefix| host.graph.status.sources.keys().any(|name| name.starts_with(prefix));
+    let mut senders = cluster.hosts().map(|(_, host)| host).filter(|host| has_source(host, "notify-"));
+    let name = senders.next().filter(|host| senders.next().is_none() && !has_source(host, "heartbeat"))?.graph.name();
+    Some(format!(
+        "Nobody would report the death of {name}, because only this host has --notify. \
+         Give a second host the same URL, or give {name} a --heartbeat."
+    ))
 }

@@ -7,7 +7,7 @@ use tower_http::compression::CompressionLayer;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouterExt};
 use utoipa_axum::routes;
 
-use super::{MapApi, diagram, documents, probes, problems, screen, streams, unwatched};
+use super::{MapApi, diagram, documents, probes, problems, screen, sites, streams, unwatched};
 use crate::http::error::missing;
 use crate::server::response_limit::limited;
 
@@ -23,6 +23,7 @@ pub(crate) fn routes(api: &Arc<MapApi>) -> OpenApiRouter {
         .routes(routes!(documents::search_fields))
         .routes(routes!(documents::containers))
         .routes(routes!(problems::problems))
+        .routes(routes!(sites::sites))
         .routes(routes!(diagram::mermaid))
         .routes(routes!(screen::screen))
         .routes(routes!(documents::report))

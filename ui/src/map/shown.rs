@@ -1,10 +1,11 @@
 //! The moment that a request shows: the present, or the past that its parameter `timestamp` names. The handlers of the map get their
 //! views, their time and their metrics from here, so they are the same for both.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use api::peers::MeshReport;
+use api::sites::CheckResults;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use rpc::metrics;
@@ -97,7 +98,12 @@ impl Shown {
         }
     }
 
-    /// See [`AggregatedAddressLists::fetch`](rpc::aggregated_addresses::AggregatedAddressLists::fetch).
+    /// See [`HostDocuments::fetch`](rpc::documents::HostDocuments::fetch).
+    pub(crate) async fn fetch_check_results(&self, hosts: BTreeSet<HostId>) -> BTreeMap<HostId, Arc<CheckResults>> {
+        if self.is_live() { self.api.check_results.fetch(hosts).await } else { BTreeMap::new() }
+    }
+
+    /// Like [`Self::fetch_check_results`].
     pub(crate) async fn fetch_aggregated_addresses(&self, hosts: BTreeSet<HostId>) -> FetchedAddresses {
         if self.is_live() { self.api.aggregated_addresses.fetch(hosts).await } else { FetchedAddresses::new() }
     }

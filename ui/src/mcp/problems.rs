@@ -1,10 +1,11 @@
-//! The tools `problems` and `changes`.
+//! The tools `problems`, `sites` and `changes`.
 
 use std::time::Duration;
 
 use api::client::encoded;
 use api::map::Problems;
 use api::queries::{HostNote, QueryResponse};
+use api::sites::Sites;
 use diagnosis::{Problem, QuotedLog};
 use futures_util::future::join_all;
 use history::relations::{Change, End};
@@ -40,6 +41,20 @@ pub(super) struct ChangesQuery {
     until: Option<String>,
     /// Only the changes of this host.
     host: Option<String>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct SitesQuery {
+    /// Only the sites with this text in their URL.
+    url: Option<String>,
+}
+
+pub(super) async fn sites(api: ApiClient, query: SitesQuery) -> Result<Value, ToolError> {
+    let Sites { mut sites } = api.get("/api/sites", &[]).await?;
+    sites.retain(|site| query.url.as_ref().is_none_or(|text| site.url.contains(text)));
+    sites.iter_mut().for_each(|site| site.days.clear());
+    Ok(json!({ "sites": sites }))
 }
 
 pub(super) async fn problems(api: ApiClient, query: ProblemsQuery) -> Result<Value, ToolError> {

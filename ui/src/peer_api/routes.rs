@@ -19,5 +19,8 @@ pub(crate) fn routes(api: &Arc<PeerApi>) -> OpenApiRouter {
 
 /// The routes that concern one host. They need the role `view`.
 pub(crate) fn host_routes(api: &Arc<PeerApi>) -> OpenApiRouter {
-    OpenApiRouter::new().routes(routes!(super::aggregated_addresses)).with_state(api.clone())
+    OpenApiRouter::new()
+        .routes(routes!(super::aggregated_addresses))
+        .routes(routes!(super::check_results))
+        .with_state(api.clone())
 }

@@ -1,11 +1,12 @@
-//! The map in `/metrics`: the disks, containers and workloads of this host, their edges, and the problems of all hosts.
+//! The map in `/metrics`: the disks, containers, workloads and sites of this host, their edges, and the problems of all hosts.
 //!
-//! Each request creates the series anew, so they end with their subjects. No label has an address, a port or a process ID.
+//! Each request creates the series anew, so they end with their subjects. Only the URL of a site can have an address or a port.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 
 use api::printable::fitted;
+use api::sites::{Availability, SiteRow};
 use diagnosis::{Problem, Severity};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -52,6 +53,11 @@ const WAITING: Metric =
     ("edge_waiting_requests", "Requests from a client to a server that have waited for a second or more");
 const WAITED: Metric = ("edge_waiting_seconds", "Age of the oldest of them");
 const LATENCY: Metric = ("edge_request_latency_p95_seconds", "95th percentile of their time to the first byte");
+const SITE_UP: Metric = ("site_up", "1 if a site is up for this host, and 0 if it is down; absent without a verdict");
+const SITE_RESPONSE: Metric = ("site_response_seconds", "Duration of the last check of a site, until its response");
+const SITE_DAY: Metric = ("site_uptime_day_ratio", "The part of the checked time of 24 hours in which a site was up");
+const SITE_MONTH: Metric = ("site_uptime_month_ratio", "The same for 30 days");
+const SITE_EXPIRY: Metric = ("site_certificate_expiry_timestamp_seconds", "When the certificate of a site expires");
 const PROBLEMS: Metric = ("problems", "Open problems of all hosts");
 const PROBLEM: Metric = ("problem", "1 for each open problem of all hosts");
 const OMITTED: Metric = ("omitted_samples", "Values that were left out, because their metric has too many series");
@@ -63,13 +69,14 @@ type Labels = Vec<(&'static str, String)>;
 struct Samples(BTreeMap<Metric, BTreeMap<Labels, f64>>);
 
 /// The metrics of the map. `own` is the peer ID of this host.
-pub(super) fn registry(cluster: &Cluster, own: &str, problems: &[Problem]) -> Registry {
+pub(super) fn registry(cluster: &Cluster, own: &str, problems: &[Problem], sites: &[SiteRow]) -> Registry {
     let mut samples = Samples::default();
     if let Some(host) = HostId::new(own).ok().and_then(|own| cluster.host(&own)) {
         samples.add_chart_values(&[], MetricValue::of_disks(&host.metrics));
         samples.add_containers(host);
         samples.add_edges(cluster, host);
     }
+    sites.iter().for_each(|site| samples.add_site(site));
     samples.add_problems(problems);
     let mut registry = Registry::with_prefix("scope");
     for ((name, help), series) in samples.0 {
@@ -172,6 +179,24 @@ impl Samples {
                     .into_iter()
                     .for_each(|value| self.add(metric, &[("client", &*client), ("server", &*server)], value));
             }
+        }
+    }
+
+    fn add_site(&mut self, site: &SiteRow) {
+        let labels = [("url", &*site.url), ("workload", site.workload.as_ref().map_or("", |workload| &workload.name))];
+        let up = match site.state {
+            Availability::Up => Some(1.0),
+            Availability::Down => Some(0.0),
+            _ => None,
+        };
+        for (metric, value) in [
+            (SITE_UP, up),
+            (SITE_RESPONSE, site.response_micros.map(|micros| micros as f64 / 1e6)),
+            (SITE_DAY, site.uptime_day),
+            (SITE_MONTH, site.uptime_month),
+            (SITE_EXPIRY, site.certificate_end.map(|end| end.0 as f64 / 1e3)),
+        ] {
+            value.into_iter().for_each(|value| self.add(metric, &labels, value));
         }
     }
 

@@ -67,7 +67,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 79] = [
+const ROWS: [Row; 81] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -114,6 +114,8 @@ const ROWS: [Row; 79] = [
     get("/api/hosts/{host}/access"),
     get("/api/hosts/{host}/nonce"),
     get("/api/hosts/{host}/summed-addresses"),
+    get("/api/hosts/{host}/checks"),
+    get("/api/sites"),
     get("/api/hosts/{host}/history/metrics"),
     get("/api/hosts/{host}/history/answer"),
     get("/api/hosts/{host}/history/events"),

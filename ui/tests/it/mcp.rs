@@ -3,7 +3,9 @@
 use access::Role;
 use axum::http::StatusCode;
 use serde_json::{Value, json};
-use topology::model::fact::{Container, Fact, FailingEdge, Failure, Host, Symptom, SymptomEndpoint, SymptomKind};
+use topology::model::fact::{
+    Container, Fact, FailingEdge, Failure, Host, Site, SiteSource, Symptom, SymptomEndpoint, SymptomKind,
+};
 use topology::model::graph::FactChange;
 use topology::{ContainerId, HostId, HostLiveness, Timestamp};
 
@@ -59,6 +61,8 @@ async fn the_tools_lead_from_a_search_to_details_and_name_silent_hosts() {
     let lost = HostId::new("peer-b").expect("an ID");
     served.write(|writer| {
         writer.apply(&lost, [FactChange::put(Fact::Host(Host { name: "b".into(), ..Host::default() }))]);
+        let site = Site::new("tcp://db:1".to_owned(), SiteSource::Given, Timestamp(1));
+        writer.apply(&lost, [FactChange::put(Fact::Site(site))]);
         writer.set_life(&lost, HostLiveness::Gone { since: Timestamp(1) });
     });
     let call = async |tool, arguments| result(&send(&served, &[], tool, arguments).await);
@@ -67,6 +71,7 @@ async fn the_tools_lead_from_a_search_to_details_and_name_silent_hosts() {
     assert_eq!((&found["found"][0]["name"], &found["silentHosts"]), (&json!("web"), &json!(["b"])));
     let details = call("details", json!({ "name": found["found"][0]["id"] })).await.expect("an ID of a search");
     assert_eq!(details["incoming-connections"][0]["with"], "client");
+    assert_eq!(call("sites", json!({})).await.expect("sites")["sites"][0]["url"], "tcp://db:1");
     let edges = call("edges", json!({ "name": "web" })).await.expect("edges");
     assert_eq!((&edges["edges"][0]["client"], &edges["edges"][0]["ports"]), (&json!("client"), &json!([80])));
     let hosts = call("search", json!({ "kind": "hosts", "query": "-is:stale" })).await.expect("a valid search");

@@ -44,7 +44,8 @@ pub enum TcpError {
 }
 
 /// The address in the host of a URL. `None` if the host is a name.
-pub(crate) fn ip_address(host: &str) -> Option<IpAddr> {
+#[must_use]
+pub fn ip_address(host: &str) -> Option<IpAddr> {
     host.trim_start_matches('[').trim_end_matches(']').parse().ok()
 }
 
@@ -98,7 +99,8 @@ async fn connect_to_any(
     }
 }
 
-async fn connect_to(address: SocketAddr) -> Result<(TcpStream, SocketAddr), TcpError> {
+/// Connects to one address, within five seconds.
+pub async fn connect_to(address: SocketAddr) -> Result<(TcpStream, SocketAddr), TcpError> {
     let failed = |error: io::Error| match error.kind() {
         ErrorKind::ConnectionRefused => TcpError::Refused,
         _ => TcpError::Other(error.to_string()),

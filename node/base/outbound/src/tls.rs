@@ -14,6 +14,7 @@ use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use sha2::{Digest as _, Sha256};
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
 use crate::Transport;
 use crate::tcp::ip_address;
@@ -25,6 +26,9 @@ const AUTHORITIES_OF_HOST: [&str; 3] = [
     "/proc/1/root/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
     "/proc/1/root/var/lib/ca-certificates/ca-bundle.pem",
 ];
+
+/// Decides whether the certificate of a server is trusted.
+pub type TlsVerifier = Arc<dyn ServerCertVerifier>;
 
 /// Starts TLS with one server.
 pub struct TlsClient {
@@ -62,25 +66,34 @@ impl TlsClient {
     /// Trusts the certificates of the system, and those in the PEM text `ca`. `SSL_CERT_FILE` and `SSL_CERT_DIR` replace the
     /// certificates of the system.
     pub fn new(host: &str, ca: Option<&str>) -> Result<TlsClient, TlsConfigError> {
+        let mut trusted = ca.map(certificates).transpose()?.unwrap_or_default();
+        trusted.extend(system_certificates());
+        Self::with_verifier(host, Arc::new(Verifier::new(trusted)))
+    }
+
+    /// Trusts the certificates of the system. Reading them is slow, so many clients should share the result.
+    #[must_use]
+    pub fn system_verifier() -> TlsVerifier {
+        Arc::new(Verifier::new(system_certificates()))
+    }
+
+    /// Trusts the certificates that `verifier` accepts.
+    pub fn with_verifier(host: &str, verifier: TlsVerifier) -> Result<TlsClient, TlsConfigError> {
         let name = match ip_address(host) {
             Some(ip) => ip.into(),
             None => host.to_owned().try_into().map_err(|_| TlsConfigError::ServerName(host.to_owned()))?,
         };
-        let mut trusted = ca.map(certificates).transpose()?.unwrap_or_default();
-        trusted.extend(system_certificates());
-        let provider = Arc::new(ring::default_provider());
-        let verifier = Verifier::new(trusted, provider.signature_verification_algorithms);
-        let config = ClientConfig::builder_with_provider(provider)
+        let config = ClientConfig::builder_with_provider(ring::default_provider().into())
             .with_safe_default_protocol_versions()
             .expect("ring supports the default versions")
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(verifier))
+            .with_custom_certificate_verifier(verifier)
             .with_no_client_auth();
         Ok(TlsClient { connector: Arc::new(config).into(), name })
     }
 
     /// Does the handshake, without a time limit.
-    pub async fn connect<S: Transport>(&self, socket: S) -> Result<impl Transport + use<S>, TlsError> {
+    pub async fn connect<S: Transport>(&self, socket: S) -> Result<TlsStream<S>, TlsError> {
         self.connector.connect(self.name.clone(), socket).await.map_err(|error| classify(&error))
     }
 }
@@ -131,11 +144,11 @@ struct Verifier {
 }
 
 impl Verifier {
-    fn new(trusted: Vec<CertificateDer<'static>>, algorithms: WebPkiSupportedAlgorithms) -> Verifier {
+    fn new(trusted: Vec<CertificateDer<'static>>) -> Verifier {
         let fingerprints = trusted.iter().map(fingerprint).collect();
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(trusted);
-        Verifier { roots, fingerprints, algorithms }
+        Verifier { roots, fingerprints, algorithms: ring::default_provider().signature_verification_algorithms }
     }
 }
 

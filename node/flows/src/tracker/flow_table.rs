@@ -92,6 +92,11 @@ struct FlowEntry {
     rtt_micros: u32,
     /// When the flow last had an open connection, or when its last connection ended.
     active_at: Instant,
+    /// When it last became active after a pause, and whether that was one [interval of checks](Timing::check_interval) after the time before.
+    resumed_at: Instant,
+    is_periodic: bool,
+    /// Whether it has had a connection in the last seconds.
+    is_active: bool,
     /// Time from `active_at` until the flow is removed, if it is published.
     stay: Duration,
     /// When byte counts were last read.
@@ -115,6 +120,9 @@ impl FlowEntry {
             samples: EndedSamples::default(),
             rtt_micros: 0,
             active_at: now,
+            resumed_at: now,
+            is_periodic: false,
+            is_active: true,
             stay,
             read_at: now,
             rated: TrafficTotals::default(),
@@ -152,7 +160,13 @@ impl FlowEntry {
         if self.open.count > 0 {
             self.active_at = now;
         }
-        let is_open = self.idle(now) < timing.flow_fades_after;
+        let is_active = self.idle(now) < timing.flow_fades_after;
+        if !std::mem::replace(&mut self.is_active, is_active) && is_active {
+            let period = now.saturating_duration_since(std::mem::replace(&mut self.resumed_at, now));
+            self.is_periodic = period.abs_diff(timing.check_interval) <= timing.burst / 2;
+        }
+        // Otherwise each check of a quiet site would change the flows behind its proxy twice, on all hosts.
+        let is_open = is_active || (self.is_periodic && self.idle(now) < timing.check_interval + timing.burst);
         std::mem::replace(&mut self.flow.open, is_open) != is_open
     }
 

@@ -546,6 +546,18 @@ fn a_flow_fades_and_is_removed_and_keeps_its_serial_number_meanwhile() {
 }
 
 #[test]
+fn a_flow_that_returns_once_a_minute_does_not_fade_in_between() {
+    for (period, want_open) in [(60, true), (40, false)] {
+        let mut world = World::new(EndSource::Ebpf);
+        for second in 0..4 * period {
+            let connection = (second % period == 0).then(|| ended(WEB, &[7], "172.17.0.2:0 > 10.9.9.9:80", 1));
+            world.round(second.into(), &[(WEB, "")], Vec::from_iter(connection));
+        }
+        assert_eq!(world.tracker.flows.flows().next().map(|flow| flow.open), Some(want_open), "every {period} s");
+    }
+}
+
+#[test]
 fn a_flow_fades_by_the_time_of_the_end_and_not_of_the_next_scan() {
     let mut world = World::new(EndSource::Ebpf);
     world.round(0.0, &[(WEB, OPEN)], Vec::new());

@@ -23,16 +23,25 @@ pub(crate) const OWN_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 40, 40, 1);
 /// Maximum length of a DNS name (RFC 1035, section 2.3.4).
 const NAME_CHARS_MAX: usize = 253;
 
-/// Accepts any server, and keeps its certificate. The connection carries no data, so it needs no trust.
+/// Maximum number of further names of a certificate that are kept.
+const OTHER_NAMES_MAX: usize = 15;
+
+/// Accepts any server, and keeps its certificate. The connection carries no secrets, so it needs no trust.
 #[derive(Debug, Default)]
-struct Observer(OnceLock<Vec<u8>>);
+pub struct AnyCertificate(OnceLock<Vec<u8>>);
 
 /// The certificate that a server presents for a name. `None` if it has none, or only one for other names.
 pub(super) fn certificate(server: SocketAddr, name: Option<&str>) -> Option<Certificate> {
-    let observer = Arc::new(Observer::default());
+    let observer = Arc::new(AnyCertificate::default());
     // A server that wants a certificate of the client fails the handshake, but only after it has sent its own.
     let _ = shake_hands(server, name, observer.clone());
-    let (_, parsed) = x509_parser::parse_x509_certificate(observer.0.get()?).ok()?;
+    parse(observer.0.get()?, name, server.port())
+}
+
+/// Reads a certificate in DER form. `None` if it is invalid, or only for other names than `name`.
+#[must_use]
+pub fn parse(bytes: &[u8], name: Option<&str>, port: u16) -> Option<Certificate> {
+    let (_, parsed) = x509_parser::parse_x509_certificate(bytes).ok()?;
     let alternatives = parsed.subject_alternative_name().ok().flatten();
     let alternatives = alternatives.iter().flat_map(|extension| &extension.value.general_names);
     let dns_names =
@@ -43,17 +52,14 @@ pub(super) fn certificate(server: SocketAddr, name: Option<&str>) -> Option<Cert
         return None;
     }
     let time = |time: ASN1Time| Timestamp(u64::try_from(time.timestamp()).unwrap_or(0) * 1000);
+    let printable = |name: &&str| name.chars().filter(|letter| !letter.is_control()).take(NAME_CHARS_MAX).collect();
+    let first = names.first().unwrap_or(&"no name");
     Some(Certificate {
         not_after: time(parsed.validity().not_after),
         not_before: time(parsed.validity().not_before),
-        name: names
-            .first()
-            .unwrap_or(&"no name")
-            .chars()
-            .filter(|letter| !letter.is_control())
-            .take(NAME_CHARS_MAX)
-            .collect(),
-        port: server.port(),
+        name: printable(first),
+        port,
+        other_names: names.iter().filter(|other| *other != first).take(OTHER_NAMES_MAX).map(printable).collect(),
     })
 }
 
@@ -67,7 +73,7 @@ fn covers(own: &str, wanted: &str) -> bool {
 fn shake_hands(
     server: SocketAddr,
     name: Option<&str>,
-    observer: Arc<Observer>,
+    observer: Arc<AnyCertificate>,
 ) -> Result<(), Box<dyn std::error::Error>> {
     let builder =
         ClientConfig::builder_with_provider(ring::default_provider().into()).with_safe_default_protocol_versions()?;
@@ -100,7 +106,7 @@ fn shake_hands(
     Ok(())
 }
 
-impl ServerCertVerifier for Observer {
+impl ServerCertVerifier for AnyCertificate {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,

@@ -8,6 +8,7 @@ use bollard::models::{
     ContainerInspectResponse, ContainerState as InspectedState, ContainerSummary, EndpointSettings, HostConfig,
     ImageInspect, MountPoint,
 };
+use topology::describe::proxy_urls::PROXY_VARIABLES;
 use topology::model::fact::{
     Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Image, Mount, ResourceLimits,
 };
@@ -313,7 +314,8 @@ pub(crate) fn env(variables: &[String], shown: ShownVariables) -> (BTreeMap<Stri
     }
     let rows = variables.iter().map(|variable| {
         let (name, value) = variable.split_once('=').unwrap_or((variable, ""));
-        let value = (shown == ShownVariables::Masked).then(|| short_value(name, value));
+        let is_route = shown == ShownVariables::OnRequest && PROXY_VARIABLES.contains(&name);
+        let value = (shown == ShownVariables::Masked || is_route).then(|| short_value(name, value));
         (short(name, TEXT_BYTES_MAX), value.filter(|value| value != MASK))
     });
     within_budget(rows, |(name, value)| name.len() + value.as_ref().map_or(0, String::len))

@@ -8,11 +8,12 @@ use diagnosis::{
 };
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{
-    Certificate, Change, ChangeAction, CompleteSet, ContainerExit, ContainerHealth, Degradation, Dependency,
-    Difference, Edit, ExitCause, Fact, FailingEdge, Failure, IngressRoute, InterfaceAddress, Limit, LogClass, LogNote,
-    Member, Mount, Namespace, Object, ObjectKind, PodStatus, ProbeStatus, Protocol, RemoteName, ServicePort,
-    ServiceSpec, SettingList, Shift, Silence, SilenceProof, SourceState, SourceStatus, Stall, Symptom, SymptomEndpoint,
-    SymptomKind, Traffic, Trouble, TroubleKind, UnixListener, Visibility, WatchOffer, WorkloadReport, Worse,
+    Certificate, Change, ChangeAction, CheckFailure, CompleteSet, ContainerExit, ContainerHealth, Degradation,
+    Dependency, Difference, Edit, ExitCause, Fact, FailingEdge, Failure, IngressRoute, InterfaceAddress, Limit,
+    LogClass, LogNote, Member, Mount, Namespace, Object, ObjectKind, PodStatus, ProbeStatus, Protocol, RemoteName,
+    ServicePort, ServiceSpec, SettingList, Shift, Silence, SilenceProof, Site, SiteSource, SiteState, SourceState,
+    SourceStatus, Stall, Symptom, SymptomEndpoint, SymptomKind, Traffic, Trouble, TroubleKind, UnixListener,
+    Visibility, WatchOffer, WorkloadReport, Worse,
 };
 use topology::model::metrics::{ErrorCode, MetricSummary, RequestProtocol};
 use topology::model::services::{RulePattern, ServiceRule};
@@ -48,6 +49,7 @@ pub(super) fn sample() -> Vec<Fact> {
             owner: topology::ProcessId { pid: 7, start: 70 },
         }),
         Fact::Silence(silence()),
+        Fact::Site(site()),
         Fact::Workload(workload_report()),
         Fact::Services(vec![ServiceRule {
             pattern: RulePattern::Suffix("example.org".to_owned()),
@@ -124,8 +126,12 @@ fn objects() -> impl Iterator<Item = Fact> {
         ready: Some(2),
         backends: vec!["web".to_owned()],
     };
-    let route =
-        IngressRoute { url: "shop.example.org/api".to_owned(), service: "web".to_owned(), port: "http".to_owned() };
+    let route = IngressRoute {
+        url: "shop.example.org/api".to_owned(),
+        service: "web".to_owned(),
+        port: "http".to_owned(),
+        check: Some("/health".to_owned()),
+    };
     let kinds = [
         (pod.clone(), MissingImage),
         (pod.clone(), Evicted),
@@ -207,6 +213,7 @@ fn symptoms() -> impl Iterator<Item = Fact> {
         shifted(Shift::Moved(22)),
         shifted(Shift::Short),
         SymptomKind::NewErrors,
+        SymptomKind::Alert { rule: "cpu > 50% for 1m".to_owned(), values: "cpu: 70%".to_owned() },
     ];
     (1..).zip(failing.into_iter().chain(degraded).chain(exhausted).chain(others)).map(|(serial, kind)| {
         let subject = endpoint("shop/api");
@@ -227,7 +234,25 @@ fn symptoms() -> impl Iterator<Item = Fact> {
 }
 
 fn certificate() -> Certificate {
-    Certificate { not_before: Timestamp(1), not_after: Timestamp(2), name: "shop.example.org".to_owned(), port: 443 }
+    Certificate {
+        not_before: Timestamp(1),
+        not_after: Timestamp(2),
+        name: "shop.example.org".to_owned(),
+        port: 443,
+        other_names: vec!["example.org".to_owned()],
+    }
+}
+
+fn site() -> Site {
+    Site {
+        workload: Some(endpoint("shop/api")),
+        proxy: Some(endpoint("shop/proxy")),
+        address: Some(([10, 0, 0, 1], 443).into()),
+        state: SiteState::Down,
+        failure: Some(CheckFailure::Status(502)),
+        certificate: Some(certificate()),
+        ..Site::new("https://shop.example.org".to_owned(), SiteSource::Label, Timestamp(1))
+    }
 }
 
 fn log_note() -> LogNote {
@@ -295,6 +320,7 @@ pub(super) fn problem() -> Problem {
     let LogNote { container, class, count, .. } = log_note();
     let host = HostId::new("recorded").expect("an ID");
     Problem {
+        sites: vec![site().url],
         id: "0123456789abcdef".to_owned(),
         severity: Severity::Critical,
         reference: "0123456789abcdef-0".to_owned(),

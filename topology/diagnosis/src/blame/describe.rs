@@ -13,7 +13,7 @@ use super::rules::{EFFECT_LATER_MS, Reason, hides};
 use super::{BEFORE_CHANGE_MS, is_within};
 use crate::problem::{LIST_MAX, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity};
 use crate::statement::{Kind, KindClass, Weight};
-use crate::wording::{cut, listed};
+use crate::wording::{cut, listed, without_rule};
 
 /// Maximum number of suspects.
 const SUSPECTS_MAX: usize = 3;
@@ -48,10 +48,12 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
     // Pending failures open no problem, but a problem that is open already shows them.
     let edges = BTreeSet::from_iter(incident.findings(graph).filter_map(Finding::edge));
     let changes = Vec::from_iter(path.iter().chain(&suspects).flat_map(|name| description.changes_of(name)));
+    let sites = description.sites();
     let mut problem = Problem {
         basis: incident.cause.basis(),
         summary: cut(summary + &description.cause_in_log(kind).unwrap_or_default()),
-        impact: cut(description.impact(&edges, &affected, &path)),
+        impact: cut(with_sites(&sites, description.impact(&edges, &affected, &path))),
+        sites: names(sites),
         evidence: names(description.evidence(&logs)),
         logs: logs.iter().map(|(name, log)| quoted(name, log)).collect(),
         suspects: names(suspects),
@@ -65,6 +67,17 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
     };
     problem.add_changes(changes);
     problem
+}
+
+/// Puts the sites that are down before the other effects.
+fn with_sites(sites: &BTreeSet<&str>, impact: String) -> String {
+    let verb = match sites.len() {
+        0 => return impact,
+        1 => "is",
+        _ => "are",
+    };
+    let separator = if impact.is_empty() { "" } else { ". " };
+    format!("{} {verb} down{separator}{impact}", listed(sites))
 }
 
 fn quoted(name: &str, KnownLog { host, note, .. }: &KnownLog) -> QuotedLog {
@@ -96,6 +109,11 @@ impl<'g> Description<'g> {
         self.node.filter(|_| self.incident.members.contains(&self.subject)).map_or(&[], |node| &node.findings)
     }
 
+    fn sites(&self) -> BTreeSet<&'g str> {
+        let url = |finding: &'g Finding| if let Detail::Site(url) = &finding.detail { Some(&**url) } else { None };
+        self.incident.findings(self.graph).filter_map(url).collect()
+    }
+
     fn summary(&self, suspects: &[&str]) -> (Kind, String) {
         let Self { subject, seen_at, lead, .. } = *self;
         let own =
@@ -104,6 +122,7 @@ impl<'g> Description<'g> {
         let kind = own.unwrap_or(lead).statement.kind;
         let probable_kind = if lead.statement.kind == Kind::Slow { Kind::Slow } else { Kind::Failing };
         match (&self.incident.cause.reason, own) {
+            _ if kind == Kind::Alert => (kind, format!("{} {seen}", without_rule(subject))),
             (Reason::Change(change), Some(own))
                 if seen_at == subject || own.statement.kind.class() == KindClass::Degraded =>
             {
@@ -166,6 +185,7 @@ impl<'g> Description<'g> {
                 | Kind::Failing
                 | Kind::Unhealthy
                 | Kind::Shifted
+                | Kind::SiteDown
         );
         let LogNote { class, is_of_health_check, .. } = self.node?.log(self.since)?.note;
         let owner = if is_of_health_check {

@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use topology::cluster::HostEntry;
 use topology::describe::summary::container_label;
-use topology::model::fact::{Container, Symptom, SymptomEndpoint, SymptomKind, WorkloadReport};
+use topology::model::fact::{Container, SiteState, Symptom, SymptomEndpoint, SymptomKind, WorkloadReport};
 use topology::model::graph::HostGraph;
 use topology::model::workload::{is_sandbox, labels};
 use topology::{Cluster, HostId, Timestamp};
@@ -36,6 +36,8 @@ pub(super) struct Facts<'a> {
     lost_positions: BTreeMap<&'a HostId, usize>,
     /// The symptoms of the live hosts. Pending ones are included only if there is a problem that they could explain.
     pub(super) symptoms: Vec<Reported<'a>>,
+    /// Whether a live host says that a site is down.
+    pub(super) has_site_down: bool,
     /// By the name of the workload.
     replicas: OnceCell<HashMap<String, Vec<Replica<'a>>>>,
     /// The hosts by their addresses, and their names.
@@ -56,10 +58,13 @@ impl<'a> Facts<'a> {
             lost,
             lost_positions,
             symptoms: Vec::new(),
+            has_site_down: false,
             replicas: OnceCell::new(),
             addresses: OnceCell::new(),
             host_names: OnceCell::new(),
         };
+        let mut sites = facts.live_hosts().flat_map(|host| host.graph.checked_sites());
+        facts.has_site_down = sites.any(|site| site.state == SiteState::Down);
         let mut symptoms = Vec::new();
         for host in facts.live_hosts() {
             let lasting = host.graph.symptoms.values().take(Symptom::PER_HOST_MAX);
@@ -69,7 +74,7 @@ impl<'a> Facts<'a> {
                 is_pending: false,
             }));
         }
-        for host in facts.live_hosts().filter(|_| !symptoms.is_empty()).collect::<Vec<_>>() {
+        for host in facts.live_hosts().filter(|_| facts.has_site_down || !symptoms.is_empty()).collect::<Vec<_>>() {
             let pending = reports(host).flat_map(|report| &report.pending).take(Symptom::PER_HOST_MAX);
             symptoms.extend(pending.map(|symptom| Reported {
                 host,

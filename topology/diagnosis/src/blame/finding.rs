@@ -1,12 +1,14 @@
 //! Findings: statements about subjects. Each symptom gives one, but not always about the workload that has reported it.
 
+use std::collections::BTreeSet;
+
 use topology::Timestamp;
 use topology::model::fact::{ContainerHealth, Degradation, Limit, Symptom, SymptomEndpoint, SymptomKind, Worse};
 use topology::model::metrics::{ErrorClass, ErrorCode};
 use topology::model::workload::{Orchestrator, Workload, WorkloadKind, labels};
 
 use super::facts::{Facts, Replica, Reported};
-use super::{TOGETHER_MS, connections, objects, pairs};
+use super::{TOGETHER_MS, connections, objects, pairs, sites};
 use crate::problem::{ProblemEdge, Severity};
 use crate::statement::{Kind, Statement, Weight};
 
@@ -39,6 +41,10 @@ pub(super) enum Detail {
     RefusedOutside,
     /// The hosts at both ends of a path that loses packets.
     Path(Box<[SymptomEndpoint; 2]>),
+    /// The URL of a site that is down.
+    Site(String),
+    /// The names of the workloads whose checks fail through this proxy.
+    Proxy(BTreeSet<String>),
 }
 
 impl Finding {
@@ -159,11 +165,13 @@ pub(super) fn all<'a>(facts: &'a Facts<'a>) -> Vec<Finding> {
             | SymptomKind::Starved(_) => {}
             SymptomKind::Degraded(degradation) => findings.extend(of_requests(facts, reported, degradation)),
             SymptomKind::PortClosed(port) => findings.push(of_closed_port(facts, &reported.symptom, *port)),
+            SymptomKind::Alert { rule, .. } => findings.push(of_alert(facts, &reported.symptom, rule)),
             _ => findings.extend(of_own_state(facts, reported)),
         }
     }
     findings.extend(connections::findings(facts, &findings));
     findings.extend(pairs::findings(facts, &findings));
+    findings.extend(sites::findings(facts));
     findings
 }
 
@@ -209,6 +217,14 @@ fn of_requests(facts: &Facts<'_>, reported: &Reported<'_>, degradation: &Degrada
         detail: Detail::Requests(Box::new(degradation.clone())),
         ..finding
     })
+}
+
+/// An alert has a subject of its own. Otherwise an alert that lasts would swallow the notification of a later outage.
+fn of_alert(facts: &Facts<'_>, Symptom { subject, kind, since, .. }: &Symptom, rule: &str) -> Finding {
+    let statement = Statement::of_symptom(kind, None);
+    let mut finding = Finding::of_replica(subject.clone(), facts.container_of(subject), statement, *since);
+    finding.subject.name = format!("{} ({rule})", subject.name);
+    finding.critical_if(true)
 }
 
 /// If the server of a closed port does not run, the facts say why.

@@ -224,6 +224,9 @@ impl<'a> Graph<'a> {
         if let Some(server) = finding.requests().and_then(|requests| requests.mirrors.as_ref()) {
             self.add_node(server);
         }
+        if let Detail::Proxy(workloads) = &finding.detail {
+            workloads.iter().for_each(|workload| self.add_edge(workload, &finding.subject.name).is_placement = true);
+        }
         self.add_node(&finding.subject).findings.push(finding);
     }
 
@@ -354,10 +357,10 @@ impl Node {
             let explanation = (is_old_warning, statement.weight, is_lasting, !statement.harms_clients);
             // But a server on another host often cannot name the client whose login it refuses.
             let source = (finding.error_class().is_some() && finding.client.is_none(), finding.is_from_client());
-            // Shifted traffic is all that is left to say if nothing has an error code.
+            // A failed check or shifted traffic is all that is left to say if nothing has an error code.
             (
                 explanation,
-                statement.kind == Kind::Shifted,
+                (statement.kind == Kind::Shifted, statement.kind == Kind::SiteDown),
                 !finding.is_critical(),
                 source,
                 finding.since,

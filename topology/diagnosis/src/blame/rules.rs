@@ -280,10 +280,13 @@ impl<'g> Case<'g> {
     /// The server with the best explanation that began at most `earlier_ms` before the harm of the subject.
     fn harmed_server(&self, earlier_ms: u64) -> Option<Verdict<'g>> {
         let subject_waits = self.node.findings.iter().any(|finding| finding.makes_wait() || finding.is_fault());
+        // A broken proxy fails the checks of its workloads, and ends their traffic.
+        let is_suspected_proxy = self.node.findings.iter().any(|finding| matches!(finding.detail, Detail::Proxy(_)));
         let explains = |finding: &&Finding| {
             is_within(finding.since, self.since, [earlier_ms, TOGETHER_MS])
                 && finding.statement.weight < Weight::Harmless
                 && (subject_waits || !finding.may_be_idle())
+                && !(is_suspected_proxy && matches!(finding.statement.kind, Kind::SiteDown | Kind::Shifted))
         };
         // A server that is halted has no healthy edges, even if nobody has called it for a while.
         let is_halted = |node: &Node| {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use topology::model::fact::{Certificate, SymptomEndpoint, SymptomKind};
+use topology::model::fact::{Certificate, SiteState, SymptomEndpoint, SymptomKind};
 use topology::model::signal::Signal;
 
 use super::conditions::{Observation, Topic};
@@ -35,7 +35,12 @@ impl Certificates {
             // The expiry begins a new condition, so that it is as old as its harm.
             Observation::new(subject.clone(), Topic::State(if has_expired { "expired" } else { "overdue" }), kind, now)
         };
-        overdue.map(|(key, _)| observation(key)).collect()
+        let checked = host.graph.checked_sites().filter(|site| site.state == SiteState::Up || site.is_failing());
+        let of_sites = checked.filter_map(|site| {
+            let certificate = site.certificate.as_ref().filter(|certificate| certificate.overdue_at() <= now.at)?;
+            Some(observation(&(site.front(), certificate.clone())))
+        });
+        of_sites.chain(overdue.map(|(key, _)| observation(key))).collect()
     }
 
     pub(super) fn add_to(&self, reports: &mut Reports) {

@@ -119,6 +119,7 @@ impl PastUse {
         if let Some(server) = server.as_ref().filter(|server| server.host.as_ref() == Some(&graph.peer))
             && client.as_ref().is_none_or(|client| client.name != server.name)
             && endpoint::is_use(edge)
+            && !client.as_ref().is_some_and(|client| self.only_forwards_checks(graph, &client.name))
         {
             self.served.extend([server.name.clone(), graph.name().to_owned()].map(|name| (name, self.now)));
         }
@@ -164,6 +165,12 @@ impl PastUse {
         {
             known.uses.remove(&oldest);
         }
+    }
+
+    /// Whether a workload is the proxy of a site, and has had no visitors lately.
+    fn only_forwards_checks(&self, graph: &HostGraph, name: &str) -> bool {
+        !self.was_in_use(name, self.now)
+            && graph.checked_sites().any(|site| site.proxy.as_ref().is_some_and(|proxy| proxy.name == name))
     }
 
     /// The time of a use, which is the present if it was open at the last reading.

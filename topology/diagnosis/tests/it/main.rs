@@ -10,5 +10,6 @@ mod reports;
 mod requests;
 mod shifts;
 mod shop;
+mod sites;
 mod tracker;
 mod wire_evidence;

@@ -167,6 +167,7 @@ fn facts(graph: &HostGraph) -> Vec<Fact> {
         symptoms,
         workloads,
         silences,
+        sites,
         members,
         pods,
         objects,
@@ -186,6 +187,7 @@ fn facts(graph: &HostGraph) -> Vec<Fact> {
     facts.extend(listeners.values().map(|listener| Fact::Listener((**listener).clone())));
     facts.extend(unix_listeners.values().map(|listener| Fact::UnixListener((**listener).clone())));
     facts.extend(silences.values().map(|silence| Fact::Silence((**silence).clone())));
+    facts.extend(sites.values().map(|site| Fact::Site((**site).clone())));
     facts.extend(symptoms.values().map(|symptom| Fact::Symptom((**symptom).clone())));
     facts.extend(workloads.values().map(|report| Fact::Workload((**report).clone())));
     facts.extend(flows.values().cloned().map(Fact::Flow));

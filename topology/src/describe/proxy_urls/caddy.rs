@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Route, URLS_MAX, Url, both, entries, labels_below};
+use super::{ProxyUrl, Route, URLS_MAX, both, entries, labels_below};
 
 /// Maximum number of nested blocks.
 const DEPTH_MAX: usize = 8;
@@ -18,7 +18,7 @@ const DEPTH_MAX: usize = 8;
 type Directives<'a> = BTreeMap<&'a str, &'a str>;
 
 /// The URLs of all sites.
-pub(super) fn urls(labels: &BTreeMap<String, String>) -> impl Iterator<Item = Url> {
+pub(super) fn urls(labels: &BTreeMap<String, String>) -> impl Iterator<Item = ProxyUrl> {
     let sites = labels_below(labels, "caddy").filter(|(rest, _)| keyword(rest).is_empty());
     // A snippet or a template.
     let sites = sites.filter(|(_, addresses)| !addresses.contains(['(', '{']));
@@ -87,7 +87,7 @@ fn of_matcher<'a>(site: &Directives<'a>, matcher: &'a str) -> Vec<Route<'a>> {
 }
 
 /// The URL of a route in the site `[SCHEME://][HOST][:PORT][/PATH]`. Without a scheme, Caddy uses HTTPS on all ports except 80.
-fn url(address: &str, route: Route<'_>) -> Option<Url> {
+fn url(address: &str, route: Route<'_>) -> Option<ProxyUrl> {
     let (scheme, rest) = address.split_once("://").unwrap_or(("", address));
     let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
     let (site, port) = authority.split_at(authority.find(':').unwrap_or(authority.len()));
@@ -103,6 +103,6 @@ fn url(address: &str, route: Route<'_>) -> Option<Url> {
     let is_in_wildcard =
         site.strip_prefix("*.").is_some_and(|domain| host.split_once('.').is_some_and(|parts| parts.1 == domain));
     let path = route.path.unwrap_or(path);
-    let url = Url::new(is_https, &format!("{host}{port}"), path.strip_suffix('*').unwrap_or(path));
+    let url = ProxyUrl::new(is_https, &format!("{host}{port}"), path.strip_suffix('*').unwrap_or(path));
     url.filter(|_| site.is_empty() || is_in_wildcard || site.eq_ignore_ascii_case(host))
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Route, Url, entries, labels_below, traefik_rule};
+use super::{ProxyUrl, Route, entries, labels_below, traefik_rule};
 
 /// The labels of one router or frontend.
 #[derive(Default)]
@@ -12,11 +12,11 @@ struct Router<'a> {
 }
 
 /// The URLs of all HTTP routers, in the order of their names.
-pub(super) fn urls(labels: &BTreeMap<String, String>) -> impl Iterator<Item = Url> {
+pub(super) fn urls(labels: &BTreeMap<String, String>) -> impl Iterator<Item = ProxyUrl> {
     let is_disabled = labels.get("traefik.enable").is_some_and(|value| value.eq_ignore_ascii_case("false"));
     let routers = if is_disabled { BTreeMap::new() } else { routers(labels) };
     routers.into_values().flat_map(|Router { routes, is_https }| {
-        routes.into_iter().filter_map(move |route| Url::new(is_https, route.host?, route.path.unwrap_or_default()))
+        routes.into_iter().filter_map(move |route| ProxyUrl::new(is_https, route.host?, route.path.unwrap_or_default()))
     })
 }
 

@@ -21,11 +21,14 @@ pub struct Certificate {
     pub name: String,
     /// The port of the listener.
     pub port: u16,
+    /// Some of its further DNS names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_names: Vec<String>,
 }
 
 impl Certificate {
     /// Maximum number of certificates of a workload. Those that end first are kept.
-    pub const PER_WORKLOAD_MAX: usize = 8;
+    pub const PER_WORKLOAD_MAX: usize = 32;
 
     /// From this time on, somebody should have renewed it.
     #[must_use]

@@ -155,6 +155,9 @@ pub struct IngressRoute {
     pub service: String,
     /// The number or the name of its port.
     pub port: String,
+    /// The annotation [`Site::LABEL`](super::Site::LABEL) of the Ingress.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check: Option<String>,
 }
 
 /// Something that is wrong with an object.

@@ -93,6 +93,7 @@ impl Symptom {
                 texts.push(&mut other.name);
             }
             SymptomKind::CertificateOverdue { certificate, .. } => texts.push(&mut certificate.name),
+            SymptomKind::Alert { rule, values } => texts.extend([rule, values]),
             _ => {}
         }
         texts.into_iter().for_each(text::limit);
@@ -183,6 +184,13 @@ pub enum SymptomKind {
     WrongClock,
     /// Large packets are lost between the host and another one.
     LargePacketsLost,
+    /// The subject has matched an [alert rule](crate::search::AlertRule) for its duration.
+    Alert {
+        /// The text of the rule.
+        rule: String,
+        /// The values with which it began to fire, such as `disk: 91%`.
+        values: String,
+    },
 }
 
 /// The failing connections of a client to one destination, or its failing look-ups of one name.

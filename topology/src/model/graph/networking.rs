@@ -1,11 +1,12 @@
 //! How the containers of a host are connected: which of them share a network namespace, and who else is in their networks.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use foldhash::HashMap;
 
 use super::HostGraph;
-use crate::model::fact::{Container, InterfaceAddress};
+use crate::model::fact::{Container, InterfaceAddress, Listener, Process, Protocol};
 use crate::model::id::Netns;
 
 /// Maximum length of a chain of containers in which each uses the namespace of the next one.
@@ -23,6 +24,36 @@ impl HostGraph {
     pub fn addresses_in(&self, netns: Option<Netns>) -> &[InterfaceAddress] {
         let namespace = netns.filter(|_| netns != self.host.netns).and_then(|netns| self.namespaces.get(&netns));
         namespace.map_or(&[], |namespace| &namespace.networks)
+    }
+
+    /// Whether a connection from the host to this address stays in its own namespace.
+    #[must_use]
+    pub fn has_address(&self, address: IpAddr) -> bool {
+        address.is_loopback() || self.host.networks.iter().any(|network| network.address == address)
+    }
+
+    /// The TCP listeners of applications by their namespace and port, each with its oldest process. The server behind a port forwarder
+    /// has its own listener.
+    ///
+    /// With `IP_FREEBIND` (ip(7)), any user can listen on the address of another machine. Such listeners are left out, so it is safe
+    /// to connect to these.
+    #[must_use]
+    pub fn tcp_servers(&self) -> BTreeMap<(Netns, u16), (&Listener, &Process)> {
+        let mut servers = BTreeMap::<_, (&Listener, &Process)>::new();
+        for (key, listener) in self.listeners.iter().filter(|(key, _)| key.protocol == Protocol::Tcp) {
+            let is_local = key.address.is_unspecified()
+                || key.address.is_loopback()
+                || (self.host.netns == Some(key.netns) && self.has_address(key.address))
+                || self.addresses_in(Some(key.netns)).iter().any(|own| own.address == key.address);
+            let is_best = servers.get(&(key.netns, key.port)).is_none_or(|(other, _)| other.key.address.is_loopback());
+            let owners = listener.owners.iter().filter_map(|id| self.processes.get(id));
+            // With socket activation, systemd has the listener too.
+            let Some(owner) = owners.min_by_key(|owner| (owner.id.pid == 1, owner.id.start)) else { continue };
+            if is_local && is_best && !owner.is_peer() && !Process::is_forwarder(&owner.name) {
+                servers.insert((key.netns, key.port), (listener, owner));
+            }
+        }
+        servers
     }
 
     /// Each running container, with the owner of its network namespace. Most containers are their own owners.

@@ -109,7 +109,7 @@ async fn a_search_finds_a_busy_container_on_one_of_a_thousand_quiet_hosts_and_th
 
     let started = Instant::now();
     let matches = json!({ format!("{};<container>", container_id(1)): ["cpu: 90%"] });
-    assert_eq!(mesh.get(HOT).await, json!({ "matches": matches, "hidden": CONTAINERS - 1 }));
+    assert_eq!(mesh.get(HOT).await, json!({ "matches": matches, "hidden": CONTAINERS - 1, "isCondition": true }));
     assert_eq!((mesh.take_opened(), started.elapsed().as_secs()), (1000 - HOSTS_MAX, 2), "the hosts take turns");
     mesh.get(HOT).await;
     assert_eq!((mesh.take_opened(), mesh.streams()), (0, HOSTS_MAX), "searches share the responses");

@@ -1,5 +1,5 @@
 //! Measures how much CPU and memory a peer uses. `scripts/probe-cost.sh` runs this program. Its arguments are names of
-//! [`LOADS`], `controls`, `requests`, names of a [`SoakPart`], or `soak` for all parts of the soak test.
+//! [`LOADS`], `controls`, `requests`, `sites`, names of a [`SoakPart`], or `soak` for all parts of the soak test.
 //!
 //! Each load runs on its own test host, with its own Docker daemon and real containers. The peer is the optimised build. CPU
 //! is the user and system time of the peer's process, in percent of one core. The peer's eBPF program runs inside other
@@ -9,6 +9,7 @@
 mod controls;
 mod cost;
 mod requests;
+mod sites;
 mod soak;
 mod table;
 
@@ -37,7 +38,7 @@ fn main() {
             .iter()
             .map(|load| load.name)
             .chain(SoakPart::ALL.map(SoakPart::name))
-            .chain(["controls", "requests", "soak"])
+            .chain(["controls", "requests", "sites", "soak"])
     };
     if let Some(unknown) = named.iter().find(|name| !known().any(|known| known == **name)) {
         panic!("unknown load {unknown}: choose from {}", known().collect::<Vec<_>>().join(", "));
@@ -54,6 +55,9 @@ fn main() {
     }
     if wanted("requests") {
         on_a_thread(|| requests::measure(Duration::from_secs(setting("DURATION", 60))));
+    }
+    if wanted("sites") {
+        on_a_thread(|| sites::measure(Duration::from_secs(setting("DURATION", 60))));
     }
     // The soak test takes long, so it runs only if it is named.
     let length = Duration::from_secs(60 * setting("MINUTES", 30));

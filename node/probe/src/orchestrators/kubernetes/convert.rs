@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use serde_json::Value;
-use topology::model::fact::{IngressRoute, Object, ObjectKind, Protocol, ServicePort, ServiceSpec, TroubleKind};
+use topology::model::fact::{IngressRoute, Object, ObjectKind, Protocol, ServicePort, ServiceSpec, Site, TroubleKind};
 use topology::model::workload::stable_pod_name;
 use topology::{ClusterId, Timestamp};
 
@@ -225,11 +225,21 @@ pub(super) fn endpoint_slice(_: &ClusterId, json: &Value) -> Option<Entry> {
 }
 
 pub(super) fn ingress(cluster: &ClusterId, json: &Value) -> Option<Entry> {
+    let annotations = &json["metadata"]["annotations"];
+    // Sablier would start a sleeping workload for each check.
+    let check =
+        if annotations.to_string().contains("sablier") { Some("false") } else { annotations[Site::LABEL].as_str() };
+    let check = check.map(|value| &value[..value.floor_char_boundary(topology::model::text::TEXT_BYTES_MAX)]);
     let route = |host: &Value, path: &str, backend: &Value| {
         let service = backend["service"]["name"].as_str()?.to_owned();
         let port = &backend["service"]["port"];
         let port = port["name"].as_str().map_or_else(|| port["number"].to_string(), str::to_owned);
-        Some(IngressRoute { url: [host.as_str().unwrap_or("*"), path].concat(), service, port })
+        Some(IngressRoute {
+            url: [host.as_str().unwrap_or("*"), path].concat(),
+            service,
+            port,
+            check: check.map(str::to_owned),
+        })
     };
     let of_rule = |rule: &'_ Value| {
         Vec::from_iter(

@@ -1,0 +1,309 @@
+//! All sites of one host, and the limits on their checks. No IO.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use api::sites::CheckResults;
+use diagnosis::Moment;
+use probe::connections::CheckConnections;
+use serde::{Deserialize, Serialize};
+use topology::cluster::HostEntry;
+use topology::model::fact::{Direction, Site, SiteSource, SiteState, SymptomEndpoint, SymptomKind};
+use topology::model::graph::HostGraph;
+use topology::{Cluster, HostId, Timestamp, Timing};
+
+use crate::call::{Call, Outcome};
+use crate::discovery::{Absence, Discovery, HttpPorts, Route, Target};
+use crate::entrances::Entrance;
+use crate::monitor::{Monitor, RARE_INTERVALS, is_rejection};
+use crate::{CheckConfig, GivenCheck};
+
+/// Maximum number of checks in progress, and of those that begin in one round.
+const CALLS_MAX: usize = 64;
+const CALLS_PER_ROUND_MAX: usize = 8;
+
+/// Maximum number of rejected checks of all found sites in ten minutes. By default, fail2ban bans a client after five, and its estimate
+/// can add up two such periods.
+const REJECTIONS_MAX: usize = 2;
+
+/// A paused site keeps its history for this time.
+const PAUSED_KEPT: Duration = Duration::from_hours(7 * 24);
+
+/// The part of a [`Checker`] that outlasts a restart.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct SavedChecks {
+    /// By the URL, which has its scheme only if it is given.
+    monitors: BTreeMap<String, Monitor>,
+    ports: HttpPorts,
+    /// The times of the recent rejections.
+    rejections: Vec<Timestamp>,
+}
+
+/// Decides which sites a host calls, and when.
+#[derive(Debug)]
+pub struct Checker {
+    own: HostId,
+    timing: Timing,
+    finds_sites: bool,
+    saved: SavedChecks,
+    /// The keys of the checks in progress, each with whether it may be rejected.
+    calls: BTreeMap<String, bool>,
+    /// The names of the workloads whose traffic looked bad in the last facts.
+    doubted: BTreeSet<String>,
+    is_full: bool,
+}
+
+impl Checker {
+    /// Time between two calls of [`Self::due`].
+    pub const INTERVAL: Duration = Duration::from_secs(1);
+
+    /// A checker of the host `own` that continues from an earlier result of [`Self::saved`].
+    #[must_use]
+    pub fn new(own: HostId, config: &CheckConfig, mut saved: SavedChecks, timing: Timing, now: Timestamp) -> Self {
+        for given in &config.given {
+            let new = || Monitor::new(Site::new(given.name(), SiteSource::Given, now));
+            saved.monitors.entry(given.name()).or_insert_with(new).given = Some(given.clone());
+        }
+        saved.monitors.retain(|_, it| if it.site.is_given() { it.given.is_some() } else { config.finds_sites });
+        saved.monitors.values_mut().for_each(|monitor| monitor.restart(now, &timing));
+        let finds_sites = config.finds_sites;
+        Self { own, timing, finds_sites, saved, calls: BTreeMap::new(), doubted: BTreeSet::new(), is_full: false }
+    }
+
+    /// Notes the address of a given site before its first check, so that even this check makes no edge.
+    pub fn set_address(&mut self, given: &GivenCheck, address: Option<SocketAddr>) {
+        self.saved.monitors.entry(given.name()).and_modify(|monitor| monitor.address = address);
+    }
+
+    /// Updates the sites from the facts. Returns the connections that checks make to the listeners of this host.
+    pub fn follow(&mut self, cluster: &Cluster, now: Moment) -> CheckConnections {
+        let Some(host) = cluster.host(&self.own) else { return CheckConnections::default() };
+        let entrances = Entrance::all(&host.graph);
+        for monitor in self.saved.monitors.values_mut().filter(|monitor| monitor.site.is_given()) {
+            locate(monitor, cluster, &host.graph, &entrances);
+            monitor.resume(now, &self.timing);
+        }
+        if self.finds_sites {
+            self.saved.ports.follow(host, now.at);
+            let discovery = Discovery::of(cluster, &host.graph, &entrances, &self.saved.ports, now.at, self.timing);
+            self.add_sites(&discovery, now.at);
+            self.saved
+                .monitors
+                .retain(|place, it| it.site.is_given() || update(it, place, &discovery, now, &self.timing));
+        }
+        if !self.saved.monitors.is_empty() {
+            let old = std::mem::replace(&mut self.doubted, doubted_workloads(host));
+            (&self.doubted - &old).iter().for_each(|name| self.doubt(name, now.uptime));
+        }
+        self.connections(cluster, &host.graph, &entrances)
+    }
+
+    /// Begins the checks that are due. Pass the outcome of each one to [`Self::finish`].
+    pub fn due(&mut self, now: Moment) -> Vec<Call> {
+        let SavedChecks { monitors, rejections, .. } = &mut self.saved;
+        let window = RARE_INTERVALS * self.timing.check_interval;
+        rejections.retain(|at| u128::from(at.0.abs_diff(now.at.0)) <= window.as_millis());
+        let is_due =
+            |key, it: &Monitor| it.due_at().is_some_and(|at| at <= now.uptime) && !self.calls.contains_key(key);
+        let mut due = Vec::from_iter(monitors.iter_mut().filter(|(key, monitor)| is_due(*key, monitor)));
+        due.sort_by_key(|(_, monitor)| (monitor.site.has_worked, monitor.due_at()));
+        let mut calls = Vec::new();
+        for (key, monitor) in due {
+            let is_risky = monitor.may_be_rejected();
+            let risks = rejections.len() + self.calls.values().filter(|is_risky| **is_risky).count();
+            let has_room = self.calls.len() < CALLS_MAX && calls.len() < CALLS_PER_ROUND_MAX;
+            if has_room && (!is_risky || risks < REJECTIONS_MAX) {
+                self.calls.insert(key.clone(), is_risky);
+                calls.push(Call { key: key.clone(), attempts: monitor.begin(key, now) });
+            }
+        }
+        calls
+    }
+
+    /// Takes the outcome of a check.
+    pub fn finish(&mut self, outcome: Outcome, now: Moment) {
+        self.calls.remove(&outcome.key);
+        let Some(monitor) = self.saved.monitors.get_mut(&outcome.key) else { return };
+        if !monitor.site.is_given() && outcome.status.is_some_and(is_rejection) {
+            self.saved.rejections.push(now.at);
+        }
+        let was_up = monitor.site.state == SiteState::Up;
+        monitor.finish(outcome, &self.timing);
+        // The other sites of a proxy show whether the proxy is the cause.
+        if was_up && monitor.site.is_failing() {
+            let front = monitor.site.front();
+            self.doubt(&front.name, now.uptime);
+        }
+    }
+
+    /// The facts to publish.
+    pub fn sites(&self) -> impl Iterator<Item = &Site> {
+        self.saved.monitors.values().map(|monitor| &monitor.site)
+    }
+
+    /// The figures that stay on this host.
+    #[must_use]
+    pub fn results(&self) -> CheckResults {
+        self.saved.monitors.values().map(|monitor| (monitor.site.key(), monitor.history.clone())).collect()
+    }
+
+    /// The state for [`Self::new`].
+    #[must_use]
+    pub fn saved(&self) -> &SavedChecks {
+        &self.saved
+    }
+
+    /// Whether a limit leaves out some sites.
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        self.is_full || self.saved.ports.is_full()
+    }
+
+    fn add_sites(&mut self, discovery: &Discovery<'_>, now: Timestamp) {
+        let monitors = &mut self.saved.monitors;
+        if std::mem::take(&mut self.is_full) {
+            monitors.retain(|_, monitor| monitor.site.state != SiteState::Paused);
+        }
+        for (place, target) in &discovery.targets {
+            let is_new = !monitors.contains_key(place) && !discovery.is_short_lived(&target.workload);
+            let Some(route) = target.routes.first().filter(|_| is_new) else { continue };
+            self.is_full = monitors.len() >= Site::PER_HOST_MAX;
+            if !self.is_full {
+                monitors.insert(place.clone(), Monitor::new(Site::new(route.url(place), target.source, now)));
+            }
+        }
+    }
+
+    /// Checks the found sites of a workload or a proxy at once.
+    fn doubt(&mut self, name: &str, now: Duration) {
+        for monitor in self.saved.monitors.values_mut().filter(|monitor| !monitor.site.is_given()) {
+            if monitor.site.workload.iter().chain(&monitor.site.proxy).any(|server| server.name == name) {
+                monitor.doubt(now, &self.timing);
+            }
+        }
+    }
+
+    /// A server sees only the address of a check. If a real client has the same one, its connections must stay visible.
+    fn connections(&self, cluster: &Cluster, own: &HostGraph, entrances: &[Entrance<'_>]) -> CheckConnections {
+        let routes = self.saved.monitors.values().flat_map(|monitor| &monitor.routes);
+        let mut connections = CheckConnections::default();
+        if let Some(netns) = own.host.netns {
+            let given = self.saved.monitors.values().filter_map(|monitor| monitor.address);
+            for address in given.chain(routes.clone().map(|route| route.address)) {
+                connections.add_destination(netns, address);
+            }
+        }
+        for (peer, HostEntry { graph, .. }) in cluster.hosts() {
+            let is_own = *peer == self.own;
+            let given =
+                graph.checked_sites().filter_map(|site| site.address).filter(|it| is_own || !it.ip().is_loopback());
+            let found = is_own.then(|| routes.clone().map(|route| route.address)).into_iter().flatten();
+            for address in BTreeSet::from_iter(given.chain(found)) {
+                if let Some(entrance) = entrances.iter().find(|entrance| entrance.is_at(own, address))
+                    && !has_client_of(graph, address, is_own)
+                {
+                    sources(graph, address.ip())
+                        .into_iter()
+                        .for_each(|source| connections.add(entrance.listener, source));
+                }
+            }
+        }
+        connections
+    }
+}
+
+/// Applies a discovery to a found site. Returns whether the site stays.
+fn update(monitor: &mut Monitor, place: &str, discovery: &Discovery<'_>, now: Moment, timing: &Timing) -> bool {
+    // The proxy keeps the certificate of a container that was removed.
+    let is_stale = |target: &Target| (monitor.site.source, target.source) == (SiteSource::Label, SiteSource::Listener);
+    let target = discovery.targets.get(place).filter(|target| !is_stale(target));
+    let mut routes = match target.ok_or_else(|| discovery.absence(place, &monitor.site)) {
+        Ok(Target { source, workload, routes }) => {
+            monitor.site.source = *source;
+            monitor.site.workload = Some(workload.clone());
+            routes.clone()
+        }
+        Err(Absence::Broken) => Vec::new(),
+        Err(Absence::Starting) if monitor.site.is_failing() => Vec::new(),
+        Err(Absence::Retired) => return false,
+        Err(absence) => {
+            monitor.suspend(if absence == Absence::Stopped { SiteState::Paused } else { SiteState::Unknown }, now.at);
+            return monitor.site.since.seconds_until(now.at) < PAUSED_KEPT.as_secs();
+        }
+    };
+    if routes.is_empty() {
+        let old = monitor.route.as_ref().map_or(&monitor.routes[..], std::slice::from_ref);
+        if old.iter().any(|route| discovery.is_taken_over(route)) {
+            monitor.suspend(SiteState::Unknown, now.at);
+            return true;
+        }
+        routes.extend(old.iter().filter(|route| discovery.is_lasting(route.address)).cloned());
+    } else if let Some(usual) = monitor.route.as_ref().filter(|usual| routes.iter().any(|route| route.is_like(usual))) {
+        routes.retain(|route| route.is_like(usual));
+    }
+    monitor.routes = routes;
+    let servers = monitor.site.workload.iter().chain(monitor.routes.iter().map(|route| &route.server));
+    monitor.started_at = servers.filter_map(|server| discovery.started_at(server)).max();
+    monitor.resume(now, timing);
+    true
+}
+
+/// Finds the workload behind the address of a given site. It stays known while it does not listen.
+fn locate(monitor: &mut Monitor, cluster: &Cluster, own: &HostGraph, entrances: &[Entrance<'_>]) {
+    let Some(address) = monitor.address else { return };
+    // The same URL means another server on each host.
+    if let Some(given) = monitor.given.as_ref().filter(|_| address.ip().is_loopback()) {
+        monitor.site.url = format!("{}#{}", given.name(), own.name());
+    }
+    let hosts = cluster.hosts().map(|(_, host)| &*host.graph);
+    let owner = SymptomEndpoint::at_address_of_host(hosts, own, address).and_then(|it| cluster.host(&it.host?));
+    let in_cluster = owner.map(|_| address);
+    if std::mem::replace(&mut monitor.site.address, in_cluster) != in_cluster {
+        monitor.site.workload = None;
+    }
+    let Some(HostEntry { graph, .. }) = owner else { return };
+    let entrances = if graph.peer == own.peer { entrances } else { &Entrance::all(graph) };
+    let entrance = entrances.iter().find(|entrance| entrance.is_at(graph, address));
+    monitor.site.workload = entrance.map(|entrance| entrance.server.clone()).or(monitor.site.workload.take());
+    // A published port on loopback leads through a forwarder, whose connections would be drawn.
+    let is_forwarded = |it: &&Entrance<'_>| {
+        graph.peer == own.peer && address.ip().is_loopback() && Some(it.listener.key.netns) != own.host.netns
+    };
+    monitor.routes = Vec::from_iter(entrance.filter(is_forwarded).map(|entrance| Route::to(entrance, false)));
+}
+
+/// The workloads that have just failed a request, and those at both ends of a symptom.
+fn doubted_workloads(host: &HostEntry) -> BTreeSet<String> {
+    let graph = &host.graph;
+    let has_failed = |serial| host.metrics.requests(serial, 0).is_some_and(|requests| requests.recent.failures() > 0);
+    let failed =
+        host.edges.values().filter(|edge| edge.flow.direction == Direction::Incoming && has_failed(edge.serial));
+    let servers = failed.filter_map(|edge| edge.server.container());
+    let mut names = BTreeSet::from_iter(servers.map(|server| SymptomEndpoint::of_container(graph, server).name));
+    let pending = graph.workloads.values().flat_map(|report| &report.pending);
+    for symptom in pending.chain(graph.symptoms.values().map(AsRef::as_ref)) {
+        names.insert(symptom.subject.name.clone());
+        if let SymptomKind::Failing(edge) = &symptom.kind {
+            names.insert(edge.server.name.clone());
+        }
+    }
+    names
+}
+
+/// Whether a program connects to an address with an address of its host. Containers do so only on the way to other hosts.
+fn has_client_of(graph: &HostGraph, address: SocketAddr, is_local: bool) -> bool {
+    let outgoing = graph.flows.values().filter(|flow| flow.key.direction == Direction::Outgoing);
+    let mut of_host = outgoing.filter(|flow| !is_local || Some(flow.netns) == graph.host.netns);
+    of_host.any(|flow| flow.via == Some(address) || SocketAddr::new(flow.key.remote, flow.key.port) == address)
+}
+
+/// The addresses that a host can use for a connection to `destination`.
+fn sources(graph: &HostGraph, destination: IpAddr) -> Vec<IpAddr> {
+    let networks = graph.host.networks.iter();
+    match networks.clone().find(|network| network.contains(destination)) {
+        _ if graph.has_address(destination) => vec![destination],
+        Some(shared) => vec![shared.address],
+        None => networks.filter(|network| network.local_bridge().is_none()).map(|network| network.address).collect(),
+    }
+}

@@ -1,0 +1,351 @@
+//! Finds the sites in the facts of this host: in labels, Ingresses, certificates, and the ports that serve HTTP.
+
+mod ingresses;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use api::sites::CheckHistory;
+use serde::{Deserialize, Serialize};
+use topology::cluster::HostEntry;
+use topology::describe::proxy_urls::{self, ProxyUrl};
+use topology::model::fact::{
+    Container, ContainerExit, ContainerHealth, ContainerState, Direction, ExitCause, Site, SiteSource, SiteState,
+    SymptomEndpoint, SymptomKind,
+};
+use topology::model::graph::HostGraph;
+use topology::model::image_name::image_name;
+use topology::model::metrics::RequestProtocol;
+use topology::model::workload::programs::program_name;
+use topology::model::workload::{is_job, is_monitor, is_one_off, pod_uid};
+use topology::{Cluster, Timestamp, Timing};
+
+use crate::entrances::Entrance;
+use ingresses::Ingresses;
+
+/// A port is a site once it has served HTTP for this many intervals, which is an hour. A container without a name needs the same age.
+const LASTING_INTERVALS: u32 = 60;
+
+/// Maximum number of routes of a target.
+const ROUTES_MAX: usize = 4;
+
+const HTTPS_PORTS: [u16; 2] = [443, 8443];
+const HTTP_PORTS: [u16; 2] = [80, 8000];
+
+/// Programs whose TLS listeners speak HTTP on any port.
+const WEB_SERVERS: [&str; 7] = ["angie", "apache2", "caddy", "httpd", "nginx", "openresty", "traefik"];
+
+/// Programs that stop idle containers. A check would wake these, or keep them awake. They have such a word in their labels.
+const SLEEP_MANAGERS: [&str; 3] = ["sablier", "lazytainer", "zeropod"];
+
+/// A site that should work now.
+#[derive(Debug)]
+pub(crate) struct Target {
+    pub(crate) source: SiteSource,
+    pub(crate) workload: SymptomEndpoint,
+    /// The ways that may lead to it, because labels name neither the proxy nor its port. Empty while no proxy listens.
+    pub(crate) routes: Vec<Route>,
+}
+
+/// One way to call a site.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Route {
+    pub(crate) is_https: bool,
+    pub(crate) address: SocketAddr,
+    /// The workload that listens there.
+    pub(crate) server: SymptomEndpoint,
+}
+
+/// Why a known site is no target any more.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Absence {
+    /// Its workload has crashed or does not listen, so the checks go on.
+    Broken,
+    /// The health check of its workload has no result yet.
+    Starting,
+    /// Somebody has stopped or removed it.
+    Stopped,
+    /// Its workload runs, but with other labels.
+    Retired,
+}
+
+/// When each port has first and last served HTTP to another machine, by `WORKLOAD:PORT`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct HttpPorts(BTreeMap<String, (Timestamp, Timestamp)>);
+
+/// One look at the facts.
+pub(crate) struct Discovery<'a> {
+    graph: &'a HostGraph,
+    entrances: &'a [Entrance<'a>],
+    now: Timestamp,
+    timing: Timing,
+    /// By the name of their workload.
+    containers: BTreeMap<String, Vec<&'a Container>>,
+    ingresses: Ingresses,
+    /// The names of the proxies that have labelled containers, running or not.
+    proxies: BTreeSet<String>,
+    /// By the URL without its scheme.
+    pub(crate) targets: BTreeMap<String, Target>,
+}
+
+impl<'a> Discovery<'a> {
+    pub(crate) fn of(
+        cluster: &Cluster,
+        graph: &'a HostGraph,
+        entrances: &'a [Entrance<'a>],
+        ports: &HttpPorts,
+        now: Timestamp,
+        timing: Timing,
+    ) -> Self {
+        let mut containers = BTreeMap::<_, Vec<&Container>>::new();
+        for container in graph.containers.values().filter(|it| !it.is_system_unit() && !is_one_off(it)) {
+            containers.entry(SymptomEndpoint::of_container(graph, container).name).or_default().push(container);
+        }
+        let (ingresses, targets) = Ingresses::of(cluster, graph);
+        let mut discovery =
+            Self { graph, entrances, now, timing, containers, ingresses, proxies: BTreeSet::new(), targets };
+        discovery.add_labels();
+        discovery.add_listeners(|entrance| certified_urls(graph, entrance));
+        discovery.add_listeners(|entrance| ports.url_of(entrance, timing).into_iter().collect());
+        discovery
+    }
+
+    /// When the last container of a workload has started.
+    pub(crate) fn started_at(&self, workload: &SymptomEndpoint) -> Option<Timestamp> {
+        self.replicas(workload).iter().filter_map(|container| container.started_at).max()
+    }
+
+    /// Whether a workload is too young for a new site.
+    pub(crate) fn is_short_lived(&self, workload: &SymptomEndpoint) -> bool {
+        let is_young = |container: &&Container| {
+            let intervals = if is_job(container) { LASTING_INTERVALS } else { 1 };
+            container.created_at.seconds_until(self.now) < (intervals * self.timing.check_interval).as_secs()
+        };
+        workload.container.is_some() && self.replicas(workload).iter().all(is_young)
+    }
+
+    /// Whether another workload now listens at the address of a route. A container loses its name while its runtime is down.
+    pub(crate) fn is_taken_over(&self, route: &Route) -> bool {
+        let mut there = self.entrances.iter().filter(|entrance| entrance.is_at(self.graph, route.address));
+        there.any(|it| it.server.name != route.server.name && it.server.container != route.server.container)
+    }
+
+    /// Whether an address may still be called while nothing listens there. Runtimes reuse the addresses of containers.
+    pub(crate) fn is_lasting(&self, address: SocketAddr) -> bool {
+        self.graph.has_address(address.ip())
+            || self.ingresses.has_controller_at(address)
+            || self.entrances.iter().any(|entrance| entrance.address == address)
+    }
+
+    pub(crate) fn absence(&self, place: &str, site: &Site) -> Absence {
+        let Some(workload) = &site.workload else { return Absence::Retired };
+        if site.source == SiteSource::Ingress {
+            return self.ingresses.absence(place, &workload.name);
+        }
+        let replicas = self.replicas(workload);
+        let is_runtime_down = || self.graph.symptoms.values().any(|symptom| symptom.kind == SymptomKind::RuntimeDown);
+        match replicas.iter().find(|container| container.state == ContainerState::Running) {
+            Some(running) if !allows_checks(running) => Absence::Retired,
+            Some(running) if running.health == Some(ContainerHealth::Starting) => {
+                let follows_crash = running.last_exit.is_some_and(ContainerExit::is_failure);
+                if follows_crash { Absence::Broken } else { Absence::Starting }
+            }
+            Some(_) if site.source == SiteSource::Label => Absence::Retired,
+            Some(_) if self.has_closed(workload, site) => Absence::Broken,
+            None if site.state != SiteState::Paused && replicas.iter().any(|it| has_crashed(it)) => Absence::Broken,
+            None if replicas.is_empty() && is_runtime_down() => Absence::Broken,
+            _ => Absence::Stopped,
+        }
+    }
+
+    /// Whether the listener of a site is missing. Plain HTTP often moves to another port on purpose.
+    fn has_closed(&self, workload: &SymptomEndpoint, site: &Site) -> bool {
+        let mut own = self.entrances.iter().filter(|entrance| entrance.server.name == workload.name);
+        !own.any(|entrance| site.certificate.as_ref().is_none_or(|certificate| entrance.has_port(&[certificate.port])))
+    }
+
+    fn replicas(&self, workload: &SymptomEndpoint) -> &[&'a Container] {
+        self.containers.get(&workload.name).map_or(&[], Vec::as_slice)
+    }
+
+    fn add_labels(&mut self) {
+        // The label of another container must not bring checks to a site that wants none.
+        let unwilling = self.containers.values().flatten().filter(|container| !allows_checks(container));
+        let excluded =
+            BTreeSet::from_iter(unwilling.flat_map(|it| proxy_urls::with_proxies(it)).map(|(_, url)| url.place));
+        for container in self.containers.values().flatten() {
+            for (program, url) in proxy_urls::with_proxies(container) {
+                let routes = self.routes(program, &url);
+                self.proxies.extend(routes.iter().map(|route| route.server.name.clone()));
+                if !may_be_checked(container) || excluded.contains(&url.place) {
+                    continue;
+                }
+                let workload = SymptomEndpoint::of_container(self.graph, container);
+                let target = Target { source: SiteSource::Label, workload, routes };
+                self.targets.entry(place(&url, container.labels.get(Site::LABEL))).or_insert(target);
+            }
+        }
+    }
+
+    /// The listeners of the proxies with this program. HTTPS is first, because a proxy can add TLS without a label.
+    fn routes(&self, program: &str, url: &ProxyUrl) -> Vec<Route> {
+        // Many applications contain nginx or Caddy, but only the proxy has a port on the host or the name in its image.
+        let is_proxy = |entrance: &&Entrance<'_>| {
+            let is_in_image = |it: &Container| ["proxy", "traefik"].iter().any(|word| it.image.contains(word));
+            program_name(entrance.process) == program
+                && (entrance.on_host.is_some() || entrance.container.is_some_and(is_in_image))
+        };
+        let mut proxies = Vec::from_iter(self.entrances.iter().filter(is_proxy));
+        // Any user can start a program with this name, but not on the ports of the web.
+        let on_web_ports =
+            proxies.iter().filter(|it| it.on_host.is_some_and(|at| [url.port, 443].contains(&at.port())));
+        let trusted = Vec::from_iter(on_web_ports.map(|entrance| &entrance.server));
+        proxies.retain(|entrance| trusted.is_empty() || trusted.contains(&&entrance.server));
+        let on = |ports: &[u16], is_https| {
+            Vec::from_iter(proxies.iter().filter(|it| it.has_port(ports)).map(|it| Route::to(it, is_https)))
+        };
+        let mut routes = match url.port {
+            443 => on(&HTTPS_PORTS, true),
+            80 => [on(&HTTPS_PORTS, true), on(&HTTP_PORTS, false)].concat(),
+            port => on(&[port], url.is_https),
+        };
+        if routes.is_empty() {
+            let is_public = |it: &&&Entrance<'_>| it.on_host.is_some_and(|at| !at.ip().is_loopback());
+            routes.extend(proxies.iter().filter(is_public).map(|it| Route::to(it, url.is_https)));
+        }
+        routes.truncate(ROUTES_MAX);
+        routes
+    }
+
+    /// Adds the sites of the listeners whose workloads have none so far.
+    fn add_listeners(&mut self, urls_of: impl Fn(&Entrance<'_>) -> Vec<ProxyUrl>) {
+        let workloads = self.targets.values().map(|target| &target.workload.name);
+        let taken = BTreeSet::from_iter(workloads.chain(&self.proxies).cloned());
+        for entrance in self.entrances.iter().filter(|it| it.on_host.is_some() && !taken.contains(&it.server.name)) {
+            let urls = urls_of(entrance);
+            let Some(container) = entrance.container.filter(|_| !urls.is_empty() && !self.may_wake(entrance)) else {
+                continue;
+            };
+            for url in urls.iter().filter(|_| may_be_checked(container) && !is_exporter(container, entrance)) {
+                let routes = vec![Route::to(entrance, url.is_https)];
+                let target = Target { source: SiteSource::Listener, workload: entrance.server.clone(), routes };
+                self.targets.entry(place(url, container.labels.get(Site::LABEL))).or_insert(target);
+            }
+        }
+    }
+
+    /// Whether systemd starts the server for its first client, or it can be the proxy of a sleeping container.
+    fn may_wake(&self, entrance: &Entrance<'_>) -> bool {
+        let mut owners = entrance.listener.owners.iter().filter_map(|id| self.graph.processes.get(id));
+        owners.any(|owner| owner.id.pid == 1 || owner.name.starts_with("systemd"))
+            || (is_web_server(entrance) && self.graph.containers.values().any(|container| may_sleep(container)))
+    }
+}
+
+impl Route {
+    pub(crate) fn to(entrance: &Entrance<'_>, is_https: bool) -> Self {
+        Self { is_https, address: entrance.address, server: entrance.server.clone() }
+    }
+
+    pub(crate) fn url(&self, place: &str) -> String {
+        format!("{}://{place}", if self.is_https { "https" } else { "http" })
+    }
+
+    /// Whether both lead to the same port of the same workload. Its container can have been replaced.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        (&self.server.name, self.address.port(), self.is_https)
+            == (&other.server.name, other.address.port(), other.is_https)
+    }
+}
+
+impl HttpPorts {
+    /// Notes the requests of the last seconds. Those of monitors do not count.
+    pub(crate) fn follow(&mut self, host: &HostEntry, now: Timestamp) {
+        let kept = Duration::from_hours(24 * CheckHistory::DAYS);
+        self.0.retain(|_, (_, last)| last.seconds_until(now) < kept.as_secs());
+        for edge in host.edges.values().filter(|edge| edge.flow.direction == Direction::Incoming) {
+            if let Some(requests) = host.metrics.requests(edge.serial, 0)
+                && requests.protocol == RequestProtocol::Http
+                && requests.recent.responses > 0
+                && edge.client.peer() != Some(&host.graph.peer)
+                && diagnosis::is_use(edge)
+                && let Some(container) = edge.server.container().filter(|container| pod_uid(container).is_none())
+            {
+                let key = format!("{}:{}", SymptomEndpoint::of_container(&host.graph, container).name, edge.flow.port);
+                if !self.is_full() || self.0.contains_key(&key) {
+                    self.0.entry(key).or_insert((now, now)).1 = now;
+                }
+            }
+        }
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.0.len() >= Site::PER_HOST_MAX
+    }
+
+    fn url_of(&self, entrance: &Entrance<'_>, timing: Timing) -> Option<ProxyUrl> {
+        let (first, last) = self.0.get(&format!("{}:{}", entrance.server.name, entrance.listener.key.port))?;
+        let has_lasted = first.seconds_until(*last) >= (LASTING_INTERVALS * timing.check_interval).as_secs();
+        ProxyUrl::new(false, &entrance.address.to_string(), "").filter(|_| has_lasted)
+    }
+}
+
+/// A URL for each name in the certificates of a web server, except for wildcards and placeholders.
+fn certified_urls(graph: &HostGraph, entrance: &Entrance<'_>) -> Vec<ProxyUrl> {
+    let Some(on_host) = entrance.on_host.filter(|_| is_web_server(entrance)) else { return Vec::new() };
+    let reports = graph.workloads.values().filter(|report| report.subject.name == entrance.server.name);
+    let own = reports.flat_map(|report| &report.certificates).filter(|it| it.port == entrance.listener.key.port);
+    let names = own.flat_map(|certificate| certificate.other_names.iter().chain([&certificate.name]));
+    let real = names.filter(|name| name.contains('.') && !name.ends_with(".traefik.default"));
+    real.filter_map(|name| ProxyUrl::new(true, &format!("{name}:{}", on_host.port()), "")).collect()
+}
+
+/// A URL without its scheme, with the path in the value of [`Site::LABEL`].
+fn place(url: &ProxyUrl, label: Option<&String>) -> String {
+    match label.filter(|path| proxy_urls::is_plain_path(path)).map(String::as_str) {
+        Some(path) => [url.place.split('/').next().unwrap_or_default(), if path == "/" { "" } else { path }].concat(),
+        None => url.place.clone(),
+    }
+}
+
+/// Whether the value of [`Site::LABEL`] allows checks. A value that cannot be understood does not.
+fn is_enabled(label: Option<&String>) -> bool {
+    label.is_none_or(|value| value == "true" || proxy_urls::is_plain_path(value))
+}
+
+fn may_be_checked(container: &Container) -> bool {
+    container.state == ContainerState::Running
+        && container.health != Some(ContainerHealth::Starting)
+        && pod_uid(container).is_none()
+        && allows_checks(container)
+}
+
+fn allows_checks(container: &Container) -> bool {
+    is_enabled(container.labels.get(Site::LABEL)) && !may_sleep(container)
+}
+
+fn may_sleep(container: &Container) -> bool {
+    let mut texts = container.labels.iter().flat_map(|(name, value)| [name, value]).chain([&container.image]);
+    texts.any(|text| SLEEP_MANAGERS.iter().any(|manager| text.contains(manager)))
+}
+
+fn is_web_server(entrance: &Entrance<'_>) -> bool {
+    entrance.has_port(&[443]) || WEB_SERVERS.contains(&program_name(entrance.process))
+}
+
+fn is_exporter(container: &Container, entrance: &Entrance<'_>) -> bool {
+    let names = [image_name(&container.image), program_name(entrance.process)];
+    names.iter().any(|name| name.contains("exporter") || name.ends_with("cadvisor") || is_monitor(name))
+}
+
+/// `docker kill` counts as a crash, because nobody shuts a site down that way.
+fn has_crashed(container: &Container) -> bool {
+    match container.state {
+        ContainerState::Restarting | ContainerState::Dead => true,
+        ContainerState::Exited(_) => {
+            container.last_exit.is_some_and(|it| it.is_failure() || it.cause == ExitCause::Killed)
+        }
+        _ => false,
+    }
+}

@@ -1,0 +1,33 @@
+//! Finds the sites of a host, and calls each one once a minute. This needs no privileges.
+//!
+//! ```text
+//! facts of this host ─▶ discovery ─▶ targets ─┐
+//!                                   --check ──┴─▶ checker ─▶ calls ─▶ outcomes ─▶ monitor of each site ─▶ facts, histories
+//! ```
+//!
+//! Anybody who builds an image writes its labels. So a label chooses only the name and the path in a request, while the address is always
+//! that of a listener of this host (`entrances`). The facts of other hosts never lead to a request. Only `call` does IO.
+#![forbid(unsafe_code)]
+#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
+
+mod call;
+mod checker;
+mod discovery;
+mod entrances;
+mod given;
+mod monitor;
+#[cfg(test)]
+mod tests;
+
+pub use call::{Call, Outcome};
+pub use checker::{Checker, SavedChecks};
+pub use given::{GivenCheck, InvalidCheck};
+
+/// The sites that a peer checks.
+#[derive(Clone, Debug)]
+pub struct CheckConfig {
+    /// Those of `--check`.
+    pub given: Vec<GivenCheck>,
+    /// Whether it also checks the sites that it finds.
+    pub finds_sites: bool,
+}

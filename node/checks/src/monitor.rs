@@ -1,0 +1,336 @@
+//! Follows one site: judges the outcomes of its checks, and decides when the next one is due.
+//!
+//! ```text
+//! up ── a check fails ──▶ doubtful ── checks fail for longer than a restart takes ──▶ down ── two succeed ──▶ up
+//! ```
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use api::sites::{CheckHistory, CheckedPeriod};
+use diagnosis::Moment;
+use serde::{Deserialize, Serialize};
+use topology::model::fact::{CheckFailure, Site, SiteSource, SiteState};
+use topology::model::text::stable_hash;
+use topology::{Timestamp, Timing};
+
+use crate::GivenCheck;
+use crate::call::{Attempt, Outcome};
+use crate::discovery::Route;
+
+/// Number of checks in a row that begin an outage, and that end one.
+const FAILURES_MIN: u32 = 3;
+const SUCCESSES_MIN: u32 = 2;
+
+/// The first retry comes after this part of the interval, and the backoff doubles it: 3, 6, 12 and 24 seconds.
+const FIRST_RETRY_DIVISOR: u32 = 20;
+
+/// A site that rejects its checks, or has never responded, is asked once in this many intervals.
+pub(crate) const RARE_INTERVALS: u32 = 10;
+
+/// Another status is the usual one after at most this many checks.
+const LEAD_MAX: u32 = 120;
+
+/// Maximum number of periods of a site. The time before the oldest one is unknown.
+const PERIODS_MAX: usize = 256;
+
+/// The statuses that fail2ban and `CrowdSec` count against a client.
+pub(crate) fn is_rejection(status: u16) -> bool {
+    matches!(status, 401 | 403 | 429)
+}
+
+/// One site. A restart keeps what it has learnt, but not its schedule.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Monitor {
+    pub(crate) site: Site,
+    pub(crate) history: CheckHistory,
+    /// The route that is known to lead to the site.
+    pub(crate) route: Option<Route>,
+    /// The status of most successful checks, and its lead over all others (the majority vote of Boyer and Moore).
+    usual_status: Option<(u16, u32)>,
+    /// The time of the last successful check.
+    worked_at: Option<Timestamp>,
+    #[serde(skip)]
+    pub(crate) given: Option<GivenCheck>,
+    /// The last address of a given site.
+    #[serde(skip)]
+    pub(crate) address: Option<SocketAddr>,
+    /// The routes that the next check tries.
+    #[serde(skip)]
+    pub(crate) routes: Vec<Route>,
+    /// The last start of its workload or its proxy.
+    #[serde(skip)]
+    pub(crate) started_at: Option<Timestamp>,
+    /// `None` while it is not checked.
+    #[serde(skip)]
+    schedule: Option<Schedule>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Schedule {
+    due_at: Duration,
+    /// The beginning of the check in progress.
+    began: Option<Moment>,
+    /// The beginning of the last check that has ended.
+    last: Option<Timestamp>,
+    /// Until then, a doubt causes no further check.
+    undoubted_until: Duration,
+    /// The first of the failures in a row, and their number.
+    failures: Option<(Moment, u32)>,
+    successes: u32,
+    /// Whether the checks have had no gap since the last period of the history.
+    continues_period: bool,
+}
+
+impl Monitor {
+    pub(crate) fn new(site: Site) -> Self {
+        Self {
+            site,
+            history: CheckHistory::default(),
+            route: None,
+            usual_status: None,
+            worked_at: None,
+            given: None,
+            address: None,
+            routes: Vec::new(),
+            started_at: None,
+            schedule: None,
+        }
+    }
+
+    /// Forgets the verdict from before a restart, unless the site was down a moment ago.
+    pub(crate) fn restart(&mut self, now: Timestamp, timing: &Timing) {
+        let is_recent =
+            |it: &CheckedPeriod| it.until.seconds_until(now) < (RARE_INTERVALS * timing.check_interval).as_secs();
+        let is_still_down = self.site.state == SiteState::Down && self.history.periods.last().is_some_and(is_recent);
+        if !is_still_down && self.site.state != SiteState::Paused {
+            self.suspend(SiteState::Unknown, now);
+        }
+    }
+
+    /// Begins or continues the checks.
+    pub(crate) fn resume(&mut self, now: Moment, timing: &Timing) {
+        if self.site.state == SiteState::Paused {
+            self.suspend(SiteState::Unknown, now.at);
+        }
+        if self.schedule.is_none() {
+            // The probes at the other end first have to learn that these connections are checks.
+            let due_at = self.next_turn(now, 1, timing);
+            self.schedule = Some(Schedule { due_at, ..Schedule::default() });
+        }
+    }
+
+    /// Stops the checks.
+    pub(crate) fn suspend(&mut self, state: SiteState, now: Timestamp) {
+        self.schedule = None;
+        self.history.response_micros = None;
+        self.site.failure = None;
+        self.set_state(state, now);
+    }
+
+    /// Lets the next check come at once, but at most once in an interval.
+    pub(crate) fn doubt(&mut self, now: Duration, timing: &Timing) {
+        let is_up = self.site.state == SiteState::Up;
+        if let Some(schedule) = self.schedule.as_mut().filter(|schedule| is_up && now >= schedule.undoubted_until) {
+            schedule.due_at = schedule.due_at.min(now);
+            schedule.undoubted_until = now + timing.check_interval;
+        }
+    }
+
+    /// `None` while it is suspended, or a check is in progress.
+    pub(crate) fn due_at(&self) -> Option<Duration> {
+        self.schedule.filter(|schedule| schedule.began.is_none()).map(|schedule| schedule.due_at)
+    }
+
+    /// Whether the next check can count against this host. The few retries that confirm an outage are worth it.
+    pub(crate) fn may_be_rejected(&self) -> bool {
+        let is_first = !self.site.has_worked && self.site.failure.is_none();
+        self.given.is_none()
+            && self.site.state != SiteState::Doubtful
+            && (is_first || self.history.status.is_some_and(is_rejection))
+    }
+
+    /// Begins a check. `place` is the URL of a found site without its scheme.
+    pub(crate) fn begin(&mut self, place: &str, now: Moment) -> Vec<Attempt> {
+        if let Some(schedule) = &mut self.schedule {
+            schedule.began = Some(now);
+        }
+        if let Some(GivenCheck { url, text, .. }) = self.given.clone() {
+            return vec![Attempt { url, route: self.routes.first().cloned(), needs_trust: true, text }];
+        }
+        let attempt = |route: &Route| {
+            let url = route.url(place).parse().ok()?;
+            Some(Attempt { url, route: Some(route.clone()), needs_trust: false, text: None })
+        };
+        self.routes.iter().filter_map(attempt).collect()
+    }
+
+    /// Takes the outcome of the check in progress.
+    pub(crate) fn finish(&mut self, outcome: Outcome, timing: &Timing) {
+        let Some(mut schedule) = self.schedule else { return };
+        let Some(now) = schedule.began.take() else { return };
+        // The machine can have slept, or the limit of rejections can have delayed the check.
+        let intervals = if self.history.status.is_some_and(is_rejection) { RARE_INTERVALS } else { 1 };
+        let gap_max = 3 * intervals * timing.check_interval;
+        schedule.continues_period &= schedule.last.is_some_and(|at| at.seconds_until(now.at) <= gap_max.as_secs());
+        schedule.last = Some(now.at);
+        let grace = self.grace(schedule.failures.map_or(now.at, |(first, _)| first.at), now.at, timing);
+        let failure = self.failure_of(&outcome, now.at, grace);
+        self.learn(outcome, failure.is_none(), now.at);
+        schedule.due_at = match failure {
+            None => self.succeed(&mut schedule, now, timing),
+            Some(failure) => now.uptime + self.fail(&mut schedule, failure, grace, now, timing),
+        };
+        self.record(&mut schedule, now.at);
+        self.schedule = Some(schedule);
+    }
+
+    /// The time that a workload or proxy which has just started may still need. Further starts do not prolong it.
+    fn grace(&self, first_failure: Timestamp, now: Timestamp, timing: &Timing) -> Duration {
+        // The pods behind an Ingress run on other hosts, so each failure can be a start.
+        let started_at = if self.site.source == SiteSource::Ingress { Some(first_failure) } else { self.started_at };
+        let Some(started_at) = started_at.filter(|at| Some(*at) > self.worked_at) else { return Duration::ZERO };
+        timing.health_hold.saturating_sub(Duration::from_secs(started_at.min(first_failure).seconds_until(now)))
+    }
+
+    fn failure_of(&self, outcome: &Outcome, now: Timestamp, grace: Duration) -> Option<CheckFailure> {
+        let Some(status) = outcome.status else { return outcome.failure };
+        let was_valid =
+            self.site.certificate.as_ref().is_some_and(|old| self.worked_at.is_some_and(|at| at < old.not_after));
+        let is_https = outcome.route.as_ref().is_some_and(|route| route.is_https);
+        match &outcome.certificate {
+            _ if !self.accepts(status, grace) => Some(CheckFailure::Status(status)),
+            Some(certificate) if was_valid && certificate.not_after <= now => Some(CheckFailure::Expired),
+            None if was_valid && is_https => Some(CheckFailure::WrongName),
+            // The text belongs to the page itself, and a rate limit says nothing about it.
+            _ if status == 429 => None,
+            _ if status >= 300 && outcome.failure.is_some() => Some(CheckFailure::Status(status)),
+            _ => outcome.failure,
+        }
+    }
+
+    fn accepts(&self, status: u16, grace: Duration) -> bool {
+        match (status, self.usual_status.map(|(usual, _)| usual)) {
+            _ if let Some(expected) = self.given.as_ref().and_then(|given| given.status) => status == expected,
+            (..=399 | 401 | 429, _) | (403, None | Some(401 | 429)) => true,
+            (500.., _) => false,
+            (_, Some(usual)) => status == usual,
+            // An API has no front page. But a proxy also says 404 until it has the route to a new workload.
+            (_, None) => self.given.is_none() && grace.is_zero(),
+        }
+    }
+
+    fn learn(&mut self, outcome: Outcome, has_succeeded: bool, now: Timestamp) {
+        self.history.status = outcome.status;
+        self.history.response_micros = outcome.duration.map(|duration| duration.as_micros() as u64);
+        if has_succeeded || outcome.certificate.is_some() {
+            self.site.certificate = outcome.certificate;
+        }
+        match outcome.route {
+            None => self.address = outcome.address.or(self.address),
+            Some(route) if self.given.is_none() && (has_succeeded || !self.site.has_worked) => {
+                self.site.url = route.url(&outcome.key);
+                let is_proxy = self.site.workload.as_ref().is_none_or(|workload| workload.name != route.server.name);
+                self.site.proxy = is_proxy.then(|| route.server.clone());
+                // A wrong route gives these responses too.
+                let may_be_wrong = outcome.status == Some(404) || outcome.is_redirect_to_https;
+                self.route = Some(route).filter(|_| has_succeeded && !may_be_wrong);
+            }
+            Some(_) => {}
+        }
+        if has_succeeded {
+            self.site.has_worked = true;
+            self.usual_status = outcome.status.map(|status| match self.usual_status {
+                Some((usual, lead)) if usual == status => (usual, LEAD_MAX.min(lead + 1)),
+                Some((usual, lead @ 1..)) => (usual, lead - 1),
+                _ => (status, 0),
+            });
+            self.worked_at = Some(now);
+        }
+    }
+
+    /// Returns the time of the next check.
+    fn succeed(&mut self, schedule: &mut Schedule, now: Moment, timing: &Timing) -> Duration {
+        let is_rejected = self.history.status.is_some_and(is_rejection);
+        schedule.successes += 1;
+        if self.site.state == SiteState::Down && schedule.successes < SUCCESSES_MIN && !is_rejected {
+            return now.uptime + timing.burst;
+        }
+        schedule.failures = None;
+        self.site.failure = None;
+        self.set_state(SiteState::Up, now.at);
+        self.next_turn(now, if is_rejected { RARE_INTERVALS } else { 1 }, timing)
+    }
+
+    /// Returns the time until the next check.
+    fn fail(
+        &mut self,
+        schedule: &mut Schedule,
+        failure: CheckFailure,
+        grace: Duration,
+        now: Moment,
+        timing: &Timing,
+    ) -> Duration {
+        schedule.successes = 0;
+        let (first, count) = schedule.failures.get_or_insert((now, 0));
+        *count += 1;
+        self.site.failure = Some(failure);
+        let backoff = (timing.check_interval / FIRST_RETRY_DIVISOR).saturating_mul(2_u32.saturating_pow(*count - 1));
+        let rarely = RARE_INTERVALS * timing.check_interval;
+        let is_known_route = self.site.has_worked || self.given.is_some() || matches!(failure, CheckFailure::Status(_));
+        if !is_known_route && !self.site.is_failing() {
+            return backoff.clamp(timing.check_interval, rarely);
+        }
+        if !self.site.is_failing() {
+            self.set_state(SiteState::Doubtful, self.started_at.filter(|_| !grace.is_zero()).unwrap_or(now.at));
+        }
+        if *count >= FAILURES_MIN && now.uptime - first.uptime >= timing.requests_hold && grace.is_zero() {
+            self.site.state = SiteState::Down;
+        }
+        let is_rejected = self.history.status.is_some_and(is_rejection);
+        match self.site.state {
+            // Retries during a start would look like harmed clients of the workload.
+            SiteState::Doubtful if !grace.is_zero() => grace.min(timing.check_interval),
+            SiteState::Doubtful if !is_rejected => backoff.min(timing.check_interval / 2),
+            SiteState::Down if is_rejected => rarely * 2 / 3,
+            _ => timing.check_interval / 2,
+        }
+    }
+
+    /// The first regular time after a short pause, for one check in this many intervals. It depends only on the URL, so the checks are
+    /// spread, and all hosts see an outage together.
+    fn next_turn(&self, now: Moment, intervals: u32, timing: &Timing) -> Duration {
+        let pause = intervals * timing.burst;
+        let interval_ms = (intervals * timing.check_interval).as_millis() as u64;
+        let phase_ms = (now.at.0 + pause.as_millis() as u64 + stable_hash(&self.site.url) % interval_ms) % interval_ms;
+        now.uptime + pause + Duration::from_millis(interval_ms - phase_ms)
+    }
+
+    fn set_state(&mut self, state: SiteState, since: Timestamp) {
+        if std::mem::replace(&mut self.site.state, state) != state {
+            self.site.since = since;
+        }
+    }
+
+    fn record(&mut self, schedule: &mut Schedule, now: Timestamp) {
+        let (is_up, from) = match self.site.state {
+            SiteState::Up => (true, now),
+            SiteState::Down if schedule.continues_period => (false, self.site.since),
+            SiteState::Down => (false, now),
+            _ => return,
+        };
+        let periods = &mut self.history.periods;
+        let continues = std::mem::replace(&mut schedule.continues_period, true);
+        match periods.last_mut().filter(|_| continues) {
+            Some(last) if last.is_up == is_up => last.until = now,
+            last => {
+                if let Some(last) = last {
+                    last.until = from;
+                }
+                periods.push(CheckedPeriod { from, until: now, is_up });
+            }
+        }
+        periods.retain(|period| period.until.seconds_until(now) < CheckHistory::DAYS * 86_400);
+        periods.drain(..periods.len().saturating_sub(PERIODS_MAX));
+    }
+}

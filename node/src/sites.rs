@@ -1,0 +1,117 @@
+//! Connects the [`Checker`] of this host with the hub, the network and the disk.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::sites::CheckResults;
+use checks::{Call, CheckConfig, Checker};
+use diagnosis::Moment;
+use futures_util::future::join_all;
+use gossip::identity::state_dir::StateDir;
+use probe::connections::CheckConnections;
+use probe::schedule::read_clocks;
+use probe::{ProbeUpdate, SourceId, UpdateSender};
+use tokio::sync::watch;
+use tokio::task::{JoinHandle, JoinSet, spawn_blocking};
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+use topology::model::fact::{Fact, Site, SourceState, SourceStatus};
+use topology::{Cluster, HostId, Timing};
+use tracing::warn;
+
+use crate::state_files::{json, read};
+
+const FILE: &str = "sites.json";
+
+/// Time between two writes of the file. After a crash of the peer, this much of the uptime is unknown.
+const SAVED_EVERY: Duration = Duration::from_mins(5);
+
+/// The task that checks the sites.
+pub(crate) struct SiteTask {
+    pub(crate) own: HostId,
+    pub(crate) config: CheckConfig,
+    pub(crate) timing: Timing,
+    pub(crate) cluster: watch::Receiver<Cluster>,
+    pub(crate) state_dir: StateDir,
+    pub(crate) updates: UpdateSender,
+    pub(crate) connections: watch::Sender<CheckConnections>,
+    pub(crate) results: watch::Sender<Arc<CheckResults>>,
+}
+
+impl SiteTask {
+    /// Runs until `stop` is cancelled or the hub has ended, and then saves the history.
+    pub(crate) async fn run(self, stop: CancellationToken) {
+        let saved = read(&self.state_dir, FILE);
+        let mut checker = Checker::new(self.own.clone(), &self.config, saved, self.timing, read_clocks().at);
+        stop.run_until_cancelled(self.check(&mut checker)).await;
+        drop(self.save(&checker).await);
+    }
+
+    async fn check(&self, checker: &mut Checker) -> Option<()> {
+        let start = Instant::now();
+        let mut published = self.publish(checker).await?;
+        for (given, address) in join_all(self.config.given.iter().map(async |it| (it, it.look_up().await))).await {
+            checker.set_address(given, address);
+        }
+        let mut calls = JoinSet::new();
+        let mut writer: Option<JoinHandle<()>> = None;
+        // Until the probes have reported, all workloads would look removed.
+        let mut follow_at = self.timing.burst;
+        let mut save_at = 2 * self.timing.check_interval;
+        loop {
+            let now = Moment { uptime: start.elapsed(), at: read_clocks().at };
+            while let Some(outcome) = calls.try_join_next() {
+                checker.finish(outcome.expect("a check does not panic"), now);
+            }
+            let is_following = now.uptime >= follow_at;
+            if is_following {
+                follow_at = now.uptime + self.timing.burst / 2;
+                let cluster = self.cluster.borrow().clone();
+                self.connections.send_replace(checker.follow(&cluster, now));
+            }
+            calls.extend(checker.due(now).into_iter().map(Call::run));
+            if checker.sites().ne(&published.0) || checker.is_full() != published.1 {
+                published = self.publish(checker).await?;
+            } else if is_following {
+                self.results.send_replace(Arc::new(checker.results()));
+            }
+            if now.uptime >= save_at && writer.as_ref().is_none_or(JoinHandle::is_finished) {
+                save_at = now.uptime + SAVED_EVERY;
+                writer = Some(self.save(checker));
+            }
+            sleep(if published.0.is_empty() { self.timing.burst / 2 } else { Checker::INTERVAL }).await;
+        }
+    }
+
+    /// Returns the published sites, and whether some were left out. `None` if the hub has ended.
+    async fn publish(&self, checker: &Checker) -> Option<(Vec<Site>, bool)> {
+        self.results.send_replace(Arc::new(checker.results()));
+        let facts = checker.sites().cloned().map(Fact::Site).map(|fact| (fact.key(), fact)).collect();
+        self.updates.send(ProbeUpdate::Facts(SourceId::Checks, facts)).await.ok()?;
+        self.updates.send(ProbeUpdate::Status(SourceId::Checks, self.status(checker))).await.ok()?;
+        Some((checker.sites().cloned().collect(), checker.is_full()))
+    }
+
+    fn status(&self, checker: &Checker) -> SourceStatus {
+        let (state, mode, reason) = match (self.config.finds_sites, self.config.given.is_empty()) {
+            (false, true) => {
+                (SourceState::Off, SourceStatus::DISABLED, "switched off by --no-checks: no site is called")
+            }
+            (false, false) => (SourceState::Ok, "given sites", ""),
+            _ if checker.is_full() => (SourceState::Degraded, "all sites", "too many sites: some are not checked"),
+            _ => (SourceState::Ok, "all sites", ""),
+        };
+        SourceStatus { state, mode: mode.to_owned(), reason: reason.to_owned() }
+    }
+
+    /// Writes in the background, because a disk that hangs must not stop the checks.
+    fn save(&self, checker: &Checker) -> JoinHandle<()> {
+        let directory = self.state_dir.clone();
+        let bytes = json(checker.saved());
+        spawn_blocking(move || {
+            if let Err(error) = directory.write(FILE, 0o600, &bytes) {
+                warn!(%error, "cannot save the uptime of the sites");
+            }
+        })
+    }
+}

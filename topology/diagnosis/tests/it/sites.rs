@@ -1,0 +1,124 @@
+//! Sites that are down, and the alerts of the operator. `web` is the proxy of `api` and `admin`.
+
+use diagnosis::{Judge, Silences};
+use topology::model::fact::{CheckFailure, ExitCause, Fact, Silence, Site, SiteSource, SiteState, SymptomEndpoint};
+use topology::model::metrics::MetricSummary;
+use topology::{Timestamp, Timing};
+
+use crate::shop::{ADMIN, API, DB, Incident, PAYMENT, Service, Shop, WEB, peer};
+
+const BAD_GATEWAY: Option<CheckFailure> = Some(CheckFailure::Status(502));
+const REFUSED: Option<CheckFailure> = Some(CheckFailure::Refused);
+
+impl Shop {
+    fn site(&self, name: &str, source: SiteSource, failure: Option<CheckFailure>) -> Site {
+        let state = if failure.is_some() { SiteState::Down } else { SiteState::Up };
+        Site { state, failure, has_worked: true, ..Site::new(format!("https://{name}.test"), source, self.now.at) }
+    }
+
+    fn find(&mut self, service: Service, failure: Option<CheckFailure>) {
+        let [workload, proxy] = [service, WEB].map(|it| {
+            let container = Some(it.container().id);
+            Some(SymptomEndpoint { name: format!("shop/{}", it.1), host: Some(peer(it.0)), container })
+        });
+        self.put(service.0, Fact::Site(Site { workload, proxy, ..self.site(service.1, SiteSource::Label, failure) }));
+    }
+
+    fn check_from(&mut self, host: &str, failure: Option<CheckFailure>) {
+        self.put(host, Fact::Site(self.site("api", SiteSource::Given, failure)));
+    }
+
+    fn with_alert(rule: &str) -> Self {
+        let mut shop = Self::new();
+        shop.judges.insert("a", Judge::new(peer("a"), Timing::REAL).with_alerts(vec![rule.parse().unwrap()]));
+        shop
+    }
+
+    fn report_cpu(&mut self, host: &str, percent: u32) {
+        self.put(host, Fact::Summary(MetricSummary { at: self.now.at, cpu: 100 * percent, memory_kib: 0, load1: 0 }));
+    }
+}
+
+#[test]
+fn a_site_that_is_down_belongs_to_the_problem_of_its_cause() {
+    let cases: [(Incident, &str); 6] = [
+        (|_| {}, "shop/api"),
+        (|shop| shop.exit(DB, 137, ExitCause::OutOfMemory), "shop/db"),
+        (|shop| shop.check_from("b", BAD_GATEWAY), "shop/api"),
+        (|shop| shop.find(API, REFUSED), "shop/web"),
+        (|shop| shop.find(ADMIN, BAD_GATEWAY), "shop/web"),
+        (|shop| shop.deploy(WEB), "shop/web"),
+    ];
+    for (incident, want) in cases {
+        let mut shop = Shop::new();
+        shop.find(ADMIN, None);
+        shop.find(API, BAD_GATEWAY);
+        incident(&mut shop);
+        shop.pass(20);
+        let problem = shop.problem();
+        assert!(shop.was_critical && problem.subject == want, "{want}: {problem:#?}");
+        assert!(problem.impact.contains("https://api.test"), "{}", problem.impact);
+    }
+}
+
+#[test]
+fn a_site_that_works_on_its_host_fails_on_the_way_there() {
+    let mut shop = Shop::new();
+    shop.find(API, None);
+    shop.check_from("b", Some(CheckFailure::Dns));
+    assert_eq!(shop.problem().summary, "api.test fails the check of https://api.test: the DNS look-up fails");
+}
+
+#[test]
+fn a_check_that_has_never_passed_hides_no_outage() {
+    let mut shop = Shop::new();
+    let wrong = shop.site("api", SiteSource::Given, Some(CheckFailure::MissingText));
+    shop.put("b", Fact::Site(Site { has_worked: false, ..wrong }));
+    shop.find(API, BAD_GATEWAY);
+    assert_eq!(shop.lines(), ["Critical https://api.test site-down []", "Critical api site-down [web]"]);
+}
+
+#[test]
+fn the_path_of_a_host_is_blamed_only_after_it_had_time_to_notice_a_repair() {
+    let mut shop = Shop::new();
+    ["a", "b"].into_iter().for_each(|host| shop.check_from(host, REFUSED));
+    shop.pass(60);
+    shop.check_from("b", None);
+    for want in ["api.test", "the network from a"] {
+        shop.pass(30);
+        shop.report_cpu("a", 0);
+        assert_eq!(shop.problem().subject, want);
+    }
+}
+
+#[test]
+fn an_alert_needs_its_whole_duration_and_outlasts_short_gaps_and_a_restart() {
+    let mut shop = Shop::with_alert("cpu > 80% for 2m");
+    let steps =
+        [(90, 100, 0), (70, 20, 0), (90, 100, 0), (90, 40, 1), (70, 100, 1), (90, 20, 1), (70, 130, 0), (90, 140, 1)];
+    for (percent, seconds, want) in steps {
+        shop.report_cpu("a", percent);
+        shop.pass(seconds);
+        assert_eq!(shop.problems().len(), want, "at {:?}", shop.now.uptime);
+    }
+    let restarted = shop.judges.get_mut("a").unwrap().restarted();
+    shop.judges = [("a", restarted)].into();
+    shop.now.uptime = std::time::Duration::ZERO;
+    shop.pass(90);
+    assert_eq!(shop.problem().summary, "a matches the alert \"cpu > 80% for 2m\" (cpu: 90%)");
+}
+
+#[test]
+fn an_alert_covers_only_its_host_and_is_silenced_with_its_workload() {
+    let mut shop = Shop::with_alert("-state:running for 10s");
+    [ADMIN, PAYMENT].into_iter().for_each(|service| shop.exit(service, 0, ExitCause::Requested));
+    shop.pass(30);
+    assert_eq!(shop.lines(), ["Critical admin (-state:running for 10s) alert []"]);
+
+    let subject = "shop/admin".to_owned();
+    let silence = Silence { subject, from: Timestamp(0), until: None, person: String::new(), proof: None };
+    let cluster = shop.writer.cluster();
+    let mut problems = shop.problems();
+    Silences::of(&cluster, &[silence], shop.now.at).mark(&cluster, &mut problems);
+    assert!(problems[0].silence.is_some());
+}

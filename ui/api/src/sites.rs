@@ -1,0 +1,109 @@
+//! The sites that the hosts check.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use topology::Timestamp;
+use topology::model::fact::SymptomEndpoint;
+use topology::model::rfc3339;
+use utoipa::ToSchema;
+
+/// The response of `/api/sites`.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Sites {
+    /// The worst one is first.
+    pub sites: Vec<SiteRow>,
+}
+
+/// One URL, with the results of all hosts that check it.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SiteRow {
+    /// Such as `https://shop.example.org` or `tcp://db1:5432`.
+    pub url: String,
+    /// Whether it works.
+    pub state: Availability,
+    /// Why it is not up, or empty.
+    pub reason: String,
+    /// The HTTP status of the last check.
+    pub status: Option<u16>,
+    /// The duration of the last check, if it got a response. Of several hosts, the fastest one counts.
+    pub response_micros: Option<u64>,
+    /// The part of the last 24 hours in which it was up, from 0 to 1. Time without checks does not count.
+    pub uptime_day: Option<f64>,
+    /// The same for 30 days.
+    pub uptime_month: Option<f64>,
+    /// 30 periods of 24 hours. The last one ends now.
+    pub days: Vec<SiteDay>,
+    /// When its certificate expires.
+    #[serde(with = "rfc3339::option")]
+    pub certificate_end: Option<Timestamp>,
+    /// The workload that serves it, if this is known.
+    pub workload: Option<SymptomEndpoint>,
+    /// The names of the hosts that check it.
+    pub hosts: Vec<String>,
+}
+
+/// The state of a site. The worst is first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Availability {
+    /// Its checks keep failing.
+    Down,
+    /// It is down for some hosts, and up for others.
+    Partial,
+    /// No host has a verdict.
+    Unknown,
+    /// It responds as usual.
+    Up,
+    /// Somebody has stopped its workload.
+    Paused,
+}
+
+/// Writes its name in the API.
+impl fmt::Display for Availability {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+/// 24 hours of a site. In the remaining seconds, no host has checked it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SiteDay {
+    /// The time in which it was up for at least one host.
+    pub up_seconds: u64,
+    /// The time in which it was down for all hosts that checked it.
+    pub down_seconds: u64,
+}
+
+/// The results that stay on one host, by the [keys](topology::model::fact::Site::key) of its sites.
+pub type CheckResults = BTreeMap<u64, CheckHistory>;
+
+/// The checks of one site from one host.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckHistory {
+    /// See [`SiteRow::status`].
+    pub status: Option<u16>,
+    /// See [`SiteRow::response_micros`].
+    pub response_micros: Option<u64>,
+    /// The oldest is first.
+    pub periods: Vec<CheckedPeriod>,
+}
+
+impl CheckHistory {
+    /// The number of days that a host keeps.
+    pub const DAYS: u64 = 30;
+}
+
+/// A time without a gap in the checks or a change of their verdict, by the clock of their host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckedPeriod {
+    /// Its beginning.
+    pub from: Timestamp,
+    /// Its end.
+    pub until: Timestamp,
+    /// Whether the site was up or down.
+    pub is_up: bool,
+}
