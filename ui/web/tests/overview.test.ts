@@ -185,7 +185,7 @@ test("joined groups have a word in common", () => {
 });
 
 test("the filter for trouble keeps the subject of a problem", () => {
-  const result = { query: IN_TROUBLE, matches: new Map(), hidden: 0, incomplete: "" };
+  const result = { query: IN_TROUBLE, matches: new Map(), hidden: 0, incomplete: "", isCondition: false };
   expect([...matching(modelOf(THREE, { broken: ["b/db"] }).nodes, result).keys()]).toEqual(["b/db"]);
 });
 

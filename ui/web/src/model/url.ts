@@ -37,7 +37,7 @@ const SETTINGS = [
   "boxes", // `all` if the resources view also magnifies the usage outside of containers
   "charts", // the open charts
   "inside", // the host or container that fills the resources view
-  "problem", // the reference of the problem that covers the map, or `all`
+  "problem", // the reference of the problem that covers the map, `all` or `sites`
   "range", // the period of charts and sparklines
   "screen", // one of `SCREENS`
   "theme", // the theme of a screen

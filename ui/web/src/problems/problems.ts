@@ -67,6 +67,8 @@ export interface Problem {
   /** The names that can be the cause, beginning with the subject. Empty if scope is sure. */
   suspects: string[];
   affected: string[];
+  /** The URLs that are down because of it. */
+  sites: string[];
   /** The other names whose symptoms belong to it. */
   explains: string[];
   steps: PathStep[];
@@ -86,8 +88,10 @@ export const NO_PROBLEMS: readonly Problem[] = [];
 
 /** In place of a reference in the address, this opens the list of problems. */
 export const ALL_PROBLEMS = "all";
+/** In the same place, this opens the table of sites. */
+export const ALL_SITES = "sites";
 
-const parseParty = withId("name", (f: Fields<"SymptomEndpoint">): SymptomEndpoint => ({
+export const parseParty = withId("name", (f: Fields<"SymptomEndpoint">): SymptomEndpoint => ({
   name: shownText(f.name),
   host: text(f.host),
   container: text(f.container),
@@ -141,6 +145,7 @@ const parseOne = withId("id", (f: Fields<"Problem">, id): Problem => ({
   logs: list(f.logs, parseLog),
   suspects: list(f.suspects, shownText),
   affected: list(f.affected, shownText),
+  sites: list(f.sites, shownText),
   explains: list(f.explains, shownText),
   steps: list(f.steps, parseStep),
   changes: list(f.changes, parseChange),

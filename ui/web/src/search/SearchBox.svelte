@@ -40,9 +40,19 @@
     if (query === "") input?.blur();
     else session.go.setQuery("");
   }
+
+  /** The hints stay open while their copy button has the focus. */
+  function followFocus(focused: EventTarget | null): void {
+    isOpen = focused instanceof Element && focused.closest("#search, .hints") !== null;
+  }
 </script>
 
-<div class="search" role="search">
+<div
+  class="search"
+  role="search"
+  onfocusin={({ target }) => followFocus(target)}
+  onfocusout={({ relatedTarget }) => followFocus(relatedTarget)}
+>
   <Icon name="search" size={15} />
   <input
     bind:this={input}
@@ -63,17 +73,15 @@
       isOpen = true;
       session.go.setQuery(event.currentTarget.value);
     }}
-    onfocus={() => (isOpen = true)}
-    onblur={() => (isOpen = false)}
     {onkeydown}
   />
+  {#if isOpen}
+    <SearchHints bind:this={hints} {session} bind:active ondone={() => (isOpen = false)} />
+  {/if}
   {#if session.found}
     <SearchResult {session} found={session.state.view.onlyFound ? session.nodes.size : session.found.size} />
   {:else}
     <kbd aria-hidden="true">/</kbd>
-  {/if}
-  {#if isOpen}
-    <SearchHints bind:this={hints} {session} bind:active ondone={() => (isOpen = false)} />
   {/if}
 </div>
 

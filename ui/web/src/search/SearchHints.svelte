@@ -1,8 +1,9 @@
 <script lang="ts">
   import { sentence } from "../model/format";
-  import { suggest, type SearchField } from "./search";
+  import { alertCommand, suggest, type SearchField } from "./search";
   import type { Session } from "../session";
   import { viewStrings } from "../views/strings";
+  import CopyButton from "../kit/CopyButton.svelte";
   import Prose from "../kit/Prose.svelte";
 
   interface Props {
@@ -129,6 +130,14 @@
     {@render group(viewStrings.searchContinue, suggestions)}
     {@render group(viewStrings.searchNodes, found)}
   </div>
+  {#if result?.isCondition && result.query.trim() === query.trim()}
+    {@const command = alertCommand(query)}
+    <p class="alert">
+      <code>{command}</code>
+      <CopyButton text={command} what={viewStrings.searchAlertCommand} />
+      <span class="minor">{viewStrings.searchAlert}</span>
+    </p>
+  {/if}
 </div>
 
 <style>
@@ -136,7 +145,7 @@
     position: absolute;
     inset: calc(100% + 6px) 0 auto;
     z-index: 5;
-    min-inline-size: min(360px, 90vw);
+    min-inline-size: min(360px, 85vw);
     padding: 4px;
     border-radius: var(--radius);
     font-size: 12px;
@@ -149,6 +158,16 @@
   p {
     padding: 6px 8px;
     color: var(--warn);
+  }
+
+  .alert {
+    display: grid;
+    grid-template-columns: 1fr auto;
+    align-items: center;
+    border-radius: var(--radius-s);
+    background: var(--surface-2);
+    color: var(--text);
+    overflow-wrap: anywhere;
   }
 
   ul + ul {

@@ -23,6 +23,8 @@ export interface SearchResult {
   hidden: number;
   /** Why further nodes could match. Empty if the result is complete. */
   incomplete: string;
+  /** Whether the search can be an alert. */
+  isCondition: boolean;
 }
 
 /** A field that a search can contain. */
@@ -71,7 +73,15 @@ export function parseResult(raw: unknown, query: string): SearchResult {
     matches: new Map(matches.map(([id, reasons]) => [id, list(reasons, shownText)])),
     hidden: wholeNumber(f?.hidden),
     incomplete: shownText(f?.incomplete),
+    isCondition: f?.isCondition === true,
   };
+}
+
+/** The shell command that makes a search an alert. A link can set the search, so control characters are removed. */
+export function alertCommand(query: string): string {
+  const quoted = query.replace(/\p{C}/gu, " ").trim().replaceAll("'", "'\\''");
+  // As a separate word, a rule that begins with a minus would be read as a flag.
+  return `sudo scope install --alert${quoted.startsWith("-") ? "=" : " "}'${quoted} for 5m'`;
 }
 
 /** The problem of a refused search. Empty if the search is only incomplete, because then the user is still typing. */

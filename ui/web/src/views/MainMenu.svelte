@@ -5,6 +5,7 @@
   import type { IconName } from "../kit/icons";
   import { openPopover } from "../kit/open-popover";
   import Popover from "../kit/Popover.svelte";
+  import { ALL_SITES } from "../problems/problems";
   import { copyLink } from "../share/copy-link";
   import { strings } from "../strings";
   import AccountDetails from "../account/AccountDetails.svelte";
@@ -59,6 +60,7 @@
       </section>
     {/if}
     {#if !account.isShutOut}
+      {@render item("table", viewStrings.sites, () => session.go.openProblem(ALL_SITES))}
       {@render item("link", viewStrings.copyLink, copyLink)}
       {@render item("download", viewStrings.shareItem, () => openPopover("share"))}
     {/if}

@@ -115,6 +115,10 @@ export const viewStrings = {
   searchHints: "Hints for the search",
   searchContinue: "Ways to continue the search",
   searchNodes: "Found nodes",
+  searchAlert:
+    "To make this an alert, run this command. It applies to the host where you run it, and replaces the alerts there.",
+  searchAlertCommand: "the command",
+  sites: "Sites",
   summaries: (hosts: number, ageSeconds: number): string =>
     `Metrics of ${plural(hosts, "host", "hosts")} are up to ${formatAge(ageSeconds * 1000)} old`,
   summariesHelp: "Only 64 hosts send all their metrics. Zoom in or select a node to get those of its host.",

@@ -1,10 +1,13 @@
-<!-- Covers the map with the problem in the address, or with the list of all problems. -->
+<!-- Covers the map with the problem in the address, the list of all problems, or the table of sites. -->
 <script lang="ts">
   import type { CommandContext } from "../../commands/command";
   import Icon from "../../kit/Icon.svelte";
+  import Prose from "../../kit/Prose.svelte";
   import { get, pathUrl, poll } from "../../net/api";
-  import { fields, timestamp } from "../../protocol/parse";
-  import { ALL_PROBLEMS, parseProblems, type Problem } from "../problems";
+  import { fields, shownText, timestamp } from "../../protocol/parse";
+  import SiteTable from "../../sites/SiteTable.svelte";
+  import { viewStrings } from "../../views/strings";
+  import { ALL_PROBLEMS, ALL_SITES, parseProblems, type Problem } from "../problems";
   import { problemStrings } from "../strings";
   import ProblemList from "./ProblemList.svelte";
   import ProblemPage from "./ProblemPage.svelte";
@@ -24,6 +27,7 @@
   /** `null` until the peer has responded. */
   let problems = $state.raw<readonly Problem[] | null>(null);
   let watchedMs = $state<number | null>(null);
+  let notifyAdvice = $state("");
   let pane = $state<HTMLElement>();
   /** A past map can have a problem that the peer no longer lists. */
   const problem = $derived(
@@ -31,7 +35,8 @@
   );
 
   $effect(() => {
-    const url = pathUrl(document.baseURI, "api/problems", reference === ALL_PROBLEMS ? EVER : { reference });
+    const isList = reference === ALL_PROBLEMS || reference === ALL_SITES;
+    const url = pathUrl(document.baseURI, "api/problems", isList ? EVER : { reference });
     let etag = "";
     return poll(INTERVAL_MS, async (signal) => {
       const response = await get(url, signal, etag);
@@ -39,6 +44,7 @@
       etag = response.etag;
       problems = parseProblems(response.body);
       watchedMs = timestamp(fields<"Problems">(response.body)?.watchedSince);
+      notifyAdvice = shownText(fields<"Problems">(response.body)?.notifyAdvice);
     });
   });
   $effect(() => pane?.focus());
@@ -50,14 +56,22 @@
       <button type="button" class="bar-button" onclick={() => session.go.openProblem("")}>
         <Icon name="back" size={14} />{problemStrings.close}
       </button>
+      {#if reference !== ALL_SITES}
+        <button type="button" class="bar-button" onclick={() => session.go.openProblem(ALL_SITES)}>
+          {viewStrings.sites}
+        </button>
+      {/if}
       {#if reference !== ALL_PROBLEMS}
         <button type="button" class="bar-button" onclick={() => session.go.openProblem(ALL_PROBLEMS)}>
           {problemStrings.all}
         </button>
       {/if}
     </p>
-    {#if reference === ALL_PROBLEMS && problems}
+    {#if reference === ALL_SITES}
+      <SiteTable {session} problems={problems ?? []} {nowMs} />
+    {:else if reference === ALL_PROBLEMS && problems}
       <ProblemList {session} {problems} {watchedMs} {nowMs} />
+      {#if notifyAdvice}<section class="minor"><Prose text={notifyAdvice} /></section>{/if}
     {:else if problem}
       <ProblemPage {context} {problem} {nowMs} />
     {:else}
@@ -83,8 +97,11 @@
 
   .ways {
     display: flex;
-    justify-content: space-between;
     margin: 0 -8px 8px;
+  }
+
+  .ways > :first-child {
+    margin-inline-end: auto;
   }
 
   .column :global(h2) {

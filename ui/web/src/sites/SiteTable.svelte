@@ -1,0 +1,61 @@
+<!-- All sites, the worst first. -->
+<script lang="ts">
+  import Prose from "../kit/Prose.svelte";
+  import { get, optionsAt, pathUrl, poll } from "../net/api";
+  import type { Problem } from "../problems/problems";
+  import { problemStrings } from "../problems/strings";
+  import type { Session } from "../session";
+  import { viewStrings } from "../views/strings";
+  import SiteRow from "./SiteRow.svelte";
+  import { parseSites, type Site } from "./sites";
+  import { siteStrings } from "./strings";
+
+  let { session, problems, nowMs }: { session: Session; problems: readonly Problem[]; nowMs: number } =
+    $props();
+
+  const INTERVAL_MS = 5000;
+
+  /** `null` until the peer has responded. */
+  let sites = $state.raw<readonly Site[] | null>(null);
+  let hasFailed = $state(false);
+
+  $effect(() => {
+    const url = pathUrl(document.baseURI, "api/sites", optionsAt({}, session.moment));
+    return poll(INTERVAL_MS, async (signal) => {
+      const response = await get(url, signal);
+      if (signal.aborted) return;
+      hasFailed = response.type !== "ok";
+      if (response.type === "ok") sites = parseSites(response.body);
+    });
+  });
+</script>
+
+<h2>{viewStrings.sites}</h2>
+{#if hasFailed}<p class="footnote" role="alert">{siteStrings.failed}</p>{/if}
+{#if sites?.length}
+  <p class="minor">{siteStrings.legend}</p>
+  <section>
+    <table class="data-table" aria-label={viewStrings.sites}>
+      <thead
+        ><tr
+          >{#each Object.values(siteStrings.columns) as label (label)}<th>{label}</th>{/each}</tr
+        ></thead
+      >
+      <tbody>
+        {#each new Map(sites.map((site) => [site.url, site])) as [url, site] (url)}
+          <SiteRow {session} {site} {nowMs} problems={problems.filter((one) => one.sites.includes(url))} />
+        {/each}
+      </tbody>
+    </table>
+  </section>
+{:else if !hasFailed}
+  <p class="view-empty" role="status"><Prose text={sites ? siteStrings.empty : problemStrings.loading} /></p>
+{/if}
+
+<style>
+  @media (width < 1000px) {
+    thead {
+      display: none;
+    }
+  }
+</style>
