@@ -9,6 +9,7 @@ use anyhow::{Context, Result};
 use diagnosis::recording::{Recorder, Round};
 use serde::{Deserialize, Serialize};
 use topology::cluster::ClusterWriter;
+use topology::model::fact::Site;
 use topology::model::graph::HostGraph;
 use topology::model::signal::Signal;
 use topology::{Netns, Timestamp};
@@ -72,6 +73,10 @@ fn cut(lines: &str, period: &Range<Timestamp>) -> Result<Vec<Round>> {
         }
         if period.contains(&round.at) {
             let cluster = writer.cluster();
+            // The checks need some seconds to notice the repair of the previous outage.
+            if rounds.is_empty() && cluster.hosts().any(|(_, host)| host.graph.checked_sites().any(Site::is_failing)) {
+                continue;
+            }
             let own = cluster.host(&round.peer).map(|host| namespaces(&host.graph)).unwrap_or_default();
             // All hosts of a lab share one kernel, so a peer also sees the failed connections of the others.
             round.signals.retain(|signal| !matches!(signal, Signal::Attempts { netns, .. } if !own.contains(netns)));

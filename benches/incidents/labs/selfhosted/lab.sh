@@ -70,6 +70,10 @@ create_accounts() {
         --username ann --password made-up-pass --email ann@home.test --must-change-password=false
 }
 
+start_visitors() {
+    on desk setsid --fork python3 "$STACK/desk.py" visitors "$STACK/tls" >"$DIR/desk/visitors.log" 2>&1
+}
+
 up() {
     local archive address project
     archive=$(root_archive selfhosted postgresql redmine-sqlite redmine puma sqlite3 tomcat10 libpostgresql-jdbc-java mosquitto \
@@ -90,7 +94,7 @@ up() {
     docker_on 1 network create edge >/dev/null
     for project in "${PROJECTS[@]}"; do deploy "$project"; done
     create_accounts
-    on desk setsid --fork python3 "$STACK/desk.py" visitors "$STACK/tls" >"$DIR/desk/visitors.log" 2>&1
+    start_visitors
 }
 
 # The outages. A comment names the public report on GitHub that an outage comes from.
