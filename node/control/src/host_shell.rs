@@ -232,7 +232,7 @@ mod tests {
 
         /// Starts a process that ignores SIGHUP. Returns its pid.
         async fn start_stubborn(Terminal { input, output, .. }: &mut Terminal) -> u32 {
-            input.write_all(b"(trap '' HUP; exec sleep 1000) & echo \"[$!]\"\n").await.unwrap();
+            input.write_all(b"(trap '' HUP; exec sh -c 'echo \"[$$]\"; exec sleep 1000') &\n").await.unwrap();
             let text = read_until(output, "]\r\n").await;
             // The next prompt may follow, and its escape sequences contain brackets.
             text.split_once("]\r\n").unwrap().0.rsplit_once('[').unwrap().1.parse().unwrap()
