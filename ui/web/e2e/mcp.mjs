@@ -27,7 +27,7 @@ async function call(client, name, parameters = {}) {
 for (const mode of ["legacy", "auto"]) {
   const agent = await connect(logsToken, mode);
   const { tools } = await agent.listTools();
-  assert.ok(tools.length === 6 && tools.every((tool) => tool.annotations.readOnlyHint));
+  assert.ok(tools.length === 7 && tools.every((tool) => tool.annotations.readOnlyHint));
   assert.doesNotMatch(JSON.stringify(tools), /"type":\[/, "some clients refuse a list of types");
 
   const [problem] = (await call(agent, "problems")).problems;
