@@ -20,7 +20,7 @@ pub struct Sites {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SiteRow {
-    /// Such as `https://shop.example.org` or `tcp://db1:5432`.
+    /// The checked URL, such as `https://shop.example.org` or `tcp://db1:5432`.
     pub url: String,
     /// Whether it works.
     pub state: Availability,

@@ -12,7 +12,7 @@ use crate::model::text::{self, stable_hash};
 /// A URL, with the verdict of its recent checks. It has no response times, so it does not change while the site is up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Site {
-    /// Such as `https://shop.example.org` or `tcp://db1:5432`. The root of a server has no final slash.
+    /// The checked URL, such as `https://shop.example.org` or `tcp://db1:5432`. The root of a server has no final slash.
     pub url: String,
     /// How the host knows the URL.
     pub source: SiteSource,
