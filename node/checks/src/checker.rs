@@ -88,6 +88,11 @@ impl Checker {
             self.saved.ports.follow(host, now.at);
             let discovery = Discovery::of(cluster, &host.graph, &entrances, &self.saved.ports, now.at, self.timing);
             self.add_sites(&discovery, now.at);
+            let backends = discovery.backends(host);
+            for monitor in self.saved.monitors.values_mut() {
+                let server = monitor.site.workload.as_ref().and_then(|workload| workload.container.as_ref());
+                monitor.add_backends(server.and_then(|server| backends.get(server)).into_iter().flatten(), now.at);
+            }
             self.saved
                 .monitors
                 .retain(|place, it| it.site.is_given() || update(it, place, &discovery, now, &self.timing));
@@ -218,7 +223,12 @@ fn update(monitor: &mut Monitor, place: &str, discovery: &Discovery<'_>, now: Mo
     // The proxy keeps the certificate of a container that was removed.
     let is_stale = |target: &Target| (monitor.site.source, target.source) == (SiteSource::Label, SiteSource::Listener);
     let target = discovery.targets.get(place).filter(|target| !is_stale(target));
-    let mut routes = match target.ok_or_else(|| discovery.absence(place, &monitor.site)) {
+    let target = match target {
+        Some(_) if monitor.suspected_backends().any(|name| discovery.is_stopped(name)) => Err(Absence::Stopped),
+        Some(target) => Ok(target),
+        None => Err(discovery.absence(place, &monitor.site)),
+    };
+    let mut routes = match target {
         Ok(Target { source, workload, routes }) => {
             monitor.site.source = *source;
             monitor.site.workload = Some(workload.clone());
@@ -279,7 +289,7 @@ fn doubted_workloads(host: &HostEntry) -> BTreeSet<String> {
     let has_failed = |serial| host.metrics.requests(serial, 0).is_some_and(|requests| requests.recent.failures() > 0);
     let failed =
         host.edges.values().filter(|edge| edge.flow.direction == Direction::Incoming && has_failed(edge.serial));
-    let servers = failed.filter_map(|edge| edge.server.container());
+    let servers = failed.filter_map(|edge| edge.server.container_or_unit());
     let mut names = BTreeSet::from_iter(servers.map(|server| SymptomEndpoint::of_container(graph, server).name));
     let pending = graph.workloads.values().flat_map(|report| &report.pending);
     for symptom in pending.chain(graph.symptoms.values().map(AsRef::as_ref)) {

@@ -19,7 +19,7 @@ use topology::model::image_name::image_name;
 use topology::model::metrics::RequestProtocol;
 use topology::model::workload::programs::program_name;
 use topology::model::workload::{is_job, is_monitor, is_one_off, pod_uid};
-use topology::{Cluster, Timestamp, Timing};
+use topology::{Cluster, ContainerId, Timestamp, Timing};
 
 use crate::entrances::Entrance;
 use ingresses::Ingresses;
@@ -144,7 +144,7 @@ impl<'a> Discovery<'a> {
             return self.ingresses.absence(place, &workload.name);
         }
         let replicas = self.replicas(workload);
-        let is_runtime_down = || self.graph.symptoms.values().any(|symptom| symptom.kind == SymptomKind::RuntimeDown);
+
         match replicas.iter().find(|container| container.state == ContainerState::Running) {
             Some(running) if !allows_checks(running) => Absence::Retired,
             Some(running) if running.health == Some(ContainerHealth::Starting) => {
@@ -154,9 +154,39 @@ impl<'a> Discovery<'a> {
             Some(_) if site.source == SiteSource::Label => Absence::Retired,
             Some(_) if self.has_closed(workload, site) => Absence::Broken,
             None if site.state != SiteState::Paused && replicas.iter().any(|it| has_crashed(it)) => Absence::Broken,
-            None if replicas.is_empty() && is_runtime_down() => Absence::Broken,
+            None if replicas.is_empty() && self.is_runtime_down() => Absence::Broken,
             _ => Absence::Stopped,
         }
+    }
+
+    /// The running workloads of this host that the server of a site without labels calls.
+    pub(crate) fn backends(&self, host: &HostEntry) -> BTreeMap<&ContainerId, BTreeSet<String>> {
+        let unlabelled = self.targets.values().filter(|target| target.source == SiteSource::Listener);
+        let servers = unlabelled.filter_map(|target| target.workload.container.as_ref());
+        let mut backends = BTreeMap::from_iter(servers.map(|server| (server, BTreeSet::new())));
+        for edge in host.edges.values() {
+            if let Some(names) = edge.client.container_or_unit().and_then(|client| backends.get_mut(&client.id))
+                && let Some(backend) =
+                    edge.server.container_or_unit().and_then(|server| self.graph.containers.get(&server.id))
+                && backend.state == ContainerState::Running
+                && !backend.is_system_unit()
+            {
+                names.insert(SymptomEndpoint::of_container(self.graph, backend).name);
+            }
+        }
+        backends
+    }
+
+    /// Whether somebody has stopped or removed all containers of a workload.
+    pub(crate) fn is_stopped(&self, workload: &str) -> bool {
+        match self.containers.get(workload) {
+            Some(replicas) => replicas.iter().all(|it| it.state != ContainerState::Running && !has_crashed(it)),
+            None => !self.is_runtime_down(),
+        }
+    }
+
+    fn is_runtime_down(&self) -> bool {
+        self.graph.symptoms.values().any(|symptom| symptom.kind == SymptomKind::RuntimeDown)
     }
 
     /// Whether the listener of a site is missing. Plain HTTP often moves to another port on purpose.
@@ -270,7 +300,8 @@ impl HttpPorts {
                 && requests.recent.responses > 0
                 && edge.client.peer() != Some(&host.graph.peer)
                 && diagnosis::is_use(edge)
-                && let Some(container) = edge.server.container().filter(|container| pod_uid(container).is_none())
+                && let Some(container) =
+                    edge.server.container_or_unit().filter(|container| pod_uid(container).is_none())
             {
                 let key = format!("{}:{}", SymptomEndpoint::of_container(&host.graph, container).name, edge.flow.port);
                 if !self.is_full() || self.0.contains_key(&key) {

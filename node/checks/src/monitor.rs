@@ -4,6 +4,7 @@
 //! up ── a check fails ──▶ doubtful ── checks fail for longer than a restart takes ──▶ down ── two succeed ──▶ up
 //! ```
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -50,6 +51,9 @@ pub(crate) struct Monitor {
     usual_status: Option<(u16, u32)>,
     /// The time of the last successful check.
     worked_at: Option<Timestamp>,
+    /// When its proxy has last called each workload. Without labels, nothing says which of them serves this site.
+    #[serde(default)]
+    backends: BTreeMap<String, Timestamp>,
     #[serde(skip)]
     pub(crate) given: Option<GivenCheck>,
     /// The last address of a given site.
@@ -90,6 +94,7 @@ impl Monitor {
             route: None,
             usual_status: None,
             worked_at: None,
+            backends: BTreeMap::new(),
             given: None,
             address: None,
             routes: Vec::new(),
@@ -126,6 +131,23 @@ impl Monitor {
         self.history.response_micros = None;
         self.site.failure = None;
         self.set_state(state, now);
+    }
+
+    /// Notes the workloads that its proxy calls now. A new one can have replaced a stopped one, so it ends a pause.
+    pub(crate) fn add_backends<'a>(&mut self, names: impl Iterator<Item = &'a String>, now: Timestamp) {
+        for name in names {
+            let is_new = self.backends.len() < Site::PER_HOST_MAX && self.backends.insert(name.clone(), now).is_none();
+            if is_new && self.site.state == SiteState::Paused {
+                self.history.status = None;
+            }
+        }
+    }
+
+    /// The workloads that can be missing, if the proxy has just begun to report a missing backend. An outage that is certain has
+    /// another cause than a later stop.
+    pub(crate) fn suspected_backends(&self) -> impl Iterator<Item = &String> {
+        let lacks_backend = matches!(self.history.status, Some(502..=504)) && self.site.state != SiteState::Down;
+        self.backends.keys().filter(move |_| lacks_backend)
     }
 
     /// Lets the next check come at once, but at most once in an interval.
@@ -245,6 +267,7 @@ impl Monitor {
                 Some((usual, lead @ 1..)) => (usual, lead - 1),
                 _ => (status, 0),
             });
+            self.backends.retain(|_, called_at| Some(*called_at) >= self.worked_at);
             self.worked_at = Some(now);
         }
     }

@@ -6,10 +6,12 @@ use diagnosis::Moment;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::SiteState::{Down, Paused, Up};
 use topology::model::fact::{
-    Certificate, CheckFailure, Container, ContainerExit, ContainerState, ExitCause, Fact, Host, InterfaceAddress,
-    Listener, ListenerKey, Port, Process, Protocol, Site, SiteState, SymptomEndpoint, WorkloadReport,
+    Certificate, CheckFailure, Container, ContainerExit, ContainerState, Direction, ExitCause, Fact, Flow, FlowKey,
+    FlowOwner, Host, InterfaceAddress, Listener, ListenerKey, Port, Process, Protocol, Site, SiteState,
+    SymptomEndpoint, WorkloadReport,
 };
 use topology::model::graph::FactChange;
+use topology::model::metrics::{FlowMetrics, MetricBlock, RequestCounts, RequestProtocol, RequestSample};
 use topology::{ContainerId, HostId, Netns, ProcessId, Timestamp, Timing};
 
 use crate::call::Attempt;
@@ -28,7 +30,8 @@ impl World {
         let now = Moment { uptime: Duration::ZERO, at: Timestamp(1_800_000_000_000) };
         let checker = Checker::new(own(), &CONFIG, SavedChecks::default(), Timing::REAL, now.at);
         let mut world = Self { writer: ClusterWriter::default(), checker, now };
-        let networks = vec![InterfaceAddress::new("eth0", [10, 0, 0, 1].into(), 24)];
+        let networks = [("eth0", [10, 0, 0, 1]), ("docker0", [172, 17, 0, 1])];
+        let networks = networks.map(|(name, address)| InterfaceAddress::new(name, address.into(), 24)).into();
         world.put(Fact::Host(Host { netns: Some(Netns(1)), networks, ..Host::default() }));
         world
     }
@@ -51,14 +54,46 @@ impl World {
         world
     }
 
+    /// nginx runs in the namespace of the host, and has a certificate.
+    fn with_nginx(address: &str) -> Self {
+        let mut world = Self::empty();
+        world.put(Fact::Container(unit("nginx")));
+        world.listen("nginx", Netns(1), address, 443);
+        let report = WorkloadReport::new(SymptomEndpoint::outside("alpha/nginx".to_owned()));
+        world.put(Fact::Workload(WorkloadReport { certificates: vec![certificate(Timestamp(0))], ..report }));
+        world
+    }
+
+    /// Opens a flow of the process in a namespace. Its serial number is the port.
+    fn connect(&mut self, netns: Netns, direction: Direction, remote: [u8; 4], port: u16) {
+        let owner = FlowOwner::Process(process_in(netns));
+        let key = FlowKey { owner, direction, protocol: Protocol::Tcp, remote: remote.into(), port };
+        self.put(Fact::Flow(Flow { open: true, ..Flow::new(key, port.into(), netns, self.now.at) }));
+    }
+
+    /// From now on, a visitor from outside gets responses on port 80 of a namespace.
+    fn visit(&mut self, netns: Netns, server_errors: u32) {
+        self.connect(netns, Direction::Incoming, [203, 0, 113, 7], 80);
+        let recent = RequestCounts { responses: 5, checked: 5, server_errors, ..RequestCounts::default() };
+        let sample =
+            RequestSample { protocol: RequestProtocol::Http, recent, rate: 0, totals: [0; 3], is_sampled: false };
+        let flows = FlowMetrics { at: self.now.at, requests: vec![(80, sample)], ..FlowMetrics::default() };
+        self.writer.add_metrics(&own(), [MetricBlock::Flows(flows)]);
+    }
+
     fn put(&mut self, fact: Fact) {
         self.writer.apply(&own(), [FactChange::put(fact)]);
     }
 
     fn listen(&mut self, program: &str, netns: Netns, address: &str, port: u16) {
-        let id = ProcessId { pid: 100 + netns.0 as u32, start: 1 };
-        let container = Some(container(program).id);
-        self.put(Fact::Process(Process { name: program.to_owned(), container, ..Process::new(id) }));
+        let id = process_in(netns);
+        let container = Some(if netns == Netns(1) { unit(program).id } else { container(program).id });
+        self.put(Fact::Process(Process {
+            name: program.to_owned(),
+            container,
+            netns: Some(netns),
+            ..Process::new(id)
+        }));
         let key = ListenerKey { netns, protocol: Protocol::Tcp, address: address.parse().unwrap(), port };
         self.put(Fact::Listener(Listener { key, v6_only: false, owners: vec![id] }));
     }
@@ -98,12 +133,21 @@ fn own() -> HostId {
     HostId::new("alpha").unwrap()
 }
 
+fn process_in(netns: Netns) -> ProcessId {
+    ProcessId { pid: 100 + netns.0 as u32, start: 1 }
+}
+
 fn response(status: u16) -> Outcome {
     Outcome { status: Some(status), ..Outcome::default() }
 }
 
 fn container(name: &str) -> Container {
     Container { name: name.to_owned(), ..Container::new(ContainerId::new(name).unwrap()) }
+}
+
+fn unit(name: &str) -> Container {
+    let id = ContainerId::new(&format!("unit-{name}")).unwrap();
+    Container { id, is_application: true, ..container(name) }
 }
 
 fn application(name: &str) -> Container {
@@ -184,12 +228,7 @@ fn the_labels_of_another_host_cause_no_request() {
 #[test]
 fn the_name_in_a_certificate_is_a_site_unless_the_listener_has_a_foreign_address() {
     for (address, want) in [("10.0.0.1", Some("https://shop.test/ at 10.0.0.1:443")), ("10.0.0.2", None)] {
-        let mut world = World::empty();
-        world.put(Fact::Container(container("nginx")));
-        world.listen("nginx", Netns(1), address, 443);
-        let report = WorkloadReport::new(SymptomEndpoint::outside("alpha/nginx".to_owned()));
-        world.put(Fact::Workload(WorkloadReport { certificates: vec![certificate(Timestamp(0))], ..report }));
-        let mut requests = world.run(200, 200);
+        let mut requests = World::with_nginx(address).run(200, 200);
         requests.dedup();
         assert_eq!(requests, Vec::from_iter(want));
     }
@@ -241,4 +280,44 @@ fn a_restart_keeps_the_usual_status_and_leaves_a_gap_in_the_history() {
     world.run(180, 404);
     let [up, down] = world.checker.results()[&world.site().key()].periods[..] else { panic!("two periods") };
     assert!(up.is_up && !down.is_up && up.until.seconds_until(down.from) >= 3600);
+}
+
+#[test]
+fn without_labels_a_site_is_paused_while_a_backend_is_stopped_and_the_proxy_misses_it() {
+    let cases =
+        [(ExitCause::Requested, 502, Paused), (ExitCause::Requested, 500, Down), (ExitCause::OutOfMemory, 502, Down)];
+    for (cause, status, want) in cases {
+        let mut world = World::with_nginx("10.0.0.1");
+        let networks = [("a".to_owned(), vec![[172, 17, 0, 2].into()])].into();
+        let shop = Container { networks, init_pid: Some(process_in(Netns(2)).pid), ..container("shop") };
+        world.put(Fact::Container(shop.clone()));
+        world.listen("shop", Netns(2), "0.0.0.0", 80);
+        world.connect(Netns(1), Direction::Outgoing, [172, 17, 0, 2], 80);
+        world.run(120, 200);
+        let last_exit = Some(ContainerExit { at: world.now.at, code: 137, cause });
+        world.put(Fact::Container(Container { state: ContainerState::Exited(137), last_exit, ..shop.clone() }));
+        assert_eq!((world.run(600, status).len() == 1, world.state()), (want == Paused, want), "{cause:?}, {status}");
+        world.put(Fact::Container(shop));
+        world.run(80, 200);
+        assert_eq!(world.state(), Up);
+    }
+}
+
+#[test]
+fn a_port_is_a_site_after_an_hour_of_http_unless_it_belongs_to_an_exporter() {
+    for (program, want) in [("wiki", Some("http://10.0.0.1/ at 10.0.0.1:80")), ("node_exporter", None)] {
+        let mut world = World::empty();
+        world.put(Fact::Container(unit(program)));
+        world.listen(program, Netns(1), "0.0.0.0", 80);
+        world.visit(Netns(1), 0);
+        assert_eq!(world.run(3600, 200), [""; 0]);
+        assert_eq!(world.run(80, 200).first().map(String::as_str), want);
+    }
+}
+
+#[test]
+fn an_error_in_real_traffic_causes_one_check_at_once() {
+    let mut world = World::usually(200);
+    world.visit(Netns(2), 1);
+    assert_eq!([world.run(1, 200).len(), world.run(5, 200).len()], [1, 0]);
 }

@@ -45,7 +45,7 @@ fn the_site_in_a_certificate_of_nginx_is_found_and_its_outage_has_a_cause() {
     let lab = lab!();
     let host = lab.host("alpha");
     let docker = Dockerd::start(&host);
-    docker.run("app", &["--publish", "127.0.0.1:8080:80"], &APPLICATION);
+    docker.run("app", &["--publish", "127.0.0.1:8080:80", "--stop-timeout=0"], &APPLICATION);
     let settings = "server { listen 443 ssl; location / { proxy_pass http://127.0.0.1:8080; } }";
     let _nginx = nginx::start(&host, &["shop.test"], settings);
     let peer = Peer::launch(&host, &[]);
@@ -59,6 +59,15 @@ fn the_site_in_a_certificate_of_nginx_is_found_and_its_outage_has_a_cause() {
         let edges = succeed(&mut peer::command(&host, "edges"));
         ensure(edges.contains("app"), || edges)
     });
+
+    docker.docker(&["stop", "app"]);
+    wait_site(&api, "https://shop.test", "paused");
+    holds_for("no alarm", Duration::from_secs(30), || {
+        let problems = api.json("/api/problems")?.to_string();
+        ensure(!problems.contains(r#""severity":"critical""#), || problems)
+    });
+    docker.docker(&["start", "app"]);
+    wait_site(&api, "https://shop.test", "up");
 
     docker.docker(&["kill", "app"]);
     wait_outage(&api, "alpha/app was killed on request (exit code 137). https://shop.test is down");

@@ -67,8 +67,14 @@ impl Endpoint {
     /// because it uses the network of its host.
     #[must_use]
     pub fn container(&self) -> Option<&Arc<Container>> {
+        self.container_or_unit().filter(|it| matches!(self, Self::Container { .. }) || !it.id.is_host_workload())
+    }
+
+    /// Like [`Self::container`], but a process outside of containers has its unit or its program.
+    #[must_use]
+    pub fn container_or_unit(&self) -> Option<&Arc<Container>> {
         match self {
-            Self::Process { container, .. } => container.as_ref().filter(|container| !container.id.is_host_workload()),
+            Self::Process { container, .. } => container.as_ref(),
             Self::Container { container, .. } => Some(container),
             Self::Host(_) | Self::Service(_) | Self::Unknown { .. } | Self::Internet => None,
         }
