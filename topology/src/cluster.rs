@@ -22,7 +22,7 @@ use crate::cluster::resolve::{AddressIndex, EdgeMap, HostEdges, HostResolution, 
 use crate::cluster::threads::Threads;
 use crate::model::address::IpNetwork;
 use crate::model::clock_offset::ClockOffset;
-use crate::model::fact::{Fact, FlowKey, FlowOwner};
+use crate::model::fact::{Fact, FlowKey, FlowOwner, Site};
 use crate::model::graph::{FactChange, HostGraph};
 use crate::model::id::{HostId, Timestamp};
 use crate::model::key::FactKey;
@@ -137,6 +137,16 @@ impl Cluster {
     /// All hosts with their entries.
     pub fn hosts(&self) -> impl ExactSizeIterator<Item = (&HostId, &HostEntry)> {
         self.hosts.iter().map(|(peer, entry)| (peer, &**entry))
+    }
+
+    /// The sites of all hosts by their URL, each with the host that checks it.
+    #[must_use]
+    pub fn sites(&self) -> BTreeMap<&str, Vec<(&HostEntry, &Site)>> {
+        let mut by_url = BTreeMap::<&str, Vec<_>>::new();
+        for (_, host) in self.hosts() {
+            host.graph.checked_sites().for_each(|site| by_url.entry(&site.url).or_default().push((host, site)));
+        }
+        by_url
     }
 
     /// One host's entry.

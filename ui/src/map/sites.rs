@@ -34,14 +34,14 @@ pub(crate) async fn sites(shown: Shown) -> SharedJson {
 }
 
 pub(crate) fn rows(cluster: &Cluster, results: &BTreeMap<HostId, Arc<CheckResults>>, now: Timestamp) -> Vec<SiteRow> {
-    let mut by_url = BTreeMap::<&str, Vec<Checked<'_>>>::new();
-    for (peer, host) in cluster.hosts() {
-        for site in host.graph.checked_sites() {
-            let history = results.get(peer).and_then(|results| results.get(&site.key()));
-            by_url.entry(&site.url).or_default().push(Checked { host, site, history });
-        }
+    let mut rows = Vec::new();
+    for (url, all) in cluster.sites() {
+        let checked = all.into_iter().map(|(host, site)| {
+            let history = results.get(&host.graph.peer).and_then(|results| results.get(&site.key()));
+            Checked { host, site, history }
+        });
+        rows.push(row(cluster, url, checked.collect(), now));
     }
-    let mut rows = Vec::from_iter(by_url.into_iter().map(|(url, all)| row(cluster, url, all, now)));
     rows.sort_by_key(|row| row.state);
     rows
 }

@@ -27,16 +27,9 @@ pub(super) fn findings(facts: &Facts<'_>) -> Vec<Finding> {
     if !facts.has_site_down && facts.symptoms.is_empty() {
         return Vec::new();
     }
-    let sites = facts.live_hosts().flat_map(|host| host.graph.checked_sites());
-    let failing = BTreeSet::from_iter(sites.filter(|site| site.is_failing()).map(|site| &site.url));
-    let mut by_url = BTreeMap::<&str, Vec<Checked<'_>>>::new();
-    for (_, host) in facts.cluster.hosts() {
-        for site in host.graph.checked_sites().filter(|site| failing.contains(&site.url)) {
-            by_url.entry(&site.url).or_default().push(Checked { host, site });
-        }
-    }
     let mut findings = Vec::new();
-    for all in by_url.values() {
+    for all in facts.cluster.sites().into_values() {
+        let all = Vec::from_iter(all.into_iter().map(|(host, site)| Checked { host, site }));
         let up = Vec::from_iter(all.iter().copied().filter(|it| it.site.is_given() && it.is(SiteState::Up)));
         let found = all.iter().copied().filter(|it| !it.site.is_given()).min_by_key(|it| !it.site.is_failing());
         for &down in all.iter().filter(|it| it.is(SiteState::Down)) {
