@@ -19,7 +19,9 @@ pub(super) fn sites(args: &PsArgs, words: &[String]) -> Result<()> {
     ensure!(args.sort.is_none(), "--sort does not apply to sites: the worst one is always first");
     let peer = local_peer::find(&args.running)?;
     let Sites { mut sites } = block_on(async { Ok(peer.get("/api/sites").await?) })?;
-    sites.retain(|site| words.iter().all(|word| cells(site).iter().any(|cell| cell.contains(word))));
+    sites.retain(|site| {
+        words.iter().all(|word| cells(site).iter().any(|cell| cell.contains(word.trim_start_matches("state:"))))
+    });
     if args.json.is_set {
         return print_list("sites", sites);
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::fields::NumberField;
 use super::parser::Term;
+use super::units::Unit;
 use super::{Search, SearchError};
 use crate::model::units::parse_duration;
 
@@ -39,6 +40,9 @@ impl FromStr for AlertRule {
         if !is_condition(&search.0) {
             return Err(error(0, "an alert needs a comparison or a state, such as disk > 85% or health:unhealthy"));
         }
+        if let Some(name) = lacks_unit(&search.0) {
+            return Err(error(query.find(name).unwrap_or(0), "this counts bytes: add a unit, as in 90% or 90MB"));
+        }
         let lacks_duration = || error(text.len() - duration.len(), "an alert ends with a duration, such as `for 10m`");
         let duration = parse_duration(duration.trim()).ok_or_else(lacks_duration)?;
         Ok(Self { search, duration, text: text.to_owned() })
@@ -63,6 +67,15 @@ pub(super) fn is_condition(term: &Term) -> bool {
     }
 }
 
+/// The name of a field whose limit in bytes was probably meant as a percentage.
+fn lacks_unit(term: &Term) -> Option<&'static str> {
+    match term {
+        Term::All(parts) | Term::Any(parts) => parts.iter().find_map(lacks_unit),
+        Term::Number { name, field, limit: 1.0..=100.0, .. } if matches!(field.unit(), Unit::Bytes) => Some(name),
+        _ => None,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -73,6 +86,7 @@ mod tests {
             ("disk > 85% for 10m", Ok(600)),
             ("project:shop (state:exited or restarts:3) for 1h30m", Ok(5400)),
             ("disk > 85%", Err(11)),
+            ("web memory > 90 for 5m", Err(5)),
             ("disk > 85% for ever", Err(16)),
             ("disk > full for 10m", Err(8)),
             ("dsk > 85% for 10m", Err(5)),

@@ -253,7 +253,10 @@ impl<'a> Parser<'a> {
             return self.error(self.at, format!("a text is missing here, for example {example}"));
         }
         if word.starts_with(['<', '>']) {
-            return self.error(self.at, "only numbers can be compared, as in cpu > 50%: write other texts in quotes");
+            return self.error(
+                self.at,
+                "the word before this is no field with a number, such as cpu or disk: write other texts in quotes",
+            );
         }
         self.advance(word.len());
         Ok(Pattern::word(word))

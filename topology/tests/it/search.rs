@@ -292,7 +292,11 @@ fn an_error_names_the_place_and_the_way_out() {
         ),
         ("cpu > ", 7, "a number of percent is needed here, for example cpu > 50%"),
         ("memory > 1XB", 10, "a number of B, KB, MB, GB or TB is needed here, for example memory > 1GB"),
-        ("image > 5", 7, "only numbers can be compared, as in cpu > 50%: write other texts in quotes"),
+        (
+            "image > 5",
+            7,
+            "the word before this is no field with a number, such as cpu or disk: write other texts in quotes",
+        ),
         (&long, 1001, "a search has at most 1000 bytes"),
         (&many, 61, "a search has at most 30 terms"),
         (&deep, 31, "a search has at most 30 terms"),

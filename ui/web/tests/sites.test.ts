@@ -7,6 +7,7 @@ test("an uptime is never rounded up", () => {
 
 test("a bar shows a short outage, and time without checks is not up", () => {
   expect(barOf({ upSeconds: 0, downSeconds: 0 })).toEqual({ up: 0, down: 0 });
+  expect(barOf({ upSeconds: 60, downSeconds: 0 })).toEqual({ up: 15, down: 0 });
   expect(barOf({ upSeconds: 43_200, downSeconds: 0 })).toEqual({ up: 50, down: 0 });
   expect(barOf({ upSeconds: 86_399, downSeconds: 1 })).toEqual({ up: 85, down: 15 });
 });

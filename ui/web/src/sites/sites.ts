@@ -30,11 +30,12 @@ export function formatUptime(share: number): string {
   return share >= 1 ? "100 %" : `${Math.min(9999, Math.floor(share * 10_000 + 1e-6)) / 100} %`;
 }
 
-/** The heights of the parts of a bar, in percent. A short outage is magnified. */
+/** The heights of the parts of a bar, in percent. A short time is magnified. */
 export function barOf({ upSeconds, downSeconds }: SiteDay): { up: number; down: number } {
   const percent = (seconds: number): number => Math.min(100, (100 * seconds) / DAY_SECONDS);
   const down = downSeconds > 0 ? Math.max(PART_MIN, percent(downSeconds)) : 0;
-  return { up: Math.max(0, percent(upSeconds + downSeconds) - down), down };
+  const checked = upSeconds > 0 ? Math.max(PART_MIN, percent(upSeconds + downSeconds)) : 0;
+  return { up: Math.max(0, checked - down), down };
 }
 
 /** The view that shows a workload. A program and a Kubernetes object come without an id, so a search finds them. */
