@@ -224,7 +224,7 @@ fn update(monitor: &mut Monitor, place: &str, discovery: &Discovery<'_>, now: Mo
     let is_stale = |target: &Target| (monitor.site.source, target.source) == (SiteSource::Label, SiteSource::Listener);
     let target = discovery.targets.get(place).filter(|target| !is_stale(target));
     let target = match target {
-        Some(_) if monitor.suspected_backends().any(|name| discovery.is_stopped(name)) => Err(Absence::Stopped),
+        Some(_) if discovery.is_maintenance(monitor.suspected_backends()) => Err(Absence::Stopped),
         Some(target) => Ok(target),
         None => Err(discovery.absence(place, &monitor.site)),
     };

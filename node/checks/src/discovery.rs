@@ -177,12 +177,11 @@ impl<'a> Discovery<'a> {
         backends
     }
 
-    /// Whether somebody has stopped or removed all containers of a workload.
-    pub(crate) fn is_stopped(&self, workload: &str) -> bool {
-        match self.containers.get(workload) {
-            Some(replicas) => replicas.iter().all(|it| it.state != ContainerState::Running && !has_crashed(it)),
-            None => !self.is_runtime_down(),
-        }
+    /// Whether somebody has stopped or removed one of these workloads, and none of them has crashed.
+    pub(crate) fn is_maintenance<'n>(&self, workloads: impl Iterator<Item = &'n String>) -> bool {
+        let all = workloads.map(|name| self.containers.get(name).map_or(&[][..], Vec::as_slice));
+        let down = Vec::from_iter(all.filter(|replicas| replicas.iter().all(|it| it.state != ContainerState::Running)));
+        !down.is_empty() && !down.concat().into_iter().any(has_crashed) && !self.is_runtime_down()
     }
 
     fn is_runtime_down(&self) -> bool {
