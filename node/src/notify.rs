@@ -17,10 +17,11 @@ mod target;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use api::status::NotifyResult;
-use diagnosis::{Moment, Problem, Severity, Tracker, diagnose};
+use diagnosis::Severity;
 use futures_util::future::{BoxFuture, join_all};
 use gossip::identity::state_dir::StateDir;
 use outbound::Webhook;
@@ -31,9 +32,9 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 use topology::Timing;
 use topology::model::fact::{Fact, SourceStatus};
-use topology::{Cluster, HostId, Timestamp};
+use topology::{Cluster, HostId};
 pub use ui::NotifyTest;
-use ui::{Notified, SilenceStore};
+use ui::{ProblemLog, SilenceStore};
 
 pub(crate) use announcements::Announcement;
 pub(crate) use delivery::Delivery;
@@ -80,16 +81,16 @@ impl NotifyConfig {
         &self,
         own: &HostId,
         cluster: &watch::Receiver<Cluster>,
-        silences: &SilenceStore,
+        problems: &Arc<ProblemLog>,
         updates: &UpdateSender,
         state_dir: &StateDir,
-        notified: &Notified,
     ) -> Vec<impl Future<Output = ()> + use<>> {
         let task = |target: &NotifyTarget| {
-            let mut notifier = Notifier::new(own.clone(), target, self.least_severity(), self.timing, Instant::now());
+            let mut notifier =
+                Notifier::new(own.clone(), target, self.least_severity(), problems.clone(), Instant::now());
             let (file, announcements) = AnnouncementFile::open(state_dir.clone(), notifier.source);
-            notifier.restore(announcements, read_clocks().at);
-            run(notifier, file, self.link.clone(), cluster.clone(), silences.clone(), updates.clone(), notified.clone())
+            notifier.restore(announcements);
+            run(notifier, file, self.link.clone(), cluster.clone(), updates.clone())
         };
         self.targets.iter().map(task).collect()
     }
@@ -122,24 +123,19 @@ async fn run(
     mut file: AnnouncementFile,
     link: Option<String>,
     clusters: watch::Receiver<Cluster>,
-    silences: SilenceStore,
     updates: UpdateSender,
-    notified: Notified,
 ) {
     let (source, target) = (notifier.source, notifier.target.clone());
     let mut published = None;
     let mut writer: Option<JoinHandle<()>> = None;
     loop {
         let (cluster, now) = (clusters.borrow().clone(), read_clocks());
-        let mut problems = diagnose(&cluster);
-        silences.mark(&cluster, &mut problems, now.at);
-        notifier.observe(now, &cluster, &problems);
+        notifier.observe(now, &cluster);
         drop(cluster);
         let is_sender = notifier.is_sender();
         notifier.delivery.send_due(&target, Sender { link: link.as_deref(), tenant: None }, now, is_sender).await;
-        let announced = notifier.delivery.announcements.times(now.at);
-        if !announced.is_empty() {
-            notified.send_replace(announced);
+        for (reference, at) in notifier.delivery.announcements.times(now.at) {
+            notifier.problems.note_notification(&reference, at);
         }
         if writer.as_ref().is_none_or(JoinHandle::is_finished) {
             writer = file.save(&notifier.delivery.announcements.all);
@@ -164,12 +160,12 @@ struct Notifier {
     role: Role,
     /// A new sender waits for one round. If two peers have taken the duty at once, one of them gives it up in this time.
     was_sender: bool,
-    tracker: Tracker,
+    problems: Arc<ProblemLog>,
     delivery: Delivery,
 }
 
 impl Notifier {
-    fn new(own: HostId, target: &NotifyTarget, least: Severity, timing: Timing, started: Instant) -> Self {
+    fn new(own: HostId, target: &NotifyTarget, least: Severity, problems: Arc<ProblemLog>, started: Instant) -> Self {
         Self {
             own,
             target: target.clone(),
@@ -177,20 +173,19 @@ impl Notifier {
             started,
             role: Role::Starting,
             was_sender: false,
-            tracker: Tracker::new(timing),
+            problems,
             delivery: Delivery::new(target, least),
         }
     }
 
     /// Continues with the announcements from before a restart.
-    fn restore(&mut self, announcements: Vec<Announcement>, now: Timestamp) {
-        self.tracker.restore(announcements.iter().filter_map(Announcement::open_problem).collect(), now);
+    fn restore(&mut self, announcements: Vec<Announcement>) {
+        self.problems.restore(announcements.iter().filter_map(Announcement::open_problem).collect());
         self.delivery.restore(announcements);
     }
 
-    fn observe(&mut self, now: ClockReading, cluster: &Cluster, problems: &[Problem]) {
-        self.tracker.observe(Moment { uptime: now.clock.duration_since(self.started), at: now.at }, cluster, problems);
-        self.delivery.follow(now, &self.tracker);
+    fn observe(&mut self, now: ClockReading, cluster: &Cluster) {
+        self.delivery.follow(now, &self.problems.tracker());
         if now.clock.duration_since(self.started) < START {
             return;
         }

@@ -64,10 +64,11 @@ impl ProbeConfig {
     /// The sources that report a status on every host.
     pub(crate) fn sources(&self) -> impl Iterator<Item = SourceId> {
         use SourceId::{
-            Certificates, Connections, Conntrack, Docker, Ebpf, Host, Limits, Names, Podman, Process, Requests, Systemd,
+            Certificates, Connections, Conntrack, Docker, Ebpf, Host, Limits, Names, Podman, Process, Requests,
+            Settings, Systemd,
         };
         let runtimes = self.cri.iter().map(|cri| cri.runtime).chain(self.docker.is_some().then_some(Podman));
-        [Host, Process, Connections, Ebpf, Conntrack, Names, Limits, Requests, Certificates, Systemd, Docker]
+        [Host, Process, Connections, Ebpf, Conntrack, Names, Limits, Requests, Certificates, Settings, Systemd, Docker]
             .into_iter()
             .chain(runtimes)
             .chain(self.kubernetes.is_some().then_some(SourceId::Kubernetes))
@@ -204,7 +205,7 @@ pub(crate) fn start(
     Ok(())
 }
 
-/// Starts the sources `limits`, `requests` and `certificates`. They read the facts of the host `own`, so they need a running peer.
+/// Starts the sources `limits`, `requests`, `settings` and `certificates`. They read the facts of the host `own`, so they need a running peer.
 pub(crate) fn start_on_facts(
     config: &ProbeConfig,
     own: HostId,
@@ -231,6 +232,14 @@ pub(crate) fn start_on_facts(
         let reason = "switched off by --no-requests or --no-ebpf: edges have no requests, errors and latency";
         tasks.spawn(report_disabled_source(updates.clone(), SourceId::Requests, reason.to_owned()));
     }
+    let facts = (own.clone(), aggregates.cluster.clone());
+    tasks.spawn(probe::settings::spawn(
+        config.proc_root.clone(),
+        facts,
+        signals.clone(),
+        updates.clone(),
+        tasks.stop(),
+    ));
     if config.limits {
         let root = config.proc_root.clone();
         let cluster = aggregates.cluster.clone();

@@ -47,7 +47,6 @@ pub(crate) struct Peer<'a> {
     config: &'a Config,
     pub(crate) id: HostId,
     pub(crate) tasks: Tasks,
-    notified: ui::Notified,
 }
 
 /// The channels of the hub and the network, for the other parts.
@@ -66,7 +65,7 @@ struct MeshChannels {
 
 impl<'a> Peer<'a> {
     pub(crate) fn new(config: &'a Config, identity: &SharedIdentity, stop: CancellationToken) -> Self {
-        Self { config, id: host_id(identity.lock().peer()), tasks: Tasks::new(stop), notified: ui::Notified::default() }
+        Self { config, id: host_id(identity.lock().peer()), tasks: Tasks::new(stop) }
     }
 
     /// Starts all parts. Returns the web server, which responds once it is polled.
@@ -85,18 +84,14 @@ impl<'a> Peer<'a> {
         if let Some(monitor) = config.notify.heartbeat.clone() {
             self.tasks.spawn_until_stopped(notify::send_heartbeats(monitor, mesh.updates.clone()));
         }
-        for task in config.notify.tasks(
-            &self.id,
-            &mesh.map.cluster,
-            &setup.silences,
-            &mesh.updates,
-            &config.state_dir,
-            &self.notified,
-        ) {
+        let stores = history_thread::stores(config, &self.id);
+        // The problems of a demo must not get into the file.
+        let directory = (config.demo.is_none() && stores.recording.is_some()).then(|| config.state_dir.path());
+        let problems = Arc::new(ui::ProblemLog::open(directory, config.notify.timing));
+        for task in config.notify.tasks(&self.id, &mesh.map.cluster, &problems, &mesh.updates, &config.state_dir) {
             self.tasks.spawn_until_stopped(task);
         }
 
-        let stores = history_thread::stores(config, &self.id);
         let usage = UsageQueue::default();
         let (viewed_at, viewers) = watch::channel(None);
         let (addresses, aggregated_addresses) = watch::channel(Arc::default());
@@ -153,7 +148,7 @@ impl<'a> Peer<'a> {
             .reporting_viewers(viewed_at)
             .measuring_clocks(clock_requests)
             .with_history(stores)
-            .with_notifications(Arc::new(config.notify.clone()), self.notified.clone())
+            .with_notifications(Arc::new(config.notify.clone()), problems)
             .taking_assignments(assignments)
             .with_check_results(check_results)
             .with_aggregated_addresses(aggregated_addresses);

@@ -70,6 +70,7 @@
 //! If the far end of a flow can be one of two endpoints, no edge is drawn, because a false edge is worse than a missing one.
 #![forbid(unsafe_code)]
 
+pub mod changes;
 pub mod cluster;
 pub mod demo;
 pub mod describe;
@@ -88,6 +89,6 @@ pub use model::clock_offset::ClockOffset;
 pub use model::id::{ClusterId, ContainerId, HostId, ID_BYTES_MAX, ImageId, InvalidId, Netns, ProcessId, Timestamp};
 pub use model::key::{FactKey, InvalidFactKey};
 pub use model::liveness::{HostLiveness, StaleSince};
-pub use timing::Timing;
+pub use timing::{Moment, Timing};
 pub use view::node::{ImageHost, Node, NodeId, NodeSubject};
 pub use view::{View, ViewKind, ViewOptions};

@@ -8,6 +8,7 @@ pub mod graph;
 pub(crate) mod id;
 pub mod image_name;
 pub(crate) mod key;
+pub mod kind;
 pub(crate) mod liveness;
 pub mod metrics;
 pub mod redaction;

@@ -2,6 +2,17 @@
 
 use std::time::Duration;
 
+use crate::Timestamp;
+
+/// One time by two clocks.
+#[derive(Clone, Copy, Debug)]
+pub struct Moment {
+    /// Since the start of the task. All holds use this clock, because it never jumps.
+    pub uptime: Duration,
+    /// By the clock of this host.
+    pub at: Timestamp,
+}
+
 /// The times for which a peer waits before it reports a problem, ends an outage or removes an edge. Users always get [`Timing::REAL`].
 /// All peers of a mesh must have the same value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -74,7 +74,7 @@ pub use auth::revoked::{RevokedToken, RevokedTokens};
 pub use auth::single_sign_on::SingleSignOn;
 pub use control::no_controls::NoControls;
 pub use http::certificate::{CertificateError, Tls, VALID_DAYS as CERTIFICATE_DAYS};
-pub use map::problem_log::{Notified, ProblemLog};
+pub use map::problem_log::ProblemLog;
 pub use map::silences::SilenceStore;
 pub use openidconnect::{ClientId, IssuerUrl, RedirectUrl};
 pub use page::embedding::{EmbedOrigin, EmbedOriginError};
@@ -127,11 +127,11 @@ pub struct App {
     fetched_metrics: Option<mpsc::Sender<FetchedMetrics>>,
     viewed_at: watch::Sender<Option<std::time::Instant>>,
     clock_requests: Option<ClockRequests>,
-    notified: Notified,
+    problems: Arc<ProblemLog>,
     notify_test: Option<Arc<dyn NotifyTest>>,
     history: History,
     demo_past: DemoPast,
-    stored_problems: Option<Arc<ProblemLog>>,
+    is_tenant: bool,
     map_hosts: MapHosts,
     limits: ServerLimits,
 }
@@ -162,11 +162,11 @@ impl App {
             fetched_metrics: None,
             viewed_at: watch::Sender::default(),
             clock_requests: None,
-            notified: Notified::default(),
+            problems: Arc::default(),
             notify_test: None,
             history: History::default(),
             demo_past: DemoPast::default(),
-            stored_problems: None,
+            is_tenant: false,
             map_hosts: MapHosts::Peers,
             limits: ServerLimits::default(),
         }
@@ -202,10 +202,10 @@ impl App {
         Self { clock_requests: Some(requests), ..self }
     }
 
-    /// Lets root test the notifications, and gives problems the time of theirs.
+    /// Lets root test the notifications, and feeds the log of problems that they read.
     #[must_use]
-    pub fn with_notifications(self, test: Arc<dyn NotifyTest>, notified: Notified) -> Self {
-        Self { notify_test: Some(test), notified, ..self }
+    pub fn with_notifications(self, test: Arc<dyn NotifyTest>, problems: Arc<ProblemLog>) -> Self {
+        Self { notify_test: Some(test), problems, ..self }
     }
 
     /// Passes on the clusters that a hosted service tells this host to watch.

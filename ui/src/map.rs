@@ -40,8 +40,8 @@ pub(crate) struct MapApi {
     pub(crate) aggregated_addresses: Arc<HostDocuments<AggregatedAddresses>>,
     pub(crate) check_results: Arc<HostDocuments<CheckResults>>,
     pub(crate) problems: Arc<ProblemLog>,
-    /// The log of a tenant, which also grows while nobody looks. It replaces the ended problems of `problems`.
-    pub(crate) stored_problems: Option<Arc<ProblemLog>>,
+    /// The problems of a tenant are computed by its own task, also while nobody looks.
+    pub(crate) is_tenant: bool,
 }
 
 impl Viewers for LiveViews {

@@ -24,6 +24,7 @@ use crate::History;
 use crate::auth::{AccessError, Auth, Caller, Identity};
 use crate::http::encoding::shared_json::SharedJson;
 use crate::http::error::ApiError;
+use crate::map::problem_log::ProblemLog;
 use crate::map::sites;
 use crate::page::embedding::EmbedOrigin;
 use crate::server::host_check::check_name;
@@ -42,6 +43,7 @@ pub trait NotifyTest: std::fmt::Debug + Send + Sync {
 pub(crate) struct StatusApi {
     pub(crate) server: Arc<Server>,
     pub(crate) auth: Arc<Auth>,
+    pub(crate) problems: Arc<ProblemLog>,
     pub(crate) notify_test: Option<Arc<dyn NotifyTest>>,
     pub(crate) live: Arc<LiveViews>,
     pub(crate) history: History,
@@ -111,7 +113,7 @@ async fn metrics(State(api): State<Arc<StatusApi>>, caller: Caller, request: Par
         return ([(CONTENT_TYPE, MEDIA_TYPE)], text + note).into_response();
     }
     let of_map = || {
-        let mut problems = diagnosis::diagnose(&cluster);
+        let mut problems = api.problems.tracker().current();
         api.auth.silences.mark(&cluster, &mut problems, api.server.clock.now());
         let own_sites = HostId::new(&api.server.about.id).map(|own| {
             sites::rows(&cluster.only(&own), &[(own, api.check_results.own())].into(), api.server.clock.now())

@@ -6,6 +6,8 @@ mod fuzz;
 mod recording;
 mod replay;
 mod score;
+#[cfg(test)]
+mod sentences;
 mod traffic;
 mod variant;
 
@@ -19,6 +21,7 @@ use recording::{Recording, Times};
 
 const USAGE: &str = "usage: incidents [NAME]        replays the recordings whose names contain NAME
        incidents show NAME     prints how their diagnoses develop
+       incidents verdicts      prints only the verdict of each recording, without variants
        incidents fuzz CASES [NAME]   changes their facts at random, CASES times each, and looks for panics
        incidents cut BEGIN BROKEN MENDED END OUTPUT ROUNDS...   makes a recording from the files of --record-diagnosis; times are in ms";
 
@@ -31,6 +34,7 @@ fn main() -> Result<ExitCode> {
             let inputs: Vec<PathBuf> = inputs.iter().map(PathBuf::from).collect();
             Recording::cut(&inputs, time(begin)?..time(end)?, times)?.write(Path::new(output))?;
         }
+        ["verdicts"] => score::print_verdicts()?,
         ["show", name] => score::print_stories(name)?,
         ["fuzz", cases, ref name @ ..] => {
             let panics = fuzz::run(&name.concat(), cases.parse()?)?;

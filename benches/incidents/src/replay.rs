@@ -79,7 +79,7 @@ pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
         if round.is_first && round.at > peer.started_at {
             peer.restart(round.at);
             if position == 0 {
-                tracker = Tracker::restored(tracker.saved(), round.at);
+                tracker.restore(tracker.saved(), round.at);
             }
         }
         let now = Moment { uptime: Duration::from_millis(round.at.0 - peer.started_at.0), at: round.at };
@@ -173,11 +173,11 @@ impl Peer {
 
 /// Adds what a reader with the role `logs` gets from the hosts.
 fn add_quotes(problem: &mut Problem, peers: &[Peer]) {
-    for log in &problem.logs {
-        let quotes = peers.iter().filter(|peer| peer.id == log.host).flat_map(|peer| peer.judge.quotes());
-        let messages =
-            quotes.filter(|quote| quote.is_called(log.container.as_str(), log.quote)).flat_map(|quote| &quote.messages);
-        problem.evidence.extend(messages.map(|message| log.evidence(message)));
+    for log in &problem.logs.clone() {
+        let mut quotes = peers.iter().filter(|peer| peer.id == log.host).flat_map(|peer| peer.judge.quotes());
+        if let Some(quote) = quotes.find(|quote| quote.is_called(log.container.as_str(), log.quote)) {
+            problem.add_quotes(log, &quote.messages);
+        }
     }
 }
 

@@ -57,6 +57,14 @@ pub(crate) fn print(name: &str) -> Result<ExitCode> {
     Ok(if misses_too_many || runs.iter().any(Run::has_failed) { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
+/// Prints one line for each recording, for `scripts/ablate.mjs`.
+pub(crate) fn print_verdicts() -> Result<()> {
+    for run in run_all(&expectation::all("")?, &[Variant::Original])? {
+        println!("{} {}", run.incident.name, run.verdict);
+    }
+    Ok(())
+}
+
 /// Prints how each diagnosis develops, as recorded and in the variants that are worse than expected.
 pub(crate) fn print_stories(name: &str) -> Result<()> {
     for run in run_all(&expectation::all(name)?, &Variant::ALL)? {
@@ -126,5 +134,6 @@ mod tests {
         let runs = run_all(&incidents, &[Variant::Original]).expect("readable recordings");
         let failures: Vec<String> = runs.iter().filter(|run| run.has_failed()).map(Run::title).collect();
         assert_eq!(failures, [""; 0], "`make incidents` says more");
+        crate::sentences::check(runs.iter().flat_map(|run| run.outcome.problems.clone()));
     }
 }

@@ -155,10 +155,18 @@ fn reordered(recording: &Recording) -> Recording {
     let opposite = |id: &HostId| {
         ids.iter().position(|own| own == id).map_or(id, |position| &ids[ids.len() - 1 - position]).clone()
     };
-    let swap = |round: &Round| Round {
-        peer: opposite(&round.peer),
-        hosts: round.hosts.iter().map(|(id, changes)| (opposite(id), changes.clone())).collect(),
-        ..round.clone()
+    let swap = |round: &Round| {
+        let hosts = round.hosts.iter().map(|(id, changes)| (opposite(id), changes.clone())).collect();
+        let mut round = Round { peer: opposite(&round.peer), hosts, ..round.clone() };
+        for fact in round.hosts.values_mut().flatten().flat_map(|changes| &mut changes.facts) {
+            if let Fact::Site(site) = fact {
+                site.workload
+                    .iter_mut()
+                    .chain(&mut site.proxy)
+                    .for_each(|end| end.host = end.host.as_ref().map(opposite));
+            }
+        }
+        round
     };
     Recording {
         times: recording.times,

@@ -18,6 +18,7 @@ mod destroyed_source;
 pub mod direction;
 pub mod ebpf;
 mod ebpf_source;
+pub(crate) mod firewall;
 mod flows_to_mark;
 pub(crate) mod links;
 mod loss;

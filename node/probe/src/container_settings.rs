@@ -13,6 +13,9 @@ use crate::docker::convert::{NAME_BYTES_MAX, cut, short};
 /// The variables of a container are not compared if it has more of them.
 const VARIABLES_MAX: usize = 512;
 
+/// The prefixes of the labels from which proxies take their routes.
+const ROUTING_LABELS: [&str; 2] = ["traefik.", "caddy"];
+
 /// The period of a CPU quota unless the container has another one, in microseconds.
 const CPU_PERIOD_DEFAULT_US: u64 = 100_000;
 
@@ -44,7 +47,7 @@ impl From<ReportedLimits<'_>> for ResourceLimits {
     }
 }
 
-/// Hashes the unmasked `command` and `variables` (`NAME=value`) of a container, and the mounts in its fact.
+/// Hashes the unmasked `command` and `variables` (`NAME=value`) of a container, and the mounts and labels in its fact.
 pub(crate) fn hashes(
     container: &Container,
     command: impl Hash,
@@ -60,14 +63,18 @@ pub(crate) fn hashes(
     let mounts = container.mounts.iter().map(|mount| {
         (mount.target.clone(), hash((&mount.kind, mount.read_only, (!is_in_pod).then_some(&mount.source))))
     });
+    let routes =
+        container.labels.iter().filter(|(name, _)| ROUTING_LABELS.iter().any(|prefix| name.starts_with(prefix)));
     SettingHashes {
         command: hash(command),
+        health_check: 0,
+        labels: routes.map(|(name, value)| (name.clone(), hash(value))).collect(),
         variables: has_variables.then(|| variables.collect()),
         mounts: (container.omitted.mounts == 0).then(|| mounts.collect::<BTreeMap<_, _>>()),
     }
 }
 
-fn hash(value: impl Hash) -> u64 {
+pub(crate) fn hash(value: impl Hash) -> u64 {
     static KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
     KEY.hash_one(value)
 }

@@ -27,6 +27,7 @@ mod runtime_containers;
 pub mod saturation;
 pub mod schedule;
 pub mod secrets;
+pub mod settings;
 pub mod signals;
 pub mod systemd;
 mod viewers;
@@ -62,6 +63,8 @@ pub enum SourceId {
     Requests,
     /// The certificates of the TLS listeners of this host.
     Certificates,
+    /// Changes of configuration files and of the firewall.
+    Settings,
     /// The checks of sites.
     Checks,
     /// Usage against limits, and stopped processes.
@@ -127,6 +130,7 @@ impl fmt::Display for SourceId {
             Self::Conntrack => "conntrack",
             Self::Names => "names",
             Self::Requests => "requests",
+            Self::Settings => "settings",
             Self::Certificates => "certificates",
             Self::Checks => "checks",
             Self::Limits => "limits",

@@ -5,18 +5,18 @@ use std::time::Duration;
 
 use futures_util::stream;
 use logs::QuotedMessage;
+use probe::schedule::read_clocks;
 use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 use tokio::time::sleep;
-use topology::model::fact::{Container, LogClass};
+use topology::model::fact::Container;
+use topology::model::kind::Kind;
 use topology::model::text::stable_hash;
 use topology::{Cluster, ContainerId, Timestamp};
 use ui::control::{
     ContainerPhase, ContainerState, ControlError, ControlFuture, HostControls, LogOptions, Output, OutputChannel,
     OutputStream,
 };
-
-use probe::schedule::read_clocks;
 
 /// Milliseconds between two messages.
 const INTERVAL_MS: u64 = 900;
@@ -94,9 +94,10 @@ impl HostControls for DemoLogs {
         Some(vec![QuotedMessage {
             time,
             headline: LAST_MESSAGE.into(),
+            gist: LAST_MESSAGE.into(),
             lines: Vec::new(),
             count: 1,
-            class: LogClass::OutOfMemory,
+            class: Kind::OutOfMemory,
         }])
     }
 }

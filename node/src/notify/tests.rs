@@ -1,5 +1,6 @@
 //! Peers that share one cluster and one target, in virtual time.
 
+use diagnosis::Problem;
 use diagnosis::{ActiveSilence, Kind};
 use serde_json::{Value, json};
 use topology::cluster::ClusterWriter;
@@ -55,7 +56,7 @@ impl Peers {
     fn start(url: &str, least: Severity) -> Self {
         let (target, now) = (url.parse().unwrap(), ClockReading { clock: Instant::now(), at: Timestamp(0) });
         let running =
-            ["a", "b", "c"].map(|name| Notifier::new(host(name), &target, least, Timing::REAL, now.clock)).into();
+            ["a", "b", "c"].map(|name| Notifier::new(host(name), &target, least, Arc::default(), now.clock)).into();
         let mut peers = Self { target, writer: ClusterWriter::default(), running, now, failing: Vec::new() };
         peers
             .writer
@@ -75,7 +76,8 @@ impl Peers {
             self.now = ClockReading { clock: self.now.clock + INTERVAL, at: Timestamp(self.now.at.0 + 2000) };
             let cluster = self.writer.cluster();
             for peer in &mut self.running {
-                peer.observe(self.now, &cluster, problems);
+                peer.problems.observe(self.now.clock, self.now.at, &cluster, problems);
+                peer.observe(self.now, &cluster);
                 while let Some(message) = peer.delivery.next_message(self.now.clock, peer.is_sender()) {
                     let fails = self.failing.contains(&peer.own) || message.subject == REFUSED;
                     let result = if fails { Err("refused".to_owned()) } else { Ok(()) };
@@ -203,7 +205,7 @@ fn a_restarted_sender_repeats_and_loses_nothing() {
         let mut peers = Peers::of_webhook();
         peers.run(10, &[db()]);
         let sender = peers.kill_sender();
-        peers.running.push(Notifier::new(sender, &peers.target, Severity::Critical, Timing::REAL, peers.now.clock));
+        peers.running.push(Notifier::new(sender, &peers.target, Severity::Critical, Arc::default(), peers.now.clock));
         assert_eq!(peers.run(100, &problems), want);
     }
 }
@@ -215,8 +217,11 @@ fn a_single_peer_that_restarts_repeats_and_loses_nothing() {
         peers.run(10, &[db()]);
         peers.running.retain(|peer| peer.role == Role::Holder);
         let old = peers.running.remove(0);
-        let mut new = Notifier::new(old.own, &peers.target, Severity::Critical, Timing::REAL, peers.now.clock);
-        new.restore(serde_json::from_value(json!(old.delivery.saved())).unwrap(), peers.now.at);
+        let mut new = Notifier::new(old.own, &peers.target, Severity::Critical, Arc::default(), peers.now.clock);
+        new.restore(serde_json::from_value(json!(old.delivery.saved())).unwrap());
+        // Its log has begun with the real clock.
+        peers.now.clock = Instant::now();
+        new.started = peers.now.clock;
         peers.running.push(new);
         ["a", "b", "c"]
             .map(host)

@@ -149,7 +149,7 @@ impl ProblemWatch {
         }
         if let Some(look) = &self.look {
             let now = read_clocks();
-            let tracker = self.log.observe(now.at, &look.hosts, &look.problems);
+            let tracker = self.log.observe(now.clock, now.at, &look.hosts, &look.problems);
             self.targets.values_mut().for_each(|(_, delivery)| delivery.follow(now, &tracker));
         }
         is_outdated

@@ -10,7 +10,8 @@ use diagnosis::ProblemEdge;
 use serde::Serialize;
 use topology::describe::detail::{ConnectionTable, EdgeMetrics};
 use topology::model::fact::{Failure, SymptomEndpoint};
-use topology::model::metrics::{ErrorClass, RequestFigures};
+use topology::model::kind::Kind;
+use topology::model::metrics::RequestFigures;
 use topology::model::units::{latency, size};
 
 use crate::args::EdgesArgs;
@@ -187,7 +188,7 @@ fn notes(edge: &Edge) -> String {
 
 fn notes_of_requests(requests: &RequestFigures) -> impl Iterator<Item = String> {
     let error = requests.error_class.zip(requests.error_code.as_ref()).map(|(class, code)| match class {
-        ErrorClass::Expected | ErrorClass::Other => code.clone(),
+        Kind::Expected | Kind::Other => code.clone(),
         class => format!("{class}: {code}"),
     });
     let waiting =

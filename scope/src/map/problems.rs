@@ -64,10 +64,10 @@ pub(crate) fn problems(args: &ProblemsArgs) -> Result<()> {
 
 /// Adds the lines from logs to the evidence, or the reason why they are missing.
 async fn add_quotes(requests: &HostRequests, problem: &mut Problem) {
-    for log in &problem.logs {
+    for log in &problem.logs.clone() {
         let silent = |_| Err(anyhow!("its host does not respond"));
         match timeout(QUOTE_DEADLINE, quote(requests, log)).await.unwrap_or_else(silent) {
-            Ok(messages) => problem.evidence.extend(messages.iter().map(|message| log.evidence(message))),
+            Ok(messages) => problem.add_quotes(log, &messages),
             Err(error) => {
                 let reason = requests.explain(log.host.as_str(), error);
                 problem.evidence.push(format!("the line from the log of {} is not shown: {reason:#}", log.name));
@@ -88,7 +88,7 @@ fn lines(problem: &Problem, now: Timestamp) -> Vec<String> {
     let between = |from: Timestamp, to| age(Duration::from_secs(from.seconds_until(to)));
     let period = match problem.until {
         Some(until) => format!("ended {} ago after {}", between(until, now), between(problem.since, until)),
-        None => format!("{} ago", between(problem.since, now)),
+        None => format!("for {}", between(problem.since, now)),
     };
     let impact = if problem.impact.is_empty() { String::new() } else { format!(" {}.", text(&problem.impact)) };
     let head = format!("{severity}  {}, {period}.{impact}", text(&problem.summary));

@@ -205,7 +205,7 @@ mod all {
 
     const WRONG_NAME: Drill = Drill {
         name: "mail",
-        summary: "shop/mail-client cannot look up mial: no such name",
+        summary: "shop/mail-client cannot resolve mial: no such name",
         inflict: |shop, name| shop.replace_client(name, "mial 80"),
         repair: |shop, name| shop.replace_client(name, "mail 80"),
     };
@@ -225,7 +225,7 @@ mod all {
 
     const FULL: Drill = Drill {
         name: "receipts",
-        summary: "shop/receipts has a full file system: /data",
+        summary: "shop/receipts is out of disk space: /data",
         inflict: |shop, name| shop.exec(name, "cat /dev/zero >/data/file"),
         repair: |shop, name| shop.exec(name, "busybox rm /data/file"),
     };
@@ -301,9 +301,7 @@ mod all {
         shop.wait_critical(&[]);
         shop.docker(&["rm", "--force", "api"]);
         deploy(500);
-        shop.wait_critical(&[
-            "shop/api fails 100 % of requests (status 500) since it was replaced: variables changed: STATUS",
-        ]);
+        shop.wait_critical(&["shop/api fails 100 % of requests (status 500) since its variable STATUS was changed"]);
     }
 
     /// Clients on the first host use two servers on the second one, by names in DNS.

@@ -59,18 +59,19 @@ fn units_are_workloads_and_each_of_their_failures_is_one_problem() {
         let changes = systemd.run("scope", &["changes"]);
         ensure(changes.lines().any(|line| line.contains("queue") && line.contains("exit code 137")), || changes)
     });
-    wait_problems(&api, &["critical: alpha/nginx has crashed"]);
+    wait_problems(&api, &["critical: alpha/nginx crashed"]);
     systemd.run("sh", &["-c", "echo 'lisen 80;' >/etc/nginx/conf.d/typo.conf && ! systemctl start nginx"]);
     wait_problems(&api, &["critical: alpha/nginx has failed to start"]);
+    wait_for("the line from the journal, and the edit", || {
+        let text = systemd.run("sh", &["-c", "scope problems | head -1; scope changes"]);
+        ensure(text.contains(r#"unknown directive "lisen""#) && text.contains("typo.conf was edited"), || text)
+    });
     systemd.run("sh", &["-c", "rm /etc/nginx/conf.d/typo.conf && systemctl start nginx && systemctl stop redis"]);
     wait_problems(&api, &["critical: alpha/redis was stopped on request"]);
 
     write_unit(&systemd, "redis.service", "[Service]\nRestart=always\nExecStart=/bin/sh -c 'exit 3'");
     systemd.run("sh", &["-c", "systemctl daemon-reexec && systemctl start redis"]);
-    wait_problems(
-        &api,
-        &["critical: alpha/redis has failed so often that systemd does not start it again: exit code 3"],
-    );
+    wait_problems(&api, &["critical: alpha/redis crashed with exit code 3, start limit reached"]);
 }
 
 #[test]

@@ -154,7 +154,7 @@ fn check_connections(vm: &Vm) {
     vm.wait_requests("processes");
     wait_for("refused connections", || {
         let problems = vm.json("/api/problems")?.to_string();
-        ensure(problems.contains("127.0.0.1:81: refused"), || problems.clone())
+        ensure(problems.contains("127.0.0.1:81: connection refused"), || problems.clone())
     });
     // The source `connections` is degraded, because this machine lacks the module inet_diag.
     vm.wait_sources(&["ebpf", "process", "host"]);

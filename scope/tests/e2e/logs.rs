@@ -16,7 +16,9 @@ use testkit::peers::browser::{self, picture};
 use testkit::peers::closed_mesh::{self, OPERATOR_KEY, control};
 use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::{self, Peer, STATE_DIR, binary};
+use testkit::runtimes::containerd::Containerd;
 use testkit::runtimes::dockerd::Dockerd;
+use testkit::runtimes::podman::Podman;
 use testkit::servers::webhook;
 use testkit::wait::{WAIT_MAX, ensure, wait_for};
 
@@ -101,7 +103,7 @@ fn the_text_of_a_log_reaches_only_readers_with_the_role_and_outlasts_its_contain
     let (url, messages) = webhook::start((OUTSIDE, 0), "topic");
     let mut shop = Shop::start(&lab, &["--notify", &url, "--notify-warnings"]);
     let problem = shop.fail();
-    assert_eq!(problem["summary"], "shop/api has crashed: exit code 3; its log reports an invalid configuration");
+    assert_eq!(problem["summary"], "shop/api crashed with exit code 3: invalid configuration");
 
     let next = || messages.recv_timeout(WAIT_MAX).expect("a notification");
     let mut notifications = std::iter::repeat_with(next).filter(|message| message["problem"]["subject"] == "shop/api");
@@ -268,4 +270,22 @@ fn a_demo_has_logs_without_a_login() {
     assert!(status == 200 && log.lines().count() >= 19, "{status}: {log}");
     assert_eq!(peer.api().json(&format!("{path}/actions")).expect("actions")[0]["isAllowed"], true);
     assert!(!printed(peer::command(&host, "logs").args(["shop", "--since", "1h", "--level", "warning"])).is_empty());
+}
+
+#[test]
+fn the_headline_has_the_last_words_of_containers_of_podman_and_containerd() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let podman = Podman::start(&host);
+    let containerd = Containerd::start(&host);
+    let peer = Peer::launch(&host, &[]);
+    let script = "trap 'echo FATAL no price; exit 3' USR1; sleep 100000 & wait";
+    podman.run("by-podman", &["sh", "-c", script]);
+    containerd.run_pod("pod", &[("main", &["sh", "-c", script])]);
+    peer.api().wait_view("containers", |view| view.has(&["by-podman", "main"]));
+    host.run("pkill", &["-USR1", "--full", "^[^ ]*sh -c trap"]);
+    wait_for("both quotes", || {
+        let listed = printed(&mut peer::command(&host, "problems"));
+        ensure(listed.matches("crashed with exit code 3: no price").count() == 2, || listed)
+    });
 }

@@ -5,6 +5,7 @@
 //! setup` installs. `cargo test` does not run these tests. `make e2e` does, `make e2e NAME=published` runs only the tests whose names
 //! contain `published`, and `make test` those in `quick.txt`. The logs and screenshots of a run remain in `target/e2e/`.
 
+mod changed_settings;
 mod clock;
 mod command_line;
 mod containers;

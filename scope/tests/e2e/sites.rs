@@ -102,7 +102,7 @@ fn a_site_of_caddy_is_found_with_and_without_a_label_and_makes_no_edge() {
     });
 
     docker.docker(&["exec", "app", "busybox", "rm", "/tmp/index.html"]);
-    wait_outage(&api, "alpha/app fails the check of https://shop.test: status 404");
+    wait_outage(&api, "alpha/app fails the check of https://shop.test (status 404)");
     docker.docker(&["stop", "app"]);
     wait_site(&api, "https://shop.test", "paused");
 }
@@ -119,7 +119,7 @@ fn a_given_site_fails_for_all_hosts_and_then_for_one_which_is_then_killed() {
     wait_site(&api, &url, "up");
 
     server.filter_input("tcp dport 80 reject with tcp reset");
-    wait_outage(&api, &format!("fails the check of {url}: the connection is refused"));
+    wait_outage(&api, &format!("fails the check of {url} (the connection is refused)"));
     wait_site(&api, &url, "down");
 
     mesh.hosts[2].filter_output("tcp dport 80 drop");

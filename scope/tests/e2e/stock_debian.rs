@@ -16,8 +16,9 @@ use testkit::runtimes::image::IMAGE;
 use testkit::servers::tls::CertificateAuthority;
 use testkit::wait::{ensure, holds_for, wait_for};
 
-const SOURCES: [&str; 11] = [
+const SOURCES: [&str; 12] = [
     "certificates",
+    "settings",
     "connections",
     "conntrack",
     "docker",

@@ -70,7 +70,10 @@ fn an_expired_certificate_and_the_code_of_an_error_are_named() {
     let metrics = api.get("/metrics").expect("the peer responds").1;
     assert!(metrics.contains(r#"class="out-of-memory""#), "{metrics}");
     let expired = "critical: alpha/nginx has an expired TLS certificate";
-    wait_problems(&api, &[expired, "critical: alpha/redis-server is out of memory, and refuses requests (OOM)"]);
+    wait_problems(
+        &api,
+        &[expired, "critical: alpha/redis-server is out of memory at its maxmemory, and refuses writes (OOM)"],
+    );
     wait_line(&host, "problems", &[], &["on port 443 ended at"]);
 }
 

@@ -9,6 +9,7 @@ use topology::model::fact::{
 };
 use topology::model::graph::HostGraph;
 use topology::model::image_name::image_name;
+use topology::model::signal::Holder;
 use topology::model::workload::{is_monitor, is_sandbox};
 use topology::{Cluster, Endpoint, Netns};
 
@@ -71,6 +72,15 @@ pub(crate) fn of_owner(graph: &HostGraph, owner: FlowOwner, netns: Netns) -> Opt
     Some(SymptomEndpoint::of_process(graph, oldest))
 }
 
+/// The workload or host that has a limit or a setting.
+pub(crate) fn of_holder(graph: &HostGraph, holder: &Holder) -> Option<SymptomEndpoint> {
+    match holder {
+        Holder::Host => Some(SymptomEndpoint::of_host(graph)),
+        Holder::Container(id) => Some(SymptomEndpoint::of_container(graph, graph.containers.get(id)?)),
+        Holder::Process(id) => Some(SymptomEndpoint::of_process(graph, graph.processes.get(id)?)),
+    }
+}
+
 /// The DNS names that a namespace has received for an address.
 pub(crate) fn names_of(graph: &HostGraph, address: IpAddr, netns: Netns) -> BTreeSet<String> {
     graph.names.get(&address).into_iter().flat_map(|names| names.received_by(netns)).map(str::to_owned).collect()
@@ -111,4 +121,23 @@ fn has_monitor_image(container: &Container) -> bool {
 
 fn only_checks(process: &Process) -> bool {
     process.is_peer() || process.is_kubelet()
+}
+
+/// Adds the cluster to the name of a pod's workload, if the mesh has several Kubernetes clusters.
+#[must_use]
+pub fn qualified(cluster: &Cluster, endpoint: SymptomEndpoint) -> SymptomEndpoint {
+    let name = || {
+        let graph = &cluster.host(endpoint.host.as_ref()?)?.graph;
+        let (namespace, name) = endpoint.name.split_once('/').filter(|(project, _)| *project != graph.name())?;
+        Some(format!("{}/{name}", cluster.objects().qualified(graph.kubernetes(), namespace)))
+    };
+    match cluster.objects().has_several_clusters().then(name).flatten() {
+        Some(name) => SymptomEndpoint { name, ..endpoint },
+        None => endpoint,
+    }
+}
+
+/// The name of the source that reports a container.
+pub(crate) fn source_of(Container { runtime, user, .. }: &Container) -> String {
+    user.map_or_else(|| runtime.clone(), |user| format!("{runtime}-{user}"))
 }

@@ -9,7 +9,7 @@
 //! rules of the operator ────────────▶ alerts ────────┤
 //! usage of limits, containers ──────▶ conditions ────┘
 //! own edges, requests ──────────────▶ dependencies ──┬──▶ reports
-//! containers ───────────────────────▶ changes ───────┤
+//! containers, files, load ──────────▶ changes ───────┤
 //! the logs of suspects ─────────────▶ quotes ────────┘
 //! ```
 //!
@@ -25,23 +25,25 @@ mod dependencies;
 mod evidence;
 mod exchanges;
 mod failing_edges;
+mod load;
 mod new_errors;
 mod past_use;
 mod quotes;
 mod requests;
+mod round;
 mod runtimes;
 mod services;
 mod shifts;
 mod transport;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hasher};
 use std::mem::discriminant;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use topology::cluster::HostEntry;
-use topology::model::fact::{Container, Fact, Symptom, SymptomEndpoint, SymptomKind, WorkloadReport};
+use topology::model::fact::{Fact, Symptom, SymptomKind, WorkloadReport};
 use topology::model::signal::Signal;
 use topology::search::AlertRule;
 use topology::{Cluster, HostId, Timing};
@@ -52,100 +54,22 @@ use changes::Changes;
 use conditions::Conditions;
 use dependencies::Dependencies;
 use failing_edges::FailingEdges;
+use load::Load;
 use new_errors::{Baselines, LogWatcher};
 pub use past_use::Destinations;
 use past_use::PastUse;
 use quotes::Quotes;
 pub use quotes::{LogReading, LogRequest, Quote};
 use requests::{Requests, UsualRequests};
+use round::{Reports, Round, Serials, Stage, Verdict};
 use services::{Excuses, Services};
 use shifts::Shifts;
-
-/// A use or a crash of a workload matters for a symptom that begins within this time.
-const RECENT: Duration = Duration::from_mins(15);
-
-/// The baseline of an idle workload is kept for this time, which covers a long weekend.
-const PAST_KEPT: Duration = Duration::from_hours(4 * 24);
-
-/// A container that has run for this time has worked. This ends a crash loop.
-const STABLE: Duration = Duration::from_secs(60);
 
 /// A symptom from before a restart lasts for this time, unless the judge finds it again.
 const RESTORED_KEPT: Duration = Duration::from_secs(60);
 
 /// This number of symptoms of each subject is published before further ones.
 const PER_SUBJECT: usize = 4;
-
-/// The shared input of one round of the judge.
-#[derive(Clone, Copy)]
-struct Round<'a> {
-    now: Moment,
-    cluster: &'a Cluster,
-    /// The host of the judge.
-    host: &'a HostEntry,
-    /// Changes with the facts and the edges of the host, and when one of its flows opens or closes.
-    version: u64,
-    timing: &'a Timing,
-}
-
-impl<'a> Round<'a> {
-    /// The container of an endpoint, if it runs.
-    fn running(self, endpoint: &SymptomEndpoint) -> Option<(&'a HostEntry, &'a Container)> {
-        let host = self.cluster.host(endpoint.host.as_ref()?)?;
-        let container = host.graph.containers.get(endpoint.container.as_ref()?)?;
-        container.state.has_processes().then_some((host, container))
-    }
-
-    fn runs(self, endpoint: &SymptomEndpoint) -> bool {
-        self.running(endpoint).is_some_and(|(_, container)| container.state.is_running())
-    }
-
-    /// Whether a container of this host has been running for some time.
-    fn has_run_for(self, container: &Container, time: Duration) -> bool {
-        container.state.is_running()
-            && container.started_at.is_none_or(|at| at.seconds_until(self.now.at) >= time.as_secs())
-    }
-
-    /// Whether an endpoint has neither stopped nor started since an uptime. True for one without a container.
-    fn has_run_since(self, endpoint: &SymptomEndpoint, uptime: Duration) -> bool {
-        let seconds = (self.now.uptime - uptime).as_secs();
-        endpoint.container.is_none()
-            || self.running(endpoint).is_some_and(|(host, container)| {
-                container.started_at.is_none_or(|at| host.clock.ours(at).seconds_until(self.now.at) >= seconds)
-            })
-    }
-}
-
-/// How sure the judge is that a signal is bad.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
-    /// It can explain a problem, but opens none.
-    Pending,
-    /// See [`Symptom::serial`] and [`Symptom::is_early`].
-    Symptom { serial: u32, is_early: bool },
-}
-
-/// A signal that is bad.
-#[derive(Debug)]
-struct Verdict {
-    subject: SymptomEndpoint,
-    kind: SymptomKind,
-    since: Moment,
-    stage: Stage,
-    /// See [`Symptom::is_outage`].
-    is_outage: bool,
-}
-
-/// Gives serial numbers.
-#[derive(Debug, Default)]
-struct Serials(u32);
-
-impl Serials {
-    fn next(&mut self) -> u32 {
-        self.0 = self.0.wrapping_add(1);
-        self.0
-    }
-}
 
 /// The baselines of a host: its usual requests, traffic, log errors and known faults. A peer saves them for its next start.
 #[derive(Debug, Serialize, Deserialize)]
@@ -167,6 +91,7 @@ pub struct Judge {
     requests: Requests,
     dependencies: Dependencies,
     changes: Changes,
+    load: Load,
     services: Services,
     shifts: Shifts,
     watcher: LogWatcher,
@@ -182,7 +107,7 @@ pub struct Judge {
 
 impl Judge {
     /// Time between two rounds.
-    pub const INTERVAL: Duration = Duration::from_secs(2);
+    pub const INTERVAL: Duration = round::INTERVAL;
 
     /// A judge of the host `own` that knows no past.
     #[must_use]
@@ -196,6 +121,7 @@ impl Judge {
             requests: Requests::default(),
             dependencies: Dependencies::default(),
             changes: Changes::default(),
+            load: Load::default(),
             services: Services::default(),
             shifts: Shifts::default(),
             watcher: LogWatcher::default(),
@@ -269,11 +195,12 @@ impl Judge {
         let timing = self.timing;
         let round = Round { now, cluster, host, version: version_of(host), timing: &timing };
         let exchanges = exchanges::of_round(round, signals);
-        self.past.follow(round);
-        self.changes.follow(round);
+        self.past.follow(round, &mut self.changes);
+        self.changes.follow(round, signals);
+        self.load.follow(round, &exchanges, &mut self.changes);
         self.dependencies.follow(round, &exchanges);
         self.services.follow(round, &exchanges, &self.symptoms);
-        self.quotes.round(round, logs, &self.watcher);
+        self.quotes.round(round, logs, |container| self.watcher.repeated(container).cloned());
 
         let mut observations = self.shifts.round(round, signals, &exchanges, &self.dependencies);
         observations.extend(self.watcher.round(round, logs, &mut self.quotes.requests));
@@ -282,7 +209,7 @@ impl Judge {
         for verdict in &mut verdicts {
             self.services.judge(round, verdict, &self.past);
         }
-        verdicts.extend(self.failing.round(round, signals, &self.past, &mut self.serials));
+        verdicts.extend(self.failing.round(round, signals, &exchanges, &self.past, &mut self.serials));
         verdicts.extend(self.requests.round(round, &exchanges, &mut self.serials));
         verdicts.extend(self.alerts.round(round, &mut self.serials));
         let (lasting, pending): (Vec<_>, Vec<_>) =
@@ -402,16 +329,6 @@ impl Judge {
             }
         }
         reports.0.into_values().collect()
-    }
-}
-
-/// The reports of one round, by the names of their workloads.
-#[derive(Default)]
-struct Reports(BTreeMap<String, WorkloadReport>);
-
-impl Reports {
-    fn of(&mut self, subject: &SymptomEndpoint) -> &mut WorkloadReport {
-        self.0.entry(subject.name.clone()).or_insert_with(|| WorkloadReport::new(subject.clone()))
     }
 }
 

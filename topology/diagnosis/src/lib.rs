@@ -12,6 +12,7 @@
 #![forbid(unsafe_code)]
 
 mod blame;
+mod closeness;
 mod endpoint;
 mod judge;
 mod problem;
@@ -21,22 +22,11 @@ mod statement;
 mod tracker;
 mod wording;
 
-use std::time::Duration;
-
-pub use blame::{diagnose, qualified};
-pub use endpoint::is_use;
+pub use blame::diagnose;
+pub use endpoint::{is_use, qualified};
 pub use judge::{Destinations, Judge, LogReading, LogRequest, Quote, Usual};
 pub use problem::{Basis, PROBLEMS_MAX, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity};
 pub use silences::{ActiveSilence, Silences};
-pub use statement::{Kind, KindClass};
-use topology::Timestamp;
+pub use topology::Moment;
+pub use topology::model::kind::{Kind, KindClass};
 pub use tracker::{Outage, Phase, Tracker};
-
-/// One time by two clocks.
-#[derive(Clone, Copy, Debug)]
-pub struct Moment {
-    /// Since the start of the judge or tracker. All holds use this clock, because it never jumps.
-    pub uptime: Duration,
-    /// By the clock of this host.
-    pub at: Timestamp,
-}

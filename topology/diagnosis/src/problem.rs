@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use logs::QuotedMessage;
 use serde::{Deserialize, Serialize};
-use topology::model::fact::{Failure, LogClass, SymptomEndpoint};
+use topology::model::fact::{Failure, SymptomEndpoint};
+use topology::model::kind::{Kind, KindClass};
 use topology::model::rfc3339;
 use topology::model::text::stable_hash;
 use topology::{ContainerId, HostId, Timestamp};
 use utoipa::ToSchema;
 
 use crate::silences::ActiveSilence;
-use crate::statement::{Kind, KindClass};
 
 /// Maximum number of problems. The worst ones of each host are kept.
 pub const PROBLEMS_MAX: usize = 200;
@@ -47,6 +47,10 @@ pub struct Problem {
     pub subject: String,
     /// The cause in one sentence, without a final dot: `shop/db was killed: out of memory (limit 48 MB)`.
     pub summary: String,
+    /// The summary without the class of a log message, if the first message of the first log says why. A reader with the role `logs`
+    /// appends a colon and the `gist` of this message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub before_quote: Option<String>,
     /// The effect in one sentence, without a final dot: `shop/api and shop/worker cannot reach it`. Empty if none is known.
     pub impact: String,
     /// The observations of the hosts, one sentence each. An inference contains the word "probably".
@@ -124,6 +128,7 @@ impl Problem {
             basis: Basis::default(),
             subject: subject.to_owned(),
             summary: String::new(),
+            before_quote: None,
             impact: String::new(),
             evidence: Vec::new(),
             logs: Vec::new(),
@@ -150,6 +155,17 @@ impl Problem {
         let mut seen = BTreeSet::new();
         self.changes.retain(|change| seen.insert(change.text.clone()));
         self.changes.truncate(CHANGES_MAX);
+    }
+
+    /// Adds the messages of one of its logs, for a reader who may see them.
+    pub fn add_quotes(&mut self, log: &QuotedLog, messages: &[QuotedMessage]) {
+        self.evidence.extend(messages.iter().map(|message| format!("{} logs: {}", log.name, message.headline)));
+        if let Some((start, best)) = self.before_quote.as_ref().zip(messages.first())
+            && self.logs.first() == Some(log)
+            && !best.gist.is_empty()
+        {
+            self.summary = format!("{start}: {}", best.gist);
+        }
     }
 
     /// Whether its cause is that hosts do not respond.
@@ -239,7 +255,7 @@ pub enum Basis {
     Fault,
     /// It has changed just before the harm began.
     Change,
-    /// Only its own calls fail, while other clients of the same server succeed.
+    /// Only its own calls fail, while other clients of the same server succeed. Or several harmed workloads have it in common.
     Comparison,
     /// It is behind an edge whose errors scope cannot see.
     OpaqueEdge,
@@ -261,17 +277,9 @@ pub struct QuotedLog {
     /// Identifies the messages.
     pub quote: u64,
     /// The kind of the best message.
-    pub class: LogClass,
+    pub class: Kind,
     /// Number of similar messages in the lines that the host has read.
     pub count: u32,
-}
-
-impl QuotedLog {
-    /// The sentence for the evidence of a reader who may see a message.
-    #[must_use]
-    pub fn evidence(&self, message: &QuotedMessage) -> String {
-        format!("{} logs: {}", self.name, message.headline)
-    }
 }
 
 /// The failing connections or look-ups of one client. They never count as use of the server.

@@ -71,6 +71,10 @@ pub struct HostChanges {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Settings {
     command: u64,
+    #[serde(default)]
+    health_check: u64,
+    #[serde(default)]
+    labels: BTreeMap<String, u64>,
     variables: Option<BTreeMap<String, u64>>,
     mounts: Option<BTreeMap<String, u64>>,
 }
@@ -102,9 +106,11 @@ impl Round {
 impl HostChanges {
     fn with_settings(&self, mut fact: Fact) -> Fact {
         if let Fact::Container(container) = &mut fact
-            && let Some(Settings { command, variables, mounts }) = self.settings.get(&container.id).cloned()
+            && let Some(Settings { command, health_check, labels, variables, mounts }) =
+                self.settings.get(&container.id).cloned()
         {
-            container.setting_hashes = Some(Arc::new(SettingHashes { command, variables, mounts }));
+            container.setting_hashes =
+                Some(Arc::new(SettingHashes { command, health_check, labels, variables, mounts }));
         }
         fact
     }
@@ -171,11 +177,13 @@ impl Recorder {
             let next = self.numbers.len() as u64;
             *self.numbers.entry(hash).or_insert(next)
         };
-        let command = number(hashes.command);
+        let [command, health_check] = [hashes.command, hashes.health_check].map(&mut number);
         let mut table =
             |table: &BTreeMap<String, u64>| table.iter().map(|(name, hash)| (name.clone(), number(*hash))).collect();
         Settings {
             command,
+            health_check,
+            labels: table(&hashes.labels),
             variables: hashes.variables.as_ref().map(&mut table),
             mounts: hashes.mounts.as_ref().map(table),
         }

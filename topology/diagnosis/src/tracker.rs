@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use topology::model::kind::{Kind, Tag};
 use topology::{Cluster, HostId, Timestamp, Timing};
 
 use crate::Moment;
@@ -93,17 +94,10 @@ impl Tracker {
         Self { timing, ..Self::default() }
     }
 
-    /// A tracker that continues from an earlier result of [`Self::saved`] or [`Self::past`], at the uptime 0.
-    #[must_use]
-    pub fn restored(saved: Vec<Problem>, now: Timestamp) -> Self {
-        let mut tracker = Self::default();
-        tracker.restore(saved, now);
-        tracker
-    }
-
-    /// Like [`Self::restored`], but keeps its timing. Call this before the first round.
+    /// Continues from an earlier result of [`Self::saved`] or [`Self::past`]. Call this before the first round.
     pub fn restore(&mut self, saved: Vec<Problem>, now: Timestamp) {
-        self.outages = saved.into_iter().map(|problem| Outage::restored(problem, now)).collect();
+        self.outages.retain(|outage| saved.iter().all(|problem| problem.reference != outage.best.reference));
+        self.outages.extend(saved.into_iter().map(|problem| Outage::restored(problem, now)));
     }
 
     /// Takes all current problems. Of `cluster`, only the liveness of the hosts counts.
@@ -161,7 +155,7 @@ impl Tracker {
         past.map(|outage| outage.seen_at.0).fold(0, u64::wrapping_add)
     }
 
-    /// The state for [`Self::restored`]. The result changes only if an outage does.
+    /// The state for [`Self::restore`]. The result changes only if an outage does.
     #[must_use]
     pub fn saved(&self) -> Vec<Problem> {
         // The silence of a host is no end.
@@ -328,10 +322,16 @@ impl Outage {
         // The cause disappears first when a problem fades, and a repair can change the limit that it names.
         let rank = |problem: &Problem| (problem.severity, problem.basis, std::cmp::Reverse(problem.evidence.len()));
         let has_same_rank = rank(problem) == rank(&self.best);
-        if problem.id != self.best.id
+        let is_better = problem.id != self.best.id
             || rank(problem) < rank(&self.best)
-            || (has_same_rank && problem.kind != self.best.kind)
-        {
+            || (has_same_rank && problem.kind != self.best.kind);
+        // People stop and restart what is broken.
+        let is_repair = problem.kind.is(Tag::Requested)
+            && (problem.id == self.best.id || self.best.basis <= Basis::Change)
+            && problem.kind != self.best.kind
+            && problem.severity >= self.best.severity
+            && now.uptime - self.began_at >= SPLIT_AFTER;
+        if is_better && !is_repair {
             let old = std::mem::replace(&mut self.best, problem.clone());
             // A peer that has not seen a warning from long before could not find its reference.
             if problem.severity == old.severity || old.since.seconds_until(problem.since) < REFERENCE_SLACK_S / 2 {
@@ -377,6 +377,10 @@ impl Outage {
         // A log is read some seconds after the beginning, when the first symptoms can have gone already.
         if best.logs.is_empty() && other.id == best.id {
             best.logs.clone_from(&other.logs);
+            if other.kind == best.kind && other.before_quote.is_some() {
+                best.summary.clone_from(&other.summary);
+                best.before_quote.clone_from(&other.before_quote);
+            }
         }
         for name in other.explains.iter().chain([&other.subject]) {
             if *name != best.subject && !best.explains.contains(name) && best.explains.len() < 2 * LIST_MAX {
@@ -391,14 +395,20 @@ impl Outage {
         let is_rival = old.suspects.contains(&problem.subject) || self.common_effect(problem).is_some();
         let is_related = problem.explains.contains(&old.subject)
             || (is_rival && (problem.basis <= old.basis || !old.suspects.is_empty()));
+        // When a network works again, its connections recover one by one.
+        let is_last_connection = old.kind == Kind::NetworkFailed && problem.kind.is(Tag::LostPackets);
         // A former effect is the cause only if the diagnosis was a guess, or if it explains the old subject.
-        let is_better =
-            problem.basis < old.basis && (!old.suspects.is_empty() || problem.explains.contains(&old.subject));
+        let is_better = (problem.basis < old.basis && !old.suspects.is_empty() && !is_last_connection)
+            || (problem.basis <= old.basis && problem.explains(old));
         let is_new_diagnosis = match old.explains.contains(&problem.subject) {
             true => is_better && problem.since <= self.cause_seen_at,
             false => is_related && problem.since <= self.seen_at,
         };
-        let applies = self.current.is_none() && problem.severity <= old.severity && is_new_diagnosis;
+        // When a certain fault has been repaired, the last errors lead to guesses.
+        let is_elsewhere = problem.basis == Basis::OpaqueEdge && old.suspects.is_empty() && !problem.explains(old);
+        let is_guess =
+            (old.basis == Basis::Fault || is_elsewhere) && !old.kind.is(Tag::Vague) && !problem.suspects.is_empty();
+        let applies = self.current.is_none() && !is_guess && problem.severity <= old.severity && is_new_diagnosis;
         if applies {
             self.continue_as(problem, now);
         }
@@ -429,7 +439,7 @@ impl Outage {
 
     /// A name whose symptoms belong to this outage, and now to another problem.
     fn common_effect<'p>(&self, problem: &'p Problem) -> Option<&'p String> {
-        problem.explains.iter().find(|name| self.best.explains.contains(name))
+        problem.explains.iter().find(|name| self.best.explains.contains(name) || **name == self.best.subject)
     }
 
     /// Its description while only an effect is left, which the diagnosis describes as `problem`.

@@ -1,6 +1,5 @@
 //! Parts of sentences.
 
-use topology::model::fact::{Change, Difference};
 use topology::model::text;
 
 /// Limits the length of a text.
@@ -10,10 +9,10 @@ pub(crate) fn cut(mut text: String) -> String {
 }
 
 /// `a`, `a and b`, `a, b and c`, or `a, b, c and 2 more`.
-pub(crate) fn listed(names: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+pub(crate) fn listed(names: impl IntoIterator<Item = impl ToString>) -> String {
     const NAMED_MAX: usize = 3;
     let mut names = names.into_iter();
-    let mut parts: Vec<String> = names.by_ref().take(NAMED_MAX).map(|name| name.as_ref().to_owned()).collect();
+    let mut parts: Vec<String> = names.by_ref().take(NAMED_MAX).map(|name| name.to_string()).collect();
     let more = names.count();
     parts.extend((more > 0).then(|| format!("{more} more")));
     match parts.split_last() {
@@ -25,12 +24,4 @@ pub(crate) fn listed(names: impl IntoIterator<Item = impl AsRef<str>>) -> String
 /// The host or workload in the subject of an alert: `db1` for `db1 (disk > 85% for 10m)`.
 pub(crate) fn without_rule(subject: &str) -> &str {
     subject.split_once(" (").map_or(subject, |(name, _)| name)
-}
-
-/// The most important part of a change, as a sentence without its subject.
-pub(crate) fn main_part(change: &Change) -> String {
-    match change.differences.first() {
-        Some(Difference::Image(old, new)) => format!("changed from {old} to {new}"),
-        first => format!("was {}", Change { differences: Vec::from_iter(first.cloned()), ..*change }),
-    }
 }

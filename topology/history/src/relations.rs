@@ -14,7 +14,6 @@
 
 mod cache;
 mod change_log;
-mod end;
 mod inventory;
 mod merge;
 mod node_finder;
@@ -32,8 +31,8 @@ mod usage;
 mod watch;
 
 pub use change_log::RecentChanges;
-pub use end::{End, EndKind};
 pub use merge::{merge_changes, merge_relations};
 pub use node_finder::{NodeFinder, Role};
-pub use responses::{Change, ChangeKind, HostResponse, RelationKey, SeenRelation};
+pub use responses::{Change, HostResponse, RelationKey, SeenRelation};
 pub use table::{ROWS_MAX, Relations, RelationsStatus};
+pub use topology::changes::{ChangeKind, End, EndKind};

@@ -3,21 +3,22 @@
 use std::sync::LazyLock;
 
 use regex::bytes::Regex;
-use topology::model::fact::LogClass;
+use topology::model::kind::Kind;
 
 use crate::pattern;
 
 /// The first class with a matching phrase counts, so a cause comes before the effects that a message can name too.
-const PHRASES: [(LogClass, &[&str]); 17] = [
+const PHRASES: [(Kind, &[&str]); 19] = [
     (
-        LogClass::OutOfMemory,
-        &["out ?of ?memory", "cannot allocate memory", "MemoryError", "allowed memory size", "OOM command"],
+        Kind::OutOfMemory,
+        &["out ?of ?memory", "cannot allocate memory", r"\bMemoryError", "allowed memory size", "OOM command"],
     ),
-    (LogClass::DiskFull, &["no space left", "disk (is )?full", "ENOSPC", "disk quota exceeded"]),
-    (LogClass::ReadOnly, &["read.?only (file ?system|transaction|replica|database)"]),
-    (LogClass::TooManyFiles, &["too many open files", r"\bEMFILE"]),
+    (Kind::DiskFull, &["no space left", "disk (is )?full", "database space exceeded", "disk quota exceeded"]),
+    (Kind::ReadOnly, &["read.?only (file ?system|transaction|replica|database)"]),
+    (Kind::FilesFull, &["too many open files", r"\bEMFILE"]),
+    (Kind::Lock, &["database (table )?is locked"]),
     (
-        LogClass::TooManyConnections,
+        Kind::TooManyConnections,
         &[
             "too many (connections|clients)",
             "remaining connection slots",
@@ -27,9 +28,9 @@ const PHRASES: [(LogClass, &[&str]); 17] = [
             "pool (is )?exhausted",
         ],
     ),
-    (LogClass::AddressInUse, &["(address|connection) (already )?in use", "EADDRINUSE", "port .{1,12}already in use"]),
+    (Kind::AddressInUse, &["(address|connection) (already )?in use", "port .{1,12}already in use"]),
     (
-        LogClass::LoginRefused,
+        Kind::LoginRefused,
         &[
             "authentication failed",
             "access denied for user",
@@ -41,11 +42,11 @@ const PHRASES: [(LogClass, &[&str]); 17] = [
         ],
     ),
     (
-        LogClass::PermissionDenied,
-        &["permission ?(denied|error)", r"\bEACCES", "operation not permitted", "AccessDenied", "invalid permissions"],
+        Kind::PermissionDenied,
+        &["permission ?(denied|error)", "operation not permitted", "AccessDenied", "invalid permissions"],
     ),
     (
-        LogClass::MissingModule,
+        Kind::MissingModule,
         &[
             "no module named",
             "cannot find (module|package)",
@@ -55,7 +56,7 @@ const PHRASES: [(LogClass, &[&str]); 17] = [
         ],
     ),
     (
-        LogClass::MissingFile,
+        Kind::MissingFile,
         &[
             "no ?such ?file",
             r"\bENOENT",
@@ -66,7 +67,7 @@ const PHRASES: [(LogClass, &[&str]); 17] = [
         ],
     ),
     (
-        LogClass::BadCertificate,
+        Kind::CertificateRejected,
         &[
             "x509:",
             "certificate.{0,20}(expired|verif|unknown|invalid)",
@@ -75,7 +76,7 @@ const PHRASES: [(LogClass, &[&str]); 17] = [
         ],
     ),
     (
-        LogClass::NameNotResolved,
+        Kind::LookupFailed,
         &[
             "host not found",
             "no such host",
@@ -86,7 +87,7 @@ const PHRASES: [(LogClass, &[&str]); 17] = [
         ],
     ),
     (
-        LogClass::ConnectionFailed,
+        Kind::Unreachable,
         &[
             "connection (refused|reset)",
             "(could not|cannot|can't|failed to|unable to) connect",
@@ -95,20 +96,20 @@ const PHRASES: [(LogClass, &[&str]); 17] = [
             r"\bE(CONNREFUSED|CONNRESET|HOSTUNREACH)",
         ],
     ),
-    (LogClass::Timeout, &["timed out", "deadline exceeded", "i/o timeout", "Timeout(Exception|Error)", "ETIMEDOUT"]),
     (
-        LogClass::IncompatibleData,
-        &[
-            "(column|relation|table) .{1,80} (does not|doesn't) exist",
-            "(unknown|no such) (column|table)",
-            r"\b(incompatible|corrupt)",
-            "can't handle RDB format",
-            "UnsupportedClassVersion",
-            "exec format error",
-        ],
+        Kind::TimedOut,
+        &["timed out", "deadline exceeded", "(i/o|lock wait) timeout", "Timeout(Exception|Error)", "ETIMEDOUT"],
     ),
     (
-        LogClass::InvalidConfiguration,
+        Kind::SchemaMismatch,
+        &["(column|relation|table) .{1,80} (does not|doesn't) exist", "(unknown|no such) (column|table)"],
+    ),
+    (
+        Kind::IncompatibleData,
+        &[r"\b(incompatible|corrupt)", "can't handle RDB format", "UnsupportedClassVersion", "exec format error"],
+    ),
+    (
+        Kind::InvalidConfiguration,
         &[
             "(unknown|unrecogni[sz]ed|invalid|illegal|bad|missing|duplicate) (configuration |required )?\
              (directive|option|parameter|variable|keyword|entry|setting|command|flag|value for)",
@@ -122,7 +123,7 @@ const PHRASES: [(LogClass, &[&str]); 17] = [
         ],
     ),
     (
-        LogClass::ProgramError,
+        Kind::ProgramError,
         &[
             r"\b(Type|Name|Attribute|Reference|Syntax|Indentation|Key|Index|ZeroDivision|NoMethod|Recursion)Error\b",
             "(NullPointer|NullReference|IndexOutOfBounds|ClassCast)Exception",
@@ -136,10 +137,37 @@ const PHRASES: [(LogClass, &[&str]); 17] = [
     ),
 ];
 
-static PATTERNS: LazyLock<[(LogClass, Regex); PHRASES.len()]> =
+static PATTERNS: LazyLock<[(Kind, Regex); PHRASES.len()]> =
     LazyLock::new(|| PHRASES.map(|(class, phrases)| (class, pattern(&format!("(?i){}", phrases.join("|"))))));
 
-pub(crate) fn class_of(headline: &str) -> LogClass {
+pub(crate) fn class_of(headline: &str) -> Kind {
     let found = PATTERNS.iter().find(|(_, phrases)| phrases.is_match(headline.as_bytes()));
-    found.map_or(LogClass::Other, |(class, _)| *class)
+    found.map_or(Kind::Other, |(class, _)| *class)
+}
+
+/// The position of the phrase that decides the class.
+pub(crate) fn position_of_phrase(headline: &str) -> Option<usize> {
+    PATTERNS.iter().find_map(|(_, phrases)| phrases.find(headline.as_bytes())).map(|phrase| phrase.start())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_phrase_has_a_sample_line_that_needs_it() {
+        let mut paragraphs = include_str!("../tests/phrases.txt").split("\n\n");
+        for (class, phrases) in PHRASES {
+            let (name, samples) = paragraphs.next().and_then(|text| text.split_once('\n')).expect("a paragraph");
+            assert!(
+                class.words().is_some() && samples.lines().all(|line| class_of(line).to_string() == name),
+                "{name}"
+            );
+            let matches = |phrase: &str, line: &str| pattern(&format!("(?i){phrase}")).is_match(line.as_bytes());
+            for phrase in phrases {
+                let needs_it = |line| phrases.iter().all(|other| matches(other, line) == (other == phrase));
+                assert!(samples.lines().any(needs_it), "{phrase}");
+            }
+        }
+    }
 }

@@ -6,18 +6,19 @@ use std::sync::LazyLock;
 use jiff::{SignedDuration, Timestamp};
 use regex::bytes::Regex;
 use serde::{Deserialize, Serialize};
-use topology::model::fact::LogClass;
+use topology::model::kind::Kind;
 use utoipa::ToSchema;
 
-use crate::class::class_of;
+use crate::class::{class_of, position_of_phrase};
 use crate::message::{Message, messages};
 use crate::template::Template;
 use crate::{Level, Line, pattern};
 
-/// Maximum number of quoted messages, of the lines of each, and of the bytes of a headline and of a line.
+/// Maximum number of quoted messages, of the lines of each, and of the bytes of a headline, a gist and a line.
 const MESSAGES_MAX: usize = 3;
 const LINES_MAX: usize = 20;
 const HEADLINE_BYTES_MAX: usize = 600;
+const GIST_BYTES_MAX: usize = 160;
 const LINE_BYTES_MAX: usize = 240;
 
 /// Last words are at most this long before the exit. A program can need some time to shut down.
@@ -59,6 +60,13 @@ static CLOSING: LazyLock<Regex> = LazyLock::new(|| {
     )
 });
 
+/// The beginning of a line that says nothing about the error: times, levels, IDs, and anything in brackets.
+static PREFIX: LazyLock<Regex> = LazyLock::new(|| {
+    pattern(
+        r"^(?:(?:\[[^\]]*\]|[^\sa-zA-Z]+|\d[\d:.+TZ-]+|\d+-\w+-\d+|UTC|[A-Z],|ERROR|ERR|FATAL|SEVERE|WARNING|WARN|NOTICE|PHP message|Caused by):?\s+)+",
+    )
+});
+
 /// A line of an access log. Its text comes from the client.
 pub(crate) static REQUEST: LazyLock<Regex> =
     LazyLock::new(|| pattern(r#""(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) [^"]*" (?<status>\d{3})"#));
@@ -85,19 +93,22 @@ pub struct QuotedMessage {
     pub time: Timestamp,
     /// The main line, with at most 600 bytes. For a stack trace, this is the exception with the cause.
     pub headline: String,
+    /// The headline without the time and the level, with at most 160 bytes. It can end the summary of a problem.
+    #[serde(default)]
+    pub gist: String,
     /// Its first 20 lines, each of at most 240 bytes. Empty if the headline is its only line.
     pub lines: Vec<String>,
     /// Number of similar messages since the beginning of the problem, in the lines that the host has read.
     pub count: u32,
     /// The kind of error.
-    pub class: LogClass,
+    pub class: Kind,
 }
 
 /// All messages with one template.
 struct Series<'a> {
     template: Template,
     level: Option<Level>,
-    class: LogClass,
+    class: Kind,
     last_before: Option<Timestamp>,
     is_new: bool,
     /// Whether it has once followed a sentence such as "checks failed" or "Description:".
@@ -125,7 +136,7 @@ pub fn explain(excerpt: Excerpt<'_>) -> Vec<QuotedMessage> {
     all.iter_mut().for_each(|series| series.is_new = baseline.lacks(series));
     let last_words = excerpt.crash.map(|exit| last_words(&all, exit)).unwrap_or_default();
     if last_words.is_empty() {
-        new_errors(&all).into_iter().take(MESSAGES_MAX).map(|series| series.quote(0)).collect()
+        new_errors(&all, excerpt.now).into_iter().take(MESSAGES_MAX).map(|series| series.quote(0)).collect()
     } else {
         last_words.into_iter().take(MESSAGES_MAX).map(|series| series.quote(series.newest_wording())).collect()
     }
@@ -170,10 +181,10 @@ fn series<'a>(messages: &'a [Message<'a>], beginning: Timestamp) -> Vec<Series<'
     all
 }
 
-/// The first of equally serious errors is usually the cause of the others.
-fn new_errors<'s, 'a>(all: &'s [Series<'a>]) -> Vec<&'s Series<'a>> {
+/// An error that goes on comes before one that has ceased. The first of equally serious errors is usually the cause of the others.
+fn new_errors<'s, 'a>(all: &'s [Series<'a>], now: Timestamp) -> Vec<&'s Series<'a>> {
     let mut errors: Vec<_> = all.iter().filter(|series| series.is_error() && series.is_new).collect();
-    errors.sort_by_cached_key(|series| Reverse(series.weight()));
+    errors.sort_by_cached_key(|series| Reverse(series.weight() + (CAUSE_WEIGHT + 1) * u8::from(series.goes_on(now))));
     errors
 }
 
@@ -221,10 +232,16 @@ impl Series<'_> {
         self.level >= Some(Level::Error) || self.has_telling_class()
     }
 
+    /// Whether it has been repeated for longer than it has been silent since.
+    fn goes_on(&self, now: Timestamp) -> bool {
+        let [(first, _), .., (last, _)] = self.since[..] else { return false };
+        last.time().duration_since(first.time()) >= now.duration_since(last.time())
+    }
+
     /// A warning about a missing file or module is usually about an optional one.
     fn has_telling_class(&self) -> bool {
         match (self.level, self.class) {
-            (_, LogClass::Other) | (Some(Level::Warning), LogClass::MissingFile | LogClass::MissingModule) => false,
+            (_, Kind::Other) | (Some(Level::Warning), Kind::MissingFile | Kind::MissingModule) => false,
             (level, _) => level.is_none_or(|level| level >= Level::Warning),
         }
     }
@@ -271,7 +288,7 @@ impl QuotedMessage {
     pub fn of_health_check(output: &[Line]) -> Option<Self> {
         let messages = messages(output);
         let quotes = messages.iter().map(Self::of).filter(|quote| !quote.headline.is_empty());
-        let best = quotes.max_by_key(|quote| quote.class != LogClass::Other)?;
+        let best = quotes.max_by_key(|quote| quote.class != Kind::Other)?;
         Some(Self { headline: shown(&format!("health check: {}", best.headline), HEADLINE_BYTES_MAX), ..best })
     }
 
@@ -281,11 +298,20 @@ impl QuotedMessage {
         Self {
             time: message.time(),
             headline: shown(&headline, HEADLINE_BYTES_MAX),
+            gist: gist(&headline),
             lines: lines.map(|line| shown(&line.text, LINE_BYTES_MAX)).collect(),
             count: 1,
             class: class_of(&headline),
         }
     }
+}
+
+/// If the cause is near the end of a long headline, the gist begins with its word.
+fn gist(headline: &str) -> String {
+    let text = &headline[PREFIX.find(headline.as_bytes()).map_or(0, |prefix| prefix.end())..];
+    let late = position_of_phrase(text).filter(|at| text.len() > GIST_BYTES_MAX && *at > GIST_BYTES_MAX * 3 / 4);
+    let start = late.and_then(|at| text.get(..at)?.rfind([' ', '['])).map_or(0, |space| space + 1);
+    shown(text[start..].trim_end_matches([':', '.']), GIST_BYTES_MAX)
 }
 
 /// A text of limited length and without control characters. The fields of JSON can bring these back.

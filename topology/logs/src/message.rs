@@ -1,7 +1,7 @@
 //! Joins lines to messages.
 
 use jiff::Timestamp;
-use topology::model::fact::LogClass;
+use topology::model::kind::Kind;
 
 use crate::class::class_of;
 use crate::record::Record;
@@ -42,7 +42,7 @@ pub(crate) fn messages(lines: &[Line]) -> Vec<Message<'_>> {
 }
 
 fn names_cause(line: &Line) -> bool {
-    !matches!(class_of(&line.text), LogClass::Other | LogClass::ProgramError)
+    !matches!(class_of(&line.text), Kind::Other | Kind::ProgramError)
 }
 
 impl Message<'_> {

@@ -11,13 +11,14 @@ use crate::{Level, Line, pattern, without_escapes};
 /// The lines of one message arrive within this time of each other.
 const GAP_MAX: SignedDuration = SignedDuration::from_secs(1);
 
-/// The first line of an exception in Java, JavaScript, Python, .NET, Ruby, Elixir and Rust.
+/// The first line of an exception in Java, JavaScript, Python, .NET, Ruby, Rails, Elixir and Rust.
 static EXCEPTION: LazyLock<Regex> = LazyLock::new(|| {
     pattern(
         r"(?x)
         ^(?:Uncaught\ |Unhandled\ exception\.\ )? [\w.$]* (?:Error|Exception) (?:\ \[\w+\])? (?::|$)
         | ^Exception\ in\ thread\ 
         | ^\S+:\d+:in\ .*\([A-Z][\w:]+\)$
+        | ^(?:\[[\w.-]+\]\ )* (?:(?:[A-Z]\w*::)+[A-Z]\w* | [A-Z]\w*(?:Error|Exception))\ \(
         | ^\*\*\ \([A-Z][\w.]*\)
         | ^thread\ .*\ panicked\ at\ ",
     )

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
-use topology::model::fact::LogClass;
+use topology::model::kind::Kind;
 
 use crate::class::class_of;
 use crate::explanation::{FAILURE, REQUEST, SILENCE_FACTOR};
@@ -126,7 +126,7 @@ impl NewErrors {
                 && error.last > error.found_at
                 && !error.is_long_silence(self.read_at.duration_since(error.last))
         };
-        self.all.iter().filter(goes_on).map(|error| &error.quote).min_by_key(|quote| quote.class == LogClass::Other)
+        self.all.iter().filter(goes_on).map(|error| &error.quote).min_by_key(|quote| quote.class == Kind::Other)
     }
 }
 
@@ -176,7 +176,7 @@ fn errors<'a>(messages: &'a [Message<'a>]) -> impl Iterator<Item = (&'a Message<
             None => {
                 message.level >= Some(Level::Error)
                     || FAILURE.is_match(headline.as_bytes())
-                    || class_of(&headline) != LogClass::Other
+                    || class_of(&headline) != Kind::Other
             }
         };
         is_failure.then(|| (message, Template::of(&headline)))

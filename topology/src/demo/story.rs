@@ -5,10 +5,11 @@ use std::ops::Range;
 use super::container::{DemoContainer, address};
 use super::{Demo, DemoHost, Setup};
 use crate::model::fact::{
-    Change, ChangeAction, Degradation, Dependency, Difference, Fact, FailingEdge, Failure, LogClass, LogNote,
-    ResourceLimits, Symptom, SymptomEndpoint, SymptomKind, Traffic, Visibility, WorkloadReport, Worse,
+    Change, ChangeAction, Degradation, Dependency, Difference, Fact, FailingEdge, Failure, LogNote, ResourceLimits,
+    Symptom, SymptomEndpoint, SymptomKind, Traffic, Visibility, WorkloadReport, Worse,
 };
 use crate::model::id::Timestamp;
+use crate::model::kind::Kind;
 
 const STORY_MS: u64 = 1_800_000;
 
@@ -110,6 +111,7 @@ impl Demo {
                 mirrors: None,
                 error: None,
                 waiting: None,
+                is_sql: false,
                 deadline_micros: None,
             }))
         });
@@ -142,13 +144,13 @@ impl Demo {
         }));
         if container.image() == SLOW_IMAGE {
             let image = Difference::Image(container.service.image.into(), SLOW_IMAGE.into());
-            report.changes.push(Change { at: since, action: ChangeAction::Replaced, differences: vec![image] });
+            report.changes.push(Change::new(since, ChangeAction::Replaced, vec![image]));
         }
         if container.exit().is_some() {
             let (_, at) = self.setup.scene_at(Timestamp(since.0.saturating_sub(1)));
             let limits = Difference::Limits(Box::new(SEARCH_LIMITS.map(memory_limit)));
-            report.changes.push(Change { at, action: ChangeAction::Updated, differences: vec![limits] });
-            let class = LogClass::OutOfMemory;
+            report.changes.push(Change::new(at, ChangeAction::Updated, vec![limits]));
+            let class = Kind::OutOfMemory;
             report.logs.push(LogNote {
                 container: container.id(),
                 since,

@@ -29,7 +29,7 @@ use crate::model::services::{NAME_BYTES_MAX, ServiceRule};
 pub use certificate::Certificate;
 pub use change::{Change, ChangeAction, ComparedSettings, Difference, Edit, SettingList};
 pub use container::{ContainerExit, ExitCause, ResourceLimits, SettingHashes};
-pub use log_note::{LogClass, LogNote};
+pub use log_note::LogNote;
 pub use object::{
     CompleteSet, Dialled, IngressRoute, Member, Object, ObjectKind, PodOwner, PodStatus, ServicePort, ServiceSpec,
     Trouble, TroubleKind, WatchOffer,

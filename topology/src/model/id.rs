@@ -215,6 +215,14 @@ pub struct ProcessId {
     pub start: u64,
 }
 
+impl ProcessId {
+    /// When the process has started, on a host that has booted at this time. A tick is 10 ms on all supported architectures.
+    #[must_use]
+    pub fn started_at(self, booted_at: Timestamp) -> Timestamp {
+        Timestamp(booted_at.0.saturating_add(self.start.saturating_mul(10)))
+    }
+}
+
 impl fmt::Display for ProcessId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}", self.pid, self.start)

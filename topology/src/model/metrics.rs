@@ -26,7 +26,7 @@ pub use containers::{ContainerMetrics, ContainerSample, IoRates, RequestRates};
 pub(crate) use flows::KnownCounters;
 pub use flows::{COUNTERS, CounterName, Counters, FlowMetrics, FlowSample};
 pub use limits::LimitUsage;
-pub use request_errors::{ErrorClass, ErrorCode, RequestDetails};
+pub use request_errors::{ErrorCode, RequestDetails};
 pub use requests::{Histogram, RequestCounts, RequestFigures, RequestProtocol, RequestSample};
 pub use top::{TOP_ROWS, TopMetrics};
 

@@ -6,7 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::fact::{Container, Difference, Fact, Image, OmittedEntries, Process, SettingList, SymptomKind, TroubleKind};
+use super::fact::{
+    ChangeAction, Container, Difference, Fact, Image, OmittedEntries, Process, SettingList, SymptomKind, TroubleKind,
+};
 use super::workload::programs::{PROGRAM, executable};
 
 /// The texts to remove. The default removes nothing.
@@ -37,11 +39,16 @@ impl Redaction {
                     edge.server_change.clear();
                 }
             }
-            Fact::Workload(report) if self.env => {
+            Fact::Workload(report) => {
                 for change in &mut report.changes {
-                    change
-                        .differences
-                        .retain(|part| !matches!(part, Difference::Entries { list: SettingList::Variables, .. }));
+                    if self.env {
+                        change
+                            .differences
+                            .retain(|part| !matches!(part, Difference::Entries { list: SettingList::Variables, .. }));
+                    }
+                    if self.labels && change.action == ChangeAction::Replaced {
+                        change.detail.clear();
+                    }
                 }
             }
             // The error of a runtime can quote a command or a variable.
@@ -58,7 +65,6 @@ impl Redaction {
             | Fact::UnixListener(_)
             | Fact::Flow(_)
             | Fact::Symptom(_)
-            | Fact::Workload(_)
             | Fact::Silence(_)
             | Fact::Site(_)
             | Fact::Namespace(_)
@@ -118,6 +124,7 @@ impl Redaction {
         }
         if self.labels {
             (*labels, *more_labels) = (BTreeMap::new(), 0);
+            setting_hashes.iter_mut().for_each(|hashes| Arc::make_mut(hashes).labels.clear());
         }
     }
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::fact::{Certificate, Direction, Failure, FlowOwner, Limit, Stall};
-use super::id::{ContainerId, Netns, ProcessId};
+use super::fact::{Certificate, ChangeAction, Direction, Failure, FlowOwner, Limit, Stall};
+use super::id::{ContainerId, Netns, ProcessId, Timestamp};
 use super::metrics::{RequestCounts, RequestProtocol};
 
 /// One measurement.
@@ -94,6 +94,17 @@ pub enum Signal {
         certificate: Certificate,
         /// Whether it was overdue when the probe last read it. A later time does not count, because the server may have renewed it.
         is_overdue: bool,
+    },
+    /// A configuration file or the firewall has changed within the last 10 seconds.
+    Changed {
+        /// The container or the host.
+        holder: Holder,
+        /// The kind of change.
+        action: ChangeAction,
+        /// See [`Change::detail`](super::fact::Change::detail).
+        detail: String,
+        /// Its exact time, if this is known.
+        at: Option<Timestamp>,
     },
     /// The probe of [`Self::Usage`] and [`Self::Frozen`] has delayed this round to save CPU time. Holds the time since its last round.
     SamplesDelayed(Duration),

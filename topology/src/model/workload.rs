@@ -118,7 +118,8 @@ impl<'a> Workload<'a> {
     }
 
     /// Its name as the subject of problems, see [`SymptomEndpoint::name`](super::fact::SymptomEndpoint::name).
-    pub(crate) fn subject(&self, host_name: &str) -> String {
+    #[must_use]
+    pub fn subject(&self, host_name: &str) -> String {
         let place = match (self.kind, self.project) {
             (WorkloadKind::Orchestrated(Orchestrator::Swarm), "") => WITHOUT_STACK,
             (WorkloadKind::Orchestrated(_), project) if !project.is_empty() => project,

@@ -8,9 +8,6 @@ use crate::model::graph::HostGraph;
 use crate::model::id::Timestamp;
 use crate::view::node::NodeSubject;
 
-/// Length of a clock tick in milliseconds. The kernel reports start times in hundredths of a second (`USER_HZ`, time(7)).
-const TICK_MS: u64 = 10;
-
 /// The reasons why a host or a container needs attention. A process has the reasons of its container, and a collection those of its replicas.
 pub fn troubles(subject: &NodeSubject) -> impl Iterator<Item = &'static str> {
     let mut troubles: Vec<&str> = match subject {
@@ -60,10 +57,7 @@ pub fn created_at(subject: &NodeSubject, cluster: &Cluster) -> Option<Timestamp>
     let known = |at: Timestamp| (at.0 > 0).then_some(at);
     let at = match subject {
         NodeSubject::Host { host, .. } => known(host.booted_at)?,
-        NodeSubject::Process { host, process, .. } => {
-            let since_boot = process.id.start.saturating_mul(TICK_MS);
-            Timestamp(known(host.booted_at)?.0.saturating_add(since_boot))
-        }
+        NodeSubject::Process { host, process, .. } => process.id.started_at(known(host.booted_at)?),
         NodeSubject::Container { container, .. } => known(container.created_at)?,
         NodeSubject::Group { .. }
         | NodeSubject::Collection(_)

@@ -96,7 +96,7 @@ fn a_demo_begins_healthy_after_one_problem_and_has_an_outage_later() {
         let problems = diagnose(&demo.cluster());
         problems.iter().map(|problem| problem.summary.as_str()).collect::<String>()
     });
-    let slow = "shop/api responds slowly: 2.2 s instead of 36 ms (p95) since it changed from example.org/shop/api:5.2 to \
+    let slow = "shop/api responds slowly: 2.2 s instead of 36 ms (p95), since it changed from example.org/shop/api:5.2 to \
                 example.org/shop/api:5.3";
     let killed = "shop/search was killed: out of memory (limit 2.0 GB)";
     assert_eq!(story, ["", slow, "", "", "", killed, ""]);

@@ -20,7 +20,6 @@ use crate::host_api::HostApi;
 use crate::http::client::TrustedProxies;
 use crate::http::fair_limit::FairLimit;
 use crate::map::MapApi;
-use crate::map::problem_log::ProblemLog;
 use crate::map::silences::SilenceFollower;
 use crate::page::embedding;
 use crate::past::PastApi;
@@ -42,7 +41,6 @@ const SWEEP: Duration = Duration::from_secs(10);
 /// The state of each feature. A feature gets only the parts that it uses.
 #[derive(Clone)]
 pub(crate) struct Features {
-    notified: crate::Notified,
     pub(crate) server: Arc<Server>,
     pub(crate) auth: Arc<Auth>,
     pub(crate) rpc: Arc<Rpc>,
@@ -104,17 +102,13 @@ impl Features {
         let exchange = Arc::new(MetricExchange::new(rpc.clone(), live.clone(), app.fetched_metrics, app.viewed_at));
         let aggregated_addresses = Arc::new(HostDocuments::new(rpc.clone(), app.aggregated_addresses));
         let check_results = Arc::new(HostDocuments::new(rpc.clone(), app.check_results));
-        // The problems of a demo must not get into the file.
-        let is_stored = server.hosts == MapHosts::Peers && history.recording.is_some();
-        let problems = history.export_dir.as_deref().filter(|_| is_stored).map(ProblemLog::open).unwrap_or_default();
+        let problems = app.problems;
         if server.hosts == MapHosts::Demo {
             problems.restore(app.demo_past.problems);
         }
-        let problems = Arc::new(problems);
         let past = Arc::new(PastApi::new(&auth, &rpc, history.clone(), problems.clone()));
         let embed_origins = access.embed_origins.into();
         Self {
-            notified: app.notified,
             queries: Arc::new(QueryApi::new(&auth, &rpc, history.relations.clone())),
             host_api: Arc::new(HostApi::new(&auth, &rpc, host)),
             peer_api: Arc::new(PeerApi {
@@ -129,6 +123,7 @@ impl Features {
                 server: server.clone(),
                 auth: auth.clone(),
                 notify_test: app.notify_test,
+                problems: problems.clone(),
                 live: live.clone(),
                 has_remote_past: auth.operator.is_some() && history.recording.is_none(),
                 history,
@@ -147,7 +142,7 @@ impl Features {
                 aggregated_addresses,
                 check_results,
                 problems,
-                stored_problems: app.stored_problems,
+                is_tenant: app.is_tenant,
             }),
             server,
             auth,
@@ -159,12 +154,14 @@ impl Features {
     /// problems. Runs until it is dropped.
     pub(crate) async fn maintain(&self, clock_requests: Option<ClockRequests>) {
         let mut silences = SilenceFollower::default();
-        let follow_silences = |cluster: &_, problems: &[_]| silences.follow(&self.auth, cluster, problems);
+        let round = |cluster| {
+            let problems = self.map.update_problems(&cluster);
+            silences.follow(&self.auth, &cluster, &problems);
+        };
         tokio::select! {
             () = self.sweep() => {}
             () = metrics::follow_demand(&self.map.metrics) => {}
-            () = self.map.problems.follow(self.server.cluster.clone(), follow_silences) => {}
-            () = self.map.problems.follow_notifications(&self.notified) => {}
+            () = self.map.problems.follow(self.server.cluster.clone(), round) => {}
             () = clocks::measure_requested(&self.rpc, clock_requests) => {}
         }
     }

@@ -45,7 +45,8 @@ impl TenantSite {
     #[must_use]
     pub fn start(mut app: App, config: TenantSiteConfig, stop: &CancellationToken) -> Self {
         let TenantSiteConfig { key, hosts, browsers_max, problems } = config;
-        app.stored_problems = Some(problems);
+        app.problems = problems;
+        app.is_tenant = true;
         app.controls = Controls {
             verifier: Arc::new(invitation::verifier(&key)),
             key,

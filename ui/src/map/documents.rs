@@ -102,7 +102,7 @@ pub(crate) async fn containers(State(api): State<Arc<MapApi>>, shown: Shown, que
 /// The containers of a project, or those of the workloads of a problem.
 fn group(api: &MapApi, cluster: &Cluster, name: &str) -> Vec<NameMatch> {
     let project = names::resolve_project(cluster, name);
-    let problem = api.stored_problems.as_ref().unwrap_or(&api.problems).tracker().find(name);
+    let problem = api.problems.tracker().find(name);
     // The tracker also accepts a subject. But a workload without containers must not mean other ones.
     match problem.filter(|_| project.is_empty() && Problem::is_reference(name)) {
         Some(problem) => names::resolve_subjects(cluster, name, |subject| {

@@ -1,17 +1,16 @@
-//! Runs the [`Tracker`] behind the list of problems, and stores the problems that have ended.
+//! The one [`Tracker`] of a peer or a tenant. One task feeds it, and the list, `/metrics`, MCP and all notifications read it.
 
-use std::future::pending;
 use std::ops::Deref;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use diagnosis::{Moment, Problem, Tracker, diagnose};
+use diagnosis::{Moment, Problem, Tracker};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
-use tokio::task::spawn_blocking;
+use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::sleep;
-use topology::{Cluster, Timestamp};
+use topology::{Cluster, Timestamp, Timing};
 use tracing::warn;
 
 use crate::auth::stored_list::StoredList;
@@ -20,11 +19,8 @@ use crate::server::clock::now;
 /// Name of the file in the state directory.
 const FILE: &str = "problems.json";
 
-/// Minimum time between two looks at the cluster.
+/// Time between two looks at the cluster.
 const INTERVAL: Duration = Duration::from_secs(2);
-
-/// The references of the open outages that a target of notifications knows, each with the time of its first message.
-pub type Notified = watch::Sender<Vec<(String, Timestamp)>>;
 
 /// The problems that this peer has seen.
 pub struct ProblemLog {
@@ -35,7 +31,7 @@ pub struct ProblemLog {
 
 impl Default for ProblemLog {
     fn default() -> Self {
-        Self { tracker: Mutex::new((Tracker::default(), Instant::now())), file: StoredList::default() }
+        Self::open(None, Timing::REAL)
     }
 }
 
@@ -46,54 +42,44 @@ impl std::fmt::Debug for ProblemLog {
 }
 
 impl ProblemLog {
-    /// The log in a directory. If its file cannot be read, it stays unchanged, and the log is only in memory.
-    pub(crate) fn open(directory: &Path) -> Self {
-        let file = StoredList::at(directory.join(FILE));
+    /// The log of a peer, with its file in a directory. If this file cannot be read, it stays unchanged, and the log is only in memory.
+    #[must_use]
+    pub fn open(directory: Option<&Path>, timing: Timing) -> Self {
+        let mut log = Self { tracker: Mutex::new((Tracker::new(timing), Instant::now())), file: StoredList::default() };
+        let Some(file) = directory.map(|directory| StoredList::at(directory.join(FILE))) else { return log };
         match file.read() {
             Ok(ended) => {
-                let log = Self { file, ..Self::default() };
                 log.restore(ended);
-                log
+                log.file = file;
             }
             Err(error) => {
                 warn!(%error, "cannot read {FILE}, so ended problems are not stored: remove it from the state directory");
-                Self::default()
             }
         }
+        log
     }
 
-    /// Notes the problems of each new cluster, and passes both to `also`. Runs until it is dropped.
-    pub(crate) async fn follow(
-        self: &Arc<Self>,
-        mut clusters: watch::Receiver<Cluster>,
-        mut also: impl FnMut(&Cluster, &[Problem]),
-    ) {
+    /// Calls `round` with the newest cluster at intervals, and stores the problems that end. Runs until it is dropped.
+    pub(crate) async fn follow(self: &Arc<Self>, clusters: watch::Receiver<Cluster>, mut round: impl FnMut(Cluster)) {
         let mut stored = self.tracker().past_version();
+        let mut writer: Option<JoinHandle<()>> = None;
         loop {
-            let cluster = clusters.borrow_and_update().clone();
-            let problems = diagnose(&cluster);
-            let version = self.observe(now(), &cluster, &problems).past_version();
-            also(&cluster, &problems);
-            drop(cluster); // The writer need not keep old facts for this task.
-            if std::mem::replace(&mut stored, version) != version {
+            let cluster = clusters.borrow().clone();
+            round(cluster);
+            // A disk that hangs must not delay the notifications.
+            let version = self.tracker().past_version();
+            if writer.as_ref().is_none_or(JoinHandle::is_finished) && std::mem::replace(&mut stored, version) != version
+            {
                 let log = self.clone();
-                drop(spawn_blocking(move || log.save()).await);
+                writer = Some(spawn_blocking(move || log.save()));
             }
             sleep(INTERVAL).await;
-            if clusters.changed().await.is_err() {
-                return pending().await;
-            }
         }
     }
 
-    /// Notes the times of notifications. Runs until it is dropped.
-    pub(crate) async fn follow_notifications(&self, notified: &Notified) {
-        let mut notified = notified.subscribe();
-        while notified.changed().await.is_ok() {
-            for (reference, at) in notified.borrow().iter() {
-                self.tracker.lock().0.note_notification(reference, *at);
-            }
-        }
+    /// Notes the first notification about an outage.
+    pub fn note_notification(&self, reference: &str, at: Timestamp) {
+        self.tracker.lock().0.note_notification(reference, at);
     }
 
     fn save(&self) {
@@ -105,18 +91,19 @@ impl ProblemLog {
     /// Takes all problems that exist at a time. Returns the tracker, which is locked until the result is dropped.
     pub fn observe(
         &self,
+        clock: Instant,
         at: Timestamp,
         cluster: &Cluster,
         problems: &[Problem],
     ) -> impl Deref<Target = Tracker> + use<'_> {
         MutexGuard::map(self.tracker.lock(), |(tracker, started)| {
-            tracker.observe(Moment { uptime: started.elapsed(), at }, cluster, problems);
+            tracker.observe(Moment { uptime: clock.duration_since(*started), at }, cluster, problems);
             tracker
         })
     }
 
     /// The tracker, which is locked until the result is dropped.
-    pub(crate) fn tracker(&self) -> impl Deref<Target = Tracker> + use<'_> {
+    pub fn tracker(&self) -> impl Deref<Target = Tracker> + use<'_> {
         MutexGuard::map(self.tracker.lock(), |(tracker, _)| tracker)
     }
 
@@ -130,9 +117,9 @@ impl ProblemLog {
         self.tracker().saved()
     }
 
-    /// Replaces all problems by a result of [`Self::saved`].
+    /// Adds a result of [`Self::saved`].
     pub fn restore(&self, problems: Vec<Problem>) {
-        *self.tracker.lock() = (Tracker::restored(problems, now()), Instant::now());
+        self.tracker.lock().0.restore(problems, now());
     }
 }
 
@@ -146,12 +133,12 @@ mod tests {
     fn an_ended_problem_outlasts_a_restart() {
         let directory = tempfile::tempdir().expect("a directory");
         let problem = Problem::new("db", Kind::Paused, Severity::Critical, Timestamp(1000));
-        let log = ProblemLog::open(directory.path());
-        log.observe(Timestamp(2000), &Cluster::default(), std::slice::from_ref(&problem));
-        log.observe(Timestamp(4000), &Cluster::default(), &[]);
+        let log = ProblemLog::open(Some(directory.path()), Timing::REAL);
+        log.observe(Instant::now(), Timestamp(2000), &Cluster::default(), std::slice::from_ref(&problem));
+        log.observe(Instant::now(), Timestamp(4000), &Cluster::default(), &[]);
         log.save();
         assert_eq!(
-            ProblemLog::open(directory.path()).tracker().past(),
+            ProblemLog::open(Some(directory.path()), Timing::REAL).tracker().past(),
             [Problem { until: Some(Timestamp(4000)), ..problem }]
         );
     }

@@ -1,6 +1,7 @@
 //! `GET /api/problems`: what is broken, and why. See [`diagnosis`].
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use api::map::Problems;
 use axum::extract::State;
@@ -31,19 +32,26 @@ pub(crate) async fn problems(
     Ok(shown.server().if_changed(&headers, shown.server().renders.run(response).await))
 }
 
+impl MapApi {
+    /// Feeds the log with the problems of a cluster, and returns them.
+    pub(crate) fn update_problems(&self, cluster: &Cluster) -> Vec<Problem> {
+        if self.is_tenant {
+            return self.problems.tracker().current();
+        }
+        let now = self.server.clock.now();
+        let mut problems = diagnose(cluster);
+        self.auth.silences.mark(cluster, &mut problems, now);
+        self.problems.observe(Instant::now(), now, cluster, &problems);
+        problems
+    }
+}
+
 fn list(api: &MapApi, shown: &Shown, ended_since: Option<Timestamp>, reference: Option<&str>) -> Problems {
     let cluster = shown.cluster();
     let now = shown.now();
-    let mut problems = diagnose(&cluster);
-    if shown.is_live() {
-        problems = api.problems.observe(now, &cluster, &problems).current();
-    }
+    let mut problems = if shown.is_live() { api.problems.tracker().current() } else { diagnose(&cluster) };
     let silences = api.auth.silences.mark(&cluster, &mut problems, now);
-    // A tenant has been tracked also while nobody looked. After a failover, its cluster lacks the hosts that have not returned.
-    let is_missing =
-        |problem: &Problem| problem.is_of_lost_hosts() && problem.hosts().all(|id| cluster.host(id).is_none());
-    problems.extend(api.stored_problems.iter().flat_map(|log| log.tracker().current()).filter(is_missing));
-    let tracker = api.stored_problems.as_ref().unwrap_or(&api.problems).tracker();
+    let tracker = api.problems.tracker();
     if let Some(reference) = reference {
         let found = tracker.find(reference);
         let open = found
@@ -66,9 +74,9 @@ fn list(api: &MapApi, shown: &Shown, ended_since: Option<Timestamp>, reference: 
     }
     problems.sort_by_key(|problem| problem.severity);
     // A tenant is also watched while its page does not run.
-    let knows_start = ended_since.is_some() && api.stored_problems.is_none();
+    let knows_start = ended_since.is_some() && !api.is_tenant;
     let watched_since = knows_start.then(|| api.server.started.to_string());
-    let notify_advice = notify_advice(&cluster).filter(|_| api.stored_problems.is_none());
+    let notify_advice = notify_advice(&cluster).filter(|_| !api.is_tenant);
     Problems { problems, silences, watched_since, notify_advice }
 }
 

@@ -19,7 +19,9 @@ const TOGETHER_MS: u64 = 10_000;
 pub(super) fn of_changes(relations: &Relations, workload: u32, from: Timestamp, to: Timestamp) -> Vec<Mark> {
     let mark = |Change { at, kind, subject, detail, .. }| {
         let kind = match kind {
-            ChangeKind::ContainerReplaced | ChangeKind::ContainerUpdated => MarkKind::Deployment,
+            ChangeKind::ContainerReplaced | ChangeKind::ContainerUpdated | ChangeKind::ConfigurationEdited => {
+                MarkKind::Deployment
+            }
             ChangeKind::ContainerRestarted => MarkKind::Restart,
             _ => return None,
         };

@@ -4,7 +4,7 @@ use topology::Timestamp;
 use topology::model::metrics::{ContainerMetrics, ContainerSample, FlowMetrics, MetricBlock};
 
 use crate::harness::{Served, peer};
-use crate::problems::paused;
+use crate::problems::{paused, wait_problems};
 
 #[tokio::test]
 async fn the_metrics_have_containers_edges_and_problems() {
@@ -17,6 +17,7 @@ async fn the_metrics_have_containers_edges_and_problems() {
     let serials = vec![host.edges.values().next().expect("an edge").serial];
     served.measure(MetricBlock::Flows(FlowMetrics { serials, open: vec![3], ..FlowMetrics::default() }));
     served.put(paused(1, "a\"# HELP b"));
+    wait_problems(&served, 1).await;
     let text = String::from_utf8(served.get("/metrics").await.body.to_vec()).expect("a text");
     let wanted = [
         ("scope_container_memory_bytes{container=", " 2048.0"),

@@ -17,17 +17,31 @@ pub(crate) fn paused(serial: u32, name: &str) -> Fact {
     Fact::Symptom(Symptom::new(serial, SymptomEndpoint::outside(name.to_owned()), SymptomKind::Paused, Timestamp(1)))
 }
 
+/// Waits until the list has this number of open problems.
+pub(crate) async fn wait_problems(served: &Served, count: usize) -> Value {
+    let listed = async {
+        loop {
+            let problems = served.get("/api/problems").await.json()["problems"].take();
+            if problems.as_array().is_some_and(|all| all.len() == count) {
+                return problems;
+            }
+            tokio::time::sleep(testwait::WATCH_PAUSE).await;
+        }
+    };
+    timeout(WAIT_MAX, listed).await.expect("the problems")
+}
+
 #[tokio::test]
 async fn an_ended_problem_is_listed_on_request_with_its_evidence() {
     let mut served = Served::start().await;
     served.put(paused(1, "shop/db"));
     served.put(paused(2, "shop/web"));
-    let before = served.get("/api/problems").await.json()["problems"].take();
+    let before = wait_problems(&served, 2).await;
     served.write(|writer| writer.apply(&peer(), [FactChange::Remove(FactKey::Symptom(1))]));
+    wait_problems(&served, 1).await;
     let after = served.get("/api/problems?since=1d").await.json()["problems"].take();
     assert_eq!((&after[0], &after[1]["evidence"]), (&before[1], &before[0]["evidence"]));
     assert!(after[1]["until"].is_string(), "{after}");
-    assert!(served.get("/api/problems").await.json()["problems"][1].is_null());
     for (problem, reference) in [(&after[1], &before[0]["reference"]), (&after[0], &before[1]["id"])] {
         let found =
             served.get(&format!("/api/problems?reference={}", reference.as_str().expect("a text"))).await.json();
@@ -49,6 +63,7 @@ async fn two_hosts() -> [TestHost; 2] {
     for host in &mut hosts {
         host.served.put(paused(1, "shop/db"));
         host.served.write(|writer| writer.apply(&host_id("peer-b"), [FactChange::put(paused(1, "shop/web"))]));
+        wait_problems(&host.served, 2).await;
     }
     hosts
 }

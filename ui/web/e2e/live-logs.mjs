@@ -22,7 +22,7 @@ async function openProblem(link) {
   await page.goto("about:blank");
   await page.goto(link);
   const banner = page.getByRole("region", { name: "Problems" });
-  const summary = /shop\/api has crashed/;
+  const summary = /shop\/api crashed/;
   await banner.getByText(summary).waitFor();
   await banner.getByRole("button", { name: /Details|more/ }).click();
   // If there are further problems, this is a row of their list. Otherwise it is already the heading.

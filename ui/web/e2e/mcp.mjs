@@ -31,7 +31,7 @@ for (const mode of ["legacy", "auto"]) {
   assert.doesNotMatch(JSON.stringify(tools), /"type":\[/, "some clients refuse a list of types");
 
   const [problem] = (await call(agent, "problems")).problems;
-  assert.match(problem.cause, /^shop\/api has crashed: exit code 3/);
+  assert.match(problem.cause, /^shop\/api crashed with exit code 3/);
   assert.match(problem.logs[0].untrustedLogLines.join(), new RegExp(marker));
   const details = await call(agent, "details", { name: problem.subject });
   assert.deepEqual([details.hosts, details.facts.State], [["beta"], "Exited (3)"]);

@@ -85,7 +85,7 @@ test("a problem comes first, and its dead server keeps its place on the map whil
   problems = [removal, warning(removal, "one"), warning(removal, "two")];
   live.remove(live.named(REDIS));
   await refresh();
-  await list().getByText("shop/redis was removed. shop/api cannot reach it. Began 5 min ago.").waitFor();
+  await list().getByText("shop/redis was removed. shop/api cannot reach it. For 5 min.").waitFor();
   assert.match(await page.title(), /^1 problem, 2 warnings · Containers/);
   await waitForTexts(page, ["redis", "removed", "refused"]);
   await node(API).getByText("redis (refused)").waitFor({ state: "attached" });

@@ -137,6 +137,16 @@ SECONDS_BROKEN[leak-oom]=240
 break_leak_oom() { docker_on 2 exec shop-stock-1 touch /tmp/leak; }
 mend_leak_oom() { stock 1.0; }
 
+# The database exceeds its quota, so all members refuse writes.
+break_etcd_quota() { docker_on 1 exec store-etcd1-1 sh -c 'while yes | head -c 1000000 | etcdctl put large; do :; done' 2>&1; }
+mend_etcd_quota() {
+    # shellcheck disable=SC2016 # The shell in the container expands it.
+    docker_on 1 exec store-etcd1-1 sh -ec '
+        etcdctl compact --physical "$(etcdctl del large --write-out fields | sed -n "s/.*Revision\" : //p")"
+        etcdctl defrag --cluster
+        etcdctl alarm disarm'
+}
+
 # coreos/etcd-operator#1969
 break_etcd_quorum() { docker_on 2 kill store-etcd2-1 store-etcd3-1; }
 mend_etcd_quorum() { docker_on 2 start store-etcd2-1 store-etcd3-1; }

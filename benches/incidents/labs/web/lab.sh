@@ -95,6 +95,15 @@ mend_config_typo() {
     site restart nginx
 }
 
+# reload_nginx EDIT
+reload_nginx() {
+    sed "$1" "$HERE/stack/nginx.conf" >"$STACK/nginx.conf"
+    docker_on 1 exec site-nginx-1 nginx -c /stack/nginx.conf -s reload
+}
+break_reload_wrong_port() { reload_nginx s/:9000/:9001/; }
+mend_reload_wrong_port() { reload_nginx ''; }
+break_routine_reload() { reload_nginx s/20m/30m/; }
+
 # NginxProxyManager/nginx-proxy-manager#3803
 break_cert_expired() {
     use_certificate 0

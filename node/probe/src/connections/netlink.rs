@@ -7,7 +7,7 @@ use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::time::Duration;
 
 use netlink_packet_core::{
-    NLM_F_DUMP_INTR, NLMSG_ALIGNTO, NLMSG_DONE, NLMSG_ERROR, NLMSG_NOOP, NLMSG_OVERRUN, NetlinkBuffer,
+    NLA_ALIGNTO, NLM_F_DUMP_INTR, NLMSG_ALIGNTO, NLMSG_DONE, NLMSG_ERROR, NLMSG_NOOP, NLMSG_OVERRUN, NetlinkBuffer,
 };
 use nix::sys::socket::{ControlMessageOwned, MsgFlags, NetlinkAddr, recvmsg};
 use rustix::io::Errno;
@@ -239,6 +239,32 @@ fn nsid(control: &ControlMessageOwned) -> Option<i32> {
     let is_nsid = (header.cmsg_level, header.cmsg_type) == (SOL_NETLINK, NETLINK_LISTEN_ALL_NSID);
     is_nsid.then(|| unknown.data_bytes.first_chunk().map(|bytes| i32::from_ne_bytes(*bytes)))?
 }
+
+/// Iterates over the attributes of a message, or over the attributes inside another attribute. An item is the kind and the
+/// value of an attribute. `None` stands for a malformed attribute and ends the iteration. `NlasIterator` of
+/// netlink-packet-core is not used because it allocates an error text for each malformed attribute.
+pub(super) fn attributes(mut bytes: &[u8]) -> impl Iterator<Item = Option<(u16, &[u8])>> {
+    std::iter::from_fn(move || {
+        if bytes.is_empty() {
+            return None;
+        }
+        let attribute = split(bytes);
+        bytes = attribute.map_or(&[], |(.., rest)| rest);
+        Some(attribute.map(|(kind, value, _)| (kind, value)))
+    })
+}
+
+/// Splits off the first attribute, `struct nlattr`. Returns its kind, its value, and the bytes after it.
+fn split(bytes: &[u8]) -> Option<(u16, &[u8], &[u8])> {
+    let &[length_0, length_1, kind_0, kind_1, ref body @ ..] = bytes else { return None };
+    let length = usize::from(u16::from_ne_bytes([length_0, length_1])).checked_sub(ATTRIBUTE_HEADER_BYTES)?;
+    let kind = u16::from_ne_bytes([kind_0, kind_1]) & netlink_packet_core::NLA_TYPE_MASK;
+    let rest = body.get(length.next_multiple_of(NLA_ALIGNTO)..).unwrap_or_default(); // the last attribute may have no padding
+    Some((kind, body.get(..length)?, rest))
+}
+
+/// Size of `struct nlattr`.
+const ATTRIBUTE_HEADER_BYTES: usize = 4;
 
 /// Fills in the header of a request. `request` is the whole message. `sequence` is the number that the response will have.
 pub(super) fn write_header(request: &mut [u8], message_type: u16, flags: u16, sequence: u32) {

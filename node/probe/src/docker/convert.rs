@@ -10,13 +10,13 @@ use bollard::models::{
 };
 use topology::describe::proxy_urls::PROXY_VARIABLES;
 use topology::model::fact::{
-    Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Image, Mount, ResourceLimits,
+    Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Image, Mount, ResourceLimits, SettingHashes,
 };
 use topology::{ImageId, Timestamp};
 
 use super::event::id_of;
 use super::{ShownVariables, ports};
-use crate::container_settings::{ReportedLimits, hashes};
+use crate::container_settings::{ReportedLimits, hash, hashes};
 use crate::limits::{first, shortened};
 use crate::secrets::{MASK, masked, masked_value};
 
@@ -84,7 +84,9 @@ pub(super) fn container(
     container.setting_hashes = response.config.as_ref().map(|config| {
         let command = (&response.path, &response.args);
         let env = config.env.as_deref().unwrap_or_default();
-        Arc::new(hashes(&container, command, env, variables))
+        let check =
+            config.healthcheck.as_ref().map(|it| (&it.test, it.interval, it.timeout, it.retries, it.start_period));
+        Arc::new(SettingHashes { health_check: hash(check), ..hashes(&container, command, env, variables) })
     });
     Some(container)
 }

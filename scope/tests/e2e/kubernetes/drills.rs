@@ -53,10 +53,10 @@ fn each_broken_workload_is_one_problem_with_its_cause() {
         with(greedy, json!({ "terminationGracePeriodSeconds": 1 })),
     )]);
     let wanted = [
-        ("shop/crashing", "crashes again and again: exit code 3"),
+        ("shop/crashing", "is in a crash loop with exit code 3"),
         ("shop/empty", "has no endpoints"),
         ("shop/greedy", "was evicted: Usage of EmptyDir"),
-        ("shop/no-image", "cannot get its image: absent:1"),
+        ("shop/no-image", "cannot pull its image: absent:1"),
         ("shop/no-secret", r#"cannot start: secret "absent" not found"#),
         ("shop/sick", "is not ready"),
         ("shop/stuck", "is stuck in a rollout"),
@@ -83,7 +83,7 @@ fn each_broken_workload_is_one_problem_with_its_cause() {
     wait_for("the problem of the node", || {
         let found = problems(&api)?;
         ensure(
-            found.len() == 1 && found.get("beta").is_some_and(|summary| summary.contains("is not ready as a node")),
+            found.len() == 1 && found.get("beta").is_some_and(|summary| summary.contains("is a node that is NotReady")),
             || format!("{found:#?}"),
         )
     });

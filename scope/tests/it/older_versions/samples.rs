@@ -3,18 +3,17 @@
 use std::collections::HashMap;
 use std::mem::discriminant;
 
-use diagnosis::{
-    ActiveSilence, Basis, Kind, KindClass, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity,
-};
+use diagnosis::{ActiveSilence, Basis, KindClass, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity};
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{
     Certificate, Change, ChangeAction, CheckFailure, CompleteSet, ContainerExit, ContainerHealth, Degradation,
     Dependency, Difference, Edit, ExitCause, Fact, FailingEdge, Failure, IngressRoute, InterfaceAddress, Limit,
-    LogClass, LogNote, Member, Mount, Namespace, Object, ObjectKind, PodStatus, ProbeStatus, Protocol, RemoteName,
-    ServicePort, ServiceSpec, SettingList, Shift, Silence, SilenceProof, Site, SiteSource, SiteState, SourceState,
-    SourceStatus, Stall, Symptom, SymptomEndpoint, SymptomKind, Traffic, Trouble, TroubleKind, UnixListener,
-    Visibility, WatchOffer, WorkloadReport, Worse,
+    LogNote, Member, Mount, Namespace, Object, ObjectKind, PodStatus, ProbeStatus, Protocol, RemoteName, ServicePort,
+    ServiceSpec, SettingList, Shift, Silence, SilenceProof, Site, SiteSource, SiteState, SourceState, SourceStatus,
+    Stall, Symptom, SymptomEndpoint, SymptomKind, Traffic, Trouble, TroubleKind, UnixListener, Visibility, WatchOffer,
+    WorkloadReport, Worse,
 };
+use topology::model::kind::Kind;
 use topology::model::metrics::{ErrorCode, MetricSummary, RequestProtocol};
 use topology::model::services::{RulePattern, ServiceRule};
 use topology::{ClusterId, ContainerId, HostId, Netns, Timestamp};
@@ -171,6 +170,7 @@ fn symptoms() -> impl Iterator<Item = Fact> {
         SymptomKind::Degraded(Box::new(Degradation {
             error: Some(ErrorCode { protocol: RequestProtocol::Http, number: 503 }),
             waiting: Some(3),
+            is_sql: false,
             deadline_micros: Some(2_000_000),
             client: "shop/api".to_owned(),
             server: Some(endpoint("shop/db")),
@@ -259,7 +259,7 @@ fn log_note() -> LogNote {
     LogNote {
         container: ContainerId::new("abc").expect("an ID"),
         since: Timestamp(1),
-        class: LogClass::LoginRefused,
+        class: Kind::LoginRefused,
         count: 3,
         is_before_crash: true,
         is_of_health_check: true,
@@ -298,7 +298,7 @@ fn workload_report() -> WorkloadReport {
         subject: endpoint("shop/api"),
         servers: states.map(dependency).into(),
         ports_serving_outside: vec![443],
-        changes: vec![Change { at: Timestamp(1), action: ChangeAction::Replaced, differences }],
+        changes: vec![Change::new(Timestamp(1), ChangeAction::Replaced, differences)],
         pending: vec![Symptom::new(0, endpoint("shop/api"), SymptomKind::Paused, Timestamp(1))],
     }
 }
@@ -335,6 +335,7 @@ pub(super) fn problem() -> Problem {
         explains: vec![client.name.clone()],
         subject: subject.clone(),
         summary: "shop/db is paused".to_owned(),
+        before_quote: None,
         impact: "shop/api cannot reach it".to_owned(),
         evidence: vec!["shop/db is paused".to_owned()],
         logs: vec![QuotedLog { name: subject.clone(), host, container, quote: 1, class, count }],

@@ -4,54 +4,59 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use topology::Timestamp;
-use topology::model::fact::{LogClass, LogNote, SymptomEndpoint};
+use topology::model::fact::{Change, ChangeAction, LogNote, SymptomEndpoint};
+use topology::model::kind::{Kind, KindClass, Tag, Weight};
 
+use super::case::Reason;
 use super::finding::{Detail, Finding};
-use super::graph::{Graph, KnownLog, Node, Reached};
+use super::graph::{Graph, KnownLog, Node};
 use super::incident::Incident;
-use super::rules::{EFFECT_LATER_MS, Reason, hides};
-use super::{BEFORE_CHANGE_MS, is_within};
+use super::subject::Subject;
+use crate::closeness::{BEFORE_CHANGE_MS, EFFECT_LATER_MS, is_just_before, is_within};
 use crate::problem::{LIST_MAX, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity};
-use crate::statement::{Kind, KindClass, Weight};
-use crate::wording::{cut, listed, without_rule};
-
-/// Maximum number of suspects.
-const SUSPECTS_MAX: usize = 3;
+use crate::wording::{cut, listed};
 
 struct Description<'g> {
     graph: &'g Graph<'g>,
     incident: &'g Incident<'g>,
-    subject: &'g str,
-    /// That of the subject. The network between two hosts can lack one.
-    node: Option<&'g Node>,
+    subject: &'g Subject,
+    node: &'g Node,
     /// The finding that has led to the cause, and the name of its subject.
     lead: &'g Finding,
-    seen_at: &'g str,
+    seen_at: &'g Subject,
     since: Timestamp,
 }
 
 pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> Problem {
     let subject = &incident.cause.subject;
-    let seen_at = incident.cause.seen_at;
+    let seen_at = incident.seen_at;
     let lead = graph.node(seen_at).best().expect("a verdict needs a finding");
     let critical = incident.findings(graph).filter(|finding| finding.is_critical());
     let since = critical.map(|finding| finding.since).fold(lead.since, Timestamp::min);
-    let description =
-        Description { graph, incident, subject, node: graph.find(subject).map(|(_, node)| node), lead, seen_at, since };
+    let description = Description { graph, incident, subject, node: graph.node(subject), lead, seen_at, since };
 
     let severity = incident.severity(graph).unwrap_or(Severity::Warning);
-    let suspects = description.suspects();
-    let logs = description.logs(&suspects);
-    let (kind, summary) = description.summary(&suspects);
+    let suspects = &incident.suspects;
+    let logs = description.logs();
+    let (kind, summary) = description.summary();
+    // The log ends a summary that only says that the subject fails.
+    let log = description.node.log(since).filter(|log| {
+        (kind.is(Tag::Vague) || (kind == Kind::Slow && log.note.class == Kind::OutOfMemory))
+            && lead.error_class().is_none()
+    });
+    let words = log.and_then(|log| log.note.class.words()).map(|words| format!(": {words}"));
     let affected = description.affected(severity);
     let path = description.path();
     // Pending failures open no problem, but a problem that is open already shows them.
     let edges = BTreeSet::from_iter(incident.findings(graph).filter_map(Finding::edge));
-    let changes = Vec::from_iter(path.iter().chain(&suspects).flat_map(|name| description.changes_of(name)));
+    let host = graph.facts.host_of(&lead.endpoint).map(|host| Subject::of(&SymptomEndpoint::of_host(&host.graph)));
+    let changes =
+        Vec::from_iter(path.iter().copied().chain(suspects).chain(&host).flat_map(|name| description.changes_of(name)));
     let sites = description.sites();
     let mut problem = Problem {
-        basis: incident.cause.basis(),
-        summary: cut(summary + &description.cause_in_log(kind).unwrap_or_default()),
+        basis: incident.cause.reason.basis(),
+        before_quote: log.map(|_| cut(summary.clone())),
+        summary: cut(summary + &words.unwrap_or_default()),
         impact: cut(with_sites(&sites, description.impact(&edges, &affected, &path))),
         sites: names(sites),
         evidence: names(description.evidence(&logs)),
@@ -60,10 +65,10 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
         steps: path.iter().take(LIST_MAX).map(|name| description.step(name)).collect(),
         path: names(path),
         affected: names(affected),
-        explains: names(incident.members.iter().copied().filter(|member| member != subject)),
+        explains: names(incident.members.iter().copied().filter(|member| *member != subject)),
         parties: description.parties().into_iter().take(LIST_MAX).collect(),
         edges: edges.into_iter().take(LIST_MAX).cloned().collect(),
-        ..Problem::new(&cut(subject.clone()), kind, severity, since)
+        ..Problem::new(&cut(subject.to_string()), kind, severity, since)
     };
     problem.add_changes(changes);
     problem
@@ -80,33 +85,31 @@ fn with_sites(sites: &BTreeSet<&str>, impact: String) -> String {
     format!("{} {verb} down{separator}{impact}", listed(sites))
 }
 
-fn quoted(name: &str, KnownLog { host, note, .. }: &KnownLog) -> QuotedLog {
+fn quoted(name: &Subject, KnownLog { host, note, .. }: &KnownLog) -> QuotedLog {
     let LogNote { container, since, class, count, .. } = note.clone();
-    QuotedLog { name: cut(name.to_owned()), host: host.clone(), container, quote: since.0, class, count }
+    QuotedLog { name: cut(name.to_string()), host: host.clone(), container, quote: since.0, class, count }
 }
 
-fn log_evidence(name: &str, note: &LogNote) -> String {
-    match (note.is_before_crash, note.class, note.count) {
-        (_, class, _) if note.is_of_health_check => format!("the health check of {name} reports {class}"),
-        (true, LogClass::Other, _) => format!("the last lines in the log of {name} probably say why it ended"),
-        (true, class, _) => format!("the log of {name} reports {class} just before the end"),
-        (false, LogClass::Other, 1) => format!("the log of {name} has a new error"),
-        (false, LogClass::Other, count) => format!("the log of {name} has a new error, at least {count} times"),
-        (false, class, 1) => format!("the log of {name} now reports {class}"),
-        (false, class, count) => format!("the log of {name} now reports {class}, at least {count} times"),
+fn log_evidence(name: &Subject, note: &LogNote) -> String {
+    let words = note.class.words().map(|words| format!(": {words}")).unwrap_or_default();
+    match note.count {
+        _ if note.is_of_health_check => format!("the health check of {name} fails{words}"),
+        _ if note.is_before_crash => format!("{name} logged an error just before it ended{words}"),
+        1 => format!("{name} logged a new error{words}"),
+        count => format!("{name} logged a new error at least {count} times{words}"),
     }
 }
 
 /// Limits a list of texts, and removes repeated ones.
-fn names(all: impl IntoIterator<Item = impl Into<String>>) -> Vec<String> {
+fn names(all: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
     let mut seen = BTreeSet::new();
-    all.into_iter().map(|text| cut(text.into())).filter(|text| seen.insert(text.clone())).take(LIST_MAX).collect()
+    all.into_iter().map(|text| cut(text.to_string())).filter(|text| seen.insert(text.clone())).take(LIST_MAX).collect()
 }
 
 impl<'g> Description<'g> {
     /// The findings about the subject that belong to this incident.
     fn own_findings(&self) -> &'g [Finding] {
-        self.node.filter(|_| self.incident.members.contains(&self.subject)).map_or(&[], |node| &node.findings)
+        if self.incident.members.contains(&self.subject) { &self.node.findings } else { &[] }
     }
 
     fn sites(&self) -> BTreeSet<&'g str> {
@@ -114,137 +117,92 @@ impl<'g> Description<'g> {
         self.incident.findings(self.graph).filter_map(url).collect()
     }
 
-    fn summary(&self, suspects: &[&str]) -> (Kind, String) {
-        let Self { subject, seen_at, lead, .. } = *self;
-        let own =
-            self.own_findings().first().filter(|own| own.statement.weight < Weight::Harmless || seen_at == subject);
+    /// The kind of the problem, and one sentence with one cause.
+    fn summary(&self) -> (Kind, String) {
+        let Self { subject, seen_at, lead, incident, .. } = *self;
         let seen = &lead.statement.predicate;
-        let kind = own.unwrap_or(lead).statement.kind;
-        let probable_kind = if lead.statement.kind == Kind::Slow { Kind::Slow } else { Kind::Failing };
-        match (&self.incident.cause.reason, own) {
-            _ if kind == Kind::Alert => (kind, format!("{} {seen}", without_rule(subject))),
-            (Reason::Change(change), Some(own))
-                if seen_at == subject || own.statement.kind.class() == KindClass::Degraded =>
-            {
-                let comma = if kind.class() == KindClass::Degraded { "" } else { "," };
-                (kind, format!("{subject} {}{comma} since it {}", own.statement.predicate, change.predicate))
+        let has_changed = matches!(incident.cause.reason, Reason::Change(it) if it.action != ChangeAction::Firewall);
+        let is_telling = |own: &&Finding| has_changed && own.statement.weight < Weight::Harmless;
+        if let Some(own) = self.own_findings().first().filter(|own| seen_at == subject || is_telling(own)) {
+            return (own.statement.kind, self.own_summary(own));
+        }
+        let kind = if lead.statement.kind == Kind::Slow { Kind::Slow } else { Kind::Failing };
+        let (kind, predicate) = match (&incident.cause.reason, subject) {
+            (Reason::Change(change), _) if change.action == ChangeAction::Firewall => {
+                (Kind::NetworkFailed, format!("drops the traffic of its containers since {}", change.clause()))
             }
             (Reason::Change(change), _) => {
-                (probable_kind, format!("{subject} is probably broken since it {}: {seen_at} {seen}", change.predicate))
+                (kind, format!("is probably broken since {}: {seen_at} {seen}", change.clause()))
+            }
+            (_, Subject::Dns) => (Kind::DnsFailed, "is down: several names cannot be resolved".to_owned()),
+            (_, Subject::Disk { .. }) => {
+                (Kind::DiskFull, "is probably full or read-only: several workloads cannot write".to_owned())
+            }
+            (Reason::Shared, _) if lead.statement.kind.is(Tag::LostPackets) => (
+                Kind::NetworkFailed,
+                "probably drops packets, as a firewall would: several servers are unreachable".to_owned(),
+            ),
+            (Reason::Shared, _) => {
+                (kind, "is probably the cause: several of its workloads began to fail at once".to_owned())
+            }
+            (Reason::Comparison(_), _)
+                if let Detail::Connections(edge, seen) = &lead.detail
+                    && edge.client.name == subject.name() =>
+            {
+                (
+                    Kind::FailingClient,
+                    format!("{seen}, while other clients succeed, so the cause is probably on its side"),
+                )
             }
             (Reason::Comparison(_), _) => {
-                let kind = if self.node.is_some() { Kind::FailingClient } else { Kind::NetworkFailed };
-                match &lead.detail {
-                    Detail::Connections(edge, seen) if edge.client.name == subject => (
-                        kind,
-                        format!("{subject} {seen}, while other clients succeed, so the cause is probably on its side"),
-                    ),
-                    _ => (
-                        kind,
-                        format!(
-                            "{subject} is probably the cause: {seen_at} {seen} only for it, while other clients succeed"
-                        ),
-                    ),
-                }
+                let kind =
+                    if matches!(subject, Subject::Route { .. }) { Kind::NetworkFailed } else { Kind::FailingClient };
+                (kind, format!("is probably the cause: {seen_at} {seen} only for it, while other clients succeed"))
             }
-            (Reason::Log, _) if seen_at == subject => (kind, format!("{subject} {seen}")),
-            (Reason::OpaqueEdge, _) if lead.makes_wait() => {
-                (probable_kind, format!("{subject} probably does not respond in time: its client {seen_at} {seen}"))
+            _ if lead.makes_wait() => (kind, format!("probably does not respond in time: its client {seen_at} {seen}")),
+            _ => (kind, format!("is probably why {seen_at} {seen}")),
+        };
+        (kind, format!("{subject} {predicate}"))
+    }
+
+    /// The summary of a cause that has a finding of its own.
+    fn own_summary(&self, own: &Finding) -> String {
+        let Incident { cause, suspects, fellows, .. } = self.incident;
+        let predicate = &own.statement.predicate;
+        let comma = if predicate.contains([':', ',']) { "," } else { "" };
+        let end = match cause.reason {
+            Reason::Change(change) => format!("{comma} since {}", change.clause()),
+            _ if !fellows.is_empty() => format!(", together with {}", listed(fellows)),
+            _ if let Some(load) = self.recent_change().filter(|it| it.action == ChangeAction::Load) => {
+                format!("{comma} since {}", load.clause())
             }
-            (Reason::OpaqueEdge | Reason::Log, _) => {
-                (probable_kind, format!("{subject} is probably the cause: its client {seen_at} {seen}"))
+            Reason::DeepestHarm if !suspects.is_empty() && self.node.log(self.since).is_none() => {
+                ", and is probably the cause itself".to_owned()
             }
-            (Reason::Fault | Reason::DeepestHarm, _) if !self.incident.fellows.is_empty() => {
-                (kind, format!("{subject} {seen}, together with {}", listed(&self.incident.fellows)))
-            }
-            (Reason::DeepestHarm, _) if !suspects.is_empty() => (
-                kind,
-                format!(
-                    "{subject} {seen}; the cause is probably there, or behind it in {}",
-                    suspects[1..].join(" or ")
-                ),
-            ),
-            (Reason::Fault | Reason::DeepestHarm, _) => (kind, format!("{subject} {seen}")),
-        }
+            _ => String::new(),
+        };
+        format!("{} {predicate}{end}", own.endpoint.name)
     }
 
     /// The logs of the subject and of the suspects that have something to say.
-    fn logs(&self, suspects: &[&'g str]) -> Vec<(&'g str, &'g KnownLog)> {
-        let names = if suspects.is_empty() { &[self.subject][..] } else { suspects };
-        names.iter().filter_map(|name| Some((*name, self.graph.find(name)?.1.log(self.since)?))).collect()
-    }
-
-    /// The end of the summary, if it only says that the subject fails, and the log says why.
-    fn cause_in_log(&self, kind: Kind) -> Option<String> {
-        let lacks_cause = matches!(
-            kind,
-            Kind::Crashed
-                | Kind::CrashLoop
-                | Kind::FailedStart
-                | Kind::StartLimit
-                | Kind::Failing
-                | Kind::Unhealthy
-                | Kind::Shifted
-                | Kind::SiteDown
-        );
-        let LogNote { class, is_of_health_check, .. } = self.node?.log(self.since)?.note;
-        let owner = if is_of_health_check {
-            "the health check".to_owned()
-        } else if self.seen_at == self.subject {
-            "its log".to_owned()
-        } else {
-            format!("the log of {}", self.subject)
-        };
-        (lacks_cause && self.lead.error_class().is_none() && class != LogClass::Other)
-            .then(|| format!("; {owner} reports {class}"))
-    }
-
-    /// Empty if the evidence does not end at an opaque edge, at a comparison or at shifted traffic.
-    fn suspects(&self) -> Vec<&'g str> {
-        if self.lead.statement.kind == Kind::Shifted {
-            let ends = [self.seen_at].into_iter().chain(self.lead.client.as_deref());
-            return [self.subject].into_iter().chain(ends.filter(|end| *end != self.subject)).collect();
-        }
-        let is_sure = self.seen_at == self.subject
-            && (self.lead.requests().is_none()
-                || !matches!(self.incident.cause.reason, Reason::DeepestHarm | Reason::Log));
-        if is_sure {
-            return Vec::new();
-        }
-        let mut hidden = self.graph.servers_of(self.seen_at, |edge| hides(edge, self.lead));
-        // The end of traffic supports a suspicion. A server with opaque edges of its own can hide more than a sink for logs.
-        let has_lost_traffic = |server: &Reached<'_>| {
-            server.node.servers.values().chain([server.edge]).any(|edge| edge.has_just_ended(self.since))
-        };
-        hidden.sort_by_key(|server| {
-            (
-                server.node.log(self.since).is_none(),
-                !has_lost_traffic(server),
-                !server.node.servers.values().any(|edge| edge.is_opaque),
-            )
-        });
-        let mut suspects = vec![self.subject];
-        for name in [self.seen_at].into_iter().chain(hidden.iter().map(|server| server.name)) {
-            if !suspects.contains(&name) && suspects.len() < SUSPECTS_MAX {
-                suspects.push(name);
-            }
-        }
-        if suspects.len() > 1 { suspects } else { Vec::new() }
+    fn logs(&self) -> Vec<(&'g Subject, &'g KnownLog)> {
+        let all = [self.subject].into_iter().chain(self.incident.suspects.iter().skip(1));
+        all.filter_map(|name| Some((name, self.graph.node(name).log(self.since)?))).collect()
     }
 
     /// The observations about the cause, its changes, and one sentence for each effect.
-    fn evidence(&self, logs: &[(&str, &KnownLog)]) -> Vec<String> {
+    fn evidence(&self, logs: &[(&Subject, &KnownLog)]) -> Vec<String> {
         let fellows = self.incident.fellows.iter().flat_map(|fellow| &self.graph.node(fellow).findings);
         let of_lead = self.graph.node(self.seen_at).findings.iter().filter(|_| self.seen_at != self.subject);
         let findings: Vec<&Finding> = self.own_findings().iter().chain(fellows).chain(of_lead).collect();
         // A server knows more than its clients, and pending findings are only needed while there are no others.
         let lasting = || findings.iter().filter(|finding| finding.severity.is_some());
-        let with_lasting: BTreeSet<&str> = lasting().map(|finding| &*finding.subject.name).collect();
+        let with_lasting: BTreeSet<&Subject> = lasting().map(|finding| &finding.subject).collect();
         let of_servers = lasting().filter(|finding| finding.requests().is_some() && !finding.is_from_client());
-        let with_own_figures: BTreeSet<&str> = of_servers.map(|finding| &*finding.subject.name).collect();
+        let with_own_figures: BTreeSet<&Subject> = of_servers.map(|finding| &finding.subject).collect();
         let needed = findings.iter().filter(|finding| {
             let is_pending = finding.severity.is_none() && !finding.is_fault();
-            let name = &*finding.subject.name;
+            let name = &finding.subject;
             !(is_pending && with_lasting.contains(name) || finding.is_from_client() && with_own_figures.contains(name))
         });
         let mut evidence: Vec<String> = needed.flat_map(|finding| finding.evidence.clone()).collect();
@@ -258,81 +216,90 @@ impl<'g> Description<'g> {
             .filter(|name| ![self.subject, self.seen_at].contains(name) && !self.is_fellow(name));
         let effects = effects.filter_map(|name| self.effect(name));
         evidence.extend(
-            effects
-                .map(|effect| format!("{} {}, probably as a result", effect.subject.name, effect.statement.predicate)),
+            effects.map(|effect| format!("{} {}, probably as a result", effect.subject, effect.statement.predicate)),
         );
         evidence
     }
 
-    /// A fault such as a lack of memory can take some minutes to follow from a change.
-    fn change(&self) -> Option<String> {
-        let change = match self.incident.cause.reason {
-            Reason::Change(change) => change,
-            Reason::Fault => self
-                .node?
-                .changes
-                .iter()
-                .rfind(|change| is_within(change.at, self.lead.since, [EFFECT_LATER_MS, BEFORE_CHANGE_MS]))?,
-            _ => return None,
+    /// The change that is to blame. A fault such as a lack of memory can also follow from one after some minutes, and overload from a client.
+    fn recent_change(&self) -> Option<&'g Change> {
+        let kind = self.lead.statement.kind;
+        let may_be_overload = self.lead.makes_wait()
+            || kind.is(Tag::Harmful)
+            || self.lead.error_class() == Some(Kind::TooManyConnections);
+        let explains = |change: &&Change| match change.action {
+            ChangeAction::Load => may_be_overload && is_just_before(change.at, self.since),
+            _ => {
+                self.incident.cause.reason == Reason::Fault
+                    && is_within(change.at, self.lead.since, [EFFECT_LATER_MS, BEFORE_CHANGE_MS])
+            }
         };
+        if let Reason::Change(change) = self.incident.cause.reason {
+            Some(change)
+        } else {
+            self.node.changes.iter().rfind(explains)
+        }
+    }
+
+    fn change(&self) -> Option<String> {
+        let change = self.recent_change()?;
         let when = match change.at.seconds_until(self.lead.since) / 60 {
             0 => "shortly".to_owned(),
             minutes => format!("{minutes} min"),
         };
-        Some(format!("{when} before, {} was {}", self.subject, change.text))
+        Some(format!("{when} before, {}", change.sentence(self.subject.name())))
     }
 
     fn reasoning(&self) -> Option<String> {
         let Self { subject, seen_at, .. } = *self;
-        match &self.incident.cause.reason {
+        Some(match &self.incident.cause.reason {
             Reason::Comparison(witnesses) if witnesses.is_empty() => {
-                Some(format!("{seen_at} still serves its clients outside the cluster"))
+                format!("{seen_at} still serves its clients outside the cluster")
             }
-            Reason::Comparison(witnesses) => Some(format!("{seen_at} still serves {}", listed(witnesses))),
-            Reason::OpaqueEdge if self.lead.requests().is_some_and(|requests| requests.mirrors.is_some()) => Some(
-                format!("{seen_at} fails as many requests as it sends to {subject}, whose errors scope cannot see"),
-            ),
-            Reason::OpaqueEdge if self.graph.node(seen_at).servers.get(subject)?.has_just_ended(self.since) => {
-                Some(format!(
-                    "the steady responses of {subject} to {seen_at} have ended, and scope sees no other cause behind {seen_at}"
-                ))
+            Reason::Comparison(witnesses) => format!("{seen_at} still serves {}", listed(witnesses)),
+            Reason::OpaqueEdge(clue) if subject != seen_at => {
+                format!("scope cannot see the errors of {subject}, but it {clue}")
             }
-            Reason::OpaqueEdge => {
-                Some(format!("scope cannot see the errors of {subject}, and sees no other cause behind {seen_at}"))
+            Reason::DeepestHarm if let [_, others @ ..] = &self.incident.suspects[..] => {
+                format!("scope cannot rule out {}", listed(others))
             }
-            _ => None,
-        }
+            _ => return None,
+        })
     }
 
     /// The best finding about a member. The figures of pending requests are from their first seconds, so they do not count.
-    fn effect(&self, member: &str) -> Option<&'g Finding> {
+    fn effect(&self, member: &Subject) -> Option<&'g Finding> {
         self.graph.node(member).findings.iter().find(|finding| finding.severity.is_some() || finding.is_fault())
     }
 
-    fn is_fellow(&self, name: &str) -> bool {
+    fn is_fellow(&self, name: &Subject) -> bool {
         self.incident.fellows.iter().any(|fellow| fellow == name)
     }
 
     /// The clients that are harmed. For a critical problem, all clients of the subject and of its effects.
-    fn affected(&self, severity: Severity) -> BTreeSet<&'g str> {
+    fn affected(&self, severity: Severity) -> BTreeSet<&'g Subject> {
         let graph = self.graph;
-        let mut affected: BTreeSet<&str> =
-            self.incident.findings(graph).filter_map(|finding| finding.client.as_deref()).collect();
+        let mut affected: BTreeSet<&Subject> =
+            self.incident.findings(graph).filter_map(|finding| finding.client.as_ref()).collect();
         // The server of a client that is to blame has other clients, which are well.
-        let is_server_of_cause =
-            |name: &str| self.node.is_none_or(|node| node.servers.contains_key(name)) && name == self.seen_at;
+        let is_server_of_cause = |name: &Subject| match self.subject {
+            Subject::Route { .. } | Subject::Dns => {
+                name == self.seen_at || graph.node(name).best().and_then(Finding::edge).is_some()
+            }
+            _ => name == self.seen_at && self.node.servers.contains_key(name),
+        };
         let members = self.incident.members.iter().copied().filter(|name| !is_server_of_cause(name));
         affected.extend(members.clone());
         if severity == Severity::Critical {
             // The clients of a lost host are those of its workloads.
-            let lost = self.node.filter(|_| self.lead.statement.kind == Kind::HostLost);
+            let lost = Some(self.node).filter(|_| self.lead.statement.kind == Kind::HostLost);
             let workloads = lost
                 .into_iter()
                 .flat_map(|host| &host.clients)
                 .filter(|name| graph.node(name).servers[self.subject].is_placement);
-            for name in members.chain(self.node.map(|_| self.subject)).chain(workloads.map(String::as_str)) {
-                let uses = |client: &&String| !graph.node(client).servers[name].is_placement;
-                affected.extend(graph.node(name).clients.iter().filter(uses).map(String::as_str));
+            for name in members.chain([self.subject]).chain(workloads) {
+                let uses = |client: &&Subject| !graph.node(client).servers[name].is_placement;
+                affected.extend(graph.node(name).clients.iter().filter(uses));
             }
         }
         if matches!(self.incident.cause.reason, Reason::Change(_)) {
@@ -345,14 +312,14 @@ impl<'g> Description<'g> {
     }
 
     /// The way from the subject to the outermost client that is harmed.
-    fn path(&self) -> Vec<&'g str> {
+    fn path(&self) -> Vec<&'g Subject> {
         // A runtime and a network have no edges. The way continues at the containers that have ended, or at the server.
-        let starts = match self.node {
-            None => vec![self.seen_at],
-            Some(_) if self.lead.statement.kind == Kind::RuntimeDown => self.incident.members.clone(),
-            Some(_) => vec![self.subject],
+        let starts = if self.node.clients.is_empty() && self.node.servers.is_empty() {
+            self.incident.members.clone()
+        } else {
+            vec![self.subject]
         };
-        let is_outermost = |way: &[&str]| way.last().is_some_and(|end| self.graph.node(end).clients.is_empty());
+        let is_outermost = |way: &[&Subject]| way.last().is_some_and(|end| self.graph.node(end).clients.is_empty());
         let ways = starts.into_iter().take(LIST_MAX).flat_map(|start| self.ways_from(start));
         let mut way = ways.min_by_key(|way| (!is_outermost(way), Reverse(way.len()))).unwrap_or_default();
         if way.first() != Some(&self.subject) {
@@ -361,26 +328,24 @@ impl<'g> Description<'g> {
         way
     }
 
-    fn step(&self, name: &str) -> PathStep {
+    fn step(&self, name: &Subject) -> PathStep {
         let effect = self.incident.members.contains(&name).then(|| self.effect(name)).flatten();
-        let replica = effect.map(|effect| &effect.subject).or_else(|| self.graph.find(name)?.1.endpoint.as_ref());
+        let replica = effect.map(|effect| &effect.endpoint).or(self.graph.node(name).endpoint.as_ref());
         let endpoint = SymptomEndpoint {
-            name: cut(name.to_owned()),
+            name: cut(name.to_string()),
             host: replica.and_then(|replica| replica.host.clone()),
             container: replica.and_then(|replica| replica.container.clone()),
         };
         PathStep { endpoint, harm: effect.map(|effect| cut(effect.statement.predicate.clone())).unwrap_or_default() }
     }
 
-    fn changes_of(&self, name: &str) -> Vec<ProblemChange> {
-        let changes = self.graph.find(name).into_iter().flat_map(|(_, node)| &node.changes);
-        changes
-            .map(|change| ProblemChange { at: change.at, text: cut(format!("{name} was {}", change.text)) })
-            .collect()
+    fn changes_of(&self, name: &Subject) -> Vec<ProblemChange> {
+        let changes = self.graph.node(name).changes.iter();
+        changes.map(|change| ProblemChange { at: change.at, text: cut(change.sentence(name.name())) }).collect()
     }
 
     /// The shortest way from a node to each client that is harmed.
-    fn ways_from(&self, start: &'g str) -> Vec<Vec<&'g str>> {
+    fn ways_from(&self, start: &'g Subject) -> Vec<Vec<&'g Subject>> {
         let members = &self.incident.members;
         let mut ways = BTreeMap::from([(start, vec![start])]);
         let mut harmed = Vec::new();
@@ -394,19 +359,21 @@ impl<'g> Description<'g> {
         harmed
     }
 
-    fn impact(&self, edges: &BTreeSet<&ProblemEdge>, affected: &BTreeSet<&str>, path: &[&str]) -> String {
+    fn impact(&self, edges: &BTreeSet<&ProblemEdge>, affected: &BTreeSet<&Subject>, path: &[&Subject]) -> String {
         let is_host = self.lead.statement.kind == Kind::HostLost;
-        let is_own =
-            |edge: &&&ProblemEdge| edge.server.name == self.subject || self.is_fellow(&edge.server.name) || is_host;
-        let mut failing: BTreeSet<&str> = edges.iter().filter(is_own).map(|edge| edge.client.name.as_str()).collect();
+        let is_own = |edge: &&&ProblemEdge| {
+            edge.server.name == self.subject.name() || self.is_fellow(&Subject::of(&edge.server)) || is_host
+        };
+        let mut failing: BTreeSet<_> = edges.iter().filter(is_own).map(|edge| Subject::of(&edge.client)).collect();
         failing.remove(self.subject);
         let effects = path
             .iter()
             .rev()
             .filter(|name| ![self.subject, self.seen_at].contains(name) && self.incident.members.contains(name));
         let outermost = effects.filter_map(|name| self.effect(name)).find(|effect| effect.requests().is_some());
-        let has_ended =
-            |name: &&&str| self.effect(name).is_some_and(|effect| effect.statement.kind.class() == KindClass::Ended);
+        let has_ended = |name: &&&Subject| {
+            self.effect(name).is_some_and(|effect| effect.statement.kind.class() == KindClass::Ended)
+        };
         let ended = listed(self.incident.members.iter().filter(has_ended));
         match outermost {
             _ if self.lead.statement.kind == Kind::RuntimeDown && !ended.is_empty() => format!("{ended} ended with it"),
@@ -414,7 +381,7 @@ impl<'g> Description<'g> {
             _ if self.own_findings().iter().any(|finding| matches!(finding.detail, Detail::RefusedOutside)) => {
                 "Clients outside the cluster cannot reach it".to_owned()
             }
-            Some(effect) => format!("As a result, {} {}", effect.subject.name, effect.statement.predicate),
+            Some(effect) => format!("As a result, {} {}", effect.subject, effect.statement.predicate),
             None if affected.is_empty() => String::new(),
             None if affected.len() == 1 => format!("{} depends on it", listed(affected)),
             None => format!("{} depend on it", listed(affected)),
@@ -424,30 +391,34 @@ impl<'g> Description<'g> {
     /// The containers or hosts of the subject.
     fn parties(&self) -> BTreeSet<SymptomEndpoint> {
         let facts = self.graph.facts;
-        if let Some(lost) = facts.lost_with(&self.lead.subject).filter(|_| self.lead.statement.kind == Kind::HostLost) {
+        if let Some(lost) = facts.lost_with(&self.lead.endpoint).filter(|_| self.lead.statement.kind == Kind::HostLost)
+        {
             return lost.hosts.iter().map(|host| SymptomEndpoint::of_host(&host.graph)).collect();
         }
         let fellows = self.incident.fellows.iter().flat_map(|fellow| &self.graph.node(fellow).findings);
         let mut parties: BTreeSet<_> =
-            self.own_findings().iter().chain(fellows).map(|finding| finding.subject.clone()).collect();
+            self.own_findings().iter().chain(fellows).map(|finding| finding.endpoint.clone()).collect();
         if parties.is_empty() {
             parties.extend(
                 facts
-                    .replicas(self.subject)
+                    .replicas(self.subject.name())
                     .iter()
                     .filter(|replica| replica.runs())
                     .map(|replica| facts.endpoint_of(*replica)),
             );
         }
         if parties.is_empty() {
-            parties.extend(self.node.and_then(|node| node.endpoint.clone()));
+            let name = match self.subject {
+                Subject::Disk { host } | Subject::Network { host, .. } => host,
+                other => other.name(),
+            };
+            let host = facts.live_hosts().find(|host| host.graph.name() == name);
+            parties
+                .extend(host.map(|host| SymptomEndpoint::of_host(&host.graph)).or_else(|| self.node.endpoint.clone()));
         }
         // A client knows less about a server than its own host does. DNS and networks have no place on the map.
         let has_container = parties.iter().any(|party| party.container.is_some());
-        let is_between = matches!(
-            self.lead.statement.kind,
-            Kind::DnsFailed | Kind::NetworkFailed | Kind::PacketLoss | Kind::NoEndpoints
-        );
+        let is_between = self.subject.name().is_empty() || self.lead.statement.kind == Kind::NoEndpoints;
         parties.retain(|party| (party.container.is_some() || !has_container) && !(is_between && party.host.is_none()));
         parties
     }

@@ -6,14 +6,16 @@ use std::net::{IpAddr, SocketAddr};
 
 use topology::cluster::HostEntry;
 use topology::describe::summary::container_label;
-use topology::model::fact::{Container, SiteState, Symptom, SymptomEndpoint, SymptomKind, WorkloadReport};
+use topology::model::fact::{
+    Change, ChangeAction, Container, SiteState, Symptom, SymptomEndpoint, SymptomKind, WorkloadReport,
+};
 use topology::model::graph::HostGraph;
 use topology::model::workload::{is_sandbox, labels};
 use topology::{Cluster, HostId, Timestamp};
 
-use super::is_just_before;
 use super::lost_hosts::LostHosts;
-use super::objects::qualified;
+use crate::closeness::{EFFECT_LATER_MS, is_just_before, is_within};
+use crate::endpoint::qualified;
 
 /// A symptom in the terms of this peer: its names are unique in the cluster, and its time is by the clock of this peer.
 pub(super) struct Reported<'a> {
@@ -171,7 +173,8 @@ impl<'a> Facts<'a> {
     pub(super) fn has_just_changed(&self, endpoint: &SymptomEndpoint, harm: Timestamp) -> bool {
         let Some(host) = self.host_of(endpoint) else { return false };
         let own = reports(host).filter(|report| self.own(host, &report.subject).name == endpoint.name);
-        own.flat_map(|report| &report.changes).any(|change| is_just_before(host.clock.ours(change.at), harm))
+        own.flat_map(|report| &report.changes)
+            .any(|change| change.action != ChangeAction::Load && is_just_before(host.clock.ours(change.at), harm))
     }
 
     fn hosts_at(&self, address: IpAddr) -> &[&'a HostGraph] {
@@ -218,7 +221,7 @@ impl<'a> Facts<'a> {
     }
 }
 
-impl Replica<'_> {
+impl<'a> Replica<'a> {
     pub(super) fn runs(self) -> bool {
         self.container.state.has_processes()
     }
@@ -231,6 +234,17 @@ impl Replica<'_> {
     /// By the clock of this peer.
     pub(super) fn ended_at(self) -> Option<Timestamp> {
         self.container.last_exit.map(|exit| self.host.clock.ours(exit.at))
+    }
+
+    /// The reboot, or the restart of the runtime, with which it has stopped.
+    pub(super) fn ending_boot(self) -> Option<&'a Change> {
+        let exit = self.container.last_exit?;
+        let mut changes = reports(self.host).flat_map(|report| &report.changes);
+        changes.find(|boot| {
+            boot.action == ChangeAction::Booted
+                && self.container.started_at < Some(boot.at)
+                && is_within(exit.at, boot.at, [3 * EFFECT_LATER_MS, EFFECT_LATER_MS])
+        })
     }
 
     /// Its name in the evidence.

@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::net::SocketAddr;
 
 use topology::cluster::HostEntry;
-use topology::model::fact::{Degradation, Dependency, LogClass, LogNote, SymptomEndpoint, Traffic, Visibility};
+use topology::model::fact::{Change, Degradation, Dependency, LogNote, SymptomEndpoint, Traffic, Visibility};
+use topology::model::image_name::image_name;
+use topology::model::kind::{Kind, Tag, Weight};
 use topology::{HostId, Timestamp};
 
 use super::facts::{Facts, reports};
 use super::finding::{Detail, Finding};
-use super::rules::EFFECT_LATER_MS;
-use super::{BEFORE_CHANGE_MS, is_within};
+use super::subject::Subject;
+use crate::closeness::{BEFORE_CHANGE_MS, EFFECT_LATER_MS, is_within};
 use crate::endpoint;
-use crate::statement::{Kind, Weight};
-use crate::wording::main_part;
 
 /// Maximum number of findings of one node. The best ones are kept.
 const FINDINGS_MAX: usize = 256;
@@ -24,30 +24,20 @@ const SEARCHED_MAX: usize = 256;
 /// The end of traffic has to do with harm that begins within this many milliseconds. A request that hangs counts only when it ends.
 const ENDED_WITHIN_MS: u64 = 120_000;
 
-/// A workload, a program, a host, a container runtime, DNS, the network between two hosts, or a server outside the cluster.
+/// All that is known about a subject. Its times are by the clock of this peer.
 #[derive(Debug, Default)]
 pub(super) struct Node {
     /// The best explanation is first.
     pub(super) findings: Vec<Finding>,
     /// The oldest is first.
-    pub(super) changes: Vec<KnownChange>,
+    pub(super) changes: Vec<Change>,
     pub(super) logs: Vec<KnownLog>,
     /// One of its replicas. `None` if it is known only as the client in a symptom.
     pub(super) endpoint: Option<SymptomEndpoint>,
-    pub(super) servers: BTreeMap<String, Edge>,
-    pub(super) clients: BTreeSet<String>,
+    pub(super) servers: BTreeMap<Subject, Edge>,
+    pub(super) clients: BTreeSet<Subject>,
     /// The ports on which it serves clients outside the cluster well.
     pub(super) ports_serving_outside: BTreeSet<u16>,
-}
-
-/// A change of a workload, in words.
-#[derive(Debug)]
-pub(super) struct KnownChange {
-    pub(super) at: Timestamp,
-    /// Its most important part, as a sentence without its subject.
-    pub(super) predicate: String,
-    /// All its parts.
-    pub(super) text: String,
 }
 
 /// A log of a workload that can explain a problem.
@@ -94,32 +84,34 @@ impl Edge {
 /// A node that a search has found.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Reached<'g> {
-    pub(super) name: &'g str,
+    pub(super) name: &'g Subject,
     pub(super) node: &'g Node,
     /// The name of the node from which the search has come, and the edge between both.
-    pub(super) from: &'g str,
+    pub(super) from: &'g Subject,
     pub(super) edge: &'g Edge,
 }
 
 pub(super) struct Graph<'a> {
     pub(super) facts: &'a Facts<'a>,
-    nodes: HashMap<String, Node>,
+    nodes: HashMap<Subject, Node>,
+    empty: Node,
     /// The findings about container runtimes that are down.
     pub(super) runtimes: Vec<Finding>,
     /// The names of the paths that lose packets, by the hosts at their ends.
-    lossy_paths: HashMap<[Option<HostId>; 2], String>,
+    lossy_paths: HashMap<[Option<HostId>; 2], Subject>,
 }
 
 impl<'a> Graph<'a> {
     pub(super) fn of(facts: &'a Facts<'a>, findings: Vec<Finding>) -> Self {
         let runtimes = findings.iter().filter(|finding| finding.statement.kind == Kind::RuntimeDown).cloned().collect();
-        let mut graph = Self { facts, nodes: HashMap::new(), runtimes, lossy_paths: HashMap::new() };
+        let mut graph =
+            Self { facts, nodes: HashMap::new(), empty: Node::default(), runtimes, lossy_paths: HashMap::new() };
         // Large clusters always have some harmless findings, which need no graph.
         let has_harm =
             findings.iter().any(|finding| finding.severity.is_some() && finding.statement.weight < Weight::Harmless);
         let paths = findings.iter().filter_map(|finding| {
             let Detail::Path(ends) = &finding.detail else { return None };
-            Some((ends.each_ref().map(|end| end.host.clone()), finding.subject.name.clone()))
+            Some((ends.each_ref().map(|end| end.host.clone()), finding.subject.clone()))
         });
         graph.lossy_paths = paths.collect();
         findings.into_iter().for_each(|finding| graph.add_finding(finding));
@@ -132,63 +124,62 @@ impl<'a> Graph<'a> {
         graph
     }
 
-    /// # Panics
-    /// Unless the name comes from this graph.
-    pub(super) fn node(&self, name: &str) -> &Node {
-        &self.nodes[name]
-    }
-
-    pub(super) fn find(&self, name: &str) -> Option<(&str, &Node)> {
-        self.nodes.get_key_value(name).map(|(name, node)| (name.as_str(), node))
+    /// An empty one for a subject that only the ranking knows.
+    pub(super) fn node(&self, name: &Subject) -> &Node {
+        self.nodes.get(name).unwrap_or(&self.empty)
     }
 
     /// Whether a client has an open connection to a server, or had one until a few seconds ago.
-    pub(super) fn is_connected(&self, client: &str, server: &str) -> bool {
+    pub(super) fn is_connected(&self, client: &Subject, server: &Subject) -> bool {
         let facts = self.facts;
         let mut hosts: BTreeSet<_> =
-            self.node(client).findings.iter().filter_map(|finding| finding.subject.host.as_ref()).collect();
+            self.node(client).findings.iter().filter_map(|finding| finding.endpoint.host.as_ref()).collect();
         hosts.extend(self.node(client).endpoint.iter().filter_map(|endpoint| endpoint.host.as_ref()));
         hosts.into_iter().filter_map(|host| facts.cluster.host(host)).any(|host| {
             let open = host.flows_with_edges().filter(|(flow, _)| flow.open);
             let mut uses =
                 open.filter_map(|(flow, edge)| endpoint::dependency(facts.cluster, &host.graph, flow, edge?));
             uses.any(|(own, dependency)| {
-                facts.own(host, &own).name == client && facts.server(host, &dependency.server, None).name == server
+                facts.own(host, &own).name == client.name()
+                    && facts.server(host, &dependency.server, None).name == server.name()
             })
         })
     }
 
-    /// The nodes with findings, ordered by name.
-    pub(super) fn troubled(&self) -> Vec<(&str, &Node)> {
-        let mut troubled: Vec<_> = self
-            .nodes
-            .iter()
-            .filter(|(_, node)| !node.findings.is_empty())
-            .map(|(name, node)| (name.as_str(), node))
-            .collect();
-        troubled.sort_by_key(|(name, _)| *name);
-        troubled
+    /// The subjects with findings.
+    pub(super) fn troubled(&self) -> BTreeSet<&Subject> {
+        self.nodes.iter().filter(|(_, node)| !node.findings.is_empty()).map(|(subject, _)| subject).collect()
+    }
+
+    /// Whether two workloads run the same program, as the members of a cluster do. One image often has several programs, such as a server
+    /// and its workers. If the main process is unknown, the image decides.
+    pub(super) fn run_same_program(&self, one: &Subject, other: &Subject) -> bool {
+        let replicas = [one, other].map(|subject| self.facts.replicas(subject.name()));
+        let [image, other_image] = replicas.map(|all| all.first().map_or("", |it| image_name(&it.container.image)));
+        let [program, other_program] =
+            replicas.map(|all| all.iter().find_map(|it| it.host.graph.process(it.container.init_pid?)));
+        !image.is_empty()
+            && image == other_image
+            && program.zip(other_program).is_none_or(|(one, other)| one.name == other.name)
     }
 
     /// The nodes that `start` depends on, over the edges that `follows` accepts. The nearest are first.
-    pub(super) fn servers_of<'g>(&'g self, start: &'g str, follows: impl Fn(&Edge) -> bool) -> Vec<Reached<'g>> {
-        self.search(start, follows, |_, node| {
-            node.servers.iter().map(|(server, edge)| (server.as_str(), edge)).collect()
-        })
+    pub(super) fn servers_of<'g>(&'g self, start: &'g Subject, follows: impl Fn(&Edge) -> bool) -> Vec<Reached<'g>> {
+        self.search(start, follows, |_, node| node.servers.iter().collect())
     }
 
     /// The nodes that depend on `start`, over the edges that `follows` accepts. The nearest are first.
-    pub(super) fn clients_of<'g>(&'g self, start: &'g str, follows: impl Fn(&Edge) -> bool) -> Vec<Reached<'g>> {
+    pub(super) fn clients_of<'g>(&'g self, start: &'g Subject, follows: impl Fn(&Edge) -> bool) -> Vec<Reached<'g>> {
         self.search(start, follows, |name, node| {
-            node.clients.iter().map(|client| (client.as_str(), &self.node(client).servers[name])).collect()
+            node.clients.iter().map(|client| (client, &self.node(client).servers[name])).collect()
         })
     }
 
     fn search<'g>(
         &'g self,
-        start: &'g str,
+        start: &'g Subject,
         follows: impl Fn(&Edge) -> bool,
-        neighbours: impl Fn(&'g str, &'g Node) -> Vec<(&'g str, &'g Edge)>,
+        neighbours: impl Fn(&'g Subject, &'g Node) -> Vec<(&'g Subject, &'g Edge)>,
     ) -> Vec<Reached<'g>> {
         let mut reached = Vec::new();
         let mut seen = BTreeSet::from([start]);
@@ -205,29 +196,33 @@ impl<'a> Graph<'a> {
     }
 
     fn add_node(&mut self, endpoint: &SymptomEndpoint) -> &mut Node {
-        let node = self.nodes.entry(endpoint.name.clone()).or_default();
+        self.add_replica(Subject::of(endpoint), endpoint)
+    }
+
+    fn add_replica(&mut self, subject: Subject, endpoint: &SymptomEndpoint) -> &mut Node {
+        let node = self.nodes.entry(subject).or_default();
         if node.endpoint.as_ref().is_none_or(|known| known.container.is_none() && endpoint.container.is_some()) {
             node.endpoint = Some(endpoint.clone());
         }
         node
     }
 
-    fn add_edge(&mut self, client: &str, server: &str) -> &mut Edge {
+    fn add_edge(&mut self, client: &Subject, server: &Subject) -> &mut Edge {
         self.nodes.entry(server.to_owned()).or_default().clients.insert(client.to_owned());
         self.nodes.entry(client.to_owned()).or_default().servers.entry(server.to_owned()).or_default()
     }
 
     fn add_finding(&mut self, finding: Finding) {
-        if let Some(client) = finding.client.as_ref().filter(|client| **client != finding.subject.name) {
-            self.add_edge(client, &finding.subject.name).is_harmed = true;
+        if let Some(client) = finding.client.as_ref().filter(|client| **client != finding.subject) {
+            self.add_edge(client, &finding.subject).is_harmed = true;
         }
         if let Some(server) = finding.requests().and_then(|requests| requests.mirrors.as_ref()) {
             self.add_node(server);
         }
         if let Detail::Proxy(workloads) = &finding.detail {
-            workloads.iter().for_each(|workload| self.add_edge(workload, &finding.subject.name).is_placement = true);
+            workloads.iter().for_each(|workload| self.add_edge(workload, &finding.subject).is_placement = true);
         }
-        self.add_node(&finding.subject).findings.push(finding);
+        self.add_replica(finding.subject.clone(), &finding.endpoint).findings.push(finding);
     }
 
     fn add_workloads_of(&mut self, host: &HostEntry) {
@@ -240,11 +235,9 @@ impl<'a> Graph<'a> {
                 since: host.clock.ours(note.since),
                 note: note.clone(),
             }));
-            node.changes.extend(report.changes.iter().map(|change| KnownChange {
-                at: host.clock.ours(change.at),
-                predicate: main_part(change),
-                text: change.to_string(),
-            }));
+            node.changes.extend(
+                report.changes.iter().map(|change| Change { at: host.clock.ours(change.at), ..change.clone() }),
+            );
             report.servers.iter().for_each(|dependency| self.add_dependency(host, &subject, dependency));
         }
     }
@@ -263,9 +256,9 @@ impl<'a> Graph<'a> {
         let ends = [client.host.clone(), server.host.clone()];
         let reversed = [server.host.clone(), client.host.clone()];
         if let Some(path) = self.lossy_paths.get(&ends).or_else(|| self.lossy_paths.get(&reversed)).cloned() {
-            [client, &server].into_iter().for_each(|end| self.add_edge(&end.name, &path).is_placement = true);
+            [client, &server].into_iter().for_each(|end| self.add_edge(&Subject::of(end), &path).is_placement = true);
         }
-        let edge = self.add_edge(&client.name, &server.name);
+        let edge = self.add_edge(&Subject::of(client), &Subject::of(&server));
         edge.is_host_harmed |= is_host_harmed;
         edge.is_opaque |= dependency.visibility != Visibility::Errors;
         edge.hides_latency |= dependency.visibility == Visibility::Connections;
@@ -287,7 +280,7 @@ impl<'a> Graph<'a> {
             .filter(|(_, node)| !node.clients.is_empty() && !node.findings.iter().any(Finding::is_fault))
         {
             let Some(server) = node.endpoint.as_ref().filter(|server| facts.is_down(server)) else { continue };
-            let replicas = facts.replicas(name);
+            let replicas = facts.replicas(name.name());
             let traffic_ended_at =
                 || node.clients.iter().filter_map(|client| self.node(client).servers[name].ended_at).max();
             let ended_at = replicas.iter().filter_map(|replica| replica.ended_at()).max().or_else(traffic_ended_at);
@@ -309,15 +302,16 @@ impl<'a> Graph<'a> {
             let name = facts
                 .lost_with(endpoint)
                 .map_or(facts.host_of(endpoint)?.graph.name(), |lost| lost.hosts[0].graph.name());
-            self.nodes.get(name).filter(|host| host.findings.iter().any(Finding::is_fault)).map(|_| name)
+            Some(Subject::Endpoint(name.to_owned()))
+                .filter(|host| self.node(host).findings.iter().any(Finding::is_fault))
         };
         let mut placements = Vec::new();
         for (name, node) in &self.nodes {
-            let replicas = node.findings.iter().map(|finding| &finding.subject).chain(&node.endpoint);
+            let replicas = node.findings.iter().map(|finding| &finding.endpoint).chain(&node.endpoint);
             placements
                 .extend(replicas.filter_map(faulty_host).filter(|host| host != name).map(|host| (name.clone(), host)));
         }
-        placements.into_iter().for_each(|(workload, host)| self.add_edge(&workload, host).is_placement = true);
+        placements.into_iter().for_each(|(workload, host)| self.add_edge(&workload, &host).is_placement = true);
     }
 }
 
@@ -336,11 +330,11 @@ impl Node {
     /// The log that says the most about harm that began at a time.
     pub(super) fn log(&self, harm: Timestamp) -> Option<&KnownLog> {
         let logs = self.logs.iter().filter(|log| is_within(log.since, harm, [EFFECT_LATER_MS; 2]));
-        logs.min_by_key(|log| (!log.note.is_before_crash, log.note.class == LogClass::Other, &log.note.container))
+        logs.min_by_key(|log| (!log.note.is_before_crash, log.note.class == Kind::Other, &log.note.container))
     }
 
-    pub(super) fn has(&self, kind: Kind) -> bool {
-        self.findings.iter().any(|finding| finding.statement.kind == kind)
+    pub(super) fn is_halted(&self) -> bool {
+        self.findings.iter().any(|finding| finding.statement.kind.is(Tag::Halted))
     }
 
     fn sort(&mut self) {
@@ -350,11 +344,10 @@ impl Node {
             let statement = &finding.statement;
             // A warning from long before the harm does not explain it, unless the subject is halted. A file system can be nearly full for months.
             let is_old = harm.is_some_and(|harm| finding.since.0.saturating_add(EFFECT_LATER_MS) < harm.0);
-            let is_old_warning =
-                is_old && !finding.is_critical() && !matches!(statement.kind, Kind::Frozen | Kind::Paused);
-            let is_lasting = matches!(statement.kind, Kind::DiskFull | Kind::InodesFull);
+            let is_old_warning = is_old && !finding.is_critical() && !statement.kind.is(Tag::Halted);
+            let is_lasting = statement.kind.is(Tag::Storage);
             // A crash loop says more than its newest crash, and a server knows more than its clients.
-            let explanation = (is_old_warning, statement.weight, is_lasting, !statement.harms_clients);
+            let explanation = (is_old_warning, statement.weight, is_lasting, !statement.kind.is(Tag::Harmful));
             // But a server on another host often cannot name the client whose login it refuses.
             let source = (finding.error_class().is_some() && finding.client.is_none(), finding.is_from_client());
             // A failed check or shifted traffic is all that is left to say if nothing has an error code.

@@ -2,47 +2,54 @@
 
 use std::collections::BTreeMap;
 
+use topology::model::kind::{Kind, KindClass, Tag, Weight};
+
+use super::case::{Candidate, Case, Reason};
 use super::facts::Replica;
 use super::finding::Finding;
 use super::graph::Graph;
-use super::is_within;
-use super::rules::{self, Cause, Reason, TOGETHER_MS, Verdict, have_same_image};
+use super::ranking::rank;
+use super::subject::Subject;
+use crate::closeness::{TOGETHER_MS, is_within};
 use crate::problem::{Basis, PROBLEMS_MAX, Severity};
-use crate::statement::{Kind, KindClass};
+
+/// scope is sure of a cause whose points are this many times those of the next candidate.
+const SURE_LEAD: f64 = 3.0;
+
+/// Maximum number of suspects.
+const SUSPECTS_MAX: usize = 3;
 
 /// One cause, and all subjects whose findings it explains.
 pub(super) struct Incident<'g> {
-    pub(super) cause: Cause<'g>,
+    pub(super) cause: Candidate<'g>,
+    /// The subject whose findings have led to the cause. This can be the same one.
+    pub(super) seen_at: &'g Subject,
+    /// The cause and the next candidates. Empty if scope is sure.
+    pub(super) suspects: Vec<Subject>,
     /// The other members of its cluster that have the same fault.
-    pub(super) fellows: Vec<String>,
-    /// The names of the subjects with findings. The cause is among them if it has some.
-    pub(super) members: Vec<&'g str>,
+    pub(super) fellows: Vec<Subject>,
+    /// The subjects with findings. The cause is among them if it has some.
+    pub(super) members: Vec<&'g Subject>,
 }
+
+type Rankings<'g> = BTreeMap<&'g Subject, Vec<Candidate<'g>>>;
 
 /// The incidents that open a problem.
 pub(super) fn all<'g>(graph: &'g Graph<'g>) -> Vec<Incident<'g>> {
-    let verdicts: BTreeMap<&str, Verdict<'g>> =
-        graph.troubled().into_iter().filter_map(|(name, _)| Some((name, rules::verdict(graph, name)?))).collect();
-    let mut by_cause = BTreeMap::<String, Incident<'g>>::new();
-    for name in verdicts.keys() {
-        let cause = cause_of(graph, &verdicts, name);
-        let new = || Incident { cause: cause.clone(), fellows: Vec::new(), members: Vec::new() };
-        let incident = by_cause.entry(cause.subject.clone()).or_insert_with(new);
-        if cause.basis() < incident.cause.basis() {
-            incident.cause = cause;
-        }
-        incident.members.push(name);
+    let cases = Vec::from_iter(graph.troubled().into_iter().filter_map(|subject| Case::of(graph, subject)));
+    let rankings: Rankings<'g> = cases.iter().map(|case| case.subject).zip(rank(&cases)).collect();
+    let mut single = Vec::from_iter(cases.iter().map(|case| Incident::of(graph, &rankings, case.subject)));
+    single.sort_by_key(|incident| incident.cause.reason.basis());
+    let mut by_cause = BTreeMap::<Subject, Incident<'g>>::new();
+    for mut incident in single {
+        let members = std::mem::take(&mut incident.members);
+        by_cause.entry(incident.cause.subject.clone()).or_insert(incident).members.extend(members);
     }
-    let open = by_cause.into_values().filter(|incident| incident.severity(graph).is_some());
-    let (faults, others): (Vec<_>, Vec<_>) = open.partition(|incident| incident.cause.basis() <= Basis::Change);
     let mut incidents: Vec<Incident<'g>> = Vec::new();
-    for incident in faults {
+    for incident in by_cause.into_values() {
         // The limit bounds the time, which is quadratic.
-        match incidents
-            .iter_mut()
-            .take(PROBLEMS_MAX)
-            .find(|other| are_one_cluster(graph, &other.cause, &incident.cause))
-        {
+        let mut others = incidents.iter_mut().take(PROBLEMS_MAX);
+        match others.find(|other| are_one_cluster(graph, &other.cause.subject, &incident.cause.subject)) {
             Some(first) => {
                 first.fellows.push(incident.cause.subject);
                 first.members.extend(incident.members);
@@ -50,57 +57,57 @@ pub(super) fn all<'g>(graph: &'g Graph<'g>) -> Vec<Incident<'g>> {
             None => incidents.push(incident),
         }
     }
-    incidents.extend(others);
+    incidents.retain(|incident| incident.severity(graph).is_some());
     incidents
 }
 
-/// Follows the effects to their cause. In a cycle, this is the subject with the best explanation, and then the oldest one.
-fn cause_of<'g>(graph: &'g Graph<'g>, verdicts: &BTreeMap<&'g str, Verdict<'g>>, start: &'g str) -> Cause<'g> {
-    let mut chain = vec![start];
-    loop {
-        let next = match &verdicts[chain[chain.len() - 1]] {
-            Verdict::Cause(cause) => return cause.clone(),
-            Verdict::EffectOf(next) => *next,
-        };
-        if let Some(position) = chain.iter().position(|name| *name == next) {
-            let rank = |name: &&&'g str| {
-                (graph.node(name).best().map(|best| best.statement.weight), graph.node(name).since(), **name)
-            };
-            return rules::itself(graph, chain[position..].iter().min_by_key(rank).unwrap_or(&next));
-        }
-        chain.push(next);
-    }
-}
-
-/// Members of one cluster that fail together are one cause. They use each other, or they run the same image and are related.
-fn are_one_cluster(graph: &Graph<'_>, one: &Cause<'_>, other: &Cause<'_>) -> bool {
-    let fault_of = |cause: &Cause<'_>| {
-        graph.find(&cause.subject).and_then(|(_, node)| Some((node, node.best().filter(|best| best.is_fault())?)))
-    };
-    let Some(((first, fault), (second, other_fault))) = fault_of(one).zip(fault_of(other)) else { return false };
-    let use_each_other = first.clients.contains(&other.subject) && second.clients.contains(&one.subject);
-    let are_related = first.clients.contains(&other.subject)
-        || second.clients.contains(&one.subject)
-        || !first.clients.is_disjoint(&second.clients);
+/// Members of one cluster that fail together are one cause. They use each other, or they run the same program and are related.
+fn are_one_cluster(graph: &Graph<'_>, one: &Subject, other: &Subject) -> bool {
+    let [first, second] = [one, other].map(|subject| graph.node(subject));
+    let Some((fault, other_fault)) = first.best().zip(second.best()) else { return false };
+    let uses = [first.clients.contains(other), second.clients.contains(one)];
+    let are_related = uses.contains(&true) || !first.clients.is_disjoint(&second.clients);
     let have_ended = [fault, other_fault].iter().all(|fault| fault.statement.kind.class() == KindClass::Ended);
     (fault.statement.kind == other_fault.statement.kind || have_ended)
+        && fault.statement.weight < Weight::Harmless
         && is_within(fault.since, other_fault.since, [TOGETHER_MS; 2])
-        && (use_each_other || (are_related && have_same_image(graph, &one.subject, &other.subject)))
-}
-
-impl Cause<'_> {
-    pub(super) fn basis(&self) -> Basis {
-        match self.reason {
-            Reason::Fault => Basis::Fault,
-            Reason::Change(_) => Basis::Change,
-            Reason::Comparison(_) => Basis::Comparison,
-            Reason::OpaqueEdge | Reason::Log => Basis::OpaqueEdge,
-            Reason::DeepestHarm => Basis::DeepestHarm,
-        }
-    }
+        && (uses == [true; 2] || (are_related && graph.run_same_program(one, other)))
 }
 
 impl<'g> Incident<'g> {
+    /// Follows the harm of one subject to its cause. In a cycle, the search ends at the best explanation, and then at the oldest one.
+    fn of(graph: &'g Graph<'g>, rankings: &Rankings<'g>, start: &'g Subject) -> Self {
+        let mut chain = Vec::new();
+        let mut seen_at = start;
+        while let Candidate { subject, reason: Reason::Harm, .. } = &rankings[seen_at][0]
+            && let Some((&next, _)) = rankings.get_key_value(subject)
+        {
+            chain.push(seen_at);
+            seen_at = next;
+            if let Some(position) = chain.iter().position(|subject| *subject == next) {
+                let order = |it: &&'g Subject| {
+                    (graph.node(it).best().map(|best| best.statement.weight), graph.node(it).since(), *it)
+                };
+                seen_at = chain[position..].iter().copied().min_by_key(order).unwrap_or(next);
+                break;
+            }
+        }
+        let mut ranking = rankings[seen_at].iter().filter(|candidate| candidate.reason != Reason::Harm);
+        let cause = ranking.next().cloned().unwrap_or_else(|| Reason::Fault.blames(seen_at, 0.0));
+        let rivals = Vec::from_iter(ranking.filter(|rival| rival.reason != Reason::Shared).take(SUSPECTS_MAX - 1));
+        let is_close = rivals.first().is_some_and(|next| SURE_LEAD * next.points > cause.points);
+        let is_inferred = cause.subject != *seen_at && !graph.facts.is_name_of_host(cause.subject.name());
+        let mut suspects = Vec::from_iter(
+            [&cause].into_iter().chain(rivals).filter(|_| is_close || is_inferred).map(|it| it.subject.clone()),
+        );
+        // Either end of shifted traffic can be wrong.
+        if let Some(shift) = graph.node(seen_at).best().filter(|best| best.statement.kind == Kind::Shifted) {
+            let ends = [seen_at].into_iter().chain(&shift.client).filter(|end| **end != cause.subject);
+            suspects = [&cause.subject].into_iter().chain(ends).cloned().collect();
+        }
+        Self { cause, seen_at, suspects, fellows: Vec::new(), members: vec![start] }
+    }
+
     pub(super) fn findings(&self, graph: &'g Graph<'g>) -> impl Iterator<Item = &'g Finding> + Clone {
         self.members.iter().flat_map(|name| &graph.node(name).findings)
     }
@@ -119,38 +126,36 @@ impl<'g> Incident<'g> {
                 || (!replica.runs() && was_stopped && replica.ended_at().is_none_or(is_near))
         };
         let servers = self.members.iter().flat_map(|name| graph.node(name).servers.keys());
-        let mut names = servers.chain([&self.cause.subject]).map(String::as_str).chain(self.members.iter().copied());
+        let mut names = servers.chain([&self.cause.subject]).chain(self.members.iter().copied());
         // Nobody knows whether a server outside the cluster restarts on request. A pause leaves no trace but the waiting.
-        self.cause.basis() == Basis::Change
-            || self.findings(graph).any(|finding| finding.subject.host.is_none() || finding.makes_wait())
-            || self.findings(graph).any(|finding| {
-                matches!(finding.statement.kind, Kind::Removed | Kind::Stopped | Kind::Paused | Kind::NoEndpoints)
-            })
-            || names.any(|name| graph.facts.replicas(name).iter().any(is_maintained))
+        self.cause.reason.basis() == Basis::Change
+            || self.findings(graph).any(|finding| finding.endpoint.host.is_none() || finding.makes_wait())
+            || self.findings(graph).any(|finding| finding.statement.kind.is(Tag::Requested))
+            || names.any(|name| graph.facts.replicas(name.name()).iter().any(is_maintained))
     }
 
     /// That of its worst finding, unless its findings prove more together. `None` if it opens no problem.
     pub(super) fn severity(&self, graph: &'g Graph<'g>) -> Option<Severity> {
         let has_grace = self.has_grace(graph);
         // A partial failure without a known fault needs more time to show its cause.
-        let is_urgent =
-            |finding: &Finding| finding.is_critical() && (finding.is_total() || self.cause.basis() == Basis::Fault);
+        let is_urgent = |finding: &Finding| {
+            finding.is_critical() && (finding.is_total() || self.cause.reason.basis() == Basis::Fault)
+        };
         let counts = |finding: &&Finding| {
             finding.severity.is_some() && (!finding.is_early || (is_urgent(finding) && !has_grace))
         };
         let lasting = || self.findings(graph).filter(counts);
         let worst = lasting().filter_map(|finding| finding.severity).min()?;
-        let cause = graph.find(&self.cause.subject).map(|(_, node)| node);
+        let cause = graph.node(&self.cause.subject);
         // A server that does not run has no long polls.
-        let waits_for_halted_server = cause.is_some_and(|node| node.has(Kind::Frozen) || node.has(Kind::Paused))
-            && lasting().any(Finding::makes_wait);
+        let waits_for_halted_server = cause.is_halted() && lasting().any(Finding::makes_wait);
         // A long poll of an outside service does not make the requests to its client fail.
-        let is_outside = cause.and_then(|node| node.endpoint.as_ref()).is_some_and(|endpoint| endpoint.host.is_none());
+        let is_outside = cause.endpoint.as_ref().is_some_and(|endpoint| endpoint.host.is_none());
         let fails_for_outside_server = is_outside
             && lasting()
-                .any(|finding| finding.subject.host.is_some() && finding.makes_wait() && finding.has_failures());
-        let rejects_since_change =
-            self.cause.basis() == Basis::Change && lasting().any(|finding| finding.statement.kind == Kind::Rejecting);
+                .any(|finding| finding.endpoint.host.is_some() && finding.makes_wait() && finding.has_failures());
+        let rejects_since_change = self.cause.reason.basis() == Basis::Change
+            && lasting().any(|finding| finding.statement.kind == Kind::Rejecting);
         Some(if waits_for_halted_server || fails_for_outside_server || rejects_since_change {
             Severity::Critical
         } else {

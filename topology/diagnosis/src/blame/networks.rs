@@ -3,56 +3,57 @@
 use std::net::{IpAddr, SocketAddr};
 
 use topology::model::fact::{Container, ContainerExit, Failure, Listener, Protocol, SymptomEndpoint};
+use topology::model::kind::Kind;
 use topology::model::workload::{Orchestrator, Workload, WorkloadKind};
 
-use super::connections::{Context, Failed};
+use super::failed::Failed;
 use super::finding::Finding;
-use crate::statement::{Kind, Statement, Weight};
+use crate::closeness::{TOGETHER_MS, is_within};
+use crate::statement::Statement;
 
 /// A crash can be the cause of failures that begin this many seconds later.
 const CRASH_BEFORE_S: u64 = 30;
 
 /// Two containers of one host have used a common network, and one of them has left it.
-pub(super) fn shares_no_network(failed: &Failed<'_>, context: &Context<'_>) -> Option<Finding> {
-    let [clients, servers] = neighbours(failed, context)?;
+pub(super) fn shares_no_network(failed: &Failed<'_>) -> Option<Finding> {
+    let [clients, servers] = neighbours(failed)?;
     let shares_network = |client: &&Container| {
         servers.iter().any(|server| server.networks.keys().any(|name| client.networks.contains_key(name)))
     };
     if clients.iter().any(shares_network) {
         return None;
     }
-    let server = failed.server(context.facts);
-    let has_changed = |end| context.facts.has_just_changed(end, failed.since);
+    let server = failed.server();
+    let has_changed = |end| failed.facts.has_just_changed(end, failed.since);
     let has_only_client_changed = has_changed(failed.client) && !has_changed(&server);
     let has_client_moved = addresses(&clients).next().is_none() || has_only_client_changed;
     let (subject, other) = if has_client_moved { (failed.client, &server) } else { (&server, failed.client) };
-    let statement =
-        Statement::new(Kind::Disconnected, Weight::Cause, format!("shares no network with {} any more", other.name));
+    let statement = Statement::new(Kind::Disconnected, format!("shares no network with {} any more", other.name));
     Some(Finding::new(subject.clone(), statement, failed.since))
 }
 
 /// The server has got a new address, and the client has not looked it up again.
-pub(super) fn uses_former_address(failed: &Failed<'_>, context: &Context<'_>) -> Option<Finding> {
-    let [_, servers] = neighbours(failed, context)?;
+pub(super) fn uses_former_address(failed: &Failed<'_>) -> Option<Finding> {
+    let [clients, servers] = neighbours(failed)?;
     let former = address(failed)?.ip();
-    if addresses(&servers).any(|current| current == former) {
+    // A client that has just started knows no old addresses. After a reboot, they belong to other servers.
+    let is_recent = |at| is_within(failed.reported.host.clock.ours(at), failed.since, [TOGETHER_MS, 0]);
+    let is_new = clients.iter().all(|client| client.started_at.is_some_and(is_recent));
+    if is_new || addresses(&servers).any(|current| current == former) || failed.has_server_started_again() {
         return None;
     }
-    let predicate = format!("does not have the address {former} any more, but {} still uses it", failed.client.name);
-    Some(Finding::new(
-        failed.server(context.facts),
-        Statement::new(Kind::StaleAddress, Weight::Cause, predicate),
-        failed.since,
-    ))
+    let predicate =
+        format!("still uses the address {former}, which {} does not have any more", failed.edge.server.name);
+    Some(Finding::new(failed.client.clone(), Statement::new(Kind::StaleAddress, predicate), failed.since))
 }
 
 /// The server listens on the port, but only on an address that clients in other namespaces cannot reach.
-pub(super) fn listens_on_loopback(failed: &Failed<'_>, context: &Context<'_>) -> Option<Finding> {
+pub(super) fn listens_on_loopback(failed: &Failed<'_>) -> Option<Finding> {
     let dialled =
         address(failed).filter(|address| failed.edge.failure == Failure::Refused && !address.ip().is_loopback())?;
-    let server = failed.server(context.facts);
-    let graph = &context.facts.host_of(&server)?.graph;
-    let container = context.facts.container_of(&server).map(|replica| replica.container);
+    let server = failed.server();
+    let graph = &failed.facts.host_of(&server)?.graph;
+    let container = failed.facts.container_of(&server).map(|replica| replica.container);
     let netns = match container.filter(|container| !container.id.is_host_workload()) {
         Some(container) => graph.process(container.init_pid?)?.netns?,
         None => graph.host.netns?,
@@ -68,7 +69,7 @@ pub(super) fn listens_on_loopback(failed: &Failed<'_>, context: &Context<'_>) ->
     let first = bound.first().filter(|_| bound.iter().all(|address| address.to_canonical().is_loopback()))?;
     let predicate =
         format!("listens only on the loopback address {}, so its clients are refused", SocketAddr::new(*first, port));
-    Some(Finding::new(server, Statement::new(Kind::LoopbackOnly, Weight::Cause, predicate), failed.since))
+    Some(Finding::new(server, Statement::new(Kind::LoopbackOnly, predicate), failed.since))
 }
 
 fn address(failed: &Failed<'_>) -> Option<SocketAddr> {
@@ -80,8 +81,8 @@ fn addresses<'a>(containers: &'a [&Container]) -> impl Iterator<Item = IpAddr> +
 }
 
 /// The running containers of the client and of the server, if they have talked directly over a network of their host.
-fn neighbours<'a>(failed: &Failed<'_>, context: &Context<'a>) -> Option<[Vec<&'a Container>; 2]> {
-    let Failed { reported, client, edge, since } = *failed;
+fn neighbours<'a>(failed: &Failed<'a>) -> Option<[Vec<&'a Container>; 2]> {
+    let Failed { reported, client, edge, since, .. } = *failed;
     let graph = &reported.host.graph;
     // A published port works from any network.
     let is_direct = match address(failed).map(|address| address.ip()) {
@@ -96,7 +97,7 @@ fn neighbours<'a>(failed: &Failed<'_>, context: &Context<'a>) -> Option<[Vec<&'a
         return None;
     }
     let running = |end: &SymptomEndpoint| {
-        let replicas = context.facts.replicas(&end.name).iter().filter(|replica| replica.host.graph.peer == graph.peer);
+        let replicas = failed.facts.replicas(&end.name).iter().filter(|replica| replica.host.graph.peer == graph.peer);
         let running: Vec<_> = replicas.filter(|replica| replica.container.state.is_running()).collect();
         // A container that restarts again and again has no address, or a new one each time.
         let is_stable = running.iter().all(|replica| {

@@ -6,13 +6,14 @@ use std::sync::Arc;
 use topology::Cluster;
 use topology::cluster::HostEntry;
 use topology::model::fact::{Object, ObjectKind, Symptom, SymptomEndpoint};
+use topology::model::kind::Kind;
 use topology::model::workload::{WITHOUT_STACK, workload_of_pod};
 
-use super::connections::{Context, Failed};
 use super::facts::Facts;
+use super::failed::Failed;
 use super::finding::Finding;
 use super::lost_hosts::LostHosts;
-use crate::statement::{Kind, Statement, Weight};
+use crate::statement::Statement;
 
 /// The faults that orchestrators report. These are warnings, until clients fail.
 pub(super) fn troubles(facts: &Facts<'_>) -> Vec<Finding> {
@@ -29,7 +30,7 @@ fn troubles_of<'o>(
     let mut subjects = BTreeSet::new();
     let findings = objects.filter_map(|object| trouble(facts, object, host));
     let has_room = |finding: &Finding| {
-        subjects.insert(finding.subject.name.clone());
+        subjects.insert(finding.subject.clone());
         subjects.len() <= Symptom::PER_HOST_MAX
     };
     findings.take_while(has_room).collect()
@@ -60,8 +61,8 @@ fn host_of_node(cluster: &Cluster, node: &Object) -> SymptomEndpoint {
 }
 
 /// The destination is a Service without endpoints, and the client does not know the workload behind it.
-pub(super) fn service_is_empty(failed: &Failed<'_>, context: &Context<'_>) -> Option<Finding> {
-    let cluster = context.facts.cluster;
+pub(super) fn service_is_empty(failed: &Failed<'_>) -> Option<Finding> {
+    let cluster = failed.facts.cluster;
     let objects = cluster.objects().get(failed.reported.host.graph.kubernetes()?.as_str())?;
     let service = objects.service_at(failed.edge.destination.parse().ok()?)?;
     if service.spec.ready != Some(0) || failed.edge.server.container.is_some() {
@@ -72,7 +73,7 @@ pub(super) fn service_is_empty(failed: &Failed<'_>, context: &Context<'_>) -> Op
     let name = workloads.first().copied().filter(|_| workloads.len() == 1).unwrap_or(&service.object.name);
     let predicate = format!("is called, but the Service {} has no endpoints", service.object.name);
     let subject = SymptomEndpoint::outside(subject(cluster, service.object, name));
-    let finding = Finding::new(subject, Statement::new(Kind::NoEndpoints, Weight::Sign, predicate), failed.since);
+    let finding = Finding::new(subject, Statement::new(Kind::NoEndpoints, predicate), failed.since);
     Some(Finding { evidence: vec![format!("the Service {service} has no endpoint that is ready")], ..finding })
 }
 
@@ -82,19 +83,5 @@ fn subject(cluster: &Cluster, object: &Object, name: &str) -> String {
         "" if object.cluster.is_kubernetes() => name.to_owned(),
         "" => format!("{WITHOUT_STACK}/{name}"),
         namespace => format!("{}/{name}", cluster.objects().qualified(Some(&object.cluster), namespace)),
-    }
-}
-
-/// Adds the cluster to the name of a pod's workload, if the mesh has several Kubernetes clusters.
-#[must_use]
-pub fn qualified(cluster: &Cluster, endpoint: SymptomEndpoint) -> SymptomEndpoint {
-    let name = || {
-        let graph = &cluster.host(endpoint.host.as_ref()?)?.graph;
-        let (namespace, name) = endpoint.name.split_once('/').filter(|(project, _)| *project != graph.name())?;
-        Some(format!("{}/{name}", cluster.objects().qualified(graph.kubernetes(), namespace)))
-    };
-    match cluster.objects().has_several_clusters().then(name).flatten() {
-        Some(name) => SymptomEndpoint { name, ..endpoint },
-        None => endpoint,
     }
 }

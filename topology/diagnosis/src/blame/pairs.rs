@@ -2,16 +2,19 @@
 //! about another subject than the one that has reported them.
 
 use topology::model::fact::{Shift, Stall, Symptom, SymptomEndpoint, SymptomKind};
+use topology::model::kind::Kind;
 
 use super::facts::Facts;
 use super::finding::{Detail, Finding};
-use super::{BEFORE_CHANGE_MS, is_within};
-use crate::statement::{Kind, Statement, Weight};
+use super::subject::Subject;
+use crate::closeness::{BEFORE_CHANGE_MS, is_within};
+use crate::statement::Statement;
 
 /// `others` are the findings of all other symptoms.
 pub(super) fn findings(facts: &Facts<'_>, others: &[Finding]) -> Vec<Finding> {
-    let is_slow =
-        |subject: &SymptomEndpoint| others.iter().any(|other| other.subject.name == subject.name && other.makes_wait());
+    let is_slow = |subject: &SymptomEndpoint| {
+        others.iter().any(|other| other.endpoint.name == subject.name && other.makes_wait())
+    };
     let of_symptom = |symptom: &Symptom| match &symptom.kind {
         SymptomKind::Stalled { other, is_client, stall } => {
             Some(of_stall(symptom, other, *is_client, *stall)).filter(|_| facts.lost_with(other).is_none())
@@ -21,7 +24,7 @@ pub(super) fn findings(facts: &Facts<'_>, others: &[Finding]) -> Vec<Finding> {
         // Pressure alone is no problem.
         SymptomKind::Starved(neighbour) if is_slow(&symptom.subject) => {
             let predicate = format!("probably takes the CPU that {} waits for", symptom.subject.name);
-            let statement = Statement::new(Kind::NoisyNeighbour, Weight::CauseOrEffect, predicate);
+            let statement = Statement::new(Kind::NoisyNeighbour, predicate);
             Some(explanation(neighbour, statement, &symptom.subject, symptom))
         }
         _ => None,
@@ -51,11 +54,10 @@ fn of_shift(
     let predicate = match shift {
         Shift::Ended => format!("no longer gets traffic from {client}"),
         Shift::Moved(new) => format!("gets the traffic of {client} on port {new} instead of {port}"),
-        Shift::Short => format!("loses its connection from {client} again and again"),
+        Shift::Short => format!("keeps dropping the connection of {client}"),
     };
     let server = facts.replica_of(server).map_or_else(|| server.clone(), |replica| facts.endpoint_of(replica));
-    let mut finding =
-        explanation(&server, Statement::new(Kind::Shifted, Weight::Sign, predicate), &symptom.subject, symptom);
+    let mut finding = explanation(&server, Statement::new(Kind::Shifted, predicate), &symptom.subject, symptom);
     finding.evidence.push(format!("since then, {} keeps logging a new error", errors.subject.name));
     Some(finding.critical_if(true))
 }
@@ -74,16 +76,18 @@ fn of_stall(symptom: &Symptom, other: &SymptomEndpoint, is_client: bool, stall: 
             format!("is cut off from {}: the network loses all packets of an open connection", harmed.name),
         ),
     };
-    explanation(subject, Statement::new(kind, Weight::CauseOrEffect, predicate), harmed, symptom)
+    explanation(subject, Statement::new(kind, predicate), harmed, symptom)
 }
 
 /// The path has one name for both of its directions.
 fn of_loss(symptom: &Symptom, to: &SymptomEndpoint, percent: u8) -> Finding {
     let from = &symptom.subject;
     let [first, second] = [from.min(to), from.max(to)];
-    let path = SymptomEndpoint::outside(format!("the network between {} and {}", first.name, second.name));
-    let statement = Statement::new(Kind::PacketLoss, Weight::Cause, "loses packets");
+    let subject = Subject::Link([first.name.clone(), second.name.clone()]);
+    let path = SymptomEndpoint::outside(subject.to_string());
+    let statement = Statement::new(Kind::PacketLoss, "loses packets");
     Finding {
+        subject,
         evidence: vec![format!("{} retransmits {percent} % of its TCP segments to {}", from.name, to.name)],
         detail: Detail::Path(Box::new([first.clone(), second.clone()])),
         ..Finding::new(path, statement, symptom.since)
@@ -99,7 +103,7 @@ fn explanation(
 ) -> Finding {
     Finding {
         severity: None,
-        client: Some(harmed.name.clone()),
+        client: Some(Subject::of(harmed)),
         ..Finding::of_replica(subject.clone(), None, statement, symptom.since)
     }
 }

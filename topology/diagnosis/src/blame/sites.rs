@@ -6,10 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use topology::cluster::HostEntry;
 use topology::model::fact::{Site, SiteSource, SiteState, SymptomEndpoint};
+use topology::model::kind::Kind;
 
 use super::facts::Facts;
 use super::finding::{Detail, Finding};
-use crate::statement::{Kind, Statement, Weight};
+use super::subject::Subject;
+use crate::statement::Statement;
 use crate::wording::listed;
 
 /// After the repair of a site, all hosts notice it within this many seconds.
@@ -59,10 +61,15 @@ fn of_path(down: Checked<'_>, up: &[Checked<'_>]) -> Option<Finding> {
     up.iter().find(is_witness)?;
     let others = listed(BTreeSet::from_iter(up.iter().map(|other| other.host.graph.name())));
     let predicate = format!("does not reach {}, which works for {others}: {}", site.url, site.failure?);
-    let name = format!("the network from {}", host.graph.name());
-    let subject = SymptomEndpoint { name, ..SymptomEndpoint::of_host(&host.graph) };
-    let statement = Statement::new(Kind::NetworkFailed, Weight::Cause, predicate);
-    Some(Finding::of_replica(subject, None, statement, host.clock.ours(site.since)).critical_if(true))
+    let subject = Subject::Route { from: host.graph.name().to_owned(), to: None };
+    let endpoint = SymptomEndpoint { name: subject.to_string(), ..SymptomEndpoint::of_host(&host.graph) };
+    let finding = Finding::of_replica(
+        endpoint,
+        None,
+        Statement::new(Kind::NetworkFailed, predicate),
+        host.clock.ours(site.since),
+    );
+    Some(Finding { subject, ..finding.critical_if(true) })
 }
 
 /// `found` is the same URL on the host that serves it. If it works there, the fault is on the way to this host.
@@ -92,7 +99,7 @@ fn of_server(facts: &Facts<'_>, Checked { host, site }: Checked<'_>, known: &Sit
         None if server.name == site.url => {
             Finding::new(server, sign(format!("has never passed its check: {failure}")), since)
         }
-        None => Finding::new(server, sign(format!("fails the check of {}: {failure}", site.url)), since),
+        None => Finding::new(server, sign(format!("fails the check of {} ({failure})", site.url)), since),
     };
     finding.evidence.push(format!("the checks of {} from {} fail: {failure}", site.url, host.graph.name()));
     // Nobody has promised that a listener has a page at its root.
@@ -109,7 +116,7 @@ fn of_proxies(facts: &Facts<'_>, host: &HostEntry) -> Vec<Finding> {
     let of_proxy = |sites: Vec<&Site>| {
         let workloads = |is_wanted: fn(&Site) -> bool| {
             let wanted = sites.iter().filter(|site| is_wanted(site)).filter_map(|site| site.workload.as_ref());
-            BTreeSet::from_iter(wanted.map(|workload| located(facts, host, workload).name))
+            BTreeSet::from_iter(wanted.map(|workload| Subject::of(&located(facts, host, workload))))
         };
         let last = sites.iter().filter(|site| site.is_failing()).max_by_key(|site| site.since)?;
         let since = host.clock.ours(last.since);
@@ -120,7 +127,7 @@ fn of_proxies(facts: &Facts<'_>, host: &HostEntry) -> Vec<Finding> {
             return None;
         }
         let count = sites.iter().filter(|site| site.is_failing()).count();
-        let statement = sign(format!("fails the checks of {count} of its {} sites: {}", sites.len(), last.failure?));
+        let statement = sign(format!("fails the checks of {count} of its {} sites ({})", sites.len(), last.failure?));
         Some(Finding { severity: None, detail: Detail::Proxy(failing), ..Finding::new(proxy, statement, since) })
     };
     by_proxy.into_values().filter_map(of_proxy).collect()
@@ -138,7 +145,7 @@ fn located(facts: &Facts<'_>, host: &HostEntry, server: &SymptomEndpoint) -> Sym
 }
 
 fn sign(predicate: String) -> Statement {
-    Statement::new(Kind::SiteDown, Weight::Sign, predicate)
+    Statement::new(Kind::SiteDown, predicate)
 }
 
 impl Checked<'_> {

@@ -8,7 +8,7 @@ use topology::model::workload::is_sandbox;
 use topology::search::AlertRule;
 use topology::{NodeSubject, View, ViewKind, ViewOptions};
 
-use super::{Round, Serials, Stage, Verdict};
+use super::round::{Round, Serials, Stage, Verdict};
 use crate::Moment;
 
 /// The rules, and their matches. The facts of the host limit the number of these.

@@ -6,8 +6,7 @@ use std::time::Duration;
 use topology::model::fact::{Certificate, SiteState, SymptomEndpoint, SymptomKind};
 use topology::model::signal::Signal;
 
-use super::conditions::{Observation, Topic};
-use super::{Reports, Round};
+use super::round::{Observation, Reports, Round, Topic};
 
 /// A certificate is forgotten after this time without a signal. The limits of the probe bound their number.
 const KEPT: Duration = Duration::from_secs(12);

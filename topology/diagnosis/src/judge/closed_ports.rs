@@ -14,9 +14,8 @@ use topology::model::signal::Signal;
 use topology::model::workload::programs::{is_infrastructure, program_name};
 use topology::{Endpoint, Netns};
 
-use super::conditions::{Observation, Topic};
 use super::evidence::{Evidence, Outcome};
-use super::{RECENT, Round};
+use super::round::{Observation, RECENT, Round, Topic};
 use crate::{Moment, endpoint};
 
 /// Maximum number of ports.

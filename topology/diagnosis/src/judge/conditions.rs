@@ -6,23 +6,22 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use topology::Timing;
 use topology::model::clock_offset::OFFSET_MAX_MS;
-use topology::model::fact::{
-    Container, ContainerHealth, ContainerState, Limit, Stall, Symptom, SymptomEndpoint, SymptomKind,
-};
+use topology::model::fact::{Container, ContainerHealth, ContainerState, Limit, Symptom, SymptomEndpoint, SymptomKind};
 use topology::model::graph::HostGraph;
 use topology::model::signal::{Holder, Signal};
-use topology::{Timestamp, Timing};
 
 use super::certificates::Certificates;
 use super::closed_ports::ClosedPorts;
 use super::crashes::Crashes;
 use super::evidence::{Evidence, Outcome};
 use super::past_use::PastUse;
+use super::round::{Observation, Round, Serials, Stage, Topic, Verdict};
 use super::runtimes::Runtimes;
 use super::transport::Transport;
-use super::{Round, Serials, Stage, Verdict};
 use crate::Moment;
+use crate::endpoint::of_holder;
 
 /// Probes repeat a bad sample within this time, unless they are delayed. A longer silence is a good sample.
 const REPEATED_WITHIN: Duration = Duration::from_secs(12);
@@ -37,65 +36,6 @@ fn thresholds(limit: Limit) -> (u8, u8) {
         Limit::Space | Limit::Inodes => (98, 95),
         Limit::Memory | Limit::Conntrack => (95, 90),
         Limit::Pids | Limit::OpenFiles | Limit::AcceptQueue => (90, 80),
-    }
-}
-
-/// Tells the conditions of one subject apart.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Topic {
-    Limit(Limit, String),
-    /// The growth of a file system.
-    Filling(String),
-    Frozen,
-    Starved,
-    /// The connections to the host or workload with this name: their stall, or else their loss.
-    Path(String, Option<Stall>),
-    /// A state of one replica, or of the host.
-    State(&'static str),
-    /// The same for a whole workload, because Kubernetes and Swarm create a new container for each restart.
-    WorkloadState(&'static str),
-    /// The shifted traffic to this server and port.
-    Route(String, u16),
-    /// The new errors since the shift of this time.
-    Log(Timestamp),
-}
-
-impl Topic {
-    /// Whether a probe measures it at intervals. The others are observed in each round.
-    fn is_sampled(&self) -> bool {
-        matches!(self, Self::Limit(..) | Self::Filling(_) | Self::Frozen | Self::Starved | Self::Path(..))
-    }
-
-    /// The time for which it must be bad.
-    fn hold(&self, timing: &Timing) -> Duration {
-        match self {
-            Self::Limit(..) => timing.signal_hold,
-            Self::Route(..) | Self::Log(_) => Duration::ZERO,
-            _ => timing.state_hold,
-        }
-    }
-}
-
-/// A signal that is bad in this round.
-#[derive(Debug)]
-pub(super) struct Observation {
-    pub(super) subject: SymptomEndpoint,
-    pub(super) topic: Topic,
-    pub(super) kind: SymptomKind,
-    /// Counts only if the condition is new. Its uptime begins the hold, and its time of day can be earlier.
-    pub(super) since: Moment,
-    /// Whether it is critical by itself, once it has lasted for [`Timing::signal_hold`](topology::Timing::signal_hold).
-    pub(super) is_outage: bool,
-}
-
-impl Observation {
-    pub(super) fn new(subject: SymptomEndpoint, topic: Topic, kind: SymptomKind, since: Moment) -> Self {
-        Self { subject, topic, kind, since, is_outage: false }
-    }
-
-    fn key(&self) -> (SymptomEndpoint, Topic) {
-        let container = self.subject.container.clone().filter(|_| !matches!(self.topic, Topic::WorkloadState(_)));
-        (SymptomEndpoint { container, ..self.subject.clone() }, self.topic.clone())
     }
 }
 
@@ -183,21 +123,22 @@ impl Conditions {
             &Signal::Usage { ref holder, limit, ref object, percent, max } => {
                 let kind = SymptomKind::Exhausted { limit, object: object.clone(), max };
                 let observation =
-                    Observation::new(subject(graph, holder)?, Topic::Limit(limit, object.clone()), kind, now);
+                    Observation::new(of_holder(graph, holder)?, Topic::Limit(limit, object.clone()), kind, now);
                 self.is_exhausted(&observation, percent, thresholds(limit), round.timing).then_some(observation)
             }
             Signal::Filling { holder, object, max } => {
                 let kind = SymptomKind::Filling { object: object.clone(), max: *max };
-                Some(Observation::new(subject(graph, holder)?, Topic::Filling(object.clone()), kind, now))
+                Some(Observation::new(of_holder(graph, holder)?, Topic::Filling(object.clone()), kind, now))
             }
             Signal::Frozen(process) => Some(Observation::new(
-                subject(graph, &Holder::Process(*process))?,
+                of_holder(graph, &Holder::Process(*process))?,
                 Topic::Frozen,
                 SymptomKind::Frozen,
                 now,
             )),
             Signal::Starved { victim, neighbour } => {
-                let [victim, neighbour] = [victim, neighbour].map(|id| subject(graph, &Holder::Container(id.clone())));
+                let [victim, neighbour] =
+                    [victim, neighbour].map(|id| of_holder(graph, &Holder::Container(id.clone())));
                 Some(Observation::new(victim?, Topic::Starved, SymptomKind::Starved(neighbour?), now))
             }
             Signal::SamplesDelayed(interval) => {
@@ -213,6 +154,7 @@ impl Conditions {
             Signal::LargePacketsLost => Some(of_host("packets", SymptomKind::LargePacketsLost)),
             Signal::Attempts { .. }
             | Signal::Certificate { .. }
+            | Signal::Changed { .. }
             | Signal::Refused { .. }
             | Signal::Stalled { .. }
             | Signal::Segments { .. }
@@ -284,12 +226,4 @@ fn of_container(graph: &HostGraph, container: &Container, now: Moment) -> Option
 fn has_stepped(earlier: Moment, now: Moment) -> bool {
     let expected = earlier.at.0.saturating_add((now.uptime - earlier.uptime).as_millis() as u64);
     expected.abs_diff(now.at.0) > OFFSET_MAX_MS
-}
-
-fn subject(graph: &HostGraph, holder: &Holder) -> Option<SymptomEndpoint> {
-    match holder {
-        Holder::Host => Some(SymptomEndpoint::of_host(graph)),
-        Holder::Container(id) => Some(SymptomEndpoint::of_container(graph, graph.containers.get(id)?)),
-        Holder::Process(id) => Some(SymptomEndpoint::of_process(graph, graph.processes.get(id)?)),
-    }
 }

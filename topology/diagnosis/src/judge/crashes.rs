@@ -10,9 +10,8 @@ use topology::model::graph::HostGraph;
 use topology::model::workload::{Orchestrator, Workload, WorkloadKind, is_job, pod_uid, service_name};
 use topology::{ContainerId, Timestamp};
 
-use super::conditions::{Observation, Topic};
 use super::past_use::PastUse;
-use super::{RECENT, Round, STABLE};
+use super::round::{Observation, RECENT, Round, STABLE, Topic};
 use crate::Moment;
 
 /// Number of crashes that make a loop.

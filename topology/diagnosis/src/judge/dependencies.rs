@@ -7,7 +7,7 @@ use topology::cluster::resolve::Edge;
 use topology::model::fact::{Dependency, Direction, Flow, SymptomEndpoint, Traffic, Visibility, WorkloadReport};
 
 use super::exchanges::{Exchange, Exchanges};
-use super::{Reports, Round};
+use super::round::{Reports, Round};
 use crate::{Moment, endpoint};
 
 /// A server is a dependency once a client has used it over this time.

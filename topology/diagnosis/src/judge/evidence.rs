@@ -12,7 +12,7 @@
 
 use std::time::Duration;
 
-use super::{Round, Serials, Stage};
+use super::round::{Round, Serials, Stage};
 use crate::Moment;
 
 /// The sum that confirms a symptom. Chance reaches it less than once in e¹¹, or 60,000, trials.

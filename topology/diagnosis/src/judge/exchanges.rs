@@ -7,7 +7,7 @@ use topology::model::fact::{Direction, FlowOwner, Process, SymptomEndpoint};
 use topology::model::metrics::{RequestCounts, RequestProtocol};
 use topology::model::signal::Signal;
 
-use super::Round;
+use super::round::Round;
 use crate::endpoint;
 
 /// The requests of one round.

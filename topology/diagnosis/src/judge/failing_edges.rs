@@ -9,15 +9,16 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use topology::cluster::HostEntry;
-use topology::model::fact::{Container, FailingEdge, Failure, SymptomEndpoint, SymptomKind};
+use topology::model::fact::{ChangeAction, Container, FailingEdge, Failure, SymptomEndpoint, SymptomKind};
 use topology::model::graph::HostGraph;
 use topology::model::signal::{Destination, Signal};
 use topology::model::workload::Workload;
 use topology::{Cluster, Netns};
 
 use super::evidence::{Evidence, Outcome};
+use super::exchanges::Exchanges;
 use super::past_use::{self, PastUse};
-use super::{RECENT, Round, Serials, Stage, Verdict};
+use super::round::{RECENT, Round, Serials, Stage, Verdict};
 use crate::{Moment, endpoint};
 
 /// Maximum number of streaks of a client towards addresses that have not worked, and also towards names. A port scan fills only these.
@@ -74,6 +75,7 @@ impl FailingEdges {
         &mut self,
         round: Round<'_>,
         signals: &[Signal],
+        exchanges: &Exchanges<'_>,
         past: &PastUse,
         serials: &mut Serials,
     ) -> Vec<Verdict> {
@@ -82,7 +84,7 @@ impl FailingEdges {
         for streaks in self.streaks.values_mut() {
             streaks.retain(|destination, streak| {
                 streak.end_round(round, destination, past);
-                !streak.evidence.is_over() && !streak.is_outdated(round, past)
+                !streak.evidence.is_over() && !streak.is_outdated(round, exchanges, past)
             });
             verdicts.extend(
                 streaks
@@ -229,8 +231,13 @@ impl Streak {
     ) -> Option<Verdict> {
         // A connection that waits for its handshake can still fail for a while after its server has returned.
         let grace = round.timing.signal_hold * if self.is_connected { 2 } else { 1 };
-        let stage = self.evidence.stage(grace, serials)?;
+        // After a reboot, all servers start at once, and so more slowly.
         let since = self.evidence.since;
+        let hold = round.timing.health_hold;
+        let mut changes = round.host.graph.workloads.values().flat_map(|report| &report.changes);
+        let is_booting = self.failure == Failure::Refused
+            && changes.any(|it| it.action == ChangeAction::Booted && it.at.seconds_until(since.at) < hold.as_secs());
+        let stage = self.evidence.stage(if is_booting { hold } else { grace }, serials)?;
         let age = round.now.uptime - since.uptime;
         let old = self.published.take().filter(|(old, _)| discriminant(old) == discriminant(&stage));
         let mut edge = old.map_or_else(|| self.edge(round, destination, past), |(_, edge)| edge);
@@ -246,7 +253,7 @@ impl Streak {
 
     /// Whether the failures say nothing about the present. The client has given up or was replaced, or the server has returned with its
     /// host, has started since the last failure, or works at another address. A client with a long backoff notices this only much later.
-    fn is_outdated(&self, round: Round<'_>, past: &PastUse) -> bool {
+    fn is_outdated(&self, round: Round<'_>, exchanges: &Exchanges<'_>, past: &PastUse) -> bool {
         let Round { now, cluster, timing, .. } = round;
         let edge = self.published.as_ref().map(|(_, edge)| edge);
         let silence = now.uptime - self.evidence.bad_at;
@@ -254,9 +261,19 @@ impl Streak {
             return true;
         }
         let is_overdue = silence > (3 * self.longest_pause).max(timing.burst);
+        // A client whose old connections work again makes no new ones.
+        let responds = |server: &SymptomEndpoint| {
+            exchanges
+                .all
+                .iter()
+                .any(|it| it.own == self.last_client && it.other.as_ref() == Some(server) && it.counts.responses > 0)
+        };
         if is_overdue
-            && edge
-                .is_some_and(|edge| !is_needed(edge) || !round.has_run_since(&self.last_client, self.evidence.bad_at))
+            && edge.is_some_and(|edge| {
+                !is_needed(edge)
+                    || (edge.failure == Failure::TimedOut && responds(&edge.server))
+                    || !round.has_run_since(&self.last_client, self.evidence.bad_at)
+            })
         {
             return true;
         }

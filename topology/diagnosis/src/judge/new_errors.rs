@@ -12,9 +12,8 @@ use topology::model::fact::{Container, Symptom, SymptomEndpoint, SymptomKind, Wo
 use topology::model::workload::{has_log, is_job, labels};
 use topology::{ContainerId, Timestamp};
 
-use super::conditions::{Observation, Topic};
 use super::quotes::{LogReading, LogRequest, REQUESTS_MAX, beginning};
-use super::{PAST_KEPT, RECENT, Round, STABLE};
+use super::round::{Observation, PAST_KEPT, RECENT, Round, STABLE, Topic};
 use crate::Moment;
 
 /// The usual errors of a container are read once it is stable, and then at growing intervals up to this one.

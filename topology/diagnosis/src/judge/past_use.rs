@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use topology::cluster::resolve::Edge;
-use topology::model::fact::{Direction, Flow, Protocol, Symptom, SymptomEndpoint};
+use topology::model::fact::{ChangeAction, Direction, Flow, Protocol, Symptom, SymptomEndpoint};
 use topology::model::graph::HostGraph;
-use topology::{Cluster, Endpoint, Netns};
+use topology::{Endpoint, Netns};
 
-use super::{RECENT, Round};
+use super::changes::Changes;
+use super::round::{RECENT, Round};
 use crate::endpoint::{self, names_of, outside};
 
 /// Maximum number of destinations, and of servers. Then the half that was used longest ago is forgotten.
@@ -93,7 +94,8 @@ impl PastUse {
     }
 
     /// Reads the edges of this host, if they have changed.
-    pub(super) fn follow(&mut self, Round { now, cluster, host, version, .. }: Round<'_>) {
+    pub(super) fn follow(&mut self, round: Round<'_>, changes: &mut Changes) {
+        let Round { now, host, version, .. } = round;
         let before = std::mem::replace(&mut self.now, now.uptime);
         let (read_version, read_at) = self.read;
         if read_version == version {
@@ -104,7 +106,7 @@ impl PastUse {
         self.read = (version, now.uptime);
         for (flow, edge) in host.flows_with_edges().filter(|(flow, _)| flow.open) {
             if let Some(edge) = edge.filter(|edge| !endpoint::is_of_infrastructure(edge)) {
-                self.take_edge(cluster, &host.graph, flow, edge);
+                self.take_edge(round, flow, edge, changes);
             }
         }
         forget_oldest(&mut self.served, |last| *last);
@@ -113,7 +115,8 @@ impl PastUse {
         });
     }
 
-    fn take_edge(&mut self, cluster: &Cluster, graph: &HostGraph, flow: &Flow, edge: &Edge) {
+    fn take_edge(&mut self, round: Round<'_>, flow: &Flow, edge: &Edge, changes: &mut Changes) {
+        let (cluster, graph) = (round.cluster, &round.host.graph);
         let client = endpoint::of_end(cluster, &edge.client);
         let server = endpoint::of_end(cluster, &edge.server);
         if let Some(server) = server.as_ref().filter(|server| server.host.as_ref() == Some(&graph.peer))
@@ -130,6 +133,12 @@ impl PastUse {
         let names = names_of(graph, address.ip(), flow.netns);
         let server = server.unwrap_or_else(|| outside(&names, address.ip()));
         let key = dialled(graph, &client, flow.netns, address);
+        if !self.destinations.get(&key).is_some_and(|known| known.is_used_by(&client.name))
+            && let Some(old) = self.namesake(&client, &server, &names)
+        {
+            let detail = format!("it began to call {} instead of {old}", server.name);
+            changes.note(client.clone(), round.now.at, ChangeAction::Rerouted, detail);
+        }
         // A runtime gives the address of a stopped container to the next one.
         let is_former = |old: &Known| {
             old.server.name != server.name && old.server.container.is_some() && server.container.is_some()
@@ -165,6 +174,18 @@ impl PastUse {
         {
             known.uses.remove(&oldest);
         }
+    }
+
+    /// The server that a client has so far reached under a name of a new one. Two projects on one network can both have a service `db`.
+    fn namesake(&self, client: &SymptomEndpoint, new: &SymptomEndpoint, names: &BTreeSet<String>) -> Option<&str> {
+        let in_own_project = format!("{}/{}", client.name.split('/').next()?, new.name.rsplit('/').next()?);
+        let used = || self.destinations.values().filter(|known| known.is_used_by(&client.name));
+        let is_workload =
+            |known: &&Known| known.server.container.is_some() && known.uses[&client.name].first < self.now;
+        let old = used()
+            .filter(is_workload)
+            .find(|known| known.server.name == in_own_project || !known.names.is_disjoint(names))?;
+        (new.container.is_some() && used().all(|known| known.server.name != new.name)).then_some(&old.server.name)
     }
 
     /// Whether a workload is the proxy of a site, and has had no visitors lately.

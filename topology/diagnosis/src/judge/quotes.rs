@@ -8,13 +8,14 @@ use std::time::Duration;
 
 use logs::{Excerpt, Line, QuotedMessage, explain};
 use serde::{Deserialize, Serialize};
-use topology::model::fact::{Container, ContainerExit, ContainerHealth, ExitCause, LogClass, LogNote, SymptomEndpoint};
+use topology::model::fact::{Container, ContainerExit, ContainerHealth, ExitCause, LogNote, SymptomEndpoint};
+use topology::model::kind::{Kind, Tag};
 use topology::model::workload::has_log;
 use topology::{ContainerId, Timestamp};
 
-use super::new_errors::LogWatcher;
-use super::{RECENT, Reports, Round};
-use crate::blame::{diagnose, qualified};
+use super::round::{RECENT, Reports, Round};
+use crate::blame::diagnose;
+use crate::endpoint::qualified;
 use crate::problem::Problem;
 
 /// The first errors can be this many milliseconds older than the first symptom, because hosts sample at intervals.
@@ -137,9 +138,14 @@ pub(super) struct Quotes {
 }
 
 impl Quotes {
-    pub(super) fn round(&mut self, round: Round<'_>, readings: &[LogReading], watcher: &LogWatcher) {
+    pub(super) fn round(
+        &mut self,
+        round: Round<'_>,
+        readings: &[LogReading],
+        repeated: impl Fn(&ContainerId) -> Option<QuotedMessage>,
+    ) {
         for reading in readings {
-            self.quote(round, reading, watcher.repeated(&reading.container));
+            self.quote(round, reading, repeated(&reading.container).as_ref());
         }
         self.requests.clear();
         self.suspects.retain(|_, suspect| round.now.uptime - suspect.named_at <= SUSPECTED_FOR);
@@ -243,8 +249,8 @@ impl Quotes {
         }
         // Most checks only say that the server does not respond, and its log says why.
         let check = QuotedMessage::of_health_check(health_check);
-        let log_names_cause = messages.first().is_some_and(|message| message.class != LogClass::Other);
-        let is_of_health_check = check.as_ref().is_some_and(|check| check.class.is_own_fault() || !log_names_cause);
+        let log_names_cause = messages.first().is_some_and(|message| message.class != Kind::Other);
+        let is_of_health_check = check.as_ref().is_some_and(|check| check.class.is(Tag::OwnCode) || !log_names_cause);
         if let Some(check) = check {
             messages.insert(usize::from(!is_of_health_check), check);
         }

@@ -20,14 +20,13 @@ use topology::model::metrics::{RequestCounts, RequestProtocol};
 
 use super::evidence::{Evidence, Outcome};
 use super::exchanges::{Exchange, Exchanges};
-use super::{Judge, PAST_KEPT, RECENT, Round, Serials, Stage, Verdict};
+use super::round::{INTERVAL, PAST_KEPT, RECENT, Round, Serials, Stage, Verdict};
 use comparison::{Comparison, Deviation, Level};
 use mirrors::Mirrors;
-use usual::{Harm, Period};
+use usual::{Harm, Period, WINDOW};
 
-/// The size of a deviation is measured over this time on a busy replica, and over the same number of rounds with requests on a quiet one.
-const WINDOW: Duration = Duration::from_secs(30);
-const WINDOW_ROUNDS: usize = (WINDOW.as_secs() / Judge::INTERVAL.as_secs()) as usize;
+/// Number of rounds in [`WINDOW`].
+const WINDOW_ROUNDS: usize = (WINDOW.as_secs() / INTERVAL.as_secs()) as usize;
 
 /// A replica without requests is forgotten after this time. A longer latency is the usual one after this time.
 const FORGOTTEN: Duration = Duration::from_hours(6);
@@ -165,7 +164,7 @@ impl Call {
         let confirmed = self.troubles().map(|trouble| &trouble.evidence).filter(|evidence| evidence.is_confirmed());
         let symptom_since = confirmed.map(|evidence| evidence.since.uptime).min();
 
-        self.undecided.time += Judge::INTERVAL;
+        self.undecided.time += INTERVAL;
         for (replica, observations) in self.replicas.values_mut().zip(observations) {
             if let Some(counts) = replica.counts_at(now) {
                 self.undecided.add_round(counts);
@@ -220,7 +219,7 @@ impl Call {
         }
         let since = replica.troubles.get(&(Level::Notable, harm)).map_or(now, |trouble| trouble.evidence.since.uptime);
         let from = since.max(replica.recent.front()?.0);
-        let time = now - from + usual.pause().max(Judge::INTERVAL);
+        let time = now - from + usual.pause().max(INTERVAL);
         let comparison = Comparison {
             harm,
             newest,
@@ -313,6 +312,7 @@ impl Call {
             mirrors: deviation.mirrors,
             error: deviation.error,
             waiting: deviation.waiting,
+            is_sql: matches!(self.protocol, RequestProtocol::Postgres | RequestProtocol::Mysql),
             deadline_micros: deviation.deadline_micros,
         };
         Some(Verdict {

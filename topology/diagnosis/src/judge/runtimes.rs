@@ -8,9 +8,9 @@ use topology::model::fact::{Container, SourceStatus, SymptomEndpoint, SymptomKin
 use topology::model::graph::FactMap;
 use topology::model::workload::{Workload, WorkloadKind};
 
-use super::Round;
-use super::conditions::{Observation, Topic};
 use super::past_use::PastUse;
+use super::round::{Observation, Round, Topic};
+use crate::endpoint::source_of;
 
 /// A runtime stops its containers within this time before it ends.
 const SHUTDOWN: Duration = Duration::from_secs(30);
@@ -59,12 +59,9 @@ impl Runtimes {
 /// With `live-restore`, or after a crash of the daemon, they all go on.
 fn observation(round: Round<'_>, source: &str, snapshots: &Snapshots, past: &PastUse) -> Option<Observation> {
     let graph = &round.host.graph;
-    let is_of_source = |container: &Container| match container.user {
-        Some(user) => format!("{}-{user}", container.runtime) == source,
-        None => container.runtime == source,
-    };
     let before = snapshots.earlier.values().chain(snapshots.later.values());
-    let mut before = before.filter(|container| container.state.has_processes() && is_of_source(container)).peekable();
+    let mut before =
+        before.filter(|container| container.state.has_processes() && source_of(container) == source).peekable();
     before.peek()?;
     let has_ended =
         |container: &Container| graph.containers.get(&container.id).is_none_or(|now| !now.state.has_processes());

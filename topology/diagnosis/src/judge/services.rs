@@ -11,7 +11,7 @@ use topology::model::workload::{is_job, is_sandbox, pod_uid};
 
 use super::exchanges::Exchanges;
 use super::past_use::PastUse;
-use super::{PAST_KEPT, Round, STABLE, Verdict};
+use super::round::{PAST_KEPT, Round, STABLE, Verdict};
 
 /// Maximum number of excuses, and of workloads with responses.
 const ENTRIES_MAX: usize = 8192;

@@ -9,15 +9,14 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use topology::Timestamp;
-use topology::model::fact::{Direction, Protocol, Shift, SymptomEndpoint, SymptomKind, WorkloadReport};
+use topology::model::fact::{ChangeAction, Direction, Protocol, Shift, SymptomEndpoint, SymptomKind, WorkloadReport};
 use topology::model::signal::Signal;
 
-use super::conditions::{Observation, Topic};
 use super::dependencies::Dependencies;
 use super::exchanges::Exchanges;
-use super::{PAST_KEPT, RECENT, Round, STABLE};
+use super::round::{Observation, PAST_KEPT, RECENT, Round, STABLE, Topic};
 use crate::Moment;
-use crate::blame::TOGETHER_MS;
+use crate::closeness::TOGETHER_MS;
 
 /// A shift is a run of at least this many slots, which chance causes less often than this. A restart takes fewer.
 const MISSES_MIN: u32 = 4;
@@ -298,7 +297,7 @@ impl Habit {
 fn last_change(round: Round<'_>, workload: &SymptomEndpoint) -> Option<Timestamp> {
     let host = round.cluster.host(workload.host.as_ref()?)?;
     let report = host.graph.workloads.get(&WorkloadReport::new(workload.clone()).key())?;
-    Some(host.clock.ours(report.changes.last()?.at))
+    Some(host.clock.ours(report.changes.iter().rfind(|change| change.action != ChangeAction::Load)?.at))
 }
 
 fn has_new_errors(round: Round<'_>, workload: &SymptomEndpoint) -> bool {

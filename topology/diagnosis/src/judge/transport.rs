@@ -9,8 +9,7 @@ use topology::model::fact::{Direction, Flow, Protocol, Stall, SymptomEndpoint, S
 use topology::model::signal::Signal;
 use topology::{Endpoint, HostId, Netns};
 
-use super::Round;
-use super::conditions::{Observation, Topic};
+use super::round::{Observation, Round, Topic};
 use crate::endpoint;
 
 /// The segments of this time decide.

@@ -103,7 +103,7 @@ fn only_the_judge_has_the_output_of_the_health_check() {
     let mut shop = Shop::new();
     shop.log_of(ADMIN).health_check = vec![Line { text: "sh: 1: zebra: not found".to_owned(), ..Line::default() }];
     shop.suffer(ADMIN.container(), Fault::Unhealthy, 20);
-    assert_eq!(shop.problem().summary, "shop/admin fails its health check; the health check reports a missing file");
+    assert_eq!(shop.problem().summary, "shop/admin fails its health check: file not found");
     assert_eq!(shop.quotes(), ["health check: sh: 1: zebra: not found"]);
     assert!(!format!("{:?}", Vec::from_iter(shop.judges[ADMIN.0].facts())).contains("zebra"));
 }

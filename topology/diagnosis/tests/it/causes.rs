@@ -5,14 +5,15 @@ mod comparisons;
 mod faults;
 mod logs;
 mod opaque_edges;
+mod shared;
 
 use std::net::Ipv4Addr;
 
 use diagnosis::{Basis, KindClass, Severity};
 use topology::FactKey;
 use topology::model::fact::{
-    ContainerExit, ContainerHealth, ContainerState, Direction, ExitCause, Fact, Failure, Limit, ProbeStatus,
-    SourceState, SourceStatus,
+    ChangeAction, ContainerExit, ContainerHealth, ContainerState, Direction, ExitCause, Fact, Failure, Limit,
+    ProbeStatus, SourceState, SourceStatus,
 };
 use topology::model::graph::FactChange;
 use topology::model::metrics::RequestCounts;
@@ -61,6 +62,13 @@ impl Shop {
     fn fail_api(&mut self) {
         self.call(WEB, API_AT, Http, fast(8, 4));
         self.hurt_customers();
+    }
+
+    /// A probe reports a change once.
+    fn report_change(&mut self, holder: Holder, action: ChangeAction, detail: &str) {
+        self.signals.push(("a", Signal::Changed { holder, action, detail: detail.to_owned(), at: None }));
+        self.pass(2);
+        self.signals.pop();
     }
 
     fn set_docker(&mut self, host: &str, state: SourceState) {

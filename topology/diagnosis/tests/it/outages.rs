@@ -57,10 +57,7 @@ fn a_file_system_that_will_soon_be_full_is_a_warning_also_under_a_server_in_use(
     shop.pass(120);
     let problem = shop.problem();
     assert_eq!(problem.severity, Severity::Warning);
-    assert_eq!(
-        problem.summary,
-        "shop/db will have a full file system within a day at its present growth: /data (8.0 GB)"
-    );
+    assert_eq!(problem.summary, "shop/db will run out of disk space within a day: /data (8.0 GB)");
 }
 
 #[test]
@@ -119,7 +116,7 @@ fn each_cause_is_one_problem_with_the_right_subject() {
                 shop.change(DB, |db| db.networks = [("shop".to_owned(), vec![[172, 17, 1, 99].into()])].into());
                 shop.fail(API, [DB_AT; 2], Failure::TimedOut);
             },
-            &["Critical db stale-address [api worker]"],
+            &["Critical api stale-address [web]"],
         ),
         // An old warning is not the cause.
         (
@@ -398,7 +395,7 @@ fn a_repair_causes_no_new_problem() {
     shop.pass(60);
     let at = Some(shop.now.at);
     [DB, API].into_iter().for_each(|server| shop.change(server, |container| container.started_at = at));
-    assert_eq!(shop.lines(), ["Critical api starting [web]", "Critical db starting [api worker]"]);
+    assert_eq!(shop.lines(), ["Critical api restarted [web]", "Critical db restarted [api worker]"]);
 }
 
 #[test]

@@ -1,11 +1,12 @@
 //! The reports that a host publishes about its workloads while nothing is wrong.
 
-use topology::ContainerId;
 use topology::model::fact::{
     Container, ContainerExit, Direction, ExitCause, Fact, Traffic, Visibility, WorkloadReport,
 };
+use topology::model::graph::FactChange;
 use topology::model::metrics::RequestProtocol;
 use topology::model::workload::MONITORS;
+use topology::{ContainerId, FactKey, Timestamp};
 
 use crate::shop::{API, DB_AT, Shop, WORKER, fast};
 
@@ -66,19 +67,24 @@ fn steady_traffic_bursts_and_a_crawler_cause_nearly_no_traffic_in_the_mesh() {
 #[test]
 fn restarts_on_request_and_updates_are_changes_but_restarts_after_a_crash_are_not() {
     let mut shop = Shop::new();
-    for cause in [ExitCause::Unknown, ExitCause::Requested] {
+    for (cause, pid) in [(ExitCause::Unknown, 20), (ExitCause::Requested, 21)] {
         let at = shop.now.at;
         shop.change(API, |api| {
             api.last_exit = Some(ContainerExit { at, code: 1, cause });
-            api.started_at = Some(at);
+            api.started_at = Some(Timestamp(at.0 + 1));
+            api.init_pid = Some(pid);
         });
         shop.pass(10);
     }
-    shop.change(API, |api| api.limits = Some(Default::default()));
+    shop.change(API, |api| {
+        api.limits = Some(Default::default());
+        api.init_pid = Some(21);
+    });
     shop.pass(10);
     shop.deploy(API);
     shop.pass(10);
-    let changes: Vec<String> = shop.report("shop/api").changes.iter().map(ToString::to_string).collect();
+    let changes: Vec<String> =
+        shop.report("shop/api").changes.iter().map(|change| change.sentence("").replace(" was ", "")).collect();
     assert_eq!(
         changes,
         ["restarted", "updated: memory limit 48 MB → none", "replaced: image api:1 → api:2; memory limit none → 48 MB"]
@@ -110,4 +116,18 @@ fn a_further_replica_is_a_change_only_if_it_takes_the_place_of_another_one() {
 #[test]
 fn the_page_knows_the_same_monitors() {
     assert!(include_str!("../../../../ui/web/src/overview/common-edges.ts").contains(&format!("/{MONITORS}/")));
+}
+
+#[test]
+fn a_replacement_has_only_its_own_differences() {
+    let mut shop = Shop::new();
+    shop.deploy(API);
+    shop.pass(60);
+    shop.apply("a", FactChange::Remove(FactKey::Container(ContainerId::new("new-api").unwrap())));
+    let at = shop.now.at;
+    shop.change(API, |api| {
+        *api = Container { image: "api:2".into(), created_at: at, started_at: Some(at), ..api.clone() }
+    });
+    shop.pass(10);
+    assert_eq!(Vec::from_iter(shop.report("shop/api").changes.iter().map(|it| it.differences.len())), [1, 0]);
 }

@@ -48,7 +48,7 @@ fn a_shift_with_new_errors_at_either_end_is_an_outage_of_the_changed_workload() 
             },
             PAYMENT,
             "shop/payment",
-            "loses its connection from shop/api again and again",
+            "keeps dropping the connection",
         ),
     ];
     for (deployment, writer, subject, words) in cases {

@@ -66,7 +66,7 @@ fn a_site_that_works_on_its_host_fails_on_the_way_there() {
     let mut shop = Shop::new();
     shop.find(API, None);
     shop.check_from("b", Some(CheckFailure::Dns));
-    assert_eq!(shop.problem().summary, "api.test fails the check of https://api.test: the DNS look-up fails");
+    assert_eq!(shop.problem().summary, "api.test fails the check of https://api.test (the DNS look-up fails)");
 }
 
 #[test]

@@ -181,3 +181,11 @@ fn many_warnings_displace_only_older_warnings() {
     let past = peer.tracker.past();
     assert_eq!((past.len(), &*past[0].subject, &*past[128].subject), (129, "199", "db"));
 }
+
+#[test]
+fn a_stop_during_the_repair_does_not_replace_the_diagnosis() {
+    let mut peer = Peer::default();
+    peer.run(60, &[api()]);
+    peer.run(10, &[Problem { kind: Kind::Stopped, basis: Basis::Fault, ..api() }]);
+    assert_eq!((&*peer.in_hindsight(), peer.tracker.past()[0].kind), ("api", Kind::Failing));
+}

@@ -1,11 +1,11 @@
 //! Causes that the packets and the kernel show: error codes, requests that wait, TLS handshakes, stalls, loss and noisy neighbours.
 
+use RequestProtocol::{Grpc, Http, Mysql, Redis, Tls};
 use topology::model::fact::Stall;
 use topology::model::metrics::{ErrorCode, RequestCounts, RequestDetails, RequestProtocol};
 use topology::model::signal::Signal;
 
 use crate::shop::{API, API_AT, DB, DB_AT, PAYMENT_AT, Shop, WEB, WORKER, after, fast};
-use RequestProtocol::{Grpc, Http, Mysql, Redis, Tls};
 
 /// The shop, in which `web` has called `api`, and `api` has called `db` and `payment`, for two minutes.
 fn busy_shop(of_db: RequestProtocol) -> Shop {
@@ -46,7 +46,12 @@ fn the_code_of_an_error_names_the_cause() {
         (Mysql, 1045, 20, &["Critical: shop/db refuses the login of shop/api (error 1045)"]),
         (Mysql, 1064, 20, &["Critical: shop/db fails 100 % of requests (error 1064)"]),
         (Mysql, 1062, 20, &[]),
-        (Redis, u32::from_be_bytes(*b"OOM "), 2, &["Warning: shop/db is out of memory, and refuses requests (OOM)"]),
+        (
+            Redis,
+            u32::from_be_bytes(*b"OOM "),
+            2,
+            &["Warning: shop/db is out of memory at its maxmemory, and refuses writes (OOM)"],
+        ),
     ];
     for (protocol, number, count, want) in cases {
         let mut shop = busy_shop(protocol);
@@ -72,11 +77,11 @@ fn waiting_requests_are_critical_unless_they_can_be_a_long_query_or_polls() {
         counts
     };
     let cases: [(RequestProtocol, RequestCounts, &[&str]); 5] = [
-        (Mysql, waiting(3), &["Critical: shop/db lets 3 requests wait: no response after 30.0 s"]),
-        (Mysql, waiting(1), &["Warning: shop/db lets a request wait: no response after 30.0 s"]),
+        (Mysql, waiting(3), &["Critical: shop/db hangs: 3 queries have been waiting for 30.0 s"]),
+        (Mysql, waiting(1), &["Warning: shop/db hangs: a query has been waiting for 30.0 s"]),
         (Mysql, with_others(), &[]),
-        (Http, waiting(3), &["Warning: shop/db lets 3 requests wait: no response after 30.0 s"]),
-        (Http, waiting(200), &["Critical: shop/db lets"]),
+        (Http, waiting(3), &["Warning: shop/db hangs: 3 requests have been waiting for 30.0 s"]),
+        (Http, waiting(200), &["Critical: shop/db hangs"]),
     ];
     for (protocol, counts, want) in cases {
         let mut shop = busy_shop(protocol);

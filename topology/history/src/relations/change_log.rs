@@ -13,6 +13,7 @@ use foldhash::HashMap;
 use limits::{Rate, TokenBucket};
 use rusqlite::{Connection, params};
 use topology::Timestamp;
+use topology::changes::{ChangeId, Event, EventLog};
 
 use super::schema::{decode, encode, next_id, sql_time};
 use super::stored_map::{Extent, Stored};
@@ -47,10 +48,6 @@ pub struct RecentChanges {
     /// Number of earlier changes that are not in memory any more.
     pub missed: u64,
 }
-
-/// Identifies a change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct ChangeId(i64);
 
 /// Refused changes take tokens too, so the bucket stays empty while a flood lasts.
 #[derive(Debug, Default)]
@@ -228,6 +225,19 @@ impl ChangeLog {
             self.unsaved.pop_first();
             self.lost_at = Some(time);
         }
+    }
+}
+
+/// The log at one time.
+pub(super) struct TimedLog<'a>(pub(super) &'a mut ChangeLog, pub(super) Time);
+
+impl EventLog for TimedLog<'_> {
+    fn add(&mut self, Event { at, kind, subject, detail }: Event, delay: Duration) -> Option<ChangeId> {
+        self.0.add(Change { at, kind, subject, detail, relation: None }, delay, self.1)
+    }
+
+    fn retract(&mut self, id: ChangeId) {
+        self.0.retract(id);
     }
 }
 

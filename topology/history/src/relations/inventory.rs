@@ -3,10 +3,7 @@
 //! The inventory is in the file. So a peer that starts again finds what has changed while it did not run. Its facts arrive source by
 //! source, so something counts as gone only if its source responds.
 
-mod container_changes;
-mod differences;
 mod host_changes;
-mod known_container;
 mod port_changes;
 
 use std::sync::Arc;
@@ -14,22 +11,22 @@ use std::time::Duration;
 
 use rusqlite::Connection;
 use serde::{Deserialize, Serialize};
-use topology::Timestamp;
-use topology::model::fact::SourceState;
+use topology::changes::{
+    ChangeDetector, ChangeKind, Comparison, End, Event, EventLog as _, KnownContainer, START_DURATION,
+};
+use topology::model::fact::{ChangeAction, SourceState};
 use topology::model::graph::HostGraph;
+use topology::model::workload::Workload;
+use topology::{ContainerId, Moment, Timestamp};
 
-use super::change_log::ChangeLog;
+use super::change_log::{ChangeLog, TimedLog};
 use super::stored_map::{Stored, StoredMap};
 use super::watch::Time;
-use container_changes::KnownContainers;
 use host_changes::KnownHosts;
 use port_changes::KnownPorts;
 
 /// Name of the source of listeners and flows.
 const CONNECTIONS: &str = "connections";
-
-/// After this uptime, each source that exists has reported its status.
-const START_DURATION: Duration = Duration::from_secs(60);
 
 /// Length of the *baseline*, which begins when the probe first sees connections. Its ports and relations are not new.
 const BASELINE_DURATION: Duration = Duration::from_secs(10);
@@ -37,28 +34,14 @@ const BASELINE_DURATION: Duration = Duration::from_secs(10);
 /// Time between two comparisons while the facts are the same, and a timeout runs.
 const TIMEOUT_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The judge reports a change within this time, even a reboot.
+const REPORTED_WITHIN: Duration = Duration::from_hours(1);
+
 /// The first start with this file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct FirstStart {
     at: Timestamp,
     has_baseline: bool,
-}
-
-/// The input of a comparison.
-#[derive(Clone, Copy, Debug)]
-struct Comparison<'a> {
-    graph: &'a HostGraph,
-    time: Time,
-    first_start: Timestamp,
-    is_baseline: bool,
-}
-
-impl Comparison<'_> {
-    /// Whether something that has begun at this time is older than the file. `None` if the time is unknown, or if the clock has
-    /// been set back too far.
-    fn is_before_first_start(&self, time: Timestamp) -> Option<bool> {
-        (time.0 > 0 && self.first_start <= self.time.now).then_some(time < self.first_start)
-    }
 }
 
 /// Whether the probe sees listeners and connections. `None` if it has not said so yet.
@@ -71,7 +54,11 @@ pub(super) struct Inventory {
     first_start: StoredMap<(), FirstStart>,
     /// The uptime at which the baseline ends. `None` until the probe sees connections, and if an earlier run has had the baseline.
     baseline_end: Option<Duration>,
-    containers: KnownContainers,
+    detector: ChangeDetector,
+    /// The copy of its containers in the file.
+    containers: StoredMap<ContainerId, KnownContainer>,
+    /// The changes in the reports of the judge that are in the list, by their subject and their time.
+    reported: StoredMap<(String, Timestamp), ()>,
     ports: KnownPorts,
     pub(super) hosts: KnownHosts,
     /// The facts and the uptime of the last comparison.
@@ -80,10 +67,13 @@ pub(super) struct Inventory {
 
 impl Inventory {
     pub(super) fn load(connection: &Connection) -> rusqlite::Result<Self> {
+        let containers = StoredMap::load(connection, "containers")?;
         Ok(Self {
             first_start: StoredMap::load(connection, "first start")?,
             baseline_end: None,
-            containers: KnownContainers::load(connection)?,
+            detector: ChangeDetector::new(containers.clone()),
+            containers,
+            reported: StoredMap::load(connection, "reported changes")?,
             ports: KnownPorts::load(connection)?,
             hosts: KnownHosts::load(connection)?,
             compared: None,
@@ -115,19 +105,50 @@ impl Inventory {
     /// Compares the inventory with the facts of this host, and adds the differences to `log`.
     pub(super) fn compare(&mut self, graph: &Arc<HostGraph>, time: Time, log: &mut ChangeLog) {
         let first_start = self.follow_baseline(graph, time);
-        let comparison = Comparison { graph, time, first_start, is_baseline: self.is_baseline() };
+        let now = Moment { uptime: time.uptime, at: time.now };
+        let comparison = Comparison { graph, now, first_start, is_baseline: self.is_baseline() };
         let (containers, ports) = self.outdated_parts(graph, time);
         if containers {
-            self.containers.compare(comparison, log);
+            self.detector.compare(comparison, &mut TimedLog(log, time));
+            let known = self.detector.known();
+            self.containers.retain(|id| known.contains_key(id));
+            known.iter().for_each(|(id, container)| self.containers.insert(id.clone(), container.clone()));
+            self.add_reported(comparison, TimedLog(log, time));
         }
         if ports {
-            self.ports.compare(comparison, &self.containers, log);
+            self.ports.compare(comparison, &self.detector, log);
             self.compared = Some((Arc::clone(graph), time.uptime));
         }
     }
 
-    pub(super) fn stored_parts(&mut self) -> [&mut dyn Stored; 4] {
-        [&mut self.first_start, &mut self.containers.known, &mut self.ports.known, &mut self.hosts.lost]
+    pub(super) fn stored_parts(&mut self) -> [&mut dyn Stored; 5] {
+        [&mut self.first_start, &mut self.containers, &mut self.reported, &mut self.ports.known, &mut self.hosts.lost]
+    }
+
+    /// Adds the changes that only the judge sees, because they come from signals.
+    fn add_reported(&mut self, Comparison { graph, now, first_start, .. }: Comparison<'_>, mut log: TimedLog<'_>) {
+        let is_recent = |at: Timestamp| at >= first_start && at.seconds_until(now.at) < REPORTED_WITHIN.as_secs();
+        self.reported.retain(|(_, at)| is_recent(*at));
+        for report in graph.workloads.values() {
+            for change in report.changes.iter().filter(|change| is_recent(change.at)) {
+                let kind = match change.action {
+                    ChangeAction::Edited => ChangeKind::ConfigurationEdited,
+                    ChangeAction::Load | ChangeAction::Rerouted => ChangeKind::TrafficChanged,
+                    ChangeAction::Booted | ChangeAction::Firewall => ChangeKind::HostChanged,
+                    ChangeAction::Replaced | ChangeAction::Restarted | ChangeAction::Updated => continue,
+                };
+                let key = (report.subject.name.clone(), change.at);
+                if !self.reported.contains_key(&key) {
+                    let mut ends =
+                        graph.containers.values().filter(|it| Workload::of(it).subject(graph.name()) == key.0);
+                    let subject = ends
+                        .next()
+                        .map_or_else(|| End::of_host(graph.name()), |it| End::of_container(graph.name(), it));
+                    log.add(Event { at: change.at, kind, subject, detail: change.detail.clone() }, Duration::ZERO);
+                    self.reported.insert(key, ());
+                }
+            }
+        }
     }
 
     /// Begins and ends the baseline. Returns the time of the first start.
@@ -147,6 +168,7 @@ impl Inventory {
         let Some((old, compared_at)) = &self.compared else { return (true, true) };
         let is_due = time.since(*compared_at) >= TIMEOUT_INTERVAL;
         let containers = !old.containers.is_shared_with(&graph.containers)
+            || !old.workloads.is_shared_with(&graph.workloads)
             || !Arc::ptr_eq(&old.status, &graph.status)
             || !Arc::ptr_eq(&old.host, &graph.host)
             || (*compared_at < START_DURATION && (is_due || time.uptime >= START_DURATION));

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
+use topology::changes::is_described;
 use topology::describe::ports::{HostPort, Reachable};
 use topology::model::fact::{Container, Process, Protocol};
 use topology::model::graph::HostGraph;
@@ -95,9 +96,4 @@ fn found<'a>(graph: &'a HostGraph, port: &HostPort<'a>) -> FoundPort<'a> {
         is_in_host_network,
         is_owner_known,
     }
-}
-
-/// Whether more than the id of the container is known. Its cgroup shows only the id until its runtime responds.
-pub(super) fn is_described(container: &Container) -> bool {
-    !container.image.is_empty() || !container.name.is_empty()
 }

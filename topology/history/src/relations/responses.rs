@@ -9,7 +9,7 @@ use topology::model::fact::Protocol;
 use topology::model::rfc3339;
 use utoipa::ToSchema;
 
-use super::End;
+use super::{ChangeKind, End};
 
 /// The response of one host. Its times are by the clock of this host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -93,53 +93,4 @@ pub struct Change {
     /// The relation, if the change is about one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub relation: Option<SeenRelation>,
-}
-
-/// The kinds of a [`Change`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum ChangeKind {
-    /// A new container runs.
-    ContainerCreated,
-    /// A new container has taken the place of another one.
-    ContainerReplaced,
-    /// The same container has started again.
-    ContainerRestarted,
-    /// A container has stopped. If it has crashed, this change stays after its restart, replacement or removal.
-    ContainerStopped,
-    /// A container was removed.
-    ContainerGone,
-    /// The kernel has killed a process of a container for lack of memory, and the container has not ended at once.
-    ContainerOomKill,
-    /// The health check of a container has begun to fail.
-    ContainerUnhealthy,
-    /// The health check of an unhealthy container succeeds again.
-    ContainerHealthy,
-    /// The limits or the networks of a container have changed.
-    ContainerUpdated,
-    /// The reporting host has lost contact with another host, which is the subject.
-    HostLost,
-    /// The reporting host has contact with a lost host again.
-    HostBack,
-    /// The first container of an image has appeared.
-    ImageNew,
-    /// The last container of an image was removed.
-    ImageGone,
-    /// A program listens on a new port, or a port was published.
-    PortOpened,
-    /// A port is not open any more.
-    PortClosed,
-    /// A relation has had its first connection.
-    RelationNew,
-    /// A kind that this version does not know.
-    #[serde(other)]
-    Other,
-}
-
-impl ChangeKind {
-    /// Whether the subject is another host than the one that reports the change.
-    #[must_use]
-    pub fn is_about_other_host(self) -> bool {
-        matches!(self, Self::HostLost | Self::HostBack)
-    }
 }

@@ -23,9 +23,7 @@ pub(super) enum Extent {
 pub(super) struct StoredMap<K, V> {
     name: &'static str,
     entries: BTreeMap<K, V>,
-    urgent: BTreeSet<K>,
-    /// Keys with changes that can wait for [`Extent::All`].
-    deferred: BTreeSet<K>,
+    unsaved: BTreeSet<K>,
 }
 
 impl<K, V> Deref for StoredMap<K, V> {
@@ -41,35 +39,31 @@ impl<K: Ord + Clone + Serialize + DeserializeOwned, V: PartialEq + Serialize + D
         let mut query = connection.prepare("SELECT key, value FROM maps WHERE name = ?")?;
         let entries = query.query_map([name], |row| Ok((decode(row, 0)?, decode(row, 1)?)))?;
         let entries = entries.collect::<Result<_, _>>()?;
-        Ok(Self { name, entries, urgent: BTreeSet::new(), deferred: BTreeSet::new() })
+        Ok(Self { name, entries, unsaved: BTreeSet::new() })
     }
 
     pub(super) fn insert(&mut self, key: K, value: V) {
         if self.entries.get(&key) != Some(&value) {
-            self.urgent.insert(key.clone());
+            self.unsaved.insert(key.clone());
             self.entries.insert(key, value);
         }
     }
 
     pub(super) fn remove(&mut self, key: &K) -> Option<V> {
         let value = self.entries.remove(key)?;
-        self.deferred.remove(key);
         // While the disk fails, removed keys add up. A row that stays in the file is removed after the next start.
-        if self.urgent.len() < 2 * self.entries.len() + 1024 {
-            self.urgent.insert(key.clone());
+        if self.unsaved.len() < 2 * self.entries.len() + 1024 {
+            self.unsaved.insert(key.clone());
         } else {
-            self.urgent.remove(key);
+            self.unsaved.remove(key);
         }
         Some(value)
     }
 
-    /// A value for a change that can wait for [`Extent::All`].
-    pub(super) fn get_deferred(&mut self, key: &K) -> Option<&mut V> {
-        let value = self.entries.get_mut(key)?;
-        if !self.deferred.contains(key) {
-            self.deferred.insert(key.clone());
+    pub(super) fn retain(&mut self, is_kept: impl Fn(&K) -> bool) {
+        for key in Vec::from_iter(self.entries.keys().filter(|key| !is_kept(key)).cloned()) {
+            self.remove(&key);
         }
-        Some(value)
     }
 }
 
@@ -86,12 +80,12 @@ pub(super) trait Stored {
 }
 
 impl<K: Ord + Clone + Serialize, V: Serialize> Stored for StoredMap<K, V> {
-    fn has_unsaved(&self, extent: Extent) -> bool {
-        !self.urgent.is_empty() || (extent == Extent::All && !self.deferred.is_empty())
+    fn has_unsaved(&self, _: Extent) -> bool {
+        !self.unsaved.is_empty()
     }
 
-    fn save(&self, connection: &Connection, extent: Extent) -> rusqlite::Result<()> {
-        for key in self.urgent.iter().chain(self.deferred.iter().filter(|_| extent == Extent::All)) {
+    fn save(&self, connection: &Connection, _: Extent) -> rusqlite::Result<()> {
+        for key in &self.unsaved {
             match self.entries.get(key) {
                 Some(value) => connection
                     .prepare_cached("INSERT OR REPLACE INTO maps VALUES (?, ?, ?)")?
@@ -104,14 +98,11 @@ impl<K: Ord + Clone + Serialize, V: Serialize> Stored for StoredMap<K, V> {
         Ok(())
     }
 
-    fn mark_saved(&mut self, extent: Extent) {
-        self.urgent.clear();
-        if extent == Extent::All {
-            self.deferred.clear();
-        }
+    fn mark_saved(&mut self, _: Extent) {
+        self.unsaved.clear();
     }
 
     fn mark_all_unsaved(&mut self) {
-        self.urgent = self.entries.keys().cloned().collect();
+        self.unsaved = self.entries.keys().cloned().collect();
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rusqlite::Connection;
 use serde::{Deserialize, Serialize};
-use topology::Timestamp;
+use topology::{Moment, Timestamp};
 
 use super::stored_map::StoredMap;
 
@@ -31,6 +31,12 @@ pub(super) struct Time {
     pub(super) now: Timestamp,
     /// Time since the first reading in this run, without steps of the clock. All timeouts use this.
     pub(super) uptime: Duration,
+}
+
+impl From<Moment> for Time {
+    fn from(Moment { uptime, at }: Moment) -> Self {
+        Self { now: at, uptime }
+    }
 }
 
 impl Time {

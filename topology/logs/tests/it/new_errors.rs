@@ -1,7 +1,7 @@
 //! Problems of programs that keep running.
 
 use logs::{Excerpt, Line, QuotedMessage, explain};
-use topology::model::fact::LogClass;
+use topology::model::kind::Kind;
 
 use crate::{at, written};
 
@@ -55,19 +55,19 @@ fn structured_lines_give_their_message_and_their_error() {
         (
             r#"{"level":"error","msg":"cannot save","error":"open /data/x: permission denied","id":#}"#,
             "cannot save: open /data/x: permission denied",
-            LogClass::PermissionDenied,
+            Kind::PermissionDenied,
         ),
         (
             r#"{"level":50,"err":{"message":"connect ECONNREFUSED"},"msg":"failed"}"#,
             "failed: connect ECONNREFUSED",
-            LogClass::ConnectionFailed,
+            Kind::Unreachable,
         ),
         (
             r#"{"levelname":"ERROR","message":"oops","exc_info":"Traceback (most recent call last):\n  File \"a.py\"\nKeyError: 'x'"}"#,
             "oops: KeyError: 'x'",
-            LogClass::ProgramError,
+            Kind::ProgramError,
         ),
-        (r#"ts=# level=error msg="no \"orders\"" err="i/o timeout""#, r#"no "orders": i/o timeout"#, LogClass::Timeout),
+        (r#"ts=# level=error msg="no \"orders\"" err="i/o timeout""#, r#"no "orders": i/o timeout"#, Kind::TimedOut),
     ];
     for (line, headline, class) in cases {
         let quotes = quotes(&[(1010..1012, line)]);
@@ -85,7 +85,7 @@ fn a_stack_trace_is_one_message_whose_headline_is_the_innermost_exception() {
                  Caused by: java.io.IOException: No space left on device\n\t... 3 more";
     let [quote] = &quotes(&[(1010..1020, trace)])[..] else { panic!("not one message") };
     assert_eq!(quote.headline, "Caused by: java.io.IOException: No space left on device");
-    assert_eq!((quote.class, quote.count, quote.lines.len()), (LogClass::DiskFull, 10, 5));
+    assert_eq!((quote.class, quote.count, quote.lines.len()), (Kind::DiskFull, 10, 5));
 }
 
 #[test]
@@ -93,4 +93,22 @@ fn hostile_text_gives_a_short_quote_without_control_characters() {
     let line = format!(r#"{{"level":"error","msg":"a\u001b[2J\rb\u0007{}\nCRITICAL forged"}}"#, "é".repeat(5000));
     let [quote] = &quotes(&[(1010..1011, &line)])[..] else { panic!("not one message") };
     assert!(quote.headline.len() <= 600 && !quote.headline.contains(char::is_control), "{quote:?}");
+}
+
+#[test]
+fn an_error_that_goes_on_comes_before_an_early_panic() {
+    let log = [(1001..1002, "panic: runtime error: index out of range"), (1005..1040, "ERROR no price")];
+    assert_eq!(headlines(&log)[0], "ERROR no price");
+}
+
+#[test]
+fn the_exception_of_rails_is_quoted_although_its_line_has_no_level() {
+    for exception in
+        ["ActiveRecord::StatementInvalid (SQLite3::BusyException: database is locked):", "Shop::NoPrice (7):"]
+    {
+        for start in ["Completed 500 in 5ms\n  \n", "F, [2027-01-02T10:00:00.1] FATAL -- : [a1-b2]   \n[a1-b2] "] {
+            let text = format!("{start}{exception}\n  \napp/models/issue.rb:12:in `save'");
+            assert_eq!(quotes(&[(1010..1040, &text)])[0].gist, exception.trim_end_matches(':'));
+        }
+    }
 }

@@ -16,7 +16,7 @@ const NAMES_MAX: usize = 8;
 /// Maximum length of such a name, in bytes.
 const NAME_BYTES_MAX: usize = 64;
 
-/// Something that a person or an orchestrator has done to a replica of a workload.
+/// Something that a person or an orchestrator has done to a workload or a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
     /// When it took effect.
@@ -26,6 +26,10 @@ pub struct Change {
     /// The most important one is first. Empty if the settings are the same, or unknown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub differences: Vec<Difference>,
+    /// Anything else, as a clause for people: `/etc/nginx/nginx.conf was edited`. It is text because 0.3.0 cannot read a report with an
+    /// unknown kind of difference.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub detail: String,
 }
 
 /// The kinds of a [`Change`].
@@ -36,23 +40,60 @@ pub enum ChangeAction {
     Replaced,
     /// A container has started again on request. It may have read new files.
     Restarted,
+    /// A configuration file has changed.
+    Edited,
+    /// A server has a new client, or one with many more requests.
+    Load,
+    /// A client reaches another server under the same name.
+    Rerouted,
+    /// A host has rebooted, or its container runtime has restarted.
+    Booted,
+    /// A host has stopped forwarding the packets of its containers.
+    Firewall,
     /// The limits or networks of a running container have changed.
     #[serde(other)]
     Updated,
 }
 
-/// Writes for example `replaced: image api:1.0 → api:1.1; command changed`.
-impl fmt::Display for Change {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self.action {
-            ChangeAction::Replaced => "replaced",
-            ChangeAction::Restarted => "restarted",
-            ChangeAction::Updated => "updated",
-        })?;
-        for (position, difference) in self.differences.iter().enumerate() {
-            write!(f, "{} {difference}", if position == 0 { ':' } else { ';' })?;
+impl Change {
+    /// A change of the settings of a container.
+    #[must_use]
+    pub fn new(at: Timestamp, action: ChangeAction, mut differences: Vec<Difference>) -> Self {
+        let is_text = |it: &mut Difference| {
+            matches!(it, Difference::HealthCheck | Difference::Entries { list: SettingList::Labels, .. })
+        };
+        let detail = Vec::from_iter(differences.extract_if(.., is_text).map(|it| it.clause())).join(", and ");
+        Self { at, action, differences, detail }
+    }
+
+    /// Its differences and its detail: `image api:1.0 → api:1.1; command changed`.
+    #[must_use]
+    pub fn parts(&self) -> String {
+        let parts = self.differences.iter().map(Difference::to_string).chain([self.detail.clone()]);
+        Vec::from_iter(parts.filter(|part| !part.is_empty())).join("; ")
+    }
+
+    /// All of it: `shop/api was replaced: image api:1.0 → api:1.1; command changed`.
+    #[must_use]
+    pub fn sentence(&self, subject: &str) -> String {
+        let verb = match self.action {
+            ChangeAction::Replaced => " was replaced",
+            ChangeAction::Restarted => " was restarted",
+            ChangeAction::Updated => " was updated",
+            _ => " changed",
+        };
+        let parts = self.parts();
+        format!("{subject}{verb}{}{parts}", if parts.is_empty() { "" } else { ": " })
+    }
+
+    /// Its most important part, as it follows the word "since": `it changed from api:1.0 to api:1.1`.
+    #[must_use]
+    pub fn clause(&self) -> String {
+        match self.differences.first() {
+            Some(difference) => difference.clause(),
+            None if self.detail.is_empty() => self.sentence("it"),
+            None => self.detail.clone(),
         }
-        Ok(())
     }
 }
 
@@ -66,6 +107,8 @@ pub enum Difference {
     ImageId(String, ImageId, ImageId),
     /// The program or its arguments.
     Command,
+    /// The health check. Facts have it only in [`Change::detail`].
+    HealthCheck,
     /// The old and the new limits.
     Limits(Box<[ResourceLimits; 2]>),
     /// Entries of a list.
@@ -89,6 +132,8 @@ pub enum SettingList {
     Variables,
     Mounts,
     Networks,
+    /// The labels that route traffic. Facts have them only in [`Change::detail`].
+    Labels,
 }
 
 /// What has happened to an entry of a [`SettingList`].
@@ -101,6 +146,21 @@ pub enum Edit {
     Removed,
 }
 
+impl Difference {
+    fn clause(&self) -> String {
+        match self {
+            Self::Image(old, new) => format!("it changed from {old} to {new}"),
+            Self::ImageId(name, ..) => format!("it got a new build of {name}"),
+            Self::Command | Self::HealthCheck => format!("its {self}"),
+            Self::Limits(_) => format!("its limits changed ({self})"),
+            Self::Entries { list, edit, names, .. } => match &names[..] {
+                [only] => format!("its {} {only} was {}", word(list).trim_end_matches('s'), word(edit)),
+                _ => format!("its {} {} were {}", word(list), names.join(", "), word(edit)),
+            },
+        }
+    }
+}
+
 /// Writes for example `memory limit 256 MB → 48 MB`, or `variables added: A, B and 3 more`.
 impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -108,27 +168,23 @@ impl fmt::Display for Difference {
             Self::Image(old, new) => write!(f, "image {old} → {new}"),
             Self::ImageId(name, old, new) => write!(f, "image {name}, id {:.12} → {:.12}", old.as_str(), new.as_str()),
             Self::Command => f.write_str("command changed"),
+            Self::HealthCheck => f.write_str("health check changed"),
             Self::Limits(limits) => {
                 // Rounding can hide a small difference.
                 let rounded = Some(changed_limits(limits, whole_size)).filter(|text| !text.is_empty());
                 f.write_str(&rounded.unwrap_or_else(|| changed_limits(limits, |bytes| format!("{bytes} B"))))
             }
             Self::Entries { list, edit, names, more } => {
-                let list = match list {
-                    SettingList::Variables => "variables",
-                    SettingList::Mounts => "mounts",
-                    SettingList::Networks => "networks",
-                };
-                let edit = match edit {
-                    Edit::Changed => "changed",
-                    Edit::Added => "added",
-                    Edit::Removed => "removed",
-                };
-                write!(f, "{list} {edit}: {}", names.join(", "))?;
+                write!(f, "{} {}: {}", word(list), word(edit), names.join(", "))?;
                 if *more > 0 { write!(f, " and {more} more") } else { Ok(()) }
             }
         }
     }
+}
+
+/// The name of a variant in the facts.
+fn word(variant: impl Serialize) -> String {
+    fmt::from_fn(|f| variant.serialize(f)).to_string()
 }
 
 fn changed_limits([old, new]: &[ResourceLimits; 2], size: fn(u64) -> String) -> String {
@@ -174,6 +230,8 @@ impl ComparedSettings<'_> {
         if let Some((old, new)) = hashes {
             all.extend((old.command != new.command).then_some(Difference::Command));
             all.extend(of_tables(SettingList::Variables, old.variables.as_ref().zip(new.variables.as_ref())));
+            all.extend((old.health_check != new.health_check).then_some(Difference::HealthCheck));
+            all.extend(of_tables(SettingList::Labels, Some((&old.labels, &new.labels))));
         }
         if let Some((old, new)) = old.limits.zip(self.limits).filter(|(old, new)| old != new) {
             all.push(Difference::Limits(Box::new([old.clone(), new.clone()])));

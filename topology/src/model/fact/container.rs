@@ -105,6 +105,10 @@ impl fmt::Display for ContainerExit {
 pub struct SettingHashes {
     /// The program with its arguments.
     pub command: u64,
+    /// The command and the times of the health check.
+    pub health_check: u64,
+    /// The labels that route traffic, by their names.
+    pub labels: BTreeMap<String, u64>,
     /// By the name of the variable. `None` if the names are hidden, or if there are too many.
     pub variables: Option<BTreeMap<String, u64>>,
     /// By the path in the container. `None` if there are too many.

@@ -249,6 +249,9 @@ pub struct Degradation {
     /// The number of requests that still wait, if these are the bad ones. [`Worse::Latency`] then has the age of the oldest one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<u32>,
+    /// Whether the requests are queries to PostgreSQL or MySQL.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_sql: bool,
     /// If the bad requests are those that their client cancels after the same time: this time, in microseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_micros: Option<u64>,

@@ -15,7 +15,7 @@ const DIFFERENCES_MAX: usize = 16;
 /// just joined comes to the same diagnosis as the others. It does not change while the application works as usual.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WorkloadReport {
-    /// The workload, or a program outside of containers.
+    /// The workload, a program outside of containers, or the host itself.
     pub subject: SymptomEndpoint,
     /// The servers that it uses regularly, or did so within the last hour.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -119,6 +119,7 @@ impl WorkloadReport {
         self.ports_serving_outside.truncate(Self::SERVERS_MAX);
         self.changes.truncate(Self::CHANGES_MAX);
         self.changes.iter_mut().for_each(|change| change.differences.truncate(DIFFERENCES_MAX));
+        self.changes.iter_mut().for_each(|change| text::limit(&mut change.detail));
         self.pending = self.pending.into_iter().take(Self::PENDING_MAX).map(Symptom::bounded).collect();
         self.certificates.truncate(Certificate::PER_WORKLOAD_MAX);
         self.certificates.iter_mut().for_each(|certificate| text::limit(&mut certificate.name));

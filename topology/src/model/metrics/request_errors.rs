@@ -4,52 +4,12 @@ use std::cmp::Reverse;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::RequestProtocol;
+use crate::model::kind::Kind;
 
 /// The number of codes that are kept for some requests.
 const CODES_MAX: usize = 4;
-
-/// What an error means, in any protocol.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum ErrorClass {
-    /// The password is wrong, or the user lacks a right.
-    LoginRefused,
-    /// The server has reached its limit of clients.
-    TooManyConnections,
-    /// The server has reached its limit of memory.
-    OutOfMemory,
-    /// The server cannot write to its disk.
-    OutOfSpace,
-    /// The server accepts no writes, for example because it is a replica.
-    ReadOnly,
-    /// A request has waited too long for a lock, or has met a deadlock.
-    Lock,
-    /// A database, table, column or function does not exist.
-    SchemaMismatch,
-    /// The server is starting or stopping.
-    Starting,
-    /// A client says that the certificate has expired.
-    CertificateExpired,
-    /// One end does not accept the certificate of the other one.
-    CertificateRejected,
-    /// A TLS handshake has ended for another or an unknown reason.
-    HandshakeFailed,
-    /// Clients cause it in normal work: the status 4xx, NXDOMAIN, or a duplicate key. It is no harm.
-    Expected,
-    /// Any other error.
-    #[serde(other)]
-    Other,
-}
-
-/// Writes its name in the API.
-impl fmt::Display for ErrorClass {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.serialize(f)
-    }
-}
 
 /// The error of a response, or of a TLS handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -65,26 +25,26 @@ const fn word(letters: &[u8; 4]) -> u32 {
 }
 
 /// The errors that have no number. The columns are their letters in the BPF program, their name and their class.
-const WORDS: [(&[u8; 4], &str, ErrorClass); 17] = [
-    (b"ERR ", "no code", ErrorClass::Other),
-    (b"NONE", "no result", ErrorClass::Other),
-    (b"FULL", "limit of clients", ErrorClass::TooManyConnections),
-    (b"OOM ", "OOM", ErrorClass::OutOfMemory),
+const WORDS: [(&[u8; 4], &str, Kind); 17] = [
+    (b"ERR ", "no code", Kind::Other),
+    (b"NONE", "no result", Kind::Other),
+    (b"FULL", "limit of clients", Kind::TooManyConnections),
+    (b"OOM ", "OOM", Kind::OutOfMemory),
     // memcached.
-    (b"CLIE", "CLIENT_ERROR", ErrorClass::Other),
-    (b"SERV", "SERVER_ERROR", ErrorClass::Other),
+    (b"CLIE", "CLIENT_ERROR", Kind::Other),
+    (b"SERV", "SERVER_ERROR", Kind::Other),
     // Redis.
-    (b"BKEY", "BUSYGROUP or BUSYKEY", ErrorClass::Expected),
-    (b"BUSY", "BUSY", ErrorClass::Lock),
-    (b"CLUS", "CLUSTERDOWN", ErrorClass::Other),
-    (b"LOAD", "LOADING", ErrorClass::Starting),
-    (b"MAST", "MASTERDOWN", ErrorClass::Other),
-    (b"MISC", "MISCONF", ErrorClass::OutOfSpace),
-    (b"NOAU", "NOAUTH", ErrorClass::LoginRefused),
-    (b"NOPE", "NOPERM", ErrorClass::LoginRefused),
-    (b"PASS", "WRONGPASS", ErrorClass::LoginRefused),
-    (b"READ", "READONLY", ErrorClass::ReadOnly),
-    (b"TYPE", "WRONGTYPE", ErrorClass::Other),
+    (b"BKEY", "BUSYGROUP or BUSYKEY", Kind::Expected),
+    (b"BUSY", "BUSY", Kind::Lock),
+    (b"CLUS", "CLUSTERDOWN", Kind::Other),
+    (b"LOAD", "LOADING", Kind::Starting),
+    (b"MAST", "MASTERDOWN", Kind::Other),
+    (b"MISC", "MISCONF", Kind::DiskFull),
+    (b"NOAU", "NOAUTH", Kind::LoginRefused),
+    (b"NOPE", "NOPERM", Kind::LoginRefused),
+    (b"PASS", "WRONGPASS", Kind::LoginRefused),
+    (b"READ", "READONLY", Kind::ReadOnly),
+    (b"TYPE", "WRONGTYPE", Kind::Other),
 ];
 
 impl ErrorCode {
@@ -96,8 +56,8 @@ impl ErrorCode {
 
     /// Its meaning.
     #[must_use]
-    pub fn class(self) -> ErrorClass {
-        use ErrorClass::*;
+    pub fn class(self) -> Kind {
+        use Kind::*;
         use RequestProtocol::{Dns, Fastcgi, Http, Http2, Memcached, Mongodb, Mysql, Postgres, Tls};
         match (self.protocol, self.number) {
             // RFC 8446, section 6.
@@ -118,7 +78,7 @@ impl ErrorCode {
     /// Whether clients cause it in normal work.
     #[must_use]
     pub fn is_expected(self) -> bool {
-        self.class() == ErrorClass::Expected
+        self.class() == Kind::Expected
     }
 
     /// Whether it says more than that a request has failed.
@@ -127,7 +87,7 @@ impl ErrorCode {
         self.number != word(b"ERR ")
     }
 
-    fn as_word(self) -> Option<(&'static str, ErrorClass)> {
+    fn as_word(self) -> Option<(&'static str, Kind)> {
         WORDS.iter().find(|(letters, ..)| word(letters) == self.number).map(|(_, name, class)| (*name, *class))
     }
 
@@ -138,51 +98,51 @@ impl ErrorCode {
 }
 
 /// From "PostgreSQL Error Codes" in its manual.
-fn class_of_sqlstate(sqlstate: &str) -> ErrorClass {
+fn class_of_sqlstate(sqlstate: &str) -> Kind {
     match sqlstate {
-        "28000" | "28P01" | "42501" => ErrorClass::LoginRefused,
-        "53300" => ErrorClass::TooManyConnections,
-        "53200" => ErrorClass::OutOfMemory,
-        "53100" => ErrorClass::OutOfSpace,
-        "25006" => ErrorClass::ReadOnly,
-        "40P01" | "55P03" => ErrorClass::Lock,
-        "3D000" | "3F000" | "42703" | "42704" | "42883" | "42P01" => ErrorClass::SchemaMismatch,
-        "57P01" | "57P02" | "57P03" => ErrorClass::Starting,
+        "28000" | "28P01" | "42501" => Kind::LoginRefused,
+        "53300" => Kind::TooManyConnections,
+        "53200" => Kind::OutOfMemory,
+        "53100" => Kind::DiskFull,
+        "25006" => Kind::ReadOnly,
+        "40P01" | "55P03" => Kind::Lock,
+        "3D000" | "3F000" | "42703" | "42704" | "42883" | "42P01" => Kind::SchemaMismatch,
+        "57P01" | "57P02" | "57P03" => Kind::Starting,
         // A duplicate key, a foreign key, an exclusion, and a conflict after which the client tries again.
-        "23505" | "23503" | "23P01" | "40001" => ErrorClass::Expected,
-        _ => ErrorClass::Other,
+        "23505" | "23503" | "23P01" | "40001" => Kind::Expected,
+        _ => Kind::Other,
     }
 }
 
 /// From the lists of error codes of MySQL and MariaDB.
-fn class_of_mysql(number: u32) -> ErrorClass {
+fn class_of_mysql(number: u32) -> Kind {
     match number {
-        1044 | 1045 | 1129 | 1130 | 1142 | 1143 | 1698 | 1820 | 1862 | 3118 | 4151 => ErrorClass::LoginRefused,
-        1040 | 1203 | 1226 => ErrorClass::TooManyConnections,
-        1037 | 1038 | 1041 => ErrorClass::OutOfMemory,
-        1021 | 1114 => ErrorClass::OutOfSpace,
-        1036 | 1290 | 1792 | 1836 => ErrorClass::ReadOnly,
-        1205 | 1213 | 3572 => ErrorClass::Lock,
-        1049 | 1054 | 1146 | 1305 => ErrorClass::SchemaMismatch,
-        1053 => ErrorClass::Starting,
-        1022 | 1062 | 1451 | 1452 | 1586 => ErrorClass::Expected,
-        _ => ErrorClass::Other,
+        1044 | 1045 | 1129 | 1130 | 1142 | 1143 | 1698 | 1820 | 1862 | 3118 | 4151 => Kind::LoginRefused,
+        1040 | 1203 | 1226 => Kind::TooManyConnections,
+        1037 | 1038 | 1041 => Kind::OutOfMemory,
+        1021 | 1114 => Kind::DiskFull,
+        1036 | 1290 | 1792 | 1836 => Kind::ReadOnly,
+        1205 | 1213 | 3572 => Kind::Lock,
+        1049 | 1054 | 1146 | 1305 => Kind::SchemaMismatch,
+        1053 => Kind::Starting,
+        1022 | 1062 | 1451 | 1452 | 1586 => Kind::Expected,
+        _ => Kind::Other,
     }
 }
 
 /// From "Error Codes" in the manual of MongoDB.
-fn class_of_mongodb(number: u32) -> ErrorClass {
+fn class_of_mongodb(number: u32) -> Kind {
     match number {
-        13 | 18 => ErrorClass::LoginRefused,
-        146 | 292 => ErrorClass::OutOfMemory,
-        14031 => ErrorClass::OutOfSpace,
-        189 | 10107 | 13435 => ErrorClass::ReadOnly,
-        24 | 46 => ErrorClass::Lock,
-        121 => ErrorClass::SchemaMismatch,
-        91 | 11600 | 13436 => ErrorClass::Starting,
+        13 | 18 => Kind::LoginRefused,
+        146 | 292 => Kind::OutOfMemory,
+        14031 => Kind::DiskFull,
+        189 | 10107 | 13435 => Kind::ReadOnly,
+        24 | 46 => Kind::Lock,
+        121 => Kind::SchemaMismatch,
+        91 | 11600 | 13436 => Kind::Starting,
         // A collection exists already, a conflict after which the client tries again, and a duplicate key.
-        48 | 112 | 11000 => ErrorClass::Expected,
-        _ => ErrorClass::Other,
+        48 | 112 | 11000 => Kind::Expected,
+        _ => Kind::Other,
     }
 }
 

@@ -3,8 +3,9 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{ByteRate, ErrorClass, ErrorCode, RequestDetails, RequestRates};
+use super::{ByteRate, ErrorCode, RequestDetails, RequestRates};
 use crate::model::fact::Protocol;
+use crate::model::kind::Kind;
 
 /// How a client and a server talk. Stored samples and the BPF programs have the numbers, so these never change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
@@ -406,7 +407,7 @@ pub struct RequestFigures {
     pub sampled: bool,
     /// The class of the most frequent error. Errors that clients cause in normal work count only if there is no other one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub error_class: Option<ErrorClass>,
+    pub error_class: Option<Kind>,
     /// Its code, such as `error 1045`, `SQLSTATE 42703`, `OOM` or `status 502`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error_code: Option<String>,

@@ -10,6 +10,8 @@ export interface QuotedMessage {
   /** That of its line in the log. */
   time: string;
   headline: string;
+  /** The headline without its time and its level. */
+  gist: string;
   /** Its stack trace, if it has one. */
   lines: string[];
 }
@@ -24,6 +26,7 @@ export interface Quote {
 const parseMessage = withId("headline", (f: Fields<"QuotedMessage">): QuotedMessage => ({
   time: text(f.time),
   headline: shownText(f.headline),
+  gist: shownText(f.gist),
   lines: list(f.lines, shownText),
 }));
 

@@ -61,6 +61,8 @@ export interface Problem {
   subject: string;
   /** The cause, and the effect if it is known. Both are sentences without a final dot. */
   summary: string;
+  /** The beginning of a summary that ends with the line from the first log. Empty if no log says why. */
+  beforeQuote: string;
   impact: string;
   evidence: string[];
   logs: QuotedLog[];
@@ -140,6 +142,7 @@ const parseOne = withId("id", (f: Fields<"Problem">, id): Problem => ({
   kindClass: text(f.class),
   subject: shownText(f.subject),
   summary: shownText(f.summary),
+  beforeQuote: shownText(f.beforeQuote),
   impact: shownText(f.impact),
   evidence: list(f.evidence, shownText),
   logs: list(f.logs, parseLog),

@@ -15,7 +15,7 @@ export const problemStrings = {
   severity: ({ isCritical }: Problem): string => (isCritical ? "Critical" : "Warning"),
   when: ({ sinceMs, untilMs }: Problem, nowMs: number): string =>
     untilMs === null
-      ? `Began ${formatAge(nowMs - sinceMs)} ago`
+      ? `For ${formatAge(nowMs - sinceMs)}`
       : `Began ${formatMoment(sinceMs, nowMs)}, and lasted ${formatAge(untilMs - sinceMs)}`,
   all: "All problems",
   close: "Back to the map",

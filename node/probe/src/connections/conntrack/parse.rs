@@ -2,11 +2,10 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use netlink_packet_core::NLA_ALIGNTO;
 use topology::model::fact::Protocol;
 
 use super::{ConntrackChange, ConntrackEntry, ConntrackTuple};
-use crate::connections::netlink::{self, DumpProgress, MalformedPayload, NetlinkError};
+use crate::connections::netlink::{self, DumpProgress, MalformedPayload, NetlinkError, attributes};
 
 /// `IPCTNL_MSG_CT_NEW` of `NFNL_SUBSYS_CTNETLINK`: an entry, in a dump and in events.
 pub(super) const ENTRY_SEEN: u16 = 0x100;
@@ -207,32 +206,6 @@ fn bytes_counted(value: &[u8]) -> Option<Option<u64>> {
 fn exactly<const N: usize>(value: &[u8]) -> Option<[u8; N]> {
     value.try_into().ok()
 }
-
-/// Iterates over the attributes of a message, or over the attributes inside another attribute. An item is the kind and the
-/// value of an attribute. `None` stands for a malformed attribute and ends the iteration. `NlasIterator` of
-/// netlink-packet-core is not used because it allocates an error text for each malformed attribute.
-fn attributes(mut bytes: &[u8]) -> impl Iterator<Item = Option<(u16, &[u8])>> {
-    std::iter::from_fn(move || {
-        if bytes.is_empty() {
-            return None;
-        }
-        let attribute = split(bytes);
-        bytes = attribute.map_or(&[], |(.., rest)| rest);
-        Some(attribute.map(|(kind, value, _)| (kind, value)))
-    })
-}
-
-/// Splits off the first attribute, `struct nlattr`. Returns its kind, its value, and the bytes after it.
-fn split(bytes: &[u8]) -> Option<(u16, &[u8], &[u8])> {
-    let &[length_0, length_1, kind_0, kind_1, ref body @ ..] = bytes else { return None };
-    let length = usize::from(u16::from_ne_bytes([length_0, length_1])).checked_sub(ATTRIBUTE_HEADER_BYTES)?;
-    let kind = u16::from_ne_bytes([kind_0, kind_1]) & netlink_packet_core::NLA_TYPE_MASK;
-    let rest = body.get(length.next_multiple_of(NLA_ALIGNTO)..).unwrap_or_default(); // the last attribute may have no padding
-    Some((kind, body.get(..length)?, rest))
-}
-
-/// Size of `struct nlattr`.
-const ATTRIBUTE_HEADER_BYTES: usize = 4;
 
 #[cfg(test)]
 mod tests;

@@ -1,11 +1,11 @@
 //! Measures how much the recent requests of a replica differ from the usual ones. Whether that is chance is for the evidence to decide.
 
 use topology::model::fact::{SymptomEndpoint, Worse};
-use topology::model::metrics::{ErrorClass, ErrorCode, RequestCounts, RequestProtocol};
+use topology::model::kind::Kind;
+use topology::model::metrics::{ErrorCode, RequestCounts, RequestProtocol};
 
-use super::WINDOW;
-use super::usual::{Harm, POLL_MICROS, Period};
-use crate::Judge;
+use super::usual::{Harm, POLL_MICROS, Period, WINDOW};
+use crate::judge::round::INTERVAL;
 
 /// From these shares of bad requests on, a deviation is gross, or is notable.
 const GROSS: f64 = 0.3;
@@ -107,7 +107,7 @@ impl Comparison<'_> {
         if have_multiplied && (self.mirrored.is_some() || spoil_visits) {
             return Some(Level::Gross);
         }
-        let names_cause = self.code().is_some_and(|code| code.class() != ErrorClass::Other);
+        let names_cause = self.code().is_some_and(|code| code.class() != Kind::Other);
         (has_risen_by(NOTABLE) || (have_multiplied && names_cause)).then_some(Level::Notable)
     }
 
@@ -140,8 +140,7 @@ impl Comparison<'_> {
     /// Requests have had no response for a long time. A single one can be a report, a migration or a long poll.
     fn waiting(&self) -> Option<Level> {
         let count = self.newest.details.waiting;
-        let usual_count =
-            self.usual.per_second(self.usual.counts.details.waiting.into()) * Judge::INTERVAL.as_secs_f64();
+        let usual_count = self.usual.per_second(self.usual.counts.details.waiting.into()) * INTERVAL.as_secs_f64();
         // A quiet server or a batch job often has no responses for a while.
         let has_stalled = self.usual.is_busy() && self.have_fallen_to(1.0 - GROSS, |counts| counts.responses.into());
         // Where some request waits most of the time, more of them are just more clients, unless they wait longer.
@@ -160,7 +159,7 @@ impl Comparison<'_> {
 
     /// Handshakes without a request have taken the place of the requests.
     fn handshakes(&self) -> Option<Level> {
-        let has_expired = self.code().is_some_and(|code| code.class() == ErrorClass::CertificateExpired);
+        let has_expired = self.code().is_some_and(|code| code.class() == Kind::CertificateExpired);
         let may_be_scanner = !self.usual.is_busy() && !has_expired;
         (!may_be_scanner && self.has_rate_risen(1.5) && self.have_fallen_to(GROSS, |counts| counts.responses.into()))
             .then_some(Level::Gross)
@@ -220,7 +219,6 @@ impl Comparison<'_> {
 
     /// The rate of requests to this replica that can be idle long polls.
     fn polls_per_second_max(&self) -> f64 {
-        GROSS * self.usual.per_round(self.usual.counts.requests())
-            / self.usual.pause().max(Judge::INTERVAL).as_secs_f64()
+        GROSS * self.usual.per_round(self.usual.counts.requests()) / self.usual.pause().max(INTERVAL).as_secs_f64()
     }
 }

@@ -6,8 +6,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use topology::model::metrics::RequestCounts;
 
-use super::WINDOW;
-use crate::Judge;
+use crate::judge::round::INTERVAL;
+
+/// The size of a deviation is measured over this time on a busy replica, and over the same number of rounds with requests on a quiet one.
+pub(super) const WINDOW: Duration = Duration::from_secs(30);
 
 /// Number of rounds with requests that show whether these usually succeed.
 const ROUNDS_MIN: u64 = 3;
@@ -132,7 +134,7 @@ impl Period {
 
     /// Whether at least one round in four has requests, so that their absence means something.
     pub(super) fn is_busy(&self) -> bool {
-        self.pause() <= 4 * Judge::INTERVAL
+        self.pause() <= 4 * INTERVAL
     }
 
     /// The mean time from one round with requests to the next.

@@ -13,7 +13,7 @@ fn a_deployment_behind_opaque_edges_is_probably_the_cause() {
         "shop/payment is probably broken since it changed from payment:1 to payment:2: shop/web fails 50 % of requests";
     assert_eq!((&*problem.summary, problem.basis, problem.class), (summary, Basis::Change, KindClass::Degraded));
     assert_eq!(problem.path, ["shop/payment", "shop/api", "shop/web"]);
-    assert_eq!(problem.suspects, ["shop/payment", "shop/web", "shop/api"]);
+    assert_eq!(problem.suspects, ["shop/payment", "shop/api", "shop/web"]);
     assert_eq!(problem.evidence[1..], ["shortly before, shop/payment was replaced: image payment:1 → payment:2"]);
     assert_eq!((problem.parties.len(), &problem.explains[..]), (1, &["shop/web".to_owned()][..]));
 
@@ -167,4 +167,40 @@ fn rejections_are_critical_only_after_a_change_and_in_place_of_successes() {
         shop.pass(70);
         assert_eq!(shop.lines().concat(), want);
     }
+}
+
+#[test]
+fn an_edit_counts_for_some_minutes_and_again_with_the_next_start() {
+    for (seconds, restarts, is_blamed) in [(120, false, true), (1200, false, false), (1200, true, true)] {
+        let mut shop = busy_shop();
+        shop.report_change(Holder::Container(WEB.container().id), ChangeAction::Edited, "/web.conf was edited");
+        shop.pass(seconds);
+        let at = shop.now.at;
+        shop.change(WEB, |web| web.started_at = web.started_at.max(restarts.then_some(at)));
+        shop.hurt_customers();
+        shop.pass(60);
+        assert_eq!(shop.problem().summary.ends_with("since /web.conf was edited"), is_blamed, "{seconds} s");
+    }
+}
+
+#[test]
+fn a_flood_of_requests_explains_a_slow_server() {
+    let mut shop = busy_shop();
+    shop.see_api();
+    shop.serve_outside(WEB, after(400, 3000));
+    shop.pass(60);
+    assert!(shop.problem().summary.contains("since requests from outside spiked"), "{:?}", shop.problem());
+}
+
+#[test]
+fn a_namesake_from_another_project_is_a_change_of_its_client() {
+    let mut shop = busy_shop();
+    shop.see_api();
+    shop.change(ADMIN, |other| {
+        other.labels.values_mut().zip(["staging", "api"]).for_each(|(old, new)| *old = new.into());
+    });
+    shop.open(WEB, Direction::Outgoing, ADMIN_AT);
+    shop.hurt_customers();
+    shop.pass(60);
+    assert!(shop.problem().summary.ends_with("since it began to call staging/api instead of shop/api"));
 }

@@ -1,6 +1,7 @@
 //! Logs that explain a problem.
 
-use topology::model::fact::{ExitCause, LogClass};
+use topology::model::fact::ExitCause;
+use topology::model::kind::Kind;
 
 use super::*;
 
@@ -33,13 +34,15 @@ fn the_facts_have_the_class_of_the_last_words_and_only_the_judge_has_their_text(
     shop.lose_db(1, ExitCause::Unknown);
     shop.pass(60);
     let problem = shop.problem();
-    assert_eq!(problem.summary, "shop/db has crashed: exit code 1; its log reports an invalid configuration");
+    assert_eq!(problem.summary, "shop/db crashed with exit code 1: invalid configuration");
     let [log] = &problem.logs[..] else { panic!("{problem:?}") };
-    assert_eq!((&*log.name, log.class), ("shop/db", LogClass::InvalidConfiguration));
+    assert_eq!((&*log.name, log.class), ("shop/db", Kind::InvalidConfiguration));
     let judge = &shop.judges["a"];
     assert!(!format!("{problem:?} {:?}", Vec::from_iter(judge.facts())).contains("zebra"));
     let quote = judge.quotes().iter().find(|quote| quote.is_called(log.container.as_str(), log.quote)).unwrap();
-    assert_eq!(log.evidence(&quote.messages[0]), "shop/db logs: FATAL unknown option \"zebra\"");
+    let mut with_role = problem.clone();
+    with_role.add_quotes(log, &quote.messages);
+    assert_eq!(with_role.summary, "shop/db crashed with exit code 1: unknown option \"zebra\"");
 }
 
 #[test]

@@ -37,8 +37,7 @@ fn harm_in_front_of_several_opaque_servers_lists_the_suspects() {
     shop.close(API, PAYMENT_AT);
     shop.pass(60);
     let problem = shop.problem();
-    let summary =
-        "shop/api fails 50 % of requests; the cause is probably there, or behind it in shop/payment or shop/admin";
+    let summary = "shop/api fails 50 % of requests, and is probably the cause itself";
     assert_eq!((&*problem.summary, &*problem.impact), (summary, "As a result, shop/web fails 50 % of requests"));
     assert_eq!((problem.basis, problem.suspects.len()), (Basis::DeepestHarm, 3));
 }

@@ -7,11 +7,11 @@ use std::time::Duration;
 use rusqlite::Connection;
 use serde::{Deserialize, Serialize};
 use topology::Timestamp;
+use topology::changes::{ChangeDetector, Comparison, START_DURATION};
 use topology::describe::ports::Reachable;
 use topology::model::fact::Protocol;
 
-use super::container_changes::KnownContainers;
-use super::{BASELINE_DURATION, Comparison, START_DURATION, sees_connections};
+use super::{BASELINE_DURATION, sees_connections};
 use crate::relations::change_log::ChangeLog;
 use crate::relations::open_ports::{FoundPort, open_ports};
 use crate::relations::stored_map::StoredMap;
@@ -26,9 +26,6 @@ const DIFFERENCE_DURATION_MIN: Duration = Duration::from_secs(5);
 
 /// A port that may belong to a client counts only after this time. DNS queries give up earlier.
 const CLIENT_DURATION_MAX: Duration = Duration::from_secs(30);
-
-/// Milliseconds per tick in the start time of a process.
-const TICK_MS: u64 = 10;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct PortKey {
@@ -110,15 +107,16 @@ impl KnownPorts {
         !(self.differing.is_empty() && self.candidates.is_empty())
     }
 
-    pub(super) fn compare(&mut self, comparison: Comparison<'_>, containers: &KnownContainers, log: &mut ChangeLog) {
+    pub(super) fn compare(&mut self, comparison: Comparison<'_>, containers: &ChangeDetector, log: &mut ChangeLog) {
         let current = current_ports(comparison);
         self.lacks_owners = current.values().any(|port| !port.is_owner_known);
         self.find_differences(&current, comparison, containers);
-        self.report_differences(&current, comparison.time, containers, log);
+        self.report_differences(&current, Time::from(comparison.now), containers, log);
 
         // A runtime that responds late shows more of what has existed before the first start.
-        let is_adopting = containers.adopted_at.is_some_and(|at| comparison.time.since(at) < BASELINE_DURATION);
-        let time = comparison.time;
+        let is_adopting =
+            containers.adopted_at.is_some_and(|at| Time::from(comparison.now).since(at) < BASELINE_DURATION);
+        let time = Time::from(comparison.now);
         let mut earlier = std::mem::take(&mut self.candidates);
         for (key, current) in current.into_iter().filter(|(_, port)| port.is_owner_known) {
             if !self.known.contains_key(&key) && self.known.len() < PORTS_MAX {
@@ -142,18 +140,18 @@ impl KnownPorts {
     fn find_differences(
         &mut self,
         current: &BTreeMap<PortKey, CurrentPort>,
-        Comparison { graph, time, .. }: Comparison<'_>,
-        containers: &KnownContainers,
+        Comparison { graph, now, .. }: Comparison<'_>,
+        containers: &ChangeDetector,
     ) {
         let is_blind = sees_connections(graph) == Some(false);
         let differs = |&(key, old): &(&PortKey, &KnownPort)| {
             let is_different = match current.get(key) {
                 Some(new) => new.is_owner_known && new.port != *old,
-                None => self.seen.contains(key) || time.uptime >= START_DURATION,
+                None => self.seen.contains(key) || now.uptime >= START_DURATION,
             };
             is_different && !is_blind && !containers.is_undescribed(&old.owner, graph)
         };
-        let since = |key: &PortKey| self.differing.get(key).copied().unwrap_or(time);
+        let since = |key: &PortKey| self.differing.get(key).copied().unwrap_or(now.into());
         self.differing = self.known.iter().filter(differs).map(|(key, _)| (key.clone(), since(key))).collect();
     }
 
@@ -161,11 +159,11 @@ impl KnownPorts {
         &mut self,
         current: &BTreeMap<PortKey, CurrentPort>,
         time: Time,
-        containers: &KnownContainers,
+        containers: &ChangeDetector,
         log: &mut ChangeLog,
     ) {
         let is_lasting = |key: &PortKey, since: &mut Time| {
-            let is_settling = self.known.get(key).is_some_and(|old| containers.is_settling(&old.owner, time));
+            let is_settling = self.known.get(key).is_some_and(|old| containers.is_settling(&old.owner, time.uptime));
             time.since(since.uptime) >= DIFFERENCE_DURATION_MIN && !is_settling
         };
         for (key, since) in self.differing.extract_if(.., is_lasting).collect::<Vec<_>>() {
@@ -199,8 +197,7 @@ fn current_ports(comparison: Comparison<'_>) -> BTreeMap<PortKey, CurrentPort> {
         let key = PortKey::of(&found);
         let may_be_client = found.may_be_client();
         let FoundPort { owner, reachable, published, process, container, is_owner_known, .. } = found;
-        let started_at =
-            process.map(|process| Timestamp(booted_at.0.saturating_add(process.id.start.saturating_mul(TICK_MS))));
+        let started_at = process.map(|process| process.id.started_at(booted_at));
         let created_at = container.map(|container| container.created_at).filter(|at| at.0 > 0);
         let port = KnownPort { owner, reachable, published };
         // Two programs can have one port on different addresses.

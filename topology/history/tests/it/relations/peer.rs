@@ -317,7 +317,7 @@ pub(super) fn change_text(change: &Change) -> String {
 /// The hashes of a command, of variables and of mounts.
 pub(super) fn hashes(command: u64, variables: &[(&str, u64)], mounts: &[(&str, u64)]) -> Arc<SettingHashes> {
     let table = |rows: &[(&str, u64)]| Some(rows.iter().map(|(name, hash)| ((*name).to_owned(), *hash)).collect());
-    Arc::new(SettingHashes { command, variables: table(variables), mounts: table(mounts) })
+    Arc::new(SettingHashes { command, variables: table(variables), mounts: table(mounts), ..SettingHashes::default() })
 }
 
 /// Publishes a TCP port of a container.

@@ -38,7 +38,8 @@
     const own = problem.parties.filter(({ host }) => host !== "");
     return (own.length > 0 ? own : problem.edges.map(({ client }) => client)).map(({ host }) => host);
   });
-  const quotes: Record<string, Quote> = {};
+  const quotes: Record<string, Quote> = $state({});
+  const gist = $derived(problem.beforeQuote && quotes[problem.logs[0]?.name ?? ""]?.messages[0]?.gist);
 
   /** The history can begin after the problem. Only the peer knows its first and its last moment. */
   async function compare(): Promise<void> {
@@ -75,7 +76,7 @@
     <b class="pill severity">{problemStrings.severity(problem)}</b>
     <span class="minor">{problemStrings.when(problem, nowMs)}</span>
   </p>
-  <h2 id="problem-summary">{problem.summary}</h2>
+  <h2 id="problem-summary">{gist ? `${problem.beforeQuote}: ${gist}` : problem.summary}</h2>
   {#if problem.impact}<p class="impact">{problem.impact}.</p>{/if}
   <div class="row actions not-on-screens">
     {#if !hasEnded}

@@ -1,22 +1,27 @@
-//! A container in the inventory, and the rules that find its restarts and its successor.
+//! A container that the detector knows, and the rules that find its restarts and its successor.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use topology::model::fact::{
+
+use super::end::{End, EndKind};
+use super::event::ChangeId;
+use crate::model::fact::{
     Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, ResourceLimits, SettingHashes, SourceStatus,
 };
-use topology::model::graph::HostGraph;
-use topology::model::units::whole_size;
-use topology::model::workload::{is_sandbox, is_scheduled_run, labels, replica_name};
-use topology::{ImageId, Timestamp};
+use crate::model::graph::HostGraph;
+use crate::model::units::whole_size;
+use crate::model::workload::{is_sandbox, is_scheduled_run, labels, replica_name};
+use crate::{ImageId, Timestamp};
 
-use crate::relations::change_log::ChangeId;
-use crate::relations::open_ports::is_described;
-use crate::relations::{End, EndKind};
+/// Whether more than the id of the container is known. Its cgroup shows only the id until its runtime responds.
+#[must_use]
+pub fn is_described(container: &Container) -> bool {
+    !container.image.is_empty() || !container.name.is_empty()
+}
 
-/// Whether the history follows this container. System units and the sandboxes of pods are no containers for their users.
+/// Whether the detector follows this container. System units and the sandboxes of pods are no containers for their users.
 /// The run of a `CronJob` is news only if it fails.
 pub(super) fn is_tracked(container: &Container) -> bool {
     let is_routine = container.labels.get(labels::POD_NAME).is_some_and(|pod| is_scheduled_run(pod))
@@ -38,8 +43,9 @@ pub(super) enum Phase {
     Replaced,
 }
 
+/// The state of a container at the last comparison.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct KnownContainer {
+pub struct KnownContainer {
     pub(super) subject: End,
     /// The part of its name that a successor has too.
     pub(super) place: String,
@@ -49,7 +55,7 @@ pub(super) struct KnownContainer {
     /// The source that reports it.
     pub(super) source: String,
     pub(super) phase: Phase,
-    created_at: Timestamp,
+    pub(super) created_at: Timestamp,
     pub(super) started_at: Option<Timestamp>,
     init_pid: Option<u32>,
     pub(super) restart_count: u64,
@@ -170,6 +176,11 @@ impl KnownContainer {
             && repository(&self.image) == repository(&other.image)
             && !self.has_same_image(other);
         (self.place == other.place && self.subject.project == other.subject.project) || is_other_version
+    }
+
+    /// Whether both are replicas of one workload, and have the same role in their pods.
+    pub(super) fn is_replica_of(&self, other: &Self) -> bool {
+        self.subject == other.subject && self.place.split('/').nth(1) == other.place.split('/').nth(1)
     }
 
     /// Its image as the subject of a change.

@@ -6,12 +6,13 @@ mod tests;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use topology::cluster::aggregates::OTHER_ADDRESSES;
-use topology::model::fact::{Container, Listener, Process};
-use topology::model::graph::HostGraph;
-use topology::model::workload::programs::program_name;
-use topology::model::workload::{Workload, WorkloadKind};
 use utoipa::ToSchema;
+
+use crate::cluster::aggregates::OTHER_ADDRESSES;
+use crate::model::fact::{Container, Listener, Process};
+use crate::model::graph::HostGraph;
+use crate::model::workload::programs::program_name;
+use crate::model::workload::{Workload, WorkloadKind};
 
 /// The start of the name of [`End::several_clients`].
 const SEVERAL_CLIENTS: &str = "several clients on ";
@@ -116,18 +117,21 @@ impl End {
     }
 
     /// Stands for clients in a private network whose owner cannot be found, such as a container that has ended before a scan.
-    pub(crate) fn unknown_client(host_name: &str) -> Self {
+    #[must_use]
+    pub fn unknown_client(host_name: &str) -> Self {
         Self { kind: EndKind::Container, name: "unknown client".to_owned(), ..Self::of_host(host_name) }
     }
 
     /// Stands for several known clients on one host, whose connections the server cannot tell apart. It only has their counters,
     /// and each of these clients has a relation too.
-    pub(crate) fn several_clients(host_name: &str) -> Self {
+    #[must_use]
+    pub fn several_clients(host_name: &str) -> Self {
         Self { name: format!("{SEVERAL_CLIENTS}{host_name}"), ..Self::of_host(host_name) }
     }
 
     /// Whether this is [`Self::several_clients`].
-    pub(crate) fn is_several_clients(&self) -> bool {
+    #[must_use]
+    pub fn is_several_clients(&self) -> bool {
         self.kind == EndKind::Host && self.name.strip_prefix(SEVERAL_CLIENTS) == Some(&self.host)
     }
 

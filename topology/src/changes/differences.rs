@@ -2,9 +2,16 @@
 
 use std::borrow::Borrow;
 
-use topology::model::fact::{ComparedSettings, Difference, SettingHashes};
-
 use super::known_container::KnownContainer;
+use crate::Timestamp;
+use crate::model::fact::{Change, ChangeAction, ComparedSettings, ContainerExit, Difference, SettingHashes};
+
+/// A replacement as a change. `None` if an orchestrator has only restarted a container after its crash.
+pub(super) fn change(old: &KnownContainer, new: &KnownContainer, at: Timestamp) -> Option<Change> {
+    let differences = settings(new).differences_from(settings(old));
+    let follows_crash = differences.is_empty() && old.exit.is_some_and(ContainerExit::is_failure);
+    (!follows_crash).then(|| Change::new(at, ChangeAction::Replaced, differences))
+}
 
 /// All differences of a replacement. Also names the settings that could not be compared.
 pub(super) fn of_successor(old: &KnownContainer, new: &KnownContainer) -> String {
@@ -14,12 +21,12 @@ pub(super) fn of_successor(old: &KnownContainer, new: &KnownContainer) -> String
     joined(same_image.into_iter().chain(differences.iter().map(Difference::to_string)).chain(not_compared(old, new)))
 }
 
-/// The differences of the limits and those of the networks, as one text each. A text is empty if there are none.
-pub(super) fn of_update(old: &KnownContainer, new: &KnownContainer) -> [String; 2] {
+/// The differences of the limits and those of the networks.
+pub(super) fn of_update(old: &KnownContainer, new: &KnownContainer) -> [Vec<Difference>; 2] {
     let unchanged = ComparedSettings { image: &old.image, image_id: None, hashes: None, limits: None, networks: None };
     let limits = ComparedSettings { limits: new.limits.as_ref(), ..unchanged };
     let networks = ComparedSettings { networks: new.networks.as_ref(), ..unchanged };
-    [limits, networks].map(|part| joined(part.differences_from(settings(old)).iter().map(Difference::to_string)))
+    [limits, networks].map(|part| part.differences_from(settings(old)))
 }
 
 /// Joins the parts of a detail that are not empty.

@@ -8,18 +8,19 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use rusqlite::Connection;
-use topology::model::fact::{Container, ContainerExit, ContainerState, ExitCause};
-use topology::model::graph::HostGraph;
-use topology::{ContainerId, Timestamp};
-
-use super::differences::joined;
+use super::differences::{self, joined};
+use super::end::End;
+use super::event::{ChangeId, ChangeKind, Event, EventLog};
 use super::known_container::{KnownContainer, Phase, is_tracked, source_responds};
-use super::{Comparison, START_DURATION, differences};
-use crate::relations::change_log::{ChangeId, ChangeLog};
-use crate::relations::stored_map::StoredMap;
-use crate::relations::watch::Time;
-use crate::relations::{Change, ChangeKind, End};
+use crate::model::fact::{Change, ChangeAction, Container, ContainerExit, ContainerState, ExitCause};
+use crate::model::graph::HostGraph;
+use crate::{ContainerId, Moment, Timestamp};
+
+/// After this uptime, each source that exists has reported its status.
+pub const START_DURATION: Duration = Duration::from_secs(60);
+
+/// A new container is compared with a replica that has ended within this time.
+const PREDECESSOR_KEPT: Duration = Duration::from_mins(15);
 
 /// Maximum number of containers. Changes of further ones are not found.
 const CONTAINERS_MAX: usize = 8192;
@@ -61,30 +62,65 @@ enum StepKind {
     End,
 }
 
-#[derive(Debug)]
-pub(super) struct KnownContainers {
-    pub(super) known: StoredMap<ContainerId, KnownContainer>,
+/// The input of a comparison.
+#[derive(Clone, Copy, Debug)]
+pub struct Comparison<'a> {
+    /// The facts of this host.
+    pub graph: &'a HostGraph,
+    /// The present.
+    pub now: Moment,
+    /// The time of the very first comparison. Older containers are no change.
+    pub first_start: Timestamp,
+    /// Whether the probes still find things from before that time.
+    pub is_baseline: bool,
+}
+
+impl Comparison<'_> {
+    /// Whether something that has begun at this time is older than the first start. `None` if the time is unknown, or if the clock has
+    /// been set back too far.
+    #[must_use]
+    pub fn is_before_first_start(&self, time: Timestamp) -> Option<bool> {
+        (time.0 > 0 && self.first_start <= self.now.at).then_some(time < self.first_start)
+    }
+}
+
+/// Compares the containers of a host with those that it has had.
+#[derive(Debug, Default)]
+pub struct ChangeDetector {
+    known: BTreeMap<ContainerId, KnownContainer>,
+    /// The containers that have ended, each with the uptime of its end. The newest is first.
+    ended: VecDeque<(Duration, KnownContainer)>,
     /// The known containers that the facts have described in this run.
     seen: BTreeSet<ContainerId>,
     steps: VecDeque<Step>,
     /// The uptime of the last start or end, by stable name.
     changed_at: BTreeMap<End, Duration>,
-    /// The uptime at which a container was last found that is older than the file.
-    pub(super) adopted_at: Option<Duration>,
+    /// The uptime at which a container was last found that is older than the first start.
+    pub adopted_at: Option<Duration>,
 }
 
-impl KnownContainers {
-    pub(super) fn load(connection: &Connection) -> rusqlite::Result<Self> {
-        let known = StoredMap::load(connection, "containers")?;
-        Ok(Self { known, seen: BTreeSet::new(), steps: VecDeque::new(), changed_at: BTreeMap::new(), adopted_at: None })
+impl ChangeDetector {
+    /// Continues from an earlier result of [`Self::known`].
+    #[must_use]
+    pub fn new(known: BTreeMap<ContainerId, KnownContainer>) -> Self {
+        Self { known, ..Self::default() }
     }
 
-    pub(super) fn compare(&mut self, comparison: Comparison<'_>, log: &mut ChangeLog) {
-        let Comparison { graph, time, .. } = comparison;
-        self.steps.retain(|step| time.since(step.uptime) <= STEPS_INTERVAL_MAX);
-        self.changed_at.retain(|_, uptime| time.since(*uptime) < SETTLING_DURATION);
+    /// The containers at the last comparison.
+    #[must_use]
+    pub fn known(&self) -> &BTreeMap<ContainerId, KnownContainer> {
+        &self.known
+    }
 
-        let mut comparer = Comparer { containers: self, comparison, log };
+    /// Adds all differences to `log`. Returns those that a person or an orchestrator has caused.
+    pub fn compare(&mut self, comparison: Comparison<'_>, log: &mut dyn EventLog) -> Vec<(ContainerId, Change)> {
+        let Comparison { graph, now, .. } = comparison;
+        self.steps.retain(|step| now.uptime - step.uptime <= STEPS_INTERVAL_MAX);
+        self.ended.retain(|(uptime, _)| now.uptime - *uptime <= PREDECESSOR_KEPT);
+        self.ended.truncate(STEPS_MAX);
+        self.changed_at.retain(|_, uptime| now.uptime - *uptime < SETTLING_DURATION);
+
+        let mut comparer = Comparer { containers: self, comparison, log, changes: Vec::new() };
         // Containers that do not run come first. So an end sees a waiting successor, and a start sees an ended predecessor.
         let mut present: Vec<&Container> =
             graph.containers.values().map(|container| &**container).filter(|container| is_tracked(container)).collect();
@@ -95,25 +131,31 @@ impl KnownContainers {
         let absent = comparer.containers.known.keys().filter(|id| !graph.containers.contains_key(*id));
         absent.cloned().collect::<Vec<_>>().iter().for_each(|id| comparer.compare_absent(id));
         running.into_iter().for_each(|container| comparer.compare_present(container));
+        comparer.changes
     }
 
     /// Whether a container with this stable name has just started or ended.
-    pub(super) fn is_settling(&self, subject: &End, time: Time) -> bool {
-        self.changed_at.get(subject).is_some_and(|uptime| time.since(*uptime) < SETTLING_DURATION)
+    #[must_use]
+    pub fn is_settling(&self, subject: &End, now: Duration) -> bool {
+        self.changed_at.get(subject).is_some_and(|uptime| now - *uptime < SETTLING_DURATION)
     }
 
     /// Whether the facts lack the description of a container with this stable name, because its runtime does not respond.
-    pub(super) fn is_undescribed(&self, subject: &End, graph: &HostGraph) -> bool {
+    #[must_use]
+    pub fn is_undescribed(&self, subject: &End, graph: &HostGraph) -> bool {
         let mut of_subject = self.known.iter().filter(|(_, known)| known.subject == *subject);
         of_subject.any(|(id, _)| !graph.containers.get(id).is_some_and(|container| is_tracked(container)))
     }
 }
 
+type Replica<'a> = (&'a ContainerId, &'a KnownContainer);
+
 /// One comparison of the known containers with the facts.
 struct Comparer<'a> {
-    containers: &'a mut KnownContainers,
+    containers: &'a mut ChangeDetector,
     comparison: Comparison<'a>,
-    log: &'a mut ChangeLog,
+    log: &'a mut dyn EventLog,
+    changes: Vec<(ContainerId, Change)>,
 }
 
 impl Comparer<'_> {
@@ -124,13 +166,12 @@ impl Comparer<'_> {
             return;
         }
         let new = KnownContainer::of(self.comparison.graph, container, old.as_ref());
-        let is_older_than_file =
-            self.comparison.is_before_first_start(container.created_at).unwrap_or(self.comparison.is_baseline);
+        let is_old = self.comparison.is_before_first_start(container.created_at).unwrap_or(self.comparison.is_baseline);
         self.containers.known.insert(id.clone(), new.clone());
 
         match old.as_ref().filter(|old| old.phase != Phase::NotStarted) {
-            None if old.is_none() && is_older_than_file => {
-                self.containers.adopted_at = Some(self.comparison.time.uptime);
+            None if old.is_none() && is_old => {
+                self.containers.adopted_at = Some(self.comparison.now.uptime);
             }
             _ if new.phase == Phase::NotStarted => {}
             None => {
@@ -182,13 +223,13 @@ impl Comparer<'_> {
 
     /// Finds the changes that need no restart: OOM kills, health, limits and networks.
     fn compare_state(&mut self, id: &ContainerId, old: &KnownContainer, new: &KnownContainer) {
-        let now = self.comparison.time.now;
+        let now = self.comparison.now.at;
         if let Some(at) = new.oom_kill_at.filter(|_| new.oom_kill_at != old.oom_kill_at && !new.has_moved_since(old)) {
             let detail = format!("a process was killed{}", new.memory_limit_note());
             let change = self.note(ChangeKind::ContainerOomKill, new, &detail, self.plausible(at), END_DELAY);
             self.containers
                 .known
-                .get_deferred(id)
+                .get_mut(id)
                 .into_iter()
                 .for_each(|known| known.oom_kill_change = change.zip(Some(at)));
         }
@@ -199,10 +240,10 @@ impl Comparer<'_> {
             };
             self.note(kind, new, detail, now, Duration::ZERO);
         }
-        for detail in differences::of_update(old, new) {
-            if !detail.is_empty() {
-                self.note(ChangeKind::ContainerUpdated, new, &detail, now, Duration::ZERO);
-            }
+        for differences in differences::of_update(old, new).into_iter().filter(|all| !all.is_empty()) {
+            let detail = joined(differences.iter().map(ToString::to_string));
+            self.note(ChangeKind::ContainerUpdated, new, &detail, now, Duration::ZERO);
+            self.changes.push((id.clone(), Change::new(now, ChangeAction::Updated, differences)));
         }
     }
 
@@ -213,7 +254,7 @@ impl Comparer<'_> {
         let detail = format!("{exit}{}", if is_oom { container.memory_limit_note() } else { String::new() });
         let change =
             self.add(ChangeKind::ContainerStopped, container, &detail, self.plausible(exit.at), Duration::ZERO);
-        let Some(known) = self.containers.known.get_deferred(id) else { return };
+        let Some(known) = self.containers.known.get_mut(id) else { return };
         known.crash_change = change;
         if let Some((kill, _)) =
             known.oom_kill_change.take_if(|(_, at)| is_oom && at.0.abs_diff(exit.at.0) <= OOM_EXIT_MS)
@@ -229,9 +270,9 @@ impl Comparer<'_> {
 
     fn compare_absent(&mut self, id: &ContainerId) {
         let Some(mut old) = self.containers.known.get(id).cloned() else { return };
-        let Comparison { graph, time, .. } = self.comparison;
+        let Comparison { graph, now, .. } = self.comparison;
         let was_seen = self.containers.seen.contains(id);
-        if source_responds(graph, &old.source).unwrap_or(was_seen || time.uptime >= START_DURATION) {
+        if source_responds(graph, &old.source).unwrap_or(was_seen || now.uptime >= START_DURATION) {
             self.containers.known.remove(id);
             if matches!(old.phase, Phase::Running | Phase::Stopped) {
                 self.end(id, &old, ChangeKind::ContainerGone, &after(old.final_exit()));
@@ -248,32 +289,50 @@ impl Comparer<'_> {
     fn start(&mut self, id: &ContainerId, new: &KnownContainer) {
         let at = self.start_time(new);
         if let Some((old_id, old)) = self.take_predecessor(id, new) {
-            return self.replace(&old_id, &old, new, at);
+            return self.replace((&old_id, &old), (id, new), at);
         }
         let delay = if self.has_counterpart(id, new, Phase::Running) { REPLACEMENT_DELAY } else { Duration::ZERO };
         let image = self.is_only_user_of_image(id, new).then(|| self.add_image(ChangeKind::ImageNew, new, at, delay));
         let detail = if new.image.is_empty() { String::new() } else { format!("image {}", new.image) };
+        let change = self.change_from_other_replica(id, new, at);
+        let detail =
+            change.as_ref().map(Change::parts).filter(|parts| !parts.is_empty() && image.is_none()).unwrap_or(detail);
+        self.changes.extend(change.map(|change| (id.clone(), change)));
         let created = self.add(ChangeKind::ContainerCreated, new, &detail, at, delay);
         self.add_step(id, new, StepKind::Start, [image.flatten(), created]);
+    }
+
+    /// A further replica is a change if another one has just ended, or if it differs from the newest one.
+    fn change_from_other_replica(&self, id: &ContainerId, new: &KnownContainer, at: Timestamp) -> Option<Change> {
+        let ended = self.containers.ended.iter().map(|(_, old)| old);
+        let others = self.containers.known.iter().filter(|(other, old)| *other != id && old.phase == Phase::Running);
+        let has_gap = ended.clone().any(|old| old.is_replica_of(new));
+        let replicas = others.map(|(_, old)| old).chain(ended).filter(|old| old.is_replica_of(new));
+        let change = differences::change(replicas.max_by_key(|old| old.created_at)?, new, at)?;
+        (has_gap || !change.parts().is_empty()).then_some(change)
     }
 
     /// `exit` has ended the previous run.
     fn restart(&mut self, id: &ContainerId, container: &KnownContainer, exit: Option<ContainerExit>) {
         let is_end = |step: &Step| step.id == *id && step.kind == StepKind::End;
-        let time = self.comparison.time;
+        let now = self.comparison.now.uptime;
+        let at = self.start_time(container);
+        self.containers.ended.retain(|(_, ended)| ended.place != container.place);
         if exit.is_some_and(|exit| !matches!(exit.cause, ExitCause::Requested | ExitCause::Killed)) {
             // The change about this end stays, because it shows when an outage began.
-            self.containers.steps.retain(|step| !is_end(step) || time.since(step.uptime) < OUTAGE_MIN);
+            self.containers.steps.retain(|step| !is_end(step) || now - step.uptime < OUTAGE_MIN);
+        } else if exit.is_some() {
+            self.changes.push((id.clone(), Change::new(at, ChangeAction::Restarted, Vec::new())));
         }
         self.take_step(is_end);
         let count = container.restart_count;
         let detail = if count > 0 { format!("restart {count} by its restart policy") } else { String::new() };
         let detail = joined([detail, after(exit)]);
-        self.add(ChangeKind::ContainerRestarted, container, &detail, self.start_time(container), Duration::ZERO);
+        self.add(ChangeKind::ContainerRestarted, container, &detail, at, Duration::ZERO);
     }
 
     fn end(&mut self, id: &ContainerId, old: &KnownContainer, kind: ChangeKind, detail: &str) {
-        let now = self.comparison.time.now;
+        let now = self.comparison.now.at;
         let was_running = self.take_step(|step| step.id == *id && step.kind == StepKind::End).is_none();
         let started_before = self.containers.steps.iter().position(|step| step.id == *id).map_or(0, |index| index + 1);
         let later_starts =
@@ -284,7 +343,7 @@ impl Comparer<'_> {
         if let Some(successor) = successor.map(|step| step.id.clone())
             && let Some(step) = self.take_step(|step| step.id == successor && step.kind == StepKind::Start)
         {
-            return self.replace(id, old, &step.container, now);
+            return self.replace((id, old), (&step.id, &step.container), now);
         }
         let was_seen = self.containers.seen.contains(id);
         let detail = joined([detail, if was_seen { "" } else { "noticed when scope started" }]);
@@ -294,10 +353,13 @@ impl Comparer<'_> {
         let ended = if is_reported { None } else { self.add(kind, old, &detail, now, delay) };
         let is_image_gone = kind == ChangeKind::ContainerGone && self.is_only_user_of_image(id, old);
         let image = is_image_gone.then(|| self.add_image(ChangeKind::ImageGone, old, now, delay));
+        self.containers.ended.push_front((self.comparison.now.uptime, old.clone()));
         self.add_step(id, old, StepKind::End, [ended, image.flatten()]);
     }
 
-    fn replace(&mut self, old_id: &ContainerId, old: &KnownContainer, new: &KnownContainer, at: Timestamp) {
+    fn replace(&mut self, (old_id, old): Replica<'_>, (id, new): Replica<'_>, at: Timestamp) {
+        self.changes.extend(differences::change(old, new, at).map(|change| (id.clone(), change)));
+        self.containers.ended.retain(|(_, ended)| ended.place != old.place);
         if self.containers.known.contains_key(old_id) {
             let mut replaced = old.clone();
             replaced.phase = Phase::Replaced;
@@ -348,7 +410,7 @@ impl Comparer<'_> {
         if self.containers.steps.len() == STEPS_MAX {
             self.containers.steps.pop_front();
         }
-        let uptime = self.comparison.time.uptime;
+        let uptime = self.comparison.now.uptime;
         let changes = changes.into_iter().flatten().collect();
         self.containers.steps.push_back(Step { id: id.clone(), container: container.clone(), kind, uptime, changes });
     }
@@ -371,7 +433,7 @@ impl Comparer<'_> {
 
     /// A time from a fact, or else the present. The fact knows the time better, for example if the peer did not run then.
     fn plausible(&self, at: Timestamp) -> Timestamp {
-        let now = self.comparison.time.now;
+        let now = self.comparison.now.at;
         if at <= now && self.comparison.is_before_first_start(at) == Some(false) { at } else { now }
     }
 
@@ -384,7 +446,7 @@ impl Comparer<'_> {
         at: Timestamp,
         delay: Duration,
     ) -> Option<ChangeId> {
-        self.containers.changed_at.insert(of.subject.clone(), self.comparison.time.uptime);
+        self.containers.changed_at.insert(of.subject.clone(), self.comparison.now.uptime);
         self.note(kind, of, detail, at, delay)
     }
 
@@ -396,13 +458,11 @@ impl Comparer<'_> {
         at: Timestamp,
         delay: Duration,
     ) -> Option<ChangeId> {
-        let change = Change { at, kind, subject: of.subject.clone(), detail: detail.to_owned(), relation: None };
-        self.log.add(change, delay, self.comparison.time)
+        self.log.add(Event { at, kind, subject: of.subject.clone(), detail: detail.to_owned() }, delay)
     }
 
     fn add_image(&mut self, kind: ChangeKind, of: &KnownContainer, at: Timestamp, delay: Duration) -> Option<ChangeId> {
-        let change = Change { at, kind, subject: of.image_subject(), detail: of.image.clone(), relation: None };
-        self.log.add(change, delay, self.comparison.time)
+        self.log.add(Event { at, kind, subject: of.image_subject(), detail: of.image.clone() }, delay)
     }
 }
 

@@ -1,10 +1,9 @@
-use topology::ContainerId;
-
 use super::*;
+use crate::ContainerId;
 
 fn end(name: &str, image: &str, labels: &[(&str, &str)]) -> (EndKind, String) {
     let labels = labels.iter().map(|&(label, value)| (label.to_owned(), value.to_owned())).collect();
-    let id = ContainerId::new(&"0123456789abcdef".repeat(4)).unwrap();
+    let id = ContainerId::new(&"0123456789abcdef".repeat(4)).expect("a valid ID");
     let end =
         End::of_container("a", &Container { name: name.into(), image: image.into(), labels, ..Container::new(id) });
     (end.kind, end.to_string())
@@ -34,7 +33,7 @@ fn a_container_of_a_service_has_the_name_of_the_service() {
     for (value, want) in [("True", "shop/web:run"), ("False", "shop/web")] {
         let labels = [&compose[..], &[("com.docker.compose.oneoff", value)]].concat();
         assert_eq!(end("shop-web-run-1f", "web", &labels), (EndKind::Service, want.into()));
-        assert_eq!(topology::model::workload::service_name(want), "shop/web");
+        assert_eq!(crate::model::workload::service_name(want), "shop/web");
     }
     assert_eq!(end("blog_db.1.x", "db", &[compose, swarm].concat()), (EndKind::Service, "blog/db".into()));
     assert_eq!(end("blog_db.1.x", "db", &swarm[1..]), (EndKind::Service, "blog_db".into()));

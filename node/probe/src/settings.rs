@@ -1,0 +1,60 @@
+//! The source `settings`: it notices edits of configuration files, and a firewall that cuts off the containers.
+
+mod files;
+#[cfg(test)]
+mod tests;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+use topology::model::fact::{ChangeAction, SourceState, SourceStatus};
+use topology::model::signal::{Holder, Signal};
+use topology::{Cluster, HostId};
+
+use crate::connections::firewall::Firewall;
+use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
+use crate::signals::SignalQueue;
+use crate::{SourceId, UpdateSender};
+use files::ConfigurationFiles;
+
+const SCHEDULE: ProbeSchedule =
+    ProbeSchedule { name: SourceId::Settings, other_sources: &[], base: Duration::from_secs(10), budget: 0.002 };
+
+/// Starts the probe for the host `own`.
+///
+/// # Panics
+/// Outside a tokio runtime.
+pub fn spawn(
+    proc_root: PathBuf,
+    (own, cluster): (HostId, watch::Receiver<Cluster>),
+    signals: SignalQueue,
+    updates: UpdateSender,
+    stop: CancellationToken,
+) -> JoinHandle<()> {
+    schedule::spawn(SCHEDULE, updates, EarlyRoundTrigger::default(), stop, move || {
+        let mut files = ConfigurationFiles::new(proc_root.clone());
+        let mut firewall = Firewall::new(&proc_root);
+        let (own, cluster, signals) = (own.clone(), cluster.clone(), signals.clone());
+        move |now: ClockReading| {
+            let graph = cluster.borrow().host(&own).map(|entry| entry.graph.clone());
+            let mut found = graph.map(|graph| files.edits(&graph, now.at)).unwrap_or_default();
+            let action = ChangeAction::Firewall;
+            found.extend(firewall.change().map(|detail| Signal::Changed {
+                holder: Holder::Host,
+                action,
+                detail,
+                at: None,
+            }));
+            signals.send(found);
+            let (state, reason) = match files.is_full() {
+                true => (SourceState::Degraded, "too many configuration files: some edits are not noticed"),
+                false => (SourceState::Ok, ""),
+            };
+            let status = SourceStatus { state, mode: "polling".to_owned(), reason: reason.to_owned() };
+            RoundReport { updates: Vec::new(), status, other_threads_cpu_time: Duration::ZERO }
+        }
+    })
+}

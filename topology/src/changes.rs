@@ -1,0 +1,12 @@
+//! The one detector for changes of containers. The history lists all its events, and the diagnosis takes those that somebody has caused.
+
+mod detector;
+mod differences;
+mod end;
+mod event;
+mod known_container;
+
+pub use detector::{ChangeDetector, Comparison, START_DURATION};
+pub use end::{End, EndKind};
+pub use event::{ChangeId, ChangeKind, Event, EventLog};
+pub use known_container::{KnownContainer, is_described};
