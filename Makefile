@@ -278,6 +278,10 @@ fuzz: setup ## fuzz the classifier of packets and the decoders of messages from 
 			-rss_limit_mb=1024 -print_final_stats=1 -verbosity=0 $(FUZZ)/corpus/$$target; \
 	done
 
+.PHONY: ablate
+ablate: ## turn off each rule of the diagnosis and scale each constant, or those with NAME; takes half an hour
+	node scripts/ablate.mjs $(NAME)
+
 .PHONY: fuzz-facts
 fuzz-facts: build-incidents ## change the facts of recorded outages at random, and look for panics on their way to views and problems
 	@$(TARGET)/debug/incidents fuzz $(FUZZ_CASES) $(NAME)
