@@ -39,7 +39,7 @@ fn units_are_workloads_and_each_of_their_failures_is_one_problem() {
     let with_socket = REDIS.replace("--dir", "--port 0 --unixsocket /run/queue.sock --dir");
     write_unit(&systemd, "queue.service", &format!("[Service]\nRestart=on-failure\nExecStart={with_socket}"));
     systemd.run("systemctl", &["start", "broken", "lazy.socket", "report.timer", "queue"]);
-    let api = install(&systemd, &host, &[]);
+    let api = install(&systemd, &host, &["SCOPE_CONTROL_UNITS=1"]);
     let _customer = customer(&host, 80);
 
     api.wait_source("systemd", &["ok"]);
