@@ -74,7 +74,7 @@ fn an_expired_certificate_and_the_code_of_an_error_are_named() {
         &api,
         &[expired, "critical: alpha/redis-server is out of memory at its maxmemory, and refuses writes (OOM)"],
     );
-    wait_line(&host, "problems", &[], &["on port 443 ended at"]);
+    wait_line(&host, "problems", &[], &["on port 443, valid until"]);
 }
 
 fn install(host: &Host, tls: &ui::Tls) {
