@@ -350,7 +350,7 @@ mod all {
             || IS_BROKEN.load(Relaxed),
             |shop, _| {
                 IS_BROKEN.store(true, Relaxed);
-                shop.wait_critical(&["DNS does not work"]);
+                shop.wait_critical(&["DNS is down"]);
                 IS_BROKEN.store(false, Relaxed);
             },
         );
