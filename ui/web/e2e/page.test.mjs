@@ -477,10 +477,10 @@ test("the line mode changes the edges and the link, but moves no node", async ()
   };
   const [before, plain] = [await places(), await shot()];
   await chooseInView(page, "Connections");
-  assert.match(page.url(), /lines=connections/);
+  await page.waitForURL(/lines=connections/);
   const connections = await shot();
   await page.keyboard.press("l");
-  assert.match(page.url(), /lines=traffic/);
+  await page.waitForURL(/lines=traffic/);
   const traffic = await shot();
   assert.equal(new Set([plain, connections, traffic]).size, 3);
   assert.deepEqual(await places(), before);
