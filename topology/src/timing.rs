@@ -5,12 +5,20 @@ use std::time::Duration;
 use crate::Timestamp;
 
 /// One time by two clocks.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Moment {
     /// Since the start of the task. All holds use this clock, because it never jumps.
     pub uptime: Duration,
     /// By the clock of this host.
     pub at: Timestamp,
+}
+
+impl Moment {
+    /// Time since an earlier uptime.
+    #[must_use]
+    pub fn since(self, uptime: Duration) -> Duration {
+        self.uptime.saturating_sub(uptime)
+    }
 }
 
 /// The times for which a peer waits before it reports a problem, ends an outage or removes an edge. Users always get [`Timing::REAL`].

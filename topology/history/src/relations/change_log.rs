@@ -12,12 +12,11 @@ use std::time::Duration;
 use foldhash::HashMap;
 use limits::{Rate, TokenBucket};
 use rusqlite::{Connection, params};
-use topology::Timestamp;
 use topology::changes::{ChangeId, Event, EventLog};
+use topology::{Moment, Timestamp};
 
 use super::schema::{decode, encode, next_id, sql_time};
 use super::stored_map::{Extent, Stored};
-use super::watch::Time;
 use super::{Change, ChangeKind, End};
 
 /// Number of changes that streams can fetch.
@@ -68,7 +67,7 @@ struct Summary {
 
 impl Budget {
     /// Counts a change, and returns whether it is within the budget.
-    fn take(&mut self, time: Time, burst: u32, interval: Duration) -> bool {
+    fn take(&mut self, time: Moment, burst: u32, interval: Duration) -> bool {
         let rate = Rate { burst: burst.into(), tokens: 1, per: interval };
         let is_within = self.bucket.borrow(time.uptime, 1, 1, rate).is_zero();
         self.full_at = self.bucket.full_at(rate);
@@ -109,7 +108,7 @@ pub(super) struct ChangeLog {
     /// By subject and [`cause`], and by kind. The budget of the host has only a kind.
     budgets: HashMap<(Option<(End, String)>, ChangeKind), Budget>,
     /// When a change was last lost.
-    pub(super) lost_at: Option<Time>,
+    pub(super) lost_at: Option<Moment>,
 }
 
 impl ChangeLog {
@@ -127,7 +126,7 @@ impl ChangeLog {
     }
 
     /// Adds a change, which streams get after `delay`. Returns `None` if it is beyond the budget, and is only counted.
-    pub(super) fn add(&mut self, mut change: Change, delay: Duration, time: Time) -> Option<ChangeId> {
+    pub(super) fn add(&mut self, mut change: Change, delay: Duration, time: Moment) -> Option<ChangeId> {
         let id = ChangeId(self.next_id);
         self.next_id += 1;
         let Some(budget) = self.exceeded_budget(&change, time) else {
@@ -153,10 +152,10 @@ impl ChangeLog {
     }
 
     /// Gives streams the changes whose delay is over.
-    pub(super) fn release(&mut self, time: Time) {
+    pub(super) fn release(&mut self, time: Moment) {
         for (_, (_, change)) in self.delayed.extract_if(.., |_, (due, _)| *due <= time.uptime) {
             if self.position == 0 {
-                self.first_position = time.now.0.saturating_mul(1000) % (1 << 52);
+                self.first_position = time.at.0.saturating_mul(1000) % (1 << 52);
                 self.position = self.first_position;
             }
             if self.recent.len() == RECENT_MAX {
@@ -202,7 +201,7 @@ impl ChangeLog {
     }
 
     /// Counts a change in the budgets of its subject and of the host. Returns the one that refuses it.
-    fn exceeded_budget(&mut self, change: &Change, time: Time) -> Option<&mut Budget> {
+    fn exceeded_budget(&mut self, change: &Change, time: Moment) -> Option<&mut Budget> {
         if self.budgets.len() >= BUDGETS_MAX {
             self.budgets.retain(|_, budget| budget.full_at > time.uptime);
         }
@@ -217,7 +216,7 @@ impl ChangeLog {
         (!is_within).then_some(of_host)
     }
 
-    fn put(&mut self, id: ChangeId, change: Change, delay: Duration, time: Time) {
+    fn put(&mut self, id: ChangeId, change: Change, delay: Duration, time: Moment) {
         let due = self.delayed.get(&id).map_or(time.uptime + delay, |(due, _)| *due);
         self.delayed.insert(id, (due, change.clone()));
         self.unsaved.insert(id, Some(change));
@@ -229,7 +228,7 @@ impl ChangeLog {
 }
 
 /// The log at one time.
-pub(super) struct TimedLog<'a>(pub(super) &'a mut ChangeLog, pub(super) Time);
+pub(super) struct TimedLog<'a>(pub(super) &'a mut ChangeLog, pub(super) Moment);
 
 impl EventLog for TimedLog<'_> {
     fn add(&mut self, Event { at, kind, subject, detail }: Event, delay: Duration) -> Option<ChangeId> {

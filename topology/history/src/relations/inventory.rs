@@ -21,7 +21,6 @@ use topology::{ContainerId, Moment, Timestamp};
 
 use super::change_log::{ChangeLog, TimedLog};
 use super::stored_map::{Stored, StoredMap};
-use super::watch::Time;
 use host_changes::KnownHosts;
 use port_changes::KnownPorts;
 
@@ -91,8 +90,8 @@ impl Inventory {
     }
 
     /// Whether something that has happened in this run at this time belongs to the baseline.
-    pub(super) fn was_baseline(&self, at: Timestamp, time: Time) -> bool {
-        let uptime = time.uptime.saturating_sub(Duration::from_millis(time.now.0.saturating_sub(at.0)));
+    pub(super) fn was_baseline(&self, at: Timestamp, time: Moment) -> bool {
+        let uptime = time.uptime.saturating_sub(Duration::from_millis(time.at.0.saturating_sub(at.0)));
         self.is_baseline() || self.baseline_end.is_some_and(|end| uptime < end)
     }
 
@@ -103,10 +102,9 @@ impl Inventory {
     }
 
     /// Compares the inventory with the facts of this host, and adds the differences to `log`.
-    pub(super) fn compare(&mut self, graph: &Arc<HostGraph>, time: Time, log: &mut ChangeLog) {
+    pub(super) fn compare(&mut self, graph: &Arc<HostGraph>, time: Moment, log: &mut ChangeLog) {
         let first_start = self.follow_baseline(graph, time);
-        let now = Moment { uptime: time.uptime, at: time.now };
-        let comparison = Comparison { graph, now, first_start, is_baseline: self.is_baseline() };
+        let comparison = Comparison { graph, now: time, first_start, is_baseline: self.is_baseline() };
         let (containers, ports) = self.outdated_parts(graph, time);
         if containers {
             self.detector.compare(comparison, &mut TimedLog(log, time));
@@ -152,19 +150,19 @@ impl Inventory {
     }
 
     /// Begins and ends the baseline. Returns the time of the first start.
-    fn follow_baseline(&mut self, graph: &HostGraph, time: Time) -> Timestamp {
+    fn follow_baseline(&mut self, graph: &HostGraph, time: Moment) -> Timestamp {
         let has_no_probe = graph.status.sources.is_empty() || time.uptime >= START_DURATION;
         if self.is_baseline() && sees_connections(graph).unwrap_or(has_no_probe) {
             self.baseline_end.get_or_insert(time.uptime + BASELINE_DURATION);
         }
-        let at = self.first_start().unwrap_or(time.now);
+        let at = self.first_start().unwrap_or(time.at);
         let has_baseline = !self.is_baseline() || self.baseline_end.is_some_and(|end| time.uptime >= end);
         self.first_start.insert((), FirstStart { at, has_baseline });
         at
     }
 
     /// Whether the containers, and whether the ports, must be compared again.
-    fn outdated_parts(&self, graph: &HostGraph, time: Time) -> (bool, bool) {
+    fn outdated_parts(&self, graph: &HostGraph, time: Moment) -> (bool, bool) {
         let Some((old, compared_at)) = &self.compared else { return (true, true) };
         let is_due = time.since(*compared_at) >= TIMEOUT_INTERVAL;
         let containers = !old.containers.is_shared_with(&graph.containers)

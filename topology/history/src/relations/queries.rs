@@ -84,12 +84,12 @@ impl Queries<'_> {
     /// The time since which the table is complete, if rows until `deleted_until` may be missing.
     pub(super) fn known_since(&self, deleted_until: Timestamp) -> Option<Timestamp> {
         let known_since = self.state.inventory.first_start()?.max(deleted_until);
-        let Some(time) = self.state.watch.time().filter(|time| time.now < known_since) else {
+        let Some(time) = self.state.watch.time().filter(|time| time.at < known_since) else {
             return Some(known_since);
         };
         // The clock has been set back, so only the start of this run is certain.
-        let run_start = time.now.0.saturating_sub(u64::try_from(time.uptime.as_millis()).unwrap_or(u64::MAX));
-        Some(if deleted_until > time.now { time.now } else { Timestamp(run_start) })
+        let run_start = time.at.0.saturating_sub(u64::try_from(time.uptime.as_millis()).unwrap_or(u64::MAX));
+        Some(if deleted_until > time.at { time.at } else { Timestamp(run_start) })
     }
 
     /// The row with its newest usage.

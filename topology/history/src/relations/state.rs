@@ -7,7 +7,7 @@ use std::time::Duration;
 use rusqlite::{Connection, params};
 use topology::model::fact::Direction;
 use topology::model::graph::HostGraph;
-use topology::{Cluster, Timestamp};
+use topology::{Cluster, Moment, Timestamp};
 
 use super::cache::{RelationCache, UnknownRelation};
 use super::change_log::ChangeLog;
@@ -17,7 +17,7 @@ use super::pending::Pending;
 use super::row::{Class, Row, RowKey, encode_end};
 use super::stored_map::{Extent, Stored};
 use super::usage::Usage;
-use super::watch::{Time, Watch};
+use super::watch::Watch;
 use super::{Change, ChangeKind, EndKind, SeenRelation};
 use crate::database::{Database, DatabaseError};
 
@@ -39,7 +39,7 @@ pub(super) struct State {
     /// The uptime of the last fold.
     folded_at: Duration,
     /// When connections were last left out in this run.
-    lost_at: Option<Time>,
+    lost_at: Option<Moment>,
 }
 
 impl State {
@@ -123,7 +123,7 @@ impl State {
         let now = self.watch.time()?;
         let lost = self.lost_at.into_iter().chain(self.log.lost_at);
         let lost = lost.max_by_key(|at| at.uptime).filter(|at| now.since(at.uptime) < LOSS_REPORT_DURATION)?;
-        Some(format!("too many new relations or changes at once: some were not stored, the last ones at {}", lost.now))
+        Some(format!("too many new relations or changes at once: some were not stored, the last ones at {}", lost.at))
     }
 
     /// If the file has been replaced by an empty one, it gets everything that is in memory.
@@ -146,7 +146,7 @@ impl State {
 struct Admission<'a> {
     file: &'a Connection,
     log: &'a mut ChangeLog,
-    time: Time,
+    time: Moment,
     /// The ports that are known to have outside clients.
     public_ports: BTreeSet<(Vec<u8>, &'static str, u16)>,
 }

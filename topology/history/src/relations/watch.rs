@@ -21,30 +21,8 @@ const HOURS_MAX: u32 = 30 * 24 + 1;
 /// A larger difference between two readings of the clock means that it was set, or that the peer did not run.
 const STEP_MAX_MS: u64 = 5 * MINUTE_MS;
 
-/// A larger step forward adds only this to [`Time::uptime`].
+/// A larger step forward adds only this to [`Moment::uptime`].
 const UPTIME_OF_STEP: Duration = Duration::from_secs(10);
-
-/// The present.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Time {
-    /// By the wall clock.
-    pub(super) now: Timestamp,
-    /// Time since the first reading in this run, without steps of the clock. All timeouts use this.
-    pub(super) uptime: Duration,
-}
-
-impl From<Moment> for Time {
-    fn from(Moment { uptime, at }: Moment) -> Self {
-        Self { now: at, uptime }
-    }
-}
-
-impl Time {
-    /// Time since an earlier uptime.
-    pub(super) fn since(self, uptime: Duration) -> Duration {
-        self.uptime.saturating_sub(uptime)
-    }
-}
 
 /// Number of the hour since 1970.
 pub(super) fn hour_of(time: Timestamp) -> u32 {
@@ -61,7 +39,7 @@ pub(super) struct WatchedHour {
 pub(super) struct Watch {
     /// By [`hour_of`].
     pub(super) hours: StoredMap<u32, WatchedHour>,
-    time: Option<Time>,
+    time: Option<Moment>,
 }
 
 impl Watch {
@@ -70,11 +48,11 @@ impl Watch {
     }
 
     /// Takes a reading of the clock. `is_watching` says whether the probe sees connections.
-    pub(super) fn advance(&mut self, now: Timestamp, is_watching: bool) -> Time {
-        let last = self.time.unwrap_or(Time { now, uptime: Duration::ZERO });
-        let is_step = last.now.0.abs_diff(now.0) > STEP_MAX_MS;
-        let passed = Duration::from_millis(now.0.saturating_sub(last.now.0));
-        let time = Time { now, uptime: last.uptime + if is_step { passed.min(UPTIME_OF_STEP) } else { passed } };
+    pub(super) fn advance(&mut self, now: Timestamp, is_watching: bool) -> Moment {
+        let last = self.time.unwrap_or(Moment { at: now, uptime: Duration::ZERO });
+        let is_step = last.at.0.abs_diff(now.0) > STEP_MAX_MS;
+        let passed = Duration::from_millis(now.0.saturating_sub(last.at.0));
+        let time = Moment { at: now, uptime: last.uptime + if is_step { passed.min(UPTIME_OF_STEP) } else { passed } };
         self.time = Some(time);
         if is_watching {
             self.add_hour(hour_of(now));
@@ -83,7 +61,7 @@ impl Watch {
     }
 
     /// The last reading. `None` before the first one.
-    pub(super) fn time(&self) -> Option<Time> {
+    pub(super) fn time(&self) -> Option<Moment> {
         self.time
     }
 

@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rusqlite::Connection;
-use topology::{Cluster, HostId, Timestamp};
+use topology::{Cluster, HostId, Moment, Timestamp};
 
 use crate::relations::change_log::ChangeLog;
 use crate::relations::stored_map::StoredMap;
-use crate::relations::watch::Time;
 use crate::relations::{Change, ChangeKind, End};
 
 /// A host is lost if it has not been live for this time. A restart or an upgrade of its peer takes less.
@@ -20,7 +19,7 @@ const LOST_MAX: usize = 1024;
 #[derive(Debug)]
 pub(in crate::relations) struct KnownHosts {
     /// The hosts that were live in the last [`LOST_AFTER`], each with its name and the time since which it is not live.
-    recent: BTreeMap<HostId, (String, Option<Time>)>,
+    recent: BTreeMap<HostId, (String, Option<Moment>)>,
     /// The time of the loss. The key is the name, because a host can return with another peer ID.
     pub(super) lost: StoredMap<String, Timestamp>,
 }
@@ -30,7 +29,7 @@ impl KnownHosts {
         Ok(Self { recent: BTreeMap::new(), lost: StoredMap::load(connection, "lost hosts")? })
     }
 
-    pub(in crate::relations) fn compare(&mut self, cluster: &Cluster, time: Time, log: &mut ChangeLog) {
+    pub(in crate::relations) fn compare(&mut self, cluster: &Cluster, time: Moment, log: &mut ChangeLog) {
         let mut add = |kind, name: &str, detail, at| {
             log.add(Change { at, kind, subject: End::of_host(name), detail, relation: None }, Duration::ZERO, time);
         };
@@ -41,10 +40,10 @@ impl KnownHosts {
                 self.recent.insert(id.clone(), (name.clone(), None));
             }
             if self.lost.remove(name).is_some() {
-                add(ChangeKind::HostBack, name, format!("{name} responds again"), time.now);
+                add(ChangeKind::HostBack, name, format!("{name} responds again"), time.at);
             }
         }
-        let is_lost = |id: &HostId, (_, silent_since): &mut (String, Option<Time>)| {
+        let is_lost = |id: &HostId, (_, silent_since): &mut (String, Option<Moment>)| {
             !cluster.host(id).is_some_and(|host| host.life.is_live())
                 && time.since(silent_since.get_or_insert(time).uptime) >= LOST_AFTER
         };
@@ -54,7 +53,7 @@ impl KnownHosts {
             }
             // A silent host stays on the map, unless its peer has announced a leave.
             let state = if cluster.host(&id).is_some() { "does not respond" } else { "has left the mesh" };
-            let at = silent_since.unwrap_or(time).now;
+            let at = silent_since.unwrap_or(time).at;
             add(ChangeKind::HostLost, &name, format!("{name} {state}"), at);
             self.lost.insert(name, at);
             if self.lost.len() > LOST_MAX

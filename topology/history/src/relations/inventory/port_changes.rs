@@ -6,16 +6,15 @@ use std::time::Duration;
 
 use rusqlite::Connection;
 use serde::{Deserialize, Serialize};
-use topology::Timestamp;
 use topology::changes::{ChangeDetector, Comparison, START_DURATION};
 use topology::describe::ports::Reachable;
 use topology::model::fact::Protocol;
+use topology::{Moment, Timestamp};
 
 use super::{BASELINE_DURATION, sees_connections};
 use crate::relations::change_log::ChangeLog;
 use crate::relations::open_ports::{FoundPort, open_ports};
 use crate::relations::stored_map::StoredMap;
-use crate::relations::watch::Time;
 use crate::relations::{Change, ChangeKind, End};
 
 /// Maximum number of ports. Changes of further ones are not found.
@@ -72,7 +71,7 @@ struct CurrentPort {
 /// A port in the facts that is not known yet.
 #[derive(Clone, Copy, Debug)]
 struct Candidate {
-    since: Time,
+    since: Moment,
     /// `false` if it has been open before the table began.
     is_new: bool,
 }
@@ -83,7 +82,7 @@ pub(super) struct KnownPorts {
     /// The known ports that the facts have had in this run.
     seen: BTreeSet<PortKey>,
     /// The known ports that are closed or different, each with the time at which this began.
-    differing: BTreeMap<PortKey, Time>,
+    differing: BTreeMap<PortKey, Moment>,
     /// The ports that wait for [`CLIENT_DURATION_MAX`]. The facts limit their number.
     candidates: BTreeMap<PortKey, Candidate>,
     /// Whether the facts do not name the owner of a port yet.
@@ -108,15 +107,14 @@ impl KnownPorts {
     }
 
     pub(super) fn compare(&mut self, comparison: Comparison<'_>, containers: &ChangeDetector, log: &mut ChangeLog) {
+        let time = comparison.now;
         let current = current_ports(comparison);
         self.lacks_owners = current.values().any(|port| !port.is_owner_known);
         self.find_differences(&current, comparison, containers);
-        self.report_differences(&current, Time::from(comparison.now), containers, log);
+        self.report_differences(&current, time, containers, log);
 
         // A runtime that responds late shows more of what has existed before the first start.
-        let is_adopting =
-            containers.adopted_at.is_some_and(|at| Time::from(comparison.now).since(at) < BASELINE_DURATION);
-        let time = Time::from(comparison.now);
+        let is_adopting = containers.adopted_at.is_some_and(|at| time.since(at) < BASELINE_DURATION);
         let mut earlier = std::mem::take(&mut self.candidates);
         for (key, current) in current.into_iter().filter(|(_, port)| port.is_owner_known) {
             if !self.known.contains_key(&key) && self.known.len() < PORTS_MAX {
@@ -128,7 +126,7 @@ impl KnownPorts {
                     continue;
                 }
                 if candidate.is_new {
-                    let change = change(ChangeKind::PortOpened, &key, &current.port, "", candidate.since.now);
+                    let change = change(ChangeKind::PortOpened, &key, &current.port, "", candidate.since.at);
                     log.add(change, Duration::ZERO, time);
                 }
                 self.known.insert(key.clone(), current.port);
@@ -151,18 +149,18 @@ impl KnownPorts {
             };
             is_different && !is_blind && !containers.is_undescribed(&old.owner, graph)
         };
-        let since = |key: &PortKey| self.differing.get(key).copied().unwrap_or(now.into());
+        let since = |key: &PortKey| self.differing.get(key).copied().unwrap_or(now);
         self.differing = self.known.iter().filter(differs).map(|(key, _)| (key.clone(), since(key))).collect();
     }
 
     fn report_differences(
         &mut self,
         current: &BTreeMap<PortKey, CurrentPort>,
-        time: Time,
+        time: Moment,
         containers: &ChangeDetector,
         log: &mut ChangeLog,
     ) {
-        let is_lasting = |key: &PortKey, since: &mut Time| {
+        let is_lasting = |key: &PortKey, since: &mut Moment| {
             let is_settling = self.known.get(key).is_some_and(|old| containers.is_settling(&old.owner, time.uptime));
             time.since(since.uptime) >= DIFFERENCE_DURATION_MIN && !is_settling
         };
@@ -170,12 +168,12 @@ impl KnownPorts {
             let Some(old) = self.known.remove(&key) else { continue };
             let new = current.get(&key).map(|new| &new.port);
             let change = match new {
-                None => Some(change(ChangeKind::PortClosed, &key, &old, "was ", since.now)),
+                None => Some(change(ChangeKind::PortClosed, &key, &old, "was ", since.at)),
                 Some(new) if new.is_more_open_than(&old) => {
-                    Some(change(ChangeKind::PortOpened, &key, new, "now ", since.now))
+                    Some(change(ChangeKind::PortOpened, &key, new, "now ", since.at))
                 }
                 Some(new) if old.is_more_open_than(new) => {
-                    Some(change(ChangeKind::PortClosed, &key, new, "now only ", since.now))
+                    Some(change(ChangeKind::PortClosed, &key, new, "now only ", since.at))
                 }
                 Some(_) => None,
             };
