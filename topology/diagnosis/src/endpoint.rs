@@ -136,8 +136,3 @@ pub fn qualified(cluster: &Cluster, endpoint: SymptomEndpoint) -> SymptomEndpoin
         None => endpoint,
     }
 }
-
-/// The name of the source that reports a container.
-pub(crate) fn source_of(Container { runtime, user, .. }: &Container) -> String {
-    user.map_or_else(|| runtime.clone(), |user| format!("{runtime}-{user}"))
-}

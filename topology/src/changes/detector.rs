@@ -226,23 +226,21 @@ impl Comparer<'_> {
         let now = self.comparison.now.at;
         if let Some(at) = new.oom_kill_at.filter(|_| new.oom_kill_at != old.oom_kill_at && !new.has_moved_since(old)) {
             let detail = format!("a process was killed{}", new.memory_limit_note());
-            let change = self.note(ChangeKind::ContainerOomKill, new, &detail, self.plausible(at), END_DELAY);
-            self.containers
-                .known
-                .get_mut(id)
-                .into_iter()
-                .for_each(|known| known.oom_kill_change = change.zip(Some(at)));
+            let change = self.log.add(new.event(ChangeKind::ContainerOomKill, &detail, self.plausible(at)), END_DELAY);
+            if let Some(known) = self.containers.known.get_mut(id) {
+                known.oom_kill_change = change.zip(Some(at));
+            }
         }
         if new.is_unhealthy != old.is_unhealthy {
             let (kind, detail) = match new.is_unhealthy {
                 true => (ChangeKind::ContainerUnhealthy, "its health check fails"),
                 false => (ChangeKind::ContainerHealthy, "its health check succeeds again"),
             };
-            self.note(kind, new, detail, now, Duration::ZERO);
+            self.log.add(new.event(kind, detail, now), Duration::ZERO);
         }
         for differences in differences::of_update(old, new).into_iter().filter(|all| !all.is_empty()) {
             let detail = joined(differences.iter().map(ToString::to_string));
-            self.note(ChangeKind::ContainerUpdated, new, &detail, now, Duration::ZERO);
+            self.log.add(new.event(ChangeKind::ContainerUpdated, &detail, now), Duration::ZERO);
             self.changes.push((id.clone(), Change::new(now, ChangeAction::Updated, differences)));
         }
     }
@@ -253,7 +251,7 @@ impl Comparer<'_> {
         let is_oom = exit.cause == ExitCause::OutOfMemory;
         let detail = format!("{exit}{}", if is_oom { container.memory_limit_note() } else { String::new() });
         let change =
-            self.add(ChangeKind::ContainerStopped, container, &detail, self.plausible(exit.at), Duration::ZERO);
+            self.add(container.event(ChangeKind::ContainerStopped, &detail, self.plausible(exit.at)), Duration::ZERO);
         let Some(known) = self.containers.known.get_mut(id) else { return };
         known.crash_change = change;
         if let Some((kill, _)) =
@@ -298,8 +296,8 @@ impl Comparer<'_> {
         let detail =
             change.as_ref().map(Change::parts).filter(|parts| !parts.is_empty() && image.is_none()).unwrap_or(detail);
         self.changes.extend(change.map(|change| (id.clone(), change)));
-        let created = self.add(ChangeKind::ContainerCreated, new, &detail, at, delay);
-        self.add_step(id, new, StepKind::Start, [image.flatten(), created]);
+        let created = self.add(new.event(ChangeKind::ContainerCreated, &detail, at), delay);
+        self.add_step((id, new), StepKind::Start, [image.flatten(), created]);
     }
 
     /// A further replica is a change if another one has just ended, or if it differs from the newest one.
@@ -328,7 +326,7 @@ impl Comparer<'_> {
         let count = container.restart_count;
         let detail = if count > 0 { format!("restart {count} by its restart policy") } else { String::new() };
         let detail = joined([detail, after(exit)]);
-        self.add(ChangeKind::ContainerRestarted, container, &detail, at, Duration::ZERO);
+        self.add(container.event(ChangeKind::ContainerRestarted, &detail, at), Duration::ZERO);
     }
 
     fn end(&mut self, id: &ContainerId, old: &KnownContainer, kind: ChangeKind, detail: &str) {
@@ -350,27 +348,25 @@ impl Comparer<'_> {
         let delay = if self.has_counterpart(id, old, Phase::NotStarted) { REPLACEMENT_DELAY } else { END_DELAY };
         let is_reported =
             kind == ChangeKind::ContainerStopped && old.final_exit().is_some_and(ContainerExit::is_failure);
-        let ended = if is_reported { None } else { self.add(kind, old, &detail, now, delay) };
+        let ended = if is_reported { None } else { self.add(old.event(kind, &detail, now), delay) };
         let is_image_gone = kind == ChangeKind::ContainerGone && self.is_only_user_of_image(id, old);
         let image = is_image_gone.then(|| self.add_image(ChangeKind::ImageGone, old, now, delay));
         self.containers.ended.push_front((self.comparison.now.uptime, old.clone()));
-        self.add_step(id, old, StepKind::End, [ended, image.flatten()]);
+        self.add_step((id, old), StepKind::End, [ended, image.flatten()]);
     }
 
     fn replace(&mut self, (old_id, old): Replica<'_>, (id, new): Replica<'_>, at: Timestamp) {
         self.changes.extend(differences::change(old, new, at).map(|change| (id.clone(), change)));
         self.containers.ended.retain(|(_, ended)| ended.place != old.place);
-        if self.containers.known.contains_key(old_id) {
-            let mut replaced = old.clone();
+        if let Some(replaced) = self.containers.known.get_mut(old_id) {
             replaced.phase = Phase::Replaced;
-            self.containers.known.insert(old_id.clone(), replaced);
         }
         // Kubernetes restarts a container by creating another one. A machine gets another id when its host boots.
         if new.has_same_image(old) && (new.restart_count > old.restart_count || new.image.is_empty()) {
-            self.add(ChangeKind::ContainerRestarted, new, &after(old.final_exit()), at, Duration::ZERO);
+            self.add(new.event(ChangeKind::ContainerRestarted, &after(old.final_exit()), at), Duration::ZERO);
         } else {
             let detail = joined([differences::of_successor(old, new), after(old.final_exit())]);
-            self.add(ChangeKind::ContainerReplaced, new, &detail, at, Duration::ZERO);
+            self.add(new.event(ChangeKind::ContainerReplaced, &detail, at), Duration::ZERO);
         }
     }
 
@@ -400,13 +396,7 @@ impl Comparer<'_> {
         Some(step)
     }
 
-    fn add_step(
-        &mut self,
-        id: &ContainerId,
-        container: &KnownContainer,
-        kind: StepKind,
-        changes: [Option<ChangeId>; 2],
-    ) {
+    fn add_step(&mut self, (id, container): Replica<'_>, kind: StepKind, changes: [Option<ChangeId>; 2]) {
         if self.containers.steps.len() == STEPS_MAX {
             self.containers.steps.pop_front();
         }
@@ -438,27 +428,9 @@ impl Comparer<'_> {
     }
 
     /// Adds the change about a start or an end.
-    fn add(
-        &mut self,
-        kind: ChangeKind,
-        of: &KnownContainer,
-        detail: &str,
-        at: Timestamp,
-        delay: Duration,
-    ) -> Option<ChangeId> {
-        self.containers.changed_at.insert(of.subject.clone(), self.comparison.now.uptime);
-        self.note(kind, of, detail, at, delay)
-    }
-
-    fn note(
-        &mut self,
-        kind: ChangeKind,
-        of: &KnownContainer,
-        detail: &str,
-        at: Timestamp,
-        delay: Duration,
-    ) -> Option<ChangeId> {
-        self.log.add(Event { at, kind, subject: of.subject.clone(), detail: detail.to_owned() }, delay)
+    fn add(&mut self, event: Event, delay: Duration) -> Option<ChangeId> {
+        self.containers.changed_at.insert(event.subject.clone(), self.comparison.now.uptime);
+        self.log.add(event, delay)
     }
 
     fn add_image(&mut self, kind: ChangeKind, of: &KnownContainer, at: Timestamp, delay: Duration) -> Option<ChangeId> {

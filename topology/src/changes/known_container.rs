@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::end::{End, EndKind};
-use super::event::ChangeId;
+use super::event::{ChangeId, ChangeKind, Event};
 use crate::model::fact::{
     Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, ResourceLimits, SettingHashes, SourceStatus,
 };
@@ -60,20 +60,16 @@ pub struct KnownContainer {
     init_pid: Option<u32>,
     pub(super) restart_count: u64,
     /// Its newest known exit.
-    #[serde(default)]
     pub(super) exit: Option<ContainerExit>,
     /// Whether `exit` has ended the run that began at `started_at`, and not an earlier one.
     #[serde(default)]
     pub(super) has_exited: bool,
-    #[serde(default)]
     pub(super) oom_kill_at: Option<Timestamp>,
     /// The last result of its health check while it ran.
     #[serde(default)]
     pub(super) is_unhealthy: bool,
-    #[serde(default)]
     pub(super) limits: Option<ResourceLimits>,
     /// The names of its networks when it last ran.
-    #[serde(default)]
     pub(super) networks: Option<BTreeSet<String>>,
     /// `None` if the container has not been described in this run of the peer.
     #[serde(skip)]
@@ -183,6 +179,10 @@ impl KnownContainer {
         self.subject == other.subject && self.place.split('/').nth(1) == other.place.split('/').nth(1)
     }
 
+    pub(super) fn event(&self, kind: ChangeKind, detail: &str, at: Timestamp) -> Event {
+        Event { at, kind, subject: self.subject.clone(), detail: detail.to_owned() }
+    }
+
     /// Its image as the subject of a change.
     pub(super) fn image_subject(&self) -> End {
         let name = repository(&self.image).to_owned();
@@ -197,13 +197,12 @@ fn source(graph: &HostGraph, container: &Container, old: Option<&KnownContainer>
     if container.id.is_host_workload() {
         return String::new();
     }
-    let of_user = |runtime: &str| container.user.map_or_else(|| runtime.to_owned(), |user| format!("{runtime}-{user}"));
     let responds = |source: &String| source_responds(graph, source) == Some(true);
-    let own = of_user(&container.runtime);
+    let own = container.source();
     if container.runtime != "podman" || responds(&own) {
         return own;
     }
-    old.map(|old| old.source.clone()).or_else(|| Some(of_user("docker")).filter(responds)).unwrap_or(own)
+    old.map(|old| old.source.clone()).or_else(|| Some(own.replace("podman", "docker")).filter(responds)).unwrap_or(own)
 }
 
 /// The name of an image without its tag and digest.

@@ -27,7 +27,7 @@ use crate::model::id::{ContainerId, ImageId, Netns, ProcessId, Timestamp};
 use crate::model::metrics::MetricSummary;
 use crate::model::services::{NAME_BYTES_MAX, ServiceRule};
 pub use certificate::Certificate;
-pub use change::{Change, ChangeAction, ComparedSettings, Difference, Edit, SettingList};
+pub use change::{Change, ChangeAction, Difference, Edit, SettingList};
 pub use container::{ContainerExit, ExitCause, ResourceLimits, SettingHashes};
 pub use log_note::LogNote;
 pub use object::{
@@ -318,6 +318,12 @@ impl OmittedEntries {
 }
 
 impl Container {
+    /// The name of the source that reports it, such as `docker` or `podman-1000`.
+    #[must_use]
+    pub fn source(&self) -> String {
+        self.user.map_or_else(|| self.runtime.clone(), |user| format!("{}-{user}", self.runtime))
+    }
+
     /// A container of which only the id is known.
     #[must_use]
     pub fn new(id: ContainerId) -> Self {

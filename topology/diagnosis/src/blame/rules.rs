@@ -7,7 +7,6 @@ use super::case::{Candidate, Case, Reason};
 use super::finding::{Detail, Finding};
 use super::subject::Subject;
 use crate::closeness::{EFFECT_LATER_MS, TOGETHER_MS, is_within};
-use crate::endpoint::source_of;
 
 type Verdict<'g> = Option<(&'g Subject, Reason<'g>)>;
 
@@ -28,7 +27,7 @@ fn is_harmless_or_over<'g>(case: &Case<'g>) -> Verdict<'g> {
 /// A container has ended, and so has the container runtime of its host.
 fn has_ended_with_its_runtime<'g>(case: &Case<'g>) -> Verdict<'g> {
     let replica = case.graph.facts.container_of(&case.best.endpoint);
-    let own = replica.map(|it| SymptomEndpoint::of_runtime(&it.host.graph, &source_of(it.container)));
+    let own = replica.map(|it| SymptomEndpoint::of_runtime(&it.host.graph, &it.container.source()));
     let is_its_runtime = |runtime: &&Finding| {
         runtime.endpoint.host == case.best.endpoint.host
             && own.as_ref().is_none_or(|own| *own == runtime.endpoint)

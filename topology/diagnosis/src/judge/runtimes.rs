@@ -10,7 +10,6 @@ use topology::model::workload::{Workload, WorkloadKind};
 
 use super::past_use::PastUse;
 use super::round::{Observation, Round, Topic};
-use crate::endpoint::source_of;
 
 /// A runtime stops its containers within this time before it ends.
 const SHUTDOWN: Duration = Duration::from_secs(30);
@@ -61,7 +60,7 @@ fn observation(round: Round<'_>, source: &str, snapshots: &Snapshots, past: &Pas
     let graph = &round.host.graph;
     let before = snapshots.earlier.values().chain(snapshots.later.values());
     let mut before =
-        before.filter(|container| container.state.has_processes() && source_of(container) == source).peekable();
+        before.filter(|container| container.state.has_processes() && container.source() == source).peekable();
     before.peek()?;
     let has_ended =
         |container: &Container| graph.containers.get(&container.id).is_none_or(|now| !now.state.has_processes());

@@ -1,20 +1,12 @@
 //! Changes of workloads, and the differences between the settings of two containers. Values of variables are never named.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ResourceLimits, SettingHashes};
+use super::ResourceLimits;
 use crate::model::id::{ImageId, Timestamp};
 use crate::model::units::whole_size;
-
-/// Maximum number of names in one [`Difference`].
-const NAMES_MAX: usize = 8;
-
-/// Maximum length of such a name, in bytes.
-const NAME_BYTES_MAX: usize = 64;
 
 /// Something that a person or an orchestrator has done to a workload or a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -203,68 +195,4 @@ fn limit_texts(limits: &ResourceLimits, size: fn(u64) -> String) -> [(&'static s
         ("open file limit", open_files.map(|number| number.to_string())),
     ];
     texts.map(|(what, text)| (what, text.unwrap_or_else(|| "none".to_owned())))
-}
-
-/// The settings of a container that can be compared. `None` stands for an unknown one.
-#[derive(Clone, Copy, Debug)]
-#[expect(missing_docs, reason = "the fields of a container")]
-pub struct ComparedSettings<'a> {
-    pub image: &'a str,
-    pub image_id: Option<&'a ImageId>,
-    pub hashes: Option<&'a Arc<SettingHashes>>,
-    pub limits: Option<&'a ResourceLimits>,
-    pub networks: Option<&'a BTreeSet<String>>,
-}
-
-impl ComparedSettings<'_> {
-    /// The differences of the settings that are known on both sides. The most important one is first.
-    #[must_use]
-    pub fn differences_from(self, old: Self) -> Vec<Difference> {
-        let mut all = Vec::new();
-        if old.image != self.image {
-            all.push(Difference::Image(old.image.to_owned(), self.image.to_owned()));
-        } else if let Some((old_id, new_id)) = old.image_id.zip(self.image_id).filter(|(old, new)| old != new) {
-            all.push(Difference::ImageId(self.image.to_owned(), old_id.clone(), new_id.clone()));
-        }
-        let hashes = old.hashes.zip(self.hashes);
-        if let Some((old, new)) = hashes {
-            all.extend((old.command != new.command).then_some(Difference::Command));
-            all.extend(of_tables(SettingList::Variables, old.variables.as_ref().zip(new.variables.as_ref())));
-            all.extend((old.health_check != new.health_check).then_some(Difference::HealthCheck));
-            all.extend(of_tables(SettingList::Labels, Some((&old.labels, &new.labels))));
-        }
-        if let Some((old, new)) = old.limits.zip(self.limits).filter(|(old, new)| old != new) {
-            all.push(Difference::Limits(Box::new([old.clone(), new.clone()])));
-        }
-        all.extend(of_tables(
-            SettingList::Mounts,
-            hashes.and_then(|(old, new)| old.mounts.as_ref().zip(new.mounts.as_ref())),
-        ));
-        if let Some((old, new)) = old.networks.zip(self.networks) {
-            all.extend(entries(SettingList::Networks, Edit::Added, new.difference(old)));
-            all.extend(entries(SettingList::Networks, Edit::Removed, old.difference(new)));
-        }
-        all
-    }
-}
-
-/// The hashes of the values of a list, by their names.
-type Table = BTreeMap<String, u64>;
-
-fn of_tables(list: SettingList, tables: Option<(&Table, &Table)>) -> Vec<Difference> {
-    let Some((old, new)) = tables else { return Vec::new() };
-    let changed = new.keys().filter(|name| old.get(*name).is_some_and(|old| *old != new[*name]));
-    let differences = [
-        entries(list, Edit::Changed, changed),
-        entries(list, Edit::Added, new.keys().filter(|name| !old.contains_key(*name))),
-        entries(list, Edit::Removed, old.keys().filter(|name| !new.contains_key(*name))),
-    ];
-    differences.into_iter().flatten().collect()
-}
-
-/// `None` if there are no names.
-fn entries<'a>(list: SettingList, edit: Edit, mut all: impl Iterator<Item = &'a String>) -> Option<Difference> {
-    let first = all.by_ref().take(NAMES_MAX).map(|name| name[..name.floor_char_boundary(NAME_BYTES_MAX)].to_owned());
-    let names: Vec<String> = first.collect();
-    (!names.is_empty()).then(|| Difference::Entries { list, edit, names, more: all.count() })
 }
