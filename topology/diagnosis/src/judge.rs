@@ -25,7 +25,6 @@ mod dependencies;
 mod evidence;
 mod exchanges;
 mod failing_edges;
-mod load;
 mod new_errors;
 mod past_use;
 mod quotes;
@@ -54,7 +53,6 @@ use changes::Changes;
 use conditions::Conditions;
 use dependencies::Dependencies;
 use failing_edges::FailingEdges;
-use load::Load;
 use new_errors::{Baselines, LogWatcher};
 pub use past_use::Destinations;
 use past_use::PastUse;
@@ -91,7 +89,6 @@ pub struct Judge {
     requests: Requests,
     dependencies: Dependencies,
     changes: Changes,
-    load: Load,
     services: Services,
     shifts: Shifts,
     watcher: LogWatcher,
@@ -121,7 +118,6 @@ impl Judge {
             requests: Requests::default(),
             dependencies: Dependencies::default(),
             changes: Changes::default(),
-            load: Load::default(),
             services: Services::default(),
             shifts: Shifts::default(),
             watcher: LogWatcher::default(),
@@ -197,7 +193,6 @@ impl Judge {
         let exchanges = exchanges::of_round(round, signals);
         self.past.follow(round, &mut self.changes);
         self.changes.follow(round, signals);
-        self.load.follow(round, &exchanges, &mut self.changes);
         self.dependencies.follow(round, &exchanges);
         self.services.follow(round, &exchanges, &self.symptoms);
         self.quotes.round(round, logs, |container| self.watcher.repeated(container).cloned());
@@ -211,6 +206,7 @@ impl Judge {
         }
         verdicts.extend(self.failing.round(round, signals, &exchanges, &self.past, &mut self.serials));
         verdicts.extend(self.requests.round(round, &exchanges, &mut self.serials));
+        self.requests.note_load(round, &mut self.changes);
         verdicts.extend(self.alerts.round(round, &mut self.serials));
         let (lasting, pending): (Vec<_>, Vec<_>) =
             verdicts.into_iter().partition(|verdict| verdict.stage != Stage::Pending);

@@ -15,12 +15,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use topology::model::fact::{Degradation, Direction, SymptomEndpoint, SymptomKind};
+use topology::model::fact::{ChangeAction, Degradation, Direction, SymptomEndpoint, SymptomKind};
 use topology::model::metrics::{RequestCounts, RequestProtocol};
 
+use super::changes::Changes;
 use super::evidence::{Evidence, Outcome};
 use super::exchanges::{Exchange, Exchanges};
-use super::round::{INTERVAL, PAST_KEPT, RECENT, Round, Serials, Stage, Verdict};
+use super::round::{INTERVAL, PAST_KEPT, RECENT, Round, STABLE, Serials, Stage, Verdict};
 use comparison::{Comparison, Deviation, Level};
 use mirrors::Mirrors;
 use usual::{Harm, Period, WINDOW};
@@ -33,6 +34,13 @@ const FORGOTTEN: Duration = Duration::from_hours(6);
 
 /// Maximum number of calls. Then those that have been idle for [`RECENT`] make room.
 const CALLS_MAX: usize = 4096;
+
+/// Requests have multiplied if a burst has this many times those of the peak so far, and at least this number.
+const SPIKE_FACTOR: f64 = 5.0;
+const SPIKE_MIN: f64 = 50.0;
+
+/// A peak halves in this time. So a nightly job is news only once.
+const PEAK_HALVED: Duration = Duration::from_hours(24);
 
 /// The usual requests of a host, in the form in which they outlast a restart.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -61,6 +69,9 @@ struct Call {
     protocol: RequestProtocol,
     used_at: Duration,
     replicas: BTreeMap<SymptomEndpoint, Replica>,
+    /// The requests of this burst, and the most of an earlier one.
+    load: f64,
+    peak: f64,
 }
 
 #[derive(Debug, Default)]
@@ -95,6 +106,7 @@ struct Observation {
 pub(super) struct Requests {
     calls: BTreeMap<CallKey, Call>,
     mirrors: Mirrors,
+    burst_began_at: Duration,
 }
 
 impl Requests {
@@ -120,6 +132,36 @@ impl Requests {
         self.calls.iter_mut().flat_map(|(key, call)| call.verdicts(key, round, serials)).collect()
     }
 
+    /// Notes the servers that have got a new client, or one whose requests have multiplied, as with a bot.
+    pub(super) fn note_load(&mut self, Round { now, timing, .. }: Round<'_>, changes: &mut Changes) {
+        if now.since(self.burst_began_at) < timing.burst {
+            return;
+        }
+        self.burst_began_at = now.uptime;
+        let is_served = |key: &CallKey| key.direction == Direction::Incoming && key.own != key.other;
+        let mut served = Vec::from_iter(self.calls.iter_mut().filter(|(key, _)| is_served(key)));
+        for calls in served.chunk_by_mut(|(one, _), (next, _)| one.own == next.own) {
+            let all: f64 = calls.iter().map(|(_, call)| call.peak).sum();
+            let is_known = all > 0.0 && now.uptime >= STABLE && calls.iter().any(|(_, call)| call.past.time >= STABLE);
+            for (key, call) in calls {
+                let client = if key.other.is_empty() { "outside" } else { &key.other };
+                let rate = call.load / timing.burst.as_secs_f64();
+                // Some requests lack their client, and look like those from outside.
+                let is_new = call.peak == 0.0 && rate > 0.0 && call.past.time < STABLE && !key.other.is_empty();
+                let has_multiplied = call.load >= (SPIKE_FACTOR * call.peak).max(all).max(SPIKE_MIN);
+                if let Some(server) = call.replicas.keys().next().filter(|_| is_known && (is_new || has_multiplied)) {
+                    let detail = match is_new {
+                        true => format!("{client} began to call it"),
+                        false => format!("requests from {client} spiked to {rate:.0}/s"),
+                    };
+                    changes.note(server.clone(), now.at, ChangeAction::Load, detail);
+                }
+                let decay = 0.5_f64.powf(timing.burst.div_duration_f64(PEAK_HALVED));
+                call.peak = std::mem::take(&mut call.load).max(call.peak * decay);
+            }
+        }
+    }
+
     pub(super) fn is_full(&self) -> bool {
         self.calls.len() >= CALLS_MAX
     }
@@ -137,6 +179,7 @@ impl Requests {
         let call = self.calls.entry(key).or_insert_with(|| Call { is_expected_to_work, ..Call::default() });
         call.protocol = *protocol;
         call.used_at = now;
+        call.load += counts.requests() as f64;
         call.other.clone_from(other);
         let replica =
             call.replicas.entry(own.clone()).or_insert_with(|| Replica { began_at: now, ..Replica::default() });
