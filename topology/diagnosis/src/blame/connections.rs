@@ -14,7 +14,7 @@ use crate::statement::{Statement, seen_by_client};
 use crate::wording::listed;
 
 /// The first rule that applies gives the finding. Its severity is a warning, unless the rule knows better.
-const RULES: [fn(&Failed<'_>) -> Option<Finding>; 9] = [
+const RULES: [fn(&Failed<'_>) -> Option<Finding>; 8] = [
     host_of_server_is_lost,
     networks::shares_no_network,
     networks::uses_former_address,
@@ -23,22 +23,12 @@ const RULES: [fn(&Failed<'_>) -> Option<Finding>; 9] = [
     server_is_down,
     record_has_vanished,
     server_has_worked,
-    alias_of_troubled_server,
 ];
 
-/// `others` are the findings of all other symptoms.
-pub(super) fn findings<'a>(facts: &'a Facts<'a>, others: &[Finding]) -> Vec<Finding> {
-    let is_troubled = |name: &&String| others.iter().any(|it| it.subject.name() == *name && it.requests().is_none());
-    let failed = |reported: &'a Reported<'a>| match &reported.symptom.kind {
-        SymptomKind::Failing(edge) => Some(Failed {
-            facts,
-            troubled: edge.lost.iter().find(is_troubled),
-            reported,
-            client: &reported.symptom.subject,
-            edge,
-            since: reported.symptom.since,
-        }),
-        _ => None,
+pub(super) fn findings<'a>(facts: &'a Facts<'a>) -> Vec<Finding> {
+    let failed = |reported: &'a Reported<'a>| {
+        let SymptomKind::Failing(edge) = &reported.symptom.kind else { return None };
+        Some(Failed { facts, reported, client: &reported.symptom.subject, edge, since: reported.symptom.since })
     };
     facts.symptoms.iter().filter_map(failed).map(|failed| finding(&failed)).collect()
 }
@@ -99,13 +89,6 @@ fn server_has_worked(failed: &Failed<'_>) -> Option<Finding> {
         false => Statement::of_server(failed.edge),
     };
     failed.edge.has_worked.then(|| Finding::new(failed.server(), statement, failed.since))
-}
-
-/// The name is unknown, but the client has just lost a server with a fault. It can know this server by an alias.
-fn alias_of_troubled_server(failed: &Failed<'_>) -> Option<Finding> {
-    let edge = failed.edge;
-    let lost = failed.troubled.filter(|_| edge.server.host.is_none())?;
-    Some(Finding::new(SymptomEndpoint::outside(lost.clone()), Statement::of_server(edge), failed.since))
 }
 
 /// The destination has never worked, so the client has a wrong setting, or an optional server.

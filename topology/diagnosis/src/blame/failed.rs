@@ -4,15 +4,11 @@ use topology::Timestamp;
 use topology::model::fact::{FailingEdge, SymptomEndpoint, Traffic};
 
 use super::facts::{Facts, Replica, Reported, reports};
-
-/// A server that starts within this many milliseconds of its first failure was redeployed, and not repaired.
-const REDEPLOYMENT_MS: u64 = 20_000;
+use crate::closeness::BEFORE_CHANGE_MS;
 
 /// The failing connections or look-ups of one client to one destination.
 pub(super) struct Failed<'a> {
     pub(super) facts: &'a Facts<'a>,
-    /// A server with findings that the client has just lost.
-    pub(super) troubled: Option<&'a String>,
     pub(super) reported: &'a Reported<'a>,
     pub(super) client: &'a SymptomEndpoint,
     pub(super) edge: &'a FailingEdge,
@@ -39,8 +35,9 @@ impl Failed<'_> {
             && steady.any(|dependency| self.facts.server(host, &dependency.server, None).name == server.name)
     }
 
+    /// A server that starts right after its first failure was redeployed, and not repaired.
     pub(super) fn has_server_started_again(&self) -> bool {
         let started_at = self.facts.replica_of(&self.edge.server).and_then(Replica::started_at);
-        started_at.is_some_and(|at| at.0 > self.since.0.saturating_add(REDEPLOYMENT_MS))
+        started_at.is_some_and(|at| at.0 > self.since.0.saturating_add(BEFORE_CHANGE_MS))
     }
 }

@@ -12,7 +12,7 @@ use topology::{HostId, Timestamp};
 use super::facts::{Facts, reports};
 use super::finding::{Detail, Finding};
 use super::subject::Subject;
-use crate::closeness::{BEFORE_CHANGE_MS, EFFECT_LATER_MS, is_within};
+use crate::closeness::{BEFORE_CHANGE_MS, EFFECT_LATER_MS, TOGETHER_MS, is_within};
 use crate::endpoint;
 
 /// Maximum number of findings of one node. The best ones are kept.
@@ -20,9 +20,6 @@ const FINDINGS_MAX: usize = 256;
 
 /// A search visits at most this many nodes.
 const SEARCHED_MAX: usize = 256;
-
-/// The end of traffic has to do with harm that begins within this many milliseconds. A request that hangs counts only when it ends.
-const ENDED_WITHIN_MS: u64 = 120_000;
 
 /// All that is known about a subject. Its times are by the clock of this peer.
 #[derive(Debug, Default)]
@@ -75,9 +72,9 @@ impl Edge {
         self.is_harmed || self.is_placement || self.is_opaque || self.has_just_ended(harm)
     }
 
-    /// Whether its steady traffic has ended at about the time at which some harm began.
+    /// Whether its steady traffic has ended at about the time at which some harm began. A request that hangs counts only when it ends.
     pub(super) fn has_just_ended(&self, harm: Timestamp) -> bool {
-        self.ended_at.is_some_and(|at| is_within(at, harm, [ENDED_WITHIN_MS; 2]))
+        self.ended_at.is_some_and(|at| is_within(at, harm, [2 * TOGETHER_MS; 2]))
     }
 }
 

@@ -11,9 +11,6 @@ use super::finding::Finding;
 use crate::closeness::{TOGETHER_MS, is_within};
 use crate::statement::Statement;
 
-/// A crash can be the cause of failures that begin this many seconds later.
-const CRASH_BEFORE_S: u64 = 30;
-
 /// Two containers of one host have used a common network, and one of them has left it.
 pub(super) fn shares_no_network(failed: &Failed<'_>) -> Option<Finding> {
     let [clients, servers] = neighbours(failed)?;
@@ -102,7 +99,7 @@ fn neighbours<'a>(failed: &Failed<'a>) -> Option<[Vec<&'a Container>; 2]> {
         // A container that restarts again and again has no address, or a new one each time.
         let is_stable = running.iter().all(|replica| {
             let has_crashed = replica.container.last_exit.is_some_and(ContainerExit::is_failure);
-            !has_crashed || replica.ended_at().is_some_and(|at| at.seconds_until(since) > CRASH_BEFORE_S)
+            !has_crashed || replica.ended_at().is_some_and(|at| at.0.saturating_add(TOGETHER_MS) < since.0)
         });
         let containers: Vec<&Container> = running.iter().map(|replica| replica.container).collect();
         (is_stable && !containers.is_empty() && containers.iter().all(|container| has_own_networks(container)))

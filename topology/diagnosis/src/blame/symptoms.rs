@@ -22,11 +22,10 @@ pub(super) fn findings<'a>(facts: &'a Facts<'a>) -> Vec<Finding> {
         match &reported.symptom.kind {
             SymptomKind::Degraded(degradation) => findings.extend(of_requests(facts, reported, degradation)),
             SymptomKind::PortClosed(port) => findings.push(of_closed_port(facts, &reported.symptom, *port)),
-
             _ => findings.extend(of_own_state(facts, reported)),
         }
     }
-    findings.extend(connections::findings(facts, &findings));
+    findings.extend(connections::findings(facts));
     findings.extend(pairs::findings(facts, &findings));
     findings.extend(sites::findings(facts));
     findings
