@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use diagnosis::recording::Round;
-use diagnosis::{Judge, Moment, Outage, Phase, Problem, Severity, Tracker, diagnose};
+use diagnosis::{Judge, Moment,  Phase, Problem, Severity, Tracker, diagnose};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::Fact;
 use topology::model::graph::FactChange;
@@ -104,8 +104,8 @@ pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
         outcome.critical_after_s = outcome.critical_after_s.or((critical > 0).then_some(seconds));
         outcome.is_stuck = critical > 0;
         outcome.most_critical_at_once = outcome.most_critical_at_once.max(critical);
-        let firing = tracker.outages().iter().filter(|outage| outage.phase() == Phase::Firing);
-        let notified = firing.filter_map(Outage::current).filter(|problem| is_critical(problem));
+        let firing = tracker.outages().iter().filter(|outage| outage.phase == Phase::Firing);
+        let notified = firing.filter_map(|outage| outage.current.as_ref()).filter(|problem| is_critical(problem));
         outcome.blamed.extend(notified.map(|problem| problem.subject.clone()));
         let text: String = current.iter().map(in_words).collect();
         if std::mem::replace(&mut told, text) != told {

@@ -82,24 +82,24 @@ impl Announcements {
         // A silence prevents new announcements. One that has begun still ends with a message.
         let least = self.least;
         let is_news = |outage: &Outage| {
-            outage.phase() == Phase::Firing
-                && outage.current().is_some_and(|problem| problem.severity <= least && problem.silence.is_none())
+            outage.phase == Phase::Firing
+                && outage.current.as_ref().is_some_and(|problem| problem.severity <= least && problem.silence.is_none())
         };
-        let open = || tracker.outages().iter().filter(|outage| outage.phase() != Phase::Ended);
+        let open = || tracker.outages().iter().filter(|outage| outage.phase != Phase::Ended);
         for announcement in &mut self.all {
             // Its outage can have become part of another one, or the tracker can have started again.
             let newest = &announcement.newest;
-            let is_merged = !tracker.outages().iter().any(|outage| outage.best().reference == newest.reference);
+            let is_merged = !tracker.outages().iter().any(|outage| outage.best.reference == newest.reference);
             let is_same = |problem: &Problem| {
                 (problem.reference == newest.reference && problem.severity <= newest.severity)
                     || newest.goes_on_as(problem)
                     || (is_merged && problem.explains(newest))
             };
             let may_continue =
-                |outage: &&Outage| is_same(outage.best()) && (announcement.ended.is_none() || is_news(outage));
+                |outage: &&Outage| is_same(&outage.best) && (announcement.ended.is_none() || is_news(outage));
             match open()
                 .filter(may_continue)
-                .min_by_key(|outage| outage.best().reference != announcement.newest.reference)
+                .min_by_key(|outage| outage.best.reference != announcement.newest.reference)
             {
                 Some(outage) => announcement.continue_as(outage),
                 None => announcement.end(now, tracker),
@@ -107,7 +107,7 @@ impl Announcements {
         }
         for outage in open().filter(|outage| is_news(outage)) {
             // A target knows an outage by its first ID, so two open ones cannot have the same.
-            let problem = outage.best();
+            let problem = &outage.best;
             if !self.all.iter().any(|known| known.newest.reference == problem.reference || known.first.id == problem.id)
             {
                 self.begin(problem);
@@ -230,20 +230,20 @@ impl Announcement {
         self.ended = None;
         self.end_noticed_at = None;
         // A warning that becomes critical is news, but only after its silence.
-        let is_worse = outage.best().severity < self.newest.severity;
-        if is_worse && outage.current().is_none_or(|problem| problem.silence.is_some()) {
+        let is_worse = outage.best.severity < self.newest.severity;
+        if is_worse && outage.current.as_ref().is_none_or(|problem| problem.silence.is_some()) {
             return;
         }
         self.is_announced &= !is_worse;
-        self.newest = Problem { silence: None, ..outage.best().clone() };
+        self.newest = Problem { silence: None, ..outage.best.clone() };
     }
 
     fn end(&mut self, now: ClockReading, tracker: &Tracker) {
         self.end_noticed_at.get_or_insert(now.clock);
         if self.ended.is_none() {
-            let outage = tracker.outages().iter().rfind(|outage| outage.best().reference == self.newest.reference);
+            let outage = tracker.outages().iter().rfind(|outage| outage.best.reference == self.newest.reference);
             self.ended = Some(outage.map_or(now.at, Outage::seen_at));
-            self.is_end_unsure = outage.is_some_and(Outage::is_end_unsure);
+            self.is_end_unsure = outage.is_some_and(|outage| outage.is_end_unsure);
         }
     }
 

@@ -24,7 +24,7 @@ pub(crate) const LIST_MAX: usize = 32;
 const CHANGES_MAX: usize = 8;
 
 /// One cause, with its evidence and the workloads that it affects.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Problem {
     /// Depends only on the subject. So it is equal on all peers, and stays the same if the diagnosis becomes more precise.
@@ -119,33 +119,9 @@ impl Problem {
     /// An open problem with empty texts and lists.
     #[must_use]
     pub fn new(subject: &str, kind: Kind, severity: Severity, since: Timestamp) -> Self {
-        Self {
-            id: id_of(subject),
-            reference: reference(&id_of(subject), since),
-            severity,
-            kind,
-            class: kind.class(),
-            basis: Basis::default(),
-            subject: subject.to_owned(),
-            summary: String::new(),
-            before_quote: None,
-            impact: String::new(),
-            evidence: Vec::new(),
-            logs: Vec::new(),
-            suspects: Vec::new(),
-            path: Vec::new(),
-            steps: Vec::new(),
-            changes: Vec::new(),
-            notified: None,
-            sites: Vec::new(),
-            affected: Vec::new(),
-            explains: Vec::new(),
-            since,
-            until: None,
-            parties: Vec::new(),
-            edges: Vec::new(),
-            silence: None,
-        }
+        let id = id_of(subject);
+        let reference = reference(&id, since);
+        Self { id, reference, severity, kind, class: kind.class(), subject: subject.into(), since, ..Self::default() }
     }
 
     /// Keeps the changes that are nearest to its beginning. A rollout on several hosts counts once.
@@ -238,12 +214,13 @@ pub(crate) fn reference(id: &str, since: Timestamp) -> String {
 }
 
 /// How bad a problem is. The worst is first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
     /// It harms clients for longer than chance or a restart explains, or a service says that it is broken.
     Critical,
     /// Anything else.
+    #[default]
     Warning,
 }
 

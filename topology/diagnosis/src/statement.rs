@@ -178,10 +178,7 @@ impl Statement {
             }
             ExitCause::Killed => Self::new(Kind::Killed, format!("was killed on request (exit code {})", exit.code)),
             ExitCause::FailedStart => Self::new(Kind::FailedStart, "has failed to start"),
-            ExitCause::StartLimit => {
-                let predicate = format!("crashed with {exit}");
-                Self::new(Kind::StartLimit, predicate)
-            }
+            ExitCause::StartLimit => Self::new(Kind::StartLimit, format!("crashed with {exit}")),
             ExitCause::Unknown if exit.is_failure() => Self::new(Kind::Crashed, format!("crashed with {exit}")),
             ExitCause::Unknown => {
                 Self { weight: Weight::CauseOrEffect, ..Self::new(Kind::Stopped, format!("stopped with {exit}")) }

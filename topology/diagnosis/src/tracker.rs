@@ -42,9 +42,10 @@ const CROWDED_HOST_MAX: usize = 8;
 const REFERENCE_SLACK_S: u64 = 120;
 
 /// The stage of an [`Outage`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Phase {
     /// It is listed, but too young for a notification.
+    #[default]
     Pending,
     /// It has lasted.
     Firing,
@@ -53,13 +54,14 @@ pub enum Phase {
 }
 
 /// One outage, from its first diagnosis to its end.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Outage {
     /// The description that says the most, with the first reference and the earliest beginning.
-    best: Problem,
+    pub best: Problem,
     /// Its description in the last round. `None` if it was missing.
-    current: Option<Problem>,
-    phase: Phase,
+    pub current: Option<Problem>,
+    /// Its stage.
+    pub phase: Phase,
     began_at: Duration,
     /// The beginning of its first description, which can have been a warning.
     first_since: Timestamp,
@@ -76,7 +78,8 @@ pub struct Outage {
     remains: BTreeMap<String, Duration>,
     /// When one of its hosts was last silent. The mesh forgets such a host after some minutes.
     lost_at: Option<Duration>,
-    is_end_unsure: bool,
+    /// Whether one of its hosts was missing at its end, so that nobody knows whether it is over.
+    pub is_end_unsure: bool,
 }
 
 /// The open outages, and the last ones that have ended.
@@ -238,51 +241,23 @@ impl Tracker {
 }
 
 impl Outage {
-    /// The description that says the most, with the first reference.
-    #[must_use]
-    pub fn best(&self) -> &Problem {
-        &self.best
-    }
-
-    /// Its description in the last round. `None` if it was missing.
-    #[must_use]
-    pub fn current(&self) -> Option<&Problem> {
-        self.current.as_ref()
-    }
-
-    /// Its stage.
-    #[must_use]
-    pub fn phase(&self) -> Phase {
-        self.phase
-    }
-
     /// Until when it was a problem.
     #[must_use]
     pub fn seen_at(&self) -> Timestamp {
         self.seen_at.max(self.best.since)
     }
 
-    /// Whether one of its hosts was missing at its end, so that nobody knows whether it is over.
-    #[must_use]
-    pub fn is_end_unsure(&self) -> bool {
-        self.is_end_unsure
-    }
-
     fn new(problem: &Problem, now: Moment) -> Self {
         Self {
             best: problem.clone(),
             current: Some(problem.clone()),
-            phase: Phase::Pending,
             began_at: now.uptime,
             first_since: problem.since,
             seen_at: now.at,
             cause_seen_at: now.at,
             has_cause: true,
-            fault_seen_at: None,
             open_at: now.uptime,
-            remains: BTreeMap::new(),
-            lost_at: None,
-            is_end_unsure: false,
+            ..Self::default()
         }
     }
 

@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 macro_rules! kinds {
     ($($(#[$attribute:meta])* $kind:ident: $class:ident, $weight:ident, [$($tag:ident),*] $(, $words:literal)?;)*) => {
         /// The kind of a fault. Later versions add kinds.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+        #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
         #[serde(rename_all = "kebab-case")]
         #[schema(as = FaultKind)]
         #[expect(missing_docs, reason = "the crate `diagnosis` has a sentence for each one")]
@@ -127,6 +127,7 @@ kinds! {
     /// The sample of `scope notify test`.
     Test:                 Other,      Harmless,      [];
     /// Any other error, or a kind of a later version.
+    #[default]
     #[serde(other)]
     Other:                Other,      Sign,          [];
 }

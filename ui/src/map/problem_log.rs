@@ -109,7 +109,7 @@ impl ProblemLog {
 
     /// Number of open problems.
     pub fn open_count(&self) -> usize {
-        self.tracker().outages().iter().filter(|outage| outage.current().is_some()).count()
+        self.tracker().outages().iter().filter(|outage| outage.current.is_some()).count()
     }
 
     /// All open and ended problems.

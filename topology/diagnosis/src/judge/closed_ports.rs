@@ -31,7 +31,7 @@ const CHECK_BYTES_MAX: u64 = 4;
 const ENDED_SECONDS: u64 = 15;
 
 /// A TCP port of this host that has had clients outside the cluster.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct UsedPort {
     server: SymptomEndpoint,
     /// At most one more than [`CLIENTS_MAX`].
@@ -80,7 +80,7 @@ impl ClosedPorts {
             };
             for port in ports_of_host(&host.graph, flow, edge.server.container().map(AsRef::as_ref)) {
                 if self.0.len() < PORTS_MAX || self.0.contains_key(&port) {
-                    self.0.entry(port).or_insert_with(|| UsedPort::new(server.clone())).note_client(&server, flow, now);
+                    self.0.entry(port).or_default().note_client(&server, flow, now);
                 }
             }
         }
@@ -88,17 +88,6 @@ impl ClosedPorts {
 }
 
 impl UsedPort {
-    fn new(server: SymptomEndpoint) -> Self {
-        Self {
-            server,
-            clients: BTreeSet::new(),
-            has_aggregated_clients: false,
-            needed_at: Duration::ZERO,
-            is_closed: false,
-            refusals: None,
-        }
-    }
-
     fn note_client(&mut self, server: &SymptomEndpoint, flow: &Flow, now: Moment) {
         self.server.clone_from(server);
         self.needed_at = now.uptime;

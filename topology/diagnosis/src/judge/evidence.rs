@@ -37,7 +37,7 @@ pub(super) enum Outcome {
 }
 
 /// The observations of one signal, from its first bad one on.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Evidence {
     pub(super) since: Moment,
     /// The time of the last bad observation, and of the last one of any kind.
@@ -66,11 +66,7 @@ impl Evidence {
             usual: usual.clamp(CHANCE_MIN, 1.0 - 2.0 * CHANCE_MIN),
             bad: PRIOR.0,
             good: PRIOR.1,
-            good_in_a_row: 0.0,
-            sum: 0.0,
-            highest_sum: 0.0,
-            open_visit: None,
-            serial: None,
+            ..Self::default()
         };
         evidence.add(Outcome::Bad, 1.0);
         evidence

@@ -52,7 +52,7 @@ struct Client {
 }
 
 /// The traffic of a client to one port of a server.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Route {
     server: SymptomEndpoint,
     port: u16,
@@ -253,20 +253,8 @@ impl Client {
 
 impl Route {
     fn new(server: SymptomEndpoint, port: u16, now: Timestamp) -> Self {
-        Self {
-            server,
-            port,
-            first_used_at: now,
-            resumed_at: now,
-            has_succeeded: false,
-            has_requests: false,
-            traffic: Habit { hit_at: now, ..Habit::default() },
-            lasting_connection: Habit::default(),
-            is_open: false,
-            is_connected: false,
-            was_interrupted: false,
-            shift: None,
-        }
+        let traffic = Habit { hit_at: now, ..Habit::default() };
+        Self { server, port, first_used_at: now, resumed_at: now, traffic, ..Self::default() }
     }
 }
 

@@ -37,15 +37,13 @@ fn busy_shop() -> Shop {
     shop
 }
 
-/// Breaks a busy shop in each way, and compares its problems a minute later.
+/// Breaks a busy shop, and compares its problems a minute later.
 #[track_caller]
-fn check(cases: &[(&str, Incident, &[&str])]) {
-    for (what, incident, want) in cases {
-        let mut shop = busy_shop();
-        incident(&mut shop);
-        shop.pass(60);
-        assert_eq!(shop.lines(), *want, "{what}: {:#?}", shop.problems());
-    }
+fn check(what: &str, want: &[&str], incident: Incident) {
+    let mut shop = busy_shop();
+    incident(&mut shop);
+    shop.pass(60);
+    assert_eq!(shop.lines(), want, "{what}: {:#?}", shop.problems());
 }
 
 impl Shop {

@@ -81,142 +81,99 @@ fn a_hosted_service_names_a_cause_on_another_host_like_a_mesh() {
 
 #[test]
 fn each_cause_is_one_problem_with_the_right_subject() {
-    let cases: [(Incident, &[&str]); 22] = [
-        (
-            |shop| {
-                for _ in 0..5 {
-                    let at = Some(shop.now.at);
-                    shop.change(DB, |db| db.oom_kill_at = at);
-                    shop.pass(10);
-                }
-            },
-            &["Critical db oom-kills [api worker]"],
-        ),
-        // The client crashes before it can fail.
-        (
-            |shop| {
-                shop.exit(DB, 0, ExitCause::Requested);
-                shop.close(API, DB_AT);
-                for _ in 0..5 {
-                    shop.exit(API, 1, ExitCause::Unknown);
-                    shop.pass(10);
-                }
-            },
-            &["Critical db stopped [api web worker]"],
-        ),
-        (
-            |shop| {
-                shop.change(API, |api| api.networks.clear());
-                shop.fail(API, [DB_AT, "db"], Failure::LookupError);
-            },
-            &["Critical api disconnected [web]"],
-        ),
-        (
-            |shop| {
-                shop.change(DB, |db| db.networks = [("shop".to_owned(), vec![[172, 17, 1, 99].into()])].into());
-                shop.fail(API, [DB_AT; 2], Failure::TimedOut);
-            },
-            &["Critical api stale-address [web]"],
-        ),
-        // An old warning is not the cause.
-        (
-            |shop| {
-                shop.attempt(DB, "metrics", Some(Failure::NoSuchName), 1);
-                shop.pass(600);
-                shop.fail(API, [DB_AT; 2], Failure::TimedOut);
-            },
-            &["Critical db timed-out [api worker]"],
-        ),
-        // An old problem does not explain a new one.
-        (
-            |shop| {
-                shop.use_up(DB, Limit::Cpu, 90);
-                shop.pass(600);
-                shop.use_up(API, Limit::OpenFiles, 100);
-            },
-            &["Critical db throttled [api worker]", "Critical api files-full [web]"],
-        ),
-        (
-            |shop| {
-                shop.judges.remove("b");
-                shop.fail(API, [PAYMENT_AT; 2], Failure::Unreachable);
-                shop.writer.forget(&peer("b"));
-            },
-            &["Critical b host-lost [api]"],
-        ),
-        // Another server over IPv6 is no fallback.
-        (
-            |shop| {
-                shop.open(API, Direction::Outgoing, "[2001:db8::1]:80");
-                shop.fail(API, [PAYMENT_AT; 2], Failure::Refused);
-            },
-            &["Critical payment refused [api]"],
-        ),
-        (
-            |shop| shop.attempt(API, "[fd00::4]:80", Some(Failure::Unreachable), 1),
-            &[], // It falls back to IPv4.
-        ),
-        (
-            |shop| {
-                shop.fail(API, [DB_AT, "db"], Failure::LookupTimedOut);
-                shop.fail(API, [PAYMENT_AT, "payment"], Failure::LookupError);
-            },
-            &["Critical DNS dns-failed [api]"],
-        ),
-        (|shop| shop.lose_db(0, ExitCause::Requested), &["Critical db stopped [api worker]"]),
-        (|shop| shop.fail(API, [PAYMENT_AT; 2], Failure::TimedOut), &["Critical payment timed-out [api]"]),
-        (|shop| shop.fail(API, [DB_AT, "172.17.1.4:81"], Failure::Refused), &["Critical api wrong-destination [web]"]),
-        (
-            |shop| shop.fail(API, [PAYMENT_AT, "paymnet"], Failure::NoSuchName),
-            &["Critical api wrong-destination [web]"],
-        ),
-        (|shop| shop.attempt(API, "metrics", Some(Failure::NoSuchName), 1), &["Warning api failing-destination []"]),
-        (|shop| shop.use_up(API, Limit::Cpu, 90), &["Critical api throttled [web]"]),
-        (|shop| shop.use_up(ADMIN, Limit::Cpu, 90), &["Warning admin throttled []"]),
-        (|shop| shop.change(DB, |db| db.health = Some(ContainerHealth::Unhealthy)), &["Warning db unhealthy []"]),
-        (
-            |shop| {
-                shop.signals.push(("b", Signal::Frozen(PAYMENT.process())));
-                shop.use_up(PAYMENT, Limit::AcceptQueue, 100);
-                shop.fail(API, [PAYMENT_AT; 2], Failure::TimedOut);
-                shop.use_up(API, Limit::OpenFiles, 100);
-            },
-            &["Critical payment frozen [api web]"],
-        ),
-        (
-            |shop| {
-                shop.use_up(PAYMENT, Limit::Space, 100);
-                shop.pass(60);
-                shop.lose_host("b");
-                shop.lose_host("c");
-                shop.fail(API, [PAYMENT_AT; 2], Failure::Unreachable);
-            },
-            &["Critical b host-lost [api]"],
-        ),
-        (
-            |shop| {
-                shop.use_up(PAYMENT, Limit::Space, 100);
-                shop.pass(2);
-                shop.lose_db(1, ExitCause::Unknown);
-            },
-            &["Critical payment disk-full [api]", "Critical db crashed [api worker]"],
-        ),
-        (
-            |shop| {
-                for _ in 0..5 {
-                    shop.lose_db(1, ExitCause::Unknown);
-                    shop.pass(10);
-                }
-            },
-            &["Critical db crash-loop [api worker]"],
-        ),
-    ];
-    for (number, (incident, want)) in cases.into_iter().enumerate() {
+    #[track_caller]
+    fn check(want: &[&str], incident: Incident) {
         let mut shop = Shop::new();
         incident(&mut shop);
         shop.pass(50);
-        assert_eq!(shop.lines(), want, "case {number}: {:#?}", shop.problems());
+        assert_eq!(shop.lines(), want, "{:#?}", shop.problems());
     }
+    check(&["Critical db oom-kills [api worker]"], |shop| {
+        for _ in 0..5 {
+            let at = Some(shop.now.at);
+            shop.change(DB, |db| db.oom_kill_at = at);
+            shop.pass(10);
+        }
+    });
+    // The client crashes before it can fail.
+    check(&["Critical db stopped [api web worker]"], |shop| {
+        shop.exit(DB, 0, ExitCause::Requested);
+        shop.close(API, DB_AT);
+        for _ in 0..5 {
+            shop.exit(API, 1, ExitCause::Unknown);
+            shop.pass(10);
+        }
+    });
+    check(&["Critical api disconnected [web]"], |shop| {
+        shop.change(API, |api| api.networks.clear());
+        shop.fail(API, [DB_AT, "db"], Failure::LookupError);
+    });
+    check(&["Critical api stale-address [web]"], |shop| {
+        shop.change(DB, |db| db.networks = [("shop".to_owned(), vec![[172, 17, 1, 99].into()])].into());
+        shop.fail(API, [DB_AT; 2], Failure::TimedOut);
+    });
+    // An old warning is not the cause.
+    check(&["Critical db timed-out [api worker]"], |shop| {
+        shop.attempt(DB, "metrics", Some(Failure::NoSuchName), 1);
+        shop.pass(600);
+        shop.fail(API, [DB_AT; 2], Failure::TimedOut);
+    });
+    // An old problem does not explain a new one.
+    check(&["Critical db throttled [api worker]", "Critical api files-full [web]"], |shop| {
+        shop.use_up(DB, Limit::Cpu, 90);
+        shop.pass(600);
+        shop.use_up(API, Limit::OpenFiles, 100);
+    });
+    check(&["Critical b host-lost [api]"], |shop| {
+        shop.judges.remove("b");
+        shop.fail(API, [PAYMENT_AT; 2], Failure::Unreachable);
+        shop.writer.forget(&peer("b"));
+    });
+    // Another server over IPv6 is no fallback.
+    check(&["Critical payment refused [api]"], |shop| {
+        shop.open(API, Direction::Outgoing, "[2001:db8::1]:80");
+        shop.fail(API, [PAYMENT_AT; 2], Failure::Refused);
+    });
+    // It falls back to IPv4.
+    check(&[], |shop| shop.attempt(API, "[fd00::4]:80", Some(Failure::Unreachable), 1));
+    check(&["Critical DNS dns-failed [api]"], |shop| {
+        shop.fail(API, [DB_AT, "db"], Failure::LookupTimedOut);
+        shop.fail(API, [PAYMENT_AT, "payment"], Failure::LookupError);
+    });
+    check(&["Critical db stopped [api worker]"], |shop| shop.lose_db(0, ExitCause::Requested));
+    check(&["Critical payment timed-out [api]"], |shop| shop.fail(API, [PAYMENT_AT; 2], Failure::TimedOut));
+    check(&["Critical api wrong-destination [web]"], |shop| shop.fail(API, [DB_AT, "172.17.1.4:81"], Failure::Refused));
+    check(&["Critical api wrong-destination [web]"], |shop| {
+        shop.fail(API, [PAYMENT_AT, "paymnet"], Failure::NoSuchName)
+    });
+    check(&["Warning api failing-destination []"], |shop| shop.attempt(API, "metrics", Some(Failure::NoSuchName), 1));
+    check(&["Critical api throttled [web]"], |shop| shop.use_up(API, Limit::Cpu, 90));
+    check(&["Warning admin throttled []"], |shop| shop.use_up(ADMIN, Limit::Cpu, 90));
+    check(&["Warning db unhealthy []"], |shop| shop.change(DB, |db| db.health = Some(ContainerHealth::Unhealthy)));
+    check(&["Critical payment frozen [api web]"], |shop| {
+        shop.signals.push(("b", Signal::Frozen(PAYMENT.process())));
+        shop.use_up(PAYMENT, Limit::AcceptQueue, 100);
+        shop.fail(API, [PAYMENT_AT; 2], Failure::TimedOut);
+        shop.use_up(API, Limit::OpenFiles, 100);
+    });
+    check(&["Critical b host-lost [api]"], |shop| {
+        shop.use_up(PAYMENT, Limit::Space, 100);
+        shop.pass(60);
+        shop.lose_host("b");
+        shop.lose_host("c");
+        shop.fail(API, [PAYMENT_AT; 2], Failure::Unreachable);
+    });
+    check(&["Critical payment disk-full [api]", "Critical db crashed [api worker]"], |shop| {
+        shop.use_up(PAYMENT, Limit::Space, 100);
+        shop.pass(2);
+        shop.lose_db(1, ExitCause::Unknown);
+    });
+    check(&["Critical db crash-loop [api worker]"], |shop| {
+        for _ in 0..5 {
+            shop.lose_db(1, ExitCause::Unknown);
+            shop.pass(10);
+        }
+    });
 }
 
 #[test]

@@ -1,34 +1,15 @@
 //! Errors and latency of requests, and long polls.
 
-use topology::model::fact::{Direction, FlowOwner, Limit};
-use topology::model::metrics::{Histogram, RequestCounts, RequestProtocol};
+use topology::model::fact::Limit;
+use topology::model::metrics::{RequestCounts, RequestProtocol};
 use topology::model::signal::Signal;
 
-use crate::shop::{API, DB, Incident, PAYMENT, Service, Shop};
+use crate::shop::{API, DB, Incident, PAYMENT, PAYMENT_AT, Service, Shop, after, unanswered};
 
 impl Shop {
     /// In each round, the server gets four requests, with this many errors and this latency.
     fn serve(&mut self, server: Service, server_errors: u32, micros: u64) {
-        let counts = RequestCounts {
-            responses: 4,
-            checked: 4,
-            server_errors,
-            latency: Histogram::of([(micros, 4)]),
-            ..RequestCounts::default()
-        };
-        let (owner, netns) = (FlowOwner::Process(server.process()), server.netns());
-        self.signals.push((
-            server.0,
-            Signal::Requests {
-                owner,
-                netns,
-                direction: Direction::Incoming,
-                port: 80,
-                protocol: RequestProtocol::Http,
-                flow: None,
-                counts,
-            },
-        ));
+        self.serve_outside(server, RequestCounts { server_errors, ..after(4, micros / 1000) });
     }
 }
 
@@ -133,13 +114,8 @@ fn a_few_slow_requests_in_the_past_hide_nothing_and_a_client_blames_its_server()
         for (micros, seconds) in [(2000, 60), (900_000, 2), (2000, 40), (2_000_000, 56)] {
             shop.signals.clear();
             shop.serve(API, 0, micros);
-            let Signal::Requests { owner, netns, counts, .. } = shop.signals[0].1.clone() else {
-                panic!("no requests")
-            };
-            // The fourth flow leads to the payment service, which has no figures.
-            let (direction, flow) = (Direction::Outgoing, Some(4));
             shop.signals.retain(|_| has_effect);
-            shop.signals.push((API.0, Signal::Requests { owner, netns, direction, port: 80, protocol, flow, counts }));
+            shop.call(API, PAYMENT_AT, protocol, after(4, micros / 1000));
             shop.pass(seconds);
         }
         assert_eq!(shop.lines(), [want]);
@@ -170,22 +146,12 @@ struct Load(u32, u64, Option<u64>);
 impl Shop {
     /// Both ends count the requests of the API to the payment service. The other signals go on.
     fn call_payment(&mut self, Load(count, period, millis): Load, seconds: u64) {
-        let counts = match millis {
-            Some(millis) => {
-                let latency = Histogram::of([(1000 * millis, count)]);
-                RequestCounts { responses: count, checked: count, latency, ..RequestCounts::default() }
-            }
-            None => RequestCounts { unanswered: count, ..RequestCounts::default() },
-        };
+        let counts = millis.map_or_else(|| unanswered(count), |millis| after(count, millis));
         let others = self.signals.len();
         for _ in 0..seconds / period {
             self.pass(period - 2);
-            for (end, direction, flow) in [(API, Direction::Outgoing, Some(4)), (PAYMENT, Direction::Incoming, None)] {
-                let (owner, netns, protocol) = (FlowOwner::Process(end.process()), end.netns(), RequestProtocol::Http);
-                let counts = counts.clone();
-                self.signals
-                    .push((end.0, Signal::Requests { owner, netns, direction, port: 80, protocol, flow, counts }));
-            }
+            self.call(API, PAYMENT_AT, RequestProtocol::Http, counts.clone());
+            self.serve_outside(PAYMENT, counts.clone());
             self.pass(2);
             self.signals.truncate(others);
         }

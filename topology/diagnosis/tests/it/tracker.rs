@@ -60,7 +60,7 @@ fn an_outage_is_pending_then_firing_and_ends_after_a_gap() {
     ];
     for (seconds, problems, want) in steps {
         peer.run(seconds, &problems);
-        assert_eq!(Vec::from_iter(peer.tracker.outages().iter().map(diagnosis::Outage::phase)), [want]);
+        assert_eq!(Vec::from_iter(peer.tracker.outages().iter().map(|outage| outage.phase)), [want]);
     }
     assert_eq!(peer.tracker.past(), [Problem { until: Some(Timestamp(8000)), ..db() }]);
 }

@@ -332,7 +332,7 @@ pub enum Limit {
 }
 
 /// A workload, a program, a host, or a server outside the cluster.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
 pub struct SymptomEndpoint {
     /// `shop/db` for the workload of an orchestrator, which can span hosts. `db1/redis` for any other container or program, `db1` for
     /// a host, and the DNS name or address of anything else.

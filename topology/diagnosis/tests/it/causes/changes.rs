@@ -42,84 +42,54 @@ fn a_problem_has_the_harm_and_the_changes_of_its_path() {
 
 #[test]
 fn a_change_explains_only_harm_that_follows_at_once() {
-    check(&[
-        (
-            "an old change",
-            |shop| {
-                shop.deploy(PAYMENT);
-                shop.pass(40);
-                shop.hurt_customers();
-            },
-            &["Critical api failing [web]"],
-        ),
-        (
-            "a change in reaction to the harm",
-            |shop| {
-                shop.hurt_customers();
-                shop.pass(30);
-                shop.deploy(PAYMENT);
-            },
-            &["Critical api failing [web]"],
-        ),
-        (
-            "a change behind a healthy edge",
-            |shop| {
-                shop.deploy(DB);
-                for client in [API, WORKER] {
-                    shop.call(client, DB_AT, Postgres, fast(0, 0));
-                    shop.open(client, Direction::Outgoing, DB_AT);
-                    shop.call(client, DB_AT, Postgres, fast(4, 0));
-                }
-                shop.hurt_customers();
-            },
-            &["Critical api failing [web]"],
-        ),
-        (
-            "a deployment causes errors of its database",
-            |shop| {
-                shop.deploy(API);
-                shop.call(API, DB_AT, Postgres, fast(4, 4));
-                shop.call(WORKER, DB_AT, Postgres, fast(4, 4));
-            },
-            &["Critical api failing [web worker]"],
-        ),
-        (
-            "a deployment does not close the port of its server",
-            |shop| {
-                shop.deploy(API);
-                shop.fail(API, [PAYMENT_AT; 2], Failure::Refused);
-            },
-            &["Critical payment refused [api]"],
-        ),
-        (
-            "a fault is a better explanation than a change",
-            |shop| {
-                shop.deploy(WEB);
-                shop.exit(PAYMENT, 137, ExitCause::Killed);
-                shop.hurt_customers();
-            },
-            &["Critical payment killed [api web]"],
-        ),
-        (
-            "a fresh change is a better explanation than an old fault",
-            |shop| {
-                shop.use_up(PAYMENT, Limit::Cpu, 90);
-                shop.pass(120);
-                shop.deploy(WEB);
-                shop.hurt_customers();
-            },
-            &["Critical payment throttled [api]", "Critical web failing []"],
-        ),
-        (
-            "an effect can come minutes later",
-            |shop| {
-                shop.use_up(PAYMENT, Limit::Cpu, 90);
-                shop.pass(120);
-                shop.hurt_customers();
-            },
-            &["Critical payment throttled [api web]"],
-        ),
-    ]);
+    check("an old change", &["Critical api failing [web]"], |shop| {
+        shop.deploy(PAYMENT);
+        shop.pass(40);
+        shop.hurt_customers();
+    });
+    check("a change in reaction to the harm", &["Critical api failing [web]"], |shop| {
+        shop.hurt_customers();
+        shop.pass(30);
+        shop.deploy(PAYMENT);
+    });
+    check("a change behind a healthy edge", &["Critical api failing [web]"], |shop| {
+        shop.deploy(DB);
+        for client in [API, WORKER] {
+            shop.call(client, DB_AT, Postgres, fast(0, 0));
+            shop.open(client, Direction::Outgoing, DB_AT);
+            shop.call(client, DB_AT, Postgres, fast(4, 0));
+        }
+        shop.hurt_customers();
+    });
+    check("a deployment causes errors of its database", &["Critical api failing [web worker]"], |shop| {
+        shop.deploy(API);
+        shop.call(API, DB_AT, Postgres, fast(4, 4));
+        shop.call(WORKER, DB_AT, Postgres, fast(4, 4));
+    });
+    check("a deployment does not close the port of its server", &["Critical payment refused [api]"], |shop| {
+        shop.deploy(API);
+        shop.fail(API, [PAYMENT_AT; 2], Failure::Refused);
+    });
+    check("a fault is a better explanation than a change", &["Critical payment killed [api web]"], |shop| {
+        shop.deploy(WEB);
+        shop.exit(PAYMENT, 137, ExitCause::Killed);
+        shop.hurt_customers();
+    });
+    check(
+        "a fresh change is a better explanation than an old fault",
+        &["Critical payment throttled [api]", "Critical web failing []"],
+        |shop| {
+            shop.use_up(PAYMENT, Limit::Cpu, 90);
+            shop.pass(120);
+            shop.deploy(WEB);
+            shop.hurt_customers();
+        },
+    );
+    check("an effect can come minutes later", &["Critical payment throttled [api web]"], |shop| {
+        shop.use_up(PAYMENT, Limit::Cpu, 90);
+        shop.pass(120);
+        shop.hurt_customers();
+    });
 }
 
 #[test]

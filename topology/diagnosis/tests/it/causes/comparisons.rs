@@ -6,69 +6,38 @@ use super::*;
 
 #[test]
 fn a_client_is_suspected_if_the_others_succeed() {
-    check(&[
-        ("errors", |shop| shop.call(WORKER, DB_AT, Postgres, fast(4, 4)), &["Critical worker failing-client []"]),
-        (
-            "timeouts",
-            |shop| {
-                shop.call(WORKER, DB_AT, Postgres, fast(0, 0));
-                shop.fail(WORKER, [DB_AT; 2], Failure::TimedOut);
-            },
-            &["Critical worker failing-client []"],
-        ),
-        (
-            "all clients fail",
-            |shop| [API, WORKER].into_iter().for_each(|client| shop.call(client, DB_AT, Postgres, fast(4, 4))),
-            &["Critical db failing [api worker]"],
-        ),
-        (
-            "the other client is idle",
-            |shop| {
-                shop.call(API, DB_AT, Postgres, fast(0, 0));
-                shop.call(WORKER, DB_AT, Postgres, fast(4, 4));
-            },
-            &["Critical db failing [api worker]"],
-        ),
-        (
-            "the other client is a member of its cluster",
-            |shop| {
-                shop.change(API, |api| api.image = "db:1".to_owned());
-                shop.call(WORKER, DB_AT, Postgres, fast(4, 4));
-            },
-            &["Critical db failing [api worker]"],
-        ),
-        (
-            "the other client runs another program of the same image",
-            |shop| {
-                shop.change(API, |api| api.image = "db:1".to_owned());
-                let process = Process {
-                    netns: Some(API.netns()),
-                    container: Some(API.container().id),
-                    ..Process::new(API.process())
-                };
-                shop.put("a", Fact::Process(Process { name: "python3".into(), ..process }));
-                shop.call(WORKER, DB_AT, Postgres, fast(4, 4));
-            },
-            &["Critical worker failing-client []"],
-        ),
-        (
-            "the server fails its health check",
-            |shop| {
-                shop.change(DB, |db| db.health = Some(ContainerHealth::Unhealthy));
-                shop.call(WORKER, DB_AT, Postgres, fast(4, 4));
-            },
-            &["Critical db failing [api worker]"],
-        ),
-        (
-            "only clients outside succeed",
-            |shop| {
-                shop.serve_outside(API, fast(4, 0));
-                shop.see_api();
-                shop.fail_api();
-            },
-            &["Critical web failing-client []"],
-        ),
-    ]);
+    check("errors", &["Critical worker failing-client []"], |shop| shop.call(WORKER, DB_AT, Postgres, fast(4, 4)));
+    check("timeouts", &["Critical worker failing-client []"], |shop| {
+        shop.call(WORKER, DB_AT, Postgres, fast(0, 0));
+        shop.fail(WORKER, [DB_AT; 2], Failure::TimedOut);
+    });
+    check("all clients fail", &["Critical db failing [api worker]"], |shop| {
+        [API, WORKER].into_iter().for_each(|client| shop.call(client, DB_AT, Postgres, fast(4, 4)));
+    });
+    check("the other client is idle", &["Critical db failing [api worker]"], |shop| {
+        shop.call(API, DB_AT, Postgres, fast(0, 0));
+        shop.call(WORKER, DB_AT, Postgres, fast(4, 4));
+    });
+    check("the other client is a member of its cluster", &["Critical db failing [api worker]"], |shop| {
+        shop.change(API, |api| api.image = "db:1".to_owned());
+        shop.call(WORKER, DB_AT, Postgres, fast(4, 4));
+    });
+    check("the other client runs another program of the same image", &["Critical worker failing-client []"], |shop| {
+        shop.change(API, |api| api.image = "db:1".to_owned());
+        let process =
+            Process { netns: Some(API.netns()), container: Some(API.container().id), ..Process::new(API.process()) };
+        shop.put("a", Fact::Process(Process { name: "python3".into(), ..process }));
+        shop.call(WORKER, DB_AT, Postgres, fast(4, 4));
+    });
+    check("the server fails its health check", &["Critical db failing [api worker]"], |shop| {
+        shop.change(DB, |db| db.health = Some(ContainerHealth::Unhealthy));
+        shop.call(WORKER, DB_AT, Postgres, fast(4, 4));
+    });
+    check("only clients outside succeed", &["Critical web failing-client []"], |shop| {
+        shop.serve_outside(API, fast(4, 0));
+        shop.see_api();
+        shop.fail_api();
+    });
 }
 
 #[test]

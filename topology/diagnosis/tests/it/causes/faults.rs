@@ -15,84 +15,62 @@ fn a_harmless_warning_about_a_server_does_not_explain_the_errors_of_its_client()
 
 #[test]
 fn hosts_and_runtimes_explain_their_containers() {
-    check(&[
-        (
-            "the runtime ends with its containers",
-            |shop| {
-                shop.set_docker("b", SourceState::Ok);
-                shop.pass(40);
-                shop.exit(PAYMENT, 0, ExitCause::Requested);
-                shop.fail(API, [PAYMENT_AT; 2], Failure::Refused);
-                shop.pass(10);
-                shop.set_docker("b", SourceState::Off);
-            },
-            &["Critical b/docker runtime-down [api payment]"],
-        ),
-        (
-            "nobody is left to fail",
-            |shop| {
-                shop.set_docker("b", SourceState::Ok);
-                shop.pass(40);
-                shop.apply("b", FactChange::Remove(FactKey::Container(PAYMENT.container().id)));
-                shop.set_docker("b", SourceState::Off);
-            },
-            &["Critical b/docker runtime-down [api payment]"],
-        ),
-        (
-            "its containers go on, and those of another host do not",
-            |shop| {
-                shop.set_docker("b", SourceState::Ok);
-                shop.pass(40);
-                shop.set_docker("b", SourceState::Off);
-                shop.lose_db(0, ExitCause::Requested);
-            },
-            &["Critical db stopped [api worker]", "Warning b/docker runtime-down []"],
-        ),
-        (
-            "a container has ended long before",
-            |shop| {
-                shop.set_docker("a", SourceState::Ok);
-                shop.lose_db(0, ExitCause::Requested);
-                shop.pass(120);
-                shop.set_docker("a", SourceState::Off);
-            },
-            &["Critical db stopped [api worker]", "Warning a/docker runtime-down []"],
-        ),
-        (
-            "a runtime without containers ends",
-            |shop| {
-                shop.set_docker("c", SourceState::Ok);
-                shop.pass(40);
-                shop.set_docker("c", SourceState::Off);
-            },
-            &[],
-        ),
-        (
-            "a volume is on the full disk of its host",
-            |shop| {
-                shop.fill_disk("b", Holder::Host, 1000);
-                shop.fill_disk("b", Holder::Container(PAYMENT.container().id), 1000);
-                shop.hurt_customers();
-            },
-            &["Critical b disk-full [api payment web]"],
-        ),
-        (
-            "a volume is another file system",
-            |shop| {
-                shop.fill_disk("b", Holder::Host, 1000);
-                shop.fill_disk("b", Holder::Container(PAYMENT.container().id), 10);
-            },
-            &["Critical b disk-full []", "Critical payment disk-full [api]"],
-        ),
-        (
-            "a lost host is behind opaque edges",
-            |shop| {
-                shop.lose_host("b");
-                shop.hurt_customers();
-            },
-            &["Critical b host-lost [api web]"],
-        ),
-    ]);
+    check("the runtime ends with its containers", &["Critical b/docker runtime-down [api payment]"], |shop| {
+        shop.set_docker("b", SourceState::Ok);
+        shop.pass(40);
+        shop.exit(PAYMENT, 0, ExitCause::Requested);
+        shop.fail(API, [PAYMENT_AT; 2], Failure::Refused);
+        shop.pass(10);
+        shop.set_docker("b", SourceState::Off);
+    });
+    check("nobody is left to fail", &["Critical b/docker runtime-down [api payment]"], |shop| {
+        shop.set_docker("b", SourceState::Ok);
+        shop.pass(40);
+        shop.apply("b", FactChange::Remove(FactKey::Container(PAYMENT.container().id)));
+        shop.set_docker("b", SourceState::Off);
+    });
+    check(
+        "its containers go on, and those of another host do not",
+        &["Critical db stopped [api worker]", "Warning b/docker runtime-down []"],
+        |shop| {
+            shop.set_docker("b", SourceState::Ok);
+            shop.pass(40);
+            shop.set_docker("b", SourceState::Off);
+            shop.lose_db(0, ExitCause::Requested);
+        },
+    );
+    check(
+        "a container has ended long before",
+        &["Critical db stopped [api worker]", "Warning a/docker runtime-down []"],
+        |shop| {
+            shop.set_docker("a", SourceState::Ok);
+            shop.lose_db(0, ExitCause::Requested);
+            shop.pass(120);
+            shop.set_docker("a", SourceState::Off);
+        },
+    );
+    check("a runtime without containers ends", &[], |shop| {
+        shop.set_docker("c", SourceState::Ok);
+        shop.pass(40);
+        shop.set_docker("c", SourceState::Off);
+    });
+    check("a volume is on the full disk of its host", &["Critical b disk-full [api payment web]"], |shop| {
+        shop.fill_disk("b", Holder::Host, 1000);
+        shop.fill_disk("b", Holder::Container(PAYMENT.container().id), 1000);
+        shop.hurt_customers();
+    });
+    check(
+        "a volume is another file system",
+        &["Critical b disk-full []", "Critical payment disk-full [api]"],
+        |shop| {
+            shop.fill_disk("b", Holder::Host, 1000);
+            shop.fill_disk("b", Holder::Container(PAYMENT.container().id), 10);
+        },
+    );
+    check("a lost host is behind opaque edges", &["Critical b host-lost [api web]"], |shop| {
+        shop.lose_host("b");
+        shop.hurt_customers();
+    });
 }
 
 #[test]
@@ -123,80 +101,48 @@ fn members_of_a_cluster_that_end_together_are_one_cause() {
 
 #[test]
 fn refused_clients_are_explained_by_the_server_and_by_dns() {
-    check(&[
-        (
-            "a listener on loopback",
-            |shop| {
-                shop.apply("b", FactChange::Remove(FactKey::Listener(PAYMENT.listener(Ipv4Addr::UNSPECIFIED).key)));
-                shop.put("b", Fact::Listener(PAYMENT.listener(Ipv4Addr::LOCALHOST)));
-                shop.fail(API, [PAYMENT_AT; 2], Failure::Refused);
-            },
-            &["Critical payment loopback-only [api]"],
-        ),
-        (
-            "a further listener on loopback",
-            |shop| {
-                shop.put("b", Fact::Listener(PAYMENT.listener(Ipv4Addr::LOCALHOST)));
-                shop.fail(API, [PAYMENT_AT; 2], Failure::Refused);
-            },
-            &["Critical payment refused [api]"],
-        ),
-        (
-            "the only client is a monitor",
-            |shop| {
-                shop.change(API, |api| api.image = "prom/prometheus:v3".to_owned());
-                shop.exit(PAYMENT, 0, ExitCause::Requested);
-                shop.fail(API, [PAYMENT_AT; 2], Failure::Refused);
-            },
-            &["Warning payment stopped []"],
-        ),
-    ]);
+    check("a listener on loopback", &["Critical payment loopback-only [api]"], |shop| {
+        shop.apply("b", FactChange::Remove(FactKey::Listener(PAYMENT.listener(Ipv4Addr::UNSPECIFIED).key)));
+        shop.put("b", Fact::Listener(PAYMENT.listener(Ipv4Addr::LOCALHOST)));
+        shop.fail(API, [PAYMENT_AT; 2], Failure::Refused);
+    });
+    check("a further listener on loopback", &["Critical payment refused [api]"], |shop| {
+        shop.put("b", Fact::Listener(PAYMENT.listener(Ipv4Addr::LOCALHOST)));
+        shop.fail(API, [PAYMENT_AT; 2], Failure::Refused);
+    });
+    check("the only client is a monitor", &["Warning payment stopped []"], |shop| {
+        shop.change(API, |api| api.image = "prom/prometheus:v3".to_owned());
+        shop.exit(PAYMENT, 0, ExitCause::Requested);
+        shop.fail(API, [PAYMENT_AT; 2], Failure::Refused);
+    });
 }
 
 #[test]
 fn a_service_that_stays_dead_is_critical_without_clients() {
     const REPLICA: Service = Service("b", "worker", 9);
-    check(&[
-        ("a crash", |shop| shop.exit(WORKER, 1, ExitCause::Unknown), &["Critical worker crashed []"]),
-        (
-            "a crash long ago",
-            |shop| {
-                shop.exit(WORKER, 1, ExitCause::Unknown);
-                shop.pass(960);
-            },
-            &["Critical worker crashed []"],
-        ),
-        ("a kill", |shop| shop.exit(WORKER, 137, ExitCause::Killed), &[]),
-        (
-            "another replica carries on",
-            |shop| {
-                shop.add(REPLICA);
-                shop.exit(WORKER, 1, ExitCause::Unknown);
-            },
-            &["Warning worker crashed []"],
-        ),
-        (
-            "a job that has succeeded before",
-            |shop| {
-                shop.exit(WORKER, 0, ExitCause::Unknown);
-                shop.pass(2);
-                shop.exit(WORKER, 1, ExitCause::Unknown);
-            },
-            &["Warning worker crashed []"],
-        ),
-        (
-            "it has never worked",
-            |shop| {
-                let at = shop.now.at;
-                shop.change(WORKER, |worker| {
-                    worker.started_at = Some(at);
-                    worker.state = ContainerState::Exited(1);
-                    worker.last_exit = Some(ContainerExit { at, code: 1, cause: ExitCause::Unknown });
-                });
-            },
-            &["Warning worker crashed []"],
-        ),
-    ]);
+    check("a crash", &["Critical worker crashed []"], |shop| shop.exit(WORKER, 1, ExitCause::Unknown));
+    check("a crash long ago", &["Critical worker crashed []"], |shop| {
+        shop.exit(WORKER, 1, ExitCause::Unknown);
+        shop.pass(960);
+    });
+    check("a kill", &[], |shop| shop.exit(WORKER, 137, ExitCause::Killed));
+    check("another replica carries on", &["Warning worker crashed []"], |shop| {
+        shop.add(REPLICA);
+        shop.exit(WORKER, 1, ExitCause::Unknown);
+    });
+    check("a job that has succeeded before", &["Warning worker crashed []"], |shop| {
+        shop.exit(WORKER, 0, ExitCause::Unknown);
+        shop.pass(2);
+        shop.exit(WORKER, 1, ExitCause::Unknown);
+    });
+    check("it has never worked", &["Warning worker crashed []"], |shop| {
+        let at = shop.now.at;
+        shop.change(WORKER, |worker| {
+            worker.started_at = Some(at);
+            worker.state = ContainerState::Exited(1);
+            worker.last_exit = Some(ContainerExit { at, code: 1, cause: ExitCause::Unknown });
+        });
+    });
 }
 
 #[test]
