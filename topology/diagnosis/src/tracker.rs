@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use topology::model::kind::{Kind, Tag};
+use topology::model::kind::{KindClass, Tag};
 use topology::{Cluster, HostId, Timestamp, Timing};
 
 use crate::Moment;
@@ -295,7 +295,9 @@ impl Outage {
 
     fn continue_as(&mut self, problem: &Problem, now: Moment) {
         // The cause disappears first when a problem fades, and a repair can change the limit that it names.
-        let rank = |problem: &Problem| (problem.severity, problem.basis, std::cmp::Reverse(problem.evidence.len()));
+        let rank = |problem: &Problem| {
+            (problem.severity, problem.basis, !is_fault(problem), std::cmp::Reverse(problem.evidence.len()))
+        };
         let has_same_rank = rank(problem) == rank(&self.best);
         let is_better = problem.id != self.best.id
             || rank(problem) < rank(&self.best)
@@ -319,13 +321,12 @@ impl Outage {
         if self.phase == Phase::Ended {
             self.phase = Phase::Firing;
         }
-        if problem.basis == Basis::Fault {
+        if is_fault(problem) {
             self.fault_seen_at = Some(now.uptime);
         }
         // The errors of the last seconds outlast the repair of a fault. They must not look like a new cause.
-        let was_fault =
-            self.best.basis == Basis::Fault && self.fault_seen_at.is_some_and(|at| now.uptime - at < REMAINS_MAX);
-        let is_recovering = was_fault && problem.basis != Basis::Fault && problem.severity == Severity::Critical;
+        let was_fault = is_fault(&self.best) && self.fault_seen_at.is_some_and(|at| now.uptime - at < REMAINS_MAX);
+        let is_recovering = was_fault && !is_fault(problem) && problem.severity == Severity::Critical;
         self.current = Some(match is_recovering {
             true => self.recovering(&problem.subject, problem),
             false => {
@@ -367,23 +368,20 @@ impl Outage {
     /// Continues a missing outage with another subject, if the problem describes the same harm at least as well.
     fn take_as_new_diagnosis(&mut self, problem: &Problem, now: Moment) -> bool {
         let old = &self.best;
-        let is_rival = old.suspects.contains(&problem.subject) || self.common_effect(problem).is_some();
-        let is_related = problem.explains.contains(&old.subject)
-            || (is_rival && (problem.basis <= old.basis || !old.suspects.is_empty()));
-        // When a network works again, its connections recover one by one.
-        let is_last_connection = old.kind == Kind::NetworkFailed && problem.kind.is(Tag::LostPackets);
-        // A former effect is the cause only if the diagnosis was a guess, or if it explains the old subject.
-        let is_better = (problem.basis < old.basis && !old.suspects.is_empty() && !is_last_connection)
-            || (problem.basis <= old.basis && problem.explains(old));
-        let is_new_diagnosis = match old.explains.contains(&problem.subject) {
-            true => is_better && problem.since <= self.cause_seen_at,
-            false => is_related && problem.since <= self.seen_at,
+        let is_as_sure = problem.basis <= old.basis && (is_guess(old) || !is_guess(problem));
+        let was_effect = old.explains.contains(&problem.subject);
+        // The harm of the old subject has ended, or the connections of a network recover one by one.
+        let looks_repaired = old.steps.first().is_some_and(|step| !step.harm.is_empty())
+            || [old, problem].iter().all(|it| it.kind.is(Tag::LostPackets));
+        let is_better = match (problem.explains(old), was_effect) {
+            // A deeper cause replaces all but a fault that says what is wrong.
+            (true, false) => !is_guess(problem) || old.basis != Basis::Fault || old.kind.is(Tag::Vague),
+            // A former effect replaces only a guess.
+            (false, true) => is_as_sure && is_guess(old) && !looks_repaired,
+            _ => is_as_sure && (old.suspects.contains(&problem.subject) || self.common_effect(problem).is_some()),
         };
-        // When a certain fault has been repaired, the last errors lead to guesses.
-        let is_elsewhere = problem.basis == Basis::OpaqueEdge && old.suspects.is_empty() && !problem.explains(old);
-        let is_guess =
-            (old.basis == Basis::Fault || is_elsewhere) && !old.kind.is(Tag::Vague) && !problem.suspects.is_empty();
-        let applies = self.current.is_none() && !is_guess && problem.severity <= old.severity && is_new_diagnosis;
+        let began_in_time = problem.since <= if was_effect { self.cause_seen_at } else { self.seen_at };
+        let applies = self.current.is_none() && problem.severity <= old.severity && is_better && began_in_time;
         if applies {
             self.continue_as(problem, now);
         }
@@ -419,8 +417,10 @@ impl Outage {
 
     /// Its description while only an effect is left, which the diagnosis describes as `problem`.
     fn recovering(&self, effect: &str, problem: &Problem) -> Problem {
+        // A guess can lose its clue while the outage goes on.
+        let over = (!is_guess(&self.best)).then(|| cut(format!("This is over, but {effect} has not recovered yet")));
         Problem {
-            impact: cut(format!("This is over, but {effect} has not recovered yet")),
+            impact: over.unwrap_or_else(|| self.best.impact.clone()),
             edges: problem.edges.clone(),
             silence: problem.silence.clone().or_else(|| self.best.silence.clone()),
             ..self.best.clone()
@@ -451,4 +451,13 @@ impl Outage {
         let clients = self.best.edges.iter().map(|edge| &edge.client);
         self.best.parties.iter().chain(clients).filter_map(|party| party.host.as_ref())
     }
+}
+
+fn is_guess(problem: &Problem) -> bool {
+    !problem.suspects.is_empty()
+}
+
+/// A crash is a fault also if a change has caused it.
+fn is_fault(problem: &Problem) -> bool {
+    problem.basis == Basis::Fault || matches!(problem.kind.class(), KindClass::Ended | KindClass::Restarting)
 }

@@ -109,7 +109,7 @@ kinds! {
     DnsFailed:            Other,      Cause,         [];
     HostLost:             Other,      Lost,          [];
     LargePacketsLost:     Other,      Harmless,      [];
-    NetworkFailed:        Other,      Cause,         [];
+    NetworkFailed:        Other,      Cause,         [LostPackets];
     PacketLoss:           Other,      Cause,         [];
     RuntimeDown:          Other,      Cause,         [];
     WrongClock:           Other,      Harmless,      [];

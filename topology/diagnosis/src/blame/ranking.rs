@@ -105,9 +105,9 @@ fn harmed_servers<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
             && (subject_waits || !finding.may_be_idle())
             && !(is_suspected_proxy && matches!(finding.statement.kind, Kind::SiteDown | Kind::Shifted))
     };
-    // A server that is halted has no healthy edges, even if nobody has called it for a while.
-    let is_halted =
-        |node: &Node| node.is_halted() || node.best().is_some_and(|it| it.statement.kind.class() == KindClass::Ended);
+    // A server that is halted or down has no healthy edges, even if nobody has called it for a while.
+    let is_down = |it: &Finding| matches!(it.statement.kind.class(), KindClass::Ended | KindClass::Restarting);
+    let is_halted = |node: &Node| node.is_halted() || node.best().is_some_and(is_down);
     let halted = case.node.servers.keys().filter(|server| is_halted(case.graph.node(server)));
     let servers = case.servers.iter().map(|server| server.name).chain(halted);
     let findings = servers.flat_map(|server| &case.graph.node(server).findings).filter(explains);

@@ -99,10 +99,7 @@ fn each_cause_is_one_problem_with_the_right_subject() {
     check(&["Critical db stopped [api web worker]"], |shop| {
         shop.exit(DB, 0, ExitCause::Requested);
         shop.close(API, DB_AT);
-        for _ in 0..5 {
-            shop.exit(API, 1, ExitCause::Unknown);
-            shop.pass(10);
-        }
+        shop.crash_again_and_again(API);
     });
     check(&["Critical api disconnected [web]"], |shop| {
         shop.change(API, |api| api.networks.clear());
@@ -144,7 +141,7 @@ fn each_cause_is_one_problem_with_the_right_subject() {
     check(&["Critical payment timed-out [api]"], |shop| shop.fail(API, [PAYMENT_AT; 2], Failure::TimedOut));
     check(&["Critical api wrong-destination [web]"], |shop| shop.fail(API, [DB_AT, "172.17.1.4:81"], Failure::Refused));
     check(&["Critical api wrong-destination [web]"], |shop| {
-        shop.fail(API, [PAYMENT_AT, "paymnet"], Failure::NoSuchName)
+        shop.fail(API, [PAYMENT_AT, "paymnet"], Failure::NoSuchName);
     });
     check(&["Warning api failing-destination []"], |shop| shop.attempt(API, "metrics", Some(Failure::NoSuchName), 1));
     check(&["Critical api throttled [web]"], |shop| shop.use_up(API, Limit::Cpu, 90));
@@ -169,10 +166,8 @@ fn each_cause_is_one_problem_with_the_right_subject() {
         shop.lose_db(1, ExitCause::Unknown);
     });
     check(&["Critical db crash-loop [api worker]"], |shop| {
-        for _ in 0..5 {
-            shop.lose_db(1, ExitCause::Unknown);
-            shop.pass(10);
-        }
+        shop.lose_db(1, ExitCause::Unknown);
+        shop.crash_again_and_again(DB);
     });
 }
 

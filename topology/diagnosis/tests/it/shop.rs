@@ -174,6 +174,13 @@ impl Shop {
         });
     }
 
+    pub(crate) fn crash_again_and_again(&mut self, service: Service) {
+        for _ in 0..5 {
+            self.exit(service, 1, ExitCause::Unknown);
+            self.pass(10);
+        }
+    }
+
     /// `to` is an address with a port, or a name.
     pub(crate) fn attempt(&mut self, client: Service, to: &str, failure: Option<Failure>, count: u64) {
         let destination = to.parse().map_or_else(|_| Destination::Name(to.to_owned()), Destination::Address);

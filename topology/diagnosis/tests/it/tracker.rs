@@ -189,3 +189,21 @@ fn a_stop_during_the_repair_does_not_replace_the_diagnosis() {
     peer.run(10, &[Problem { kind: Kind::Stopped, basis: Basis::Fault, ..api() }]);
     assert_eq!((&*peer.in_hindsight(), peer.tracker.past()[0].kind), ("api", Kind::Failing));
 }
+
+#[test]
+fn a_guess_gives_way_to_an_equally_good_diagnosis_and_is_never_called_over() {
+    for (basis, want) in [(Basis::OpaqueEdge, "api"), (Basis::DeepestHarm, "db")] {
+        let mut peer = Peer::default();
+        peer.run(10, &[Problem { suspects: vec!["db".to_owned()], basis: Basis::OpaqueEdge, ..db() }]);
+        assert_eq!(peer.run(10, &[Problem { basis, ..api() }]), want);
+        assert_eq!(peer.tracker.current()[0].impact, "");
+    }
+}
+
+#[test]
+fn the_last_errors_after_a_rollback_do_not_replace_its_crash_loop() {
+    let mut peer = Peer::default();
+    peer.run(60, &[Problem { kind: Kind::CrashLoop, basis: Basis::Change, ..api() }]);
+    peer.run(10, &[Problem { basis: Basis::Change, ..api() }]);
+    assert_eq!(peer.tracker.current()[0].kind, Kind::CrashLoop);
+}

@@ -257,7 +257,8 @@ fn only_related_workloads_with_the_same_fault_are_one_cluster() {
 
 #[test]
 fn a_halted_server_explains_its_clients_also_over_an_edge_that_is_rarely_used() {
-    let halts: [(Incident, &str); 3] = [
+    let halts: [(Incident, &str); 4] = [
+        (|shop| shop.crash_again_and_again(DB), "Critical db crash-loop"),
         (|shop| shop.change(DB, |db| db.state = ContainerState::Paused), "Critical db paused"),
         (|shop| shop.signals.push(("a", Signal::Frozen(DB.process()))), "Critical db frozen"),
         (|shop| shop.exit(DB, 137, ExitCause::Killed), "Warning db killed"),
@@ -273,6 +274,27 @@ fn a_halted_server_explains_its_clients_also_over_an_edge_that_is_rarely_used() 
         shop.serve_outside(WORKER, unanswered(1));
         shop.pass(70);
         assert!(matches!(&shop.lines()[..], [only] if only.starts_with(want)), "{:?}", shop.lines());
+    }
+}
+
+#[test]
+fn a_dead_server_explains_a_client_that_knows_it_by_an_alias() {
+    check("an alias", &["Critical db crashed [api web worker]"], |shop| {
+        shop.exit(DB, 1, ExitCause::Unknown);
+        shop.fail(API, [DB_AT, "database"], Failure::NoSuchName);
+    });
+}
+
+#[test]
+fn servers_have_two_minutes_to_start_after_a_reboot() {
+    let mut shop = Shop::new();
+    shop.report_change(Holder::Host, ChangeAction::Booted, "the host rebooted");
+    let at = shop.now.at;
+    shop.change(DB, |db| db.started_at = Some(at));
+    shop.fail(API, [DB_AT; 2], Failure::Refused);
+    for is_critical in [false, true] {
+        shop.pass(100);
+        assert_eq!(shop.was_critical, is_critical);
     }
 }
 
