@@ -228,7 +228,7 @@ impl Unit {
         // A stop begins before the main process ends.
         let was_requested = *was_active && status.deactivating_at < status.main_exit_at;
         let cause = match status.result.as_str() {
-            _ if *was_cancelled => ExitCause::Requested,
+            _ if *was_cancelled && !self.is_failed => ExitCause::Requested,
             "oom-kill" => ExitCause::OutOfMemory,
             _ if is_at_start_limit => ExitCause::StartLimit,
             "watchdog" => ExitCause::Unknown,

@@ -138,5 +138,7 @@ fn an_automatic_restart_keeps_the_crash_but_a_stop_during_the_wait_ends_it() {
         });
         bench.end("success", (0, 0));
         assert_eq!(bench.exit(), Some((want, 137)));
+        bench.step("failed", |status, _| status.result = "start-limit-hit".to_owned());
+        assert_eq!(bench.exit(), Some((ExitCause::StartLimit, 137)));
     }
 }
