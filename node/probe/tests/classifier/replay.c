@@ -49,7 +49,10 @@ void *bpf_map_lookup_elem(void *map, const void *key)
 {
 	static struct row zero_row;
 	static u64 zero, ignored;
+	static u32 slot;
 
+	if (map == &last_slot)
+		return &slot;
 	if (map == &waiting)
 		return &open_requests[*(u32 *)key * PAGE_SLOTS];
 	for (size_t i = 0; map == &rows && i < replay.rows; i++)

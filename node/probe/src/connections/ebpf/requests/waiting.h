@@ -27,10 +27,26 @@ INLINE u64 attached_ns(void)
 	return time ? *time : 0;
 }
 
-/* A number for a new connection. The multiplication spreads the times of a coarse clock over all slots. */
+struct {
+	NUMBER(type, ARRAY);
+	NUMBER(max_entries, 1);
+	TYPE(key, u32);
+	TYPE(value, u32);
+} last_slot SECTION(".maps");
+
+#define SLOTS (WAITING_PAGES * PAGE_SLOTS)
+
+/* It is odd, so connections get all slots in turn. The streams of a connection use the slots in between. */
+#define SLOT_STEP 61
+
+/* A number for a new connection. Two CPUs can get the same slot, so a hash of the time tells their connections apart. */
 INLINE u32 new_owner(u64 now, u32 side)
 {
-	return ((now + side) * 0x9e3779b97f4a7c15ULL >> 33) + 1;
+	u32 zero = 0;
+	u32 *slot = bpf_map_lookup_elem(&last_slot, &zero);
+	u32 hash = ((now + side) * 0x9e3779b97f4a7c15ULL >> 46) + 1;
+
+	return hash * SLOTS + (slot ? (*slot += SLOT_STEP) % SLOTS : 0);
 }
 
 INLINE struct open_request *slot_of(u32 owner)
