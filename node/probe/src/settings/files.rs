@@ -151,10 +151,10 @@ impl ConfigurationFiles {
             changed.clear();
         }
         changed.retain(|path| {
-            !root.is_writable
-                || !files
-                    .get(*path)
-                    .is_some_and(|file| self.is_own_work(graph, container, file, root.is_for_operator(container, path)))
+            let Some(file) = files.get(*path) else { return true };
+            // A package gives a file to the user of its unit if the program rewrites it, as Redis Sentinel does.
+            let is_writable = root.is_writable || (container.id.is_host_workload() && file.uid() != 0);
+            !is_writable || !self.is_own_work(graph, container, file, root.is_for_operator(container, path))
         });
         watch.edits.retain(|_, (_, last)| last.seconds_until(now) < PAUSE_SECONDS);
         watch.is_data |= watch.edits.len() > ENTRIES_MAX;
