@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use diagnosis::recording::Round;
-use diagnosis::{Judge, Moment,  Phase, Problem, Severity, Tracker, diagnose};
+use diagnosis::{Judge, Moment, Phase, Problem, Severity, Tracker, diagnose};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::Fact;
 use topology::model::graph::FactChange;
