@@ -373,12 +373,13 @@ impl Outage {
         // The harm of the old subject has ended, or the connections of a network recover one by one.
         let looks_repaired = old.steps.first().is_some_and(|step| !step.harm.is_empty())
             || [old, problem].iter().all(|it| it.kind.is(Tag::LostPackets));
+        // No guess replaces a fault that says what is wrong.
+        let beats_old_fault = !is_guess(problem) || old.basis != Basis::Fault || old.kind.is(Tag::Vague);
+        let is_rival = old.suspects.contains(&problem.subject) || self.common_effect(problem).is_some();
         let is_better = match (problem.explains(old), was_effect) {
-            // A deeper cause replaces all but a fault that says what is wrong.
-            (true, false) => !is_guess(problem) || old.basis != Basis::Fault || old.kind.is(Tag::Vague),
-            // A former effect replaces only a guess.
+            (true, _) => beats_old_fault && (!was_effect || problem.basis <= old.basis),
             (false, true) => is_as_sure && is_guess(old) && !looks_repaired,
-            _ => is_as_sure && (old.suspects.contains(&problem.subject) || self.common_effect(problem).is_some()),
+            (false, false) => is_rival && (is_as_sure || (is_guess(old) && !is_guess(problem))),
         };
         let began_in_time = problem.since <= if was_effect { self.cause_seen_at } else { self.seen_at };
         let applies = self.current.is_none() && problem.severity <= old.severity && is_better && began_in_time;
@@ -418,9 +419,9 @@ impl Outage {
     /// Its description while only an effect is left, which the diagnosis describes as `problem`.
     fn recovering(&self, effect: &str, problem: &Problem) -> Problem {
         // A guess can lose its clue while the outage goes on.
-        let over = (!is_guess(&self.best)).then(|| cut(format!("This is over, but {effect} has not recovered yet")));
+        let over = if is_guess(&self.best) { "" } else { "This is over, but " };
         Problem {
-            impact: over.unwrap_or_else(|| self.best.impact.clone()),
+            impact: cut(format!("{over}{effect} has not recovered yet")),
             edges: problem.edges.clone(),
             silence: problem.silence.clone().or_else(|| self.best.silence.clone()),
             ..self.best.clone()

@@ -106,7 +106,9 @@ fn harmed_servers<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
             && !(is_suspected_proxy && matches!(finding.statement.kind, Kind::SiteDown | Kind::Shifted))
     };
     // A server that is halted or down has no healthy edges, even if nobody has called it for a while.
-    let is_down = |it: &Finding| matches!(it.statement.kind.class(), KindClass::Ended | KindClass::Restarting);
+    let is_down = |it: &Finding| {
+        it.statement.kind.class() == KindClass::Ended || (it.statement.kind == Kind::CrashLoop && it.is_critical())
+    };
     let is_halted = |node: &Node| node.is_halted() || node.best().is_some_and(is_down);
     let halted = case.node.servers.keys().filter(|server| is_halted(case.graph.node(server)));
     let servers = case.servers.iter().map(|server| server.name).chain(halted);

@@ -11,7 +11,7 @@ mod mirrors;
 mod usual;
 
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -143,11 +143,13 @@ impl Requests {
         for calls in served.chunk_by_mut(|(one, _), (next, _)| one.own == next.own) {
             let all: f64 = calls.iter().map(|(_, call)| call.peak).sum();
             let is_known = all > 0.0 && now.uptime >= STABLE && calls.iter().any(|(_, call)| call.past.time >= STABLE);
+            let old = calls.iter().filter(|(_, call)| call.peak > 0.0 || call.past.time >= STABLE);
+            let mut clients = BTreeSet::from_iter(old.map(|(key, _)| *key).map(|key| &key.other));
             for (key, call) in calls {
                 let client = if key.other.is_empty() { "outside" } else { &key.other };
                 let rate = call.load / timing.burst.as_secs_f64();
                 // Some requests lack their client, and look like those from outside.
-                let is_new = call.peak == 0.0 && rate > 0.0 && call.past.time < STABLE && !key.other.is_empty();
+                let is_new = rate > 0.0 && !key.other.is_empty() && clients.insert(&key.other);
                 let has_multiplied = call.load >= (SPIKE_FACTOR * call.peak).max(all).max(SPIKE_MIN);
                 if let Some(server) = call.replicas.keys().next().filter(|_| is_known && (is_new || has_multiplied)) {
                     let detail = match is_new {

@@ -196,7 +196,7 @@ fn a_guess_gives_way_to_an_equally_good_diagnosis_and_is_never_called_over() {
         let mut peer = Peer::default();
         peer.run(10, &[Problem { suspects: vec!["db".to_owned()], basis: Basis::OpaqueEdge, ..db() }]);
         assert_eq!(peer.run(10, &[Problem { basis, ..api() }]), want);
-        assert_eq!(peer.tracker.current()[0].impact, "");
+        assert!(!peer.tracker.current()[0].impact.contains("is over"));
     }
 }
 
