@@ -23,8 +23,9 @@ const DEPTH_MAX: usize = 3;
 /// Maximum number of watched mounts and paths of units.
 const ROOTS_MAX: usize = 1024;
 
-/// For this many seconds after a start, a change of a writable file is the work of an entrypoint.
+/// For this many seconds after a start, a change of a writable file is the work of an entrypoint. A unit has none.
 const START_SECONDS: u64 = 30;
+const UNIT_START_SECONDS: u64 = 3;
 
 /// A file changes all the time after this many edits without a pause of a day.
 const EDITS_MAX: u32 = 5;
@@ -169,11 +170,12 @@ impl ConfigurationFiles {
 
     /// Metadata does not say who has written a file. A workload writes during its start, and into the files of its own user.
     fn is_own_work(&self, graph: &HostGraph, container: &Container, file: &Metadata, is_for_operator: bool) -> bool {
+        let start = if container.id.is_host_workload() { UNIT_START_SECONDS } else { START_SECONDS };
         let written_at = changed_at(file);
         let processes = graph.processes.values().filter(|process| process.container.as_ref() == Some(&container.id));
         let mut directories =
             processes.flat_map(|process| fs::metadata(self.proc_root.join(process.id.pid.to_string())));
-        container.started_at.is_some_and(|at| at <= written_at && at.seconds_until(written_at) < START_SECONDS)
+        container.started_at.is_some_and(|at| at <= written_at && at.seconds_until(written_at) < start)
             || (!is_for_operator && directories.any(|process| process.uid() == file.uid()))
     }
 }

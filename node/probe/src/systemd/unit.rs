@@ -158,6 +158,10 @@ impl Unit {
             // This was `systemctl reset-failed`.
             self.end = None;
         }
+        if let Some(end) = self.end.as_mut().filter(|_| self.is_failed) {
+            // It was inactive only on its way to the start limit.
+            end.was_cancelled = false;
+        }
         if !status.has_ended() || status.inactive_at <= self.ended_at {
             return;
         }
@@ -228,7 +232,7 @@ impl Unit {
         // A stop begins before the main process ends.
         let was_requested = *was_active && status.deactivating_at < status.main_exit_at;
         let cause = match status.result.as_str() {
-            _ if *was_cancelled && !self.is_failed => ExitCause::Requested,
+            _ if *was_cancelled => ExitCause::Requested,
             "oom-kill" => ExitCause::OutOfMemory,
             _ if is_at_start_limit => ExitCause::StartLimit,
             "watchdog" => ExitCause::Unknown,
