@@ -41,6 +41,7 @@ use std::mem::discriminant;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use topology::changes::START_DURATION;
 use topology::cluster::HostEntry;
 use topology::model::fact::{Fact, Symptom, SymptomKind, WorkloadReport};
 use topology::model::signal::Signal;
@@ -62,9 +63,6 @@ use requests::{Requests, UsualRequests};
 use round::{Reports, Round, Serials, Stage, Verdict};
 use services::{Excuses, Services};
 use shifts::Shifts;
-
-/// A symptom from before a restart lasts for this time, unless the judge finds it again.
-const RESTORED_KEPT: Duration = Duration::from_secs(60);
 
 /// This number of symptoms of each subject is published before further ones.
 const PER_SUBJECT: usize = 4;
@@ -97,7 +95,7 @@ pub struct Judge {
     serials: Serials,
     symptoms: Vec<Symptom>,
     reports: Vec<WorkloadReport>,
-    /// The symptoms from before a restart that the judge has not found again.
+    /// The symptoms from before a restart that the judge has not found again. They last until all sources have started.
     restored: Vec<Symptom>,
     is_overloaded: bool,
 }
@@ -212,7 +210,7 @@ impl Judge {
             verdicts.into_iter().partition(|verdict| verdict.stage != Stage::Pending);
 
         let mut symptoms: Vec<Symptom> = lasting.into_iter().filter_map(|verdict| self.symptom(verdict, now)).collect();
-        self.restored.retain(|_| now.uptime < RESTORED_KEPT);
+        self.restored.retain(|_| now.uptime < START_DURATION);
         symptoms.extend(self.restored.iter().cloned());
         sort_by_importance(&mut symptoms);
         self.reports = self.new_reports(round, pending);
@@ -302,7 +300,7 @@ impl Judge {
         };
         // A server that serves again is no outage, even if it still reports its fault. After a restart, the holds begin again.
         let can_recover = matches!(kind, SymptomKind::Unhealthy | SymptomKind::Frozen)
-            && now.uptime > self.timing.health_hold + RESTORED_KEPT;
+            && now.uptime > self.timing.health_hold + START_DURATION;
         Some(Symptom {
             is_early: is_early && old.is_none_or(|old| old.is_early),
             is_in_use: old.is_some_and(|old| old.is_in_use) || self.past.was_in_use(&subject.name, since.uptime),

@@ -6,12 +6,9 @@ use std::time::Duration;
 use topology::model::fact::{Certificate, SiteState, SymptomEndpoint, SymptomKind};
 use topology::model::signal::Signal;
 
-use super::round::{Observation, Reports, Round, Topic};
+use super::round::{Observation, REPEATED_WITHIN, Reports, Round, Topic};
 
-/// A certificate is forgotten after this time without a signal. The limits of the probe bound their number.
-const KEPT: Duration = Duration::from_secs(12);
-
-/// Each with the time of its last signal, and whether it was overdue.
+/// Each with the time of its last signal, and whether it was overdue. The limits of the probe bound their number.
 #[derive(Debug, Default)]
 pub(super) struct Certificates(BTreeMap<(SymptomEndpoint, Certificate), (Duration, bool)>);
 
@@ -25,7 +22,7 @@ impl Certificates {
                 self.0.insert((subject, certificate.clone()), (now.uptime, *is_overdue));
             }
         }
-        self.0.retain(|_, (seen_at, _)| now.uptime - *seen_at <= KEPT);
+        self.0.retain(|_, (seen_at, _)| now.uptime - *seen_at <= REPEATED_WITHIN);
         // Of several certificates of a subject, the last observation counts.
         let overdue = self.0.iter().rev().filter(|(_, (_, is_overdue))| *is_overdue);
         let observation = |(subject, certificate): &(SymptomEndpoint, Certificate)| {

@@ -17,14 +17,11 @@ use super::closed_ports::ClosedPorts;
 use super::crashes::Crashes;
 use super::evidence::{Evidence, Outcome};
 use super::past_use::PastUse;
-use super::round::{Observation, Round, Serials, Stage, Topic, Verdict};
+use super::round::{Observation, REPEATED_WITHIN, Round, Serials, Stage, Topic, Verdict};
 use super::runtimes::Runtimes;
 use super::transport::Transport;
 use crate::Moment;
 use crate::endpoint::of_holder;
-
-/// Probes repeat a bad sample within this time, unless they are delayed. A longer silence is a good sample.
-const REPEATED_WITHIN: Duration = Duration::from_secs(12);
 
 /// Maximum number of conditions.
 const CONDITIONS_MAX: usize = 4096;

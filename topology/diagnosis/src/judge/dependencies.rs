@@ -7,11 +7,8 @@ use topology::cluster::resolve::Edge;
 use topology::model::fact::{Dependency, Direction, Flow, SymptomEndpoint, Traffic, Visibility, WorkloadReport};
 
 use super::exchanges::{Exchange, Exchanges};
-use super::round::{Reports, Round};
+use super::round::{REGULAR, Reports, Round};
 use crate::{Moment, endpoint};
-
-/// A server is a dependency once a client has used it over this time.
-const REGULAR: Duration = Duration::from_secs(20);
 
 /// A dependency is forgotten after this time without use, and a server that is none yet after the second time.
 const DEPENDENCY_KEPT: Duration = Duration::from_hours(1);
@@ -23,9 +20,6 @@ const STEADY_PAUSE_MAX: Duration = Duration::from_secs(8);
 
 /// Steady traffic has ended after this silence.
 const ENDED_AFTER: Duration = Duration::from_secs(16);
-
-/// Traffic that has ended and returned while all was well is not steady for this time. So bursts do not change the facts all the time.
-const BURSTY_FOR: Duration = Duration::from_hours(1);
 
 /// Number of responses that show that the requests of a link can be counted. The beginning of a stream can look like a request.
 const COUNTED_MIN: u32 = 10;
@@ -249,7 +243,8 @@ impl Activity {
         if self.silence(now) > STEADY_PAUSE_MAX {
             self.steady_from = self.steady_from.max(now.uptime + STEADY_AFTER);
         } else if now.uptime >= self.steady_from && std::mem::take(&mut self.is_end_unexplained) {
-            self.steady_from = now.uptime + BURSTY_FOR;
+            // It has paused while all was well. Bursts must not change the facts all the time.
+            self.steady_from = now.uptime + DEPENDENCY_KEPT;
         } else if now.uptime >= self.steady_from {
             self.traffic = Traffic::Steady;
         }

@@ -19,6 +19,7 @@ use super::evidence::{Evidence, Outcome};
 use super::exchanges::Exchanges;
 use super::past_use::{self, PastUse};
 use super::round::{RECENT, Round, Serials, Stage, Verdict};
+use crate::closeness::TOGETHER_MS;
 use crate::{Moment, endpoint};
 
 /// Maximum number of streaks of a client towards addresses that have not worked, and also towards names. A port scan fills only these.
@@ -26,12 +27,6 @@ const UNKNOWN_PER_CLIENT_MAX: usize = 32;
 
 /// Maximum number of streaks.
 const STREAKS_MAX: usize = 2048;
-
-/// For this time after the beginning of a streak, it is checked whether its client has lost a server.
-const LOSS_CHECKED: Duration = Duration::from_mins(10);
-
-/// The mesh notices the loss of a host within this time.
-const LOSS_NOTICED: Duration = Duration::from_secs(50);
 
 /// A round is good if there are more than this many successes for each failure.
 const SUCCESSES_PER_FAILURE_MAX: u64 = 4;
@@ -241,10 +236,10 @@ impl Streak {
         let age = round.now.uptime - since.uptime;
         let old = self.published.take().filter(|(old, _)| discriminant(old) == discriminant(&stage));
         let mut edge = old.map_or_else(|| self.edge(round, destination, past), |(_, edge)| edge);
-        if !edge.has_worked && (!edge.lost.is_empty() || age <= LOSS_CHECKED) {
+        if !edge.has_worked && (!edge.lost.is_empty() || age <= RECENT) {
             edge.lost = past.lost_by(&self.client.name, since.uptime);
         }
-        edge.is_host_lost |= age <= LOSS_NOTICED && !has_live_host(&edge.server, round.cluster);
+        edge.is_host_lost |= age <= Duration::from_millis(TOGETHER_MS) && !has_live_host(&edge.server, round.cluster);
         self.published = Some((stage, edge.clone()));
         let is_reported = stage != Stage::Pending || (is_needed(&edge) && !self.is_connected);
         let kind = SymptomKind::Failing(Box::new(edge));

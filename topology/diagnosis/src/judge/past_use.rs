@@ -12,7 +12,7 @@ use topology::model::graph::HostGraph;
 use topology::{Endpoint, Netns};
 
 use super::changes::Changes;
-use super::round::{RECENT, Round};
+use super::round::{RECENT, REGULAR, Round};
 use crate::endpoint::{self, names_of, outside};
 
 /// Maximum number of destinations, and of servers. Then the half that was used longest ago is forgotten.
@@ -20,9 +20,6 @@ const KNOWN_MAX: usize = 8192;
 
 /// Maximum number of clients of a destination. A further one replaces the one that has used it longest ago.
 const CLIENTS_MAX: usize = 64;
-
-/// A client has lost a server if it has used it for at least this time, until at most this time before or after a failure began.
-const REGULAR: Duration = Duration::from_secs(20);
 
 /// An address as a client dials it. On the loopback interface of a container, the name of its workload belongs to it. So does the
 /// name of a former owner.

@@ -15,14 +15,12 @@ use topology::{ContainerId, Timestamp};
 
 use super::round::{RECENT, Reports, Round};
 use crate::blame::diagnose;
+use crate::closeness::EFFECT_LATER_MS;
 use crate::endpoint::qualified;
 use crate::problem::Problem;
 
 /// The first errors can be this many milliseconds older than the first symptom, because hosts sample at intervals.
 const EARLIER_MS: u64 = 20_000;
-
-/// The beginning of a problem moves when its symptoms change. After this many milliseconds, it is another problem.
-const SAME_PROBLEM_MS: u64 = 300_000;
 
 /// The diagnosis of a large mesh is expensive. So it runs only at this interval, and when this host has a new symptom.
 const DIAGNOSIS_INTERVAL: Duration = Duration::from_secs(5);
@@ -197,7 +195,8 @@ impl Quotes {
     /// Notes a suspect, and asks for those of its logs that are due.
     fn suspect(&mut self, round: Round<'_>, name: String, since: Timestamp, containers: &[&Container]) {
         let now = round.now.uptime;
-        let known = self.suspects.remove(&name).filter(|known| known.since.0.abs_diff(since.0) <= SAME_PROBLEM_MS);
+        // The beginning of a problem moves when its symptoms change.
+        let known = self.suspects.remove(&name).filter(|known| known.since.0.abs_diff(since.0) <= EFFECT_LATER_MS);
         // The peer can have restarted during the problem.
         let is_same = |quote: &&Quote| quote.workload == name && quote.note.since.0.abs_diff(since.0) <= EARLIER_MS;
         let since = self.all.iter().find(is_same).map_or(since, |quote| quote.note.since);

@@ -10,6 +10,12 @@ use topology::{Cluster, Moment, Timestamp, Timing};
 /// Time between two rounds.
 pub(super) const INTERVAL: Duration = Duration::from_secs(2);
 
+/// Probes repeat a signal within this time, unless they are delayed.
+pub(super) const REPEATED_WITHIN: Duration = Duration::from_secs(12);
+
+/// A client uses a server regularly once it has done so over this time.
+pub(super) const REGULAR: Duration = Duration::from_secs(20);
+
 /// A use or a crash of a workload matters for a symptom that begins within this time.
 pub(super) const RECENT: Duration = Duration::from_mins(15);
 
