@@ -56,7 +56,8 @@ fn deploy_shop(cluster: &Kubernetes) {
         json!({ "httpGet": { "port": 8080 }, "periodSeconds": 2, "timeoutSeconds": 10 });
     web["containers"] = json!([web["containers"][0], container("sidecar", &call("127.0.0.1:8080"))]);
     let agent = with(on("beta", &call("web")), json!({ "hostNetwork": true, "dnsPolicy": "ClusterFirstWithHostNet" }));
-    let run = with(on("beta", "busybox wget -qO- web"), json!({ "restartPolicy": "Never" }));
+    // The first run can begin before DNS and the Service work on its node.
+    let run = with(on("beta", "until busybox wget -qO- web; do sleep 1; done"), json!({ "restartPolicy": "Never" }));
     let backend = json!({ "service": { "name": "web", "port": { "number": 80 } } });
     let paths = json!([{ "path": "/cart", "pathType": "Prefix", "backend": backend }]);
     cluster.control_plane.apply(&[
