@@ -75,6 +75,22 @@ fn units_are_workloads_and_each_of_their_failures_is_one_problem() {
 }
 
 #[test]
+fn by_default_a_problem_has_the_class_of_a_line_in_the_journal_but_not_its_text() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let systemd = boot(&host);
+    let api = install(&systemd, &host, &[]);
+    api.wait_source("systemd", &["ok"]);
+    wait_workloads(&api, &["nginx", "redis", "worker"], &[("worker", "redis")]);
+    systemd.run("sh", &["-c", "echo 'lisen 80;' >/etc/nginx/conf.d/typo.conf && ! systemctl restart nginx"]);
+    wait_for("the class", || {
+        let text = systemd.run("sh", &["-c", "scope problems 2>&1 | cat"]);
+        assert!(!text.contains("lisen"), "{text}");
+        ensure(text.contains(": invalid configuration"), || text)
+    });
+}
+
+#[test]
 fn units_that_use_the_same_server_have_their_own_requests() {
     let lab = lab!();
     let host = lab.host("alpha");

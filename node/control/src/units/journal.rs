@@ -73,8 +73,10 @@ impl Journal {
             Some(lines) => command.arg(format!("--lines={}", lines.min(i32::MAX.cast_unsigned()))),
             None => command.arg("--no-tail").arg(format!("--since=@{}", options.since)),
         };
-        // The container of a peer has no journalctl.
-        let mounts = if probe::host::is_in_container() { namespaces(proc_root, &["mnt"])? } else { Vec::new() };
+        // The container of a peer has no journalctl. A system container, as in LXC, has its own.
+        let is_missing = !PATH.split(':').any(|directory| Path::new(directory).join("journalctl").exists());
+        let mounts =
+            if is_missing && probe::host::is_in_container() { namespaces(proc_root, &["mnt"])? } else { Vec::new() };
         let enter = move || Ok(mounts.iter().try_for_each(|mounts| move_into_link_name_space(mounts.as_fd(), None))?);
         // SAFETY: the closure only makes a system call. It neither allocates memory nor takes locks.
         let mut child = unsafe { command.pre_exec(enter) }.spawn()?;

@@ -48,7 +48,7 @@ pub(super) struct Crashes {
     kills: HashMap<String, (Series, Option<u64>)>,
     /// The names of the workloads that have ended by themselves with success. They are jobs that somebody starts again and again.
     completed: HashSet<String>,
-    /// The time of the first round. Of an earlier exit, nobody knows any more whether it was requested.
+    /// The start of the peer. Of an earlier exit, nobody knows any more whether it was requested.
     began_at: Option<Timestamp>,
     /// The services that the judge has seen dead after a crash. They are reported until somebody starts or removes them.
     dead: HashSet<ContainerId>,
@@ -71,7 +71,7 @@ impl Crashes {
     pub(super) fn round(&mut self, round: Round<'_>, past: &PastUse) -> Vec<Observation> {
         let graph = &round.host.graph;
         let now = round.now.uptime;
-        let began_at = *self.began_at.get_or_insert(round.now.at);
+        let began_at = *self.began_at.get_or_insert(Timestamp(round.now.at.0.saturating_sub(now.as_millis() as u64)));
         // After a restart, the containers arrive some rounds later.
         self.dead
             .retain(|id| graph.containers.get(id).map_or(now < STABLE, |container| !container.state.has_processes()));
