@@ -129,6 +129,7 @@ impl Requests {
                 call.judge(round, self.mirrors.server_of(&key.own).filter(|_| key.direction == Direction::Incoming));
             }
         }
+        self.forget_unknown_clients(now);
         self.calls.iter_mut().flat_map(|(key, call)| call.verdicts(key, round, serials)).collect()
     }
 
@@ -166,6 +167,18 @@ impl Requests {
 
     pub(super) fn is_full(&self) -> bool {
         self.calls.len() >= CALLS_MAX
+    }
+
+    /// The client of a short connection, such as a refused login, is often unknown. After the repair, its requests have a name again.
+    fn forget_unknown_clients(&mut self, now: Duration) {
+        let (unknown, named): (Vec<_>, Vec<_>) = self.calls.iter_mut().partition(|(key, _)| key.other.is_empty());
+        for (key, call) in unknown.into_iter().filter(|(_, call)| call.troubles().next().is_some()) {
+            let mut others =
+                named.iter().filter(|(it, _)| (&it.own, it.direction, it.port) == (&key.own, key.direction, key.port));
+            if others.any(|(_, other)| other.used_at >= call.used_at + WINDOW && other.troubles().next().is_none()) {
+                call.replicas.retain(|_, replica| !replica.has_stopped_failing(now));
+            }
+        }
     }
 
     fn take(&mut self, exchange: &Exchange<'_>, now: Duration) {
@@ -386,6 +399,14 @@ impl Replica {
         if self.recent.len() > WINDOW_ROUNDS {
             self.recent.pop_front();
         }
+    }
+
+    /// Whether it has a symptom, and has been silent for much longer than between its failures.
+    fn has_stopped_failing(&self, now: Duration) -> bool {
+        self.troubles.values().any(|Trouble { evidence, .. }| {
+            let times = Vec::from_iter(self.recent.iter().map(|(at, _)| *at).filter(|at| *at >= evidence.since.uptime));
+            evidence.is_confirmed() && times.windows(2).all(|pair| now - evidence.bad_at > 3 * (pair[1] - pair[0]))
+        })
     }
 
     fn counts_at(&self, now: Duration) -> Option<&RequestCounts> {

@@ -1,10 +1,10 @@
 //! Errors and latency of requests, and long polls.
 
-use topology::model::fact::Limit;
+use topology::model::fact::{Direction, Limit};
 use topology::model::metrics::{RequestCounts, RequestProtocol};
 use topology::model::signal::Signal;
 
-use crate::shop::{API, DB, Incident, PAYMENT, PAYMENT_AT, Service, Shop, after, unanswered};
+use crate::shop::{API, DB, Incident, PAYMENT, PAYMENT_AT, Service, Shop, after, fast, unanswered};
 
 impl Shop {
     /// In each round, the server gets four requests, with this many errors and this latency.
@@ -223,5 +223,17 @@ fn errors_after_idle_long_polls_are_critical_only_if_they_last() {
             shop.pass(2);
         }
         assert_eq!(shop.was_critical, want, "{errors} errors for {seconds} s");
+    }
+}
+
+#[test]
+fn the_errors_of_unknown_clients_end_when_only_known_ones_call_and_succeed() {
+    let mut shop = Shop::new();
+    shop.open(DB, Direction::Incoming, "172.17.1.2:80");
+    for (flow, errors, problems) in [(None, 0, 0), (None, 4, 1), (Some(6), 0, 0)] {
+        shop.signals.clear();
+        shop.count(DB, Direction::Incoming, flow, RequestProtocol::Postgres, fast(4, errors));
+        shop.pass(60);
+        assert_eq!(shop.lines().len(), problems);
     }
 }

@@ -321,7 +321,7 @@ impl Shop {
         self.count(server, Direction::Incoming, None, RequestProtocol::Http, counts);
     }
 
-    fn count(
+    pub(crate) fn count(
         &mut self,
         service: Service,
         direction: Direction,
