@@ -143,6 +143,24 @@ mend_s3_key() { deploy git; }
 break_broker_auth() { deploy house BROKER=3; }
 mend_broker_auth() { deploy house; }
 
+# Gitea gets a wrong password for its database.
+break_edited_password() { edit_gitea 's/made-up$/wrong/'; }
+mend_edited_password() { edit_gitea 's/wrong$/made-up/'; }
+edit_gitea() { on 1 sed --in-place "$1" /srv/gitea/app.ini && compose git restart gitea; }
+
+# A label sends Traefik to a wrong port.
+break_label_port() { sed --in-place s/port=3000/port=3001/ "$STACK/git.yml" && deploy git; }
+mend_label_port() { sed --in-place s/port=3001/port=3000/ "$STACK/git.yml" && deploy git; }
+
+break_no_forwarding() { on 1 sysctl net.ipv4.ip_forward=0; }
+mend_no_forwarding() { on 1 sysctl net.ipv4.ip_forward=1; }
+
+# A forgotten shell holds a transaction open until the end of the outage.
+break_sqlite_lock() {
+    docker_on 1 exec --detach tracker-redmine-1 sh -c "{ echo .timeout 9000; echo 'BEGIN EXCLUSIVE;'; sleep $((BROKEN + 5)); } |
+        sqlite3 /var/lib/dbconfig-common/sqlite3/redmine/instances/default/redmine_default"
+}
+
 # Routine work.
 
 SECONDS_BROKEN[healthy-hour]=3600

@@ -1,6 +1,6 @@
 //! Decides what a failing connection or look-up is about: its server, its client, or a host.
 
-use topology::model::fact::{Failure, SymptomEndpoint, SymptomKind};
+use topology::model::fact::{ChangeAction, Failure, SymptomEndpoint, SymptomKind};
 use topology::model::kind::Kind;
 
 use super::facts::{Facts, Reported};
@@ -82,13 +82,16 @@ fn record_has_vanished(failed: &Failed<'_>) -> Option<Finding> {
     (applies && !failed.has_server_started_again()).then_some(finding)
 }
 
-/// The destination has worked before, so the client is as it was.
+/// The destination has worked before, so the client is as it was. Or a new container has told its proxy a wrong port.
 fn server_has_worked(failed: &Failed<'_>) -> Option<Finding> {
     let statement = match failed.has_server_started_again() {
         true => Statement::new(Kind::Restarted, "has started again, but its clients have not reached it yet"),
         false => Statement::of_server(failed.edge),
     };
-    failed.edge.has_worked.then(|| Finding::new(failed.server(), statement, failed.since))
+    let was_replaced = |end| failed.facts.has_change(end, failed.since, |action| action == ChangeAction::Replaced);
+    let server = &failed.edge.server;
+    let has_moved = failed.edge.lost.contains(&server.name) && was_replaced(server) && !was_replaced(failed.client);
+    (failed.edge.has_worked || has_moved).then(|| Finding::new(failed.server(), statement, failed.since))
 }
 
 /// The destination has never worked, so the client has a wrong setting, or an optional server.

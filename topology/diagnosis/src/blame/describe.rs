@@ -42,7 +42,7 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
     // The log ends a summary that only says that the subject fails.
     let log = description.node.log(since).filter(|log| {
         (kind.is(Tag::Vague) || (kind == Kind::Slow && log.note.class == Kind::OutOfMemory))
-            && lead.error_class().is_none()
+            && description.own_findings().first().unwrap_or(lead).error_class().is_none()
     });
     let words = log.and_then(|log| log.note.class.words()).map(|words| format!(": {words}"));
     let affected = description.affected(severity);

@@ -171,10 +171,14 @@ impl<'a> Facts<'a> {
 
     /// Whether a workload has changed on the host of an endpoint, just before some harm.
     pub(super) fn has_just_changed(&self, endpoint: &SymptomEndpoint, harm: Timestamp) -> bool {
-        let Some(host) = self.host_of(endpoint) else { return false };
-        let own = reports(host).filter(|report| self.own(host, &report.subject).name == endpoint.name);
+        self.has_change(endpoint, harm, |action| action != ChangeAction::Load)
+    }
+
+    pub(super) fn has_change(&self, of: &SymptomEndpoint, harm: Timestamp, counts: fn(ChangeAction) -> bool) -> bool {
+        let Some(host) = self.host_of(of) else { return false };
+        let own = reports(host).filter(|report| self.own(host, &report.subject).name == of.name);
         own.flat_map(|report| &report.changes)
-            .any(|change| change.action != ChangeAction::Load && is_just_before(host.clock.ours(change.at), harm))
+            .any(|it| counts(it.action) && is_just_before(host.clock.ours(it.at), harm))
     }
 
     fn hosts_at(&self, address: IpAddr) -> &[&'a HostGraph] {

@@ -145,7 +145,11 @@ fn changes<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
         // The later steps of a rollout do not say what is new.
         let scored = node.changes.iter().filter_map(|change| Some((change, points(change)?)));
         let (change, points) = scored.max_by_key(|(change, points)| {
-            (*points as u32, !change.parts().is_empty(), !change.differences.is_empty())
+            (
+                *points as u32,
+                !change.parts().is_empty(),
+                matches!(change.action, ChangeAction::Replaced | ChangeAction::Updated),
+            )
         })?;
         Some(Reason::Change(change).blames(subject, factor * points))
     };

@@ -107,7 +107,7 @@ fn of_server(facts: &Facts<'_>, Checked { host, site }: Checked<'_>, known: &Sit
     Some(Finding { detail: Detail::Site(site.url.clone()), ..finding.critical_if(is_critical) })
 }
 
-/// A proxy is a suspect if most of its workloads fail their checks, or if it has just changed. This opens no problem.
+/// A proxy is a suspect if most of its workloads fail their checks, or if only it has just changed. This opens no problem.
 fn of_proxies(facts: &Facts<'_>, host: &HostEntry) -> Vec<Finding> {
     let mut by_proxy = BTreeMap::<&str, Vec<&Site>>::new();
     for site in host.graph.checked_sites().filter(|site| site.has_worked) {
@@ -123,7 +123,8 @@ fn of_proxies(facts: &Facts<'_>, host: &HostEntry) -> Vec<Finding> {
         let proxy = located(facts, host, &last.front());
         let failing = workloads(Site::is_failing);
         let are_most_failing = failing.len() > workloads(|site| site.state == SiteState::Up).len().max(1);
-        if !are_most_failing && !facts.has_just_changed(&proxy, since) {
+        let has_changed = |end| facts.has_just_changed(&located(facts, host, end), since);
+        if !are_most_failing && (!facts.has_just_changed(&proxy, since) || last.workload.iter().any(has_changed)) {
             return None;
         }
         let count = sites.iter().filter(|site| site.is_failing()).count();
