@@ -4,11 +4,10 @@ mod controls;
 mod maps;
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use gossip_net::service::{ServiceToken, TokenId, TokenSecret, UplinkRole, authenticate, websocket_accept};
 use hyper::header::{HeaderMap, HeaderName};
-use testwait::WAIT_MAX;
+use testwait::eventually;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -73,18 +72,4 @@ async fn upgrade(mut socket: TcpStream, address: SocketAddr, key: Keypair, accep
     socket.write_all(response.as_bytes()).await.ok()?;
     acceptor.serve(authenticate(socket, &key, &SECRET).await.ok()?, address).await;
     Some(())
-}
-
-/// Waits until `check` returns a value. Fails after a minute.
-async fn eventually<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T {
-    let mut ticks = tokio::time::interval(Duration::from_millis(20));
-    let found = async {
-        loop {
-            ticks.tick().await;
-            if let Some(found) = check().await {
-                return found;
-            }
-        }
-    };
-    tokio::time::timeout(WAIT_MAX, found).await.unwrap_or_else(|_| panic!("timed out: {what}"))
 }

@@ -19,16 +19,11 @@ pub(crate) fn paused(serial: u32, name: &str) -> Fact {
 
 /// Waits until the list has this number of open problems.
 pub(crate) async fn wait_problems(served: &Served, count: usize) -> Value {
-    let listed = async {
-        loop {
-            let problems = served.get("/api/problems").await.json()["problems"].take();
-            if problems.as_array().is_some_and(|all| all.len() == count) {
-                return problems;
-            }
-            tokio::time::sleep(testwait::WATCH_PAUSE).await;
-        }
+    let listed = async || {
+        let problems = served.get("/api/problems").await.json()["problems"].take();
+        (problems.as_array()?.len() == count).then_some(problems)
     };
-    timeout(WAIT_MAX, listed).await.expect("the problems")
+    testwait::eventually("the problems", listed).await
 }
 
 #[tokio::test]

@@ -32,6 +32,22 @@ pub fn poll<T>(mut attempt: impl FnMut() -> Result<T, String>) -> Result<T, Stri
     }
 }
 
+/// Like [`wait_for`], in an asynchronous test.
+///
+/// # Panics
+/// After [`WAIT_MAX`].
+pub async fn eventually<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
+    let found = async {
+        loop {
+            if let Some(found) = attempt().await {
+                return found;
+            }
+            tokio::time::sleep(PAUSES[0]).await;
+        }
+    };
+    tokio::time::timeout(WAIT_MAX, found).await.unwrap_or_else(|_| panic!("{what}: not within {WAIT_MAX:?}"))
+}
+
 /// Interval between two checks of [`holds_for`]. A change that lasts for a shorter time can be missed.
 pub const WATCH_PAUSE: Duration = Duration::from_millis(250);
 
