@@ -46,6 +46,7 @@ async function readQuote() {
   await problems.getByText(/A line of this log probably says why.*scope login/).waitFor();
   await openProblem(readerLink);
   await problems.getByText("FATAL unknown option zebracrossing in postgres://app:***@db/app").waitFor();
+  await problems.getByRole("heading", { name: /: unknown option zebracrossing/ }).waitFor();
   await picture("quote");
   await problems.getByRole("button", { name: "Show in the log" }).first().click();
   await line("INFO later 30").waitFor();
