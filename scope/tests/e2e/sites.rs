@@ -55,9 +55,10 @@ fn the_site_in_a_certificate_of_nginx_is_found_and_its_outage_has_a_cause() {
     let metrics = api.get("/metrics").expect("a response").1;
     assert!(metrics.contains(r#"scope_site_up{url="https://shop.test",workload="alpha/nginx"} 1"#), "{metrics}");
     assert!(host.run("cat", &["/run/access.log"]).contains("(site check)"));
-    wait_for("the edge behind the proxy", || {
-        let edges = succeed(&mut peer::command(&host, "edges"));
-        ensure(edges.contains("app"), || edges)
+    // A site learns its backends between two checks.
+    wait_for("a second check", || {
+        let log = host.run("cat", &["/run/access.log"]);
+        ensure(log.matches("(site check)").count() > 1, || log)
     });
 
     docker.docker(&["stop", "app"]);
