@@ -45,6 +45,17 @@ impl<'a> Owners<'a> {
     /// `None` if no flow fits, or if the flows of different servers, or of different programs in one cgroup fit. Of the processes of one
     /// container or program, the oldest flow gets all requests.
     pub(super) fn flow(&mut self, key: &RequestKey) -> Option<&'a Flow> {
+        let fitting = self.flows_of_one_program(key)?;
+        fitting.iter().all(|flow| flow.key.remote == fitting[0].key.remote).then_some(fitting[0])
+    }
+
+    /// One of the flows to the replicas behind a virtual address, such as that of a Kubernetes Service. A row does not say which has responded.
+    pub(super) fn flow_to_any_replica(&mut self, key: &RequestKey) -> Option<&'a Flow> {
+        self.flows_of_one_program(key)?.pop().filter(|flow| key.direction == Direction::Outgoing && flow.via.is_some())
+    }
+
+    /// The oldest is first. Never empty.
+    fn flows_of_one_program(&mut self, key: &RequestKey) -> Option<Vec<&'a Flow>> {
         let with = |remote| self.flows.get(&(key.netns, key.protocol.transport(), key.direction, remote, key.port));
         let is_public = !(key.remote.is_loopback() || is_private(key.remote));
         let mut fitting = match with(Some(key.remote)) {
@@ -62,9 +73,9 @@ impl<'a> Owners<'a> {
         {
             fitting.retain(|flow| self.process(flow.key.owner).is_some());
         }
-        let identity = |flow: &Flow| (flow.key.remote, self.program(flow.key.owner));
-        let oldest = fitting.iter().copied().min_by_key(|flow| flow.serial)?;
-        fitting.iter().all(|flow| identity(flow) == identity(oldest)).then_some(oldest)
+        fitting.sort_by_key(|flow| flow.serial);
+        let program = self.program(fitting.first()?.key.owner);
+        fitting.iter().all(|flow| self.program(flow.key.owner) == program).then_some(fitting)
     }
 
     /// Keeps the flows of a cgroup, or else those whose process has ended. Keeps all if there are none, because a process can move, and

@@ -80,7 +80,9 @@ impl Tally {
         new.sort_by_key(|(row, _)| row.key.protocol);
         for (mut row, waited) in std::mem::take(&mut self.waiting).into_iter().chain(new) {
             let RequestKey { netns, direction, port, protocol, .. } = row.key;
-            let flow = owners.flow(&row.key);
+            let exact = owners.flow(&row.key);
+            // The judge compares workloads, so any replica will do for a signal, but not for the figures of an edge.
+            let flow = exact.or_else(|| owners.flow_to_any_replica(&row.key));
             // Until the facts have the flow of a new client, that of another client of the same server fits too.
             let is_certain = flow.is_some_and(|flow| {
                 let last_key = self.flows.get(&flow.serial).and_then(|series| series.key);
@@ -104,7 +106,7 @@ impl Tally {
                 continue;
             }
             row.counts.details.waiting *= u32::from(waited == 0);
-            flow.iter().for_each(|flow| self.flows.entry(flow.serial).or_default().add(&row, period, waited));
+            exact.iter().for_each(|flow| self.flows.entry(flow.serial).or_default().add(&row, period, waited));
             let Some(owner) = owners.server(&row.key).or(flow.map(|flow| flow.key.owner)) else { continue };
             if let Some(container) = owners.container(owner).filter(|_| direction == Direction::Incoming) {
                 self.containers.entry(container.prefix()).or_default().add(&row, period, waited);
@@ -268,6 +270,34 @@ mod tests {
             Duration::from_secs(2),
         );
         tally.report(false).flows.iter().map(|(serial, sample)| (*serial, sample.totals[0])).collect()
+    }
+
+    #[test]
+    fn requests_to_a_virtual_address_reach_the_judge_but_count_for_no_replica() {
+        let mut writer = ClusterWriter::default();
+        let host = HostId::new("host").unwrap();
+        let direction = Direction::Outgoing;
+        let remote = "10.96.0.1".parse().unwrap();
+        for pod in [1, 2] {
+            let key = FlowKey {
+                owner: FlowOwner::Netns(Netns(1)),
+                direction,
+                protocol: Protocol::Tcp,
+                remote: [10, 0, 0, pod].into(),
+                port: 80,
+            };
+            let flow = Flow { via: Some((remote, 80).into()), ..Flow::new(key, pod.into(), Netns(1), Timestamp(0)) };
+            writer.apply(&host, [FactChange::put(Fact::Flow(flow))]);
+        }
+        let key =
+            RequestKey { netns: Netns(1), cgroup: 0, direction, remote, port: 80, protocol: RequestProtocol::Http };
+        let counts = RequestCounts { responses: 1, ..RequestCounts::default() };
+        let rows = vec![RequestRow { key, counts, out_of_turn: 0, shows_tls: false }];
+        let mut tally = Tally::default();
+        let signals =
+            tally.take(&writer.cluster().host(&host).unwrap().graph, &mut |_| None, rows, Duration::from_secs(2));
+        assert!(matches!(signals[..], [Signal::Requests { flow: Some(_), .. }]), "{signals:?}");
+        assert!(tally.report(false).flows.is_empty());
     }
 
     #[test]
