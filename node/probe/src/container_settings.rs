@@ -1,11 +1,12 @@
 //! The limits of a container and the hashes of its settings, for all runtimes. This module has no IO.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, Hash, RandomState};
+use std::net::IpAddr;
 use std::sync::LazyLock;
 
 use topology::model::fact::{Container, ResourceLimits, SettingHashes};
-use topology::model::workload::labels::POD_NAME;
+use topology::model::workload::labels::{POD_NAME, POD_UID};
 
 use crate::docker::ShownVariables;
 use crate::docker::convert::{NAME_BYTES_MAX, cut, short};
@@ -54,12 +55,17 @@ pub(crate) fn hashes(
     variables: &[String],
     shown: ShownVariables,
 ) -> SettingHashes {
-    let has_variables = shown != ShownVariables::None && variables.len() <= VARIABLES_MAX;
     let variables = variables.iter().map(|variable| variable.split_once('=').unwrap_or((variable, "")));
     // Runtimes give each container another `HOSTNAME`, and each pod other directories on the host.
-    let variables = variables.filter(|(name, _)| *name != "HOSTNAME");
-    let variables = variables.map(|(name, value)| (short(name, NAME_BYTES_MAX), hash(value)));
     let is_in_pod = container.labels.contains_key(POD_NAME);
+    let services = BTreeSet::from_iter(variables.clone().filter_map(|(name, _)| name.strip_suffix("_SERVICE_HOST")));
+    let variables = variables.filter(|(name, value)| {
+        *name != "HOSTNAME"
+            && !(is_in_pod && (is_service_link(name, value, &services) || describes_pod(container, name, value)))
+    });
+    let has_variables = shown != ShownVariables::None && variables.clone().count() <= VARIABLES_MAX;
+    let variables = variables.map(|(name, value)| (short(name, NAME_BYTES_MAX), hash(value)));
+
     let mounts = container.mounts.iter().map(|mount| {
         (mount.target.clone(), hash((&mount.kind, mount.read_only, (!is_in_pod).then_some(&mount.source))))
     });
@@ -74,7 +80,45 @@ pub(crate) fn hashes(
     }
 }
 
+/// The kubelet adds variables such as `WEB_SERVICE_HOST` and `WEB_PORT_80_TCP` for each Service of the namespace.
+fn is_service_link(name: &str, value: &str, services: &BTreeSet<&str>) -> bool {
+    let mut suffixes = ["_SERVICE_HOST", "_SERVICE_PORT", if value.contains("://") { "_PORT" } else { "_PORT_" }]
+        .into_iter()
+        .flat_map(|suffix| name.match_indices(suffix));
+    suffixes.any(|(position, _)| services.contains(&name[..position]))
+}
+
+/// Whether a value can come from the downward API, which gives each pod its name, its UID and its address.
+fn describes_pod(container: &Container, variable: &str, value: &str) -> bool {
+    let mut names = [POD_NAME, POD_UID].into_iter().filter_map(|label| container.labels.get(label));
+    (variable.ends_with("IP") && value.parse::<IpAddr>().is_ok()) || names.any(|name| value.contains(name))
+}
+
 pub(crate) fn hash(value: impl Hash) -> u64 {
     static KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
     KEY.hash_one(value)
+}
+
+#[cfg(test)]
+mod tests {
+    use topology::ContainerId;
+
+    use super::*;
+
+    #[test]
+    fn the_variables_that_the_kubelet_adds_are_no_settings() {
+        let mut pod = Container::new(ContainerId::new("4f5e").unwrap());
+        pod.labels.insert(POD_NAME.to_owned(), "web-x2x5k".to_owned());
+        let all = [
+            "DB_SERVICE_HOST=10.0.0.1",
+            "DB_PORT=tcp://10.0.0.1:1",
+            "DB_PORT_1_TCP_PROTO=tcp",
+            "POD=web-x2x5k",
+            "IP=10.1.0.7",
+            "CACHE=10.0.0.5",
+            "HTTP_PORT=80",
+        ];
+        let kept = hashes(&pod, "", &all.map(str::to_owned), ShownVariables::default()).variables.unwrap();
+        assert_eq!(Vec::from_iter(kept.keys()), ["CACHE", "HTTP_PORT"]);
+    }
 }
