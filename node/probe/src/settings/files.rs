@@ -63,12 +63,13 @@ struct Root {
 
 #[derive(Default)]
 struct Watch {
-    /// The hash of the metadata of each file, by its path for the workload.
-    files: BTreeMap<PathBuf, u64>,
+    /// The length and the hash of the other metadata of each file, by its path for the workload.
+    files: BTreeMap<PathBuf, (u64, u64)>,
     /// The number of recent edits, and the time of the last one.
     edits: BTreeMap<PathBuf, (u32, Timestamp)>,
     /// A directory with data is not listed again, so that its disk can sleep.
     is_data: bool,
+    began_at: Timestamp,
     seen_at: Option<Timestamp>,
 }
 
@@ -107,9 +108,12 @@ impl ConfigurationFiles {
         let by_container = edits.chunk_by(|(one, ..), (next, ..)| one.id == next.id);
         let signals = by_container.map(|edits| {
             let (container, first, at) = &edits[0];
+            let object =
+                roots(graph, container).iter().filter(|root| first.starts_with(&root.inside)).find_map(Root::object);
+            let place = object.map(|kind| format!(" in its {kind}")).unwrap_or_default();
             let detail = match edits.len() - 1 {
-                0 => format!("{} was edited", first.display()),
-                more => format!("{} and {more} more files were edited", first.display()),
+                0 => format!("{} was edited{place}", first.display()),
+                more => format!("{} and {more} more files were edited{place}", first.display()),
             };
             Signal::Changed {
                 holder: Holder::Container(container.id.clone()),
@@ -129,7 +133,7 @@ impl ConfigurationFiles {
         root: Root,
         now: Timestamp,
     ) -> Vec<(PathBuf, Option<Timestamp>)> {
-        let new = || Watch { is_data: may_hang(&self.proc_root, &root.on_host), ..Watch::default() };
+        let new = || Watch { is_data: may_hang(&self.proc_root, &root.on_host), began_at: now, ..Watch::default() };
         let Some(mut watch) = self.watches.remove(&root).or_else(|| (!self.is_full()).then(new)) else {
             return Vec::new();
         };
@@ -138,18 +142,28 @@ impl ConfigurationFiles {
         let path = host.join(root.on_host.strip_prefix("/").unwrap_or(&root.on_host));
         let base = if container.id.is_host_workload() { &host } else { &path };
         watch.is_data = watch.is_data || list(base, &path, &root.inside, 0, &mut files).is_none();
+        // The kubelet removes the volumes of a pod before its containers.
+        if root.object().is_some() && !files.values().any(Metadata::is_file) {
+            self.watches.insert(root, watch);
+            return Vec::new();
+        }
         // The runtime of a user can report any path.
         files.retain(|path, file| {
             !watch.is_data && root.is_configuration(path, file) && container.user.is_none_or(|user| user == file.uid())
         });
-        let stamp =
-            |file: &Metadata| hash((file.mtime(), file.mtime_nsec(), file.len(), file.mode(), file.uid(), file.gid()));
+        let stamp = |file: &Metadata| {
+            (file.len(), hash((file.mtime(), file.mtime_nsec(), file.mode(), file.uid(), file.gid())))
+        };
         let old =
             std::mem::replace(&mut watch.files, files.iter().map(|(path, it)| (path.clone(), stamp(it))).collect());
         let mut changed =
             BTreeSet::from_iter(old.keys().chain(files.keys()).filter(|path| old.get(*path) != watch.files.get(*path)));
         if watch.seen_at.replace(now).is_none() || watch.is_data {
-            changed.clear();
+            // Each pod gets its own copy of a ConfigMap, so only the lengths show that it differs from that of the last pod.
+            let last = self.last_copy(&root, now);
+            changed.retain(|path| {
+                last.is_some_and(|last| last.files.get(*path).map(|it| it.0) != files.get(*path).map(Metadata::len))
+            });
         }
         changed.retain(|path| {
             let Some(file) = files.get(*path) else { return true };
@@ -168,6 +182,15 @@ impl ConfigurationFiles {
         changed.into_iter().map(|path| (path.clone(), files.get(path).map(changed_at))).collect()
     }
 
+    /// The same `ConfigMap` or Secret in the newest earlier pod of the workload.
+    fn last_copy(&self, root: &Root, now: Timestamp) -> Option<&Watch> {
+        root.object()?;
+        let copies =
+            self.watches.iter().filter(|(other, _)| (&other.workload, &other.inside) == (&root.workload, &root.inside));
+        let earlier = copies.map(|(_, watch)| watch).filter(|watch| watch.began_at < now && !watch.files.is_empty());
+        earlier.max_by_key(|watch| watch.began_at)
+    }
+
     /// Metadata does not say who has written a file. A workload writes during its start, and into the files of its own user.
     fn is_own_work(&self, graph: &HostGraph, container: &Container, file: &Metadata, is_for_operator: bool) -> bool {
         let start = if container.id.is_host_workload() { UNIT_START_SECONDS } else { START_SECONDS };
@@ -181,6 +204,14 @@ impl ConfigurationFiles {
 }
 
 impl Root {
+    /// The kind of Kubernetes object from which the kubelet has made it.
+    fn object(&self) -> Option<&'static str> {
+        let volumes = [("kubernetes.io~configmap", "ConfigMap"), ("kubernetes.io~secret", "Secret")];
+        let (_, kind) =
+            volumes.into_iter().find(|(directory, _)| self.on_host.iter().any(|part| part == *directory))?;
+        (!self.is_writable).then_some(kind)
+    }
+
     /// Whether people rather than the workload write a file, although both can.
     fn is_for_operator(&self, container: &Container, path: &Path) -> bool {
         path == self.inside || path.starts_with("/etc") || is_named_by(container, path)
@@ -189,6 +220,7 @@ impl Root {
     fn is_configuration(&self, path: &Path, file: &Metadata) -> bool {
         let ends_with = |ends: &[&str]| ends.iter().any(|end| path.to_string_lossy().ends_with(end));
         let is_likely = ends_with(&CONFIGURATION)
+            || self.object().is_some()
             || (path.starts_with("/etc") && !ends_with(&STATE))
             || (!self.is_writable && (path == self.inside || ends_with(&[".json", ".xml"])));
         is_likely
@@ -209,6 +241,11 @@ fn roots(graph: &HostGraph, container: &Container) -> Vec<Root> {
     };
     if !container.id.is_host_workload() {
         let binds = container.mounts.iter().filter(|mount| mount.kind != "volume" && mount.source.starts_with('/'));
+        // Each pod has its own copies of these, which would use up the limit.
+        let binds = binds.filter(|mount| {
+            !["/etc/hosts", "/dev/termination-log"].contains(&&*mount.target)
+                && !mount.target.ends_with("/serviceaccount")
+        });
         return binds.map(|mount| root(&mount.source, &mount.target, !mount.read_only)).collect();
     }
     let name = workload.name.split(['@', '/', '.']).next().unwrap_or_default();

@@ -53,3 +53,22 @@ fn only_edits_of_configuration_files_count() {
 fn a_file_that_changes_all_the_time_is_no_configuration() {
     assert_eq!(noticed(mounting("/data", true), "srv/targets.yml", 30), 5);
 }
+
+#[test]
+fn a_config_map_is_compared_with_its_copy_in_the_last_pod() {
+    let proc_root = tempfile::tempdir().unwrap();
+    let own = HostId::new("alpha").unwrap();
+    let mut writer = ClusterWriter::default();
+    let mut files = ConfigurationFiles::new(proc_root.path().to_owned());
+    let start_pod = |(pod, text): (u64, &str)| {
+        let volume = format!("pods/{pod}/volumes/kubernetes.io~configmap/settings");
+        let directory = proc_root.path().join("1/root").join(&volume);
+        fs::create_dir_all(&directory).unwrap();
+        fs::write(directory.join("Corefile"), text).unwrap();
+        let mut container = mounting("/settings", true);
+        container.mounts[0].source = format!("/{volume}");
+        writer.apply(&own, [FactChange::put(Fact::Container(container))]);
+        files.edits(&writer.cluster().host(&own).unwrap().graph, Timestamp(pod)).len()
+    };
+    assert_eq!([(1, "old"), (2, "old"), (3, "edited"), (4, "edited")].map(start_pod), [0, 0, 1, 0]);
+}
