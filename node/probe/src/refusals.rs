@@ -1,6 +1,6 @@
 //! Sees which clients this host refuses on some ports. A refused connection has no socket, so no other source knows of it.
 //!
-//! A packet socket reads the resets that leave the host. It is open only while a port in use is closed, so it costs nothing at rest.
+//! A packet socket reads the resets and ICMP errors that leave the host. It is open only while a port in use is closed, so it costs nothing at rest.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -13,12 +13,13 @@ use topology::model::signal::Signal;
 use crate::connections::netns::run_in_host_netns;
 use crate::packet_socket::PacketSocket;
 use crate::packet_socket::steps::{
-    LOOPBACK, PACKET_OUTGOING, TCP, ancillary, byte, byte_after, equal, fixed_header_length, header_length, skip, take,
-    word_after,
+    LOOPBACK, PACKET_OUTGOING, TCP, ancillary, byte, byte_after, equal, fixed_header_length, half_after, header_length,
+    skip, take, word_after,
 };
 
-/// The longest header of IPv4, and the source port.
-const CAPTURE_BYTES: usize = 60 + 2;
+/// The longest header of IPv4, that of ICMP, and the quoted packet up to its ports.
+const CAPTURE_BYTES: usize = 60 + ICMP_HEADER_BYTES + 60 + 4;
+const ICMP_HEADER_BYTES: usize = 8;
 
 /// Maximum number of packets that one call reads. The kernel drops the rest of a flood.
 const PACKETS_MAX: usize = 2048;
@@ -65,43 +66,63 @@ impl Refusals {
     }
 }
 
-/// The destination address and the source of a TCP segment (RFC 791, RFC 8200).
+/// The ends of the connection that a reset or an ICMP error refuses.
 fn client_and_server(packet: &[u8]) -> Option<(IpAddr, SocketAddr)> {
+    let port = |segment: &[u8], at: usize| Some(u16::from_be_bytes(*segment.get(at..)?.first_chunk()?));
+    match parts(packet)? {
+        (TCP, [server, client], reset) => Some((client, (server, port(reset, 0)?).into())),
+        (_, _, error) => {
+            let (TCP, [client, server], syn) = parts(error.get(ICMP_HEADER_BYTES..)?)? else { return None };
+            Some((client, (server, port(syn, 2)?).into()))
+        }
+    }
+}
+
+/// The protocol, the source and destination, and the payload of a packet (RFC 791, RFC 8200).
+fn parts(packet: &[u8]) -> Option<(u32, [IpAddr; 2], &[u8])> {
     let v4 = |at: usize| Some(IpAddr::from(*packet.get(at..)?.first_chunk::<4>()?));
     let v6 = |at: usize| Some(IpAddr::from(*packet.get(at..)?.first_chunk::<16>()?));
     let first = *packet.first()?;
-    let (server, client, header_bytes) = match first >> 4 {
-        4 => (v4(12)?, v4(16)?, 4 * usize::from(first & 0xf)),
-        _ => (v6(8)?, v6(24)?, 40),
+    let (protocol, ends, header_bytes) = match first >> 4 {
+        4 => (packet.get(9)?, [v4(12)?, v4(16)?], 4 * usize::from(first & 0xf)),
+        _ => (packet.get(6)?, [v6(8)?, v6(24)?], 40),
     };
-    Some((client, (server, u16::from_be_bytes(*packet.get(header_bytes..)?.first_chunk()?)).into()))
+    Some(((*protocol).into(), ends, packet.get(header_bytes..)?))
 }
 
 /// Accepts the responses to a SYN for a closed port: they have the flags RST and ACK, and the sequence number 0 (RFC 9293, 3.10.7.1).
+/// kube-proxy responds with "port unreachable" instead (RFC 792, RFC 4443).
 #[rustfmt::skip] // one instruction per line
-fn filter() -> [libc::sock_filter; 19] {
+fn filter() -> [libc::sock_filter; 24] {
     const RST_AND_ACK: u32 = 0x14;
+    const ICMP: [u32; 2] = [1, 58];
+    const PORT_UNREACHABLE: [u32; 2] = [0x0303, 0x0104];
     // A comment names the target step if it is not the next step.
     [
         ancillary(libc::SKF_AD_PKTTYPE),        //  0
-        equal(PACKET_OUTGOING, 0, 16),          //  1: else 18
+        equal(PACKET_OUTGOING, 0, 21),          //  1: else 23
         ancillary(libc::SKF_AD_IFINDEX),        //  2
-        equal(LOOPBACK, 14, 0),                 //  3: then 18
+        equal(LOOPBACK, 19, 0),                 //  3: then 23
         ancillary(libc::SKF_AD_PROTOCOL),       //  4
         equal(libc::ETH_P_IP as u32, 1, 0),     //  5: then 7
-        equal(libc::ETH_P_IPV6 as u32, 3, 11),  //  6: then 10, else 18
+        equal(libc::ETH_P_IPV6 as u32, 3, 16),  //  6: then 10, else 23
         header_length(0),                       //  7: v4
         byte(9),                                //  8: protocol
         skip(2),                                //  9: to 12
         fixed_header_length(40),                // 10: v6
         byte(6),                                // 11: next header
-        equal(TCP, 0, 5),                       // 12: else 18
+        equal(TCP, 0, 4),                       // 12: else 17
         byte_after(13),                         // 13: flags
-        equal(RST_AND_ACK, 0, 3),               // 14: else 18
+        equal(RST_AND_ACK, 0, 8),               // 14: else 23
         word_after(4),                          // 15: sequence number
-        equal(0, 0, 1),                         // 16: else 18
-        take(CAPTURE_BYTES as u32),             // 17
-        take(0),                                // 18
+        equal(0, 5, 6),                         // 16: then 22, else 23
+        equal(ICMP[0], 1, 0),                   // 17: then 19
+        equal(ICMP[1], 0, 4),                   // 18: else 23
+        half_after(0),                          // 19: type and code
+        equal(PORT_UNREACHABLE[0], 1, 0),       // 20: then 22
+        equal(PORT_UNREACHABLE[1], 0, 1),       // 21: else 23
+        take(CAPTURE_BYTES as u32),             // 22
+        take(0),                                // 23
     ]
 }
 
@@ -111,11 +132,13 @@ mod tests {
 
     #[test]
     fn a_segment_of_both_versions_of_ip_names_its_client_and_its_server() {
-        let v4 = [&[0x46][..], &[0; 11], &[10, 0, 0, 1], &[192, 0, 2, 7], &[0; 4], &[1, 187]].concat();
-        let v6 = [&[0x60][..], &[0; 22], &[1], &[0xfd], &[0; 14], &[7], &[0, 80]].concat();
+        let v4 = [&[0x46][..], &[0; 8], &[6, 0, 0], &[10, 0, 0, 1], &[192, 0, 2, 7], &[0; 4], &[1, 187]].concat();
+        let v6 = [&[0x60][..], &[0; 5], &[6], &[0; 16], &[1], &[0xfd], &[0; 14], &[7], &[0, 80]].concat();
+        let icmp = [&[0x45][..], &[0; 8], &[1], &[0; 10], &[3, 3], &[0; 6], &v4, &[0, 80]].concat();
         let text = |packet| client_and_server(packet).map(|(client, server)| format!("{client} {server}"));
         assert_eq!(text(&v4).unwrap(), "192.0.2.7 10.0.0.1:443");
         assert_eq!(text(&v6).unwrap(), "fd00::7 [::1]:80");
         assert_eq!(text(&v4[..25]), None);
+        assert_eq!(text(&icmp).unwrap(), "10.0.0.1 192.0.2.7:80");
     }
 }
