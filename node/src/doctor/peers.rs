@@ -44,6 +44,10 @@ pub async fn check_names(config: &discovery::Config, strangers: &Strangers) -> (
             LookupOutcome::Failed { error, .. } if is_mesh && registers && error.is_unknown_name() => {
                 checks.push(Verdict::Ok.of("name", format!("{text}: the first peer will register it")));
             }
+            _ if is_of_kubernetes(&name) && std::env::var_os("KUBERNETES_SERVICE_HOST").is_none() => {
+                let advice = "only pods can resolve it: run `kubectl -n scope exec daemonset/scope -- scope doctor`";
+                checks.push(Verdict::Unused.of("name", format!("{name}: {advice}")));
+            }
             _ if is_mesh && !needs_name => checks.push(Verdict::Unused.of("name", text)),
             _ if is_mesh => {
                 let advice = "check --dns-server, and add a record for each host or give --dns-update-key-file";
@@ -56,6 +60,11 @@ pub async fn check_names(config: &discovery::Config, strangers: &Strangers) -> (
         }
     }
     (checks, found)
+}
+
+/// Whether a name, which can have a port, is that of a Kubernetes Service.
+fn is_of_kubernetes(name: &str) -> bool {
+    name.split(['.', ':']).nth(2) == Some("svc")
 }
 
 /// Checks the peers at the addresses of one name. An address that does not respond is only a warning if another one does.

@@ -54,6 +54,8 @@ fn new_files(dir: &Path) -> Result<()> {
 Created {join} for the hosts. Copy it to each HOST, and start its peer there. Omit PEER on the first host:
   scp {join} HOST:
   sudo scope join --secret-file {JOIN_FILE} PEER && rm {JOIN_FILE}
+On Kubernetes, make it a Secret instead, and give the chart --set existingSecret=keys:
+  kubectl -n scope create secret generic keys --from-file {join}
 Created {operator} for people. It can control all hosts, so keep it on this machine. Open the map here:
   scope open HOST --key {operator}
 Or create a link to the page of any host, for you or a colleague:
