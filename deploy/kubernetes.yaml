@@ -27,11 +27,11 @@ metadata:
 rules:
   # The UID of this namespace identifies the cluster.
   - { apiGroups: [""], resources: [namespaces], resourceNames: [kube-system], verbs: [get] }
-  - { apiGroups: [""], resources: [nodes, pods, services], verbs: [list, watch] }
+  - { apiGroups: [""], resources: [events, nodes, pods, services], verbs: [list, watch] }
   - { apiGroups: [apps], resources: [daemonsets, deployments, statefulsets], verbs: [list, watch] }
   - { apiGroups: [batch], resources: [cronjobs], verbs: [list, watch] }
   - { apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch] }
-  - { apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list, watch] }
+  - { apiGroups: [networking.k8s.io], resources: [ingresses, networkpolicies], verbs: [list, watch] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -105,17 +105,26 @@ spec:
               containerPort: 4030
             - name: http
               containerPort: 4040
+          # On a busy node, a start can take minutes.
+          startupProbe:
+            httpGet:
+              path: /healthz
+              port: http
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 120
           livenessProbe:
             httpGet:
               path: /healthz
               port: http
             # A peer on a busy node can respond slowly. This is no reason to restart it.
             timeoutSeconds: 10
+            failureThreshold: 6
           resources:
             limits:
               memory: 1Gi
             requests:
-              cpu: 20m
+              cpu: 100m
               memory: 64Mi
           securityContext:
             readOnlyRootFilesystem: true

@@ -21,7 +21,8 @@ args: []
 
 resources:
   requests:
-    cpu: 20m
+    # A peer uses far less. But on a node without free CPU, this is the share with which it must find the cause.
+    cpu: 100m
     memory: 64Mi
   limits:
     memory: 1Gi

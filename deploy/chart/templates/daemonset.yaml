@@ -57,12 +57,21 @@ spec:
               containerPort: 4030
             - name: http
               containerPort: 4040
+          # On a busy node, a start can take minutes.
+          startupProbe:
+            httpGet:
+              path: /healthz
+              port: http
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 120
           livenessProbe:
             httpGet:
               path: /healthz
               port: http
             # A peer on a busy node can respond slowly. This is no reason to restart it.
             timeoutSeconds: 10
+            failureThreshold: 6
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           securityContext:

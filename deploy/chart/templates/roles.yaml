@@ -11,11 +11,11 @@ metadata:
 rules:
   # The UID of this namespace identifies the cluster.
   - { apiGroups: [""], resources: [namespaces], resourceNames: [kube-system], verbs: [get] }
-  - { apiGroups: [""], resources: [nodes, pods, services], verbs: [list, watch] }
+  - { apiGroups: [""], resources: [events, nodes, pods, services], verbs: [list, watch] }
   - { apiGroups: [apps], resources: [daemonsets, deployments, statefulsets], verbs: [list, watch] }
   - { apiGroups: [batch], resources: [cronjobs], verbs: [list, watch] }
   - { apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch] }
-  - { apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list, watch] }
+  - { apiGroups: [networking.k8s.io], resources: [ingresses, networkpolicies], verbs: [list, watch] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
