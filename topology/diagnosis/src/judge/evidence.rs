@@ -12,7 +12,7 @@
 
 use std::time::Duration;
 
-use super::round::{Round, Serials, Stage};
+use super::round::{Round, STABLE, Serials, Stage};
 use crate::Moment;
 
 /// The sum that confirms a symptom. Chance reaches it less than once in e¹¹, or 60,000, trials.
@@ -91,6 +91,13 @@ impl Evidence {
             self.add(Outcome::Good, 1.0);
         }
         let Some(outcome) = outcome else { return };
+        // The last errors of one outage must not become the beginning of the next one.
+        let has_paused = now - self.bad_at >= STABLE && self.good_in_a_row > self.good + 1.0;
+        if outcome == Outcome::Bad && has_paused && self.span() < STABLE {
+            self.since = round.now;
+            self.bad_at = now;
+            self.serial = None;
+        }
         if now - self.observed_at >= burst {
             self.open_visit = Some((now, Outcome::Good));
         }
