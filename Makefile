@@ -361,9 +361,9 @@ incidents: build-incidents ## replay the recorded outages of real applications, 
 	@$(TARGET)/debug/incidents $(NAME)
 
 .PHONY: record-incidents
-record-incidents: setup-labs build build-incidents ## run the outages NAME of the lab LAB, and renew their recordings
+record-incidents: setup-labs $(if $(filter kube,$(LAB)),setup setup-kubernetes) build build-incidents ## run the outages NAME of the lab LAB, and renew their recordings
 	$(if $(LAB),,$(error name a lab, for example `make record-incidents LAB=web NAME=api-hangs`. The labs are in benches/incidents/labs))
-	$(SUDO) env "PATH=$(PATH)" LAB_DIR=$(LAB_DIR) SCOPE_BIN=$(abspath $(TARGET))/release/scope INCIDENTS_BIN=$(abspath $(TARGET))/debug/incidents \
+	$(SUDO) env "PATH=$(PATH)" KUBE_BIN=$(KUBE_BIN) LAB_DIR=$(LAB_DIR) SCOPE_BIN=$(abspath $(TARGET))/release/scope INCIDENTS_BIN=$(abspath $(TARGET))/debug/incidents \
 		benches/incidents/lab $(LAB) renew $(NAME)
 
 .PHONY: test-labs

@@ -12,6 +12,7 @@ use std::time::Duration;
 use gossip::identity::state_dir::StateDir;
 use probe::orchestrators::{Orchestrator, Report};
 use probe::schedule::read_clocks;
+use probe::signals::SignalQueue;
 use probe::{ProbeUpdate, UpdateSender};
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -46,6 +47,7 @@ pub(crate) struct OrchestratorTask {
     pub(crate) assigned: Option<watch::Receiver<BTreeSet<ClusterId>>>,
     pub(crate) state_dir: StateDir,
     pub(crate) updates: UpdateSender,
+    pub(crate) signals: SignalQueue,
 }
 
 impl OrchestratorTask {
@@ -69,6 +71,7 @@ impl OrchestratorTask {
             let now = read_clocks().at;
             let mut report = source.round(graph.as_deref().unwrap_or(&empty), watcher.holds_duty, now).await;
             let objects = report.objects.take();
+            self.signals.send(std::mem::take(&mut report.changes));
             let had_objects = watcher.has_objects;
             watcher.observe(&report, objects.is_some(), now);
             if let Some((cluster, _)) = report

@@ -120,7 +120,7 @@ impl<'a> Peer<'a> {
                 signals: SignalQueue::default(),
                 checks: self.start_checks(probes, &mesh, results),
             };
-            self.start_orchestrators(probes, &mesh, assigned);
+            self.start_orchestrators(probes, &mesh, channels.signals.clone(), assigned);
             let (quotes, known_quotes) = watch::channel(Vec::new());
             let controls = self.start_controls(probes, known_containers, unit_controls, known_quotes);
             self.start_judge(probes, &mesh, channels.signals.clone(), &stores, controls.clone(), quotes);
@@ -215,6 +215,7 @@ impl<'a> Peer<'a> {
         &mut self,
         probes: &ProbeConfig,
         mesh: &MeshChannels,
+        signals: SignalQueue,
         assigned: watch::Receiver<BTreeSet<ClusterId>>,
     ) {
         let task = OrchestratorTask {
@@ -223,6 +224,7 @@ impl<'a> Peer<'a> {
             assigned: matches!(self.config.mesh.role(), Role::Publisher).then_some(assigned),
             state_dir: self.config.state_dir.clone(),
             updates: mesh.updates.clone(),
+            signals,
         };
         probes::start_orchestrators(probes, &hostname(self.config), task, &mut self.tasks);
     }

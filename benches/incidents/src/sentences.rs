@@ -96,8 +96,17 @@ fn parsed<T: DeserializeOwned>(value: Value) -> T {
 }
 
 fn troubles() -> impl Iterator<Item = Fact> {
-    let kinds =
-        ["evicted", "missing_image", "node_not_ready", "not_ready", "not_starting", "stuck_rollout", "unschedulable"];
+    let kinds = [
+        "evicted",
+        "initializing",
+        "no_endpoints",
+        "missing_image",
+        "node_not_ready",
+        "not_ready",
+        "not_starting",
+        "stuck_rollout",
+        "unschedulable",
+    ];
     kinds.into_iter().map(|kind| {
         let trouble = Trouble { kind: parsed(kind.into()), detail: "REASON".to_owned(), since: Timestamp(1) };
         Fact::Pod(Object {
@@ -106,6 +115,7 @@ fn troubles() -> impl Iterator<Item = Fact> {
             name: "api".to_owned(),
             kind: ObjectKind::Node,
             trouble: Some(trouble.into()),
+            pending: None,
         })
     })
 }

@@ -1,7 +1,7 @@
 //! Changes of a recording that should not change its diagnosis.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use topology::HostId;
 use topology::model::fact::Fact;
 use topology::model::image_name::image_name;
 use topology::model::signal::Signal;
+use topology::model::workload::labels::{POD_NAME, POD_NAMESPACE};
 use topology::model::workload::{Workload, is_monitor};
 
 use crate::recording::Recording;
@@ -27,8 +28,22 @@ const SHIFT_MS: u64 = 400 * 86_400_000 + 37_777;
 const TIMES: std::ops::Range<u64> = 1_700_000_000_000..3_000_000_000_000;
 
 /// The fields with names of hosts, containers, images and servers.
-const NAME_FIELDS: [&str; 6] =
-    ["name", "names", "image", "com.docker.compose.project", "com.docker.compose.service", "object"];
+const NAME_FIELDS: &[&str] = &[
+    "name",
+    "names",
+    "image",
+    "com.docker.compose.project",
+    "com.docker.compose.service",
+    "object",
+    "namespace",
+    "node",
+    "workload",
+    "former_workload",
+    "backends",
+    "subject",
+    POD_NAME,
+    POD_NAMESPACE,
+];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Variant {
@@ -109,10 +124,18 @@ impl Variant {
             Self::ReorderedHosts => Cow::Owned(reordered(recording)),
             Self::OtherNames => {
                 let words = words_of_names(recording);
-                changed(&|field, value| {
+                let rename = |field: &str, value: &mut Value| {
                     if let Some(text) = value.as_str().filter(|_| NAME_FIELDS.contains(&field)) {
                         *value = with_words(text, |word| words.contains(word)).into();
                     }
+                };
+                // The key of an object is a hash of its names.
+                let objects = facts(recording).filter(|fact| matches!(fact, Fact::Pod(_) | Fact::Object(_)));
+                let keys =
+                    BTreeMap::from_iter(objects.map(|fact| (fact.key().to_string(), edited(fact, &rename).key())));
+                changed(&|field, value| match value.as_str().and_then(|text| keys.get(text)) {
+                    Some(key) => *value = key.to_string().into(),
+                    None => rename(field, value),
                 })
             }
         }
@@ -174,10 +197,14 @@ fn reordered(recording: &Recording) -> Recording {
     }
 }
 
+fn facts(recording: &Recording) -> impl Iterator<Item = &Fact> {
+    let changes = recording.peers.iter().flatten().flat_map(|round| round.hosts.values().flatten());
+    changes.flat_map(|changes| &changes.facts)
+}
+
 /// The words in the names of the hosts, workloads and images.
 fn words_of_names(recording: &Recording) -> BTreeSet<String> {
-    let changes = recording.peers.iter().flatten().flat_map(|round| round.hosts.values().flatten());
-    let names = changes.flat_map(|changes| &changes.facts).flat_map(|fact| match fact {
+    let names = facts(recording).flat_map(|fact| match fact {
         Fact::Host(host) => vec![host.name.clone()],
         Fact::Container(container) if !container.image.is_empty() || container.is_application => {
             let workload = Workload::of(container);
@@ -187,8 +214,8 @@ fn words_of_names(recording: &Recording) -> BTreeSet<String> {
     });
     let names: BTreeSet<String> = names.collect();
     let words = names.iter().flat_map(|name| name.split(|letter: char| !letter.is_ascii_lowercase()));
-    // The peer is recognised by the name of its program.
-    words.filter(|word| !is_monitor(word) && *word != "scope").map(str::to_owned).collect()
+    // The peer is recognised by the name of its program, and the DNS of Kubernetes by its namespace.
+    words.filter(|word| !is_monitor(word) && !["scope", "kube", "system"].contains(word)).map(str::to_owned).collect()
 }
 
 /// Mirrors the alphabet in the chosen words: `a` becomes `z`, and `b` becomes `y`.

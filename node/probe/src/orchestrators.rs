@@ -9,6 +9,7 @@ pub mod swarm;
 use serde_json::Value;
 use topology::model::fact::{Object, SourceStatus, Trouble, TroubleKind};
 use topology::model::graph::HostGraph;
+use topology::model::signal::Signal;
 use topology::{ClusterId, Timestamp};
 
 use crate::{SourceId, secrets};
@@ -38,6 +39,8 @@ pub struct Report {
     pub pods: Vec<Object>,
     /// For a watcher: all objects, if they are complete and may have changed since the last round.
     pub objects: Option<Vec<Object>>,
+    /// For a watcher: the changes of objects since the last round.
+    pub changes: Vec<Signal>,
 }
 
 fn text(value: &Value) -> &str {
@@ -57,13 +60,16 @@ fn time(value: &Value) -> Option<Timestamp> {
     value.as_str()?.parse().ok()
 }
 
-/// A message of an orchestrator can quote a command or a URL with a password. `secret "db" not found` quotes only a name.
 fn trouble(kind: TroubleKind, detail: &str, since: Timestamp) -> Box<Trouble> {
-    let name = detail.strip_prefix("secret \"").and_then(|rest| rest.strip_suffix("\" not found"));
-    let detail = if name.is_some_and(|name| !name.contains([' ', '"'])) {
-        detail.into()
+    Box::new(Trouble { kind, detail: masked(detail), since })
+}
+
+/// A message of an orchestrator can quote a command or a URL with a password. `secret "db" not found` quotes only a name.
+fn masked(message: &str) -> String {
+    let name = message.strip_prefix("secret \"").and_then(|rest| rest.strip_suffix("\" not found"));
+    if name.is_some_and(|name| !name.contains([' ', '"'])) {
+        message.to_owned()
     } else {
-        secrets::masked(detail.trim())
-    };
-    Box::new(Trouble { kind, detail: detail.into_owned(), since })
+        secrets::masked(message.trim()).into_owned()
+    }
 }

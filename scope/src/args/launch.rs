@@ -117,7 +117,7 @@ pub(crate) struct LaunchArgs {
 
     /// Read the API server of Kubernetes with the current context of this file [default: the service account of the pod, if there is one]
     ///
-    /// scope reads pods, workloads, Services, Ingresses and nodes. The name of this host must be that of its node, see --hostname.
+    /// scope reads pods, workloads, Services, Ingresses, network policies, nodes and events. The name of this host must be that of its node, see --hostname.
     #[arg(long, env = "SCOPE_KUBECONFIG", value_name = "FILE", conflicts_with = "no_orchestrators")]
     pub(crate) kubeconfig: Option<PathBuf>,
 

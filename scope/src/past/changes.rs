@@ -62,6 +62,7 @@ fn kind_name(kind: ChangeKind) -> &'static str {
         ChangeKind::ContainerHealthy => "healthy",
         ChangeKind::ContainerUpdated => "updated",
         ChangeKind::ConfigurationEdited => "edited",
+        ChangeKind::ObjectChanged => "kubernetes",
         ChangeKind::TrafficChanged => "traffic",
         ChangeKind::HostChanged => "host",
         ChangeKind::HostLost => "host lost",

@@ -23,6 +23,7 @@ mod objects;
 mod pairs;
 mod ranking;
 mod rules;
+mod services;
 mod sites;
 mod subject;
 mod symptoms;

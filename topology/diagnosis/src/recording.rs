@@ -192,7 +192,8 @@ impl Recorder {
 
 /// The part of a fact that a recording keeps.
 fn recorded(mut fact: Fact) -> Option<Fact> {
-    Redaction { args: true, ..Redaction::default() }.redact_fact(&mut fact);
+    // The errors of an orchestrator stay, like the logs.
+    Redaction { args: !matches!(fact, Fact::Pod(_) | Fact::Object(_)), ..Redaction::default() }.redact_fact(&mut fact);
     match &mut fact {
         Fact::Symptom(_) | Fact::Workload(_) | Fact::Silence(_) | Fact::Image(_) => return None,
         Fact::Host(host) => [&mut host.os, &mut host.kernel, &mut host.boot_id].into_iter().for_each(String::clear),

@@ -80,13 +80,26 @@ impl Statement {
         let (kind, predicate) = match kind {
             TroubleKind::MissingImage => (Kind::MissingImage, "cannot pull its image"),
             TroubleKind::Unschedulable => (Kind::Unschedulable, "cannot be scheduled"),
-            TroubleKind::NotStarting => (Kind::NotStarting, "cannot start"),
+            TroubleKind::NotStarting | TroubleKind::Creating => (Kind::NotStarting, "cannot start"),
+            TroubleKind::Initializing => {
+                return Self::new(Kind::Initializing, format!("waits for its init container {detail}"));
+            }
+            TroubleKind::Restarting => (Kind::CrashLoop, "is in a crash loop"),
+            TroubleKind::NoEndpoints => (Kind::ServiceMismatch, "is a Service without endpoints"),
             TroubleKind::Evicted => (Kind::Evicted, "was evicted"),
             TroubleKind::NodeNotReady => (Kind::NodeNotReady, "is a node that is NotReady"),
             TroubleKind::NotReady => (Kind::NotReady, "is not ready"),
             TroubleKind::StuckRollout => (Kind::StuckRollout, "is stuck in a rollout"),
         };
-        Self::new(kind, format!("{predicate}: {}", detail.trim_end_matches('.')))
+        Self::new(kind, predicate).because(detail)
+    }
+
+    /// Appends a reason, unless it is empty.
+    pub(crate) fn because(self, reason: &str) -> Self {
+        match reason.trim_end_matches('.') {
+            "" => self,
+            reason => Self { predicate: format!("{}: {reason}", self.predicate), ..self },
+        }
     }
 
     /// A container that does not run. `None` stands for one that does not exist any more.

@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use topology::model::kind::{KindClass, Tag};
+use topology::model::kind::{Kind, KindClass, Tag};
 use topology::{Cluster, HostId, Timestamp, Timing};
 
 use crate::Moment;
@@ -372,7 +372,7 @@ impl Outage {
         let was_effect = old.explains.contains(&problem.subject);
         // The harm of the old subject has ended, or the connections of a network recover one by one.
         let looks_repaired = old.steps.first().is_some_and(|step| !step.harm.is_empty())
-            || [old, problem].iter().all(|it| it.kind.is(Tag::LostPackets));
+            || (old.kind.is(Tag::LostPackets) && (problem.kind.is(Tag::LostPackets) || is_guess(problem)));
         // No guess replaces a fault that says what is wrong.
         let beats_old_fault = !is_guess(problem) || old.basis != Basis::Fault || old.kind.is(Tag::Vague);
         let is_rival = old.suspects.contains(&problem.subject) || self.common_effect(problem).is_some();
@@ -460,5 +460,7 @@ fn is_guess(problem: &Problem) -> bool {
 
 /// A crash is a fault also if a change has caused it.
 fn is_fault(problem: &Problem) -> bool {
-    problem.basis == Basis::Fault || matches!(problem.kind.class(), KindClass::Ended | KindClass::Restarting)
+    problem.basis == Basis::Fault
+        || problem.kind == Kind::Initializing
+        || matches!(problem.kind.class(), KindClass::Ended | KindClass::Restarting)
 }

@@ -292,6 +292,13 @@ impl QuotedMessage {
         Some(Self { headline: shown(&format!("health check: {}", best.headline), HEADLINE_BYTES_MAX), ..best })
     }
 
+    /// The last message of a log, although it need not be an error. Its count is 0.
+    #[must_use]
+    pub fn last_of(lines: &[Line]) -> Option<Self> {
+        let last = messages(lines).iter().rev().map(Self::of).find(|quote| !quote.headline.is_empty())?;
+        Some(Self { count: 0, ..last })
+    }
+
     pub(crate) fn of(message: &Message<'_>) -> Self {
         let headline = message.headline();
         let lines = message.lines.iter().filter(|_| message.lines.len() > 1).take(LINES_MAX);

@@ -307,7 +307,7 @@ impl Comparer<'_> {
         let has_gap = ended.clone().any(|old| old.is_replica_of(new));
         let replicas = others.map(|(_, old)| old).chain(ended).filter(|old| old.is_replica_of(new));
         let change = differences::change(replicas.max_by_key(|old| old.created_at)?, new, at)?;
-        (has_gap || !change.parts().is_empty()).then_some(change)
+        (has_gap || change.is_specific()).then_some(change)
     }
 
     /// `exit` has ended the previous run.

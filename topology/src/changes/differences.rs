@@ -13,11 +13,11 @@ const NAMES_MAX: usize = 8;
 /// Maximum length of such a name, in bytes.
 const NAME_BYTES_MAX: usize = 64;
 
-/// A replacement as a change. `None` if an orchestrator has only restarted a container after its crash.
+/// A replacement as a change. `None` if an orchestrator has only restarted a container after its end.
 pub(super) fn change(old: &KnownContainer, new: &KnownContainer, at: Timestamp) -> Option<Change> {
     let differences = between(old, new);
-    let follows_crash = differences.is_empty() && old.exit.is_some_and(ContainerExit::is_failure);
-    (!follows_crash).then(|| Change::new(at, ChangeAction::Replaced, differences))
+    let is_restart = new.restart_count > old.restart_count || old.exit.is_some_and(ContainerExit::is_failure);
+    (!is_restart || !differences.is_empty()).then(|| Change::new(at, ChangeAction::Replaced, differences))
 }
 
 /// All differences of a replacement. Also names the settings that could not be compared.

@@ -28,7 +28,7 @@ pub struct End {
     /// The Compose project, Swarm stack or Kubernetes namespace of a service. Empty for all other ends.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub project: String,
-    /// Name of its host. Empty outside the cluster.
+    /// Name of its host. Empty outside the cluster, and for a Kubernetes object.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub host: String,
 }
@@ -90,6 +90,15 @@ impl End {
     #[must_use]
     pub fn of_program(host_name: &str, program: &str) -> Self {
         Self::new(EndKind::Program, program, host_name)
+    }
+
+    /// The end of a Kubernetes workload or Service, such as `shop/web`, on whichever hosts it runs. A name without a namespace is a node.
+    #[must_use]
+    pub fn of_object(name: &str) -> Self {
+        match name.split_once('/') {
+            Some((namespace, name)) => Self { project: namespace.to_owned(), ..Self::new(EndKind::Service, name, "") },
+            None => Self::of_host(name),
+        }
     }
 
     /// The end of a host, or of an unknown process on it.

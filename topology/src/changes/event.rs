@@ -64,6 +64,8 @@ pub enum ChangeKind {
     ContainerUpdated,
     /// A configuration file of a workload was edited.
     ConfigurationEdited,
+    /// A Kubernetes object was created, changed or deleted. The subject is a workload or host that this concerns.
+    ObjectChanged,
     /// A workload has a new client or many more requests, or calls another server under the same name.
     TrafficChanged,
     /// A host has rebooted, its container runtime has restarted, or its firewall has changed.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use foldhash::HashMap;
 
 use super::HostEntry;
-use crate::model::fact::{CompleteSet, Member, Object, ObjectKind, ServicePort, ServiceSpec};
+use crate::model::fact::{CompleteSet, Member, Object, ObjectKind, ServicePort, ServiceSpec, WarningEvent};
 use crate::model::graph::{FactMap, ReplicaNames};
 use crate::model::id::{ClusterId, HostId, Timestamp};
 use crate::model::workload::stable_pod_name;
@@ -153,10 +153,40 @@ impl ObjectSet {
         self.of_watcher.values().filter(|set| set.cluster == self.cluster)
     }
 
+    /// The Kubernetes workload with this name that keeps replicas running.
+    #[must_use]
+    pub fn workload(&self, namespace: &str, name: &str) -> Option<&Object> {
+        ["Deployment", "StatefulSet", "DaemonSet"].into_iter().find_map(|kind| self.find(kind, namespace, name))
+    }
+
+    /// The Service with this name.
+    #[must_use]
+    pub fn service(&self, namespace: &str, name: &str) -> Option<&Object> {
+        self.find("service", namespace, name)
+    }
+
+    /// The warnings about a workload and its pods. The newest is first.
+    #[must_use]
+    pub fn events(&self, namespace: &str, name: &str) -> &[WarningEvent] {
+        match self.find("events", namespace, name).map(|object| &object.kind) {
+            Some(ObjectKind::Events(events)) => events,
+            _ => &[],
+        }
+    }
+
+    fn find(&self, kind: &str, namespace: &str, name: &str) -> Option<&Object> {
+        self.of_watcher.get(&Object::number_of(&self.cluster, kind, namespace, name)).map(AsRef::as_ref)
+    }
+
+    /// All ports of all Services.
+    pub fn ports(&self) -> impl Iterator<Item = UsedService<'_>> {
+        ports(self.objects())
+    }
+
     /// The Service with this address in the cluster.
     #[must_use]
     pub fn service_at(&self, address: SocketAddr) -> Option<UsedService<'_>> {
-        ports(self.objects()).find(|used| used.has_address(address))
+        self.ports().find(|used| used.has_address(address))
     }
 
     /// The host and the path of each route of an Ingress to a port of a Service.

@@ -161,6 +161,9 @@ impl Detail {
         let node = drawn.node(id).cloned().or_else(|| unconnected(cluster, id))?;
         let mut summary = Summary::with(&node, cluster, now, SampleSelection::All);
         summary.tables.splice(..0, metadata::limits_table(&node.subject, cluster));
+        if let NodeSubject::Collection(collection) = &node.subject {
+            summary.tables.extend(metadata::collections::events_table(collection, cluster.objects(), now));
+        }
         if let NodeSubject::Host { peer, .. } = &node.subject {
             summary.tables.extend(cluster.host(peer).and_then(metadata::sources_table));
         }

@@ -10,6 +10,7 @@ mod change;
 mod container;
 mod log_note;
 mod object;
+mod object_change;
 mod silence;
 mod site;
 mod symptom;
@@ -32,8 +33,9 @@ pub use container::{ContainerExit, ExitCause, ResourceLimits, SettingHashes};
 pub use log_note::LogNote;
 pub use object::{
     CompleteSet, Dialled, IngressRoute, Member, Object, ObjectKind, PodOwner, PodStatus, ServicePort, ServiceSpec,
-    Trouble, TroubleKind, WatchOffer,
+    Trouble, TroubleKind, WarningEvent, WatchOffer,
 };
+pub use object_change::{FieldChange, ObjectChange};
 pub use silence::{Silence, SilenceProof};
 pub use site::{CheckFailure, Site, SiteSource, SiteState};
 pub use symptom::{

@@ -115,11 +115,15 @@ kinds! {
     WrongClock:           Other,      Harmless,      [];
     // Kubernetes and Swarm.
     Evicted:              NotRunning, Cause,         [Harmful];
+    Initializing:         NotRunning, CauseOrEffect, [Harmful, Vague];
     MissingImage:         NotRunning, Cause,         [Harmful];
     NoEndpoints:          NotRunning, Sign,          [Requested];
     NodeNotReady:         Other,      Cause,         [Harmful];
-    NotReady:             NotRunning, Sign,          [Harmful];
+    NotReady:             NotRunning, Sign,          [Harmful, Vague];
     NotStarting:          NotRunning, Cause,         [Harmful];
+    ProbeKill:            Restarting, CauseOrEffect, [Harmful];
+    ScaledToZero:         NotRunning, Cause,         [Requested];
+    ServiceMismatch:      Other,      Cause,         [];
     StuckRollout:         NotRunning, Sign,          [Harmful];
     Unschedulable:        NotRunning, Cause,         [Harmful];
     /// A rule of `--alert`.

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::fact::{
-    ChangeAction, Container, Difference, Fact, Image, OmittedEntries, Process, SettingList, SymptomKind, TroubleKind,
+    ChangeAction, Container, Difference, Fact, FieldChange, Image, Object, ObjectChange, ObjectKind, OmittedEntries,
+    Process, SettingList, SymptomKind, TroubleKind,
 };
 use super::workload::programs::{PROGRAM, executable};
 
@@ -49,17 +50,13 @@ impl Redaction {
                     if self.labels && change.action == ChangeAction::Replaced {
                         change.detail.clear();
                     }
+                    if let Some(ObjectChange::Edited(_, fields, _)) = change.object.as_deref_mut() {
+                        fields.iter_mut().for_each(|field| self.redact_field(field));
+                    }
                 }
             }
-            // The error of a runtime can quote a command or a variable.
-            Fact::Pod(object) | Fact::Object(object) if self.env || self.args => {
-                if let Some(trouble) =
-                    object.trouble.as_mut().filter(|trouble| trouble.kind == TroubleKind::NotStarting)
-                {
-                    "its host does not publish the reason".clone_into(&mut trouble.detail);
-                }
-            }
-            // These facts come from the kernel, from DNS, from the state of an orchestrator and from the settings of a peer.
+            Fact::Pod(object) | Fact::Object(object) => self.redact_object(object),
+            // These facts come from the kernel, from DNS and from the settings of a peer.
             Fact::Host(_)
             | Fact::Listener(_)
             | Fact::UnixListener(_)
@@ -71,11 +68,38 @@ impl Redaction {
             | Fact::RemoteName(_)
             | Fact::Services(_)
             | Fact::Member(_)
-            | Fact::Pod(_)
-            | Fact::Object(_)
             | Fact::CompleteSet(_)
             | Fact::Summary(_)
             | Fact::Status(_) => {}
+        }
+    }
+
+    fn redact_field(self, FieldChange { path, old, new }: &mut FieldChange) {
+        if self.env && path.contains("env.") {
+            "env".clone_into(path);
+        }
+        if let Some(position) = path.find(".matchExpressions").filter(|_| self.labels) {
+            path.truncate(position);
+        }
+        // The values of labels and selectors are lists of pairs.
+        old.iter_mut().chain(new).filter(|value| self.labels && value.contains('=')).for_each(String::clear);
+    }
+
+    /// The error of a runtime can quote a command or a variable, and a selector has labels.
+    fn redact_object(self, object: &mut Object) {
+        let hides_errors = self.env || self.args;
+        for trouble in object.trouble.iter_mut().chain(&mut object.pending) {
+            if (hides_errors && trouble.kind == TroubleKind::NotStarting)
+                || (self.labels && trouble.kind == TroubleKind::NoEndpoints)
+            {
+                "its host does not publish the reason".clone_into(&mut trouble.detail);
+            }
+        }
+        if let ObjectKind::Service(spec) = &mut object.kind
+            && self.labels
+            && !spec.selector.is_empty()
+        {
+            "***".clone_into(&mut spec.selector);
         }
     }
 

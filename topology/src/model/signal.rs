@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::fact::{Certificate, ChangeAction, Direction, Failure, FlowOwner, Limit, Stall};
+use super::fact::{Certificate, Change, ChangeAction, Direction, Failure, FlowOwner, Limit, Stall};
 use super::id::{ContainerId, Netns, ProcessId, Timestamp};
 use super::metrics::{RequestCounts, RequestProtocol};
 
@@ -105,6 +105,13 @@ pub enum Signal {
         detail: String,
         /// Its exact time, if this is known.
         at: Option<Timestamp>,
+    },
+    /// A Kubernetes object has changed.
+    ObjectChanged {
+        /// The [name](super::fact::SymptomEndpoint::name) of a workload or host that this concerns.
+        subject: String,
+        /// The change.
+        change: Change,
     },
     /// The probe of [`Self::Usage`] and [`Self::Frozen`] has delayed this round to save CPU time. Holds the time since its last round.
     SamplesDelayed(Duration),

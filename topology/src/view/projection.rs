@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 use super::ViewKind;
 use crate::cluster::Cluster;
 use crate::cluster::claims::Endpoint;
-use crate::cluster::objects::{self, ObjectSets, UsedService};
+use crate::cluster::objects::{self, ObjectSet, ObjectSets, UsedService};
 use crate::cluster::resolve::Relation;
 use crate::model::fact::{Container, Dialled, Object, ObjectKind, Process};
 use crate::model::graph::ReplicaNames;
@@ -36,10 +36,16 @@ impl<'a> Projection<'a> {
         Self { kind, objects: &NONE }
     }
 
-    /// The node of a client.
+    /// The node of a client. A kubelet probes every pod, so its edges are only in the views of processes and hosts.
     #[must_use]
     pub fn client(self, endpoint: &Endpoint) -> Option<NodeId> {
-        if *endpoint == Endpoint::Internet { Some(NodeId::InternetIn) } else { self.endpoint(endpoint) }
+        match endpoint {
+            Endpoint::Internet => Some(NodeId::InternetIn),
+            Endpoint::Process { process, .. } if process.is_kubelet() => {
+                self.endpoint(endpoint).filter(|id| !matches!(id, NodeId::Uncontained(_)))
+            }
+            _ => self.endpoint(endpoint),
+        }
     }
 
     /// The node of a server. `port` is the one on which it listens.
@@ -65,6 +71,27 @@ impl<'a> Projection<'a> {
             || only(possible().filter(|used| used.spec.addresses.is_empty())).unwrap_or_else(|| workload_id(None, pod));
         only(possible())
             .or_else(|| (matches!(dialled, Dialled::ByClient(_)) || possible().next().is_none()).then(direct))
+    }
+
+    /// The nodes of the Kubernetes workload or Service with a name, or of its pods. They need no container.
+    #[must_use]
+    pub fn named(self, cluster: &Cluster, namespace: &str, name: &str) -> Vec<NodeId> {
+        let sets = || self.objects.iter().map(|(_, set)| set);
+        match self.kind {
+            ViewKind::Workloads => sets().filter_map(|set| of_object(set.workload(namespace, name)?)).collect(),
+            ViewKind::Services => sets().filter_map(|set| of_object(set.service(namespace, name)?)).collect(),
+            ViewKind::Pods => {
+                let all = cluster
+                    .hosts()
+                    .flat_map(|(_, host)| host.graph.pods.values())
+                    .chain(sets().flat_map(ObjectSet::objects));
+                let own = all.filter_map(|object| {
+                    Some((object, object.pod().filter(|pod| pod.workload == name && object.namespace == namespace)?))
+                });
+                own.flat_map(|(object, pod)| self.collections(None, &ReplicaNames::of_pod(object, pod))).collect()
+            }
+            _ => Vec::new(),
+        }
     }
 
     /// The nodes of the client and the server of a relation.
@@ -172,7 +199,7 @@ pub(super) fn of_object(object: &Object) -> Option<NodeId> {
     match object.kind {
         ObjectKind::Workload { .. } => Some(NodeId::Workload(path())),
         ObjectKind::Service(_) => Some(NodeId::KubernetesService(path())),
-        ObjectKind::Pod(_) | ObjectKind::Ingress(_) | ObjectKind::Node => None,
+        ObjectKind::Pod(_) | ObjectKind::Ingress(_) | ObjectKind::Node | ObjectKind::Events(_) => None,
     }
 }
 

@@ -35,7 +35,7 @@ fn id(cluster: &str) -> ClusterId {
 }
 
 fn object(cluster: &str, namespace: &str, name: &str, kind: ObjectKind) -> Fact {
-    Fact::Object(Object { cluster: id(cluster), namespace: namespace.into(), name: name.into(), kind, trouble: None })
+    Fact::Object(Object::new(&id(cluster), namespace, name, kind))
 }
 
 fn deployment(cluster: &str, name: &str, desired: u32) -> Fact {

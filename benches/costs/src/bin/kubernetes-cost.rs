@@ -3,11 +3,12 @@
 //! | variable | default | meaning |
 //! | --- | --- | --- |
 //! | `WORKLOADS` | 1000 | number of Deployments. Each has a Service, an `EndpointSlice` and five pods |
+//! | `STORM_SECONDS` | 60 | duration of the storm, in which the pods get Warning events as fast as the API server takes them |
 //! | `UNSCHEDULED` | 0 | 1 if no pod has a node, so that the watcher publishes all. Otherwise each peer has a third of them |
 //! | `MEASURED_PROGRAM` | | absolute path of another build of scope |
 
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use costs::setting;
 use costs::usage::Usage;
@@ -19,11 +20,12 @@ use testkit::peers::peer::Peer;
 use testkit::peers::service::FEW_SOURCES;
 use testkit::runtimes::kubernetes::{ControlPlane, KUBECONFIG};
 use testkit::wait::{ensure, wait_for};
+use topology::Timestamp;
 
 const NODES: [&str; 3] = ["alpha", "beta", "gamma"];
 
-/// A peer returns freed memory to the kernel within this time.
-const MEMORY_SETTLES: Duration = Duration::from_secs(45);
+/// A peer returns freed memory to the kernel within this time. By then, the watcher has also reported that the workloads have no pods.
+const MEMORY_SETTLES: Duration = Duration::from_secs(75);
 
 fn main() {
     let lab = Lab::named("kubernetes-cost");
@@ -56,11 +58,57 @@ fn main() {
     }
 
     wait_services(&peers[(watcher + 1) % NODES.len()].api(), count);
+    storm(&plane, &mut peers, watcher, count);
     drop(peers.remove(watcher));
     let killed_at = Instant::now();
-    plane.apply(&objects(count));
-    peers.iter().for_each(|peer| wait_services(&peer.api(), count + 1));
+    plane.apply(&objects(count + 1));
+    peers.iter().for_each(|peer| wait_services(&peer.api(), count + 2));
     println!("takeover after SIGKILL: {:.1} s (target: 30 s)", killed_at.elapsed().as_secs_f64());
+}
+
+/// Ends with one more workload.
+fn storm(plane: &ControlPlane, peers: &mut [Peer], watcher: usize, count: u64) {
+    let other = (watcher + 1) % NODES.len();
+    let pids = [watcher, other].map(|index| peers[index].process().pid().expect("it runs"));
+    let before = pids.map(Usage::of);
+    let bytes_before = received_bytes(pids[1]);
+    let began = Instant::now();
+    let mut events = 0;
+    while began.elapsed().as_secs() < setting("STORM_SECONDS", 60) {
+        plane.apply(&Vec::from_iter((events..events + 500).map(|serial| event(serial, serial % count))));
+        events += 500;
+    }
+    let seconds = began.elapsed().as_secs_f64();
+    println!("storm: {events} events in {seconds:.0} s");
+    for ((role, pid), before) in ["the watcher", "another peer"].into_iter().zip(pids).zip(before) {
+        let after = Usage::of(pid);
+        let percent = 100.0 * after.cpu.saturating_sub(before.cpu).as_secs_f64() / seconds;
+        let growth = (after.resident_bytes as f64 - before.resident_bytes as f64) / 1e6;
+        println!("  {role}: {percent:.1} % of a core, {growth:+.1} MB");
+    }
+    let rate = (received_bytes(pids[1]) - bytes_before) as f64 / seconds / 1e3;
+    println!("  all traffic to another peer: {rate:.1} KB/s (budget of the objects: 4 KB/s)");
+    let created_at = Instant::now();
+    plane.apply(&objects(count));
+    wait_services(&peers[other].api(), count + 1);
+    println!("  a new Service right after it: {:.1} s", created_at.elapsed().as_secs_f64());
+}
+
+fn event(serial: u64, workload: u64) -> Value {
+    let now = Timestamp(UNIX_EPOCH.elapsed().expect("a clock").as_secs() * 1000).to_string();
+    json!({
+        "apiVersion": "v1", "kind": "Event", "metadata": { "name": format!("storm-{serial}") },
+        "involvedObject": { "kind": "Pod", "namespace": "default", "name": format!("app-{workload}-7d4b9c8f6d-bbbbb") },
+        "type": "Warning", "reason": "Unhealthy", "message": "Readiness probe failed: HTTP probe failed with statuscode: 503",
+        "firstTimestamp": now, "lastTimestamp": now,
+    })
+}
+
+/// The bytes that the host of a process has received from others.
+fn received_bytes(pid: u32) -> u64 {
+    let table = std::fs::read_to_string(format!("/proc/{pid}/net/dev")).expect("it runs");
+    let interfaces = table.lines().filter_map(|line| line.split_once(':')).filter(|(name, _)| name.trim() != "lo");
+    interfaces.filter_map(|(_, counters)| counters.split_whitespace().next()?.parse::<u64>().ok()).sum()
 }
 
 fn wait_services(api: &Api, count: u64) {

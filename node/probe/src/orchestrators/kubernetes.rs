@@ -3,14 +3,21 @@
 //! - `connection.rs`: the credentials, and single requests.
 //! - `watch.rs`: keeps a copy of one resource up to date.
 //! - `convert.rs`, `pods.rs`: keep the fields that scope shows. No IO.
+//! - `watcher.rs`: joins the copies of a whole cluster with its changes (`changes.rs`, `fields.rs`), its events and its past.
 
+mod changes;
 mod connection;
 mod convert;
+mod events;
+mod fields;
+mod past;
 mod pods;
 #[cfg(test)]
 mod tests;
 mod watch;
+mod watcher;
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use kube::Client;
@@ -25,6 +32,7 @@ pub use connection::{Connection, ControlError};
 use super::{Orchestrator, Report};
 use crate::SourceId;
 use watch::{Resource, ResourceState, Watch};
+use watcher::Watcher;
 
 /// Longest delay between two attempts to reach the API server.
 const RETRY_MAX: Duration = Duration::from_secs(10);
@@ -46,10 +54,8 @@ pub struct Kubernetes {
     session: Result<(Client, Watch), String>,
     /// Since when the pods of this node cannot be read.
     failing_since: Option<Timestamp>,
-    /// Empty unless this peer is the watcher.
-    cluster_watches: Vec<Watch>,
-    /// When the objects change without an event, because a trouble has lasted long enough.
-    objects_due: Option<Timestamp>,
+    /// `None` unless this peer is the watcher.
+    watcher: Option<Watcher>,
 }
 
 impl Kubernetes {
@@ -64,8 +70,7 @@ impl Kubernetes {
             backoff: Backoff::new(Duration::from_secs(1), RETRY_MAX),
             session: Err(String::new()),
             failing_since: None,
-            cluster_watches: Vec::new(),
-            objects_due: None,
+            watcher: None,
         }
     }
 
@@ -73,9 +78,9 @@ impl Kubernetes {
     async fn connect(&mut self) {
         match self.connection.open().await {
             Ok((client, cluster)) => {
-                let pods = Watch::start(client.clone(), cluster.clone(), Resource::pods_of(&self.node));
+                let pods = Watch::start(client.clone(), cluster.clone(), Resource::pods_of(&self.node), Arc::default());
                 (self.session, self.cluster, self.failing_since) = (Ok((client, pods)), Some(cluster), None);
-                self.cluster_watches.clear();
+                self.watcher = None;
             }
             Err(reason) if self.session.is_err() => self.session = Err(reason),
             Err(_) => {}
@@ -85,7 +90,7 @@ impl Kubernetes {
 
     fn status(&self, pods: &Watch, host: &HostGraph) -> SourceStatus {
         let mut reasons: Vec<String> =
-            [pods].into_iter().chain(&self.cluster_watches).filter_map(Watch::problem).collect();
+            pods.problem().into_iter().chain(self.watcher.iter().flat_map(Watcher::problems)).collect();
         reasons.dedup();
         let has_pods = host.containers.values().any(|container| is_sandbox(container) && container.state.is_running());
         if has_pods && pods.state() == ResourceState::Current && pods.is_empty() {
@@ -96,7 +101,7 @@ impl Kubernetes {
         }
         let mode = match pods.state() {
             ResourceState::Starting => SourceStatus::STARTING,
-            _ if self.cluster_watches.is_empty() => "pods of this node",
+            _ if self.watcher.is_none() => "pods of this node",
             _ => "whole cluster",
         };
         let state = if reasons.is_empty() { SourceState::Ok } else { SourceState::Degraded };
@@ -121,29 +126,17 @@ impl Orchestrator for Kubernetes {
                 return Report { status, member, ..Report::default() };
             }
         };
-        if !is_watcher {
-            self.cluster_watches.clear();
-        } else if self.cluster_watches.is_empty() {
-            let start = |resource| Watch::start(client.clone(), cluster.clone(), resource);
-            self.cluster_watches = Resource::of_cluster().map(start).into();
-        }
-        let watches = &self.cluster_watches;
-        let is_complete = is_watcher && watches.iter().all(Watch::has_result);
-        let has_changed = || {
-            watches.iter().filter(|watch| watch.take_changed()).count() > 0
-                || self.objects_due.is_some_and(|due| due <= now)
-        };
-        let objects = (is_complete && has_changed()).then(|| {
-            let (objects, due) = watch::objects(watches, now);
-            self.objects_due = due;
-            objects
-        });
+        self.watcher = is_watcher.then(|| self.watcher.take().unwrap_or_else(|| Watcher::start(client, cluster)));
         // If the failure of another resource counted, the peers would take turns in listing the whole cluster.
         let is_reachable = pods.state() == ResourceState::Current;
         self.failing_since = (!is_reachable).then(|| self.failing_since.unwrap_or(now));
         // No trouble begins because a copy is outdated.
-        let mut own = watch::objects(std::slice::from_ref(pods), self.failing_since.unwrap_or(now)).0;
+        let read_at = self.failing_since.unwrap_or(now);
+        let objects = self.watcher.as_mut().and_then(|watcher| watcher.objects(read_at));
+        let mut own = watch::objects(std::slice::from_ref(pods), read_at).0;
         own.retain(|_| failed_s < STALE_S);
-        Report { status: Some(self.status(pods, host)), member, is_reachable, pods: own, objects }
+        let status = Some(self.status(pods, host));
+        let changes = self.watcher.iter().flat_map(|watcher| watcher.changes(now)).collect();
+        Report { status, member, is_reachable, pods: own, objects, changes }
     }
 }

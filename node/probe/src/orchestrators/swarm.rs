@@ -126,8 +126,8 @@ impl Orchestrator for Swarm {
             status: Some(self.status(is_watcher)),
             member: self.member.clone(),
             is_reachable: self.failure.is_none(),
-            pods: Vec::new(),
             objects,
+            ..Report::default()
         }
     }
 }
@@ -157,6 +157,7 @@ fn service(cluster: &ClusterId, json: &Value) -> Object {
         name: name.strip_prefix(stack).and_then(|rest| rest.strip_prefix('_')).unwrap_or(name).to_owned(),
         kind: ObjectKind::Workload { controller: "Swarm service".to_owned(), desired, ready },
         trouble: paused_at.map(|since| trouble(TroubleKind::StuckRollout, text(&update["Message"]), since)),
+        pending: None,
     }
 }
 

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use api::queries::RowNodes;
 use history::relations::{Change, End, EndKind, NodeFinder, RelationKey, Role, SeenRelation};
+use topology::changes::ChangeKind;
 
 use super::ask::AskedHost;
 
@@ -14,6 +15,9 @@ pub fn adopt_change(change: &mut Change, host: &AskedHost) {
     if change.kind.is_about_other_host() {
         change.subject = End::of_host(&change.subject.name);
         change.detail = format!("{}, seen from {}", change.detail, host.name);
+    } else if change.kind == ChangeKind::ObjectChanged {
+        // The watcher speaks for its whole cluster.
+        change.subject = End::of_object(&change.subject.to_string());
     } else {
         move_to(&mut change.subject, host);
     }

@@ -32,6 +32,8 @@ fn each_broken_workload_is_one_problem_with_its_cause() {
     let mut greedy = pod_spec("busybox dd if=/dev/zero of=/data/file bs=1M count=4; exec sleep 100000");
     greedy["containers"][0]["volumeMounts"] = json!([{ "name": "data", "mountPath": "/data" }]);
     greedy["volumes"] = json!([{ "name": "data", "emptyDir": { "sizeLimit": "1Mi" } }]);
+    let mut no_volume = changed(json!({ "volumeMounts": [{ "name": "data", "mountPath": "/data" }] }));
+    no_volume["volumes"] = json!([{ "name": "data", "configMap": { "name": "absent" } }]);
     let gated = with(pod_spec(SERVER), json!({ "schedulingGates": [{ "name": "never" }] }));
     cluster.control_plane.apply(&[
         json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "shop" } }),
@@ -41,6 +43,8 @@ fn each_broken_workload_is_one_problem_with_its_cause() {
         deployment("no-secret", changed(json!({ "envFrom": [{ "secretRef": { "name": "absent" } }] }))),
         deployment("sick", changed(json!({ "readinessProbe": { "tcpSocket": { "port": 1 }, "periodSeconds": 2 } }))),
         workload("Deployment", "stuck", gated, json!({ "progressDeadlineSeconds": 10 })),
+        deployment("no-volume", no_volume),
+        deployment("killed", changed(json!({ "livenessProbe": { "tcpSocket": { "port": 1 }, "periodSeconds": 2 } }))),
         service("empty", "nothing", json!({})),
         service("unused", "nothing", json!({})),
         deployment("caller", pod_spec("while :; do busybox timeout 2 busybox wget -qO- empty; sleep 1; done")),
@@ -54,11 +58,13 @@ fn each_broken_workload_is_one_problem_with_its_cause() {
     )]);
     let wanted = [
         ("shop/crashing", "is in a crash loop with exit code 3"),
-        ("shop/empty", "has no endpoints"),
+        ("shop/empty", "its selector app=nothing matches no pod"),
         ("shop/greedy", "was evicted: Usage of EmptyDir"),
         ("shop/no-image", "cannot pull its image: absent:1"),
         ("shop/no-secret", r#"cannot start: secret "absent" not found"#),
-        ("shop/sick", "is not ready"),
+        ("shop/sick", "fails its readiness probe: connection refused"),
+        ("shop/no-volume", r#"cannot start: configmap "absent" not found"#),
+        ("shop/killed", "is killed by its liveness probe: connection refused"),
         ("shop/stuck", "is stuck in a rollout"),
         ("shop/too-large", "cannot be scheduled: 0/2 nodes are available: 2 Insufficient cpu"),
     ];

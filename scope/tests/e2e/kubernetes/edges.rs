@@ -28,7 +28,7 @@ fn without_credentials_all_edges_are_right_with_iptables() {
     let scope = |command, arguments: &[&str]| succeed(peer::command(&cluster.nodes[0], command).args(arguments));
     assert_eq!(scope("exec", &["shop/db", "--", "busybox", "hostname"]), "db-0");
     let changes = scope("changes", &[]);
-    let of_runs = changes.lines().filter(|line| line.contains("beta/shop/report") && !line.contains("new connection"));
+    let of_runs = changes.lines().filter(|line| line.contains("shop/report") && !line.contains("new connection"));
     assert_eq!(of_runs.count(), 0, "{changes}");
 }
 

@@ -123,9 +123,16 @@ fn a_forbidden_resource_is_named_and_hides_no_other() {
     let api = peers[0].api();
     wait_row(&api, "workloads", "web", "kind", "Deployment");
     let source = api.wait_source("kubernetes", &["degraded"]);
-    assert_eq!(source["reason"], "no permission to read services: add them to the ClusterRole of scope");
+    let reasons = ["services", "networkpolicies", "events"]
+        .map(|name| format!("no permission to read {name}: add them to the ClusterRole of scope"));
+    assert_eq!(source["reason"], reasons.join("; "));
+    members.scale(0);
+    wait_for("the change", || {
+        let changes = api.json("/api/changes?since=1h&topology=workloads")?.to_string();
+        ensure(changes.contains("the Deployment web was scaled to zero"), || changes)
+    });
 
-    allow("rest", "services");
+    allow("rest", "services,networkpolicies,events");
     wait_row(&api, "services", "web", "kind", "ClusterIP");
     api.wait_source("kubernetes", &["ok"]);
 }

@@ -113,6 +113,8 @@ fn objects() -> impl Iterator<Item = Fact> {
     let pod = ObjectKind::Pod(Box::new(PodStatus { uid, workload, status, is_ready: true, has_ended: true }));
     let service = ServiceSpec {
         kind: "LoadBalancer".to_owned(),
+        selector: String::new(),
+        former_workload: None,
         addresses: vec![[10, 96, 0, 7].into()],
         external: vec!["lb.example.org".to_owned()],
         ports: vec![ServicePort {
@@ -142,8 +144,7 @@ fn objects() -> impl Iterator<Item = Fact> {
     ];
     kinds.into_iter().enumerate().map(|(number, (kind, trouble))| {
         let trouble = Some(Box::new(Trouble { kind: trouble, detail: "why".to_owned(), since: Timestamp(1) }));
-        let object =
-            Object { cluster: cluster(), namespace: "shop".to_owned(), name: format!("web-{number}"), kind, trouble };
+        let object = Object { trouble, ..Object::new(&cluster(), "shop", &format!("web-{number}"), kind) };
         if object.pod().is_some() { Fact::Pod(object) } else { Fact::Object(object) }
     })
 }

@@ -7,19 +7,20 @@ use super::facts::{Facts, Reported};
 use super::failed::Failed;
 use super::finding::{Detail, Finding};
 use super::subject::Subject;
-use super::{networks, objects};
+use super::{networks, services};
 use crate::endpoint::is_monitoring;
 use crate::problem::{ProblemEdge, Severity};
 use crate::statement::{Statement, seen_by_client};
 use crate::wording::listed;
 
 /// The first rule that applies gives the finding. Its severity is a warning, unless the rule knows better.
-const RULES: [fn(&Failed<'_>) -> Option<Finding>; 8] = [
+const RULES: [fn(&Failed<'_>) -> Option<Finding>; 9] = [
     host_of_server_is_lost,
     networks::shares_no_network,
     networks::uses_former_address,
     networks::listens_on_loopback,
-    objects::service_is_empty,
+    services::has_no_endpoints,
+    services::dns_fails,
     server_is_down,
     record_has_vanished,
     server_has_worked,
@@ -46,7 +47,7 @@ fn finding(failed: &Failed<'_>) -> Finding {
     finding.evidence.insert(position, format!("{} {seen}", client.name));
     finding.client = (finding.endpoint.name != client.name && !is_monitor).then(|| Subject::of(client));
     let server = match finding.statement.kind {
-        Kind::NoEndpoints | Kind::RecordMissing => finding.endpoint.clone(),
+        Kind::NoEndpoints | Kind::ServiceMismatch | Kind::RecordMissing => finding.endpoint.clone(),
         _ => failed.server(),
     };
     let edge =
@@ -76,7 +77,10 @@ fn server_is_down(failed: &Failed<'_>) -> Option<Finding> {
 /// A name in DNS does not exist any more, although its server runs. The short name of a container comes and goes with the container.
 fn record_has_vanished(failed: &Failed<'_>) -> Option<Finding> {
     let edge = failed.edge;
-    let applies = edge.has_worked && edge.failure == Failure::NoSuchName && edge.destination.contains('.');
+    let applies = edge.has_worked
+        && edge.failure == Failure::NoSuchName
+        && edge.destination.contains('.')
+        && failed.facts.readiness(&edge.server.name).is_none();
     let statement = Statement::new(Kind::RecordMissing, "no longer resolves: the name does not exist in DNS");
     let finding = Finding::new(SymptomEndpoint::outside(edge.destination.clone()), statement, failed.since);
     (applies && !failed.has_server_started_again()).then_some(finding)
@@ -95,9 +99,10 @@ fn server_has_worked(failed: &Failed<'_>) -> Option<Finding> {
 }
 
 /// The destination has never worked, so the client has a wrong setting, or an optional server.
-fn wrong_destination(Failed { client, edge, since, .. }: &Failed<'_>) -> Finding {
+fn wrong_destination(failed @ Failed { client, edge, since, .. }: &Failed<'_>) -> Finding {
+    let predicate = services::missing_port(failed).unwrap_or_else(|| seen_by_client(edge));
     let kind = if edge.lost.is_empty() { Kind::FailingDestination } else { Kind::WrongDestination };
-    let mut finding = Finding::new((*client).clone(), Statement::new(kind, seen_by_client(edge)), *since);
+    let mut finding = Finding::new((*client).clone(), Statement::new(kind, predicate), *since);
     finding.evidence.push(format!("scope has seen no working connection to {}", edge.destination));
     if !edge.lost.is_empty() {
         let lost = listed(&edge.lost);

@@ -95,6 +95,7 @@ fn log_evidence(name: &Subject, note: &LogNote) -> String {
     match note.count {
         _ if note.is_of_health_check => format!("the health check of {name} fails{words}"),
         _ if note.is_before_crash => format!("{name} logged an error just before it ended{words}"),
+        0 => format!("the last line in the log of {name} may say what it waits for"),
         1 => format!("{name} logged a new error{words}"),
         count => format!("{name} logged a new error at least {count} times{words}"),
     }
@@ -133,6 +134,9 @@ impl<'g> Description<'g> {
             }
             (Reason::Change(change), _) => {
                 (kind, format!("is probably broken since {}: {seen_at} {seen}", change.clause()))
+            }
+            (_, Subject::PodNetwork { .. }) => {
+                (Kind::NetworkFailed, format!("probably drops packets: {seen_at} has ready pods, but {seen}"))
             }
             (_, Subject::Dns) => (Kind::DnsFailed, "is down: several names cannot be resolved".to_owned()),
             (_, Subject::Disk { .. }) => {
@@ -173,6 +177,9 @@ impl<'g> Description<'g> {
         let end = match cause.reason {
             Reason::Change(change) => format!("{comma} since {}", change.clause()),
             _ if !fellows.is_empty() => format!(", together with {}", listed(fellows)),
+            _ if let Some(client) = self.graph.new_client_of(self.subject) => {
+                format!("{comma} since its client {client} started")
+            }
             _ if let Some(load) = self.recent_change().filter(|it| it.action == ChangeAction::Load) => {
                 format!("{comma} since {}", load.clause())
             }
@@ -409,7 +416,7 @@ impl<'g> Description<'g> {
         }
         if parties.is_empty() {
             let name = match self.subject {
-                Subject::Disk { host } | Subject::Network { host, .. } => host,
+                Subject::Disk { host } | Subject::PodNetwork { host } | Subject::Network { host, .. } => host,
                 other => other.name(),
             };
             let host = facts.live_hosts().find(|host| host.graph.name() == name);
@@ -418,7 +425,8 @@ impl<'g> Description<'g> {
         }
         // A client knows less about a server than its own host does. DNS and networks have no place on the map.
         let has_container = parties.iter().any(|party| party.container.is_some());
-        let is_between = self.subject.name().is_empty() || self.lead.statement.kind == Kind::NoEndpoints;
+        let is_between = self.subject.name().is_empty()
+            || matches!(self.lead.statement.kind, Kind::NoEndpoints | Kind::ServiceMismatch);
         parties.retain(|party| (party.container.is_some() || !has_container) && !(is_between && party.host.is_none()));
         parties
     }

@@ -139,11 +139,22 @@ impl<'a> Facts<'a> {
         qualified(self.cluster, SymptomEndpoint::of_container(&replica.host.graph, replica.container))
     }
 
-    /// Whether a server has a container on a known host, and none of it runs there.
+    /// The numbers of the ready and the desired replicas of a Kubernetes workload.
+    pub(super) fn readiness(&self, workload: &str) -> Option<(u32, u32)> {
+        let (place, name) = workload.split_once('/')?;
+        let namespace = place.split('@').next()?;
+        let sets = self.cluster.objects();
+        let mut own =
+            sets.iter().filter(|(id, set)| set.stale_since.is_none() && sets.qualified(Some(id), namespace) == place);
+        own.find_map(|(_, set)| set.workload(namespace, name)?.readiness())
+    }
+
+    /// Whether a server has a container on a known host, and none of it runs there. A pod can have moved to another node.
     pub(super) fn is_down(&self, server: &SymptomEndpoint) -> bool {
         server.container.is_some()
             && self.host_of(server).is_some()
             && !self.replica_of(server).is_some_and(Replica::runs)
+            && self.readiness(&server.name).is_none_or(|(ready, _)| ready == 0)
     }
 
     /// An endpoint of the host that reports it, whatever the fact says.

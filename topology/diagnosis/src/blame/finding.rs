@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use topology::Timestamp;
-use topology::model::fact::{Degradation, SymptomEndpoint, SymptomKind, Worse};
+use topology::model::fact::{ContainerExit, Degradation, SymptomEndpoint, SymptomKind, Worse};
 use topology::model::kind::{Kind, Weight};
 use topology::model::metrics::ErrorCode;
 
@@ -82,7 +82,19 @@ impl Finding {
         let subject = replica.map_or_else(|| server.clone(), |replica| facts.endpoint_of(replica));
         // The containers of a runtime that is down vanish from the facts, although they exist.
         let mut symptoms = facts.host_of(server).into_iter().flat_map(|host| host.graph.symptoms.values());
+        let has_crashed = replica.is_some_and(|it| {
+            !it.runs()
+                && it.container.restart_count > 0
+                && it.container.last_exit.is_some_and(ContainerExit::is_failure)
+        });
         let statement = match replica {
+            _ if let Some((0, desired)) = facts.readiness(&server.name).filter(|_| !has_crashed) => {
+                let statement = match desired {
+                    0 => Statement::new(Kind::ScaledToZero, "was scaled to zero"),
+                    _ => Statement::new(Kind::NoEndpoints, "has no ready pod"),
+                };
+                return Self::of_replica(subject, None, statement, since);
+            }
             None if symptoms.any(|symptom| symptom.kind == SymptomKind::RuntimeDown) => {
                 Statement::new(Kind::Stopped, "does not run")
             }

@@ -11,6 +11,7 @@ use topology::{HostId, Timestamp};
 
 use super::facts::{Facts, reports};
 use super::finding::{Detail, Finding};
+use super::services;
 use super::subject::Subject;
 use crate::closeness::{BEFORE_CHANGE_MS, EFFECT_LATER_MS, TOGETHER_MS, is_within};
 use crate::endpoint;
@@ -140,6 +141,21 @@ impl<'a> Graph<'a> {
                 facts.own(host, &own).name == client.name()
                     && facts.server(host, &dependency.server, None).name == server.name()
             })
+        })
+    }
+
+    /// The client that has started just before a server began to hang or to run out of connections, and still runs.
+    pub(super) fn new_client_of(&self, server: &Subject) -> Option<&Subject> {
+        let node = self.node(server);
+        let harm = node
+            .best()
+            .filter(|it| it.makes_wait() || matches!(it.error_class(), Some(Kind::Lock | Kind::TooManyConnections)))?;
+        node.clients.iter().find(|client| {
+            let running = self.facts.replicas(client.name()).iter().filter(|replica| replica.runs());
+            running
+                .filter_map(|replica| replica.started_at())
+                .min()
+                .is_some_and(|at| is_within(at, harm.since, [TOGETHER_MS, 0]))
         })
     }
 
@@ -292,7 +308,8 @@ impl<'a> Graph<'a> {
         findings.into_iter().for_each(|finding| self.add_finding(finding));
     }
 
-    /// Each workload depends on its hosts. Only the hosts with a fault get these edges.
+    /// Each workload depends on its hosts. Only the hosts with a fault get these edges. A ready pod that is not reached also
+    /// depends on the network of its cluster.
     fn add_placements(&mut self) {
         let facts = self.facts;
         let faulty_host = |endpoint: &SymptomEndpoint| {
@@ -308,6 +325,11 @@ impl<'a> Graph<'a> {
             placements
                 .extend(replicas.filter_map(faulty_host).filter(|host| host != name).map(|host| (name.clone(), host)));
         }
+        for (name, node) in &self.nodes {
+            let cut_off = node.findings.iter().find(|finding| services::cut_off_node(facts, finding).is_some());
+            let parts = cut_off.and_then(Finding::edge).map(|edge| services::network_parts(facts, &edge.client));
+            placements.extend(parts.into_iter().flatten().filter(|part| part != name).map(|part| (name.clone(), part)));
+        }
         placements.into_iter().for_each(|(workload, host)| self.add_edge(&workload, &host).is_placement = true);
     }
 }
@@ -320,8 +342,12 @@ impl Node {
 
     /// When its harm began. An old warning does not make an outage older.
     pub(super) fn since(&self) -> Option<Timestamp> {
-        let critical = self.findings.iter().filter(|finding| finding.is_critical()).map(|finding| finding.since).min();
-        critical.or(self.best().map(|best| best.since))
+        // Shifted traffic has the time of its change, so other findings know better.
+        let critical = self.findings.iter().filter(|finding| finding.is_critical());
+        critical
+            .min_by_key(|it| (it.statement.kind == Kind::Shifted, it.since))
+            .or(self.best())
+            .map(|first| first.since)
     }
 
     /// The log that says the most about harm that began at a time.
@@ -336,6 +362,12 @@ impl Node {
 
     fn sort(&mut self) {
         self.changes.sort_by_key(|change| change.at);
+        // A rollout is one change, unless a node knows more about it.
+        let rollouts =
+            Vec::from_iter(self.changes.iter().filter(|change| change.begins_rollout()).map(|change| change.at));
+        let is_step =
+            |change: &Change| rollouts.iter().any(|at| is_within(change.at, *at, [BEFORE_CHANGE_MS, EFFECT_LATER_MS]));
+        self.changes.retain(|change| change.object.is_some() || change.is_specific() || !is_step(change));
         let harm = self.findings.iter().filter(|finding| finding.is_critical()).map(|finding| finding.since).min();
         self.findings.sort_by_cached_key(|finding| {
             let statement = &finding.statement;

@@ -49,7 +49,10 @@ pub(super) fn all<'g>(graph: &'g Graph<'g>) -> Vec<Incident<'g>> {
     for incident in by_cause.into_values() {
         // The limit bounds the time, which is quadratic.
         let mut others = incidents.iter_mut().take(PROBLEMS_MAX);
-        match others.find(|other| are_one_cluster(graph, &other.cause.subject, &incident.cause.subject)) {
+        match others.find(|other| {
+            have_one_change(&other.cause, &incident.cause)
+                || are_one_cluster(graph, &other.cause.subject, &incident.cause.subject)
+        }) {
             Some(first) => {
                 first.fellows.push(incident.cause.subject);
                 first.members.extend(incident.members);
@@ -59,6 +62,16 @@ pub(super) fn all<'g>(graph: &'g Graph<'g>) -> Vec<Incident<'g>> {
     }
     incidents.retain(|incident| incident.severity(graph).is_some());
     incidents
+}
+
+/// A `NetworkPolicy` or an Ingress can concern several workloads.
+fn have_one_change(one: &Candidate<'_>, other: &Candidate<'_>) -> bool {
+    let [namespace, other_namespace] = [one, other].map(|cause| cause.subject.name().split('/').next());
+    let (Reason::Change(one), Reason::Change(other)) = (&one.reason, &other.reason) else { return false };
+    namespace == other_namespace
+        && one.object.is_some()
+        && one.object == other.object
+        && is_within(one.at, other.at, [TOGETHER_MS; 2])
 }
 
 /// Members of one cluster that fail together are one cause. They use each other, or they run the same program and are related.

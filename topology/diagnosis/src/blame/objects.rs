@@ -1,21 +1,31 @@
 //! The findings from the objects of Kubernetes and Swarm.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use topology::Cluster;
 use topology::cluster::HostEntry;
-use topology::model::fact::{Object, ObjectKind, Symptom, SymptomEndpoint};
+use topology::model::fact::{
+    Object, ObjectKind, ServiceSpec, Symptom, SymptomEndpoint, Trouble, TroubleKind, WarningEvent,
+};
 use topology::model::kind::Kind;
 use topology::model::workload::{WITHOUT_STACK, workload_of_pod};
 
 use super::facts::Facts;
-use super::failed::Failed;
 use super::finding::Finding;
 use super::lost_hosts::LostHosts;
+use super::subject::Subject;
+use crate::closeness::EFFECT_LATER_MS;
+use crate::problem::Severity;
 use crate::statement::Statement;
 
-/// The faults that orchestrators report. These are warnings, until clients fail.
+/// A failure is no accident once its event has been repeated for this many seconds.
+const REPEATED_S: u64 = 30;
+
+/// A container ends within this many seconds after the probe that kills it. Its usual grace period is 30.
+const TERMINATION_S: u64 = 45;
+
+/// The faults that orchestrators report. These are warnings while a replica is ready.
 pub(super) fn troubles(facts: &Facts<'_>) -> Vec<Finding> {
     let of_pods = facts.live_hosts().flat_map(|host| troubles_of(facts, host.graph.pods.values(), Some(host)));
     of_pods.chain(facts.cluster.objects().iter().flat_map(|(_, set)| troubles_of(facts, set.objects(), None))).collect()
@@ -37,20 +47,104 @@ fn troubles_of<'o>(
 }
 
 fn trouble(facts: &Facts<'_>, object: &Object, host: Option<&HostEntry>) -> Option<Finding> {
-    let trouble = object.trouble.as_ref()?;
+    let trouble = object.trouble.as_ref().or(object.pending.as_ref())?;
     let cluster = facts.cluster;
-    let subject = match object.kind {
+    let name = object.pod().map_or(&object.name, |pod| &pod.workload);
+    let endpoint = match object.kind {
         ObjectKind::Node => host_of_node(cluster, object),
         _ => SymptomEndpoint {
-            name: subject(cluster, object, object.pod().map_or(&object.name, |pod| &pod.workload)),
+            name: subject(cluster, object, name),
             host: host.map(|host| host.graph.peer.clone()),
             container: None,
         },
     };
-    let statement = Statement::of_trouble(trouble);
-    let evidence = vec![format!("{} {}", self::subject(cluster, object, &object.name), statement.predicate)];
-    let subject = facts.lost_with(&subject).map_or(subject, LostHosts::subject);
-    Some(Finding { evidence, ..Finding::new(subject, statement, trouble.since) })
+    let event = event_of(cluster, object, trouble);
+    let is_overdue = object.trouble.is_some()
+        || event
+            .is_some_and(|it| trouble.kind == TroubleKind::Creating && it.since.seconds_until(it.until) >= REPEATED_S);
+    let statement = event.map_or_else(|| Statement::of_trouble(trouble), |event| explained(trouble, event));
+    let is_down = matches!(facts.readiness(&endpoint.name), Some((0, 1..))) && trouble.kind != TroubleKind::Evicted;
+    let names_cause = event.is_some()
+        || !matches!(trouble.kind, TroubleKind::Creating | TroubleKind::NotReady | TroubleKind::Restarting);
+    // An autoscaler can take minutes to add a node. The trouble of the workload itself comes after that.
+    let may_get_node = trouble.kind == TroubleKind::Unschedulable && trouble.detail.contains("Insufficient");
+    let severity = match () {
+        () if is_overdue && !may_get_node && (is_down || object.service().is_some_and(ServiceSpec::is_entrance)) => {
+            Some(Severity::Critical)
+        }
+        () if is_overdue || statement.kind == Kind::ProbeKill => Some(Severity::Warning),
+        () if names_cause && (is_down || object.kind == ObjectKind::Node) => None,
+        () => return None,
+    };
+    let since = event.filter(|_| statement.kind == Kind::ProbeKill).map_or(trouble.since, |event| event.since);
+    let evidence = vec![format!("{} {}", subject(cluster, object, &object.name), statement.predicate)];
+    let behind = object.service().and_then(ServiceSpec::workload).filter(|workload| workload != name);
+    let client = behind.map(|workload| Subject::Endpoint(subject(cluster, object, workload)));
+    let endpoint = facts.lost_with(&endpoint).map_or(endpoint, LostHosts::subject);
+    Some(Finding { severity, evidence, client, ..Finding::new(endpoint, statement, since) })
+}
+
+/// The event that says why an object has a trouble. It can be about another pod of the same workload.
+fn event_of<'c>(cluster: &'c Cluster, object: &Object, trouble: &Trouble) -> Option<&'c WarningEvent> {
+    let is_pod = object.pod().is_some();
+    let lacks_volume = trouble.kind == TroubleKind::Unschedulable && trouble.detail.contains("unbound");
+    let name = match () {
+        () if lacks_volume => "",
+        () if is_pod => workload_of_pod(&object.name),
+        () => &object.name,
+    };
+    cluster.objects().get(object.cluster.as_str())?.events(&object.namespace, name).iter().find(|event| {
+        let age_s = event.until.seconds_until(trouble.since);
+        match (trouble.kind, &*event.reason, event.message.split(' ').next()) {
+            (_, "ProvisioningFailed", _) => lacks_volume && age_s < REPEATED_S,
+            (TroubleKind::Creating, "FailedCreate", _) => !is_pod && age_s < REPEATED_S,
+            (
+                TroubleKind::Creating,
+                "FailedMount" | "FailedAttachVolume" | "FailedCreatePodSandBox" | "NetworkNotReady",
+                _,
+            ) => is_pod && age_s == 0,
+            (TroubleKind::NotReady, "Unhealthy", Some("Readiness")) => is_pod && age_s < REPEATED_S,
+            // The kubelet sends an event more seldom the longer it has been repeated.
+            (TroubleKind::Restarting, "Unhealthy", Some("Liveness" | "Startup")) => {
+                event.since <= trouble.since
+                    && age_s <= TERMINATION_S + event.since.seconds_until(event.until).min(EFFECT_LATER_MS / 1000)
+            }
+            _ => false,
+        }
+    })
+}
+
+fn explained(trouble: &Trouble, WarningEvent { object, reason, message, .. }: &WarningEvent) -> Statement {
+    let (first, rest) = message.split_once(": ").unwrap_or((message, ""));
+    let probe = first.split(' ').next().unwrap_or_default().to_lowercase();
+    let failure = rest.replace("HTTP probe failed with statuscode:", "status");
+    match trouble.kind {
+        TroubleKind::Restarting => {
+            Statement::new(Kind::ProbeKill, format!("is killed by its {probe} probe")).because(&failure)
+        }
+        TroubleKind::Unschedulable => Statement::new(
+            Kind::Unschedulable,
+            format!("cannot be scheduled, because the volume claim {object} gets no volume"),
+        )
+        .because(message),
+        TroubleKind::NotReady => Statement::new(Kind::NotReady, "fails its readiness probe").because(&failure),
+        _ => Statement::new(Kind::NotStarting, "cannot start").because(match message.as_str() {
+            "" => reason,
+            _ if rest.ends_with("not found") => rest,
+            _ => message,
+        }),
+    }
+}
+
+/// A runtime takes a kill by a probe for a crash.
+pub(super) fn explain_kills(findings: &mut [Finding]) {
+    let kills = findings.iter().filter(|finding| finding.statement.kind == Kind::ProbeKill);
+    let kills = BTreeMap::from_iter(kills.map(|kill| (kill.subject.clone(), kill.statement.clone())));
+    for finding in findings.iter_mut().filter(|it| matches!(it.statement.kind, Kind::Crashed | Kind::CrashLoop)) {
+        if let Some(kill) = kills.get(&finding.subject).filter(|kill| kill.weight == finding.statement.weight) {
+            finding.statement = kill.clone();
+        }
+    }
 }
 
 /// A node can have another name than its host, or no peer.
@@ -60,25 +154,8 @@ fn host_of_node(cluster: &Cluster, node: &Object) -> SymptomEndpoint {
     graph.map_or_else(|| SymptomEndpoint::outside(node.name.clone()), |graph| SymptomEndpoint::of_host(graph))
 }
 
-/// The destination is a Service without endpoints, and the client does not know the workload behind it.
-pub(super) fn service_is_empty(failed: &Failed<'_>) -> Option<Finding> {
-    let cluster = failed.facts.cluster;
-    let objects = cluster.objects().get(failed.reported.host.graph.kubernetes()?.as_str())?;
-    let service = objects.service_at(failed.edge.destination.parse().ok()?)?;
-    if service.spec.ready != Some(0) || failed.edge.server.container.is_some() {
-        return None;
-    }
-    // Its pods can exist without being ready. They are then the place to look.
-    let workloads = BTreeSet::from_iter(service.spec.backends.iter().map(|pod| workload_of_pod(pod)));
-    let name = workloads.first().copied().filter(|_| workloads.len() == 1).unwrap_or(&service.object.name);
-    let predicate = format!("is called, but the Service {} has no endpoints", service.object.name);
-    let subject = SymptomEndpoint::outside(subject(cluster, service.object, name));
-    let finding = Finding::new(subject, Statement::new(Kind::NoEndpoints, predicate), failed.since);
-    Some(Finding { evidence: vec![format!("the Service {service} has no endpoint that is ready")], ..finding })
-}
-
 /// `shop/web` for a name in the namespace of an object.
-fn subject(cluster: &Cluster, object: &Object, name: &str) -> String {
+pub(super) fn subject(cluster: &Cluster, object: &Object, name: &str) -> String {
     match object.namespace.as_str() {
         "" if object.cluster.is_kubernetes() => name.to_owned(),
         "" => format!("{WITHOUT_STACK}/{name}"),

@@ -10,8 +10,8 @@ use topology::model::kind::{Kind, KindClass, Tag, Weight};
 use super::case::{Candidate, Case, Reason};
 use super::finding::{Detail, Finding};
 use super::graph::{Node, Reached};
-use super::rules;
 use super::subject::Subject;
+use super::{rules, services};
 use crate::closeness::{BEFORE_CHANGE_MS, EFFECT_LATER_MS, TOGETHER_MS, is_just_before, is_within};
 use crate::problem::PROBLEMS_MAX;
 
@@ -35,8 +35,17 @@ const PRIOR: f64 = 1.0;
 const ONE_STEP: f64 = 0.75;
 const HOST: f64 = 0.6;
 
-const RULES: [for<'g> fn(&Case<'g>) -> Vec<Candidate<'g>>; 6] =
-    [harmed_servers, changes, only_failing_client, opaque_servers, new_errors_in_logs, shared_parts];
+const RULES: [for<'g> fn(&Case<'g>) -> Vec<Candidate<'g>>; 9] = [
+    harmed_servers,
+    later_harm,
+    changes,
+    only_failing_client,
+    opaque_servers,
+    new_errors_in_logs,
+    shared_parts,
+    pod_network,
+    new_client,
+];
 
 /// The candidates of each case, the best first.
 pub(super) fn rank<'g>(cases: &[Case<'g>]) -> Vec<Vec<Candidate<'g>>> {
@@ -107,7 +116,9 @@ fn harmed_servers<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
     };
     // A server that is halted or down has no healthy edges, even if nobody has called it for a while.
     let is_down = |it: &Finding| {
-        it.statement.kind.class() == KindClass::Ended || (it.statement.kind == Kind::CrashLoop && it.is_critical())
+        it.statement.kind.class() == KindClass::Ended
+            || it.statement.kind == Kind::ProbeKill
+            || (it.statement.kind == Kind::CrashLoop && it.is_critical())
     };
     let is_halted = |node: &Node| node.is_halted() || node.best().is_some_and(is_down);
     let halted = case.node.servers.keys().filter(|server| is_halted(case.graph.node(server)));
@@ -118,6 +129,22 @@ fn harmed_servers<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
     Vec::from_iter(best.map(|it| Reason::Harm.blames(&it.subject, if is_earlier(it) { EARLIER_HARM } else { HARM })))
 }
 
+/// One outage can follow another before the requests of the subject have recovered. Only a change of its own beats a server that fails it now.
+fn later_harm<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
+    let mut findings = case
+        .node
+        .servers
+        .keys()
+        .flat_map(|server| &case.graph.node(server).findings)
+        .filter(|_| case.best.requests().is_some());
+    let later = findings.find(|it| {
+        it.is_critical()
+            && it.client.as_ref() == Some(case.subject)
+            && it.since.0 > case.since.0.saturating_add(TOGETHER_MS)
+    });
+    Vec::from_iter(later.map(|finding| Reason::Harm.blames(&finding.subject, CHANGE)))
+}
+
 /// The subject has changed just before its harm began, or a server behind opaque edges, or a client whose calls are harmed.
 fn changes<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
     // A client cannot close the port of a server, or crash it by any likely change.
@@ -126,6 +153,9 @@ fn changes<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
     let mut seen = BTreeSet::new();
     let others =
         case.servers.iter().chain(&clients).filter(|other| seen.insert(other.name)).map(|other| (other.name, ONE_STEP));
+    // New pods that are ready lose no packets, unless a policy selects their new labels.
+    let is_cut_off =
+        case.best.statement.kind.is(Tag::LostPackets) && services::cut_off_node(case.graph.facts, case.best).is_some();
     let with_change = |(subject, factor): (&Subject, f64)| {
         let node = case.graph.node(subject);
         let harm = node.since().filter(|since| is_within(*since, case.since, [TOGETHER_MS; 2]));
@@ -134,12 +164,23 @@ fn changes<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
         };
         let findings = case.node.findings.iter().chain(node.findings.iter().filter(|_| harm.is_some()));
         let has_never_worked = findings.filter(|it| it.is_from_start()).any(is_its_own);
-        let points = |change: &Change| match change.action {
+        let starts = || case.graph.facts.replicas(subject.name()).iter().filter_map(|replica| replica.started_at());
+        let is_newest_rollout =
+            |change| node.changes.iter().rfind(|it| it.begins_rollout() && it.at <= case.since) == Some(change);
+        let points = |change: &'g Change| match change.action {
             ChangeAction::Load | ChangeAction::Booted | ChangeAction::Firewall => None,
+            ChangeAction::Replaced
+                if is_cut_off
+                    && subject == case.subject
+                    && !change.object.as_ref().is_some_and(|it| it.has_field("labels")) =>
+            {
+                None
+            }
             _ if harm.iter().chain([&case.since]).any(|harm| is_just_before(change.at, *harm)) => Some(CHANGE),
             _ if !is_within(change.at, case.since, [EFFECT_LATER_MS, 0]) => None,
             // A slow start, a time without visitors, or a later reload can lie between the change and the harm.
             _ if has_never_worked => Some(CHANGE),
+            _ if is_newest_rollout(change) && starts().any(|at| is_just_before(at, case.since)) => Some(CHANGE),
             action => (action == ChangeAction::Edited).then_some(2.0 * OWN_EVIDENCE),
         };
         // The later steps of a rollout do not say what is new.
@@ -147,7 +188,7 @@ fn changes<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
         let (change, points) = scored.max_by_key(|(change, points)| {
             (
                 *points as u32,
-                !change.parts().is_empty(),
+                change.is_specific(),
                 matches!(change.action, ChangeAction::Replaced | ChangeAction::Updated),
             )
         })?;
@@ -285,6 +326,22 @@ fn shared_parts<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
         clues.extend(change.map(|change| Reason::Change(change).blames(&host, ONE_STEP * CHANGE)));
     }
     clues
+}
+
+/// A job can hold a lock or use up a server. This is only a suspicion, because jobs start all the time.
+fn new_client<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
+    let client = case.graph.new_client_of(case.subject);
+    Vec::from_iter(client.map(|it| Reason::OpaqueEdge("has just started").blames(it, ONE_STEP * itself(case).points)))
+}
+
+/// A pod that passes its probes can refuse a connection, but it seldom ignores one, and it cannot be unreachable.
+fn pod_network<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
+    let points = if case.best.statement.kind.is(Tag::LostPackets) { 2.0 } else { ONE_STEP } * PRIOR;
+    let network =
+        services::cut_off_node(case.graph.facts, case.best).map(|host| Subject::PodNetwork { host: host.to_owned() });
+    Vec::from_iter(
+        network.map(|it| Reason::OpaqueEdge("lies between a client and pods that are ready").blames(&it, points)),
+    )
 }
 
 /// The way from the host of a client to the subject, unless both are on one host.

@@ -29,6 +29,10 @@ pub(super) enum Subject {
     Disk {
         host: String,
     },
+    /// The rules and routes that lead from a node to Services and pods.
+    PodNetwork {
+        host: String,
+    },
     Dns,
 }
 
@@ -56,6 +60,7 @@ impl fmt::Display for Subject {
             Self::Link([one, other]) => write!(f, "the network between {one} and {other}"),
             Self::Network { host, name } => write!(f, "the network {name} on {host}"),
             Self::Disk { host } => write!(f, "the disk of {host}"),
+            Self::PodNetwork { host } => write!(f, "kube-proxy or the network plugin on {host}"),
             Self::Dns => f.write_str("DNS"),
         }
     }

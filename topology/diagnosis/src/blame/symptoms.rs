@@ -28,6 +28,7 @@ pub(super) fn findings<'a>(facts: &'a Facts<'a>) -> Vec<Finding> {
     findings.extend(connections::findings(facts));
     findings.extend(pairs::findings(facts, &findings));
     findings.extend(sites::findings(facts));
+    objects::explain_kills(&mut findings);
     findings
 }
 
@@ -94,8 +95,12 @@ fn of_lost_hosts(facts: &Facts<'_>, lost: &LostHosts<'_>) -> Finding {
 /// If the server of a closed port does not run, the facts say why.
 fn of_closed_port(facts: &Facts<'_>, symptom: &Symptom, port: u16) -> Finding {
     let Symptom { subject, since, .. } = symptom;
-    let mut finding = match facts.is_down(subject) {
+    let mut finding = match facts.is_down(subject) || matches!(facts.readiness(&subject.name), Some((0, _))) {
         true => Finding::of_absence(facts, subject, *since),
+        false if facts.readiness(&subject.name).is_some() => {
+            let statement = Statement::new(Kind::PortClosed, format!("refuses its visitors at port {port}"));
+            Finding::new(subject.clone(), statement, *since)
+        }
         false => Finding::new(
             subject.clone(),
             Statement::new(Kind::PortClosed, format!("has closed port {port}, and refuses its clients")),

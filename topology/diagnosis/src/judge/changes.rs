@@ -11,10 +11,14 @@ use topology::model::workload::is_job;
 use topology::{ContainerId, Timestamp};
 
 use super::round::{RECENT, Reports, Round, STABLE};
+use crate::closeness::EFFECT_LATER_MS;
 use crate::endpoint;
 
 /// A change is reported for this time, so that it still explains a long outage.
 const CHANGE_KEPT: Duration = Duration::from_hours(24);
+
+/// Maximum number of subjects that have only changes of Kubernetes objects.
+const OTHER_SUBJECTS_MAX: usize = WorkloadReport::PER_HOST_MAX / 3;
 
 #[derive(Debug, Default)]
 pub(super) struct Changes {
@@ -34,6 +38,12 @@ impl Changes {
     pub(super) fn follow(&mut self, round: Round<'_>, signals: &[Signal]) {
         let (graph, now) = (&round.host.graph, round.now);
         for signal in signals {
+            if let Signal::ObjectChanged { subject, change } = signal {
+                self.add_of_object(
+                    SymptomEndpoint { name: subject.clone(), ..SymptomEndpoint::of_host(graph) },
+                    change.clone(),
+                );
+            }
             if let Signal::Changed { holder, action, detail, at } = signal
                 && let Some(subject) = endpoint::of_holder(graph, holder)
             {
@@ -72,7 +82,22 @@ impl Changes {
 
     /// Adds a change that is not about the settings of a container.
     pub(super) fn note(&mut self, subject: SymptomEndpoint, at: Timestamp, action: ChangeAction, detail: String) {
-        self.add(subject, Change { at, action, differences: Vec::new(), detail });
+        self.add(subject, Change { detail, ..Change::new(at, action, Vec::new()) });
+    }
+
+    /// The workloads of a whole cluster must leave room for those of this host, so the one with the oldest change is forgotten.
+    /// Autoscalers do not displace a recent edit.
+    fn add_of_object(&mut self, subject: SymptomEndpoint, change: Change) {
+        self.add(subject, change);
+        let others = self.all.iter().filter(|(_, (_, changes))| changes.iter().all(|change| change.object.is_some()));
+        if others.clone().count() > OTHER_SUBJECTS_MAX
+            && let Some((oldest, _)) = others.min_by_key(|(_, (_, changes))| {
+                let is_edited = changes.iter().any(|change| change.action != ChangeAction::Load);
+                changes.last().map(|change| change.at.0 + if is_edited { EFFECT_LATER_MS } else { 0 })
+            })
+        {
+            self.all.remove(&oldest.clone());
+        }
     }
 
     fn add(&mut self, subject: SymptomEndpoint, change: Change) {
@@ -83,8 +108,9 @@ impl Changes {
         changes.push(change);
         // Changes of the load, and the steps in the middle of a rollout, make room first.
         if changes.len() > WorkloadReport::CHANGES_MAX {
-            let load = changes.iter().position(|old| old.action == ChangeAction::Load);
-            let step = (1..changes.len() - 1).find(|&step| changes[step].parts().is_empty());
+            let load = changes[..WorkloadReport::CHANGES_MAX].iter().position(|old| old.action == ChangeAction::Load);
+            let step =
+                (1..changes.len() - 1).find(|&step| !changes[step].is_specific() && changes[step].object.is_none());
             changes.remove(load.or(step).unwrap_or(0));
         }
     }

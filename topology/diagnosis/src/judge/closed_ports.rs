@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use topology::cluster::HostEntry;
 use topology::cluster::aggregates::is_aggregate;
+use topology::cluster::objects::UsedService;
 use topology::model::address::is_private;
 use topology::model::fact::{Container, Direction, Flow, Listener, Process, Protocol, SymptomEndpoint, SymptomKind};
 use topology::model::graph::HostGraph;
@@ -15,7 +16,7 @@ use topology::model::workload::programs::{is_infrastructure, program_name};
 use topology::{Endpoint, Netns};
 
 use super::evidence::{Evidence, Outcome};
-use super::round::{Observation, RECENT, Round, Topic};
+use super::round::{Observation, RECENT, Round, STABLE, Topic};
 use crate::{Moment, endpoint};
 
 /// Maximum number of ports.
@@ -41,15 +42,18 @@ struct UsedPort {
     needed_at: Duration,
     is_closed: bool,
     refusals: Option<Evidence>,
+    /// For the entrance of a Kubernetes Service: the port of its pods while it has worked.
+    target: Option<u16>,
 }
 
-/// By the number of the port.
+/// By the number of the port, and the address of its load balancer if it has one.
 #[derive(Debug, Default)]
-pub(super) struct ClosedPorts(BTreeMap<u16, UsedPort>);
+pub(super) struct ClosedPorts(BTreeMap<(u16, Option<IpAddr>), UsedPort>);
 
 impl ClosedPorts {
     pub(super) fn round(&mut self, round: Round<'_>, signals: &[Signal]) -> Vec<Observation> {
         self.note_use(round);
+        self.note_entrances(round);
         self.0.retain(|_, used| round.now.uptime - used.needed_at <= RECENT);
         if self.0.is_empty() {
             return Vec::new();
@@ -57,9 +61,11 @@ impl ClosedPorts {
         let open = open_ports(&round.host.graph);
         let mut observations = Vec::new();
         // Of several ports of one server, the last observation counts.
-        for (&port, used) in self.0.iter_mut().rev() {
-            used.is_closed = !open.contains(&port);
-            used.note_refusals(port, round, signals);
+        for (&(port, address), used) in self.0.iter_mut().rev() {
+            if used.target.is_none() {
+                used.is_closed = !open.contains(&port);
+            }
+            used.note_refusals((port, address), round, signals);
             observations.extend(used.observation(port));
         }
         observations
@@ -67,7 +73,30 @@ impl ClosedPorts {
 
     /// The ports whose refusals matter.
     pub(super) fn closed(&self) -> BTreeSet<u16> {
-        self.0.iter().filter(|(_, used)| used.is_closed).map(|(port, _)| *port).collect()
+        self.0.iter().filter(|(_, used)| used.is_closed).map(|((port, _), _)| *port).collect()
+    }
+
+    /// A node only forwards the clients of NodePorts and load balancers, so it does not know them. An entrance can be closed once its Service
+    /// is gone, has no ready pod, or leads to another port.
+    fn note_entrances(&mut self, Round { now, cluster, host, .. }: Round<'_>) {
+        let Some(objects) = host.graph.kubernetes().and_then(|id| cluster.objects().get(id.as_str())) else { return };
+        self.0.values_mut().filter(|used| used.target.is_some()).for_each(|used| used.is_closed = true);
+        let works = |it: &UsedService<'_>| {
+            it.spec.ready > Some(0) && it.port.protocol == Protocol::Tcp && it.port.target.is_some()
+        };
+        for UsedService { object, spec, port } in objects.ports().filter(works) {
+            let balancers = spec.external.iter().filter_map(|address| Some((port.port, Some(address.parse().ok()?))));
+            for key in balancers.chain(port.node_port.map(|number| (number, None))) {
+                if self.0.get(&key).map_or(self.0.len() < PORTS_MAX, |used| used.target == port.target) {
+                    let name = format!("{}/{}", object.namespace, spec.workload().unwrap_or(&object.name));
+                    let server = SymptomEndpoint { name, ..SymptomEndpoint::of_host(&host.graph) };
+                    self.0.insert(
+                        key,
+                        UsedPort { server, needed_at: now.uptime, target: port.target, ..UsedPort::default() },
+                    );
+                }
+            }
+        }
     }
 
     fn note_use(&mut self, Round { now, cluster, host, .. }: Round<'_>) {
@@ -79,8 +108,8 @@ impl ClosedPorts {
                 continue;
             };
             for port in ports_of_host(&host.graph, flow, edge.server.container().map(AsRef::as_ref)) {
-                if self.0.len() < PORTS_MAX || self.0.contains_key(&port) {
-                    self.0.entry(port).or_default().note_client(&server, flow, now);
+                if self.0.len() < PORTS_MAX || self.0.contains_key(&(port, None)) {
+                    self.0.entry((port, None)).or_default().note_client(&server, flow, now);
                 }
             }
         }
@@ -100,18 +129,24 @@ impl UsedPort {
     /// The customers of a public server come and go, so a new address can be one of them.
     fn is_client(&self, address: IpAddr) -> bool {
         self.has_aggregated_clients
+            || self.target.is_some()
             || self.clients.len() > CLIENTS_MAX
             || self.clients.contains(&address)
             || (!is_private(address) && self.clients.iter().filter(|client| !is_private(**client)).count() > 1)
     }
 
-    fn note_refusals(&mut self, port: u16, round: Round<'_>, signals: &[Signal]) {
+    fn note_refusals(&mut self, (port, balancer): (u16, Option<IpAddr>), round: Round<'_>, signals: &[Signal]) {
         if !self.is_closed {
             self.refusals = None;
             return;
         }
         let now = round.now.uptime;
-        let is_own = |address| round.host.graph.host.networks.iter().any(|network| network.address == address);
+        // The node does not see the visitors that succeed, so the symptom of an entrance ends when the refusals do.
+        self.refusals.take_if(|refusals| self.target.is_some() && now - refusals.bad_at > STABLE);
+        let is_own = |address| match balancer {
+            Some(balancer) => balancer == address,
+            None => round.host.graph.host.networks.iter().any(|network| network.address == address),
+        };
         for signal in signals {
             let Signal::Refused { server, client } = *signal else { continue };
             if server.port() != port || !is_own(server.ip()) || !self.is_client(client) {

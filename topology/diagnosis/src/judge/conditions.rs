@@ -152,6 +152,7 @@ impl Conditions {
             Signal::Attempts { .. }
             | Signal::Certificate { .. }
             | Signal::Changed { .. }
+            | Signal::ObjectChanged { .. }
             | Signal::Refused { .. }
             | Signal::Stalled { .. }
             | Signal::Segments { .. }

@@ -108,6 +108,8 @@ struct Suspect {
     /// The beginning of the problem.
     since: Timestamp,
     named_at: Duration,
+    /// Whether an init container holds it up. Its last line counts even if that is no error.
+    is_waiting: bool,
     /// The containers whose logs matter.
     logs: HashMap<ContainerId, Schedule>,
 }
@@ -188,23 +190,26 @@ impl Quotes {
                 Reverse((crash, is_party(&container.id), container.state.has_processes(), container.created_at))
             });
             containers.truncate(LogNote::PER_WORKLOAD_MAX);
-            self.suspect(round, name, problem.since, &containers);
+            self.suspect(round, name, problem, &containers);
         }
     }
 
     /// Notes a suspect, and asks for those of its logs that are due.
-    fn suspect(&mut self, round: Round<'_>, name: String, since: Timestamp, containers: &[&Container]) {
+    fn suspect(&mut self, round: Round<'_>, name: String, problem: &Problem, containers: &[&Container]) {
+        let since = problem.since;
         let now = round.now.uptime;
         // The beginning of a problem moves when its symptoms change.
         let known = self.suspects.remove(&name).filter(|known| known.since.0.abs_diff(since.0) <= EFFECT_LATER_MS);
         // The peer can have restarted during the problem.
         let is_same = |quote: &&Quote| quote.workload == name && quote.note.since.0.abs_diff(since.0) <= EARLIER_MS;
         let since = self.all.iter().find(is_same).map_or(since, |quote| quote.note.since);
-        let mut suspect = known.unwrap_or_else(|| Suspect { since, named_at: now, logs: HashMap::new() });
+        let mut suspect =
+            known.unwrap_or_else(|| Suspect { since, named_at: now, is_waiting: false, logs: HashMap::new() });
         if self.suspects.len() == SUSPECTS_MAX {
             return;
         }
         suspect.named_at = now;
+        suspect.is_waiting = problem.kind == Kind::Initializing;
         suspect.logs.retain(|id, _| containers.iter().any(|container| container.id == *id));
         // The errors of today say nothing about a warning from last week.
         let is_recent = suspect.since.seconds_until(round.now.at) <= RECENT.as_secs();
@@ -245,6 +250,9 @@ impl Quotes {
         if let Some(repeated) = repeated {
             messages.retain(|message| message.time != repeated.time);
             messages.insert(0, repeated.clone());
+        }
+        if messages.is_empty() && suspect.is_waiting {
+            messages.extend(QuotedMessage::last_of(lines));
         }
         // Most checks only say that the server does not respond, and its log says why.
         let check = QuotedMessage::of_health_check(health_check);

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use topology::model::fact::{ChangeAction, Degradation, Direction, SymptomEndpoint, SymptomKind};
+use topology::model::fact::{Change, ChangeAction, Degradation, Direction, SymptomEndpoint, SymptomKind};
 use topology::model::metrics::{RequestCounts, RequestProtocol};
 
 use super::changes::Changes;
@@ -149,12 +149,15 @@ impl Requests {
             for (key, call) in calls {
                 let client = if key.other.is_empty() { "outside" } else { &key.other };
                 let rate = call.load / timing.burst.as_secs_f64();
-                // Some requests lack their client, and look like those from outside.
-                let is_new = rate > 0.0 && !key.other.is_empty() && clients.insert(&key.other);
+                // Some requests lack their client, and look like those from outside. Everybody calls DNS now and then.
+                let is_new = rate > 0.0
+                    && !key.other.is_empty()
+                    && call.protocol != RequestProtocol::Dns
+                    && clients.insert(&key.other);
                 let has_multiplied = call.load >= (SPIKE_FACTOR * call.peak).max(all).max(SPIKE_MIN);
                 if let Some(server) = call.replicas.keys().next().filter(|_| is_known && (is_new || has_multiplied)) {
                     let detail = match is_new {
-                        true => format!("{client} began to call it"),
+                        true => [client, Change::NEW_CLIENT].concat(),
                         false => format!("requests from {client} spiked to {rate:.0}/s"),
                     };
                     changes.note(server.clone(), now.at, ChangeAction::Load, detail);
@@ -169,13 +172,16 @@ impl Requests {
         self.calls.len() >= CALLS_MAX
     }
 
-    /// The client of a short connection, such as a refused login, is often unknown. After the repair, its requests have a name again.
+    /// The client of a short or masqueraded connection is often unknown, or known only by its host. Its later requests can have another name.
     fn forget_unknown_clients(&mut self, now: Duration) {
-        let (unknown, named): (Vec<_>, Vec<_>) = self.calls.iter_mut().partition(|(key, _)| key.other.is_empty());
-        for (key, call) in unknown.into_iter().filter(|(_, call)| call.troubles().next().is_some()) {
+        let (bad, good): (Vec<_>, Vec<_>) =
+            self.calls.iter_mut().partition(|(_, call)| call.troubles().next().is_some());
+        for (key, call) in
+            bad.into_iter().filter(|(key, _)| key.direction == Direction::Incoming && !key.other.contains('/'))
+        {
             let mut others =
-                named.iter().filter(|(it, _)| (&it.own, it.direction, it.port) == (&key.own, key.direction, key.port));
-            if others.any(|(_, other)| other.used_at >= call.used_at + WINDOW && other.troubles().next().is_none()) {
+                good.iter().filter(|(it, _)| (&it.own, it.direction, it.port) == (&key.own, key.direction, key.port));
+            if others.any(|(_, other)| other.used_at >= call.used_at + WINDOW) {
                 call.replicas.retain(|_, replica| !replica.has_stopped_failing(now));
             }
         }

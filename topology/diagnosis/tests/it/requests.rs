@@ -1,6 +1,6 @@
 //! Errors and latency of requests, and long polls.
 
-use topology::model::fact::{Direction, Limit};
+use topology::model::fact::{Direction, ExitCause, Limit};
 use topology::model::metrics::{RequestCounts, RequestProtocol};
 use topology::model::signal::Signal;
 
@@ -236,4 +236,51 @@ fn the_errors_of_unknown_clients_end_when_only_known_ones_call_and_succeed() {
         shop.pass(60);
         assert_eq!(shop.lines().len(), problems);
     }
+}
+
+#[test]
+fn the_errors_of_a_masqueraded_client_end_when_other_requests_succeed() {
+    let mut shop = Shop::new();
+    shop.open(API, Direction::Incoming, "10.0.0.3:80");
+    let from_host = Some(6);
+    for errors in [0, 4] {
+        shop.count(API, Direction::Incoming, from_host, RequestProtocol::Http, fast(4, errors));
+        shop.pass(60);
+    }
+    assert!(shop.was_critical);
+    shop.signals.clear();
+    shop.serve(API, 0, 2000);
+    shop.pass(90);
+    assert_eq!(shop.lines().concat(), "");
+}
+
+#[test]
+fn an_outage_does_not_begin_with_errors_from_before_a_good_minute() {
+    let mut shop = Shop::new();
+    let mut serve = |counts, seconds| {
+        let began_at = shop.now.at;
+        shop.serve_outside(API, counts);
+        shop.pass(seconds);
+        began_at
+    };
+    serve(fast(4, 0), 120);
+    for errors in [4, 0].repeat(8) {
+        serve(fast(4, errors), 2);
+    }
+    serve(fast(4, 0), 26);
+    serve(fast(0, 0), 60);
+    let began_at = serve(fast(4, 4), 60);
+    assert!(shop.problem().since >= began_at);
+}
+
+#[test]
+fn errors_that_go_on_belong_to_the_server_that_fails_now() {
+    let mut shop = Shop::new();
+    for errors in [0, 4] {
+        shop.serve(API, errors, 2000);
+        shop.pass(100);
+    }
+    shop.lose_db(1, ExitCause::Unknown);
+    shop.pass(60);
+    assert_eq!(shop.problem().subject, "shop/db");
 }

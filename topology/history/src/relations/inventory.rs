@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use topology::changes::{
     ChangeDetector, ChangeKind, Comparison, End, Event, EventLog as _, KnownContainer, START_DURATION,
 };
-use topology::model::fact::{ChangeAction, SourceState};
+use topology::model::fact::{Change, ChangeAction, SourceState};
 use topology::model::graph::HostGraph;
 use topology::model::workload::Workload;
 use topology::{ContainerId, Moment, Timestamp};
@@ -130,6 +130,9 @@ impl Inventory {
         for report in graph.workloads.values() {
             for change in report.changes.iter().filter(|change| is_recent(change.at)) {
                 let kind = match change.action {
+                    _ if change.object.is_some() => ChangeKind::ObjectChanged,
+                    // It is listed as a new relation.
+                    ChangeAction::Load if change.detail.ends_with(Change::NEW_CLIENT) => continue,
                     ChangeAction::Edited => ChangeKind::ConfigurationEdited,
                     ChangeAction::Load | ChangeAction::Rerouted => ChangeKind::TrafficChanged,
                     ChangeAction::Booted | ChangeAction::Firewall => ChangeKind::HostChanged,
@@ -139,10 +142,12 @@ impl Inventory {
                 if !self.reported.contains_key(&key) {
                     let mut ends =
                         graph.containers.values().filter(|it| Workload::of(it).subject(graph.name()) == key.0);
-                    let subject = ends
-                        .next()
-                        .map_or_else(|| End::of_host(graph.name()), |it| End::of_container(graph.name(), it));
-                    log.add(Event { at: change.at, kind, subject, detail: change.detail.clone() }, Duration::ZERO);
+                    let subject = match ends.next() {
+                        _ if change.object.is_some() => End::of_object(&key.0),
+                        Some(container) => End::of_container(graph.name(), container),
+                        None => End::of_host(graph.name()),
+                    };
+                    log.add(Event { at: change.at, kind, subject, detail: change.clause() }, Duration::ZERO);
                     self.reported.insert(key, ());
                 }
             }

@@ -53,12 +53,15 @@ impl NodeFinder {
     /// `addresses` are needed only for an end outside the cluster.
     #[must_use]
     pub fn nodes(&self, end: &End, role: Role, addresses: &[IpAddr]) -> Vec<NodeId> {
+        let ids = Projection::new(self.kind, &self.cluster);
         let mut endpoints: Vec<Endpoint> = match end.kind {
+            EndKind::Service if end.host.is_empty() => {
+                return ids.named(&self.cluster, &end.project, &end.name).into_iter().take(NODES_MAX).collect();
+            }
             EndKind::Outside => self.outside_endpoints(end, role, addresses),
             _ => self.endpoints(end).cloned().collect(),
         };
         endpoints.sort_by_key(|endpoint| !is_running(endpoint));
-        let ids = Projection::new(self.kind, &self.cluster);
         let id = |endpoint| {
             if role == Role::Client { ids.client(endpoint) } else { ids.server(endpoint, 0, Dialled::Unknown) }
         };

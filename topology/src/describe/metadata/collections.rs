@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{DATETIME, MetadataRow, NUMBER, TEXT, application_kind, join, row};
+use super::{DATETIME, MetadataRow, MetadataTable, NUMBER, TEXT, application_kind, join, row, table};
 use crate::cluster::objects::{self, ObjectSets, UsedService};
 use crate::model::fact::{Object, ObjectKind};
 use crate::model::graph::Replica;
@@ -106,9 +106,27 @@ fn of_object(WatchedObject { object, watcher, stale_since }: &WatchedObject, obj
                 row("ingresses", "Ingresses", join(ingresses), 4.6, TEXT),
             ]);
         }
-        ObjectKind::Pod(_) | ObjectKind::Ingress(_) | ObjectKind::Node => {}
+        ObjectKind::Pod(_) | ObjectKind::Ingress(_) | ObjectKind::Node | ObjectKind::Events(_) => {}
     }
     rows
+}
+
+/// The newest warning of Kubernetes for each reason. A pod has those of its workload.
+pub(crate) fn events_table(collection: &Collection, objects: &ObjectSets, now: Timestamp) -> Option<MetadataTable> {
+    let (_, cluster, namespace) = collection.project()?;
+    let name = match &collection.object {
+        Some(watched) => watched.object.name.as_str().into(),
+        None => collection.replicas.first()?.names().workload.name,
+    };
+    let rows = objects.get(cluster?.as_str())?.events(namespace, &name).iter().map(|event| {
+        let separator = if event.message.is_empty() { "" } else { ": " };
+        let minutes = event.until.seconds_until(now) / 60;
+        (event.reason.clone(), format!("{minutes} min ago, {}{separator}{}", event.object, event.message))
+    });
+    let mut table = table(("kubernetes_events_", "Latest warning events"), rows)?;
+    // All probes have the same reason.
+    table.rows.iter_mut().enumerate().for_each(|(position, row)| row.id += &position.to_string());
+    Some(table)
 }
 
 fn stale_row(since: Option<Timestamp>) -> Option<MetadataRow> {

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::ResourceLimits;
+use super::{ObjectChange, ResourceLimits};
 use crate::model::id::{ImageId, Timestamp};
 use crate::model::units::whole_size;
 
@@ -22,19 +22,22 @@ pub struct Change {
     /// unknown kind of difference.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub detail: String,
+    /// The change of a Kubernetes object that concerns the workload. The watcher of the cluster reports it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub object: Option<Box<ObjectChange>>,
 }
 
 /// The kinds of a [`Change`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ChangeAction {
-    /// A new container has started.
+    /// A new container has started, or a rollout has begun.
     Replaced,
     /// A container has started again on request. It may have read new files.
     Restarted,
     /// A configuration file has changed.
     Edited,
-    /// A server has a new client, or one with many more requests.
+    /// A server has a new client, one with many more requests, or another number of replicas.
     Load,
     /// A client reaches another server under the same name.
     Rerouted,
@@ -42,12 +45,15 @@ pub enum ChangeAction {
     Booted,
     /// A host has stopped forwarding the packets of its containers.
     Firewall,
-    /// The limits or networks of a running container have changed.
+    /// The limits or networks of a running container have changed, or an object on the way to it.
     #[serde(other)]
     Updated,
 }
 
 impl Change {
+    /// Follows the name of a new client in [`Self::detail`].
+    pub const NEW_CLIENT: &str = " began to call it";
+
     /// A change of the settings of a container.
     #[must_use]
     pub fn new(at: Timestamp, action: ChangeAction, mut differences: Vec<Difference>) -> Self {
@@ -55,7 +61,19 @@ impl Change {
             matches!(it, Difference::HealthCheck | Difference::Entries { list: SettingList::Labels, .. })
         };
         let detail = Vec::from_iter(differences.extract_if(.., is_text).map(|it| it.clause())).join(", and ");
-        Self { at, action, differences, detail }
+        Self { at, action, differences, detail, object: None }
+    }
+
+    /// Whether it says what is different now. A restart does not.
+    #[must_use]
+    pub fn is_specific(&self) -> bool {
+        !self.parts().is_empty() || !matches!(self.object.as_deref(), None | Some(ObjectChange::Restarted(_)))
+    }
+
+    /// Whether it is a new template for the pods of a workload, which takes effect as they start.
+    #[must_use]
+    pub fn begins_rollout(&self) -> bool {
+        self.action == ChangeAction::Replaced && self.object.is_some()
     }
 
     /// Its differences and its detail: `image api:1.0 → api:1.1; command changed`.
@@ -69,6 +87,7 @@ impl Change {
     #[must_use]
     pub fn sentence(&self, subject: &str) -> String {
         let verb = match self.action {
+            _ if let Some(object) = &self.object => return object.to_string(),
             ChangeAction::Replaced => " was replaced",
             ChangeAction::Restarted => " was restarted",
             ChangeAction::Updated => " was updated",

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{Direction, Flow, Protocol};
 use crate::model::id::{ClusterId, Timestamp};
 use crate::model::text::{self, stable_hash};
+use crate::model::workload::workload_of_pod;
 
 /// States that the host belongs to a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,6 +70,9 @@ pub struct Object {
     /// A fault that has lasted longer than a normal start or rollout takes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble: Option<Box<Trouble>>,
+    /// A fault that a normal start can still explain. It opens no problem, but can be the cause of one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pending: Option<Box<Trouble>>,
 }
 
 /// The kinds of an [`Object`].
@@ -92,6 +96,24 @@ pub enum ObjectKind {
     Ingress(Vec<IngressRoute>),
     /// A machine of the cluster.
     Node,
+    /// The warnings of the last hour about the workload or Service of this name, and about its pods. The newest is first.
+    /// Those about the volume claims of a namespace have an empty name.
+    Events(Vec<WarningEvent>),
+}
+
+/// The newest Kubernetes event of the type Warning with one reason.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WarningEvent {
+    /// The name of the pod or other object that it is about.
+    pub object: String,
+    /// As in `kubectl get events`: `FailedMount`, `Unhealthy`, …
+    pub reason: String,
+    /// The part of its message that cannot contain a response or a value. Can be empty.
+    pub message: String,
+    /// When it has first occurred, by the clock of its source.
+    pub since: Timestamp,
+    /// When it has last occurred. Repetitions are published with a delay of up to two minutes.
+    pub until: Timestamp,
 }
 
 /// The state of a pod, as its API server has it.
@@ -127,6 +149,37 @@ pub struct ServiceSpec {
     pub ready: Option<u32>,
     /// The [stable names](crate::model::workload::stable_pod_name) of the pods behind it. A rollout does not change this list.
     pub backends: Vec<String>,
+    /// The labels of its pods, such as `app=web,tier=front`. Empty if something else provides its endpoints.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub selector: String,
+    /// The workload that it used to lead to, if it has lost its pods.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub former_workload: Option<String>,
+}
+
+impl ServiceSpec {
+    /// Whether clients outside the cluster can reach it without an Ingress.
+    #[must_use]
+    pub fn is_entrance(&self) -> bool {
+        matches!(&*self.kind, "NodePort" | "LoadBalancer")
+    }
+
+    /// The name of the first workload behind it.
+    #[must_use]
+    pub fn workload(&self) -> Option<&str> {
+        self.backends.first().map(|pod| workload_of_pod(pod)).or(self.former_workload.as_deref())
+    }
+
+    /// Why it would not lead to a pod even if that were ready, as a clause for people.
+    #[must_use]
+    pub fn mismatch(&self) -> Option<String> {
+        if self.ready? > 0 {
+            let has_no_target = !self.ports.is_empty() && self.ports.iter().all(|port| port.target.is_none());
+            return has_no_target.then(|| "no pod has a port with the name of its targetPort".to_owned());
+        }
+        (self.backends.is_empty() && !self.selector.is_empty())
+            .then(|| format!("its selector {} matches no pod", self.selector))
+    }
 }
 
 /// A port of a Service.
@@ -187,6 +240,14 @@ pub enum TroubleKind {
     StuckRollout,
     /// A node does not work, and nobody has cordoned it.
     NodeNotReady,
+    /// A pod or its containers are not created yet. Only events say why.
+    Creating,
+    /// An init container still runs. The detail is its name.
+    Initializing,
+    /// A container has ended as if it had been asked to, and the kubelet restarts it.
+    Restarting,
+    /// A Service no longer leads to its workload, although that is ready.
+    NoEndpoints,
     /// A replica does not start for another reason.
     #[serde(other)]
     NotStarting,
@@ -202,7 +263,9 @@ impl TroubleKind {
             Self::NotReady | Self::NodeNotReady => "not ready",
             Self::Evicted => "evicted",
             Self::StuckRollout => "stuck rollout",
-            Self::NotStarting => "not starting",
+            Self::Creating | Self::Initializing | Self::NotStarting => "not starting",
+            Self::Restarting => "restarting",
+            Self::NoEndpoints => "no endpoints",
         }
     }
 }
@@ -210,6 +273,19 @@ impl TroubleKind {
 impl Object {
     /// Maximum length of each list of an object.
     pub const LIST_MAX: usize = 64;
+
+    /// An object without a trouble.
+    #[must_use]
+    pub fn new(cluster: &ClusterId, namespace: &str, name: &str, kind: ObjectKind) -> Self {
+        Self {
+            cluster: cluster.clone(),
+            namespace: namespace.into(),
+            name: name.into(),
+            kind,
+            trouble: None,
+            pending: None,
+        }
+    }
 
     /// Identifies the object in the key of its fact. Its names are too long for a key.
     #[must_use]
@@ -220,8 +296,19 @@ impl Object {
             ObjectKind::Service(_) => "service",
             ObjectKind::Ingress(_) => "ingress",
             ObjectKind::Node => "node",
+            ObjectKind::Events(_) => "events",
         };
-        stable_hash(&format!("{}/{kind}/{}/{}", self.cluster, self.namespace, self.name))
+        Self::number_of(&self.cluster, kind, &self.namespace, &self.name)
+    }
+
+    pub(crate) fn number_of(cluster: &ClusterId, kind: &str, namespace: &str, name: &str) -> u64 {
+        stable_hash(&format!("{cluster}/{kind}/{namespace}/{name}"))
+    }
+
+    /// The numbers of its ready and its desired replicas. `None` unless it is a workload that keeps running.
+    #[must_use]
+    pub fn readiness(&self) -> Option<(u32, u32)> {
+        if let ObjectKind::Workload { ready, desired, .. } = self.kind { Some((ready, desired?)) } else { None }
     }
 
     /// `None` unless it is a pod.
@@ -245,11 +332,13 @@ impl Object {
                 spec.external.truncate(Self::LIST_MAX);
                 spec.ports.truncate(Self::LIST_MAX);
                 spec.backends.truncate(Self::LIST_MAX);
+                text::limit(&mut spec.selector);
             }
             ObjectKind::Ingress(routes) => routes.truncate(Self::LIST_MAX),
+            ObjectKind::Events(events) => events.truncate(Self::LIST_MAX),
             ObjectKind::Pod(_) | ObjectKind::Workload { .. } | ObjectKind::Node => {}
         }
-        if let Some(trouble) = &mut self.trouble {
+        for trouble in self.trouble.iter_mut().chain(&mut self.pending) {
             text::limit(&mut trouble.detail);
         }
         self

@@ -42,7 +42,7 @@ impl<'a> ReplicaNames<'a> {
         Self { cluster: container.owner.as_ref().map(|owner| &owner.cluster), workload: Workload::of(container), pod }
     }
 
-    fn of_pod(object: &'a Object, status: &'a PodStatus) -> Self {
+    pub(crate) fn of_pod(object: &'a Object, status: &'a PodStatus) -> Self {
         let kind = WorkloadKind::Orchestrated(Orchestrator::Kubernetes);
         let workload = Workload { kind, project: &object.namespace, name: status.workload.as_str().into() };
         Self { cluster: Some(&object.cluster), workload, pod: Some((&object.name, &status.uid)) }

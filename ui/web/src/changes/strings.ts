@@ -79,6 +79,7 @@ export const changeStrings = {
     "container-healthy": "Healthy",
     "container-updated": "Updated",
     "configuration-edited": "Edited",
+    "object-changed": "Kubernetes",
     "traffic-changed": "Traffic",
     "host-changed": "Host",
     "host-lost": "Host lost",

@@ -2,24 +2,51 @@
 //! <https://kubernetes.io/docs/reference/kubernetes-api/>.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 
 use serde_json::Value;
-use topology::model::fact::{IngressRoute, Object, ObjectKind, Protocol, ServicePort, ServiceSpec, Site, TroubleKind};
+use topology::model::fact::{
+    IngressRoute, Object, ObjectKind, Protocol, ServicePort, ServiceSpec, Site, Trouble, TroubleKind,
+};
 use topology::model::workload::stable_pod_name;
 use topology::{ClusterId, Timestamp};
 
+use super::events::known_phrases;
+use super::fields::pairs;
+use super::pods::{CREATION_HOLD_S, SLOW_HOLD_S, START_HOLD_S};
 use crate::orchestrators::{items, number, text, time, trouble};
 
 /// A node that has just joined is not ready for some seconds.
 const NODE_HOLD_S: u64 = 30;
 
+/// See [`Entry::date`].
+const UNDATED: Timestamp = Timestamp(0);
+
 /// The fields that scope keeps of an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Entry {
-    /// An object, and the time in which its trouble is shown.
-    Object(Object, Range<Timestamp>),
+    /// An object, and its troubles. The first one that has not ended counts.
+    Object(Object, Vec<TimedTrouble>),
     Endpoints(Endpoints),
+}
+
+/// A trouble, which is pending until it is shown.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct TimedTrouble {
+    pub(super) trouble: Box<Trouble>,
+    pub(super) hold_s: u64,
+    until: Option<Timestamp>,
+}
+
+impl Entry {
+    /// Gives a beginning to a trouble whose object has none: that of the same trouble in the `old` entry, or else the present.
+    pub(super) fn date(&mut self, old: Option<&Self>, now: Timestamp) {
+        let Self::Object(_, troubles) = self else { return };
+        let old = if let Some(Self::Object(_, troubles)) = old { &troubles[..] } else { &[] };
+        for TimedTrouble { trouble, .. } in troubles.iter_mut().filter(|timed| timed.trouble.since == UNDATED) {
+            trouble.since =
+                old.iter().find(|old| old.trouble.kind == trouble.kind).map_or(now, |old| old.trouble.since);
+        }
+    }
 }
 
 /// An `EndpointSlice`.
@@ -59,11 +86,15 @@ pub(super) fn objects<'a>(
     let mut objects = Vec::new();
     let mut due = None;
     for entry in entries {
-        let Entry::Object(object, shown) = entry else { continue };
+        let Entry::Object(object, troubles) = entry else { continue };
         let mut object = object.clone();
-        if object.trouble.is_some() {
-            due = [shown.start, shown.end].into_iter().filter(|at| *at > now).chain(due).min();
-            object.trouble.take_if(|_| !shown.contains(&now));
+        if let Some(TimedTrouble { trouble, hold_s, until }) =
+            troubles.iter().find(|it| it.until.is_none_or(|end| now < end))
+        {
+            let shown_at = after(trouble.since, *hold_s);
+            due = [Some(shown_at), *until, due].into_iter().flatten().filter(|at| *at > now).min();
+            let field = if now < shown_at { &mut object.pending } else { &mut object.trouble };
+            *field = Some(trouble.clone());
         }
         if let ObjectKind::Service(spec) = &mut object.kind
             && has_endpoints
@@ -93,23 +124,27 @@ fn add_endpoints(spec: &mut ServiceSpec, slices: &[&Endpoints]) {
     }
 }
 
-pub(super) fn entry(
+pub(super) fn entry<'a>(
     cluster: &ClusterId,
     json: &Value,
     kind: ObjectKind,
-    finding: Option<Finding<'_>>,
+    findings: impl IntoIterator<Item = Finding<'a>>,
 ) -> Option<Entry> {
-    let shown = finding.as_ref().map_or(Timestamp(0)..Timestamp(0), |finding| {
-        after(finding.since, finding.hold_s)..finding.until.unwrap_or(Timestamp(u64::MAX))
-    });
-    let namespace = text(&json["metadata"]["namespace"]).to_owned();
-    let name = json["metadata"]["name"].as_str()?.to_owned();
-    let trouble = finding.map(|finding| trouble(finding.kind, finding.detail, finding.since));
-    Some(Entry::Object(Object { cluster: cluster.clone(), namespace, name, kind, trouble }, shown))
+    let troubles =
+        findings.into_iter().chain(unavailable(json, &kind)).map(|Finding { kind, detail, since, hold_s, until }| {
+            let trouble = match detail.contains("webhook \"") {
+                // The rest is the response of the webhook.
+                true => Box::new(Trouble { kind, detail: known_phrases(detail), since }),
+                false => trouble(kind, detail, since),
+            };
+            TimedTrouble { trouble, hold_s, until }
+        });
+    let object = Object::new(cluster, text(&json["metadata"]["namespace"]), json["metadata"]["name"].as_str()?, kind);
+    Some(Entry::Object(object, troubles.collect()))
 }
 
 pub(super) fn after(time: Timestamp, seconds: u64) -> Timestamp {
-    Timestamp(time.0.saturating_add(seconds * 1000))
+    Timestamp(time.0.saturating_add(seconds.saturating_mul(1000)))
 }
 
 /// The condition of this type, or `null`.
@@ -136,11 +171,27 @@ fn workload(controller: &str, desired: &Value, ready: &Value) -> ObjectKind {
     }
 }
 
+/// A workload has no ready replica. Its pods usually say why long before this is shown.
+fn unavailable<'a>(json: &Value, kind: &ObjectKind) -> Option<Finding<'a>> {
+    let ObjectKind::Workload { desired: Some(1..), ready: 0, .. } = kind else { return None };
+    let has_pods = ["replicas", "currentNumberScheduled"].iter().any(|field| json["status"][field].as_u64() > Some(0));
+    let startup_s = items(&json["spec"]["template"]["spec"]["containers"]).iter().filter_map(|container| {
+        let [period, failures] =
+            ["periodSeconds", "failureThreshold"].map(|field| number::<u32>(&container["startupProbe"][field]));
+        Some(u64::from(period?.saturating_mul(failures?)))
+    });
+    let (kind, detail, hold_s) = match has_pods {
+        true => (TroubleKind::NotReady, "it has no ready pod", startup_s.fold(CREATION_HOLD_S, u64::max)),
+        false => (TroubleKind::Creating, "its controller creates no pod", SLOW_HOLD_S),
+    };
+    Some(Finding { kind, detail, since: UNDATED, hold_s, until: None })
+}
+
 pub(super) fn deployment(cluster: &ClusterId, json: &Value) -> Option<Entry> {
     let failure = condition(json, "ReplicaFailure");
     let progress = condition(json, "Progressing");
     let found = match () {
-        () if failure["status"] == "True" => finding(TroubleKind::NotStarting, failure, super::pods::START_HOLD_S),
+        () if failure["status"] == "True" => finding(TroubleKind::NotStarting, failure, START_HOLD_S),
         () if progress["reason"] == "ProgressDeadlineExceeded" => finding(TroubleKind::StuckRollout, progress, 0),
         () => None,
     };
@@ -198,8 +249,8 @@ pub(super) fn service(cluster: &ClusterId, json: &Value) -> Option<Entry> {
         addresses: items(&spec["clusterIPs"]).iter().filter_map(|address| text(address).parse().ok()).collect(),
         external: external.filter_map(Value::as_str).map(str::to_owned).collect(),
         ports: items(&spec["ports"]).iter().filter_map(port).collect(),
-        ready: None,
-        backends: Vec::new(),
+        selector: pairs(&spec["selector"]),
+        ..ServiceSpec::default()
     };
     entry(cluster, json, ObjectKind::Service(Box::new(spec)), None)
 }
@@ -225,6 +276,10 @@ pub(super) fn endpoint_slice(_: &ClusterId, json: &Value) -> Option<Entry> {
 }
 
 pub(super) fn ingress(cluster: &ClusterId, json: &Value) -> Option<Entry> {
+    entry(cluster, json, ObjectKind::Ingress(routes(json)), None)
+}
+
+pub(super) fn routes(json: &Value) -> Vec<IngressRoute> {
     let annotations = &json["metadata"]["annotations"];
     // Sablier would start a sleeping workload for each check.
     let check =
@@ -253,5 +308,5 @@ pub(super) fn ingress(cluster: &ClusterId, json: &Value) -> Option<Entry> {
         "",
         &json["spec"]["defaultBackend"],
     ));
-    entry(cluster, json, ObjectKind::Ingress(routes.collect()), None)
+    routes.collect()
 }

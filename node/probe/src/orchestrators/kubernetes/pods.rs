@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use topology::ClusterId;
-use topology::model::fact::{ObjectKind, PodStatus, TroubleKind};
+use topology::model::fact::{ContainerExit, ObjectKind, PodStatus, TroubleKind};
 use topology::model::workload::cron_job_of;
 
 use super::convert::{Entry, Finding, after, condition, entry, finding};
@@ -12,10 +12,10 @@ use crate::orchestrators::{items, number, text, time};
 pub(super) const START_HOLD_S: u64 = 30;
 
 /// The same for a pod that is not scheduled or not ready. A new node or a large application needs this time.
-const SLOW_HOLD_S: u64 = 60;
+pub(super) const SLOW_HOLD_S: u64 = 60;
 
-/// The same for a pod whose containers are being created. This includes the pull of large images.
-const CREATION_HOLD_S: u64 = 600;
+/// The same for a pod whose containers are being created. This includes the pull of large images. Events report a failure earlier.
+pub(super) const CREATION_HOLD_S: u64 = 600;
 
 /// An evicted pod stays until somebody deletes it, but its problem ends after this many seconds.
 const EVICTION_SHOWN_S: u64 = 900;
@@ -30,7 +30,9 @@ pub(super) fn pod(cluster: &ClusterId, json: &Value) -> Option<Entry> {
         is_ready: condition(json, "Ready")["status"] == "True" && !is_deleted(json),
         has_ended: has_ended(json),
     };
-    entry(cluster, json, ObjectKind::Pod(Box::new(status)), what_is_wrong(json))
+    let runs = !is_deleted(json) && !has_ended(json) && held_up(json).next().is_none();
+    let findings = what_is_wrong(json).into_iter().chain(not_ready(json).filter(|_| runs));
+    entry(cluster, json, ObjectKind::Pod(Box::new(status)), findings)
 }
 
 /// The name of the controller of a pod. A `ReplicaSet` stands for its Deployment, and a scheduled Job for its `CronJob`.
@@ -51,6 +53,19 @@ fn workload(metadata: &Value) -> &str {
         "Node" => name.strip_suffix(owner_name).and_then(|rest| rest.strip_suffix('-')).unwrap_or(name),
         _ => owner_name,
     }
+}
+
+/// The time that a pod has taken to become ready. `None` if it is not ready, or can have been ready before.
+pub(super) fn start_seconds(json: &Value) -> Option<u64> {
+    let ready = Some(condition(json, "Ready")).filter(|ready| ready["status"] == "True" && !has_restarts(json))?;
+    Some(time(&json["status"]["startTime"])?.seconds_until(time(&ready["lastTransitionTime"])?))
+        .filter(|seconds| *seconds < CREATION_HOLD_S)
+}
+
+fn has_restarts(json: &Value) -> bool {
+    let mut all =
+        ["initContainerStatuses", "containerStatuses"].into_iter().flat_map(|field| items(&json["status"][field]));
+    all.any(|container| container["restartCount"].as_u64() > Some(0))
 }
 
 fn is_deleted(json: &Value) -> bool {
@@ -110,53 +125,100 @@ fn what_is_wrong(json: &Value) -> Option<Finding<'_>> {
         // The sentences after the first one explain why no other pod is preempted.
         let found = finding(TroubleKind::Unschedulable, scheduled, SLOW_HOLD_S)?;
         Some(Finding { detail: found.detail.split(". ").next()?, ..found })
-    } else if let Some(found) = ending_without_error(json) {
-        Some(found)
-    } else if held_up(json).next().is_some() {
-        not_starting(json)
+    } else if scheduled.is_null() && json["spec"]["nodeName"].is_null() {
+        let since = time(&json["metadata"]["creationTimestamp"])?;
+        Some(Finding {
+            kind: TroubleKind::Unschedulable,
+            detail: "no scheduler has looked at it",
+            since,
+            hold_s: SLOW_HOLD_S,
+            until: None,
+        })
     } else {
-        not_ready(json)
+        initializing(json).or_else(|| not_starting(json)).or_else(|| restarting(json))
     }
 }
 
-/// A program that ends at once with the exit code 0 is restarted too, but the judge sees no crash.
-fn ending_without_error(json: &Value) -> Option<Finding<'_>> {
+/// A container has ended as it does after a signal, so a probe may have killed it. Without an event about this, it is shown only if it keeps
+/// ending without an error, because the judge sees no crash then.
+fn restarting(json: &Value) -> Option<Finding<'_>> {
     const SHORT_S: u64 = 60;
-    let has_ended_at_once = |state: &Value| {
-        let run = &state["terminated"];
-        run["exitCode"] == 0
-            && time(&run["startedAt"])
-                .zip(time(&run["finishedAt"]))
-                .is_some_and(|(from, to)| from.seconds_until(to) < SHORT_S)
-    };
-    let mut containers = items(&json["status"]["containerStatuses"]).iter();
-    let container = containers.find(|container| {
-        container["restartCount"].as_u64() >= Some(3) && has_ended_at_once(&container["lastState"])
-    })?;
-    Some(Finding {
-        kind: TroubleKind::NotStarting,
-        detail: "its program ends again and again with exit code 0",
-        since: time(&json["status"]["startTime"])?,
-        hold_s: 0,
-        until: time(&container["state"]["running"]["startedAt"]).map(|started| after(started, SHORT_S)),
+    /// The exit code of a Go program that gets a signal as process 1. A panic has it too, but usually comes before the first probe.
+    const SIGNAL_IN_GO: i64 = 2;
+    const PROBE_PERIOD_S: u64 = 10;
+    const FOR_EVER: u64 = u64::MAX;
+    items(&json["status"]["containerStatuses"]).iter().find_map(|container| {
+        let run = &container["lastState"]["terminated"];
+        let since = time(&run["finishedAt"]).filter(|_| run["reason"] != "OOMKilled")?;
+        let run_s = time(&run["startedAt"])?.seconds_until(since);
+        let is_loop = container["restartCount"].as_u64() >= Some(3) && run_s < SHORT_S;
+        let hold_s = match run["exitCode"].as_i64()? {
+            0 | ContainerExit::TERMINATED if is_loop => 0,
+            0 | ContainerExit::TERMINATED | ContainerExit::KILLED => FOR_EVER,
+            SIGNAL_IN_GO if run_s >= PROBE_PERIOD_S => FOR_EVER,
+            _ => return None,
+        };
+        let until = time(&container["state"]["running"]["startedAt"]).map(|started| after(started, SHORT_S));
+        Some(Finding {
+            kind: TroubleKind::Restarting,
+            detail: "its program keeps ending without an error",
+            since,
+            hold_s,
+            until,
+        })
     })
+}
+
+/// Sidecars are init containers too, so the last one that runs or fails holds up the pod.
+fn initializing(json: &Value) -> Option<Finding<'_>> {
+    if condition(json, "Initialized")["status"] != "False" {
+        return None;
+    }
+    items(&json["status"]["initContainerStatuses"])
+        .iter()
+        .rev()
+        .filter(|container| container["ready"] != true)
+        .find_map(|container| {
+            let last_run = &container["lastState"]["terminated"];
+            let has_failed = last_run["reason"] == "Error";
+            let since = time(if has_failed {
+                &json["status"]["startTime"]
+            } else {
+                &container["state"]["running"]["startedAt"]
+            })?;
+            let hold_s = if has_failed { SLOW_HOLD_S } else { CREATION_HOLD_S };
+            Some(Finding {
+                kind: TroubleKind::Initializing,
+                detail: text(&container["name"]),
+                since,
+                hold_s,
+                until: None,
+            })
+        })
 }
 
 fn not_starting(json: &Value) -> Option<Finding<'_>> {
     let since = time(&condition(json, "Ready")["lastTransitionTime"])?;
     held_up(json).find_map(|(_, container)| {
         let waiting = &container["state"]["waiting"];
+        let last_run = &container[if waiting.is_null() { "state" } else { "lastState" }]["terminated"];
         let (kind, detail, hold_s) = match text(&waiting["reason"]) {
+            // Each layer of the runtime puts its own words before the error.
+            _ if last_run["reason"] == "StartError" => (
+                TroubleKind::NotStarting,
+                text(&last_run["message"]).rsplit("container process: ").next()?,
+                START_HOLD_S,
+            ),
             "ErrImagePull" | "ImagePullBackOff" | "ErrImageNeverPull" | "InvalidImageName" | "ImageInspectError" => {
                 (TroubleKind::MissingImage, text(&container["image"]), START_HOLD_S)
             }
             "CreateContainerConfigError" | "CreateContainerError" => {
                 (TroubleKind::NotStarting, text(&waiting["message"]), START_HOLD_S)
             }
-            "ContainerCreating" => {
-                (TroubleKind::NotStarting, "its volumes, its network or its image are not ready", CREATION_HOLD_S)
+            "ContainerCreating" | "PodInitializing" if !has_restarts(json) => {
+                (TroubleKind::Creating, "its volumes, its network or its image are not ready", CREATION_HOLD_S)
             }
-            "PodInitializing" => (TroubleKind::NotStarting, "its init containers have not finished", CREATION_HOLD_S),
+
             _ => return None,
         };
         Some(Finding { kind, detail, since, hold_s, until: None })

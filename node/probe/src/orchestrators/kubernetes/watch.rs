@@ -3,7 +3,7 @@
 //!
 //! The `watcher` of `kube` is not used. It does not tell when it has reconnected, so it cannot say whether its copy is current.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -20,13 +20,20 @@ use tokio_util::task::AbortOnDropHandle;
 use topology::model::fact::Object;
 use topology::{ClusterId, Timestamp};
 
+use super::changes::{Changes, Key, key_of};
 use super::connection::{Failure, send};
 use super::convert::{self, Entry};
+use super::events::Events;
+use super::past::StartTimes;
 use super::{RETRY_MAX, pods};
 use crate::orchestrators::{OBJECTS_MAX, items, text};
+use crate::schedule::read_clocks;
 
 /// Number of objects in one page of a list. The whole JSON of a page is in memory at once.
 const PAGE_OBJECTS: u32 = 100;
+
+/// Maximum number of pages in the first list of events. Those that still matter are repeated, so later lists have only one page.
+const EVENT_PAGES_MAX: usize = 20;
 
 /// The API server ends a watch after this time. One that lasts a little longer has lost its connection.
 const WATCH_DURATION: Duration = Duration::from_secs(120);
@@ -40,6 +47,7 @@ const ERRORS_MAX: u32 = 6;
 /// The objects of one kind.
 #[derive(Clone, Debug)]
 pub(super) struct Resource {
+    kind: &'static str,
     path: &'static str,
     /// A field selector.
     fields: Option<String>,
@@ -51,6 +59,7 @@ pub(super) struct Resource {
 impl Resource {
     pub(super) fn pods_of(node: &str) -> Self {
         Self {
+            kind: "Pod",
             path: "/api/v1/pods",
             fields: Some(format!("spec.nodeName={node}")),
             is_small: !node.is_empty(),
@@ -59,23 +68,34 @@ impl Resource {
     }
 
     /// The resources of a watcher. `deploy/chart/templates/roles.yaml` allows them.
-    pub(super) fn of_cluster() -> [Self; 9] {
-        let all = |path, convert| Self { path, fields: None, is_small: false, convert };
+    pub(super) fn of_cluster() -> [Self; 11] {
+        let all = |kind, path, convert| Self { kind, path, fields: None, is_small: false, convert };
         [
             Self::pods_of(""),
-            all("/api/v1/nodes", convert::node),
-            all("/api/v1/services", convert::service),
-            all("/apis/apps/v1/daemonsets", convert::daemon_set),
-            all("/apis/apps/v1/deployments", convert::deployment),
-            all("/apis/apps/v1/statefulsets", convert::stateful_set),
-            all("/apis/batch/v1/cronjobs", convert::cron_job),
-            all("/apis/networking.k8s.io/v1/ingresses", convert::ingress),
-            all(ENDPOINT_SLICES, convert::endpoint_slice),
+            all("Node", "/api/v1/nodes", convert::node),
+            all("Service", "/api/v1/services", convert::service),
+            all("DaemonSet", "/apis/apps/v1/daemonsets", convert::daemon_set),
+            all("Deployment", "/apis/apps/v1/deployments", convert::deployment),
+            all("StatefulSet", "/apis/apps/v1/statefulsets", convert::stateful_set),
+            all("CronJob", "/apis/batch/v1/cronjobs", convert::cron_job),
+            all("Ingress", "/apis/networking.k8s.io/v1/ingresses", convert::ingress),
+            all("NetworkPolicy", "/apis/networking.k8s.io/v1/networkpolicies", |_, _| None),
+            all("EndpointSlice", ENDPOINT_SLICES, convert::endpoint_slice),
+            Self { fields: Some("type=Warning".to_owned()), ..all(EVENT, "/api/v1/events", |_, _| None) },
         ]
     }
 }
 
 const ENDPOINT_SLICES: &str = "/apis/discovery.k8s.io/v1/endpointslices";
+
+const EVENT: &str = "Event";
+
+/// The things that have happened in a cluster. All its watches write here.
+#[derive(Debug, Default)]
+pub(super) struct Journal {
+    pub(super) changes: Changes,
+    pub(super) events: Events,
+}
 
 /// Whether a copy is up to date.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -108,10 +128,18 @@ struct ResourceCopy {
 }
 
 impl Watch {
-    pub(super) fn start(client: Client, cluster: ClusterId, resource: Resource) -> Self {
+    pub(super) fn start(client: Client, cluster: ClusterId, resource: Resource, journal: Arc<Mutex<Journal>>) -> Self {
         let path = resource.path;
         let copy = Arc::<Mutex<ResourceCopy>>::default();
-        let follower = Follower { client, cluster, resource, copy: copy.clone(), version: None };
+        let follower = Follower {
+            client,
+            cluster,
+            resource,
+            copy: copy.clone(),
+            journal,
+            start_times: StartTimes::default(),
+            version: None,
+        };
         Self { path, copy, _task: AbortOnDropHandle::new(tokio::spawn(follower.run())) }
     }
 
@@ -156,6 +184,8 @@ struct Follower {
     cluster: ClusterId,
     resource: Resource,
     copy: Arc<Mutex<ResourceCopy>>,
+    journal: Arc<Mutex<Journal>>,
+    start_times: StartTimes,
     /// The resource version of the copy. `None` if it needs a new list.
     version: Option<String>,
 }
@@ -213,14 +243,23 @@ impl Follower {
         let mut params = ListParams { field_selector: self.resource.fields.clone(), ..ListParams::default() };
         params = if self.resource.is_small { params.match_any() } else { params.limit(PAGE_OBJECTS) };
         let mut entries = BTreeMap::new();
+        let mut present = BTreeSet::new();
+        let mut pages_left = match self.resource.kind {
+            EVENT if self.copy.lock().has_result => 1,
+            EVENT => EVENT_PAGES_MAX,
+            _ => usize::MAX,
+        };
         loop {
             let page = send(&self.client, Request::new(self.resource.path).list(&params)).await?;
             for object in items(&page["items"]) {
-                self.put(&mut entries, object);
+                present.extend(self.record(object));
+                put(&mut entries, object, self.entry(object));
             }
+            pages_left -= 1;
             params.continue_token =
                 page["metadata"]["continue"].as_str().filter(|token| !token.is_empty()).map(str::to_owned);
-            if params.continue_token.is_none() {
+            if params.continue_token.is_none() || pages_left == 0 {
+                self.journal.lock().changes.end_list(self.resource.kind, &present);
                 self.version = Some(version_of(&page));
                 *self.copy.lock() =
                     ResourceCopy { entries, state: ResourceState::Current, has_result: true, is_changed: true };
@@ -237,14 +276,16 @@ impl Follower {
         let mut events = pin!(self.client.request_events::<Value>(request.map_err(kube::Error::BuildRequest)?).await?);
         self.copy.lock().state = ResourceState::Current;
         while let Some(event) = events.next().await.transpose()? {
-            let mut copy = self.copy.lock();
             self.version = Some(match event {
                 WatchEvent::Added(object) | WatchEvent::Modified(object) => {
-                    copy.is_changed |= self.put(&mut copy.entries, &object);
+                    self.record(&object);
+                    let entry = self.entry(&object);
+                    self.update(&object, entry);
                     version_of(&object)
                 }
                 WatchEvent::Deleted(object) => {
-                    copy.is_changed |= copy.entries.remove(text(&object["metadata"]["uid"])).is_some();
+                    self.journal.lock().changes.remove(&key_of(self.resource.kind, &object));
+                    self.update(&object, None);
                     version_of(&object)
                 }
                 WatchEvent::Bookmark(bookmark) => bookmark.metadata.resource_version,
@@ -254,17 +295,37 @@ impl Follower {
         Ok(())
     }
 
-    /// Returns whether a field that scope shows has changed.
-    fn put(&self, entries: &mut BTreeMap<String, Entry>, object: &Value) -> bool {
-        let uid = text(&object["metadata"]["uid"]);
-        match (self.resource.convert)(&self.cluster, object) {
-            Some(entry) if entries.get(uid) == Some(&entry) => false,
-            Some(entry) if entries.len() < OBJECTS_MAX || entries.contains_key(uid) => {
-                entries.insert(uid.to_owned(), entry);
-                true
-            }
-            _ => entries.remove(uid).is_some(),
+    fn record(&self, object: &Value) -> Option<Key> {
+        let mut journal = self.journal.lock();
+        if self.resource.kind == EVENT {
+            journal.events.put(object);
         }
+        journal.changes.put(self.resource.kind, object)
+    }
+
+    fn entry(&mut self, object: &Value) -> Option<Entry> {
+        let mut entry = (self.resource.convert)(&self.cluster, object)?;
+        entry.date(self.copy.lock().entries.get(text(&object["metadata"]["uid"])), read_clocks().at);
+        self.start_times.apply(&mut entry, pods::start_seconds(object));
+        Some(entry)
+    }
+
+    fn update(&self, object: &Value, entry: Option<Entry>) {
+        let mut copy = self.copy.lock();
+        copy.is_changed |= put(&mut copy.entries, object, entry);
+    }
+}
+
+/// Returns whether a field that scope shows has changed.
+fn put(entries: &mut BTreeMap<String, Entry>, object: &Value, entry: Option<Entry>) -> bool {
+    let uid = text(&object["metadata"]["uid"]);
+    match entry {
+        Some(entry) if entries.get(uid) == Some(&entry) => false,
+        Some(entry) if entries.len() < OBJECTS_MAX || entries.contains_key(uid) => {
+            entries.insert(uid.to_owned(), entry);
+            true
+        }
+        _ => entries.remove(uid).is_some(),
     }
 }
 
