@@ -3,7 +3,7 @@ description: Adds what the image of Rust lacks. The Makefile installs all Debian
 runs:
   using: composite
   steps:
-    - uses: actions/setup-node@v4
+    - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4
       with:
         node-version: 22
     - shell: bash
