@@ -139,6 +139,7 @@ impl<'a> Scanner<'a> {
         let word = self.slice(start..end);
         let value = self.value_start(start, end).filter(|_| !self.is_login_note(start))?;
         let meaning = match value.link {
+            Link::Space if self.is_sql_password(word, value) => Meaning::of("password"),
             Link::Space => self.meaning_before_space(word, value)?,
             Link::TightColon => match word.strip_prefix('/').unwrap_or(word) {
                 path if path.contains('/') => return None, // `registry/token:1.0`
@@ -166,6 +167,18 @@ impl<'a> Scanner<'a> {
     fn is_login_note(&self, start: usize) -> bool {
         let (before, rest) = self.text.split_at(start);
         before.ends_with("(using ") && ["password: YES)", "password: NO)"].iter().any(|note| rest.starts_with(note))
+    }
+
+    /// Whether a value is the password in `IDENTIFIED BY 'x'`, or in `IDENTIFIED WITH plugin BY 'x'`.
+    fn is_sql_password(&self, word: &str, value: ValueStart) -> bool {
+        const CLAUSE_BYTES_MAX: usize = 64;
+        let has_keyword = || {
+            let clause = self.text.floor_char_boundary(value.name_at.saturating_sub(CLAUSE_BYTES_MAX))..value.name_at;
+            self.text[clause].split_whitespace().rev().take(3).any(|word| word.eq_ignore_ascii_case("identified"))
+        };
+        ["by", "as", "using"].iter().any(|link| word.eq_ignore_ascii_case(link))
+            && self.after_quote(value.at) > value.at
+            && has_keyword()
     }
 
     /// The meaning of a name that is followed by a space. Most words before a space are not names. So only these words

@@ -207,3 +207,18 @@ fn part() -> impl Strategy<Value = String> {
         any::<char>().prop_map(String::from)
     ]
 }
+
+#[test]
+fn passwords_in_sql_and_in_dumps_of_php_are_masked() {
+    let cases = [
+        ("CREATE USER a IDENTIFIED BY 'two words' failed", "CREATE USER a IDENTIFIED BY '***' failed"),
+        ("alter user a identified with ed25519 by 'hunter2'", "alter user a identified with ed25519 by '***'"),
+        ("SELECT 1 ORDER BY 'name'", "SELECT 1 ORDER BY 'name'"),
+        ("Array ( [user] => ada [password] => hunter2 )", "Array ( [user] => ada [password] => *** )"),
+        ("$config['password'] = 'hunter2';", "$config['password'] = '***';"),
+        ("[token] has expired", "[token] has expired"),
+    ];
+    for (text, want) in cases {
+        assert_eq!(masked(text), want);
+    }
+}

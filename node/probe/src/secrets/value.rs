@@ -91,6 +91,10 @@ impl Scanner<'_> {
             at = closing_quote + 1;
             opener = b','; // A quoted name is a key of JSON or of a similar list.
         }
+        if self.byte(at) == b']' && self.byte(self.end(at + 1, |byte| !is_blank(byte))) == b'=' {
+            at += 1; // `[password] => x` in a dump of PHP, and `user[password]=x` in a form.
+            opener = b' ';
+        }
         let after_space = self.end(at, |byte| !is_blank(byte));
         let has_space = after_space > at;
         let next = after_space + 1;
