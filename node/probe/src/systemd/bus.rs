@@ -135,11 +135,33 @@ impl Systemd {
     /// # Errors
     /// If systemd does not respond.
     pub async fn dependents(&self, unit: &str) -> Result<Vec<String>, BusError> {
+        let mut properties = self.unit_properties(unit).await?;
+        let mut units_in = |lists: &[&str]| {
+            Vec::from_iter(
+                lists.iter().filter_map(|list| Vec::<String>::try_from(properties.remove(*list)?).ok()).flatten(),
+            )
+        };
+        let mut dependents = units_in(&[
+            "RequiredBy",
+            "RequisiteOf",
+            "BoundBy",
+            "ConsistsOf",
+            "PropagatesStopTo",
+            "Conflicts",
+            "ConflictedBy",
+        ]);
+        for needed in units_in(&["Wants", "Requires", "Requisite", "BindsTo", "Upholds"]) {
+            let stops = self.unit_properties(&needed).await?.remove("StopWhenUnneeded");
+            if stops.is_some_and(|value| matches!(bool::try_from(value), Ok(true))) {
+                dependents.push(needed);
+            }
+        }
+        Ok(dependents)
+    }
+
+    async fn unit_properties(&self, unit: &str) -> Result<Properties, BusError> {
         let path: OwnedObjectPath = self.call(MANAGER_PATH, MANAGER, "LoadUnit", &unit).await?.body().deserialize()?;
-        let mut all: Properties = self.call(path.as_str(), PROPERTIES, "GetAll", &UNIT).await?.body().deserialize()?;
-        let lists =
-            ["RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf", "PropagatesStopTo", "Conflicts", "ConflictedBy"];
-        Ok(lists.into_iter().filter_map(|list| Vec::<String>::try_from(all.remove(list)?).ok()).flatten().collect())
+        Ok(self.call(path.as_str(), PROPERTIES, "GetAll", &UNIT).await?.body().deserialize()?)
     }
 
     /// The object paths of the loaded services, and whether the boot has finished.
