@@ -305,10 +305,22 @@ impl Caller {
             Identity::Nobody => "nobody".to_owned(),
             Identity::Root => "root".to_owned(),
             Identity::Token(VerifiedToken { claims, authority, .. }) => match authority {
+                Authority::Host if claims.is_copy => format!("read-only link of login {}", claims.id),
                 Authority::Host => format!("login {}", claims.id),
                 Authority::Operator => format!("login {} of the operator", claims.id),
                 Authority::Provider => format!("login {} of the identity provider", claims.id),
             },
+        }
+    }
+
+    /// The owner of the caller's limits. A person who signs in can choose the ID of the session, but not the name.
+    pub(crate) fn account(&self) -> String {
+        match &self.identity {
+            Identity::Nobody => self.client.address().to_string(),
+            Identity::Token(VerifiedToken { authority: Authority::Provider, .. }) => {
+                format!("person {}", self.person.as_deref().unwrap_or_default())
+            }
+            Identity::Root | Identity::Token(_) => self.name(),
         }
     }
 

@@ -66,13 +66,26 @@ pub struct TokenClaims {
     /// only while the host accepts the key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operator: Option<String>,
+    /// Whether this is a read-only copy. Anybody can have its link, so it does not count as the owner of the original.
+    #[serde(rename = "copy", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_copy: bool,
 }
 
 impl TokenClaims {
     /// A token without further restrictions.
     #[must_use]
     pub fn new(id: AccessTokenId, role: Role, expires: Timestamp) -> Self {
-        Self { id, role, expires, hosts: Vec::new(), request: None, person: None, delegate: None, operator: None }
+        Self {
+            id,
+            role,
+            expires,
+            hosts: Vec::new(),
+            request: None,
+            person: None,
+            delegate: None,
+            operator: None,
+            is_copy: false,
+        }
     }
 
     /// A proof for one request to the peer `host`. It needs no time of expiry, because the host accepts the nonce only once and for a

@@ -395,7 +395,7 @@ impl VerifiedToken {
             let signed = UntrustedToken::<Public, V4>::try_from(text.split(SEPARATOR).next()?).ok()?;
             operator = Some(String::from_utf8_lossy(signed.untrusted_footer()).into_owned());
         }
-        Some(TokenClaims { operator, ..TokenClaims::new(id, Role::View, expires) })
+        Some(TokenClaims { operator, is_copy: true, ..TokenClaims::new(id, Role::View, expires) })
     }
 
     /// For a token that names several hosts: reduces its role to `view` if one of them could use it on the others.

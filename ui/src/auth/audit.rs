@@ -325,11 +325,7 @@ impl Drop for AuditedAction {
 
 /// The key of a caller's rate limit. Root has none, because root can delete the files.
 fn account(caller: &Caller) -> Option<String> {
-    match caller.identity {
-        Identity::Root => None,
-        Identity::Nobody => Some(caller.client.address().to_string()),
-        Identity::Token(_) => Some(caller.name()),
-    }
+    (caller.identity != Identity::Root).then(|| caller.account())
 }
 
 /// Escapes the text first, so that the limit also covers the escapes.

@@ -148,7 +148,7 @@ fn open(
 ) -> Result<Response, ApiError> {
     let (name, target) = describe(&wanted.target);
     AuditedAction::check_rate(&api.auth, caller, name)?;
-    let permit = api.terminals.take(&caller.name(), &api.server.hostname())?;
+    let permit = api.terminals.take(&caller.account(), &api.server.hostname())?;
     let upgrade = hyper::upgrade::on(&mut request);
     let request = request.map(|_| ());
     let is_expected = credentials::offers_protocol(request.headers(), PROTOCOL);
