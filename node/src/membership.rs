@@ -7,6 +7,7 @@ use api::peers::MeshReport;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use gossip::PeerId;
+use gossip::identity::secret::ClusterSecret;
 use gossip::identity::state_dir::StateDir;
 use gossip::mesh::Role;
 use gossip::wire::signing::ClusterId;
@@ -96,6 +97,12 @@ impl Membership {
             }
             Self::Service(service) => service.token.tenant.cluster(),
         }
+    }
+
+    /// The secret of a mesh of equal peers.
+    #[must_use]
+    pub fn secret(&self) -> Option<&ClusterSecret> {
+        if let Self::Peers(mesh) = self { mesh.secret.as_ref() } else { None }
     }
 
     pub(crate) fn role(&self) -> Role {

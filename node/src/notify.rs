@@ -23,6 +23,7 @@ use std::time::{Duration, Instant};
 use api::status::NotifyResult;
 use diagnosis::Severity;
 use futures_util::future::{BoxFuture, join_all};
+use gossip::identity::secret::ClusterSecret;
 use gossip::identity::state_dir::StateDir;
 use outbound::Webhook;
 use probe::schedule::{ClockReading, read_clocks};
@@ -84,8 +85,10 @@ impl NotifyConfig {
         problems: &Arc<ProblemLog>,
         updates: &UpdateSender,
         state_dir: &StateDir,
+        secret: Option<&ClusterSecret>,
     ) -> Vec<impl Future<Output = ()> + use<>> {
         let task = |target: &NotifyTarget| {
+            let target = &target.clone().in_mesh(secret.cloned());
             let mut notifier =
                 Notifier::new(own.clone(), target, self.least_severity(), problems.clone(), Instant::now());
             let (file, announcements) = AnnouncementFile::open(state_dir.clone(), notifier.source);

@@ -88,7 +88,14 @@ impl<'a> Peer<'a> {
         // The problems of a demo must not get into the file.
         let directory = (config.demo.is_none() && stores.recording.is_some()).then(|| config.state_dir.path());
         let problems = Arc::new(ui::ProblemLog::open(directory, config.notify.timing));
-        for task in config.notify.tasks(&self.id, &mesh.map.cluster, &problems, &mesh.updates, &config.state_dir) {
+        for task in config.notify.tasks(
+            &self.id,
+            &mesh.map.cluster,
+            &problems,
+            &mesh.updates,
+            &config.state_dir,
+            config.mesh.secret(),
+        ) {
             self.tasks.spawn_until_stopped(task);
         }
 

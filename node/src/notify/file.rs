@@ -6,9 +6,7 @@ use tokio::task::spawn_blocking;
 use tracing::warn;
 
 use super::Announcement;
-
-/// Maximum size of a file that is read.
-const BYTES_MAX: u64 = 32 << 20;
+use crate::state_files::{json, read};
 
 pub(super) struct AnnouncementFile {
     directory: StateDir,
@@ -21,15 +19,13 @@ impl AnnouncementFile {
     /// Also returns its announcements. A missing or damaged file has none.
     pub(super) fn open(directory: StateDir, source: SourceId) -> (Self, Vec<Announcement>) {
         let name = format!("{source}.json");
-        let file = directory.read(&name, BYTES_MAX).inspect_err(|error| warn!(%error, "cannot read {name}"));
-        let content = file.ok().flatten().and_then(|file| file.bytes).unwrap_or_else(|| b"[]".to_vec());
-        let announcements = serde_json::from_slice(&content).unwrap_or_default();
-        (Self { directory, name, content }, announcements)
+        let announcements: Vec<Announcement> = read(&directory, &name);
+        (Self { directory, name, content: json(&announcements) }, announcements)
     }
 
     /// Writes in the background, because a disk that hangs is a reason to notify. Returns the task, if there is something to write.
     pub(super) fn save(&mut self, announcements: &[Announcement]) -> Option<tokio::task::JoinHandle<()>> {
-        let content = serde_json::to_vec(announcements).expect("plain data");
+        let content = json(&announcements);
         if content == self.content {
             return None;
         }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use diagnosis::{Kind, Problem, Severity};
+use gossip::identity::secret::ClusterSecret;
 use outbound::{InvalidMailUrl, InvalidServiceUrl, Mailer, Url, Webhook};
 use probe::schedule::read_clocks;
 use serde_json::{Value, json};
@@ -34,7 +35,11 @@ const WORD_JOINER: char = '\u{2060}';
 /// A receiver of notifications. Its text form is a URL, which can begin with its format: `ntfy+https://…`. `Display` and `Debug` do not
 /// show the URL.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NotifyTarget(Channel);
+pub struct NotifyTarget {
+    channel: Channel,
+    /// See [`Self::proven_kind`].
+    proof_key: Option<ClusterSecret>,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Channel {
@@ -110,7 +115,8 @@ impl FromStr for NotifyTarget {
     type Err = InvalidNotifyTarget;
 
     fn from_str(text: &str) -> Result<Self, InvalidNotifyTarget> {
-        Ok(Self(if text.starts_with("smtp") { Channel::Mail(text.parse()?) } else { Channel::Web(text.parse()?) }))
+        let channel = if text.starts_with("smtp") { Channel::Mail(text.parse()?) } else { Channel::Web(text.parse()?) };
+        Ok(Self { channel, proof_key: None })
     }
 }
 
@@ -169,14 +175,14 @@ impl NotifyTarget {
     }
 
     pub(super) fn kind(&self) -> &'static str {
-        match &self.0 {
+        match &self.channel {
             Channel::Web(target) => target.format.name(),
             Channel::Mail(_) => "e-mail",
         }
     }
 
     fn secret_url(&self) -> &Url {
-        match &self.0 {
+        match &self.channel {
             Channel::Web(target) => target.webhook.secret_url(),
             Channel::Mail(mailer) => mailer.secret_url(),
         }
@@ -192,19 +198,35 @@ impl NotifyTarget {
         format!("{}+{}", self.kind(), self.secret_url())
     }
 
-    /// Peers with the same ID share the duty. A peer that sends no warnings cannot stand in for one that does.
-    pub(super) fn id(&self, least: Severity) -> u32 {
-        short_hash(&format!("{} {}", self.secret_text(), least == Severity::Warning))
+    /// A viewer sees hashes of this text, so a password in it could be guessed offline.
+    fn text_without_password(&self) -> String {
+        let mut url = self.secret_url().clone();
+        url.set_password(None).expect("the URL has a host");
+        format!("{}+{url}", self.kind())
     }
 
-    /// The format, with 64 bits that only somebody who knows the URL can compute, and that are valid only for one peer.
+    pub(crate) fn in_mesh(self, proof_key: Option<ClusterSecret>) -> Self {
+        Self { proof_key, ..self }
+    }
+
+    /// Peers with the same ID share the duty. A peer that sends no warnings cannot stand in for one that does.
+    pub(super) fn id(&self, least: Severity) -> u32 {
+        short_hash(&format!("{} {}", self.text_without_password(), least == Severity::Warning))
+    }
+
+    /// The format, with 64 bits that only somebody who knows the URL can compute, and that are valid only for one peer. They cover a
+    /// password only together with the secret of the mesh, which viewers lack.
     pub(super) fn proven_kind(&self, peer: &HostId) -> String {
-        let hash = Sha256::digest(format!("duty of {peer} for {}", self.secret_text()));
+        let text = match self.proof_key.as_ref().filter(|_| self.secret_url().password().is_some()) {
+            Some(secret) => format!("{} {}", secret.reveal(), self.secret_text()),
+            None => self.text_without_password(),
+        };
+        let hash = Sha256::digest(format!("duty of {peer} for {text}"));
         format!("{} {:016x}", self.kind(), u64::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes")))
     }
 
     pub(super) fn needs_refresh(&self) -> bool {
-        matches!(self.0, Channel::Web(WebTarget { format: Format::Alertmanager, .. }))
+        matches!(self.channel, Channel::Web(WebTarget { format: Format::Alertmanager, .. }))
     }
 
     pub(super) async fn send(&self, message: &Message, sender: Sender<'_>, now: Timestamp) -> Result<(), String> {
@@ -216,7 +238,7 @@ impl NotifyTarget {
 
     /// Returns a reason if only some of the recipients have got the message.
     async fn deliver(&self, message: &Message, sender: Sender<'_>, now: Timestamp) -> Result<Option<String>, String> {
-        match &self.0 {
+        match &self.channel {
             Channel::Web(target) => {
                 let (headers, body) = target.request(message, sender, now);
                 target.webhook.post(&headers, body).await.map(|()| None)

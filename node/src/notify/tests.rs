@@ -367,3 +367,15 @@ fn each_format_has_the_beginning_and_the_end() {
         assert_eq!((&alerts[0]["labels"], &alerts[0]["endsAt"]), (&labels, &json!(ends_at.to_string())));
     }
 }
+
+#[test]
+fn only_members_with_the_secret_can_test_a_password_against_the_status() {
+    let secret = crate::secret::OperatorKey::generate().unwrap().join_secret().clone();
+    let published = |password: &str, secret: Option<&ClusterSecret>| {
+        let url = format!("smtp://ada:{password}@mail.test?from=a@mail.test&to=b@mail.test");
+        let target = url.parse::<NotifyTarget>().unwrap().in_mesh(secret.cloned());
+        (target.id(Severity::Critical), target.proven_kind(&HostId::new("a").unwrap()))
+    };
+    assert_eq!(published("right", None), published("wrong", None));
+    assert_ne!(published("right", Some(&secret)), published("wrong", Some(&secret)));
+}

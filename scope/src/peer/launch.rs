@@ -136,7 +136,7 @@ async fn run(launch: LaunchArgs, settings: RunSettings) -> Result<()> {
     };
     let announcement = Announcement::new(&launch);
     let state_dir = config.state_dir.clone();
-    let secret = if let Membership::Peers(mesh) = &config.mesh { mesh.secret.clone() } else { None };
+    let secret = config.mesh.secret().cloned();
     tokio::spawn(detach::limit_log(state_dir.clone()));
     let keep_secret = || {
         if launch.demo.is_none()
