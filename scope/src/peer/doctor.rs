@@ -42,6 +42,7 @@ pub(crate) fn doctor(DoctorArgs { json, launch }: DoctorArgs, file: &SettingsFil
     log::start(launch.log_format, LevelFilter::OFF);
     let mut report = Report { json: json.is_set.then(Vec::new), ..Report::default() };
     let mut warnings = settings::check::warnings(file);
+    warnings.extend(super::secure::operator_key_warning(&file.path));
     if let Err(error) = settings::check::errors(file) {
         let failed = |mistake: &str| Verdict::Failed.of("settings", format!("the next start will fail: {mistake}"));
         report.print(error.to_string().lines().map(failed))?;

@@ -106,6 +106,19 @@ pub(crate) fn join(mut launch: LaunchArgs, settings: Settings) -> Result<()> {
     print_line("This host has joined the mesh. The login link from `scope init` covers it too.")
 }
 
+/// A warning if the operator key is still where `scope init` has put it, for the peer with this settings file.
+pub(super) fn operator_key_warning(settings_file: &Path) -> Option<String> {
+    let directory =
+        if settings_file == crate::settings::SYSTEM_FILE { Path::new(SYSTEM_KEYS) } else { settings_file.parent()? };
+    let file = directory.join(OPERATOR_FILE);
+    file.exists().then(|| {
+        format!(
+            "the operator key is still in {}, so an intruder here could control all hosts: move it to your laptop",
+            file.display()
+        )
+    })
+}
+
 /// Returns a checked installation, and the directory for the keys.
 fn plan(launch: LaunchArgs, settings: Settings) -> Result<(Installation, PathBuf)> {
     ensure!(launch.page().is_some(), "a host of a hosted service has no secret: use `scope install`");

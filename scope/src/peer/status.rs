@@ -79,7 +79,8 @@ fn settings_lines(settings: &RunSettings) -> Vec<String> {
     };
     let rows = Vec::from_iter(settings.origins.iter().map(row));
     let title = format!("settings file {}{}", file.display(), if file.exists() { "" } else { " (none yet)" });
-    [title].into_iter().chain(indented(&rows)).collect()
+    let warning = super::secure::operator_key_warning(file).map(|warning| format!("Warning: {warning}"));
+    [title].into_iter().chain(indented(&rows)).chain(warning).collect()
 }
 
 pub(crate) fn count(number: u64, thing: &str) -> String {

@@ -3,8 +3,8 @@
 
 use std::ffi::OsStr;
 use std::fs;
-use std::io::{self, ErrorKind};
-use std::os::unix::fs::MetadataExt as _;
+use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -27,6 +27,9 @@ const NAME: &str = "scope.service";
 
 /// Path of the service. It has priority over the service of the Debian package.
 pub(super) const SERVICE_FILE: &str = "/etc/systemd/system/scope.service";
+
+/// Its permissions, whatever the umask is.
+const SERVICE_MODE: u32 = 0o644;
 
 /// This directory exists if systemd is the init system of this host (sd_booted(3)).
 const SYSTEMD: &str = "/run/systemd/system";
@@ -76,7 +79,13 @@ pub(super) fn check() -> Result<()> {
 
 /// Replaces the service. `None` removes it, so that the service of the Debian package applies again.
 pub(super) fn write_unit(unit: Option<&str>) -> Result<()> {
-    let written = unit.map_or_else(|| fs::remove_file(SERVICE_FILE), |unit| fs::write(SERVICE_FILE, unit));
+    let write = |unit: &str| {
+        let mut file =
+            fs::File::options().write(true).create(true).truncate(true).mode(SERVICE_MODE).open(SERVICE_FILE)?;
+        file.set_permissions(fs::Permissions::from_mode(SERVICE_MODE))?;
+        file.write_all(unit.as_bytes())
+    };
+    let written = unit.map_or_else(|| fs::remove_file(SERVICE_FILE), write);
     written.with_context(|| format!("cannot change {SERVICE_FILE}"))?;
     systemctl(&["daemon-reload"])
 }
