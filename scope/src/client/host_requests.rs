@@ -4,7 +4,7 @@
 
 use access::{AccessTokenId, Issuer, Role, SignedRequest, TokenClaims, TokenKey};
 use anyhow::{Context, Error, Result, anyhow};
-use api::client::{ApiRequest, ClientError, LocalPeer};
+use api::client::{ApiRequest, ClientError, LocalPeer, encoded};
 use api::control::Nonce;
 use api::status::About;
 use hyper::{Method, StatusCode};
@@ -47,7 +47,7 @@ impl HostRequests {
     /// Creates a request for `/api/hosts/{host}/{path}`. `host` is a peer ID.
     pub(crate) async fn request(&self, method: Method, host: &str, path: &str) -> Result<ApiRequest> {
         if host == self.about.id {
-            return Ok(ApiRequest::new(method, format!("/api/hosts/{host}/{path}")));
+            return Ok(ApiRequest::new(method, path_on(host, path)));
         }
         self.signed_request(method, host, path).await
     }
@@ -59,10 +59,10 @@ impl HostRequests {
 
     /// Like [`Self::request`], but with the key it also signs a request for this host.
     pub(crate) async fn signed_request(&self, method: Method, host: &str, path: &str) -> Result<ApiRequest> {
-        let path = format!("/api/hosts/{host}/{path}");
+        let path = path_on(host, path);
         let token = match &self.signer {
             Some(signer) => {
-                let Nonce { nonce, .. } = self.peer.get(&format!("/api/hosts/{host}/nonce")).await?;
+                let Nonce { nonce, .. } = self.peer.get(&path_on(host, "nonce")).await?;
                 let proof =
                     TokenClaims::proof(signer.id, Role::Host, host, SignedRequest::new(&nonce, method.as_str(), &path));
                 Some(signer.key.sign(&TokenClaims { person: self.peer.person.clone(), ..proof }))
@@ -92,6 +92,11 @@ impl HostRequests {
     }
 }
 
+/// The ID comes from the map. Without its encoding, a hostile front could choose the route that root calls.
+fn path_on(host: &str, path: &str) -> String {
+    format!("/api/hosts/{}/{path}", encoded(host))
+}
+
 impl RequestSigner {
     fn new(key: &OperatorKey) -> Result<Self> {
         Ok(Self { key: token_key(key), id: new_token_id()? })
@@ -113,4 +118,14 @@ pub(crate) fn random_bytes<const BYTES: usize>() -> Result<[u8; BYTES]> {
     let mut bytes = [0; BYTES];
     SysRng.try_fill_bytes(&mut bytes).context("the operating system provides no random bytes")?;
     Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_id_of_a_host_cannot_choose_the_route() {
+        assert_eq!(path_on("a/shell?cmd=", "logins"), "/api/hosts/a%2Fshell%3Fcmd%3D/logins");
+    }
 }

@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use anyhow::{Context as _, Result, bail};
 use api::client::ApiRequest;
 use api::map::DIAGRAM_NODES_HEADER;
+use api::printable::escaped_lines;
 use hyper::Method;
 
 use crate::args::MapArgs;
@@ -23,10 +24,9 @@ pub(crate) fn map(args: &MapArgs) -> Result<ExitCode> {
     args.check_format()?;
     let request = ApiRequest::new(Method::GET, path(args));
     let response = block_on(async { Ok(local_peer::find(&args.running)?.read(request).await?) })?;
-    // The peer has replaced all characters that are not printable.
-    let diagram = response.body();
+    let diagram = escaped_lines(&String::from_utf8_lossy(response.body())).to_string();
     if let Some(file) = &args.check {
-        return check(file, &String::from_utf8_lossy(diagram));
+        return check(file, &diagram);
     }
     // A mistake in the search must not empty a file.
     if response.headers().get(DIAGRAM_NODES_HEADER).is_some_and(|count| count == "0") {
@@ -34,7 +34,7 @@ pub(crate) fn map(args: &MapArgs) -> Result<ExitCode> {
     }
     match args.output.as_deref().filter(|file| *file != Path::new("-")) {
         Some(file) => fs::write(file, diagram).with_context(|| format!("cannot write {}", file.display()))?,
-        None => print_bytes(diagram)?,
+        None => print_bytes(diagram.as_bytes())?,
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -12,12 +12,13 @@ use super::links::end_of_token;
 use super::list::tokens_of;
 use crate::args::RevokeArgs;
 use crate::client::host_requests::{HostRequests, new_token_id, token_key};
+use crate::client::local_peer;
 use crate::output::stdout::print_line;
 
 /// Revokes tokens on this host or, with the operator key, on all hosts.
 pub(super) async fn revoke(args: &RevokeArgs) -> Result<()> {
-    let requests = HostRequests::new(&args.reach).await?;
-    let peer = &requests.peer;
+    // The revocation is the first request, because the core responds to it even if the front hangs.
+    let peer = &local_peer::find(&args.reach.running)?;
     let id = args.id.map_or_else(new_token_id, Ok)?;
     // This command does not know when the token expires, so it gives the latest possible time.
     let expires = end_of_token(TOKEN_DURATION_MAX)?;
@@ -25,6 +26,7 @@ pub(super) async fn revoke(args: &RevokeArgs) -> Result<()> {
     let done = if args.all { "All tokens are revoked".to_owned() } else { format!("Token {id} is revoked") };
     let Some(key) = args.reach.key.read()? else {
         peer.send(request).await?;
+        let requests = HostRequests::new(&args.reach).await?;
         let known = tokens_of(&requests, &requests.about.id).await.context("cannot confirm the revocation")?;
         print_line(format_args!("{done} on this host."))?;
         return match known.iter().find(|token| token.id == id) {
@@ -38,6 +40,7 @@ pub(super) async fn revoke(args: &RevokeArgs) -> Result<()> {
     let statement = if args.all { RevokedTokens::statement_for_all(id) } else { RevokedTokens::statement(id, expires) };
     let request = ApiRequest { token: Some(token_key(&key).sign(&statement)), ..request };
     peer.send(request.clone()).await?;
+    let requests = HostRequests::new(&args.reach).await?;
     let hosts = ask_all(peer, async |host: &PeerReport| {
         if !host.is_self {
             peer.send(ApiRequest { path: format!("{REVOKE_ROUTE}/{}", host.id), ..request.clone() }).await?;
