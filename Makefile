@@ -261,9 +261,9 @@ unit: setup-unit $(PAGE) ## run the unit, property and simulation tests; needs n
 	$(call run-tests,$(AS_USER),--workspace --tests,not $(NEEDS_ROOT))
 
 .PHONY: fuzz
-fuzz: setup ## fuzz the classifier of packets and the decoders of messages from other peers, for FUZZ_SECONDS each
+fuzz: setup ## fuzz the classifier of packets and the decoders of messages from other peers and the front, for FUZZ_SECONDS each
 	@scripts/setup.sh fuzz
-	mkdir -p $(FUZZ)/artifacts $(FUZZ)/corpus/classifier
+	mkdir -p $(FUZZ)/artifacts $(FUZZ)/corpus/{classifier,channel}
 	clang -O1 -g -DFUZZER -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=all $(CLASSIFIER)/replay.c -o $(TARGET)/fuzz-classifier
 	$(TARGET)/fuzz-classifier -artifact_prefix=$(FUZZ)/artifacts/classifier- -max_total_time=$(FUZZ_SECONDS) -max_len=8192 \
 		-print_final_stats=1 -verbosity=0 $(FUZZ)/corpus/classifier $(CLASSIFIER)

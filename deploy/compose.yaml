@@ -27,11 +27,14 @@ services:
     # docs/guides/install.md explains each capability. On Linux 5.10, add SYS_RESOURCE.
     cap_drop: [ALL]
     cap_add:
+      - CHOWN
       - DAC_OVERRIDE
       - KILL
       - NET_ADMIN
       - NET_BROADCAST
       - NET_RAW
+      - SETGID
+      - SETUID
       - SYS_ADMIN
       - SYS_PTRACE
     # Docker's security profiles hide the processes of the host.

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use diagnosis::{Moment, Tracker, diagnose};
+use gossip::identity::state_dir::StateDir;
+use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use topology::demo::{Demo, STEP};
@@ -17,7 +19,7 @@ use api::peers::{LocalPeerReport, MeshReport, PeerReport, ReportedLiveness};
 use probe::schedule::read_clocks;
 
 pub(crate) use self::logs::DemoLogs;
-use crate::Config;
+use crate::front::FrontConfig;
 use crate::history_thread::{commit, demo_stores};
 
 /// Everybody sees the same demo, so that people can talk about it and tests can rely on it.
@@ -37,7 +39,7 @@ const RECENT_S: u64 = 120;
 const STEPS_PER_COMMIT: u64 = 15;
 
 /// The settings of a demo.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct DemoConfig {
     /// Number of containers.
     pub containers: u32,
@@ -66,7 +68,8 @@ impl DemoTask {
     /// Creates a demo, and writes its past to `own`, the history of this peer.
     pub(crate) fn new(
         DemoConfig { containers, skipped_s }: DemoConfig,
-        config: &Config,
+        config: &FrontConfig,
+        directory: &StateDir,
         own: &ui::History,
         mesh: watch::Receiver<Arc<MeshReport>>,
     ) -> (Self, DemoChannels) {
@@ -75,7 +78,7 @@ impl DemoTask {
         let mut demo = Demo::new(containers, SEED, ago(skipped_s.into()));
         let hosts: Vec<_> = demo.cluster().hosts().map(|(host, _)| host.clone()).collect();
         let has_past = hosts.len() <= RECORDED_HOSTS_MAX;
-        let stores = demo_stores(config, if has_past { &hosts } else { &[] });
+        let stores = demo_stores(config, directory, if has_past { &hosts } else { &[] });
         let mut tracker = Tracker::default();
         for age in (0..=PAST_S).rev() {
             let is_recorded = has_past && age.is_multiple_of(PAST_STEP_S);

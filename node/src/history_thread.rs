@@ -13,14 +13,15 @@ use history::recording::Recording;
 use history::relations::Relations;
 use probe::connections::UsageQueue;
 use probe::schedule::read_clocks;
+use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use tokio_util::sync::CancellationToken;
 use topology::{Cluster, HostId};
 use tracing::warn;
 
-use crate::Config;
 use crate::demo::RECORDED_HOSTS_MAX;
+use crate::front::FrontConfig;
 
 const RELATIONS_FILE: &str = "relations.sqlite";
 const RECORDING_FILE: &str = "history.sqlite";
@@ -32,7 +33,7 @@ const DEMO_PREFIX: &str = "demo-";
 const OBSERVE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Size limits of the two files, in bytes. Zero switches a file off.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct HistoryConfig {
     /// For the table of this host's relations.
     pub relations_bytes_max: u64,
@@ -41,23 +42,27 @@ pub struct HistoryConfig {
 }
 
 /// Creates the stores of a peer. Their files are opened later, so a problem of the disk does not prevent the start.
-pub(crate) fn stores(config: &Config, own: &HostId) -> ui::History {
+pub(crate) fn stores(config: &FrontConfig, directory: &StateDir, own: &HostId) -> ui::History {
     for prefix in (0..RECORDED_HOSTS_MAX).map(demo_host_prefix).chain([DEMO_PREFIX.to_owned()]) {
         for file in [RELATIONS_FILE, RECORDING_FILE] {
             for suffix in ["-wal", ""] {
                 // If this fails, the file only takes space.
-                let _ = config.state_dir.remove(&format!("{prefix}{file}{suffix}"));
+                let _ = directory.remove(&format!("{prefix}{file}{suffix}"));
             }
         }
     }
-    let relations_bytes_max = if config.probes.is_some() { config.history.relations_bytes_max } else { 0 };
+    let relations_bytes_max = if config.host.is_some() { config.history.relations_bytes_max } else { 0 };
     let prefix = if config.demo.is_some() { DEMO_PREFIX } else { "" };
-    stores_in(&config.state_dir, prefix, HistoryConfig { relations_bytes_max, ..config.history }, own)
+    stores_in(directory, prefix, HistoryConfig { relations_bytes_max, ..config.history }, own)
 }
 
 /// Creates the stores that the peers on the hosts of a demo would have.
-pub(crate) fn demo_stores(config: &Config, hosts: &[HostId]) -> BTreeMap<HostId, ui::History> {
-    let of_host = |number, host| stores_in(&config.state_dir, &demo_host_prefix(number), config.history, host);
+pub(crate) fn demo_stores(
+    config: &FrontConfig,
+    directory: &StateDir,
+    hosts: &[HostId],
+) -> BTreeMap<HostId, ui::History> {
+    let of_host = |number, host| stores_in(directory, &demo_host_prefix(number), config.history, host);
     hosts.iter().enumerate().map(|(number, host)| (host.clone(), of_host(number, host))).collect()
 }
 

@@ -3,7 +3,7 @@
 //! cluster. Readers get the finished cluster and never wait for the hub.
 //!
 //! ```text
-//! probes ──ProbeUpdate──▶ LocalFacts ──own facts, at once───────────────────▶ ┌───────────────┐
+//! the core, and the sources of the front ──own facts, at once───────────────▶ ┌───────────────┐
 //!                             └──▶ PublishQueue ──▶ ┌──────┐                  │    MeshMap    │ ──▶ Cluster
 //! network ──NetworkEvent────────────────Input─────▶ │ Mesh │ ─others' facts─▶ └───────────────┘
 //!    ▲                                              └──────┘
@@ -12,23 +12,20 @@
 //!
 //! The hub decodes frames and merges facts itself, so that the network task only has to transfer bytes.
 
-mod clock_steps;
 mod clocks;
 mod copied_key;
 mod departures;
 mod dial_back;
-mod first_facts;
-mod local_facts;
 mod map;
 mod mesh_report;
 mod mesh_time;
 mod metrics;
 mod new_relations;
-mod pod_owners;
 mod publish;
 mod revoked_tokens;
 
 use std::future::pending;
+use std::time::Duration;
 
 use gossip::mesh::{Input, Mesh, Output, Time};
 use gossip::{EntryChange, PeerId, PublishQueue};
@@ -36,16 +33,18 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use topology::Timestamp;
 use topology::model::codec;
-use tracing::info;
+use topology::model::fact::Fact;
+use topology::model::graph::FactChange;
+use tracing::{info, warn};
 
+use crate::channel::{EncodedChange, HostChanges, QUEUE_MAX};
 use crate::judge::HostFaults;
+use crate::local_facts::LocalFacts;
 use crate::metrics::PeerMetrics;
 use crate::network::{LocalMeshStatus, NetworkChannels};
 pub(crate) use copied_key::CopiedKey;
 pub(crate) use departures::LEAVE_KEY;
 pub(crate) use dial_back::DialBackSync;
-pub(crate) use first_facts::FirstFacts;
-use local_facts::LocalFacts;
 pub(crate) use map::{Fetched, MapChannels, MeshMap};
 pub(crate) use mesh_time::{MESH_TIME_AT_START, MeshTime};
 use metrics::SummarySchedule;
@@ -60,6 +59,9 @@ const UPDATES_MAX: usize = 64;
 /// Maximum number of probe updates, or of network events, that are processed together. A burst of this size causes only
 /// one new cluster.
 const BATCH_MAX: usize = 32;
+
+/// Longest wait for the first facts. A neighbour waits twice as long for the first message.
+const FIRST_FACTS_DELAY_MAX: Duration = Duration::from_secs(5);
 
 // Every value that can be published can also be decoded.
 const _: () = assert!(gossip::VALUE_BYTES_MAX == codec::VALUE_BYTES_MAX);
@@ -80,10 +82,13 @@ pub(crate) struct Hub {
     mesh_status: LocalMeshStatus,
     remote_watch: topology::cluster::resolve::RemoteWatch,
     /// The connections probe takes these flows.
-    pub(crate) flows_to_mark: probe::connections::FlowsToMark,
+    pub(crate) flows_to_mark: watch::Sender<probe::connections::FlowsToMark>,
     /// The judge reads these.
     pub(crate) faults: watch::Sender<HostFaults>,
-    pub(crate) first_facts: FirstFacts,
+    /// Delays the contact with other peers until the core has read its sources. Other peers drop all facts of the previous run when they
+    /// hear of a new one, so each restart would leave a gap in their maps.
+    pub(crate) awaits_first_facts: bool,
+    host_changes: mpsc::Receiver<HostChanges>,
     updates: mpsc::Receiver<ProbeUpdate>,
 }
 
@@ -104,13 +109,15 @@ pub(crate) struct MemberEntries {
 
 /// The ends of the hub's channels for the probes and the readers.
 pub(crate) struct HubChannels {
-    /// Takes the updates of the probes.
+    pub(crate) host_changes: mpsc::Sender<HostChanges>,
+    /// Takes the updates of the sources in the front.
     pub(crate) updates: mpsc::Sender<ProbeUpdate>,
     pub(crate) map: MapChannels,
 }
 
 enum WakeReason {
     Updates(usize),
+    Core(HostChanges),
     Fetched(Fetched),
     Network,
     RevokedTokens,
@@ -127,6 +134,7 @@ impl Hub {
         copied_key: CopiedKey,
     ) -> (Self, HubChannels) {
         let (updates, received) = mpsc::channel(UPDATES_MAX);
+        let (host_changes, from_core) = mpsc::channel(QUEUE_MAX);
         let (map, map_channels) = MeshMap::new([].into());
         let hub = Self {
             time: MeshTime::start(),
@@ -143,13 +151,14 @@ impl Hub {
             member,
             metrics,
             remote_watch: topology::cluster::resolve::RemoteWatch::default(),
-            flows_to_mark: probe::connections::FlowsToMark::default(),
+            flows_to_mark: watch::Sender::default(),
             faults: watch::Sender::default(),
             mesh_status: status,
-            first_facts: FirstFacts::default(),
+            awaits_first_facts: false,
+            host_changes: from_core,
             updates: received,
         };
-        (hub, HubChannels { updates, map: map_channels })
+        (hub, HubChannels { host_changes, updates, map: map_channels })
     }
 
     /// Runs until `stop` is cancelled. Cancels it if this peer needs a new key. Announces its leave if `stopped_by_user` is cancelled too.
@@ -163,6 +172,7 @@ impl Hub {
             match woken {
                 WakeReason::Updates(0) => has_probes = false, // All probes have ended. Their last facts stay.
                 WakeReason::Updates(_) => self.take_updates(updates.drain(..)),
+                WakeReason::Core(changes) => self.take_host_changes(changes),
                 WakeReason::Fetched(fetched) => self.map.store(self.now(), fetched),
                 WakeReason::Network => self.take_events(),
                 WakeReason::RevokedTokens => self.publish_revoked_tokens(),
@@ -190,12 +200,15 @@ impl Hub {
     fn send_cluster(&mut self) {
         if let Some(before) = self.map.send_cluster() {
             let host = self.map.host_id(self.mesh.origin().peer);
-            self.flows_to_mark.add(self.remote_watch.compare(&host, &before, &self.map.cluster()));
+            let marks = self.remote_watch.compare(&host, &before, &self.map.cluster());
+            if !marks.is_empty() {
+                self.flows_to_mark.send_modify(|waiting| waiting.add(marks));
+            }
         }
     }
 
     async fn wait(&mut self, updates: &mut Vec<ProbeUpdate>, has_probes: bool) -> WakeReason {
-        let joins_at = self.first_facts.awaited_until(self.now());
+        let joins_at = self.joins_at(self.now());
         let due = [self.mesh.poll_timeout(), self.publisher.poll_timeout(), joins_at].into_iter().flatten().min();
         let member = async {
             let Some(member) = &mut self.member else { return pending().await };
@@ -206,6 +219,7 @@ impl Hub {
         };
         tokio::select! {
             count = self.updates.recv_many(updates, BATCH_MAX), if has_probes => WakeReason::Updates(count),
+            Some(changes) = self.host_changes.recv() => WakeReason::Core(changes),
             Some(fetched) = self.map.fetched() => WakeReason::Fetched(fetched),
             () = self.links.readable(), if joins_at.is_none() => WakeReason::Network,
             reason = member => reason,
@@ -217,15 +231,39 @@ impl Hub {
         self.time.now()
     }
 
+    /// The latest end of the wait for the first facts, or `None` if it is over.
+    fn joins_at(&self, now: Time) -> Option<Time> {
+        Some(MESH_TIME_AT_START + FIRST_FACTS_DELAY_MAX).filter(|end| now < *end && self.awaits_first_facts)
+    }
+
+    fn follow_own_clock(&mut self) {
+        let Some(step_ms) = self.local_facts.follow_clock() else { return };
+        info!(step_ms, "the clock of this host was set");
+        // The next two summaries follow at once, and show the step to the other hosts.
+        self.summaries = SummarySchedule::default();
+        self.map.clocks.observe_own_step(self.now());
+    }
+
     fn take_updates(&mut self, updates: impl Iterator<Item = ProbeUpdate>) {
-        for update in updates {
-            self.first_facts.observe(&update);
-            self.metrics.observe(&update);
-            self.local_facts.take(update);
-        }
-        self.first_facts.end_if_complete(&self.local_facts);
-        self.store_local_metrics();
+        updates.for_each(|update| self.local_facts.take(update));
         self.publish(self.now());
+    }
+
+    fn take_host_changes(&mut self, HostChanges { facts, metrics, is_complete }: HostChanges) {
+        let mut changes = Vec::new();
+        for change in facts.into_iter().map(EncodedChange::decode) {
+            match change {
+                Ok(FactChange::Put(fact)) => match *fact {
+                    Fact::Status(status) => self.local_facts.set_core_status(status),
+                    _ => changes.push(FactChange::Put(fact)),
+                },
+                Ok(change) => changes.push(change),
+                Err(error) => warn!(%error, "fact left out"),
+            }
+        }
+        self.awaits_first_facts &= !is_complete;
+        self.store_local_metrics(metrics);
+        self.publish_with(self.now(), changes);
     }
 
     fn take_events(&mut self) {

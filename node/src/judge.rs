@@ -1,32 +1,26 @@
-//! Connects the [`Judge`] of this host with the probes, the hub and the disk.
+//! Connects the [`Judge`] of this host with the core, the hub and the disk.
 
 mod files;
-mod log_reader;
 mod recording_file;
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
-use diagnosis::{Judge, Moment, Quote};
+use diagnosis::{Judge, Moment};
 use gossip::identity::state_dir::StateDir;
-use probe::refusals::Refusals;
 use probe::schedule::read_clocks;
-use probe::signals::SignalQueue;
 use probe::{ProbeUpdate, SourceId, UpdateSender};
-use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::sync::{mpsc, watch};
+use tokio::time::Instant;
 use topology::cluster::HostEntry;
 use topology::model::fact::{Direction, Fact, SourceState, SourceStatus};
 use topology::model::signal::Signal;
 use topology::search::AlertRule;
 use topology::{Cluster, FactKey, HostId, Timing};
-use ui::control::HostControls;
 
+use crate::channel::{Observations, ToCore, Wanted};
 use files::JudgeFiles;
-use log_reader::LogReader;
 use recording_file::RecordingFile;
 
 /// For this time after a limit was reached, the status says so.
@@ -36,19 +30,17 @@ const LOSS_REPORTED: Duration = Duration::from_secs(60);
 pub(crate) struct JudgeTask {
     pub(crate) own: HostId,
     pub(crate) cluster: watch::Receiver<Cluster>,
-    pub(crate) signals: SignalQueue,
-    pub(crate) refusals: Refusals,
+    /// Each one starts a round. The core sends the next one only after the response.
+    pub(crate) observations: mpsc::Receiver<Observations>,
+    pub(crate) core: mpsc::Sender<ToCore>,
     pub(crate) timing: Timing,
     pub(crate) alerts: Vec<AlertRule>,
     pub(crate) faults: watch::Receiver<HostFaults>,
     /// Where the judge keeps what must outlast a restart. `None` if this peer stores nothing about its host.
     pub(crate) state_dir: Option<StateDir>,
     pub(crate) updates: UpdateSender,
-    /// Reads the logs. `None` if the operator has turned off all access to logs.
-    pub(crate) controls: Option<Arc<dyn HostControls>>,
-    pub(crate) quotes: watch::Sender<Vec<Quote>>,
     /// Gets the inputs of each round.
-    pub(crate) recording: Option<Arc<File>>,
+    pub(crate) recording: Option<File>,
 }
 
 /// The faults of this host that its links to other peers have revealed.
@@ -65,38 +57,28 @@ impl JudgeTask {
         let mut judge = Judge::new(self.own.clone(), self.timing).with_alerts(self.alerts);
         let mut files =
             self.state_dir.map(|directory| JudgeFiles::restore(directory, self.timing, &mut judge, read_clocks().at));
-        self.quotes.send_replace(judge.quotes().to_vec());
-        let mut recording = self
-            .recording
-            .map(|file| RecordingFile::new(self.own.clone(), file, self.controls.clone().map(LogReader::new)));
-        let mut reader = self.controls.map(LogReader::new);
+        let mut recording = self.recording.map(|file| RecordingFile::new(self.own.clone(), file));
         let mut published_facts = BTreeMap::new();
         let mut published_status = None;
         let mut overloaded_at = None;
-        loop {
+        while let Some(observations) = self.observations.recv().await {
+            let Observations { mut signals, has_lost_signals, refusals_error, findings, recorded_logs } = observations;
             let now = Moment { uptime: start.elapsed(), at: read_clocks().at };
             let cluster = self.cluster.borrow().clone();
-            let (mut signals, dropped) = self.signals.take();
             signals.extend(self.faults.borrow().signals());
             signals.extend(cluster.host(&self.own).and_then(short_connections));
-            let refusals_error = self.refusals.take(&judge.closed_ports()).map(|refused| signals.extend(refused)).err();
-            let logs = reader.as_mut().map(LogReader::take_finished).unwrap_or_default();
-            judge.round(now, &cluster, &signals, &logs);
-            if let Some(reader) = &mut reader {
-                judge.log_requests().iter().cloned().for_each(|request| reader.start(request));
-            }
-            let has_new_quotes = !logs.is_empty() && *self.quotes.borrow() != judge.quotes();
-            if has_new_quotes {
-                self.quotes.send_replace(judge.quotes().to_vec());
+            let logs = judge.round(now, &cluster, &signals, &findings);
+            if self.core.send(ToCore::Wanted(Wanted { closed_ports: judge.closed_ports(), logs })).await.is_err() {
+                return;
             }
             if let Some(recording) = &mut recording {
-                recording.record(now.at, &cluster, &signals, &logs).await;
+                recording.record(now.at, &cluster, &signals, &recorded_logs).await;
             }
             drop(cluster);
             if let Some(files) = &mut files {
-                files.save(&mut judge, now, has_new_quotes);
+                files.save(&mut judge, now);
             }
-            if dropped > 0 || judge.is_overloaded() {
+            if has_lost_signals || judge.is_overloaded() {
                 overloaded_at = Some(now.uptime);
             }
 
@@ -115,7 +97,6 @@ impl JudgeTask {
                     return;
                 }
             }
-            sleep(Judge::INTERVAL).await;
         }
     }
 }
@@ -136,7 +117,7 @@ fn short_connections(host: &HostEntry) -> Option<Signal> {
 }
 
 /// `since_overload` is the time since a signal, a symptom or a dependency was last left out. `refusals_error` says why refusals are unknown.
-fn status(since_overload: Option<Duration>, refusals_error: Option<io::Error>) -> SourceStatus {
+fn status(since_overload: Option<Duration>, refusals_error: Option<String>) -> SourceStatus {
     let overload = since_overload
         .filter(|time| *time <= LOSS_REPORTED)
         .map(|_| "too many failures at once: some problems of this host may be missing".to_owned());

@@ -1,20 +1,24 @@
 //! The program on a host. It connects the probes, the mesh, the cluster and the web page.
 //!
-//! [`run`] runs a peer. It loads the peer's identity and starts the network, the hub, the configured probes,
-//! the history and the web server. The hub publishes the facts of this host and builds the cluster from the facts of all hosts.
+//! A peer has two processes. [`run`] runs the core, which has the privileges: the probes, the controls and the keys for tokens. It starts
+//! the [`Front`], which has the network, the hub, the history and the web server. The hub publishes the facts of this host and builds the
+//! cluster from the facts of all hosts. A [`channel`] connects both processes.
 //!
 //! [`tenant`] runs the peer that a service has in the mesh of one customer.
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
+pub mod channel;
 mod control_config;
-mod control_setup;
+mod core_process;
 mod demo;
 pub mod doctor;
 mod duty;
 mod exported_history;
+mod front;
 mod history_thread;
 mod hub;
 mod judge;
+mod local_facts;
 mod membership;
 mod metrics;
 mod network;
@@ -24,9 +28,7 @@ mod probes;
 mod redaction;
 mod requests;
 pub mod services_file;
-mod shared_identity;
 mod sites;
-mod start;
 mod state_files;
 mod tasks;
 pub mod tenant;
@@ -34,9 +36,10 @@ pub mod tenant;
 pub use checks;
 pub use control;
 pub use control_config::{ControlConfig, PemCertificate};
-pub use control_setup::{CONTROL_SOCKET, ControlSetupError};
+pub use core_process::{CONTROL_SOCKET, ControlSetupError, run};
 pub use demo::DemoConfig;
 pub use exported_history::{ExportedHistory, ExportedHistoryError};
+pub use front::{Front, NO_LANDLOCK};
 pub use gossip::identity::{secret, state_dir};
 pub use gossip_net::{discovery, service};
 pub use history_thread::HistoryConfig;
@@ -45,6 +48,7 @@ pub use membership::{Membership, ServiceConfig};
 pub use network::MeshConfig;
 pub use probe;
 pub use probes::ProbeConfig;
+pub use sandbox;
 pub use topology::demo::CONTAINERS_MAX as DEMO_CONTAINERS_MAX;
 pub use topology::model::redaction::Redaction;
 pub use ui::{
@@ -52,29 +56,22 @@ pub use ui::{
 };
 
 use std::io;
-use std::net::SocketAddr;
-use std::sync::Arc;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use gossip::identity::state_dir::StateDir;
-use gossip::mesh::Mesh;
-use gossip::wire::signing::Ed25519;
-use gossip::{Identity, IdentityError, ReplicaLimits};
+use gossip::{IdentityError, ReplicaLimits};
 use gossip_net::service::UplinkStartError;
 use gossip_net::swarm::SwarmStartError;
-use tokio::net::TcpListener;
-use tokio_util::sync::CancellationToken;
 use topology::HostId;
-
-use network::NetworkThread;
-use shared_identity::SharedIdentity;
-use start::Peer;
 
 /// Maximum time for the whole shutdown. A probe may have to finish its round, and browsers may close connections slowly.
 const STOP_TIMEOUT: Duration = Duration::from_millis(1500);
 
-/// Like [`STOP_TIMEOUT`], before the peer starts again with a new key. It is longer, because the mesh port must be free by then.
-const NEW_KEY_TIMEOUT: Duration = Duration::from_secs(10);
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// Only a program with a capability may listen on these ports.
+pub const RESERVED_PORTS: RangeInclusive<u16> = 1..=1023;
 
 /// Maximum number of tombstones that are kept per origin. A peer that needs older tombstones gets a snapshot.
 const TOMBSTONES_MAX: usize = 4096;
@@ -98,7 +95,7 @@ pub struct Config {
     pub probes: Option<ProbeConfig>,
     /// Name to show instead of the machine's host name.
     pub hostname: Option<String>,
-    /// Under which names the web server responds, and which proxies it trusts.
+    /// Under which names the web server responds, and which proxies it trusts. Its strangers are those of the mesh.
     pub access: Access,
     /// The limits of what people can do on this host, and the ways to log in.
     pub control: ControlConfig,
@@ -110,8 +107,14 @@ pub struct Config {
     pub notify: notify::NotifyConfig,
     /// Shows a synthetic cluster instead of the hosts of the mesh.
     pub demo: Option<DemoConfig>,
-    /// Version of this program.
-    pub version: &'static str,
+    /// With these arguments, this program runs a [`Front`].
+    pub front_arguments: Vec<String>,
+}
+
+impl Config {
+    fn shows_map_without_login(&self) -> bool {
+        self.control.view_without_login || (self.mesh.is_open() && self.control.single_sign_on.is_none())
+    }
 }
 
 /// Why a peer could not run.
@@ -129,6 +132,12 @@ pub enum RunError {
     /// Tokens or controls cannot be set up.
     #[error(transparent)]
     Controls(#[from] ControlSetupError),
+    /// The front has failed before it has served anything, for this reason.
+    #[error("{0}")]
+    Front(String),
+    /// One process cannot start or reach the other one.
+    #[error("cannot connect the core and the front process: {0}")]
+    Channel(io::Error),
     /// A thread cannot be started.
     #[error("cannot start a thread: {0}")]
     Thread(io::Error),
@@ -138,67 +147,6 @@ pub enum RunError {
     /// An essential task panicked.
     #[error("internal error: {0}; see the log")]
     Failed(tokio::task::JoinError),
-}
-
-/// Runs a peer until `stop` is cancelled. Its web server uses `listener`. Without one, it responds only on the local socket and
-/// on the streams of other peers. `ready` is called once, when the server listens, but before it responds to the first request.
-///
-/// # Errors
-/// [`RunError`] if the peer cannot start, or if an essential task fails. A missing source of facts is no error. The map then
-/// shows fewer facts, and the status of the source gives the reason.
-pub async fn run(
-    config: Config,
-    listener: Option<TcpListener>,
-    stop: CancellationToken,
-    ready: impl FnOnce(&HostId),
-) -> Result<(), RunError> {
-    let identity = SharedIdentity::new(Identity::open(config.state_dir.clone())?);
-    // The port stays open while the peer changes its key.
-    let listener = listener.map(TcpListener::into_std).transpose().map_err(RunError::Http)?;
-    let mut ready = Some(ready);
-    loop {
-        let copy = listener.as_ref().map(|listener| listener.try_clone().and_then(TcpListener::from_std));
-        let listener = copy.transpose().map_err(RunError::Http)?;
-        let ready = |peer: &HostId| ready.take().map_or((), |ready| ready(peer));
-        run_with_key(&config, &identity, listener, &stop, ready).await?;
-        if stop.is_cancelled() {
-            return Ok(());
-        }
-        identity.replace_key(&config.state_dir);
-    }
-}
-
-/// Runs a peer until `stopped_by_user` is cancelled, or until it needs a new key.
-async fn run_with_key(
-    config: &Config,
-    identity: &SharedIdentity,
-    listener: Option<TcpListener>,
-    stopped_by_user: &CancellationToken,
-    ready: impl FnOnce(&HostId),
-) -> Result<(), RunError> {
-    let network = NetworkThread::spawn().map_err(RunError::Thread)?;
-    let mut peer = Peer::new(config, identity, stopped_by_user.child_token());
-    let web_server = peer.start(identity, &network, listener, stopped_by_user.clone()).await?;
-    ready(&peer.id);
-    peer.tasks.spawn_fallible(web_server);
-    let result = peer.tasks.until_stopped().await;
-    let needs_new_key = result.is_ok() && !stopped_by_user.is_cancelled();
-    peer.tasks.end(if needs_new_key { NEW_KEY_TIMEOUT } else { STOP_TIMEOUT }).await;
-    result
-}
-
-/// Creates the mesh. `addresses` are those at which other peers reach this peer.
-fn mesh(membership: &Membership, version: &str, identity: &Identity, addresses: Vec<SocketAddr>) -> Mesh {
-    let settings = gossip::mesh::Config {
-        cluster: membership.cluster(),
-        agent: agent(version),
-        addresses,
-        limits: replica_limits(),
-        forget_after: FORGET_AFTER,
-        role: membership.role(),
-    };
-    let signatures = Ed25519::try_from(identity.keypair()).expect("an identity is an ed25519 key");
-    Mesh::new(settings, identity.origin(), Arc::new(signatures), identity.run_secret(), hub::MESH_TIME_AT_START)
 }
 
 fn replica_limits() -> ReplicaLimits {

@@ -3,11 +3,12 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use access::{Issuer, TokenError, TokenKey, TokenVerifier};
 use api::peers::MeshReport;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use gossip::PeerId;
-use gossip::identity::secret::ClusterSecret;
+use gossip::identity::secret::{ClusterSecret, OperatorKey};
 use gossip::identity::state_dir::StateDir;
 use gossip::mesh::Role;
 use gossip::wire::signing::ClusterId;
@@ -15,10 +16,13 @@ use gossip_net::discovery::PeerHost;
 use gossip_net::service::{self, Keypair, Proxy, ServiceToken, StreamOpener, Uplink, UplinkConfig, UplinkRole};
 use gossip_net::swarm::{self, RequestOpener, SwarmHandle};
 use rpc::streams::{IncomingStream, PeerStreams};
+use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
+use topology::HostId;
 
+use crate::channel::secrets::ServiceTokenText;
 use crate::hub::{DialBackSync, HubNetwork, MemberEntries, RevokedTokenSync};
 use crate::network::{DirectNetwork, Links, LocalMeshStatus, MeshConfig, NetworkChannels, Route, UplinkWatch};
 use crate::requests::{self, MeshStreams, ServiceStreams};
@@ -28,7 +32,7 @@ use crate::{RunError, host_id};
 const REQUEST_STREAMS_MAX: usize = 16;
 
 /// How a peer belongs to a mesh.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[expect(clippy::large_enum_variant, reason = "a process has one such value")]
 pub enum Membership {
     /// The peer connects to equal peers.
@@ -38,9 +42,10 @@ pub enum Membership {
 }
 
 /// How a peer connects to a service.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ServiceConfig {
     /// Names the service and the tenant, and proves that this peer belongs to the tenant.
+    #[serde(with = "ServiceTokenText")]
     pub token: ServiceToken,
     /// Certificates in PEM format that are trusted besides those of the system.
     pub ca: Option<String>,
@@ -126,6 +131,29 @@ impl Membership {
             Self::Service(service) => vec![service.token.url.host().to_owned()],
         };
         names.iter().map(|name| name.trim_end_matches('.').to_ascii_lowercase()).collect()
+    }
+
+    /// Accepts the tokens of the operator, and those that `key` has signed for the host `peer`.
+    pub(crate) fn verifier(&self, key: &TokenKey, peer: &HostId, hostname: &str) -> Result<TokenVerifier, TokenError> {
+        if let Self::Service(service @ ServiceConfig { role: UplinkRole::Publisher, .. }) = self {
+            return TokenVerifier::behind_service(
+                service.token.tenant.operator_label(),
+                service.operator,
+                peer.to_string(),
+            );
+        }
+        // The viewer of a service accepts no token of the operator. It would pass it on to a host that the service may have invented.
+        let operators = self.secret().into_iter().flat_map(ClusterSecret::operator_keys);
+        TokenVerifier::new(key, operators, vec![peer.to_string(), hostname.to_owned()])
+    }
+
+    /// The operator key, as the signer of requests to the hosts of this mesh.
+    pub(crate) fn signing_key(&self, key: &OperatorKey) -> TokenKey {
+        let mesh = match self {
+            Self::Peers(_) => key.join_secret().operator_label(),
+            Self::Service(service) => service.token.tenant.operator_label(),
+        };
+        TokenKey::new(key.seed(), Issuer::Operator { mesh })
     }
 
     /// Whether anyone except strangers can join the mesh.

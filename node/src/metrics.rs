@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::AtomicU64;
 
 use gossip::mesh::{MeshCounters, MessageByteCounts, PeerStatus, ProtocolViolation};
 use parking_lot::Mutex;
@@ -15,9 +15,8 @@ use prometheus_client::metrics::counter::{ConstCounter, Counter};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::registry::Registry;
-use topology::model::fact::SourceState;
-
-use probe::{ProbeUpdate, SourceId};
+use topology::model::fact::{ProbeStatus, SourceState};
+use topology::model::metrics::HostMetrics;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct SourceLabels {
@@ -58,25 +57,21 @@ impl PeerMetrics {
         *self.mesh.0.lock() = counters.clone();
     }
 
-    /// Updates the metrics of the source that sent `update`.
-    pub(crate) fn observe(&self, update: &ProbeUpdate) {
-        let of = |name: SourceId| SourceLabels { source: name.to_string() };
-        match update {
-            ProbeUpdate::Cost(name, hundredths) => {
-                self.cpu.get_or_create(&of(*name)).set(f64::from(*hundredths) / 10_000.0);
-            }
-            ProbeUpdate::Status(name, source) => {
-                self.ok.get_or_create(&of(*name)).set(i64::from(source.state == SourceState::Ok));
-            }
-            ProbeUpdate::Lost(name, lost) => {
-                self.lost.get_or_create(&of(*name)).inner().store(*lost, Ordering::Relaxed);
-            }
-            ProbeUpdate::Ended(name) => {
-                self.cpu.remove(&of(*name));
-                self.ok.remove(&of(*name));
-                self.lost.remove(&of(*name));
-            }
-            ProbeUpdate::Facts(..) | ProbeUpdate::MetricBlock(..) | ProbeUpdate::Requests(_) => {}
+    pub(crate) fn observe_status(&self, status: &ProbeStatus) {
+        self.ok.clear();
+        for (source, status) in status.sources.clone() {
+            self.ok.get_or_create(&SourceLabels { source }).set(i64::from(status.state == SourceState::Ok));
+        }
+    }
+
+    pub(crate) fn observe_costs(&self, block: &HostMetrics) {
+        self.cpu.clear();
+        for (source, hundredths) in block.probe_cpu.clone() {
+            self.cpu.get_or_create(&SourceLabels { source }).set(f64::from(hundredths) / 10_000.0);
+        }
+        self.lost.clear();
+        for (source, lost) in block.probe_lost.clone() {
+            self.lost.get_or_create(&SourceLabels { source }).inc_by(lost);
         }
     }
 }
@@ -149,7 +144,7 @@ impl Collector for MeshCollector {
     }
 }
 
-/// CPU time and memory of this process, with the usual Prometheus names. Read on each request.
+/// CPU time and memory of the front and the core together, with the usual Prometheus names. Read on each request.
 #[derive(Debug)]
 struct ProcessCollector;
 
@@ -157,8 +152,10 @@ impl Collector for ProcessCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         // Without access to /proc, these metrics are omitted.
         let Ok(stat) = Process::myself().and_then(|process| process.stat()) else { return Ok(()) };
-        let cpu = ConstCounter::new(seconds(stat.utime.saturating_add(stat.stime)));
-        let memory = ConstGauge::new(i64::try_from(stat.rss_bytes().get()).unwrap_or(i64::MAX));
+        let core = Process::new(stat.ppid).and_then(|process| process.stat());
+        let both = || [&stat].into_iter().chain(&core);
+        let cpu = ConstCounter::new(seconds(both().map(|stat| stat.utime + stat.stime).sum()));
+        let memory = ConstGauge::new(signed(both().map(|stat| stat.rss_bytes().get()).sum()));
         cpu.encode(encoder.encode_descriptor("process_cpu_seconds", "CPU time.", None, cpu.metric_type())?)?;
         memory.encode(encoder.encode_descriptor(
             "process_resident_memory_bytes",
@@ -184,14 +181,14 @@ mod tests {
     fn metrics_cover_sources_the_mesh_and_the_process() {
         let mut registry = Registry::default();
         let metrics = PeerMetrics::new(&mut registry);
-        metrics.observe(&ProbeUpdate::Cost(SourceId::Process, 25));
-        for (name, state) in [(SourceId::Docker, SourceState::Off), (SourceId::Host, SourceState::Ok)] {
-            metrics.observe(&ProbeUpdate::Status(
-                name,
-                SourceStatus { state, mode: String::new(), reason: String::new() },
-            ));
-        }
-        metrics.observe(&ProbeUpdate::Lost(SourceId::Ebpf, 12));
+        let sources = [("docker", SourceState::Off), ("host", SourceState::Ok)]
+            .map(|(name, state)| (name.to_owned(), SourceStatus { state, mode: String::new(), reason: String::new() }));
+        metrics.observe_status(&ProbeStatus { sources: sources.into() });
+        metrics.observe_costs(&HostMetrics {
+            probe_cpu: vec![("process".into(), 25)],
+            probe_lost: vec![("ebpf".into(), 12)],
+            ..HostMetrics::default()
+        });
         let counters = MeshCounters { frames_sent: 7, offences: [0, 3, 0, 0, 0], ..MeshCounters::default() };
         metrics.observe_mesh(&[], &counters);
         let mut text = String::new();

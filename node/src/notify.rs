@@ -28,6 +28,8 @@ use gossip::identity::state_dir::StateDir;
 use outbound::Webhook;
 use probe::schedule::{ClockReading, read_clocks};
 use probe::{ProbeUpdate, SourceId, UpdateSender};
+use serde::{Deserialize, Serialize};
+use serde_with::As;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
@@ -37,6 +39,7 @@ use topology::{Cluster, HostId};
 pub use ui::NotifyTest;
 use ui::{ProblemLog, SilenceStore};
 
+use crate::channel::secrets::WebhookText;
 pub(crate) use announcements::Announcement;
 pub(crate) use delivery::Delivery;
 use duty::{Offer, Role};
@@ -52,15 +55,17 @@ const INTERVAL: Duration = Duration::from_secs(2);
 const START: Duration = Duration::from_secs(6);
 
 /// Where a peer sends notifications.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct NotifyConfig {
     /// Each one gets all messages.
+    #[serde(with = "As::<Vec<target::TargetText>>")]
     pub targets: Vec<NotifyTarget>,
     /// Whether warnings cause messages too.
     pub with_warnings: bool,
     /// The URL of the page of this peer, if it has one.
     pub link: Option<String>,
     /// The monitor that expects regular calls from this peer.
+    #[serde(with = "As::<Option<WebhookText>>")]
     pub heartbeat: Option<Webhook>,
     /// When an outage ends.
     pub timing: Timing,

@@ -6,7 +6,7 @@
 //!                  └── duty ◀── offers of the other members, or the assignment of a hosted service
 //! ```
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use gossip::identity::state_dir::StateDir;
@@ -21,6 +21,7 @@ use topology::model::graph::HostGraph;
 use topology::{Cluster, ClusterId, FactKey, HostId, Timestamp};
 use tracing::{info, warn};
 
+use crate::channel::MeshHints;
 use crate::duty::{self, Role};
 
 /// Time between two rounds.
@@ -42,9 +43,8 @@ const CLUSTER_FILE: &str = "kubernetes-cluster";
 #[derive(Clone)]
 pub(crate) struct OrchestratorTask {
     pub(crate) own: HostId,
-    pub(crate) cluster: watch::Receiver<Cluster>,
-    /// The clusters that a hosted service has asked this host to watch. `None` in a mesh.
-    pub(crate) assigned: Option<watch::Receiver<BTreeSet<ClusterId>>>,
+    pub(crate) facts: probe::OwnFacts,
+    pub(crate) hints: watch::Receiver<MeshHints>,
     pub(crate) state_dir: StateDir,
     pub(crate) updates: UpdateSender,
     pub(crate) signals: SignalQueue,
@@ -64,12 +64,11 @@ impl OrchestratorTask {
         let mut watcher = Watcher::default();
         let mut published = BTreeMap::new();
         let mut status = None::<SourceStatus>;
-        let empty = HostGraph::new(self.own.clone());
         let mut stored = self.stored_cluster();
         loop {
-            let graph = self.cluster.borrow().host(&self.own).map(|host| host.graph.clone());
+            let graph = self.facts.borrow().clone();
             let now = read_clocks().at;
-            let mut report = source.round(graph.as_deref().unwrap_or(&empty), watcher.holds_duty, now).await;
+            let mut report = source.round(&graph, watcher.holds_duty, now).await;
             let objects = report.objects.take();
             self.signals.send(std::mem::take(&mut report.changes));
             let had_objects = watcher.has_objects;
@@ -82,7 +81,7 @@ impl OrchestratorTask {
                 stored = Some(cluster.clone());
                 self.store(cluster);
             }
-            let is_lonely = self.assigned.is_none() && self.cluster.borrow().hosts().nth(1).is_none();
+            let is_lonely = matches!(*self.hints.borrow(), MeshHints { assigned: None, has_other_hosts: false, .. });
             if started.elapsed().as_secs() >= if is_lonely { LONELY_START_S } else { START_S } {
                 let holds_duty =
                     report.member.as_ref().is_some_and(|(cluster, _)| self.holds_duty(cluster, watcher.offer(now)));
@@ -117,12 +116,11 @@ impl OrchestratorTask {
     }
 
     fn holds_duty(&self, id: &ClusterId, own: WatchOffer) -> bool {
-        if let Some(assigned) = &self.assigned {
-            return assigned.borrow().contains(id);
+        let hints = self.hints.borrow();
+        if let Some(assigned) = &hints.assigned {
+            return assigned.contains(id);
         }
-        let cluster = self.cluster.borrow();
-        let others = cluster.hosts().filter(|(peer, host)| **peer != self.own && host.life.is_live());
-        let offers = others.filter_map(|(peer, host)| Some((peer, host.graph.members.get(id)?.offer)));
+        let offers = hints.offers.get(id).map(|(peer, offer)| (peer, *offer)).into_iter();
         watcher_of(id, offers.chain([(&self.own, own)])) == Some(&self.own)
     }
 
@@ -131,6 +129,18 @@ impl OrchestratorTask {
             warn!(%error, "cannot store the ID of the Kubernetes cluster");
         }
     }
+}
+
+/// For each cluster of the host `own`, the best offer of the other hosts.
+pub(crate) fn best_offers(cluster: &Cluster, own: &HostGraph) -> BTreeMap<ClusterId, (HostId, WatchOffer)> {
+    let best = |id: &ClusterId| {
+        let others = cluster.hosts().filter(|(peer, host)| **peer != own.peer && host.life.is_live());
+        let offers =
+            BTreeMap::from_iter(others.filter_map(|(peer, host)| Some((peer, host.graph.members.get(id)?.offer))));
+        let peer = watcher_of(id, offers.iter().map(|(peer, offer)| (*peer, *offer)))?;
+        Some((id.clone(), (peer.clone(), offers[peer])))
+    };
+    own.members.keys().filter_map(best).collect()
 }
 
 /// The peer that must watch a cluster, by the offers of its live members.

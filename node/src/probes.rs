@@ -1,7 +1,7 @@
 //! Starts the probes of this host, and connects them with each other.
 
+use std::collections::BTreeSet;
 use std::io;
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -12,8 +12,8 @@ use probe::{
     ProbeUpdate, SourceId, certificates, connections, cri, docker, host, names, process, requests, saturation, systemd,
 };
 use tokio::sync::watch;
+use topology::Timing;
 use topology::model::fact::{SourceState, SourceStatus};
-use topology::{HostId, Timing};
 
 use crate::orchestrators::OrchestratorTask;
 use crate::tasks::Tasks;
@@ -94,7 +94,7 @@ pub(crate) struct ProbeChannels {
 /// If a thread cannot be started.
 pub(crate) fn start(
     config: &ProbeConfig,
-    mesh_addresses: Vec<SocketAddr>,
+    mesh: connections::MeshProcess,
     own_names: Vec<String>,
     channels: ProbeChannels,
     tasks: &mut Tasks,
@@ -158,7 +158,7 @@ pub(crate) fn start(
             process_trigger.clone(),
             tasks.stop(),
         ),
-        connections::spawn(root, config.sources, config.timing, mesh_addresses, channels, tasks.stop()),
+        connections::spawn(root, config.sources, config.timing, mesh, channels, tasks.stop()),
     ];
     for join in joins {
         tasks.spawn(join);
@@ -205,18 +205,26 @@ pub(crate) fn start(
     Ok(())
 }
 
-/// Starts the sources `limits`, `requests`, `settings` and `certificates`. They read the facts of the host `own`, so they need a running peer.
+/// Starts the sources `limits`, `requests`, `settings` and `certificates`. They read the facts of the other sources.
 pub(crate) fn start_on_facts(
     config: &ProbeConfig,
-    own: HostId,
-    ProbeChannels { updates, aggregates, signals, checks, .. }: &ProbeChannels,
+    facts: &probe::OwnFacts,
+    public_names: watch::Receiver<BTreeSet<String>>,
+    ProbeChannels { updates, signals, checks, .. }: &ProbeChannels,
     tasks: &mut Tasks,
 ) {
     let tls_ports = certificates::TlsPorts::default();
     if config.certificates {
-        let facts = (own.clone(), aggregates.cluster.clone());
         let root = config.proc_root.clone();
-        let probe = certificates::spawn(root, facts, tls_ports.clone(), signals.clone(), updates.clone(), tasks.stop());
+        let probe = certificates::spawn(
+            root,
+            facts.clone(),
+            public_names,
+            tls_ports.clone(),
+            signals.clone(),
+            updates.clone(),
+            tasks.stop(),
+        );
         tasks.spawn(probe);
     } else {
         let reason = "switched off by --no-certificates: only the certificates of checked sites are read";
@@ -224,26 +232,30 @@ pub(crate) fn start_on_facts(
     }
     if config.requests {
         let root = config.proc_root.clone();
-        let facts = (own.clone(), aggregates.cluster.clone());
-        let probe =
-            requests::spawn(root, facts, checks.clone(), tls_ports, signals.clone(), updates.clone(), tasks.stop());
+        let probe = requests::spawn(
+            root,
+            facts.clone(),
+            checks.clone(),
+            tls_ports,
+            signals.clone(),
+            updates.clone(),
+            tasks.stop(),
+        );
         tasks.spawn(probe);
     } else {
         let reason = "switched off by --no-requests or --no-ebpf: edges have no requests, errors and latency";
         tasks.spawn(report_disabled_source(updates.clone(), SourceId::Requests, reason.to_owned()));
     }
-    let facts = (own.clone(), aggregates.cluster.clone());
     tasks.spawn(probe::settings::spawn(
         config.proc_root.clone(),
-        facts,
+        facts.clone(),
         signals.clone(),
         updates.clone(),
         tasks.stop(),
     ));
     if config.limits {
         let root = config.proc_root.clone();
-        let cluster = aggregates.cluster.clone();
-        let probe = saturation::spawn(root, own, cluster, signals.clone(), updates.clone(), tasks.stop());
+        let probe = saturation::spawn(root, facts.clone(), signals.clone(), updates.clone(), tasks.stop());
         tasks.spawn(probe);
     } else {
         let reason = "switched off by --no-limits: exhausted limits and stopped servers cause no problems";

@@ -3,6 +3,7 @@
 pub(crate) mod announcement;
 pub(crate) mod detach;
 pub(crate) mod doctor;
+pub(crate) mod front;
 pub(crate) mod host_names;
 pub(crate) mod install;
 pub(crate) mod launch;

@@ -227,7 +227,6 @@ pub struct ClusterWriter {
     dependent_flows: HashMap<HostId, Vec<FlowKey>>,
     /// Service rules by host. `rules_in_use` is a selection from these rules. The cluster has the compiled selection.
     rules: BTreeMap<HostId, Arc<Vec<ServiceRule>>>,
-    rules_in_use: Vec<ServiceRule>,
     /// Errors in `rules_in_use`. Their numbers are positions in that list, from 1.
     problems: Vec<RejectedRule>,
     /// Whether `rules` changed.
@@ -482,12 +481,13 @@ impl ClusterWriter {
         let hosts: Vec<&[ServiceRule]> = self.rules.values().map(|rules| rules.as_slice()).collect();
         let rules = services::select_rules(&hosts);
         // Usually the selection stays the same, because most new hosts have the same rules as the known hosts.
-        let is_new = !rules.iter().copied().eq(&self.rules_in_use);
+        let is_new = !rules.iter().copied().eq(&*self.cluster.internet.rules);
         if is_new {
             let (services, problems) = ServiceCatalog::with(rules.iter().copied());
-            Arc::make_mut(&mut self.cluster.internet).services = Arc::new(services);
+            let internet = Arc::make_mut(&mut self.cluster.internet);
+            internet.services = Arc::new(services);
             self.problems = problems;
-            self.rules_in_use = rules.iter().map(|rule| (*rule).clone()).collect();
+            internet.rules = rules.iter().map(|rule| (*rule).clone()).collect();
         }
         let verdicts = RuleCheckResults::new(&rules, &self.problems);
         let refused = self.rules.iter().filter_map(|(peer, own)| Some((peer.clone(), verdicts.refused(own)?)));

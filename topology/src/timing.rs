@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use crate::Timestamp;
 
 /// One time by two clocks.
@@ -23,7 +25,7 @@ impl Moment {
 
 /// The times for which a peer waits before it reports a problem, ends an outage or removes an edge. Users always get [`Timing::REAL`].
 /// All peers of a mesh must have the same value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timing {
     /// Requests and connections within this time can belong to one visit, so together they count as one observation.
     pub burst: Duration,

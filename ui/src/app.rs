@@ -1,6 +1,7 @@
 //! Builds a server from its features, and runs it.
 
 pub(crate) mod config;
+pub(crate) mod core_server;
 pub(crate) mod features;
 #[cfg(test)]
 mod openapi;

@@ -15,6 +15,7 @@
 
 mod access_error;
 pub(crate) mod audit;
+pub(crate) mod core_calls;
 pub(crate) mod credentials;
 pub(crate) mod failed_logins;
 mod handlers;
@@ -35,10 +36,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use access::{
-    AccessTokenId, Authority, Role, TOKEN_DURATION_MAX, TokenError, TokenForm, TokenKey, TokenVerifier, VerifiedToken,
+    AccessTokenId, Authority, ID_TOKEN_START, Role, TOKEN_DURATION_MAX, TokenError, TokenForm, TokenKey, TokenVerifier,
+    VerifiedToken,
 };
 use api::auth::{PERSON_CHARS_MAX, PERSON_HEADER};
-use api::peers::ReportedLiveness;
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::Method;
 use axum::http::header::{HeaderName, HeaderValue, UPGRADE};
@@ -57,11 +58,13 @@ use crate::auth::audit::AuditLog;
 use crate::control::HostAccess;
 use crate::http::client::Client;
 use crate::http::error::ApiError;
+use crate::http::other_process::OtherProcess;
 use crate::http::source::Source;
 use crate::map::silences::SilenceStore;
 use crate::server::clock::{CLOCK_SKEW_MAX, token_time};
 use crate::server::random::random_bytes;
 use crate::server::{Server, host_check};
+use core_calls::ShownToken;
 use failed_logins::FailedLogins;
 use known_tokens::KnownTokens;
 use nonces::Nonces;
@@ -84,6 +87,8 @@ pub(crate) const OPERATOR_HEADER: HeaderName = HeaderName::from_static("x-scope-
 /// Everything that is needed to check tokens.
 pub(crate) struct Auth {
     pub(crate) server: Arc<Server>,
+    /// In a front: the process that has the keys. The verifier of a front knows only the operator key.
+    pub(crate) core: Option<OtherProcess>,
     pub(crate) verifier: Arc<TokenVerifier>,
     pub(crate) key: TokenKey,
     pub(crate) limit: Role,
@@ -107,11 +112,13 @@ impl Auth {
         AccessTokenId::new(token_time(), random_bytes())
     }
 
-    /// The claims in a token.
-    ///
-    /// # Errors
-    /// If this host does not accept the token. Forged tokens count as failures of the client.
-    pub(crate) fn verify(&self, token: &str, client: Client) -> Result<VerifiedToken, AccessError> {
+    /// [`Self::verify`] in the process that has the keys.
+    async fn verify_here(&self, shown: ShownToken) -> Result<VerifiedToken, AccessError> {
+        let token = shown.token.as_str();
+        let client = Client::at(shown.client);
+        if let Some(sign_on) = self.single_sign_on.as_ref().filter(|_| token.starts_with(ID_TOKEN_START)) {
+            sign_on.provider.prepare_for(token.split('~').next().unwrap_or_default()).await;
+        }
         let now = token_time();
         let mut verified = self.verifier.verify(token, now).map_err(|error| {
             // Only this error can come from an attempt to guess a token.
@@ -126,7 +133,7 @@ impl Auth {
         if self.revoked.contains(&verified.claims) {
             return Err(AccessError::Revoked);
         }
-        if matches!(&verified.claims.hosts[..], [name] if self.is_shared_name(name)) {
+        if matches!(&verified.claims.hosts[..], [name] if shown.has_namesake && *name != self.server.about.id) {
             verified.reduce_if_bearer();
         }
         // A proof of the operator key has no expiry, and belongs to no token.
@@ -138,13 +145,6 @@ impl Auth {
             self.renewals.note(&verified, now);
         }
         Ok(verified)
-    }
-
-    /// Whether `name` also means another host.
-    fn is_shared_name(&self, name: &str) -> bool {
-        let mesh = self.server.peers.borrow();
-        let mut others = mesh.peers.iter().filter(|peer| !peer.is_self && peer.life != ReportedLiveness::Gone);
-        name != self.server.about.id && others.any(|peer| peer.host.eq_ignore_ascii_case(name))
     }
 }
 
@@ -196,13 +196,13 @@ impl Caller {
     ///
     /// # Errors
     /// If the request contains a token that is not valid here, or not for this request.
-    pub(crate) fn of(auth: &Auth, request: &Parts) -> Result<Self, ApiError> {
+    pub(crate) async fn of(auth: &Auth, request: &Parts) -> Result<Self, ApiError> {
         let headers = &request.headers;
         let source = Source::of(&request.extensions);
         let identity = match (source, credentials::token(headers)?) {
             (Source::LocalSocket, _) | (_, None) => Identity::without_token(request),
             (_, Some(token)) => {
-                let verified = auth.verify(&token, source.client(&auth.server.proxies, headers))?;
+                let verified = auth.verify(&token, request).await?;
                 if verified.claims.role > Role::View {
                     check_privacy(auth, request)?;
                 }
@@ -291,11 +291,11 @@ impl Caller {
     }
 
     /// If the token is valid for a single request, checks that this is the request, and makes the token invalid.
-    pub(crate) fn spend_token(&self, auth: &Auth, request: &Parts) -> Result<(), AccessError> {
+    pub(crate) async fn spend_token(&self, auth: &Auth, request: &Parts) -> Result<(), ApiError> {
         let Identity::Token(verified) = &self.identity else { return Ok(()) };
         match one_time_number(verified, request)? {
-            Some(nonce) if !auth.nonces.spend(nonce) => Err(AccessError::Replayed),
-            _ => Ok(()),
+            Some(nonce) => auth.spend(nonce).await,
+            None => Ok(()),
         }
     }
 
@@ -424,9 +424,9 @@ async fn require(
 ) -> Result<Response, ApiError> {
     let (mut parts, body) = request.into_parts();
     check_origin(&auth, &parts)?;
-    let caller = Caller::of(&auth, &parts)?;
+    let caller = Caller::of(&auth, &parts).await?;
     caller.check_role(&auth, role)?;
-    caller.spend_token(&auth, &parts)?;
+    caller.spend_token(&auth, &parts).await?;
     parts.extensions.insert(caller);
     Ok(next.run(Request::from_parts(parts, body)).await)
 }

@@ -6,6 +6,7 @@ pub(crate) mod encoding;
 pub(crate) mod error;
 pub(crate) mod fair_limit;
 pub(crate) mod fair_queue;
+pub(crate) mod other_process;
 pub(crate) mod params;
 pub(crate) mod shared_params;
 pub(crate) mod source;

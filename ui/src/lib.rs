@@ -31,6 +31,8 @@
 //! other peers ──┘                               └─ other hosts ─▶ PeerStreams
 //! ```
 //!
+//! On a host, [`serve`] runs in the front, which leaves tokens and controls to [`serve_core`].
+//!
 //! Everything that clients can use up has a limit: connections, WebSockets, live views, cached views, concurrent renders,
 //! responses and unsent messages. Clients share the limits on connections, WebSockets, live views and responses fairly
 //! (`http::fair_limit`). Requests, writes and silent clients have time limits. The constants are next to the code that they
@@ -58,6 +60,7 @@ use std::sync::Arc;
 
 use api::sites::CheckResults;
 use ipnet::IpNet;
+use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, watch};
 use topology::Cluster;
 use topology::cluster::aggregates::AggregatedAddresses;
@@ -66,6 +69,7 @@ use server::{MapHosts, ServerLimits};
 
 pub use api::peers::MeshReport;
 pub use app::config::Controls;
+pub use app::core_server::serve_core;
 pub use app::serve::{Listeners, serve};
 pub use auth::audit::AuditLog;
 pub use auth::identity_provider::{Fetch, IdentityProvider};
@@ -74,6 +78,7 @@ pub use auth::revoked::{RevokedToken, RevokedTokens};
 pub use auth::single_sign_on::SingleSignOn;
 pub use control::no_controls::NoControls;
 pub use http::certificate::{CertificateError, Tls, VALID_DAYS as CERTIFICATE_DAYS};
+pub use http::other_process::ProcessLink;
 pub use map::problem_log::ProblemLog;
 pub use map::silences::SilenceStore;
 pub use openidconnect::{ClientId, IssuerUrl, RedirectUrl};
@@ -83,6 +88,7 @@ pub use past::stores::{DemoPast, History};
 pub use prometheus_client::registry::Registry;
 pub use rpc::clocks::ClockRequests;
 pub use rpc::metrics::FetchedMetrics;
+pub use server::Https;
 pub use server::metrics::{MEDIA_TYPE as METRICS_MEDIA_TYPE, encoded as encoded_metrics};
 pub use status::NotifyTest;
 
@@ -98,7 +104,7 @@ pub struct PeerAbout {
 }
 
 /// The host names under which the server responds, the proxies that it trusts, and the sites that may embed its page.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Access {
     /// Names of this host, without port. The server also responds under `localhost` and all IP addresses. It refuses other
     /// names, so that a page of another site cannot read the map by DNS rebinding.
@@ -109,6 +115,7 @@ pub struct Access {
     /// The sites that may show the page in a frame.
     pub embed_origins: Vec<EmbedOrigin>,
     /// The clients that need a token in spite of [`Controls::view_without_login`].
+    #[serde(skip)]
     pub strangers: limits::Strangers,
 }
 
@@ -121,6 +128,8 @@ pub struct App {
     registry: Registry,
     access: Access,
     controls: Controls,
+    core: Option<http::other_process::OtherProcess>,
+    sign_in_issuer: Option<IssuerUrl>,
     assignments: watch::Sender<std::collections::BTreeSet<topology::ClusterId>>,
     aggregated_addresses: watch::Receiver<Arc<AggregatedAddresses>>,
     check_results: watch::Receiver<Arc<CheckResults>>,
@@ -160,6 +169,8 @@ impl App {
             aggregated_addresses,
             check_results: watch::channel(Arc::default()).1,
             fetched_metrics: None,
+            core: None,
+            sign_in_issuer: None,
             viewed_at: watch::Sender::default(),
             clock_requests: None,
             problems: Arc::default(),
@@ -170,6 +181,19 @@ impl App {
             map_hosts: MapHosts::Peers,
             limits: ServerLimits::default(),
         }
+    }
+
+    /// Creates the app for [`serve_core`]. It has no map.
+    #[must_use]
+    pub fn of_core(about: PeerAbout, access: Access, controls: Controls) -> Self {
+        Self::new(
+            about,
+            watch::Sender::default().subscribe(),
+            watch::Sender::default().subscribe(),
+            Registry::default(),
+            access,
+        )
+        .with_controls(controls)
     }
 
     /// Lets details show the single addresses in the aggregates of this host.
@@ -227,6 +251,12 @@ impl App {
     #[must_use]
     pub fn showing_demo(self, demo_past: DemoPast) -> Self {
         Self { map_hosts: MapHosts::Demo, demo_past, ..self }
+    }
+
+    /// For a front: names the provider at which its core signs people in, so that the page may renew a session in a frame.
+    #[must_use]
+    pub fn signing_in_at(self, sign_in_issuer: Option<IssuerUrl>) -> Self {
+        Self { sign_in_issuer, ..self }
     }
 
     /// Lets people log in and control hosts. Without this, everybody can see the map, and nobody can do more.

@@ -5,6 +5,7 @@ pub(crate) mod connection;
 pub(crate) mod host_check;
 pub(crate) mod metrics;
 pub(crate) mod random;
+pub(crate) mod relay;
 pub(crate) mod render_limiter;
 pub(crate) mod response_limit;
 
@@ -15,6 +16,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::peers::ReportedLiveness;
 use axum::extract::FromRequestParts;
 use axum::http::header::ETAG;
 use axum::http::request::Parts;
@@ -30,14 +32,14 @@ use crate::http::client::{Client, TrustedProxies};
 use crate::http::encoding::etag;
 use crate::http::error::RequestError;
 use crate::http::fair_limit::{FairLimit, Permit};
-use crate::http::source::Source;
+use crate::http::source::{Relayed, Source};
 use crate::past::stores::History;
 use crate::server::clock::ViewClock;
 use crate::server::connection::HEADERS_DEADLINE;
 use crate::server::host_check::HostNames;
 use crate::server::metrics::HttpMetrics;
 use crate::server::render_limiter::RenderLimiter;
-use crate::{MeshReport, PeerAbout};
+use crate::{CertificateError, MeshReport, PeerAbout, Tls};
 
 /// Maximum number of open connections, without WebSockets. A browser uses up to six.
 const CONNECTIONS_MAX: usize = 1024;
@@ -80,10 +82,20 @@ impl Default for ServerLimits {
 
 /// The data that people need to use the HTTPS server.
 #[derive(Clone, Debug)]
-pub(crate) struct Https {
+pub struct Https {
     pub(crate) port: u16,
-    /// See [`Tls::fingerprint`](crate::Tls::fingerprint).
+    /// See [`Tls::fingerprint`].
     pub(crate) fingerprint: String,
+}
+
+impl Https {
+    /// Describes a server on this port.
+    ///
+    /// # Errors
+    /// If its certificate cannot be used.
+    pub fn new(port: u16, tls: &Tls) -> Result<Self, CertificateError> {
+        Ok(Self { port, fingerprint: tls.fingerprint()? })
+    }
 }
 
 /// The kind of hosts that the map of a server shows.
@@ -146,9 +158,22 @@ impl Server {
 
     /// The address of the client of a request, if it is a stranger. The mesh has already checked the address of a peer.
     pub(crate) fn stranger(&self, request: &Parts) -> Option<IpAddr> {
+        if let Some(Relayed { stranger, .. }) = request.extensions.get() {
+            return *stranger;
+        }
         let Source::Network { address, .. } = Source::of(&request.extensions) else { return None };
         let client = self.proxies.client_address(*address, &request.headers);
         self.strangers.contains(client).then_some(client)
+    }
+
+    /// Whether another host has the name of this one.
+    pub(crate) fn has_namesake(&self, request: &Parts) -> bool {
+        if let Some(Relayed { has_namesake, .. }) = request.extensions.get() {
+            return *has_namesake;
+        }
+        let mesh = self.peers.borrow();
+        let mut others = mesh.peers.iter().filter(|peer| !peer.is_self && peer.life != ReportedLiveness::Gone);
+        others.any(|peer| peer.host.eq_ignore_ascii_case(&self.about.hostname))
     }
 
     /// Counts a WebSocket or an event stream of this client.

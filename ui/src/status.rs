@@ -127,7 +127,7 @@ async fn metrics(State(api): State<Arc<StatusApi>>, caller: Caller, request: Par
 /// Sends a sample notification to each URL of this peer. Only over the socket in the state directory.
 #[utoipa::path(post, path = "/api/notify/test", responses((status = 200, body = Vec<NotifyResult>)))]
 async fn notify_test(State(api): State<Arc<StatusApi>>, request: Parts) -> Result<Json<Vec<NotifyResult>>, ApiError> {
-    if Caller::of(&api.auth, &request)?.identity != Identity::Root {
+    if Caller::of(&api.auth, &request).await?.identity != Identity::Root {
         return Err(AccessError::OnlyLocal.into());
     }
     let Some(test) = &api.notify_test else { return Ok(Json(Vec::new())) };

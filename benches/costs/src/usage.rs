@@ -1,7 +1,10 @@
 //! Reads the CPU time and memory of a process from `/proc`.
 
+use std::collections::HashSet;
 use std::fs;
 use std::time::Duration;
+
+use procfs::process::{MemoryPageFlags, PageInfo, Process};
 
 /// Clock ticks per second in `/proc/PID/stat` (USER_HZ). The value is part of the kernel's ABI on all supported
 /// architectures.
@@ -17,7 +20,7 @@ pub struct Usage {
 }
 
 impl Usage {
-    /// Reads the current values of a process.
+    /// Reads the current values of a process, together with its front if it is a peer. The pages of the program that both use count once.
     ///
     /// # Panics
     /// If the process has ended.
@@ -27,12 +30,41 @@ impl Usage {
             fs::read_to_string(format!("/proc/{pid}/{file}")).unwrap_or_else(|error| panic!("process {pid}: {error}"))
         };
         let status = read("status");
-        Self {
+        let own = Self {
             cpu: Duration::from_millis(ticks(&read("stat")) * 1000 / TICKS_PER_SECOND),
             resident_bytes: bytes(&status, "VmRSS:"),
             peak_bytes: bytes(&status, "VmHWM:"),
+        };
+        let Some(front) = testkit::peers::peer::front_of(pid) else { return own };
+        let other = Self::of(front);
+        let shared = shared_bytes(pid, front);
+        Self {
+            cpu: own.cpu + other.cpu,
+            resident_bytes: own.resident_bytes + other.resident_bytes - shared,
+            peak_bytes: own.peak_bytes + other.peak_bytes - shared,
         }
     }
+}
+
+/// The size of the pages that are resident in both processes. Only root sees their frame numbers (proc_pid_pagemap(5)).
+fn shared_bytes(one: u32, other: u32) -> u64 {
+    let frames = |pid: u32| -> procfs::ProcResult<HashSet<_>> {
+        let process = Process::new(pid.cast_signed())?;
+        let mut table = process.pagemap()?;
+        let mut frames = HashSet::new();
+        for file in process.maps()?.into_iter().filter(|map| map.inode != 0) {
+            let [first, end] = [file.address.0, file.address.1].map(|address| (address / procfs::page_size()) as usize);
+            frames.extend(table.get_range_info(first..end)?.into_iter().filter_map(|page| match page {
+                PageInfo::MemoryPage(flags) if flags.contains(MemoryPageFlags::PRESENT) => {
+                    Some(flags.get_page_frame_number())
+                }
+                _ => None,
+            }));
+        }
+        Ok(frames)
+    };
+    let [one, other] = [one, other].map(|pid| frames(pid).unwrap_or_default());
+    one.intersection(&other).count() as u64 * procfs::page_size()
 }
 
 /// The sum of utime and stime, fields 14 and 15 of `/proc/PID/stat`. Fields are counted from the end of the process name,

@@ -135,7 +135,7 @@ impl Corpus {
             let now = Moment { uptime: Duration::from_secs(seconds), at: Timestamp(self.start.0 + 1000 * seconds) };
             writer.set_time(now.at);
             let cluster = writer.cluster();
-            judge.round(now, &cluster, &[], &[]);
+            judge.round(now, &cluster, &[], &diagnosis::LogFindings::default());
             tracker.observe(now, &cluster, &diagnose(&cluster));
             serialize(&tracker.saved());
             views[random.random_range(0..ViewKind::ALL.len())].update(&cluster);

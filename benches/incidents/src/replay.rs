@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use diagnosis::recording::Round;
-use diagnosis::{Judge, Moment, Phase, Problem, Severity, Tracker, diagnose};
+use diagnosis::{Judge, LogJudge, Moment, Phase, Problem, Severity, Tracker, diagnose};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::Fact;
 use topology::model::graph::FactChange;
@@ -50,6 +50,7 @@ impl Outcome {
 struct Peer {
     id: HostId,
     judge: Judge,
+    log_judge: LogJudge,
     started_at: Timestamp,
     logs: Archive,
     cluster: ClusterWriter,
@@ -86,8 +87,11 @@ pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
         round.apply(&mut peer.cluster);
         let cluster = peer.receive(now.at);
         let logs =
-            Vec::from_iter(peer.judge.log_requests().iter().filter_map(|request| peer.logs.read(request, now.at)));
-        peer.judge.round(now, &cluster, &round.signals, &logs);
+            Vec::from_iter(peer.log_judge.requests().iter().filter_map(|request| peer.logs.read(request, now.at)));
+        let interest = peer.judge.round(now, &cluster, &round.signals, &peer.log_judge.take(now, &logs));
+        if let Some(host) = cluster.host(&peer.id) {
+            peer.log_judge.plan(now, &Timing::REAL, &host.graph, &interest);
+        }
         let changes = peer.publish();
         for other in peers.iter_mut().filter(|other| other.id != round.peer && !changes.is_empty()) {
             other.inbox.push_back((Timestamp(now.at.0 + variant.mesh_delay_ms()), round.peer.clone(), changes.clone()));
@@ -129,6 +133,7 @@ impl Peer {
         Self {
             id,
             judge,
+            log_judge: LogJudge::default(),
             started_at: rounds[0].at,
             logs: Archive::of(rounds),
             cluster: ClusterWriter::default(),
@@ -139,6 +144,7 @@ impl Peer {
 
     fn restart(&mut self, at: Timestamp) {
         self.judge = self.judge.restarted();
+        self.log_judge = self.log_judge.restarted();
         self.started_at = at;
         self.published.clear();
     }
@@ -174,7 +180,7 @@ impl Peer {
 /// Adds what a reader with the role `logs` gets from the hosts.
 fn add_quotes(problem: &mut Problem, peers: &[Peer]) {
     for log in &problem.logs.clone() {
-        let mut quotes = peers.iter().filter(|peer| peer.id == log.host).flat_map(|peer| peer.judge.quotes());
+        let mut quotes = peers.iter().filter(|peer| peer.id == log.host).flat_map(|peer| peer.log_judge.quotes());
         if let Some(quote) = quotes.find(|quote| quote.is_called(log.container.as_str(), log.quote)) {
             problem.add_quotes(log, &quote.messages);
         }

@@ -80,11 +80,14 @@ spec:
             capabilities:
               drop: [ALL]
               add:
+                - CHOWN
                 - DAC_OVERRIDE
                 - KILL
                 - NET_ADMIN
                 - NET_BROADCAST
                 - NET_RAW
+                - SETGID
+                - SETUID
                 - SYS_ADMIN
                 - SYS_PTRACE
             # The default profiles hide the processes of the node.
@@ -96,6 +99,9 @@ spec:
             - name: secret
               mountPath: /etc/scope
               readOnly: true
+            - name: service-account
+              mountPath: /var/run/secrets/kubernetes.io/serviceaccount
+              readOnly: true
             - name: state
               mountPath: /var/lib/scope
             - name: cgroup
@@ -106,6 +112,20 @@ spec:
           secret:
             secretName: {{ .Values.existingSecret | default "scope-generated" }}
             defaultMode: 0400
+        # In the default volume, every user can read the token, and so could the front process on a kernel without Landlock.
+        - name: service-account
+          projected:
+            defaultMode: 0400
+            sources:
+              - serviceAccountToken:
+                  path: token
+              - configMap:
+                  name: kube-root-ca.crt
+              - downwardAPI:
+                  items:
+                    - path: namespace
+                      fieldRef:
+                        fieldPath: metadata.namespace
         - name: state
           hostPath:
             path: /var/lib/scope

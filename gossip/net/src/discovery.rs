@@ -22,6 +22,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use limits::Strangers;
+use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -53,7 +54,7 @@ pub use status::{DiscoveryStatus, LookupOutcome, LookupStatus, RegistrationStatu
 const WITHDRAW_WITHIN: Duration = Duration::from_secs(1);
 
 /// Names to look up and to register.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Config {
     /// Peers from the command line.
     pub peers: Vec<PeerAddress>,

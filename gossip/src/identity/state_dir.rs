@@ -148,6 +148,15 @@ impl StateDir {
         }
     }
 
+    /// The working directory, without any check. This is for a process that may not pass the directories above it.
+    ///
+    /// # Errors
+    /// [`StateDirError`]
+    pub fn current() -> Result<Self, StateDirError> {
+        let path = PathBuf::from(".");
+        Ok(Self { dir: Arc::new(open(&path, PATH_ONLY, Mode::empty()).map_err(failed("open", path.clone()))?), path })
+    }
+
     /// The path of the directory, for messages.
     #[must_use]
     pub fn path(&self) -> &Path {
@@ -286,7 +295,10 @@ impl StateDir {
 
     /// Opens the directory for reading. The descriptor `dir` does not allow reading, only opening files in the
     /// directory.
-    fn reopen(&self) -> io::Result<OwnedFd> {
+    ///
+    /// # Errors
+    /// If this user may not read it.
+    pub fn reopen(&self) -> io::Result<OwnedFd> {
         Ok(openat(&self.dir, ".", OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?)
     }
 

@@ -3,13 +3,14 @@
 use std::str::FromStr;
 
 use probe::secrets::masked;
+use serde::{Deserialize, Serialize};
 use url::{Position, Url};
 
 /// Maximum length of a URL, in bytes.
 const URL_BYTES_MAX: usize = 300;
 
 /// A check that the operator has asked for. The text form is `URL [status=NUMBER] [text=TEXT]`, and the text can contain spaces.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GivenCheck {
     /// It has a host and a port.
     pub(crate) url: Url,

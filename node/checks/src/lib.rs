@@ -19,12 +19,14 @@ mod monitor;
 #[cfg(test)]
 mod tests;
 
+use serde::{Deserialize, Serialize};
+
 pub use call::{Call, Outcome};
 pub use checker::{Checker, SavedChecks};
 pub use given::{GivenCheck, InvalidCheck};
 
 /// The sites that a peer checks.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct CheckConfig {
     /// Those of `--check`.
     pub given: Vec<GivenCheck>,

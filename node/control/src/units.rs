@@ -12,9 +12,9 @@ use std::time::Duration;
 use probe::systemd::{BusError, Job, Systemd, UnitState, Units};
 use tokio::sync::watch;
 use tokio::time::timeout;
+use topology::ContainerId;
 use topology::model::fact::{self, Container};
 use topology::model::workload::programs::{PROGRAM, is_infrastructure_unit};
-use topology::{Cluster, ContainerId, HostId};
 use ui::control::{
     ContainerChange, ContainerPhase, ContainerState, ControlError, ControlFuture, Environment, HostAccess, LogOptions,
     OutputStream, Terminal, TerminalSize,
@@ -34,10 +34,8 @@ const DEPENDENTS_MAX: usize = 32;
 /// The systemd units of this host.
 #[derive(Clone)]
 pub struct UnitControls {
-    /// The ID of this host.
-    pub own: HostId,
     /// The facts of this host say which units are applications.
-    pub cluster: watch::Receiver<Cluster>,
+    pub facts: probe::OwnFacts,
     /// The units as systemd reports them.
     pub units: watch::Receiver<Units>,
     /// Where the host's `/proc` is mounted.
@@ -48,8 +46,7 @@ pub struct UnitControls {
 
 impl UnitControls {
     fn has_fact(&self, id: &ContainerId, is_wanted: impl Fn(&Container) -> bool) -> bool {
-        let cluster = self.cluster.borrow();
-        cluster.host(&self.own).and_then(|host| host.graph.containers.get(id)).is_some_and(|fact| is_wanted(fact))
+        self.facts.borrow().containers.get(id).is_some_and(|fact| is_wanted(fact))
     }
 
     async fn find(&self, id: &ContainerId) -> Result<UnitState, ControlError> {
@@ -180,6 +177,8 @@ fn failure(error: &BusError) -> ControlError {
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
+    use topology::HostId;
+    use topology::model::graph::HostGraph;
 
     use tokio::time::sleep;
 
@@ -190,8 +189,7 @@ mod tests {
         for (delay, wanted) in [(SOURCE_TIMEOUT / 2, "has no unit"), (SOURCE_TIMEOUT * 2, "systemd is off")] {
             let (source, units) = watch::channel(None);
             let controls = UnitControls {
-                own: HostId::new("own").expect("an ID"),
-                cluster: watch::channel(Cluster::default()).1,
+                facts: watch::channel(HostGraph::new(HostId::new("own").expect("an ID")).into()).1,
                 units,
                 proc_root: PathBuf::new(),
                 is_opted_in: true,

@@ -20,7 +20,7 @@ use topology::describe::proxy_urls::https_names;
 use topology::model::fact::{Certificate, Listener, Process, SourceState, SourceStatus};
 use topology::model::graph::HostGraph;
 use topology::model::signal::Signal;
-use topology::{Cluster, HostId, Netns, Timestamp};
+use topology::{Cluster, Netns, Timestamp};
 
 pub(crate) use handshake::OWN_ADDRESS;
 pub use handshake::{AnyCertificate, parse};
@@ -28,7 +28,7 @@ pub use handshake::{AnyCertificate, parse};
 use crate::connections::netns::run_in_each_netns;
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use crate::signals::SignalQueue;
-use crate::{SourceId, UpdateSender};
+use crate::{OwnFacts, SourceId, UpdateSender};
 
 const SCHEDULE: ProbeSchedule =
     ProbeSchedule { name: SourceId::Certificates, other_sources: &[], base: Duration::from_secs(5), budget: 1.0 };
@@ -76,13 +76,14 @@ impl TlsPorts {
     }
 }
 
-/// Starts the probe for the host `own`.
+/// Starts the probe.
 ///
 /// # Panics
 /// Outside a tokio runtime.
 pub fn spawn(
     proc_root: PathBuf,
-    (own, cluster): (HostId, watch::Receiver<Cluster>),
+    facts: OwnFacts,
+    public_names: watch::Receiver<BTreeSet<String>>,
     ports: TlsPorts,
     signals: SignalQueue,
     updates: UpdateSender,
@@ -90,16 +91,15 @@ pub fn spawn(
 ) -> JoinHandle<()> {
     schedule::spawn(SCHEDULE, updates, EarlyRoundTrigger::default(), stop, move || {
         let mut probe = CertificateProbe { proc_root: proc_root.clone(), readings: BTreeMap::new(), is_full: false };
-        let own = own.clone();
-        let cluster = cluster.clone();
+        let facts = facts.clone();
+        let public_names = public_names.clone();
         let ports = ports.clone();
         let signals = signals.clone();
         move |now: ClockReading| {
             let seen = std::mem::take(&mut *ports.0.lock());
-            let cluster = cluster.borrow().clone();
-            if let Some(host) = cluster.host(&own) {
-                signals.send(probe.round(now, &seen, &cluster, &host.graph));
-            }
+            let graph = facts.borrow().clone();
+            let public_names = public_names.borrow().clone();
+            signals.send(probe.round(now, &seen, &public_names, &graph));
             let (state, reason) = match probe.is_full {
                 true => (SourceState::Degraded, "too many TLS listeners: some certificates are not read"),
                 false => (SourceState::Ok, ""),
@@ -134,7 +134,7 @@ impl CertificateProbe {
         &mut self,
         now: ClockReading,
         seen: &BTreeSet<(Port, TlsNews)>,
-        cluster: &Cluster,
+        public_names: &BTreeSet<String>,
         graph: &HostGraph,
     ) -> Vec<Signal> {
         let servers = graph.tcp_servers();
@@ -163,7 +163,7 @@ impl CertificateProbe {
             self.readings.iter_mut().filter(is_due).min_by_key(|((netns, _), _)| crowd(*netns))
         {
             let (listener, owner) = servers[port];
-            let names = names(&self.proc_root, cluster, graph, listener, owner);
+            let names = names(&self.proc_root, public_names, graph, listener, owner);
             let mut certificates = read(&self.proc_root, listener, owner, &names);
             let mut at = now.at;
             let mut due_at = now.clock + interval(&certificates, at);
@@ -199,9 +199,24 @@ fn serves_https(graph: &HostGraph, listener: &Listener, owner: &Process) -> bool
         || (graph.host.netns, HTTPS_PORT) == (Some(listener.key.netns), listener.key.port)
 }
 
-/// The names that have led other hosts to this one, and those in the labels for proxies. Only the server behind the port of HTTPS learns
+/// The names that have led the hosts of a cluster to one of them.
+#[must_use]
+pub fn public_names(cluster: &Cluster, own: &HostGraph) -> BTreeSet<String> {
+    let known = cluster
+        .hosts()
+        .flat_map(|(_, host)| own.host.networks.iter().filter_map(|network| host.graph.names.get(&network.address)));
+    BTreeSet::from_iter(known.flat_map(|known| &known.names)).into_iter().take(NAMES_MAX).cloned().collect()
+}
+
+/// The [`public_names`], and those in the labels for proxies. Only the server behind the port of HTTPS learns
 /// the names of other containers, and those of stored certificates.
-fn names(proc_root: &Path, cluster: &Cluster, graph: &HostGraph, listener: &Listener, owner: &Process) -> Vec<String> {
+fn names(
+    proc_root: &Path,
+    public_names: &BTreeSet<String>,
+    graph: &HostGraph,
+    listener: &Listener,
+    owner: &Process,
+) -> Vec<String> {
     let is_proxy = serves_https(graph, listener, owner);
     let served =
         graph.containers.values().filter(|container| is_proxy || owner.container.as_ref() == Some(&container.id));
@@ -209,10 +224,7 @@ fn names(proc_root: &Path, cluster: &Cluster, graph: &HostGraph, listener: &List
     if is_proxy {
         names.extend(stored_names::below(&proc_root.join(format!("{}/root", owner.id.pid))));
     }
-    for (_, host) in cluster.hosts() {
-        let known = graph.host.networks.iter().filter_map(|network| host.graph.names.get(&network.address));
-        names.extend(known.flat_map(|known| known.names.clone()));
-    }
+    names.extend(public_names.iter().cloned());
     names.into_iter().take(NAMES_MAX).collect()
 }
 

@@ -36,7 +36,7 @@ mod unlisted_processes;
 mod usage_queue;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -64,6 +64,7 @@ use destroyed_source::DestroyedSocketSource;
 use ebpf_source::EbpfSource;
 pub use flows_to_mark::FlowsToMark;
 use mesh_connections::MeshConnections;
+pub use mesh_connections::{MeshProcess, own_pid};
 use netns::{
     NetnsProcesses, NetnsScan, NetnsScanFocus, NetnsScanner, NetnsScans, NetnsWithoutProcess, SocketDifference,
 };
@@ -162,8 +163,7 @@ pub struct RemoteAddresses {
 /// process of a container lives as long as the container.
 const REMOTES_PROCESSES_MAX: usize = 4;
 
-/// Starts the probe for the host that `proc_root` belongs to, usually `/proc`. The mesh listens on `mesh_addresses`. Its
-/// own connections are left out.
+/// Starts the probe for the host that `proc_root` belongs to, usually `/proc`. The connections of `mesh` are left out.
 ///
 /// # Panics
 /// Outside a tokio runtime.
@@ -171,7 +171,7 @@ pub fn spawn(
     proc_root: &Path,
     sources: ConnectionSources,
     timing: Timing,
-    mesh_addresses: Vec<SocketAddr>,
+    mesh: MeshProcess,
     channels: ConnectionProbeChannels,
     stop: CancellationToken,
 ) -> JoinHandle<()> {
@@ -184,7 +184,7 @@ pub fn spawn(
     let updates = channels.updates.clone();
     let nudge = channels.nudge.clone();
     let probe_stop = stop.clone();
-    let mesh = MeshConnections::new(proc_root, mesh_addresses);
+    let mesh = MeshConnections::new(proc_root, mesh);
     let proc_root = proc_root.to_owned();
     schedule::spawn(schedule, updates, nudge, stop, move || {
         let mut probe = ConnectionProbe::new(&proc_root, sources, timing, mesh.clone(), channels.clone(), &probe_stop);
@@ -243,11 +243,11 @@ impl ConnectionProbe {
         Self {
             proc_root: proc_root.to_owned(),
             host_netns: crate::host::host_netns(proc_root),
+            owners: SocketOwners::new(proc_root).with_mesh_process(mesh.process.pid),
             mesh,
             scanner: NetnsScanner::new(proc_root),
             without_process: NetnsWithoutProcess::new(proc_root, host_path("/run/netns").into()),
             unknown: UnknownNamespaces::default(),
-            owners: SocketOwners::new(proc_root),
             classifiers: NetnsClassifiers::default(),
             unix: UnixConnections::default(),
             connecting: ConnectingSockets::default(),

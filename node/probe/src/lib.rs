@@ -176,3 +176,6 @@ pub enum ProbeUpdate {
 
 /// The channel from the probes to the hub. Its length is limited. If the channel is full, the probe waits.
 pub type UpdateSender = mpsc::Sender<ProbeUpdate>;
+
+/// The merged facts of all probes. No other host can influence them, so they may decide which files and namespaces root opens.
+pub type OwnFacts = tokio::sync::watch::Receiver<std::sync::Arc<topology::model::graph::HostGraph>>;

@@ -19,11 +19,11 @@ use limits::Backoff;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
+use topology::ProcessId;
 use topology::model::fact::{Direction, SourceState, SourceStatus};
 use topology::model::graph::HostGraph;
 use topology::model::metrics::{ContainerMetrics, ContainerSample, RequestProtocol, RequestRates, RequestSample};
 use topology::model::signal::Signal;
-use topology::{Cluster, HostId, ProcessId};
 
 use crate::certificates::{OWN_ADDRESS, TlsNews, TlsPorts};
 use crate::cgroup::CgroupMounts;
@@ -31,7 +31,7 @@ use crate::connections::CheckConnections;
 use crate::connections::ebpf::RequestCounter;
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use crate::signals::SignalQueue;
-use crate::{ProbeUpdate, SourceId, UpdateSender};
+use crate::{OwnFacts, ProbeUpdate, SourceId, UpdateSender};
 use namespaces::NamespaceFinder;
 use tally::Tally;
 
@@ -77,13 +77,13 @@ impl RequestReport {
     }
 }
 
-/// Starts the probe for the host `own`.
+/// Starts the probe.
 ///
 /// # Panics
 /// Outside a tokio runtime.
 pub fn spawn(
     proc_root: PathBuf,
-    (own, cluster): (HostId, watch::Receiver<Cluster>),
+    facts: OwnFacts,
     checks: watch::Receiver<CheckConnections>,
     tls_ports: TlsPorts,
     signals: SignalQueue,
@@ -92,8 +92,7 @@ pub fn spawn(
 ) -> JoinHandle<()> {
     schedule::spawn(SCHEDULE, updates, EarlyRoundTrigger::default(), stop, move || {
         let proc_root = proc_root.clone();
-        let own = own.clone();
-        let cluster = cluster.clone();
+        let facts = facts.clone();
         let checks = checks.clone();
         let signals = signals.clone();
         let tls_ports = tls_ports.clone();
@@ -104,8 +103,7 @@ pub fn spawn(
                 backoff.failed(now.clock);
                 probe = RequestProbe::load(&proc_root, tls_ports.clone());
             }
-            let graph = cluster.borrow().host(&own).map(|entry| entry.graph.clone());
-            let graph = graph.unwrap_or_else(|| HostGraph::new(own.clone()).into());
+            let graph = facts.borrow().clone();
             let checks = checks.borrow().clone();
             match probe
                 .as_mut()

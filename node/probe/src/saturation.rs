@@ -19,20 +19,19 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
+use topology::ContainerId;
 use topology::model::fact::{Limit, Process, Protocol, SourceState, SourceStatus};
 use topology::model::graph::HostGraph;
 use topology::model::metrics::{LimitUsage, MetricBlock};
 use topology::model::signal::{Holder, Signal};
-use topology::{Cluster, ContainerId, HostId};
 
 use crate::connections::netns::run_in_each_netns;
 use crate::connections::sock_diag::accept_queues;
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use crate::signals::SignalQueue;
-use crate::{ProbeUpdate, SourceId, UpdateSender, kernel_file};
+use crate::{OwnFacts, ProbeUpdate, SourceId, UpdateSender, kernel_file};
 use cgroups::Cgroups;
 use file_systems::FileSystems;
 use growth::Growth;
@@ -46,26 +45,24 @@ const SCHEDULE: ProbeSchedule =
 /// Number of rounds after which the cgroups and mounts of containers are read again. This is two minutes.
 const REFRESH_ROUNDS: u64 = 24;
 
-/// Starts the probe for the host `own`.
+/// Starts the probe.
 ///
 /// # Panics
 /// Outside a tokio runtime.
 pub fn spawn(
     proc_root: PathBuf,
-    own: HostId,
-    cluster: watch::Receiver<Cluster>,
+    facts: OwnFacts,
     signals: SignalQueue,
     updates: UpdateSender,
     stop: CancellationToken,
 ) -> JoinHandle<()> {
     schedule::spawn(SCHEDULE, updates, EarlyRoundTrigger::default(), stop, move || {
         let mut probe = SaturationProbe::new(&proc_root);
-        let own = own.clone();
-        let cluster = cluster.clone();
+        let facts = facts.clone();
         let signals = signals.clone();
         move |now: ClockReading| {
-            let graph = cluster.borrow().host(&own).map(|entry| entry.graph.clone());
-            let (found, report) = probe.round(&graph.unwrap_or_else(|| HostGraph::new(own.clone()).into()), now);
+            let graph = facts.borrow().clone();
+            let (found, report) = probe.round(&graph, now);
             signals.send(found);
             report
         }

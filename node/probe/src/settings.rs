@@ -7,29 +7,27 @@ mod tests;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use topology::model::fact::{ChangeAction, SourceState, SourceStatus};
 use topology::model::signal::{Holder, Signal};
-use topology::{Cluster, HostId};
 
 use crate::connections::firewall::Firewall;
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use crate::signals::SignalQueue;
-use crate::{SourceId, UpdateSender};
+use crate::{OwnFacts, SourceId, UpdateSender};
 use files::ConfigurationFiles;
 
 const SCHEDULE: ProbeSchedule =
     ProbeSchedule { name: SourceId::Settings, other_sources: &[], base: Duration::from_secs(10), budget: 0.002 };
 
-/// Starts the probe for the host `own`.
+/// Starts the probe.
 ///
 /// # Panics
 /// Outside a tokio runtime.
 pub fn spawn(
     proc_root: PathBuf,
-    (own, cluster): (HostId, watch::Receiver<Cluster>),
+    facts: OwnFacts,
     signals: SignalQueue,
     updates: UpdateSender,
     stop: CancellationToken,
@@ -37,10 +35,11 @@ pub fn spawn(
     schedule::spawn(SCHEDULE, updates, EarlyRoundTrigger::default(), stop, move || {
         let mut files = ConfigurationFiles::new(proc_root.clone());
         let mut firewall = Firewall::new(&proc_root);
-        let (own, cluster, signals) = (own.clone(), cluster.clone(), signals.clone());
+        let facts = facts.clone();
+        let signals = signals.clone();
         move |now: ClockReading| {
-            let graph = cluster.borrow().host(&own).map(|entry| entry.graph.clone());
-            let mut found = graph.map(|graph| files.edits(&graph, now.at)).unwrap_or_default();
+            let graph = facts.borrow().clone();
+            let mut found = files.edits(&graph, now.at);
             let action = ChangeAction::Firewall;
             found.extend(firewall.change().map(|detail| Signal::Changed {
                 holder: Holder::Host,

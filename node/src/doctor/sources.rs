@@ -9,8 +9,9 @@ use probe::{ProbeUpdate, SourceId, Viewers, connections, names};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
+use topology::HostId;
 use topology::model::fact::{SourceState, SourceStatus};
-use topology::{Cluster, HostId};
+use topology::model::graph::HostGraph;
 
 use super::{Check, Verdict};
 use crate::probes::{self, ProbeChannels, ProbeConfig};
@@ -28,7 +29,8 @@ const UPDATES_MAX: usize = 16;
 /// If a thread cannot be started.
 pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
     let (updates, mut reports) = mpsc::channel(UPDATES_MAX);
-    let (_cluster, cluster) = watch::channel(Cluster::default());
+    let internet = watch::Sender::default().subscribe();
+    let (_, facts) = watch::channel(HostGraph::new(HostId::new("doctor").expect("a short name")).into());
     let addresses = watch::Sender::new(Arc::default());
     let channels = ProbeChannels {
         signals: probe::signals::SignalQueue::default(),
@@ -37,13 +39,13 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
         units: watch::channel(None).0,
         checks: watch::Sender::default().subscribe(),
         flows_to_mark: connections::FlowsToMark::default(),
-        aggregates: connections::AggregateChannels { cluster, names: names::ReceivedNames::default(), addresses },
+        aggregates: connections::AggregateChannels { internet, names: names::ReceivedNames::default(), addresses },
         usage: connections::UsageQueue::default(),
         viewers: Viewers::new(watch::channel(None).1),
     };
     let mut tasks = Tasks::new(CancellationToken::new());
-    probes::start_on_facts(config, HostId::new("doctor").expect("a short name"), &channels, &mut tasks);
-    probes::start(config, Vec::new(), Vec::new(), channels, &mut tasks)?;
+    probes::start_on_facts(config, &facts, watch::Sender::default().subscribe(), &channels, &mut tasks);
+    probes::start(config, connections::MeshProcess::default(), Vec::new(), channels, &mut tasks)?;
     let mut statuses: BTreeMap<SourceId, Option<SourceStatus>> = config.sources().map(|id| (id, None)).collect();
     let all_reported = async {
         while statuses.values().any(Option::is_none)

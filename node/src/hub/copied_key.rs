@@ -11,9 +11,10 @@ use std::time::Duration;
 
 use gossip::identity::key_conflict::{KeyConflict, NEW_KEY_AGE_MAX, RUN_STATEMENT_KEY, RunStatements};
 use gossip::mesh::Time;
-use gossip::{EntryKey, Epoch, IdentityError};
+use gossip::{EntryKey, Epoch};
 use gossip_net::swarm::NetworkCommand;
-use tracing::{debug, error, info, warn};
+use tokio::sync::watch;
+use tracing::{debug, error, info};
 
 use super::{Hub, MESH_TIME_AT_START};
 
@@ -30,13 +31,11 @@ const REFUSED_FOR: Duration = Duration::from_secs(60);
 const RAISES_BURST: u32 = 16;
 const RAISE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Stores an epoch above the given one, and returns it. Blocks, because it writes to the disk.
-pub(crate) type EpochRaiser = Box<dyn FnMut(Epoch) -> Result<Epoch, IdentityError> + Send>;
-
 /// The other runs that use the key of this peer.
 pub(crate) struct CopiedKey {
     statements: RunStatements,
-    raise_epoch: EpochRaiser,
+    /// The last epoch that this run has had to exceed. The core stores the next one.
+    pub(crate) superseded: watch::Sender<Epoch>,
     /// The time at which the whole [`RAISES_BURST`] is available again.
     rested_at: Time,
     paused_until: Time,
@@ -48,10 +47,18 @@ pub(crate) struct CopiedKey {
 }
 
 impl CopiedKey {
-    pub(crate) fn new(statements: RunStatements, raise_epoch: EpochRaiser) -> Self {
+    pub(crate) fn new(statements: RunStatements) -> Self {
         let rested_at = Time::ZERO;
         let paused_until = Time::ZERO;
-        Self { statements, raise_epoch, rested_at, paused_until, problem: None, responded: None, needs_new_key: false }
+        Self {
+            statements,
+            superseded: watch::Sender::default(),
+            rested_at,
+            paused_until,
+            problem: None,
+            responded: None,
+            needs_new_key: false,
+        }
     }
 
     pub(super) fn problem(&self, now: Time) -> Option<String> {
@@ -99,8 +106,8 @@ impl CopiedKey {
         }
         self.rested_at = later;
         // An epoch that is not stored works too. The next run then has to raise its epoch again.
-        let stored = (self.raise_epoch)(epoch).inspect_err(|error| warn!(%error, "cannot store the higher epoch"));
-        stored.ok().or(epoch.0.checked_add(1).map(Epoch))
+        self.superseded.send_replace(epoch);
+        epoch.0.checked_add(1).map(Epoch)
     }
 }
 

@@ -13,16 +13,15 @@ const SUMMARY_INTERVAL: Duration = Duration::from_secs(30);
 
 impl Hub {
     /// Stores the new metrics of this host, and creates a summary if one is due.
-    pub(super) fn store_local_metrics(&mut self) {
-        let blocks = self.local_facts.take_metrics();
+    pub(super) fn store_local_metrics(&mut self, blocks: Vec<MetricBlock>) {
         if blocks.is_empty() {
             return;
         }
         let now = self.now();
         for block in &blocks {
-            if let MetricBlock::Host(block) = block
-                && let Some(summary) = self.summaries.observe(now, block)
-            {
+            let MetricBlock::Host(block) = block else { continue };
+            self.metrics.observe_costs(block);
+            if let Some(summary) = self.summaries.observe(now, block) {
                 self.local_facts.set_summary(summary);
             }
         }

@@ -7,7 +7,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use gossip::mesh::{Mesh, Time};
 use gossip::{Backlog, EntryKey, Priority, PublishQueue};
-use rustix::time::{ClockId, clock_gettime};
 use topology::model::codec;
 use topology::model::fact::{Fact, Flow, FlowKey, FlowOwner};
 use topology::model::graph::FactChange;
@@ -16,6 +15,7 @@ use tracing::warn;
 
 use super::Hub;
 use super::new_relations::NewRelations;
+use crate::local_facts::uptime;
 
 pub(super) const HOST: Priority = Priority::Urgent(0);
 const CONTAINERS: Priority = Priority::Urgent(1);
@@ -52,10 +52,20 @@ pub(super) struct Publisher {
 impl Hub {
     /// Applies the changes of the probes to the own map, and publishes what the budget allows.
     pub(super) fn publish(&mut self, now: Time) {
-        let changes = self.local_facts.changes();
+        self.publish_with(now, Vec::new());
+    }
+
+    /// Like [`Self::publish`], with changes from the core.
+    pub(super) fn publish_with(&mut self, now: Time, mut changes: Vec<FactChange>) {
+        changes.extend(self.local_facts.changes());
         let uptime = uptime();
         for change in &changes {
             self.publisher.put(now, uptime, &self.mesh, change);
+            if let FactChange::Put(fact) = change
+                && let Fact::Status(status) = &**fact
+            {
+                self.metrics.observe_status(status);
+            }
         }
         let host = self.map.host_id(self.mesh.origin().peer);
         self.map.apply(&host, changes);
@@ -182,11 +192,6 @@ impl Publisher {
 
 fn entry_key(key: &FactKey) -> Option<EntryKey> {
     EntryKey::new(key.to_string().as_bytes()).ok()
-}
-
-/// Time since this host has booted.
-pub(super) fn uptime() -> Duration {
-    Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default()
 }
 
 /// Time from the boot of this host to the start of a process.

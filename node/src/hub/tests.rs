@@ -41,7 +41,7 @@ pub(super) fn hub_with_key(limits: ReplicaLimits, key: &Keypair, run: u8) -> (Hu
     };
     let signatures = Arc::new(Ed25519::try_from(key).expect("an ed25519 key"));
     let statements = RunStatements::new(origin.peer, signatures.clone(), run.into());
-    let copied_key = CopiedKey::new(statements, Box::new(|epoch| Ok(Epoch(epoch.0 + 1))));
+    let copied_key = CopiedKey::new(statements);
     let mesh = Mesh::new(config, origin, signatures, [run; 32], MESH_TIME_AT_START);
     let status = LocalMeshStatus { open: true, ..LocalMeshStatus::default() };
     let links = NetworkChannels::unconnected();
@@ -130,7 +130,9 @@ fn only_a_fact_that_is_too_long_is_left_out() {
 #[test]
 fn a_new_run_joins_when_its_facts_are_complete_or_after_a_time_limit() {
     let (mut hub, _cluster) = hub(ReplicaLimits::default());
-    hub.first_facts = FirstFacts::of([SourceId::Docker, SourceId::Connections]);
+    hub.awaits_first_facts = true;
+    let mut core =
+        crate::core_process::FactMerger::new(HostId::new("a").unwrap(), [SourceId::Docker, SourceId::Connections]);
     let status = |source, mode: &str| {
         let status = SourceStatus { state: SourceState::Off, mode: mode.to_owned(), reason: String::new() };
         ProbeUpdate::Status(source, status)
@@ -149,10 +151,10 @@ fn a_new_run_joins_when_its_facts_are_complete_or_after_a_time_limit() {
         (container(SourceId::Process, "b"), false),
     ];
     for (step, (update, waits)) in steps.into_iter().enumerate() {
-        hub.take_updates([update].into_iter());
-        let end = hub.first_facts.awaited_until(MESH_TIME_AT_START);
+        hub.take_host_changes(core.take([update]));
+        let end = hub.joins_at(MESH_TIME_AT_START);
         assert_eq!(end.is_some(), waits, "step {step}");
-        assert_eq!(end.and_then(|end| hub.first_facts.awaited_until(end)), None);
+        assert_eq!(end.and_then(|end| hub.joins_at(end)), None);
     }
 }
 

@@ -1,5 +1,5 @@
 //! The files with which an outage outlasts a restart of the peer: the destinations that have worked, the reports about
-//! the workloads, what is usual, the current symptoms, and the quotes from logs.
+//! the workloads, what is usual, and the current symptoms.
 
 use std::time::Duration;
 
@@ -16,7 +16,6 @@ const DESTINATIONS_FILE: &str = "destinations.json";
 const REPORTS_FILE: &str = "workloads.json";
 const SYMPTOMS_FILE: &str = "symptoms.json";
 const USUAL_FILE: &str = "usual.json";
-const QUOTES_FILE: &str = "quotes.json";
 
 /// Minimum time between two writes of the destinations, unless the symptoms change.
 const DESTINATIONS_EVERY: Duration = Duration::from_mins(5);
@@ -38,7 +37,6 @@ pub(super) struct JudgeFiles {
     reports_due: Duration,
     usual_due: Duration,
     symptoms_due: Duration,
-    has_unsaved_quotes: bool,
     /// The content of the files.
     symptoms: Vec<Symptom>,
     reports: Vec<WorkloadReport>,
@@ -60,7 +58,6 @@ impl JudgeFiles {
         if let Some(usual) = read(&directory, USUAL_FILE) {
             judge.restore_usual(usual);
         }
-        judge.restore_quotes(read(&directory, QUOTES_FILE));
         Self {
             directory,
             symptoms_saved_every: timing.symptoms_saved_every,
@@ -68,7 +65,6 @@ impl JudgeFiles {
             reports_due: REPORTS_EVERY,
             usual_due: Duration::from_mins(1),
             symptoms_due: Duration::ZERO,
-            has_unsaved_quotes: false,
             symptoms,
             reports,
             writer: None,
@@ -76,8 +72,7 @@ impl JudgeFiles {
     }
 
     /// Writes the files that are due.
-    pub(super) fn save(&mut self, judge: &mut Judge, now: Moment, has_new_quotes: bool) {
-        self.has_unsaved_quotes |= has_new_quotes;
+    pub(super) fn save(&mut self, judge: &mut Judge, now: Moment) {
         if self.writer.as_ref().is_some_and(|writer| !writer.is_finished()) {
             return;
         }
@@ -106,9 +101,6 @@ impl JudgeFiles {
         if now.uptime >= self.usual_due {
             self.usual_due = now.uptime + now.uptime.min(USUAL_EVERY);
             files.push((USUAL_FILE, json(&judge.usual())));
-        }
-        if std::mem::take(&mut self.has_unsaved_quotes) && !judge.quotes().is_empty() {
-            files.push((QUOTES_FILE, json(&judge.quotes())));
         }
         if !files.is_empty() {
             self.write(files);
@@ -145,14 +137,14 @@ mod tests {
         let symptom = Symptom::new(1, SymptomEndpoint::outside("db".to_owned()), SymptomKind::Paused, Timestamp(1));
         let (mut judge, mut files) = start(0);
         judge.restore(Default::default(), Vec::new(), vec![symptom.clone()]);
-        files.save(&mut judge, Moment { uptime: Duration::ZERO, at: Timestamp(100_000) }, false);
+        files.save(&mut judge, Moment { uptime: Duration::ZERO, at: Timestamp(100_000) });
         files.writer.take().unwrap().await.unwrap();
 
         assert_eq!(start(105_000).0.symptoms(), [symptom]);
         assert_eq!(start(3_600_000).0.symptoms(), []);
 
         judge.restore(Default::default(), Vec::new(), Vec::new());
-        files.save(&mut judge, Moment { uptime: Judge::INTERVAL, at: Timestamp(102_000) }, false);
+        files.save(&mut judge, Moment { uptime: Judge::INTERVAL, at: Timestamp(102_000) });
         files.writer.expect("the end of a symptom is written at once").await.unwrap();
         assert_eq!(start(105_000).0.symptoms(), []);
     }

@@ -2,6 +2,7 @@
 //! reasons why peers cannot join.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
@@ -11,7 +12,10 @@ use gossip::identity::state_dir::StateDir;
 use gossip::mesh::{PeerLiveness, PeerStatus};
 use gossip_net::discovery::{self, DiscoveryStatus, MeshAddresses};
 use gossip_net::swarm::{DialError, NetworkCommand, NetworkEvent, Paths};
+use ipnet::IpNet;
 use limits::Strangers;
+use serde::{Deserialize, Serialize};
+use serde_with::{As, serde_conv};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -22,6 +26,7 @@ use super::lost_neighbours::LostNeighbours;
 use super::own_addresses::{OwnAddresses, read_interfaces};
 use super::refusals::Refusals;
 use super::{Links, LocalMeshStatus, Zones};
+use crate::channel::secrets::SecretText;
 
 /// Maximum number of discovery results that wait for the hub. Each result is the list of addresses from one lookup.
 const FOUND_MAX: usize = 16;
@@ -40,19 +45,25 @@ const OVERLAP: &str =
     "the old secret and the old operator key still work: when all hosts have overlap.secret, replace it by join.secret";
 
 /// How a peer finds and accepts other peers.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MeshConfig {
     /// Addresses on which the peer listens for other peers.
     pub listen: Vec<SocketAddr>,
     /// Further addresses of this peer, which a router or a container runtime forwards to those in `listen`.
     pub advertise: Vec<SocketAddr>,
     /// The secret that all peers share. Without a secret, anyone except strangers can join the mesh.
+    #[serde(with = "As::<Option<SecretText>>")]
     pub secret: Option<ClusterSecret>,
     /// The addresses that the peer neither accepts nor dials. The peer adds its PEERs and its LANs as exceptions.
+    #[serde(with = "AllowedNetworks")]
     pub strangers: Strangers,
     /// Where the peer searches for other peers.
     pub discovery: discovery::Config,
 }
+
+serde_conv!(AllowedNetworks, Strangers, Strangers::allowed, |allowed: Option<Vec<IpNet>>| {
+    Ok::<_, Infallible>(allowed.map(Strangers::public_except).unwrap_or_default())
+});
 
 /// The state of discovery and of the attempts to join.
 #[derive(Debug)]

@@ -148,6 +148,10 @@ impl FromStr for WebTarget {
     }
 }
 
+serde_with::serde_conv!(pub(super) TargetText, NotifyTarget, NotifyTarget::secret_text, |text: String| {
+    text.trim_start_matches("e-mail+").parse()
+});
+
 /// Writes the format.
 impl fmt::Display for NotifyTarget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -33,11 +33,11 @@ const TOKEN_DURATION: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Runs the peer until Ctrl-C.
 pub(crate) fn open(args: OpenArgs) -> Result<()> {
-    log::start(LogFormat::Text, LevelFilter::WARN);
-    block_on_peer(run(args))
+    let log = log::start(LogFormat::Text, LevelFilter::WARN);
+    block_on_peer(run(args, log))
 }
 
-async fn run(args: OpenArgs) -> Result<()> {
+async fn run(args: OpenArgs, log: log::LogStyle) -> Result<()> {
     let operator = args.key.read()?;
     let service = args.service.config(UplinkRole::Viewer)?;
     let uses_service = service.is_some();
@@ -75,7 +75,7 @@ async fn run(args: OpenArgs) -> Result<()> {
         // The map of other people's hosts does not stay on this machine. The peer asks a host for the past.
         history: node::HistoryConfig::default(),
         demo: None,
-        version: env!("CARGO_PKG_VERSION"),
+        front_arguments: crate::peer::front::arguments(log),
     };
     let opens_browser = !args.no_browser;
     serve(config, Some(listener), RunSettings::default, move |peer, _| async move {

@@ -86,6 +86,7 @@ async fn check_host(launch: &LaunchArgs, state_dir: &Path, report: &mut Report) 
     report.print([Verdict::Unused.of("peer", "does not run: `scope launch` starts it")])?;
     report.print(probes.is_some().then(check_user))?;
     report.print([check_state_dir(state_dir)])?;
+    report.print((!node::sandbox::has_landlock()).then(|| Verdict::Warning.of("sandbox", node::NO_LANDLOCK)))?;
     if let Some(address) = launch.page() {
         report.print([check_http_port(address).await])?;
     }
@@ -180,6 +181,7 @@ async fn check_http_port(address: SocketAddr) -> Check {
 /// The reports of the peer that runs on this host.
 struct RunningPeer {
     pid: i32,
+    sandbox_gaps: Vec<String>,
     flags: Option<LaunchArgs>,
     mesh: MeshReport,
     probes: Vec<Probe>,
@@ -194,6 +196,10 @@ impl RunningPeer {
         let peer = local_peer::in_state_dir(state_dir);
         Some(RunningPeer {
             pid: run.pid,
+            sandbox_gaps: run
+                .settings
+                .sandbox_gaps
+                .unwrap_or_else(|| vec!["the running peer is older, and has none: restart it".to_owned()]),
             flags: LaunchArgs::from_arguments(&run.settings.arguments),
             mesh: peer.get("/api/peers").await.ok()?,
             probes: peer.get("/api/probes").await.ok()?,
@@ -211,6 +217,12 @@ impl RunningPeer {
         [Verdict::Ok.of("peer", format!("runs as process {}", self.pid))]
             .into_iter()
             .chain(problems)
+            .chain(
+                self.sandbox_gaps
+                    .is_empty()
+                    .then(|| Verdict::Ok.of("sandbox", "the front process is confined by seccomp and Landlock")),
+            )
+            .chain(self.sandbox_gaps.iter().map(|gap| Verdict::Warning.of("sandbox", gap)))
             .chain(history::problems(&self.history).map(|problem| Verdict::Warning.of("history", problem)))
             .chain(doctor::check_statuses(&sources))
             .chain(self.notify_advice.iter().map(|advice| Verdict::Warning.of("notify", advice)))

@@ -8,10 +8,10 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, ensure};
 use api::client::LocalPeer;
 use futures_util::future::OptionFuture;
+use node::Membership;
 use node::notify::NotifyConfig;
 use node::probe::host::{is_in_container, join_host_cgroups};
 use node::state_dir::StateDirError;
-use node::{Membership, Strangers};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
@@ -45,7 +45,7 @@ pub(crate) fn launch(mut launch: LaunchArgs, Settings { file, given, .. }: &Sett
     let kept = kept_secret::restore(&mut launch)?;
     join_host_cgroups(&launch.proc_root);
     let dropped = capabilities::keep_only(capabilities::needed(&launch));
-    log::start(launch.log_format, LevelFilter::INFO);
+    let log = log::start(launch.log_format, LevelFilter::INFO);
     if let Err(error) = dropped {
         warn!(%error, "cannot drop unneeded capabilities: allow the system calls capset and prctl");
     }
@@ -57,6 +57,7 @@ pub(crate) fn launch(mut launch: LaunchArgs, Settings { file, given, .. }: &Sett
         origins: given.iter().map(Setting::shown).collect(),
         settings_file: Some(file.path.clone()),
         public_url: launch.public_url().map(ToString::to_string),
+        sandbox_gaps: None,
     };
     if let Some(kept) = kept {
         info!("using the secret of the last start; --no-secret starts without it");
@@ -67,7 +68,7 @@ pub(crate) fn launch(mut launch: LaunchArgs, Settings { file, given, .. }: &Sett
             origin: Origin::EarlierStart,
         });
     }
-    block_on_peer(run(launch, settings))
+    block_on_peer(run(launch, settings, log))
 }
 
 /// The threads and files of a long-running command.
@@ -100,7 +101,7 @@ pub(crate) fn block_on(resources: Resources, work: impl Future<Output = Result<(
     result
 }
 
-async fn run(launch: LaunchArgs, settings: RunSettings) -> Result<()> {
+async fn run(launch: LaunchArgs, settings: RunSettings, log: log::LogStyle) -> Result<()> {
     check_container(&launch.running.state_dir()?)?;
     let state_dir = launch.running.create_state_dir()?;
     if launch.running.is_volatile() {
@@ -116,23 +117,22 @@ async fn run(launch: LaunchArgs, settings: RunSettings) -> Result<()> {
         warn!("not root: connections of other users' processes are missing; `sudo scope launch` shows all");
     }
     let hostname = launch.hostname.clone().unwrap_or_else(node::own_hostname);
-    let strangers = launch.mesh.strangers();
     let mut secret_files = launch.secret_files();
     secret_files.extend(Path::new(settings::SYSTEM_FILE).exists().then(|| settings::SYSTEM_FILE.into()));
     let config = node::Config {
         state_dir,
         hostname: launch.hostname.clone(),
         probes,
-        access: access(&launch, &hostname, &strangers),
+        access: access(&launch, &hostname),
         control: launch.control.config(secret_files)?,
         mesh: match launch.service.config()? {
             Some(service) => Membership::Service(service),
-            None => Membership::Peers(mesh(&launch, &hostname, strangers)?),
+            None => Membership::Peers(mesh(&launch, &hostname)?),
         },
         history: launch.history.config(),
         notify: notify(&launch, listener.as_ref())?,
         demo: launch.demo.map(|containers| node::DemoConfig { containers, skipped_s: launch.demo_skip.unwrap_or(0) }),
-        version: env!("CARGO_PKG_VERSION"),
+        front_arguments: super::front::arguments(log),
     };
     let announcement = Announcement::new(&launch);
     let state_dir = config.state_dir.clone();
@@ -154,8 +154,8 @@ async fn run(launch: LaunchArgs, settings: RunSettings) -> Result<()> {
     .await
 }
 
-/// The names under which the web page responds, its proxies, its strangers, and the sites that may embed it.
-fn access(launch: &LaunchArgs, hostname: &str, strangers: &Strangers) -> node::Access {
+/// The names under which the web page responds, its proxies,  and the sites that may embed it.
+fn access(launch: &LaunchArgs, hostname: &str) -> node::Access {
     let resolv_conf = std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
     let mut names = host_names::likely(hostname, &launch.peers, &launch.mesh.dns_name().to_string(), &resolv_conf);
     names.extend(host_names::likely(&node::own_hostname(), &[], "localhost", &resolv_conf));
@@ -166,7 +166,7 @@ fn access(launch: &LaunchArgs, hostname: &str, strangers: &Strangers) -> node::A
         host_names: names,
         trusted_proxies: launch.access.trusted_proxy.clone(),
         embed_origins: launch.access.allow_embed.clone(),
-        strangers: if launch.control.view_without_login { Strangers::default() } else { strangers.clone() },
+        ..node::Access::default()
     }
 }
 
@@ -187,7 +187,7 @@ fn notify(launch: &LaunchArgs, listener: Option<&TcpListener>) -> Result<NotifyC
 }
 
 /// How the peer finds and accepts other peers.
-fn mesh(launch: &LaunchArgs, hostname: &str, strangers: Strangers) -> Result<node::MeshConfig> {
+fn mesh(launch: &LaunchArgs, hostname: &str) -> Result<node::MeshConfig> {
     let secret = launch.mesh.secret()?;
     if secret.is_none() && launch.mesh.reachable_port().is_some() {
         info!(
@@ -198,7 +198,7 @@ fn mesh(launch: &LaunchArgs, hostname: &str, strangers: Strangers) -> Result<nod
         listen: launch.mesh.mesh_addr.clone(),
         advertise: launch.mesh.advertise_addr.clone(),
         secret,
-        strangers,
+        strangers: launch.mesh.strangers(),
         discovery: launch.mesh.discovery(launch.peers.clone(), format!("scope-{hostname}"))?,
     })
 }
@@ -223,10 +223,13 @@ where
     tokio::spawn(memory::return_freed());
     let mut guard = None;
     let mut retry = JoinSet::new();
-    node::run(config, listener, stop, |peer| {
+    node::run(config, listener, stop, |peer, sandbox_gaps| {
+        for gap in &sandbox_gaps {
+            warn!("{gap}");
+        }
         info!(%peer, address = address.map(display), "serving");
         let local_peer = local_peer::in_state_dir(state_dir.path());
-        let settings = on_start();
+        let settings = RunSettings { sandbox_gaps: Some(sandbox_gaps), ..on_start() };
         let write = move || RunFile::write(state_dir.clone(), address, uses_service, settings.clone());
         match write() {
             Ok(written) => guard = Some(written),

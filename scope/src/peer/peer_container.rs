@@ -24,6 +24,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use api::printable::escaped_lines;
+use node::RESERVED_PORTS;
 use node::state_dir::StateDir;
 use tokio::time::{Instant, sleep};
 
@@ -38,7 +39,6 @@ use crate::secret_file::shown;
 use crate::settings::{self, MEMBERSHIP, Origin, STATE_DIR, Settings, SettingsFile};
 
 use crate::client::local_peer;
-use crate::process::capabilities::RESERVED_PORTS;
 use daemon::{ContainerDaemon, FoundContainer, RuntimeSocket};
 use image::PeerImage;
 use options::ContainerOptions;

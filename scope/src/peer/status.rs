@@ -79,8 +79,8 @@ fn settings_lines(settings: &RunSettings) -> Vec<String> {
     };
     let rows = Vec::from_iter(settings.origins.iter().map(row));
     let title = format!("settings file {}{}", file.display(), if file.exists() { "" } else { " (none yet)" });
-    let warning = super::secure::operator_key_warning(file).map(|warning| format!("Warning: {warning}"));
-    [title].into_iter().chain(indented(&rows)).chain(warning).collect()
+    let warnings = settings.sandbox_gaps.iter().flatten().cloned().chain(super::secure::operator_key_warning(file));
+    [title].into_iter().chain(indented(&rows)).chain(warnings.map(|warning| format!("Warning: {warning}"))).collect()
 }
 
 pub(crate) fn count(number: u64, thing: &str) -> String {

@@ -1,9 +1,9 @@
 //! The capabilities of a peer (capabilities(7)). docs/guides/install.md says what is missing without each of them.
 
 use std::io;
-use std::ops::RangeInclusive;
 
 use access::Role;
+use node::RESERVED_PORTS;
 use node::probe::connections::ebpf;
 use rustix::io::Errno;
 use rustix::thread::{
@@ -12,9 +12,6 @@ use rustix::thread::{
 };
 
 use crate::args::LaunchArgs;
-
-/// Only a program with a capability may listen on these ports.
-pub(crate) const RESERVED_PORTS: RangeInclusive<u16> = 1..=1023;
 
 /// If a peer needs the first capability but was started without it, the second ones do a part of its work.
 const SUBSTITUTES: [(Set, Set); 2] =
@@ -25,6 +22,8 @@ pub(crate) fn needed(launch: &LaunchArgs) -> Set {
     let probes = !launch.no_probe;
     let mut addresses = launch.mesh.mesh_addr.iter().chain([&launch.http_addr]);
     let needs = [
+        // Confine the front. `KILL` also sends signals for people.
+        (true, node::sandbox::CAPABILITIES),
         // Read the processes of all users, also with `hidepid`, and open the sockets of their container runtimes.
         (probes, Set::SYS_PTRACE | Set::DAC_OVERRIDE),
         // Enter network namespaces, and receive their closed sockets. eBPF and conntrack need nothing more.
@@ -34,7 +33,6 @@ pub(crate) fn needed(launch: &LaunchArgs) -> Set {
         (probes, Set::NET_RAW),
         // A peer in a container runs the journalctl of the host.
         (probes && launch.control.control_units, Set::SYS_CHROOT),
-        (probes && launch.control.controls >= Role::Exec, Set::KILL),
         // A shell on the host inherits the limits of the peer.
         (probes && launch.control.controls == Role::Host, Set::all()),
         // These files often belong to the user who has called `sudo`.

@@ -102,7 +102,8 @@ impl Drop for Process {
     }
 }
 
-fn send(pid: u32, signal: Signal) -> Result<(), String> {
+/// Sends a signal.
+pub fn send(pid: u32, signal: Signal) -> Result<(), String> {
     let pid = i32::try_from(pid).ok().and_then(Pid::from_raw);
     let pid = pid.ok_or("invalid pid")?;
     kill_process(pid, signal).map_err(|error| error.to_string())

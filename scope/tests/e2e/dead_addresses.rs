@@ -32,7 +32,7 @@ fn a_peer_joins_through_the_only_live_address_of_its_names() {
     peer.wait_link("a link");
     measured("joined through one of 500 addresses", start.elapsed());
     wait_for("the address for the next run", || {
-        let file = std::fs::read_to_string(joiner.namespaces().path(&format!("{STATE_DIR}/joined-through")));
+        let file = std::fs::read_to_string(joiner.namespaces().path(&format!("{STATE_DIR}/front/joined-through")));
         ensure(file.as_ref().is_ok_and(|text| *text == format!("{live}:4030\n")), || format!("{file:?}"))
     });
 }

@@ -172,7 +172,7 @@ fn three_outages_are_three_problems_with_their_causes_also_after_a_restart() {
 
     assert!(ask(&host, "silence", &["db", "--for", "1h"]).rows.contains("shop/db is silenced for 1 h on alpha"));
     wait_for("the stored symptoms", || {
-        let stored = host.run("cat", &[&format!("{STATE_DIR}/symptoms.json")]);
+        let stored = host.run("cat", &[&format!("{STATE_DIR}/front/symptoms.json")]);
         ensure(stored.matches("has_worked").count() >= drills.len(), || stored)
     });
     let beginnings = |problems: Vec<Value>| Vec::from_iter(problems.iter().map(|problem| problem["since"].clone()));

@@ -206,11 +206,11 @@ fn a_peer_runs_without_the_history_of_a_newer_version_and_does_not_change_it() {
     // The version is at offset 60, see <https://sqlite.org/fileformat.html#the_database_header>.
     let set_high_byte_of_version = |byte| {
         for name in files {
-            let file = File::options().write(true).open(host.namespaces().path(&format!("{STATE_DIR}/{name}")));
+            let file = File::options().write(true).open(host.namespaces().path(&format!("{STATE_DIR}/front/{name}")));
             file.and_then(|file| file.write_all_at(&[byte], 60)).expect("the peer has created the file");
         }
     };
-    let checksums = || host.run("sh", &["-c", &format!("sha256sum {STATE_DIR}/*.sqlite*")]);
+    let checksums = || host.run("sh", &["-c", &format!("sha256sum {STATE_DIR}/front/*.sqlite*")]);
     let peer = Peer::launch(&host, &FEW_SOURCES);
     let api = peer.api();
     let before = recorded_host(&api);

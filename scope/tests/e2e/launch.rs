@@ -1,5 +1,6 @@
 //! Tests `scope launch` on a host with Docker: the web page, the views and the report.
 
+use rustix::process::Signal;
 use rustix::thread::CapabilitySet as Set;
 use testkit::hosts::chain;
 use testkit::lab;
@@ -37,22 +38,55 @@ fn all_threads_of_a_peer_have_only_the_capabilities_that_its_flags_need() {
     let all = rustix::thread::capabilities(None).expect("the capabilities of the test").permitted;
     let probes =
         Set::DAC_OVERRIDE | Set::SYS_PTRACE | Set::SYS_ADMIN | Set::NET_ADMIN | Set::NET_BROADCAST | Set::NET_RAW;
-    let cases: [(&str, &[&str], Set); 5] = [
-        ("alpha", &["--no-ebpf"], probes | Set::KILL),
-        ("beta", &["--no-ebpf", "--controls=lifecycle"], probes),
+    let cases: [(&str, &[&str], Set); 4] = [
+        ("alpha", &["--no-ebpf"], probes),
         ("gamma", &["--no-probe"], Set::empty()),
         ("delta", &["--no-probe", "--mesh-addr=0.0.0.0:430"], Set::NET_BIND_SERVICE),
         ("epsilon", &["--controls=host"], all),
     ];
     for (name, flags, want) in cases {
         let host = lab.host(name);
-        let _peer = Peer::launch(&host, flags);
-        let script = "grep -hE '^(Cap(Bnd|Eff|Prm)|NoNewPrivs)' /proc/$(busybox pidof scope)/task/*/status | sort -u";
+        let mut peer = Peer::launch(&host, flags);
+        let want = want | Set::SETUID | Set::SETGID | Set::CHOWN | Set::KILL;
         let set = format!("{:016x}", want.bits());
         let is_locked = u8::from(want != all);
-        let want = format!("CapBnd:\t{set}\nCapEff:\t{set}\nCapPrm:\t{set}\nNoNewPrivs:\t{is_locked}");
-        assert_eq!(host.run("sh", &["-c", script]), want, "{flags:?}");
+        let core = status_of_threads(peer.process().pid().expect("a core"), "Cap(Bnd|Eff|Prm)|NoNewPrivs");
+        assert_eq!(core, format!("CapBnd: {set} CapEff: {set} CapPrm: {set} NoNewPrivs: {is_locked}"), "{flags:?}");
+        let set = if name == "delta" { Set::NET_BIND_SERVICE.bits() } else { 0 };
+        let front = status_of_threads(peer.front_pid().expect("a front"), "CapPrm|Groups|Seccomp:|Uid");
+        assert_eq!(front, format!("CapPrm: {set:016x} Groups: Seccomp: 2 Uid: 65524 65524 65524 65524"), "{flags:?}");
     }
+}
+
+/// The different values of some fields, in one line.
+fn status_of_threads(pid: u32, fields: &str) -> String {
+    let script = format!("grep -hE '^({fields})' /proc/{pid}/task/*/status | sort -u | xargs");
+    let output = std::process::Command::new("sh").args(["-c", &script]).output().expect("a shell");
+    String::from_utf8_lossy(&output.stdout).trim().to_owned()
+}
+
+#[test]
+fn only_the_front_listens_and_it_lives_as_long_as_its_core() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let mut peer = Peer::launch(&host, &["--no-ebpf"]);
+    let listeners = || host.run("ss", &["--no-header", "--listening", "--tcp", "--processes"]);
+    let sockets = listeners();
+    assert!(sockets.contains("\"scope-front\"") && !sockets.contains("\"scope\""), "{sockets}");
+    let id = peer.api().json("/api").expect("a response")["id"].clone();
+
+    let first = peer.front_pid().expect("a front");
+    testkit::process::send(first, Signal::KILL).expect("root may send signals");
+    wait_for("another front", || peer.front_pid().filter(|pid| *pid != first).ok_or_else(|| peer.output()));
+    peer.wait_serving();
+    assert_eq!(peer.api().json("/api").expect("a response")["id"], id);
+    wait_for("the facts of the probes", || peer.api().view("hosts")?.has(&["alpha"]));
+    assert!(peer.output().contains("SIGKILL"), "{}", peer.output());
+
+    // A stopped front cannot end by itself.
+    testkit::process::send(peer.front_pid().expect("a front"), Signal::STOP).expect("root may send signals");
+    peer.process().signal(Signal::KILL);
+    wait_for("the end of the front", || listeners().is_empty().then_some(()).ok_or_else(listeners));
 }
 
 #[test]

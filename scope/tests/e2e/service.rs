@@ -102,7 +102,7 @@ fn an_invited_person_sees_hosts_behind_nat_and_no_controls() {
     for host in &world.hosts {
         world.tenant.api.wait_metrics(host.namespaces().name());
         let sockets = host.run("ss", &["--all", "--numeric", "--tcp", "--processes"]);
-        let of_scope = sockets.lines().filter(|line| line.contains("((\"scope\""));
+        let of_scope = sockets.lines().filter(|line| line.contains("((\"scope"));
         let states: Vec<_> = of_scope.filter_map(|line| line.split(' ').next()).collect();
         assert_eq!(states, ["ESTAB"], "one connection, and no listener: {sockets}");
     }

@@ -69,6 +69,16 @@ fn a_peer_in_a_container_works_on_debian_11() {
     check_cgroups(&vm);
 }
 
+/// Linux 5.10 has no Landlock.
+#[test]
+fn the_package_works_on_debian_11() {
+    let _lab = lab!();
+    let vm = boot("bullseye");
+    vm.run("dpkg --install /test/dist/scope_*.deb && systemctl enable --now scope");
+    check_peer(&vm);
+    vm.run("scope doctor | grep 'no Landlock'");
+}
+
 #[test]
 fn an_installed_peer_works_and_returns_after_an_upgrade_and_a_reboot() {
     let _lab = lab!();
@@ -115,17 +125,17 @@ fn the_unit_of_a_peer_drops_capabilities_and_does_not_confine_the_host_shell() {
     };
     vm.run(&docker_run("backup", "--volume /etc:/backup:ro", "exec sleep 100000"));
     start("exec");
-    // DAC_OVERRIDE, KILL, NET_BROADCAST, NET_ADMIN, NET_RAW, SYS_PTRACE and SYS_ADMIN.
-    assert_eq!(process_status(&vm, "scope", "CapBnd"), "0000000000283822");
+    // CHOWN, DAC_OVERRIDE, KILL, SETGID, SETUID, NET_BROADCAST, NET_ADMIN, NET_RAW, SYS_PTRACE and SYS_ADMIN.
+    assert_eq!(process_status(&vm, "scope", "CapBnd"), "00000000002838e3");
     wait_for("the containers", || vm.view("containers")?.has(&["web", "backup"]));
     assert_eq!(vm.run("scope exec web -- cat /proc/1/comm"), "traffic");
     let refused = vm.run("! scope exec backup -- cat /backup/default/scope");
     assert!(refused.contains("secrets of scope in /etc/default/scope"), "{refused}");
 
     start("host");
-    let script = "touch /etc/a /etc/b; chown 1 /etc/a; systemd-run --wait chown 1 /etc/b; exit";
+    let script = "touch /etc/a /etc/b; chmod 4755 /etc/a; systemd-run --wait chmod 4755 /etc/b; exit";
     vm.run(&format!("echo '{script}' | scope exec --interactive vm/"));
-    assert_eq!(vm.run("stat --format=%u /etc/a /etc/b"), "0\n1");
+    assert_eq!(vm.run("find /etc/a /etc/b -perm /4000"), "/etc/b");
 }
 
 #[test]
@@ -313,6 +323,9 @@ fn docker_run(name: &str, options: &str, script: &str) -> String {
 }
 
 fn check_peer(vm: &Vm) {
+    vm.wait_sources(&SOURCES);
+    let front = vm.run("grep -E '^(Uid|CapPrm|Seccomp):' $(grep -ls '^Name:.scope-front' /proc/*/status) | cut -f2");
+    assert_eq!(front, "65524\n0000000000000000\n2");
     check_short_connections(vm, "client");
     assert_eq!(vm.run("scope logs web"), "listening");
     assert_eq!(vm.run("scope exec web -- cat /proc/1/comm"), "traffic");

@@ -131,7 +131,7 @@ fn a_local_peer_dials_neither_the_mesh_name_nor_its_former_neighbours() {
     let address = other.address();
     let earlier = hosts.map(|host| Peer::without_probes(host, &[]));
     let neighbour = Peer::without_probes(&other, &[&local.address().to_string(), &loopback.address().to_string()]);
-    for file in hosts.map(|host| host.namespaces().path(&format!("{STATE_DIR}/neighbours"))) {
+    for file in hosts.map(|host| host.namespaces().path(&format!("{STATE_DIR}/front/neighbours"))) {
         wait_for("the stored neighbour", || {
             let text = std::fs::read_to_string(&file).unwrap_or_default();
             ensure(text.contains(&address.to_string()), || text)

@@ -25,7 +25,7 @@ const PROGRAM: &str = "/run/installed";
 const RETURN_TIME: Duration = Duration::from_secs(10);
 
 #[test]
-fn three_hosts_are_upgraded_one_by_one_and_keep_the_map_the_history_and_the_tokens() {
+fn three_hosts_are_upgraded_one_by_one_and_keep_the_map_the_history_and_the_operators_tokens() {
     let lab = lab!();
     let previous = built_by("make test-upgrade", "previous/scope").to_string_lossy().into_owned();
     let hosts = Vec::from(HOSTS.map(|name| lab.host(name)));
@@ -37,7 +37,9 @@ fn three_hosts_are_upgraded_one_by_one_and_keep_the_map_the_history_and_the_toke
             fs::copy(original, host.namespaces().path(&format!("/run/{file}"))).expect("/run is writable");
         }
     }
-    let token = hosts[0].run(&previous, &["login", "--key", "/run/operator.key", "--level", "view", "--token"]);
+    let new_token =
+        |host: &Host| host.run(&previous, &["login", "--key", "/run/operator.key", "--level", "view", "--token"]);
+    let token = new_token(&hosts[0]);
     let seeds = [0, 1].map(|seed| hosts[seed].address().to_string());
     let launch = |host: &Host, program: &str| {
         host.run("ln", &["--symbolic", "--force", program, PROGRAM]);
@@ -60,8 +62,8 @@ fn three_hosts_are_upgraded_one_by_one_and_keep_the_map_the_history_and_the_toke
         let known_since = || api.json("/api/history").expect("a history")["relations"]["knownSince"].clone();
         let kept = (id(), known_since());
         assert!(kept.0.is_string() && kept.1.is_string(), "{kept:?}");
-        let [valid, revoked] =
-            [(); 2].map(|()| api.clone().with_token(Some(scope(host, "login", &["--level", "view", "--token"]))));
+        let [valid, revoked] = [(); 2].map(|()| api.clone().with_token(Some(new_token(host))));
+        let of_host = api.clone().with_token(Some(scope(host, "login", &["--level", "view", "--token"])));
         let login = revoked.json("/api/login").expect("a valid token");
         host.run(PROGRAM, &["login", "revoke", login["id"].as_str().expect("an id"), "--state-dir", STATE_DIR]);
 
@@ -81,7 +83,8 @@ fn three_hosts_are_upgraded_one_by_one_and_keep_the_map_the_history_and_the_toke
         assert!(gap.is_none() || away >= RETURN_TIME, "{gap:?}");
 
         assert_eq!((id(), known_since()), kept);
-        assert_eq!([valid, revoked].map(|api| api.get("/api").expect("a response").0), [200, 401]);
+        // The front could forge the tokens that a host of 0.3.0 has issued.
+        assert_eq!([valid, revoked, of_host].map(|api| api.get("/api").expect("a response").0), [200, 401, 401]);
         at(&api, "containers", recorded_at).and_then(|view| is_complete(&view)).expect("the old history");
     }
     let (_program, export) = show(&mesh.hosts[0], "/run/export");

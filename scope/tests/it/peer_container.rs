@@ -61,8 +61,18 @@ fn the_container_gets_the_host_and_only_the_needed_capabilities() {
     let socket = docker.socket().display().to_string();
     let state_dir = state_dir.display().to_string();
     let secret_file = format!("{state_dir}/container-{}.secret", image.trim_start_matches("localhost/scope:"));
-    let mut capabilities =
-        vec!["DAC_OVERRIDE", "KILL", "NET_BROADCAST", "NET_ADMIN", "NET_RAW", "SYS_PTRACE", "SYS_ADMIN"];
+    let mut capabilities = vec![
+        "CHOWN",
+        "DAC_OVERRIDE",
+        "KILL",
+        "SETGID",
+        "SETUID",
+        "NET_BROADCAST",
+        "NET_ADMIN",
+        "NET_RAW",
+        "SYS_PTRACE",
+        "SYS_ADMIN",
+    ];
     capabilities.extend(node::probe::connections::ebpf::needs_locked_memory().then_some("SYS_RESOURCE"));
     let expected = json!({
         "Image": image,

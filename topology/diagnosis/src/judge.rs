@@ -25,6 +25,7 @@ mod dependencies;
 mod evidence;
 mod exchanges;
 mod failing_edges;
+mod log_judge;
 mod new_errors;
 mod past_use;
 mod quotes;
@@ -54,10 +55,11 @@ use changes::Changes;
 use conditions::Conditions;
 use dependencies::Dependencies;
 use failing_edges::FailingEdges;
-use new_errors::{Baselines, LogWatcher};
+pub use log_judge::{LogFindings, LogInterest, LogJudge};
+pub use new_errors::LogBaselines;
 pub use past_use::Destinations;
 use past_use::PastUse;
-use quotes::Quotes;
+use quotes::SuspectSearch;
 pub use quotes::{LogReading, LogRequest, Quote};
 use requests::{Requests, UsualRequests};
 use round::{Reports, Round, Serials, Stage, Verdict};
@@ -67,12 +69,11 @@ use shifts::Shifts;
 /// This number of symptoms of each subject is published before further ones.
 const PER_SUBJECT: usize = 4;
 
-/// The baselines of a host: its usual requests, traffic, log errors and known faults. A peer saves them for its next start.
+/// The baselines of a host: its usual requests, traffic and known faults. A peer saves them for its next start.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Usual {
     requests: UsualRequests,
     traffic: Shifts,
-    errors: Baselines,
     excuses: Excuses,
 }
 
@@ -89,8 +90,7 @@ pub struct Judge {
     changes: Changes,
     services: Services,
     shifts: Shifts,
-    watcher: LogWatcher,
-    quotes: Quotes,
+    suspects: SuspectSearch,
     alerts: Alerts,
     serials: Serials,
     symptoms: Vec<Symptom>,
@@ -118,8 +118,7 @@ impl Judge {
             changes: Changes::default(),
             services: Services::default(),
             shifts: Shifts::default(),
-            watcher: LogWatcher::default(),
-            quotes: Quotes::default(),
+            suspects: SuspectSearch::default(),
             alerts: Alerts::default(),
             serials: Serials::default(),
             symptoms: Vec::new(),
@@ -148,28 +147,17 @@ impl Judge {
         self.symptoms.clone_from(&self.restored);
     }
 
-    /// Continues with the [quotes](Self::quotes) from before a restart.
-    pub fn restore_quotes(&mut self, quotes: Vec<Quote>) {
-        self.quotes.all = quotes;
-    }
-
     /// Continues with what was [usual](Self::usual) before a restart.
     pub fn restore_usual(&mut self, usual: Usual) {
         self.requests.restore(usual.requests);
         self.shifts = usual.traffic;
-        self.watcher.baselines = usual.errors;
         self.services.restore(usual.excuses);
     }
 
     /// Returns the baselines of this host, so that the peer can save them.
     #[must_use]
     pub fn usual(&self) -> Usual {
-        Usual {
-            requests: self.requests.usual(),
-            traffic: self.shifts.saved(),
-            errors: self.watcher.baselines.clone(),
-            excuses: self.services.excuses.clone(),
-        }
+        Usual { requests: self.requests.usual(), traffic: self.shifts.saved(), excuses: self.services.excuses.clone() }
     }
 
     /// A judge that knows what this one would have saved before a restart, for replays.
@@ -178,14 +166,13 @@ impl Judge {
         let mut new = Self::new(self.own.clone(), self.timing).with_alerts(self.alerts.rules.clone());
         new.restore(self.take_unsaved_destinations().unwrap_or_default(), self.reports.clone(), self.symptoms.clone());
         new.restore_usual(self.usual());
-        new.restore_quotes(self.quotes().to_vec());
         new
     }
 
-    /// Takes the signals and the logs since the last round. Call this every [`Self::INTERVAL`], then publish [`Self::facts`], and read the
-    /// logs of [`Self::log_requests`].
-    pub fn round(&mut self, now: Moment, cluster: &Cluster, signals: &[Signal], logs: &[LogReading]) {
-        let Some(host) = cluster.host(&self.own) else { return };
+    /// Takes the signals since the last round. Call this every [`Self::INTERVAL`], then publish [`Self::facts`], and give the result to
+    /// the [`LogJudge`].
+    pub fn round(&mut self, now: Moment, cluster: &Cluster, signals: &[Signal], logs: &LogFindings) -> LogInterest {
+        let Some(host) = cluster.host(&self.own) else { return LogInterest::default() };
         let timing = self.timing;
         let round = Round { now, cluster, host, version: version_of(host), timing: &timing };
         let exchanges = exchanges::of_round(round, signals);
@@ -193,10 +180,9 @@ impl Judge {
         self.changes.follow(round, signals);
         self.dependencies.follow(round, &exchanges);
         self.services.follow(round, &exchanges, &self.symptoms);
-        self.quotes.round(round, logs, |container| self.watcher.repeated(container).cloned());
 
         let mut observations = self.shifts.round(round, signals, &exchanges, &self.dependencies);
-        observations.extend(self.watcher.round(round, logs, &mut self.quotes.requests));
+        observations.extend(logs.observations(now));
         observations.into_iter().for_each(|observation| self.conditions.note(observation, round));
         let mut verdicts = self.conditions.round(round, signals, &self.past, &mut self.serials);
         for verdict in &mut verdicts {
@@ -213,18 +199,19 @@ impl Judge {
         self.restored.retain(|_| now.uptime < START_DURATION);
         symptoms.extend(self.restored.iter().cloned());
         sort_by_importance(&mut symptoms);
-        self.reports = self.new_reports(round, pending);
+        self.reports = self.new_reports(round, pending, logs);
         self.is_overloaded = symptoms.len() > Symptom::PER_HOST_MAX
             || self.reports.len() > WorkloadReport::PER_HOST_MAX
             || self.failing.is_full()
             || self.requests.is_full()
             || self.services.is_full()
             || self.shifts.is_full()
-            || self.watcher.is_full()
+            || logs.is_full
             || self.dependencies.is_full();
         symptoms.truncate(Symptom::PER_HOST_MAX);
         self.reports.truncate(WorkloadReport::PER_HOST_MAX);
         self.symptoms = symptoms;
+        LogInterest { suspects: self.suspects.round(round), shifts: new_errors::ends_of_shifts(round) }
     }
 
     /// The current symptoms.
@@ -243,18 +230,6 @@ impl Judge {
     pub fn facts(&self) -> impl Iterator<Item = Fact> {
         let symptoms = self.symptoms.iter().cloned().map(Fact::Symptom);
         symptoms.chain(self.reports.iter().cloned().map(Fact::Workload))
-    }
-
-    /// The logs that a later round needs.
-    #[must_use]
-    pub fn log_requests(&self) -> &[LogRequest] {
-        &self.quotes.requests
-    }
-
-    /// The messages that explain current and ended problems. They must stay on this host, unless somebody with the role `logs` asks.
-    #[must_use]
-    pub fn quotes(&self) -> &[Quote] {
-        &self.quotes.all
     }
 
     /// The ports of this host that were in use and have closed. The next round needs a [`Signal::Refused`] for each client that they
@@ -310,12 +285,12 @@ impl Judge {
         })
     }
 
-    fn new_reports(&self, round: Round<'_>, pending: Vec<Verdict>) -> Vec<WorkloadReport> {
+    fn new_reports(&self, round: Round<'_>, pending: Vec<Verdict>, logs: &LogFindings) -> Vec<WorkloadReport> {
         let mut reports = Reports::default();
         self.dependencies.add_to(&mut reports);
         self.changes.add_to(&mut reports);
         self.conditions.certificates.add_to(&mut reports);
-        self.quotes.add_to(&mut reports, round);
+        logs.add_to(&mut reports, round);
         for Verdict { subject, kind, since, .. } in pending {
             let report = reports.of(&subject);
             if report.pending.len() < WorkloadReport::PENDING_MAX {

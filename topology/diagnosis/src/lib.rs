@@ -24,7 +24,9 @@ mod wording;
 
 pub use blame::diagnose;
 pub use endpoint::{is_use, qualified};
-pub use judge::{Destinations, Judge, LogReading, LogRequest, Quote, Usual};
+pub use judge::{
+    Destinations, Judge, LogBaselines, LogFindings, LogInterest, LogJudge, LogReading, LogRequest, Quote, Usual,
+};
 pub use problem::{Basis, PROBLEMS_MAX, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity};
 pub use silences::{ActiveSilence, Silences};
 pub use topology::Moment;

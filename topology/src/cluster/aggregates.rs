@@ -19,7 +19,7 @@ use crate::model::address::{self, IpNetwork};
 use crate::model::fact::FlowKey;
 use crate::model::id::{HostId, Timestamp};
 use crate::model::metrics::Counters;
-use crate::model::services::{Service, ServiceCatalog};
+use crate::model::services::{Service, ServiceCatalog, ServiceRule};
 
 /// Maximum number of addresses that a host lists for one aggregate.
 pub const LISTED_PER_AGGREGATE_MAX: usize = 100;
@@ -47,11 +47,36 @@ pub fn is_aggregate(remote: IpAddr) -> bool {
 }
 
 /// Decides which addresses belong to the node of the Internet, by the facts of all hosts.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(from = "InternetRules", into = "InternetRules")]
 pub struct InternetAddresses {
     /// Public addresses and networks of the cluster.
     cluster: NetworkCounts,
     pub(crate) services: Arc<ServiceCatalog>,
+    /// The source of `services`.
+    pub(crate) rules: Arc<[ServiceRule]>,
+}
+
+/// The serialized form of [`InternetAddresses`].
+#[derive(Serialize, Deserialize)]
+struct InternetRules {
+    networks: BTreeSet<IpNetwork>,
+    rules: Arc<[ServiceRule]>,
+}
+
+impl From<InternetAddresses> for InternetRules {
+    fn from(addresses: InternetAddresses) -> Self {
+        Self { networks: addresses.cluster.networks(), rules: addresses.rules }
+    }
+}
+
+impl From<InternetRules> for InternetAddresses {
+    fn from(InternetRules { mut networks, rules }: InternetRules) -> Self {
+        networks.retain(|(address, prefix)| *prefix <= if address.is_ipv4() { 32 } else { 128 });
+        let mut cluster = NetworkCounts::default();
+        cluster.update(&BTreeSet::new(), &networks);
+        Self { cluster, services: Arc::new(ServiceCatalog::with(&*rules).0), rules }
+    }
 }
 
 impl InternetAddresses {

@@ -146,7 +146,7 @@ impl HostGraph {
 
     /// Applies changes. Returns whether they can change claims, edges or views. The summary is ignored, because it is not part
     /// of the graph.
-    pub(crate) fn apply(&mut self, changes: impl IntoIterator<Item = FactChange>) -> bool {
+    pub fn apply(&mut self, changes: impl IntoIterator<Item = FactChange>) -> bool {
         let mut differs = false;
         for change in changes {
             differs |= match change {

@@ -6,11 +6,13 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
+
 use crate::model::fact::FlowKey;
 use crate::model::id::Netns;
 
 /// The traffic of a flow since its last report. A report without connections and bytes says that a connection was open.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FlowUsage {
     /// The flow. Its owner can have ended since. Its remote address is never that of an aggregate.
     pub key: FlowKey,

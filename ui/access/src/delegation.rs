@@ -15,6 +15,7 @@ use data_encoding::BASE64URL_NOPAD;
 use pasetors::keys::{AsymmetricPublicKey, SymmetricKey};
 use pasetors::token::{Local, Public, UntrustedToken};
 use pasetors::version4::{LocalToken, PublicToken, V4};
+use serde::{Deserialize, Serialize};
 
 use crate::{AccessTokenId, IdToken, Issuer, TokenClaims, TokenError, TokenKey};
 
@@ -22,7 +23,7 @@ use crate::{AccessTokenId, IdToken, Issuer, TokenClaims, TokenError, TokenKey};
 pub(crate) const SEPARATOR: char = '~';
 
 /// The random seed of a delegated key. It must not be zero.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DelegatedKey(pub [u8; 32]);
 
 impl DelegatedKey {
@@ -67,7 +68,7 @@ impl fmt::Debug for DelegatedKey {
 }
 
 /// A private key, and the certificate that says what it may do.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Delegation {
     certificate: String,
     key: DelegatedKey,

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use pasetors::keys::{AsymmetricPublicKey, AsymmetricSecretKey, SymmetricKey};
 use pasetors::token::{Public, UntrustedToken};
 use pasetors::version4::{PublicToken, V4};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use crate::delegation::{SEPARATOR, read_proof, read_session};
@@ -49,7 +50,7 @@ pub struct TokenKey {
 }
 
 /// A token whose signature is valid, and its issuer.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VerifiedToken {
     /// The content of the token.
     pub claims: TokenClaims,
@@ -60,7 +61,7 @@ pub struct VerifiedToken {
 }
 
 /// The signer of a valid token.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Authority {
     /// The key of this host. No other host accepts the token.
     Host,
@@ -71,7 +72,7 @@ pub enum Authority {
 }
 
 /// The kinds of valid tokens.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TokenForm {
     /// The issuer has signed the claims as they are.
     Direct,
@@ -95,7 +96,9 @@ pub enum TokenError {
     )]
     UnknownRestriction,
     /// The token comes from a host that is not this one.
-    #[error("this token is valid only on the host that created it; run `sudo scope login` on this host for a new one")]
+    #[error(
+        "this token is valid only on the host that created it, and until its key is replaced; run `sudo scope login` on this host for a new one"
+    )]
     OtherHost,
     /// The token comes from another mesh, or this host has no operator key.
     #[error(

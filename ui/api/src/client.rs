@@ -74,7 +74,7 @@ pub enum ClientError {
     Refused { status: StatusCode, code: ErrorCode, message: String },
     #[error("no permission to open {0}: use `sudo scope`")]
     NoPermission(PathBuf),
-    #[error("the peer has no socket {0}: does it run with another version of scope?")]
+    #[error("the peer has no socket {0}: it is restarting, or runs with another version of scope")]
     NoSocket(PathBuf),
     #[error("cannot open {0}: {1}")]
     Socket(PathBuf, io::Error),

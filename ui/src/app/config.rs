@@ -46,7 +46,8 @@ pub struct Controls {
 
 impl Controls {
     /// Everybody may see the map, and nobody can do more.
-    pub(crate) fn none(about: &PeerAbout) -> Self {
+    #[must_use]
+    pub fn none(about: &PeerAbout) -> Self {
         let key = TokenKey::new(&random_bytes(), Issuer::Host(about.id.clone()));
         let verifier =
             TokenVerifier::new(&key, None, Vec::new()).expect("there is no operator key that could be invalid");

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::HeaderValue;
+use openidconnect::IssuerUrl;
 use rpc::Rpc;
 use rpc::clocks::{self, ClockRequests};
 use rpc::documents::HostDocuments;
@@ -19,6 +20,7 @@ use crate::auth::audit::AuditLog;
 use crate::host_api::HostApi;
 use crate::http::client::TrustedProxies;
 use crate::http::fair_limit::FairLimit;
+use crate::http::other_process::OtherProcess;
 use crate::map::MapApi;
 use crate::map::silences::SilenceFollower;
 use crate::page::embedding;
@@ -49,6 +51,7 @@ pub(crate) struct Features {
     pub(crate) host_api: Arc<HostApi>,
     pub(crate) peer_api: Arc<PeerApi>,
     pub(crate) status: Arc<StatusApi>,
+    sign_in_issuer: Option<IssuerUrl>,
 }
 
 impl Features {
@@ -56,7 +59,7 @@ impl Features {
     pub(crate) fn page_policy(&self) -> HeaderValue {
         let sign_on = self.auth.single_sign_on.as_ref().filter(|sign_on| sign_on.redirect.is_some());
         let issuer = sign_on.map(|sign_on| &sign_on.provider.verifier().settings().issuer);
-        embedding::page_policy(&self.status.embed_origins, issuer)
+        embedding::page_policy(&self.status.embed_origins, issuer.or(self.sign_in_issuer.as_ref()))
     }
 
     pub(crate) fn new(app: App, https: Option<Https>, stop: CancellationToken) -> Self {
@@ -98,7 +101,7 @@ impl Features {
             stop,
         });
         let host = controls.host.clone();
-        let auth = Arc::new(auth(server.clone(), controls));
+        let auth = Arc::new(auth(server.clone(), controls, app.core));
         let exchange = Arc::new(MetricExchange::new(rpc.clone(), live.clone(), app.fetched_metrics, app.viewed_at));
         let aggregated_addresses = Arc::new(HostDocuments::new(rpc.clone(), app.aggregated_addresses));
         let check_results = Arc::new(HostDocuments::new(rpc.clone(), app.check_results));
@@ -109,6 +112,7 @@ impl Features {
         let past = Arc::new(PastApi::new(&auth, &rpc, history.clone(), problems.clone()));
         let embed_origins = access.embed_origins.into();
         Self {
+            sign_in_issuer: app.sign_in_issuer,
             queries: Arc::new(QueryApi::new(&auth, &rpc, history.relations.clone())),
             host_api: Arc::new(HostApi::new(&auth, &rpc, host)),
             peer_api: Arc::new(PeerApi {
@@ -166,7 +170,7 @@ impl Features {
         }
     }
 
-    async fn sweep(&self) {
+    pub(super) async fn sweep(&self) {
         let mut beat = interval(SWEEP);
         loop {
             beat.tick().await;
@@ -176,11 +180,12 @@ impl Features {
             self.map.past.sweep();
             self.queries.sweep();
             self.auth.audit.iter().for_each(AuditLog::sweep);
+            self.auth.submit_audit_lines().await;
         }
     }
 }
 
-fn auth(server: Arc<Server>, controls: Controls) -> Auth {
+fn auth(server: Arc<Server>, controls: Controls, core: Option<OtherProcess>) -> Auth {
     let Controls { verifier, key, limit, view_without_login, operator, revoked, known, audit, .. } = controls;
     Auth {
         server,
@@ -197,6 +202,7 @@ fn auth(server: Arc<Server>, controls: Controls) -> Auth {
         nonces: Default::default(),
         failed: Default::default(),
         operator,
-        audit,
+        audit: if core.is_some() { Some(AuditLog::of_front()) } else { audit },
+        core,
     }
 }

@@ -48,7 +48,6 @@ pub(crate) fn router(features: &Features) -> Router {
 /// Adds the limits and the checks that apply to each request.
 fn checked(routes: OpenApiRouter, features: &Features) -> Router {
     let routes = with_limits(routes.into())
-        .layer(from_fn_with_state(features.auth.clone(), auth::single_sign_on::fetch_keys))
         .layer(from_fn_with_state(features.auth.clone(), record_refusals))
         .layer(from_fn_with_state(features.server.clone(), check_host))
         .layer(map_response(add_security_headers));

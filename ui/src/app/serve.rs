@@ -5,9 +5,10 @@ use std::io::{self, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::http::HeaderMap;
 use futures_util::future::OptionFuture;
 use rpc::streams::IncomingStream;
-use tokio::net::{TcpListener, UnixListener};
+use tokio::net::{TcpListener, UnixListener, UnixStream};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
@@ -18,7 +19,8 @@ use crate::App;
 use crate::app::features::Features;
 use crate::app::router;
 use crate::http::certificate::{CertificateError, Tls};
-use crate::http::client::Client;
+use crate::http::client::{Client, TrustedProxies};
+use crate::http::other_process::{OtherProcess, ProcessLink};
 use crate::http::source::Source;
 use crate::server::connection::Connections;
 use crate::server::{Https, Server};
@@ -41,9 +43,8 @@ pub struct Listeners {
     pub http: Option<TcpListener>,
     /// With a certificate, the port of the web page accepts HTTP and HTTPS.
     pub tls: Option<Tls>,
-    /// A Unix socket. Anyone who can open it may do everything on this host, so its file must belong to root and have the mode
-    /// 0600.
-    pub local: Option<UnixListener>,
+    /// Makes the server the front of this [core](crate::serve_core).
+    pub core: Option<ProcessLink>,
     /// Streams that other peers have opened.
     pub peers: Option<mpsc::Receiver<IncomingStream>>,
 }
@@ -51,7 +52,7 @@ pub struct Listeners {
 impl From<TcpListener> for Listeners {
     /// Only plain HTTP.
     fn from(http: TcpListener) -> Self {
-        Self { http: Some(http), tls: None, local: None, peers: None }
+        Self { http: Some(http), tls: None, core: None, peers: None }
     }
 }
 
@@ -62,11 +63,12 @@ impl From<TcpListener> for Listeners {
 /// # Errors
 /// If the certificate cannot be used, or the listener has no local address. Failed connections are not errors.
 pub async fn serve(listeners: impl Into<Listeners>, mut app: App, stop: CancellationToken) -> io::Result<()> {
-    let Listeners { http, tls, local, peers } = listeners.into();
+    let Listeners { http, tls, core, peers } = listeners.into();
     let address = http.as_ref().map(TcpListener::local_addr).transpose()?;
     let unusable = |error: CertificateError| io::Error::new(io::ErrorKind::InvalidInput, error);
-    let https = tls.as_ref().zip(address);
-    let https = https.map(|(tls, at)| Ok(Https { port: at.port(), fingerprint: tls.fingerprint()? })).transpose();
+    let https = tls.as_ref().zip(address).map(|(tls, address)| Https::new(address.port(), tls)).transpose();
+    let (to_core, from_core) = core.map(|link| (OtherProcess(link.opened), link.accepted)).unzip();
+    app.core = to_core;
     let tls = tls.as_ref().map(acceptor).transpose().map_err(unusable)?;
     let clock_requests = app.clock_requests.take();
     let features = Features::new(app, https.map_err(unusable)?, stop.clone());
@@ -78,11 +80,11 @@ pub async fn serve(listeners: impl Into<Listeners>, mut app: App, stop: Cancella
     tokio::select! {
         () = stop.cancelled() => {}
         Some(()) = network => {}
-        () = accept_local(local.as_ref(), &connections) => {}
+        () = accept_process(from_core, Source::LocalSocket,  &connections) => {}
         () = accept_peers(peers, &connections) => {}
         () = features.maintain(clock_requests) => {}
     }
-    drop((http, local));
+    drop(http);
     finish(&features.server).await;
     Ok(())
 }
@@ -120,8 +122,24 @@ pub(crate) async fn accept_network(listener: &TcpListener, tls: Option<&TlsAccep
     }
 }
 
-async fn accept_local(listener: Option<&UnixListener>, connections: &Connections) {
-    let Some(listener) = listener else { return pending().await };
+/// Serves the connections that the other process of this peer opens.
+pub(super) async fn accept_process(
+    streams: Option<mpsc::Receiver<UnixStream>>,
+    source: Source,
+    connections: &Connections,
+) {
+    let Some(mut streams) = streams else { return pending().await };
+    let client = source.client(&TrustedProxies(Vec::new()), &HeaderMap::new());
+    while let Some(stream) = streams.recv().await {
+        // Without a permit the stream is closed. The other process then tells its client that the peer is busy.
+        if let Some(permit) = connections.permit(client) {
+            connections.serve(Box::new(stream), source.clone(), permit);
+        }
+    }
+    pending::<()>().await;
+}
+
+pub(super) async fn accept_local(listener: &UnixListener, connections: &Connections) {
     loop {
         match listener.accept().await {
             Ok((stream, _)) => match connections.permit(Client::LOCAL_SOCKET) {

@@ -8,6 +8,7 @@
 mod rates;
 mod repetitions;
 
+use std::borrow::Cow;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
 use std::net::{IpAddr, Ipv4Addr};
@@ -17,7 +18,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use topology::HostId;
 use tracing::{info, warn};
 
@@ -39,6 +40,10 @@ const FAILURES_BYTES_MAX: u64 = 1 << 20;
 /// The actions that only read.
 const READS: [&str; 4] = ["environment", "export", "inspect", "logs"];
 
+/// The actions that the front carries out itself, and the owner of their rate limit in the core.
+const OF_FRONT: [&str; 3] = ["export", "refuse", "silence"];
+const FRONT_ACCOUNT: &str = "front";
+
 /// The action of a revocation. Its name is part of the format of the log.
 pub(super) const REVOKE_ACTION: &str = "withdraw login";
 
@@ -55,11 +60,12 @@ const VALUE_BYTES_MAX: usize = 300;
 #[derive(Clone, Debug)]
 pub struct AuditLog(Arc<Mutex<AuditFiles>>);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct AuditFiles {
-    changes: AuditFile,
-    reads: AuditFile,
-    failures: AuditFile,
+    /// In the order of [`AuditLog::FILES`]. A front has none.
+    files: Option<[AuditFile; 3]>,
+    /// In a front: the lines that the core does not have yet.
+    waiting: Vec<AuditLine>,
     repetitions: Repetitions,
     rates: ActionRates,
 }
@@ -87,12 +93,39 @@ impl AuditLog {
     fn with_sizes(directory: &Path, bytes_max: [u64; 3]) -> io::Result<Self> {
         let open = |file: usize| AuditFile::open(directory.join(Self::FILES[file]), bytes_max[file]);
         Ok(Self(Arc::new(Mutex::new(AuditFiles {
-            changes: open(0)?,
-            reads: open(1)?,
-            failures: open(2)?,
+            files: Some([open(0)?, open(1)?, open(2)?]),
+            waiting: Vec::new(),
             repetitions: Repetitions::default(),
             rates: ActionRates::default(),
         }))))
+    }
+
+    /// The log of a front, whose lines wait for [`Self::take_waiting`]. Each request takes them, so they are few.
+    pub(crate) fn of_front() -> Self {
+        Self(Arc::default())
+    }
+
+    pub(super) fn take_waiting(&self) -> Vec<AuditLine> {
+        std::mem::take(&mut self.0.lock().waiting)
+    }
+
+    /// Records a line of the front, which may be hostile. Beyond the rate limit of one caller, its lines go to the file of failures.
+    pub(super) fn record_for_front(&self, line: AuditLine, has_failed: bool) {
+        let Some(action) = OF_FRONT.into_iter().find(|action| *action == line.action) else { return };
+        let has_failed =
+            has_failed || action == "refuse" || self.0.lock().rates.check(FRONT_ACCOUNT, line.is_read()).is_err();
+        if !has_failed {
+            self.0.lock().rates.count(FRONT_ACCOUNT.to_owned(), line.is_read());
+        }
+        self.write(AuditLine {
+            time: now().to_string(),
+            person: line.person.as_deref().map(shortened),
+            through: line.through,
+            result: shortened(&line.result),
+            duration_ms: line.duration_ms,
+            has_failed,
+            ..AuditLine::new(&line.who, line.address, action, &line.target)
+        });
     }
 
     /// Records a revocation that the mesh has delivered. It has no caller.
@@ -113,6 +146,9 @@ impl AuditLog {
     /// because the system only copies the line to its cache.
     fn write(&self, line: AuditLine) {
         let mut files = self.0.lock();
+        if files.files.is_none() {
+            return files.waiting.push(line);
+        }
         for line in files.repetitions.combine(line) {
             files.write(&line);
         }
@@ -121,17 +157,18 @@ impl AuditLog {
 
 impl AuditFiles {
     fn write(&mut self, line: &AuditLine) {
+        let Some([changes, reads, failures]) = &mut self.files else { return };
         let AuditLine { action, target, who, person, address, result, times, .. } = line;
         let through = line.through.as_ref().map(HostId::as_str);
-        info!(action, object = target, who, person, %address, through, result, times, "audit");
+        info!(action = &**action, object = target, who, person, %address, through, result, times, "audit");
         let mut bytes = serde_json::to_vec(line).expect("plain data");
         bytes.push(b'\n');
         let file = if line.has_failed {
-            &mut self.failures
+            failures
         } else if line.is_read() {
-            &mut self.reads
+            reads
         } else {
-            &mut self.changes
+            changes
         };
         if let Err(error) = file.append(&bytes) {
             warn!(%error, path = %file.path.display(), "cannot write the audit log");
@@ -173,12 +210,12 @@ fn open(path: &PathBuf) -> io::Result<File> {
 }
 
 /// A line of the file.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct AuditLine {
+pub(super) struct AuditLine {
     time: String,
     /// The action, for example `stop` or `exec`.
-    action: &'static str,
+    action: Cow<'static, str>,
     /// The container, process or token.
     target: String,
     /// The credential: a token, a user of a proxy, or root.
@@ -202,7 +239,7 @@ struct AuditLine {
     times: Option<u32>,
     /// Whether the action had no effect.
     #[serde(skip)]
-    has_failed: bool,
+    pub(super) has_failed: bool,
 }
 
 impl AuditLine {
@@ -213,7 +250,7 @@ impl AuditLine {
         let target = shortened(target);
         Self {
             time,
-            action,
+            action: action.into(),
             target,
             who,
             person: None,
@@ -227,7 +264,7 @@ impl AuditLine {
     }
 
     fn is_read(&self) -> bool {
-        READS.contains(&self.action)
+        READS.contains(&&*self.action)
     }
 }
 

@@ -34,8 +34,8 @@ pub(super) fn read<T>(body: Body<T>) -> Result<T, RequestError> {
 /// The role and the token of the caller.
 #[utoipa::path(get, path = "/api/login", responses((status = 200, body = LoginStatus)))]
 pub(crate) async fn status(State(auth): State<Arc<Auth>>, request: Parts) -> Result<Json<LoginStatus>, ApiError> {
-    let caller = Caller::of(&auth, &request)?;
-    caller.spend_token(&auth, &request)?;
+    let caller = Caller::of(&auth, &request).await?;
+    caller.spend_token(&auth, &request).await?;
     let (claims, is_of_mesh) = match &caller.identity {
         Identity::Token(verified) => (Some(&verified.claims), verified.authority != Authority::Host),
         _ => (None, false),
@@ -78,7 +78,7 @@ pub(crate) async fn exchange(
     if let Some(delegation) = Delegation::parse(&code) {
         auth::check_privacy(&auth, &request)?;
         let token = delegation.session(&auth.key);
-        let caller = Caller::new(&auth, &request, Identity::Token(auth.verify(&token, client)?));
+        let caller = Caller::new(&auth, &request, Identity::Token(auth.verify(&token, &request).await?));
         AuditedAction::new(&auth, &caller, "log in", "this host")?.end(Ok(()));
         return Ok(Json(NewToken { token }));
     }
@@ -97,7 +97,7 @@ pub(crate) async fn exchange(
 #[utoipa::path(post, path = "/api/login/read-only", security(("token" = ["view"])), responses((status = 200, body = NewToken)))]
 pub(crate) async fn share(State(auth): State<Arc<Auth>>, request: Parts) -> Result<Json<NewToken>, ApiError> {
     auth::check_origin(&auth, &request)?;
-    let caller = Caller::of(&auth, &request)?;
+    let caller = Caller::of(&auth, &request).await?;
     let (Identity::Token(verified), Some(text)) = (&caller.identity, credentials::token(&request.headers)?) else {
         return Err(AccessError::NeedsToken { host: auth.server.hostname() }.into());
     };
@@ -116,7 +116,7 @@ pub(crate) async fn create(
     request: Parts,
     body: Body<NewLogin>,
 ) -> Result<Json<LoginLink>, ApiError> {
-    let caller = Caller::of(&auth, &request)?;
+    let caller = Caller::of(&auth, &request).await?;
     if caller.identity != Identity::Root {
         return Err(AccessError::OnlyLocal.into());
     }
@@ -159,10 +159,10 @@ pub(crate) async fn revoke(
     let (caller, revoked) = match statement {
         Some(revoked) => (Caller::new(&auth, &request, Identity::without_token(&request)), revoked),
         None => {
-            let caller = Caller::of(&auth, &request)?;
+            let caller = Caller::of(&auth, &request).await?;
             if caller.identity != Identity::Root {
                 caller.check_role(&auth, Role::Host)?;
-                caller.spend_token(&auth, &request)?;
+                caller.spend_token(&auth, &request).await?;
             } else if let Some(token) = token {
                 // Root needs no token for this host. So the token is a statement for all hosts, and root must learn why it is not valid.
                 read_statement(&token, &auth.verifier).map_err(AccessError::BadToken)?;

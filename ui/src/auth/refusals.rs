@@ -7,7 +7,6 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::Response;
-use jiff::Timestamp;
 
 use super::audit::AuditedAction;
 use super::{Auth, Caller, Identity, credentials};
@@ -21,10 +20,10 @@ pub(crate) async fn record_refusals(State(auth): State<Arc<Auth>>, request: Requ
     // An action reports the lack of the role `host` itself.
     let is_refusal =
         |error: &&api::Error| REFUSALS.contains(&response.status()) && error.code != ErrorCode::HostRoleRequired;
-    if let Some(error) = response.extensions().get().filter(is_refusal) {
+    if let Some(error) = response.extensions().get().filter(is_refusal).cloned() {
         // An expired or revoked token still names its owner.
         let verified = match credentials::token(&parts.headers) {
-            Ok(Some(token)) => auth.verifier.verify(&token, Timestamp::MIN).ok(),
+            Ok(Some(token)) => auth.identify(&token).await,
             _ => None,
         };
         let identity = verified.map_or_else(|| Identity::without_token(&parts), Identity::Token);
@@ -33,5 +32,6 @@ pub(crate) async fn record_refusals(State(auth): State<Arc<Auth>>, request: Requ
         AuditedAction::unlimited(&auth, &Caller::new(&auth, &parts, identity), "refuse", &target)
             .end(Err(&error.message));
     }
+    auth.submit_audit_lines().await;
     response
 }

@@ -135,6 +135,11 @@ impl RevokedTokens {
         for new in revoked.iter().filter(|new| !self.entries.borrow().contains_key(&new.id)) {
             self.audit.iter().for_each(|audit| audit.record_revocation(&new.description()));
         }
+        self.extend(revoked);
+    }
+
+    /// Adds revocations without checking them.
+    pub fn extend(&self, revoked: Vec<RevokedToken>) {
         if !revoked.is_empty()
             && let Err(error) = self.add_all(revoked, token_time())
         {

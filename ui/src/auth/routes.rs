@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use axum::middleware::from_fn_with_state;
 use axum::routing::get;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use super::core_calls::leave_to_core;
 use super::{Auth, handlers};
 use crate::auth::single_sign_on;
 
@@ -18,6 +20,7 @@ pub(crate) fn routes(auth: &Arc<Auth>) -> OpenApiRouter {
         .routes(routes!(handlers::revoke))
         .with_state(auth.clone())
         .merge(sign_in_routes(auth))
+        .route_layer(from_fn_with_state(auth.clone(), leave_to_core))
 }
 
 /// The routes of the hosted service, which creates no tokens.

@@ -4,24 +4,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{
-    AccessTokenId, Authority, DelegatedKey, Delegation, ID_TOKEN_START, IdToken, Member, Role, TokenClaims, TokenError,
-    TokenForm, TokenKey, VerifiedToken,
+    AccessTokenId, Authority, DelegatedKey, Delegation, IdToken, Member, Role, TokenClaims, TokenError, TokenForm,
+    TokenKey, VerifiedToken,
 };
 use api::ErrorCode;
 use api::auth::{NewToken, SignInCode, SignInStart};
 use axum::Json;
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::http::header::ORIGIN;
 use axum::http::request::Parts;
-use axum::middleware::Next;
-use axum::response::Response;
 use openidconnect::RedirectUrl;
 use tracing::info;
 
 use super::audit::AuditedAction;
 use super::handlers::{Body, read};
 use super::identity_provider::{IdentityProvider, SignInError};
-use super::{AccessError, Auth, Caller, Identity, credentials};
+use super::{AccessError, Auth, Caller, Identity};
 use crate::http::error::ApiError;
 use crate::http::source::Source;
 use crate::server::clock::token_time;
@@ -60,11 +58,11 @@ struct Session {
 
 impl Session {
     /// The session of the caller. `None` at a tenant: its tokens have no key, so a renewal is a new sign-in.
-    fn of(auth: &Auth, request: &Parts) -> Result<Option<Self>, ApiError> {
+    async fn of(auth: &Auth, request: &Parts) -> Result<Option<Self>, ApiError> {
         if tenant_of(request).is_some() {
             return Ok(None);
         }
-        match Caller::of(auth, request)?.identity {
+        match Caller::of(auth, request).await?.identity {
             Identity::Token(VerifiedToken {
                 claims,
                 authority: Authority::Provider,
@@ -99,7 +97,7 @@ pub(crate) async fn begin_renewal(
     request: Parts,
 ) -> Result<Json<SignInStart>, ApiError> {
     admit(&auth, &request)?;
-    authorize(&auth, &request, Session::of(&auth, &request)?, RENEWAL_MARK).await
+    authorize(&auth, &request, Session::of(&auth, &request).await?, RENEWAL_MARK).await
 }
 
 async fn authorize(
@@ -131,7 +129,7 @@ pub(crate) async fn finish(
         return Err(AccessError::TooManyFailures.into());
     }
     let key = DelegatedKey::parse(&key).ok_or(SignInError::OtherBrowser)?;
-    let session = if state.contains(RENEWAL_MARK) { Session::of(&auth, &request)? } else { None };
+    let session = if state.contains(RENEWAL_MARK) { Session::of(&auth, &request).await? } else { None };
     let (text, id_token) = provider.redeem(key, redirect, code, &state).await.inspect_err(|error| {
         if !matches!(error, SignInError::Unavailable(_)) {
             auth.failed.count(client);
@@ -149,24 +147,14 @@ pub(crate) async fn finish(
     }
     let token = Delegation::of_id_token(text, key).session(&auth.key);
     let verified = auth
-        .verify(&token, client)
+        .verify(&token, &request)
+        .await
         .inspect_err(|reason| info!(person = id_token.person, %reason, "sign-in refused"))?;
     if session.is_none() {
         AuditedAction::new(&auth, &Caller::new(&auth, &request, Identity::Token(verified)), "sign in", "this host")?
             .end(Ok(()));
     }
     Ok(Json(NewToken { token }))
-}
-
-/// Fetches the keys that the token of a request needs. So the checks of tokens need not wait.
-pub(crate) async fn fetch_keys(State(auth): State<Arc<Auth>>, request: Request, next: Next) -> Response {
-    if let Some(sign_on) = &auth.single_sign_on
-        && let Some(token) =
-            credentials::token(request.headers()).ok().flatten().filter(|token| token.starts_with(ID_TOKEN_START))
-    {
-        sign_on.provider.prepare_for(token.split('~').next().unwrap_or_default()).await;
-    }
-    next.run(request).await
 }
 
 /// Checks that a request comes from the page on which people sign in.

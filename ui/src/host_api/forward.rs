@@ -106,7 +106,7 @@ pub(crate) async fn forward_to_host(
         Some(host) if host != api.server.about.id && !is_for_demo => {
             let host = HostId::new(host).map_err(|_| HostApiError::NoHost(quoted(host)))?;
             let (parts, body) = request.into_parts();
-            let (caller, credential) = check(&api, &host, &parts)?;
+            let (caller, credential) = check(&api, &host, &parts).await?;
             if let (Credential::Proof(_) | Credential::Signed(..), Some(container)) = (&credential, container) {
                 check_owner(&api, &host, container)?;
             }
@@ -265,7 +265,7 @@ pub(super) enum Signer<'a> {
 }
 
 /// Checks that a client may send a request to `host` through this peer.
-fn check<'a>(api: &'a HostApi, host: &HostId, request: &Parts) -> Result<(Caller, Credential<'a>), ApiError> {
+async fn check<'a>(api: &'a HostApi, host: &HostId, request: &Parts) -> Result<(Caller, Credential<'a>), ApiError> {
     if matches!(Source::of(&request.extensions), Source::Peer { .. }) {
         return Err(HostApiError::ForwardedTwice(quoted(host.as_str())).into());
     }
@@ -289,9 +289,9 @@ fn check<'a>(api: &'a HostApi, host: &HostId, request: &Parts) -> Result<(Caller
             _ => {}
         }
     }
-    let caller = Caller::of(&api.auth, request)?;
+    let caller = Caller::of(&api.auth, request).await?;
     caller.check_role(&api.auth, Role::View)?;
-    caller.spend_token(&api.auth, request)?;
+    caller.spend_token(&api.auth, request).await?;
     let route = request.extensions.get::<MatchedPath>().map_or("", MatchedPath::as_str);
     let credential = match credential(&api.auth, &caller, &names) {
         Credential::Signed(_, role) if READING.iter().any(|end| route.ends_with(end)) => Credential::Role(role),

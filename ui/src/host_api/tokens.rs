@@ -35,7 +35,7 @@ pub(super) async fn pass_revocation(
     path: Result<Path<String>, PathRejection>,
     mut request: Parts,
 ) -> Result<Response, ApiError> {
-    let caller = Caller::of(&api.auth, &request)?;
+    let caller = Caller::of(&api.auth, &request).await?;
     if caller.identity != Identity::Root {
         return Err(AccessError::OnlyLocal.into());
     }

@@ -8,6 +8,7 @@ use jiff::{SignedDuration, Timestamp};
 use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair, date_time_ymd};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 /// Number of days for which a created certificate is valid. Apple's systems refuse certificates that are valid for more than 825
@@ -15,7 +16,7 @@ use sha2::{Digest as _, Sha256};
 pub const VALID_DAYS: i64 = 800;
 
 /// The certificate and the private key of the HTTPS server, both in PEM format.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tls {
     /// The certificate, followed by those of its issuers.
     pub certificate: String,

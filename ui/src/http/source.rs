@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use axum::http::{Extensions, HeaderMap};
+use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 use topology::HostId;
 
@@ -10,7 +11,7 @@ use crate::http::client::{Client, TrustedProxies};
 use crate::http::write_deadline::WriteLimit;
 
 /// Where a request comes from.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Source {
     /// The TCP port of the web page.
     Network {
@@ -19,7 +20,8 @@ pub(crate) enum Source {
         /// Whether the connection uses TLS.
         is_encrypted: bool,
     },
-    /// The Unix socket in the state directory. Only root and the user who runs the peer can open it.
+    /// The Unix socket in the state directory. Only root and the user who runs the peer can open it. The front cannot claim it.
+    #[serde(skip)]
     LocalSocket,
     /// A stream of another peer. This peer does not trust the other one, so it checks the token itself.
     Peer {
@@ -60,6 +62,16 @@ impl Source {
             Self::LocalSocket | Self::Peer { .. } => true,
         }
     }
+}
+
+/// What the front says about a request that it passes to the core. Without a valid token, a lie gains it only the role `view`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Relayed {
+    pub(crate) source: Source,
+    /// The address of the client, if it is a stranger.
+    pub(crate) stranger: Option<IpAddr>,
+    /// Whether another host has the name of this one.
+    pub(crate) has_namesake: bool,
 }
 
 /// The connection of a request. The server adds it to each request.

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use axum::http::HeaderValue;
 use openidconnect::IssuerUrl;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::page::CSP;
 
@@ -14,7 +14,7 @@ const NO_FRAMES: &str = "frame-ancestors 'none'";
 
 /// The origin of a site that may embed the page, such as `https://wiki.example.org`. It contains no wildcard, and no character with a
 /// meaning in a content security policy.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmbedOrigin(String);
 
 /// Why a text is not an [`EmbedOrigin`].

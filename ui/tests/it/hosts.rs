@@ -24,7 +24,10 @@ use ui::control::{
     HostControls, LogOptions, Output, OutputChannel, OutputStream, ProcessState, Signal, Terminal, TerminalRequest,
     TerminalSession, TerminalSize, TerminalTarget,
 };
-use ui::{AuditLog, Controls, History, KnownTokens, Listeners, RevokedTokens, SilenceStore, Tls};
+use ui::{
+    Access, App, AuditLog, Controls, History, Https, KnownTokens, Listeners, PeerAbout, ProcessLink, RevokedTokens,
+    SilenceStore, Tls,
+};
 
 use super::harness::{Response, Served, ask_on};
 
@@ -148,8 +151,36 @@ impl TestHost {
         };
         let local = UnixListener::bind(directory.path().join("control.sock")).expect("a socket");
         let peers = mesh.join(id);
-        let listeners = |http| Listeners { http: Some(http), tls, local: Some(local), peers: Some(peers) };
-        let served = Served::start_with(id, Some(controls), history, listeners).await;
+        let about =
+            PeerAbout { id: id.to_owned(), hostname: id.trim_start_matches("peer-").to_owned(), version: "0.1.0" };
+        let keyless = Controls::none(&about);
+        let of_front = Controls {
+            peers: controls.peers.clone(),
+            verifier: Arc::new(
+                TokenVerifier::new(&keyless.key, Some((MESH, operator_key(MESH).public())), vec![id.to_owned()])
+                    .expect("a key"),
+            ),
+            limit,
+            view_without_login,
+            operator: has_operator_key.then(|| operator_key(MESH)),
+            revoked: revoked.clone(),
+            silences: silences.clone(),
+            ..keyless
+        };
+        let (to_core, from_front) = mpsc::channel(1);
+        let (to_front, from_core) = mpsc::channel(1);
+        let core = Some(ProcessLink { opened: to_core, accepted: from_core });
+        let listeners = |http| Listeners { http: Some(http), tls: tls.clone(), core, peers: Some(peers) };
+        let served = Served::start_with(id, Some(of_front), history, listeners).await;
+        let https = tls.map(|tls| Https::new(served.address.port(), &tls).expect("a certificate"));
+        let front = ProcessLink { opened: to_front, accepted: from_front };
+        tokio::spawn(ui::serve_core(
+            App::of_core(about, Access::default(), controls),
+            https,
+            local,
+            front,
+            served.stop.clone(),
+        ));
         Self { served, fake, revoked, silences, key, id: id.to_owned(), directory }
     }
 

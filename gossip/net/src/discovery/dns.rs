@@ -5,8 +5,10 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::str::FromStr;
 
 use hickory_client::proto::rr::Name;
+use serde::{Deserialize, Serialize};
+use serde_with::{As, DisplayFromStr};
 
-use super::key_file::TsigKey;
+use super::key_file::{KeyText, TsigKey};
 use super::peer_address::{MESH_PORT, is_host_name};
 
 /// The mesh's name if none is configured.
@@ -17,14 +19,16 @@ const DEFAULT_NAME: &str = "scope.weave.local";
 const NAME_BYTES_MAX: usize = 253 - 41;
 
 /// How peers find each other in DNS.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Config {
     /// The name that all peers are registered under.
+    #[serde(with = "As::<DisplayFromStr>")]
     pub name: MeshName,
     /// The DNS server for lookups and updates. `None`: the system's resolver for lookups, and the zone's primary server
     /// for updates.
     pub server: Option<SocketAddr>,
     /// The key that signs updates. Without a key, this peer sends no updates, so only weaveDNS can register it.
+    #[serde(with = "As::<Option<KeyText>>")]
     pub update_key: Option<TsigKey>,
     /// Access to weaveDNS. This peer is registered in weaveDNS. The mesh's name is looked up in weaveDNS if the lookup
     /// with `server` fails or is slow. `None`: weaveDNS is not used.
@@ -35,7 +39,7 @@ pub struct Config {
 }
 
 /// Access to weaveDNS, the DNS server of Weave Net, on this host.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct WeaveConfig {
     /// The address at which weaveDNS answers DNS queries over TCP.
     pub dns: SocketAddr,

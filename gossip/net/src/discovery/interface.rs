@@ -8,7 +8,7 @@ use outbound::dns::LookupError;
 /// The number of the interface with this name or number. It changes if the interface is created again.
 pub(super) fn number(interface: &str) -> Result<u32, LookupError> {
     let find = || {
-        let socket = socket_with(AddressFamily::UNIX, SocketType::DGRAM, SocketFlags::CLOEXEC, None).ok()?;
+        let socket = socket_with(AddressFamily::INET, SocketType::DGRAM, SocketFlags::CLOEXEC, None).ok()?;
         let by_number = || interface.parse().ok().filter(|number| index_to_name(&socket, *number).is_ok());
         name_to_index(&socket, interface).ok().or_else(by_number)
     };

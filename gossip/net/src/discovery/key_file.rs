@@ -28,7 +28,11 @@ const FILE_BYTES_MAX: u64 = 16 * 1024;
 pub struct TsigKey {
     name: Name,
     signer: TSigner,
+    /// The content of its file.
+    text: String,
 }
+
+serde_with::serde_conv!(pub(super) KeyText, TsigKey, |key: &TsigKey| key.text.clone(), |text: String| text.parse());
 
 /// Why a key file cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -113,7 +117,7 @@ impl FromStr for TsigKey {
         }
         let signer = TSigner::new(secret, algorithm, name.clone(), FUDGE_SECS)
             .expect("the library supports all algorithms of `algorithm()`");
-        Ok(TsigKey { name, signer })
+        Ok(TsigKey { name, signer, text: text.to_owned() })
     }
 }
 

@@ -4,6 +4,8 @@ use std::fmt;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 
+use serde::{Deserialize, Serialize};
+
 /// Default port of the mesh.
 pub const MESH_PORT: u16 = 4030;
 
@@ -11,14 +13,14 @@ pub const MESH_PORT: u16 = 4030;
 const INTERFACE_BYTES_MAX: usize = 15;
 
 /// The address of a peer: a host name or an IP address, and a port. The port is never 0.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PeerAddress {
     host: PeerHost,
     port: u16,
 }
 
 /// The host part of a [`PeerAddress`].
-#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PeerHost {
     /// An IPv4 or IPv6 address.
     Address(IpAddr),

@@ -18,6 +18,7 @@ use futures::{AsyncReadExt as _, AsyncWriteExt as _};
 use gossip::PeerId;
 use gossip::identity::key_conflict::RunAge;
 use libp2p_identity::Keypair;
+use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 
@@ -41,7 +42,7 @@ const HANDSHAKE_MESSAGE_BYTES_MAX: usize = 1024;
 const TEXT_CHARACTERS_MAX: usize = 300;
 
 /// The role of a peer in the mesh of a tenant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum UplinkRole {
     /// A host. It sends its own facts, and accepts streams.
     Publisher = 1,

@@ -32,6 +32,11 @@ impl Strangers {
         Self(Some(Arc::new(RwLock::new(Exceptions { allowed, ..Exceptions::default() }))))
     }
 
+    /// The networks that it was [created](Self::public_except) with. `None` for the default.
+    pub fn allowed(&self) -> Option<Vec<IpNet>> {
+        Some(self.0.as_ref()?.read().allowed.clone())
+    }
+
     /// Whether the address is a stranger. An unspecified address stands for an unknown one, so no exception applies to it.
     pub fn contains(&self, address: IpAddr) -> bool {
         let Some(exceptions) = &self.0 else { return false };

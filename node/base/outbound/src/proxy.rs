@@ -12,6 +12,7 @@ use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use ipnet::IpNet;
 use percent_encoding::percent_decode_str;
+use serde::{Deserialize, Serialize};
 use tokio::net::TcpStream;
 use url::Url;
 
@@ -20,7 +21,7 @@ use crate::{AGENT, ServiceUrl, Transport};
 
 /// An HTTP proxy that supports `CONNECT`. The text form is `[http://][USER:PASSWORD@]HOST[:PORT]`. `Display` and `Debug` show
 /// only the host and the port.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proxy {
     host: String,
     port: u16,

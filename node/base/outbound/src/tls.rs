@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
@@ -98,9 +98,19 @@ impl TlsClient {
     }
 }
 
+static KEPT: OnceLock<Vec<CertificateDer<'static>>> = OnceLock::new();
+
+/// Reads the authorities of the system, for a process that is about to lose its access to some of their files.
+pub fn keep_system_certificates() {
+    KEPT.get_or_init(system_certificates);
+}
+
 /// The image of scope has no authorities. A container therefore uses those of its host, unless a variable names others.
 pub(crate) fn system_certificates() -> Vec<CertificateDer<'static>> {
-    let own = rustls_native_certs::load_native_certs().certs;
+    let rustls_native_certs::CertificateResult { certs: own, errors, .. } = rustls_native_certs::load_native_certs();
+    if let Some(kept) = KEPT.get().filter(|_| own.is_empty() || !errors.is_empty()) {
+        return [own.as_slice(), kept].concat();
+    }
     if !own.is_empty() || ["SSL_CERT_FILE", "SSL_CERT_DIR"].into_iter().any(|name| std::env::var_os(name).is_some()) {
         return own;
     }

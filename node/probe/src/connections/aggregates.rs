@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use flows::{ClockReading, InternetTest, Tracker};
 use tokio::sync::watch;
-use topology::Cluster;
 use topology::cluster::aggregates::{AggregatedAddresses, InternetAddresses};
 use topology::model::fact::Direction;
 
@@ -13,8 +12,8 @@ use crate::names::ReceivedNames;
 /// The inputs and the output of the aggregates.
 #[derive(Clone, Debug)]
 pub struct AggregateChannels {
-    /// The cluster. Its addresses and its known services are never aggregated.
-    pub cluster: watch::Receiver<Cluster>,
+    /// The addresses and the known services of the cluster are never aggregated.
+    pub internet: watch::Receiver<Arc<InternetAddresses>>,
     /// DNS names, which show whether a server is a known service.
     pub names: ReceivedNames,
     /// Receives the most important addresses of each aggregate.
@@ -30,7 +29,7 @@ pub(super) struct Aggregates {
 impl Aggregates {
     /// Gives the tracker a new test if the public addresses or the services of the cluster have changed.
     pub(super) fn before_round(&mut self, channels: &AggregateChannels, tracker: &mut Tracker) {
-        let internet = Arc::clone(channels.cluster.borrow().internet());
+        let internet = channels.internet.borrow().clone();
         if self.internet.as_ref().is_none_or(|known| !Arc::ptr_eq(known, &internet)) {
             self.internet = Some(Arc::clone(&internet));
             tracker.set_internet_test(internet_test(internet, channels.names.clone()));

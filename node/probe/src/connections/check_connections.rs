@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
 use flows::{EndedConnections, SocketEnd};
+use serde::{Deserialize, Serialize};
 use topology::Netns;
 use topology::model::fact::{Direction, Listener};
 
 use crate::certificates::OWN_ADDRESS;
 
 /// Recognises both ends of the checks.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckConnections {
     /// The listeners that get checks, each with the addresses from which nothing else connects to it.
     servers: BTreeSet<(Netns, u16, IpAddr)>,

@@ -22,7 +22,9 @@ impl FlowsToMark {
         }
     }
 
-    pub(super) fn take(&self) -> BTreeMap<u32, bool> {
+    /// The marks since the last call.
+    #[must_use]
+    pub fn take(&self) -> BTreeMap<u32, bool> {
         std::mem::take(&mut self.marks())
     }
 

@@ -6,22 +6,36 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use flows::{EndedConnections, SocketEnd};
+use serde::{Deserialize, Serialize};
 use topology::ProcessId;
 use topology::model::fact::{Direction, Protocol};
+
+/// The process of this peer that uses the network.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct MeshProcess {
+    /// Its [pid](own_pid).
+    pub pid: Option<u32>,
+    /// The addresses on which the mesh listens.
+    pub listen: Vec<SocketAddr>,
+}
+
+/// The pid of the calling process in the `/proc` at this path.
+#[must_use]
+pub fn own_pid(proc_root: &Path) -> Option<u32> {
+    std::fs::read_link(proc_root.join("self")).ok()?.to_str()?.parse().ok()
+}
 
 /// The mesh's TCP connections in the peer's own network namespace: all that use its port, and all that the peer opens.
 #[derive(Clone, Debug)]
 pub(super) struct MeshConnections {
-    /// The addresses on which the mesh listens.
-    listen: Vec<SocketAddr>,
-    /// The pid of this peer.
+    pub(super) process: MeshProcess,
+    /// The pid of the probes.
     pid: Option<u32>,
 }
 
 impl MeshConnections {
-    pub(super) fn new(proc_root: &Path, listen: Vec<SocketAddr>) -> Self {
-        let link = std::fs::read_link(proc_root.join("self")).ok();
-        Self { listen, pid: link.and_then(|link| link.to_str()?.parse().ok()) }
+    pub(super) fn new(proc_root: &Path, process: MeshProcess) -> Self {
+        Self { process, pid: own_pid(proc_root) }
     }
 
     pub(super) fn has_socket(&self, socket: &SocketEnd) -> bool {
@@ -45,15 +59,15 @@ impl MeshConnections {
     }
 
     fn listens_on(&self, address: IpAddr, port: u16) -> bool {
-        self.listen.iter().any(|own| own.port() == port && (own.ip().is_unspecified() || own.ip() == address))
+        self.process.listen.iter().any(|own| own.port() == port && (own.ip().is_unspecified() || own.ip() == address))
     }
 
     /// Whether the peer has opened a connection to `port`. If the process is unknown, the port decides, because the peers of a
     /// mesh usually have the same port.
     fn has_opened(&self, process: Option<ProcessId>, port: u16) -> bool {
         match process {
-            Some(process) => Some(process.pid) == self.pid,
-            None => self.listen.iter().any(|own| own.port() == port),
+            Some(process) => [self.pid, self.process.pid].contains(&Some(process.pid)),
+            None => self.process.listen.iter().any(|own| own.port() == port),
         }
     }
 }
@@ -65,7 +79,10 @@ mod tests {
     use super::*;
 
     fn mesh_of_process_7() -> MeshConnections {
-        MeshConnections { listen: vec!["10.0.0.1:4030".parse().unwrap()], pid: Some(7) }
+        MeshConnections {
+            process: MeshProcess { pid: None, listen: vec!["10.0.0.1:4030".parse().unwrap()] },
+            pid: Some(7),
+        }
     }
 
     fn socket(pid: Option<u32>, local: &str, direction: Direction, remote: &str) -> SocketEnd {

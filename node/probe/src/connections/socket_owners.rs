@@ -49,6 +49,8 @@ const HOLDER_QUERIES_PER_PROCESS: u8 = 2;
 #[derive(Debug)]
 pub struct SocketOwners {
     proc_root: Arc<Path>,
+    /// The other process of this peer.
+    mesh_pid: Option<u32>,
     scan: u64,
     entries: HashMap<u64, SocketOwnerEntry>,
     /// For each namespace, the number of the scan in which its processes were last searched.
@@ -134,6 +136,7 @@ impl SocketOwners {
     #[must_use]
     pub fn new(proc_root: &Path) -> Self {
         Self {
+            mesh_pid: None,
             proc_root: proc_root.into(),
             scan: 0,
             entries: HashMap::new(),
@@ -272,7 +275,11 @@ impl SocketOwners {
         self.changed_at == Some(self.scan)
     }
 
-    /// Finds the new sockets that our own process holds, and stores our process as their owner. Our own requests and the
+    pub(super) fn with_mesh_process(self, mesh_pid: Option<u32>) -> Self {
+        Self { mesh_pid, ..self }
+    }
+
+    /// Finds the new sockets that our own processes hold, and stores their owner. Our own requests and the
     /// page's visitors open sockets all the time. Without this function, each of these sockets would cause a search in other
     /// processes.
     fn take_own(&mut self, scan: &NetnsScan, alive: &HashSet<ProcessId>) {
@@ -281,9 +288,8 @@ impl SocketOwners {
         if new.is_empty() {
             return;
         }
-        let link = std::fs::read_link(self.proc_root.join("self")).ok();
-        let pid = link.and_then(|link| link.to_str()?.parse::<u32>().ok());
-        let Some(ourselves) = alive.iter().copied().find(|process| Some(process.pid) == pid) else { return };
+        let pids = [super::own_pid(&self.proc_root), self.mesh_pid];
+        let ourselves = Vec::from_iter(alive.iter().copied().filter(|process| pids.contains(&Some(process.pid))));
         let seen = self.scan;
         let mut take = |inode: u64, process| {
             if let Some(kind) = new.get(&inode) {
@@ -291,7 +297,7 @@ impl SocketOwners {
             }
         };
         let mut walk = FdWalk::new(Arc::clone(&self.proc_root), None, FDS_MAX);
-        walk.find(&[ourselves], |inode| new.contains_key(&inode), &mut take);
+        walk.find(&ourselves, |inode| new.contains_key(&inode), &mut take);
     }
 
     /// Whether to ask the kernel for the holders of all sockets. One response covers all namespaces.

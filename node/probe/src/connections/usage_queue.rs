@@ -52,7 +52,8 @@ impl UsageQueue {
         std::mem::take(&mut self.reports().has_loss)
     }
 
-    pub(super) fn note_loss(&self) {
+    /// See [`Self::take_loss`].
+    pub fn note_loss(&self) {
         self.reports().has_loss = true;
     }
 
@@ -62,7 +63,7 @@ impl UsageQueue {
     }
 
     /// Adds the reports of a round. `held` is `None` if the held usage has not changed.
-    pub(super) fn add(&self, usage: Vec<FlowUsage>, held: Option<Arc<[FlowUsage]>>) {
+    pub fn add(&self, usage: Vec<FlowUsage>, held: Option<Arc<[FlowUsage]>>) {
         let reports = &mut *self.reports();
         if reports.is_closed {
             return;

@@ -4,8 +4,8 @@ use std::process::{Command, Stdio};
 
 use rustix::fs::StatVfs;
 use rustix::process::{Pid, WaitOptions, kill_process, waitpid};
-use topology::ProcessId;
 use topology::model::fact::{self, Container, ContainerState, Listener, ListenerKey};
+use topology::{HostId, ProcessId};
 
 use super::*;
 use crate::process::ProcessStat;

@@ -3,7 +3,7 @@ use std::fs;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{Container, Fact, Mount};
 use topology::model::graph::FactChange;
-use topology::{ContainerId, Timestamp};
+use topology::{ContainerId, HostId, Timestamp};
 
 use super::*;
 

@@ -103,14 +103,14 @@ fn two_old_runs_report_a_problem_and_the_later_one_pauses() {
 }
 
 #[test]
-fn states_of_earlier_runs_only_raise_the_epoch_even_if_it_cannot_be_stored() {
+fn states_of_earlier_runs_only_raise_the_epoch() {
     let key = Keypair::generate_ed25519();
     let (mut hub, now) = run(&key, 1, 0);
     let (earlier, _) = run(&key, 2, 9000);
-    hub.copied_key.raise_epoch = Box::new(|_| Err(IdentityError::NotAnEpoch("epoch".into())));
     for epoch in (1..=2 * RAISES_BURST).map(|number| Epoch(u64::from(number) * 10)) {
         hub.superseded(now, epoch, Some(&earlier.copied_key.statements.statement(PAUSE)));
     }
     assert_eq!(hub.mesh.origin().epoch, Epoch(u64::from(RAISES_BURST) * 10 + 1));
+    assert_eq!(hub.copied_key.superseded.borrow().0 + 1, hub.mesh.origin().epoch.0);
     assert_eq!((hub.copied_key.needs_new_key, hub.copied_key.problem(now)), (false, None));
 }

@@ -14,7 +14,8 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use topology::HostId;
 
 use super::*;
-use crate::{CONTROL_SOCKET, Config, ControlConfig};
+use crate::front::tests::{config, in_front};
+use crate::{CONTROL_SOCKET, Front};
 
 /// The response of a host without probes to an action that it allows.
 const ALLOWED: &str = "this peer does not observe its host";
@@ -29,32 +30,14 @@ struct RunningPeer {
 impl RunningPeer {
     /// Returns when the peer is connected to the service.
     async fn start(mesh: Membership, operator: Option<OperatorKey>) -> Self {
+        in_front(async || Front::enter().unwrap().run().await.unwrap());
         let directory = TempDir::new().unwrap();
         let stop = CancellationToken::new();
-        let state_dir = StateDir::create(&directory.path().join("state")).unwrap();
-        let control = ControlConfig {
-            covers_units: false,
-            limit: Role::Host,
-            view_without_login: false,
-            certificate: None,
-            single_sign_on: None,
-            operator,
-            secret_files: Vec::new(),
-        };
-        let config = Config {
-            notify: crate::notify::NotifyConfig::default(),
-            state_dir: state_dir.clone(),
-            probes: None,
-            hostname: None,
-            access: ui::Access::default(),
-            control,
-            mesh,
-            history: crate::HistoryConfig::default(),
-            demo: None,
-            version: "test",
-        };
+        let mut config = config(&directory.path().join("state"), mesh);
+        config.control.operator = operator;
+        let state_dir = config.state_dir.clone();
         let (ready, id) = oneshot::channel();
-        tokio::spawn(crate::run(config, None, stop.clone(), |id: &HostId| ready.send(id.clone()).unwrap()));
+        tokio::spawn(crate::run(config, None, stop.clone(), |id: &HostId, _| ready.send(id.clone()).unwrap()));
         let peer = Self { id: id.await.unwrap(), state_dir, _stop: stop.drop_guard(), _directory: directory };
         let has_link = async || {
             let (_, report) = peer.ask("GET /api/peers", None, Value::Null).await;

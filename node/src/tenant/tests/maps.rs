@@ -14,10 +14,10 @@ use topology::model::fact::{Fact, Process};
 use topology::{Cluster, HostId, ProcessId};
 
 use super::*;
-use crate::hub::{Hub, HubChannels, RevokedTokenSync};
+use crate::front::FrontIdentity;
+use crate::hub::{CopiedKey, Hub, HubChannels, RevokedTokenSync};
 use crate::membership::Joiner;
 use crate::metrics::PeerMetrics;
-use crate::shared_identity::SharedIdentity;
 
 const NEW_PROCESS: ProcessId = ProcessId { pid: 99_999, start: 1 };
 
@@ -35,17 +35,19 @@ impl TestPeer {
         let directory = TempDir::new().unwrap();
         let stop = CancellationToken::new();
         let state_dir = StateDir::create(&directory.path().join("state")).unwrap();
-        let identity = SharedIdentity::new(Identity::open(state_dir.clone()).unwrap());
+        let stored = Identity::open(state_dir.clone()).unwrap();
+        let identity = FrontIdentity::of(&stored, stored.peer());
         let verifier = TokenVerifier::new(&TokenKey::new(&[1; 32], Issuer::Host("a".into())), None, Vec::new());
         let revoked_tokens = RevokedTokenSync::new(ui::RevokedTokens::default(), Arc::new(verifier.unwrap()));
-        let keypair = identity.lock().keypair().clone();
+        let keypair = identity.keypair();
         let joiner =
             Joiner { keypair, has_new_key: false, agent: String::new(), state_dir, revoked_tokens, stop: stop.clone() };
         let membership = service.membership(role, None);
         let joined = joiner.join(membership.clone()).await.unwrap();
-        let mesh = crate::mesh(&membership, "test", &identity.lock(), Vec::new());
+        let mesh = identity.mesh(&membership, Vec::new());
         let id = crate::host_id(mesh.origin().peer);
-        let (running, hub) = Hub::new(mesh, joined.hub, PeerMetrics::default(), identity.copied_key());
+        let (running, hub) =
+            Hub::new(mesh, joined.hub, PeerMetrics::default(), CopiedKey::new(identity.run_statements()));
         let task = AbortOnDropHandle::new(tokio::spawn(running.run(stop.clone(), stop.clone())));
         Self { id, hub, stop, task, _directory: directory }
     }

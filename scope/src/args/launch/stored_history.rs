@@ -13,14 +13,14 @@ use topology::model::units::parse_size;
 pub(crate) struct StoredHistoryArgs {
     /// Disk space for the map of past moments; 0 switches it off
     ///
-    /// The file is history.sqlite in the state directory. It has the changes of all hosts. The oldest ones are deleted first.
+    /// The file is front/history.sqlite in the state directory. It has the changes of all hosts. The oldest ones are deleted first.
     /// `scope status` shows how far back it reaches.
     #[arg(long, value_name = "SIZE", env = "SCOPE_HISTORY", default_value = "256MB", value_parser = file_size)]
     history: u64,
 
     /// Disk space for the table of this host's relations; 0 switches it off
     ///
-    /// The file is relations.sqlite in the state directory. `scope changes` and `scope events` need it.
+    /// The file is front/relations.sqlite in the state directory. `scope changes` and `scope events` need it.
     #[arg(long, value_name = "SIZE", env = "SCOPE_RELATIONS", default_value = "64MB", value_parser = file_size)]
     relations: u64,
 }

@@ -118,6 +118,11 @@ impl Peer {
     pub fn process(&mut self) -> &mut Process {
         &mut self.process
     }
+
+    /// The pid of its front process, as seen from outside the host.
+    pub fn front_pid(&self) -> Option<u32> {
+        front_of(self.process.pid()?)
+    }
 }
 
 /// The command `scope SUBCOMMAND --state-dir …` on a host, not started yet.
@@ -141,4 +146,11 @@ pub fn launch_with_fake_clock(host: &Host, variables: &[&str]) -> Command {
 #[track_caller]
 pub fn run(host: &Host, subcommand: &str, arguments: &[&str]) -> Output {
     output(command(host, subcommand).args(arguments))
+}
+
+/// The pid of the front process of a core. Peers of 0.3.0 have none.
+pub fn front_of(core: u32) -> Option<u32> {
+    let children = std::fs::read_to_string(format!("/proc/{core}/task/{core}/children")).ok()?;
+    let is_front = |pid: &&str| std::fs::read(format!("/proc/{pid}/comm")).is_ok_and(|name| name == b"scope-front\n");
+    children.split_whitespace().find(is_front)?.parse().ok()
 }

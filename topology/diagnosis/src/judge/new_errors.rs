@@ -9,11 +9,12 @@ use std::time::Duration;
 use logs::{NewErrors, QuotedMessage, UsualErrors};
 use serde::{Deserialize, Serialize};
 use topology::model::fact::{Container, Symptom, SymptomEndpoint, SymptomKind, WorkloadReport};
+use topology::model::graph::HostGraph;
 use topology::model::workload::{has_log, is_job, labels};
-use topology::{ContainerId, Timestamp};
+use topology::{ContainerId, Timestamp, Timing};
 
 use super::quotes::{LogReading, LogRequest, REQUESTS_MAX, beginning};
-use super::round::{Observation, PAST_KEPT, RECENT, Round, STABLE, Topic};
+use super::round::{PAST_KEPT, RECENT, Round, STABLE, has_run_for};
 use crate::Moment;
 
 /// The usual errors of a container are read once it is stable, and then at growing intervals up to this one.
@@ -27,10 +28,11 @@ const WATCHES_MAX: usize = 64;
 const BASELINES_MAX: usize = WorkloadReport::PER_HOST_MAX;
 
 /// The usual errors of each workload. Each container of a pod has its own.
-pub(super) type Baselines = BTreeMap<String, Baseline>;
+pub type LogBaselines = BTreeMap<String, Baseline>;
 
+/// The usual errors of one workload.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Baseline {
+pub struct Baseline {
     /// The newest container, and when the judge has last asked for its log.
     container: ContainerId,
     read_at: Timestamp,
@@ -49,7 +51,7 @@ struct Watch {
 
 #[derive(Debug, Default)]
 pub(super) struct LogWatcher {
-    pub(super) baselines: Baselines,
+    pub(super) baselines: LogBaselines,
     /// By the container, and the time of the shift as its host reports it.
     watches: BTreeMap<(ContainerId, Timestamp), Watch>,
     planned_at: Duration,
@@ -57,29 +59,27 @@ pub(super) struct LogWatcher {
 
 impl LogWatcher {
     /// Adds the logs that it needs to `requests`.
-    pub(super) fn round(
+    pub(super) fn plan(
         &mut self,
-        round: Round<'_>,
-        readings: &[LogReading],
+        now: Moment,
+        timing: &Timing,
+        graph: &HostGraph,
+        ends: &BTreeSet<ShiftEnd>,
         requests: &mut Vec<LogRequest>,
-    ) -> Vec<Observation> {
-        // A reading that has failed has no lines.
-        for reading in readings.iter().filter(|reading| !reading.lines.is_empty()) {
-            self.take(round, reading);
+    ) {
+        if now.uptime - self.planned_at >= timing.state_hold {
+            self.planned_at = now.uptime;
+            let newest = newest_containers(graph);
+            self.watch_ends_of_shifts(now, timing, ends, &newest);
+            self.request_watched_logs(now, timing, requests);
+            self.request_usual_errors(now.at, &newest, requests);
         }
-        if round.now.uptime - self.planned_at >= round.timing.state_hold {
-            self.planned_at = round.now.uptime;
-            let newest = newest_containers(round);
-            self.watch_ends_of_shifts(round, &newest);
-            self.request_watched_logs(round, requests);
-            self.request_usual_errors(round, &newest, requests);
-        }
+    }
+
+    /// The workloads that keep logging a new error, each with the time of its shift.
+    pub(super) fn confirmed(&self) -> Vec<(SymptomEndpoint, Timestamp)> {
         let confirmed = self.watches.values().filter(|watch| watch.errors.repeated().is_some());
-        let observe = |watch: &Watch| {
-            let since = Moment { at: watch.since, ..round.now };
-            Observation::new(watch.subject.clone(), Topic::Log(watch.since), SymptomKind::NewErrors, since)
-        };
-        confirmed.map(observe).collect()
+        confirmed.map(|watch| (watch.subject.clone(), watch.since)).collect()
     }
 
     /// The new error that a container keeps logging.
@@ -91,15 +91,19 @@ impl LogWatcher {
         self.watches.len() >= WATCHES_MAX || self.baselines.len() >= BASELINES_MAX
     }
 
-    fn take(&mut self, round: Round<'_>, LogReading { container, lines, .. }: &LogReading) {
-        let now = round.now.at.exact();
+    pub(super) fn take(&mut self, moment: Moment, LogReading { container, lines, .. }: &LogReading) {
+        // A reading that has failed has no lines.
+        if lines.is_empty() {
+            return;
+        }
+        let now = moment.at.exact();
         let Some(baseline) = self.baselines.values_mut().find(|baseline| baseline.container == *container) else {
             return;
         };
         baseline.errors.learn(lines, now);
         for (_, watch) in self.watches.iter_mut().filter(|((id, _), _)| id == container) {
             watch.errors.follow(lines, now);
-            if watch.is_searching(round.now) {
+            if watch.is_searching(moment) {
                 watch.errors.search(lines, beginning(watch.since).exact(), &baseline.errors, now);
             } else if watch.errors.repeated().is_some() {
                 baseline.errors.forget(&watch.errors);
@@ -107,11 +111,17 @@ impl LogWatcher {
         }
     }
 
-    fn watch_ends_of_shifts(&mut self, round: Round<'_>, newest: &Newest<'_>) {
+    fn watch_ends_of_shifts(
+        &mut self,
+        moment: Moment,
+        timing: &Timing,
+        ends: &BTreeSet<ShiftEnd>,
+        newest: &Newest<'_>,
+    ) {
         let mut old = std::mem::take(&mut self.watches);
-        let ends = ends_of_shifts(round);
+
         // The errors of a start do not count.
-        for (subject, container) in newest.values().filter(|(_, it)| round.has_run_for(it, round.timing.signal_hold)) {
+        for (subject, container) in newest.values().filter(|(_, it)| has_run_for(it, moment.at, timing.signal_hold)) {
             for &(_, reported, since) in ends.iter().filter(|(name, ..)| *name == subject.name) {
                 let key = (container.id.clone(), reported);
                 if self.watches.len() < WATCHES_MAX && !self.watches.contains_key(&key) {
@@ -119,7 +129,7 @@ impl LogWatcher {
                         subject: subject.clone(),
                         since,
                         read_at: None,
-                        began_at: round.now.uptime,
+                        began_at: moment.uptime,
                         errors: NewErrors::default(),
                     };
                     let watch = old.remove(&key).unwrap_or_else(new);
@@ -129,11 +139,11 @@ impl LogWatcher {
         }
     }
 
-    fn request_watched_logs(&mut self, round: Round<'_>, requests: &mut Vec<LogRequest>) {
-        let now = round.now.uptime;
+    fn request_watched_logs(&mut self, moment: Moment, timing: &Timing, requests: &mut Vec<LogRequest>) {
+        let now = moment.uptime;
         for ((container, _), watch) in &mut self.watches {
-            let is_searching = watch.is_searching(round.now);
-            let pause = if is_searching { round.timing.burst } else { STABLE };
+            let is_searching = watch.is_searching(moment);
+            let pause = if is_searching { timing.burst } else { STABLE };
             let is_due = watch.read_at.is_none_or(|at| now - at >= pause);
             if is_due && (is_searching || !watch.errors.is_empty()) && has_room(requests, container, REQUESTS_MAX) {
                 watch.read_at = Some(now);
@@ -143,8 +153,7 @@ impl LogWatcher {
         }
     }
 
-    fn request_usual_errors(&mut self, round: Round<'_>, newest: &Newest<'_>, requests: &mut Vec<LogRequest>) {
-        let now = round.now.at;
+    fn request_usual_errors(&mut self, now: Timestamp, newest: &Newest<'_>, requests: &mut Vec<LogRequest>) {
         let kept = if self.is_full() { RECENT } else { PAST_KEPT };
         self.baselines.retain(|name, old| newest.contains_key(name) || old.read_at.seconds_until(now) < kept.as_secs());
         for (name, (_, container)) in newest {
@@ -176,11 +185,10 @@ fn has_room(requests: &[LogRequest], container: &ContainerId, limit: usize) -> b
     requests.len() < limit && requests.iter().all(|request| request.container != *container)
 }
 
-/// The newest running container for each key of the [`Baselines`].
+/// The newest running container for each key of the [`LogBaselines`].
 type Newest<'a> = BTreeMap<String, (SymptomEndpoint, &'a Container)>;
 
-fn newest_containers(round: Round<'_>) -> Newest<'_> {
-    let graph = &round.host.graph;
+fn newest_containers(graph: &HostGraph) -> Newest<'_> {
     let mut services: Vec<&Container> = graph.containers.values().map(AsRef::as_ref).collect();
     services.retain(|container| container.state.is_running() && has_log(container) && !is_job(container));
     services.sort_by_key(|container| container.created_at);
@@ -192,15 +200,17 @@ fn newest_containers(round: Round<'_>) -> Newest<'_> {
     entries.collect()
 }
 
-/// The names of the workloads of this host at an end of shifted traffic. Each has the time of the shift as reported, and by our clock.
-fn ends_of_shifts(round: Round<'_>) -> BTreeSet<(&str, Timestamp, Timestamp)> {
+/// The name of a workload of this host at an end of shifted traffic, with the time of the shift as reported, and by our clock.
+pub(super) type ShiftEnd = (String, Timestamp, Timestamp);
+
+pub(super) fn ends_of_shifts(round: Round<'_>) -> BTreeSet<ShiftEnd> {
     let mut ends = BTreeSet::new();
     for (_, host) in round.cluster.hosts().filter(|(_, host)| host.life.is_live()) {
         for symptom in host.graph.symptoms.values().take(Symptom::PER_HOST_MAX) {
             let SymptomKind::Shifted { server, .. } = &symptom.kind else { continue };
             let own =
                 [&symptom.subject, server].into_iter().filter(|end| end.host.as_ref() == Some(&round.host.graph.peer));
-            ends.extend(own.map(|end| (end.name.as_str(), symptom.since, host.clock.ours(symptom.since))));
+            ends.extend(own.map(|end| (end.name.clone(), symptom.since, host.clock.ours(symptom.since))));
         }
     }
     ends

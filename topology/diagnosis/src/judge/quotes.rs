@@ -9,11 +9,13 @@ use std::time::Duration;
 use logs::{Excerpt, Line, QuotedMessage, explain};
 use serde::{Deserialize, Serialize};
 use topology::model::fact::{Container, ContainerExit, ContainerHealth, ExitCause, LogNote, SymptomEndpoint};
+use topology::model::graph::HostGraph;
 use topology::model::kind::{Kind, Tag};
+use topology::model::text::TEXT_BYTES_MAX;
 use topology::model::workload::has_log;
-use topology::{ContainerId, Timestamp};
+use topology::{ContainerId, Moment, Timestamp};
 
-use super::round::{RECENT, Reports, Round};
+use super::round::{RECENT, Round};
 use crate::blame::diagnose;
 use crate::closeness::EFFECT_LATER_MS;
 use crate::endpoint::qualified;
@@ -130,74 +132,99 @@ pub(super) struct Quotes {
     suspects: BTreeMap<String, Suspect>,
     /// The oldest is first.
     pub(super) all: Vec<Quote>,
+}
+
+/// A problem names a workload of this host.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Suspicion {
+    /// The beginning of the problem.
+    since: Timestamp,
+    /// See [`Suspect::is_waiting`].
+    is_waiting: bool,
+    /// The containers whose logs matter.
+    containers: Vec<ContainerId>,
+}
+
+/// Runs the diagnosis from time to time, to find the suspects of this host.
+#[derive(Debug, Default)]
+pub(super) struct SuspectSearch {
     /// The serial number of the newest symptom of this host.
     newest_symptom: Option<u32>,
-    diagnosis_due: Duration,
-    /// Those of the last round.
-    pub(super) requests: Vec<LogRequest>,
+    due: Duration,
+}
+
+impl SuspectSearch {
+    pub(super) fn round(&mut self, round: Round<'_>) -> BTreeMap<String, Suspicion> {
+        let newest = round.host.graph.symptoms.keys().max().copied();
+        if std::mem::replace(&mut self.newest_symptom, newest) == newest && round.now.uptime < self.due {
+            return BTreeMap::new();
+        }
+        self.due = round.now.uptime + DIAGNOSIS_INTERVAL;
+        let problems = diagnose(round.cluster);
+        if problems.is_empty() { BTreeMap::new() } else { suspects(round, &problems) }
+    }
+}
+
+fn suspects(round: Round<'_>, problems: &[Problem]) -> BTreeMap<String, Suspicion> {
+    let graph = &round.host.graph;
+    let mut problem_of = HashMap::new();
+    for problem in problems.iter().rev() {
+        problem_of.extend(problem.suspects.iter().chain([&problem.subject]).map(|name| (name.as_str(), problem)));
+    }
+    let mut workloads = BTreeMap::<String, (&Problem, Vec<&Container>)>::new();
+    for container in graph.containers.values().filter(|container| has_log(container)) {
+        let endpoint = SymptomEndpoint::of_container(graph, container);
+        if let Some(problem) = problem_of.get(&*qualified(round.cluster, endpoint.clone()).name) {
+            workloads.entry(endpoint.name).or_insert((problem, Vec::new())).1.push(container);
+        }
+    }
+
+    let suspicions = workloads.into_iter().map(|(name, (problem, mut containers))| {
+        let is_party = |id| problem.parties.iter().any(|party| party.container.as_ref() == Some(id));
+        containers.sort_by_key(|container| {
+            let crash = crash_of(container, problem.since);
+            Reverse((crash, is_party(&container.id), container.state.has_processes(), container.created_at))
+        });
+        let containers =
+            containers.iter().take(LogNote::PER_WORKLOAD_MAX).map(|container| container.id.clone()).collect();
+        (name, Suspicion { since: problem.since, is_waiting: problem.kind == Kind::Initializing, containers })
+    });
+    suspicions.collect()
 }
 
 impl Quotes {
-    pub(super) fn round(
+    pub(super) fn plan(
         &mut self,
-        round: Round<'_>,
-        readings: &[LogReading],
-        repeated: impl Fn(&ContainerId) -> Option<QuotedMessage>,
-    ) {
-        for reading in readings {
-            self.quote(round, reading, repeated(&reading.container).as_ref());
+        now: Moment,
+        graph: &HostGraph,
+        suspects: &BTreeMap<String, Suspicion>,
+    ) -> Vec<LogRequest> {
+        self.suspects.retain(|_, suspect| now.uptime - suspect.named_at <= SUSPECTED_FOR);
+        let mut requests = Vec::new();
+        for (name, suspicion) in suspects.iter().filter(|(name, _)| name.len() <= TEXT_BYTES_MAX) {
+            self.suspect(now, graph, name.clone(), suspicion, &mut requests);
         }
-        self.requests.clear();
-        self.suspects.retain(|_, suspect| round.now.uptime - suspect.named_at <= SUSPECTED_FOR);
-        let newest = round.host.graph.symptoms.keys().max().copied();
-        if std::mem::replace(&mut self.newest_symptom, newest) != newest || round.now.uptime >= self.diagnosis_due {
-            self.diagnosis_due = round.now.uptime + DIAGNOSIS_INTERVAL;
-            let problems = diagnose(round.cluster);
-            if !problems.is_empty() {
-                self.find_suspects(round, &problems);
-            }
-        }
+        requests
     }
 
-    pub(super) fn add_to(&self, reports: &mut Reports, round: Round<'_>) {
-        for quote in self.all.iter().rev() {
-            if self.suspects.get(&quote.workload).is_some_and(|suspect| suspect.since == quote.note.since) {
-                let host = Some(round.host.graph.peer.clone());
-                let container = Some(quote.note.container.clone());
-                let notes = &mut reports.of(&SymptomEndpoint { name: quote.workload.clone(), host, container }).logs;
-                notes.extend((notes.len() < LogNote::PER_WORKLOAD_MAX).then(|| quote.note.clone()));
-            }
-        }
-    }
-
-    fn find_suspects(&mut self, round: Round<'_>, problems: &[Problem]) {
-        let graph = &round.host.graph;
-        let mut problem_of = HashMap::new();
-        for problem in problems.iter().rev() {
-            problem_of.extend(problem.suspects.iter().chain([&problem.subject]).map(|name| (name.as_str(), problem)));
-        }
-        let mut workloads = BTreeMap::<String, (&Problem, Vec<&Container>)>::new();
-        for container in graph.containers.values().filter(|container| has_log(container)) {
-            let endpoint = SymptomEndpoint::of_container(graph, container);
-            if let Some(problem) = problem_of.get(&*qualified(round.cluster, endpoint.clone()).name) {
-                workloads.entry(endpoint.name).or_insert((problem, Vec::new())).1.push(container);
-            }
-        }
-        for (name, (problem, mut containers)) in workloads {
-            let is_party = |id| problem.parties.iter().any(|party| party.container.as_ref() == Some(id));
-            containers.sort_by_key(|container| {
-                let crash = crash_of(container, problem.since);
-                Reverse((crash, is_party(&container.id), container.state.has_processes(), container.created_at))
-            });
-            containers.truncate(LogNote::PER_WORKLOAD_MAX);
-            self.suspect(round, name, problem, &containers);
-        }
+    /// The notes about the current suspects, each with its workload, the newest first.
+    pub(super) fn notes(&self) -> Vec<(String, LogNote)> {
+        let is_current = |quote: &&Quote| {
+            self.suspects.get(&quote.workload).is_some_and(|suspect| suspect.since == quote.note.since)
+        };
+        self.all.iter().rev().filter(is_current).map(|quote| (quote.workload.clone(), quote.note.clone())).collect()
     }
 
     /// Notes a suspect, and asks for those of its logs that are due.
-    fn suspect(&mut self, round: Round<'_>, name: String, problem: &Problem, containers: &[&Container]) {
-        let since = problem.since;
-        let now = round.now.uptime;
+    fn suspect(
+        &mut self,
+        Moment { uptime: now, at }: Moment,
+        graph: &HostGraph,
+        name: String,
+        suspicion: &Suspicion,
+        requests: &mut Vec<LogRequest>,
+    ) {
+        let since = suspicion.since;
         // The beginning of a problem moves when its symptoms change.
         let known = self.suspects.remove(&name).filter(|known| known.since.0.abs_diff(since.0) <= EFFECT_LATER_MS);
         // The peer can have restarted during the problem.
@@ -209,20 +236,21 @@ impl Quotes {
             return;
         }
         suspect.named_at = now;
-        suspect.is_waiting = problem.kind == Kind::Initializing;
-        suspect.logs.retain(|id, _| containers.iter().any(|container| container.id == *id));
+        suspect.is_waiting = suspicion.is_waiting;
+        suspect.logs.retain(|id, _| suspicion.containers.contains(id));
         // The errors of today say nothing about a warning from last week.
-        let is_recent = suspect.since.seconds_until(round.now.at) <= RECENT.as_secs();
-        for container in containers {
+        let is_recent = suspect.since.seconds_until(at) <= RECENT.as_secs();
+        for container in suspicion.containers.iter().filter_map(|id| graph.containers.get(id)).filter(|it| has_log(it))
+        {
             let schedule = suspect.logs.entry(container.id.clone()).or_default();
             let crash = crash_of(container, suspect.since);
             let is_unhealthy = container.health == Some(ContainerHealth::Unhealthy);
             let is_wanted =
                 ((is_recent || is_unhealthy) && schedule.readings <= PAUSES.len()) || crash > schedule.crash;
-            if is_wanted && now >= schedule.due_at && self.requests.len() < REQUESTS_MAX {
+            if is_wanted && now >= schedule.due_at && requests.len() < REQUESTS_MAX {
                 let pause = PAUSES[schedule.readings.min(PAUSES.len() - 1)];
                 *schedule = Schedule { readings: schedule.readings + 1, due_at: now + pause, crash, is_awaited: true };
-                self.requests.push(LogRequest {
+                requests.push(LogRequest {
                     container: container.id.clone(),
                     beginning: Some(beginning(suspect.since)),
                     is_unhealthy,
@@ -233,7 +261,7 @@ impl Quotes {
     }
 
     /// Keeps the result of a reading. If it has none, an earlier one stays. `repeated` is an error that has confirmed a shift.
-    fn quote(&mut self, round: Round<'_>, reading: &LogReading, repeated: Option<&QuotedMessage>) -> Option<()> {
+    pub(super) fn take(&mut self, now: Moment, reading: &LogReading, repeated: Option<&QuotedMessage>) -> Option<()> {
         let LogReading { container, lines, has_start, health_check } = reading;
         let (workload, suspect) = self.suspects.iter_mut().find(|(_, suspect)| suspect.logs.contains_key(container))?;
         let since = suspect.since;
@@ -244,7 +272,7 @@ impl Quotes {
             lines,
             has_start: *has_start,
             beginning: beginning(since).exact(),
-            now: round.now.at.exact(),
+            now: now.at.exact(),
             crash,
         });
         if let Some(repeated) = repeated {

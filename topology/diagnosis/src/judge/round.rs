@@ -51,8 +51,7 @@ impl<'a> Round<'a> {
 
     /// Whether a container of this host has been running for some time.
     pub(super) fn has_run_for(self, container: &Container, time: Duration) -> bool {
-        container.state.is_running()
-            && container.started_at.is_none_or(|at| at.seconds_until(self.now.at) >= time.as_secs())
+        has_run_for(container, self.now.at, time)
     }
 
     /// Whether an endpoint has neither stopped nor started since an uptime. True for one without a container.
@@ -63,6 +62,10 @@ impl<'a> Round<'a> {
                 container.started_at.is_none_or(|at| host.clock.ours(at).seconds_until(self.now.at) >= seconds)
             })
     }
+}
+
+pub(super) fn has_run_for(container: &Container, now: Timestamp, time: Duration) -> bool {
+    container.state.is_running() && container.started_at.is_none_or(|at| at.seconds_until(now) >= time.as_secs())
 }
 
 /// How sure the judge is that a signal is bad.

@@ -90,6 +90,7 @@ fn it_is_a_warning_if_it_is_older_than_the_installation() {
     for fault in FAULTS {
         let mut shop = Shop::new();
         shop.now.uptime = Duration::ZERO;
+        shop.log_judges.clear();
         shop.judges = [(ADMIN.0, Judge::new(peer(ADMIN.0), Timing::REAL))].into();
         shop.suffer(ADMIN.container(), fault, 200);
         shop.restart_peers();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use diagnosis::{Judge, LogReading, Moment, Problem, Severity, diagnose};
+use diagnosis::{Judge, LogJudge, LogReading, Moment, Problem, Severity, diagnose};
 use logs::Line;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
@@ -87,6 +87,7 @@ impl Service {
 pub(crate) struct Shop {
     pub(crate) writer: ClusterWriter,
     pub(crate) judges: BTreeMap<&'static str, Judge>,
+    pub(crate) log_judges: BTreeMap<&'static str, LogJudge>,
     pub(crate) now: Moment,
     /// The signals that each round repeats, with their hosts.
     pub(crate) signals: Vec<(&'static str, Signal)>,
@@ -117,6 +118,7 @@ impl Shop {
         let mut shop = Self {
             writer,
             judges,
+            log_judges: BTreeMap::new(),
             now,
             signals: Vec::new(),
             logs: Vec::new(),
@@ -225,7 +227,7 @@ impl Shop {
 
     /// The headlines of the messages that the judges quote.
     pub(crate) fn quotes(&self) -> Vec<&str> {
-        let messages = self.judges.values().flat_map(Judge::quotes).flat_map(|quote| &quote.messages);
+        let messages = self.log_judges.values().flat_map(LogJudge::quotes).flat_map(|quote| &quote.messages);
         messages.map(|message| message.headline.as_str()).collect()
     }
 
@@ -251,10 +253,15 @@ impl Shop {
                 let signals: Vec<Signal> =
                     self.signals.iter().filter(|(at, _)| at == host).map(|(_, signal)| signal.clone()).collect();
                 let own = self.own_facts.as_mut().and_then(|all| all.get_mut(*host)).map(ClusterWriter::cluster);
-                let is_wanted = |log: &&LogReading| judge.log_requests().iter().any(|it| it.container == log.container);
+                let log_judge = self.log_judges.entry(host).or_default();
+                let is_wanted = |log: &&LogReading| log_judge.requests().iter().any(|it| it.container == log.container);
                 let logs: Vec<LogReading> = self.logs.iter().filter(is_wanted).cloned().collect();
-                self.log_readings += judge.log_requests().iter().filter(|it| it.beginning.is_some()).count();
-                judge.round(self.now, own.as_ref().unwrap_or(&cluster), &signals, &logs);
+                self.log_readings += log_judge.requests().iter().filter(|it| it.beginning.is_some()).count();
+                let seen = own.as_ref().unwrap_or(&cluster);
+                let interest = judge.round(self.now, seen, &signals, &log_judge.take(self.now, &logs));
+                if let Some(entry) = seen.host(&peer(host)) {
+                    log_judge.plan(self.now, &Timing::REAL, &entry.graph, &interest);
+                }
                 let new = judge.facts();
                 self.writer.apply(&peer(host), old.map(FactChange::Remove).chain(new.map(FactChange::put)));
             }
@@ -344,6 +351,7 @@ impl Shop {
     pub(crate) fn restart_peers(&mut self) {
         self.now.uptime = Duration::ZERO;
         self.judges.values_mut().for_each(|judge| *judge = judge.restarted());
+        self.log_judges.values_mut().for_each(|judge| *judge = judge.restarted());
     }
 }
 

@@ -102,6 +102,7 @@ fn an_alert_needs_its_whole_duration_and_outlasts_short_gaps_and_a_restart() {
         assert_eq!(shop.problems().len(), want, "at {:?}", shop.now.uptime);
     }
     let restarted = shop.judges.get_mut("a").unwrap().restarted();
+    shop.log_judges.clear();
     shop.judges = [("a", restarted)].into();
     shop.now.uptime = std::time::Duration::ZERO;
     shop.pass(90);

@@ -173,6 +173,10 @@ pub(crate) struct NetworkCounts {
 }
 
 impl NetworkCounts {
+    pub(crate) fn networks(&self) -> BTreeSet<IpNetwork> {
+        self.counts.keys().copied().collect()
+    }
+
     /// Replaces the networks of a host. Returns those that no host had before, or has now.
     pub(crate) fn update(&mut self, old: &BTreeSet<IpNetwork>, new: &BTreeSet<IpNetwork>) -> Vec<IpNetwork> {
         let mut changed = Vec::new();

@@ -101,7 +101,7 @@ impl fmt::Display for ContainerExit {
 /// Hashes of the settings of a container, including secret ones. They show which settings of two containers differ.
 ///
 /// They must stay in the memory of their peer, so this type cannot be serialized. Each run of a peer has another hash key.
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettingHashes {
     /// The program with its arguments.
     pub command: u64,

@@ -17,7 +17,7 @@ const KINDS_MAX: usize = 1024;
 
 /// Similar lines have the same person, action and target. All refused requests of one person are similar, because people could invent any
 /// number of targets for them.
-type Kind = (String, Option<String>, Option<(&'static str, String)>);
+type Kind = (String, Option<String>, Option<(String, String)>);
 
 /// The similar lines of the last minute.
 #[derive(Debug, Default)]
@@ -36,8 +36,11 @@ impl Repetitions {
     /// Counts a line. Returns the lines to write now.
     pub(super) fn combine(&mut self, line: AuditLine) -> Vec<AuditLine> {
         let mut lines = if self.0.len() >= KINDS_MAX { self.end_all() } else { self.end_expired() };
-        let kind =
-            (line.who.clone(), line.person.clone(), (!line.has_failed).then(|| (line.action, line.target.clone())));
+        let kind = (
+            line.who.clone(),
+            line.person.clone(),
+            (!line.has_failed).then(|| (line.action.to_string(), line.target.clone())),
+        );
         let similar = self.0.entry(kind);
         let similar = similar.or_insert_with(|| SimilarLines {
             since: Instant::now(),

@@ -39,7 +39,7 @@ pub(crate) fn record() {
     mesh.peers[0].process().wait_exit();
     // SQLite resolves the links in a path, and would leave the host's file system.
     let copy = tempfile::NamedTempFile::new().expect("a temporary file");
-    let file = mesh.hosts[0].namespaces().path(&format!("{}/history.sqlite", peer::STATE_DIR));
+    let file = mesh.hosts[0].namespaces().path(&format!("{}/front/history.sqlite", peer::STATE_DIR));
     fs::copy(file, &copy).expect("the peer has recorded its map");
     let mut replay = Replay::new(Arc::new(Recording::new(copy.path().into(), u64::MAX, own)));
 

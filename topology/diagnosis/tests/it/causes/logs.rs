@@ -39,7 +39,8 @@ fn the_facts_have_the_class_of_the_last_words_and_only_the_judge_has_their_text(
     assert_eq!((&*log.name, log.class), ("shop/db", Kind::InvalidConfiguration));
     let judge = &shop.judges["a"];
     assert!(!format!("{problem:?} {:?}", Vec::from_iter(judge.facts())).contains("zebra"));
-    let quote = judge.quotes().iter().find(|quote| quote.is_called(log.container.as_str(), log.quote)).unwrap();
+    let quote =
+        shop.log_judges["a"].quotes().iter().find(|quote| quote.is_called(log.container.as_str(), log.quote)).unwrap();
     let mut with_role = problem.clone();
     with_role.add_quotes(log, &quote.messages);
     assert_eq!(with_role.summary, "shop/db crashed with exit code 1: unknown option \"zebra\"");

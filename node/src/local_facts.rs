@@ -1,4 +1,5 @@
-//! The current facts of this host, from all probes, and the changes that are not published yet.
+//! The current facts of this host, from all probes, and the changes that are not published yet. The core has those of
+//! the probes. The front has those of its own sources, such as the checks, and the status of all sources.
 //!
 //! Several sources describe containers: the process probe, which finds them by their cgroups, and each container runtime. The
 //! description by a runtime has priority. These rules keep each running container on the map, whatever happens to its runtime:
@@ -7,15 +8,19 @@
 //! - A container that only the process probe knows is published after [`ROUNDS_UNTIL_SHOWN`] measurements. Usually, its runtime
 //!   describes it much earlier, or has just removed it.
 
+mod clock_steps;
+mod pod_owners;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use topology::model::fact::{Fact, Limit, ProbeStatus, SourceState, SourceStatus};
 use topology::model::graph::FactChange;
 use topology::model::metrics::{ContainerMetrics, MetricBlock, MetricSummary};
-use topology::{ContainerId, FactKey, Timestamp};
+use topology::{ContainerId, FactKey};
 
-use super::clock_steps::{ClockSteps, has_times};
-use super::pod_owners::PodOwners;
+pub(crate) use clock_steps::uptime;
+use clock_steps::{ClockSteps, has_times, read_time_and_uptime};
+use pod_owners::PodOwners;
 use probe::{ProbeUpdate, SourceId};
 
 /// A container that no runtime describes is published after this number of measurements by the process probe. The probe measures
@@ -31,9 +36,11 @@ const OMITTED_ENTRIES: &str =
 
 /// The merged facts of all probes.
 #[derive(Debug, Default)]
-pub(super) struct LocalFacts {
+pub(crate) struct LocalFacts {
     facts_by_probe: BTreeMap<SourceId, BTreeMap<FactKey, Fact>>,
     status: ProbeStatus,
+    /// In the front: the status of the sources in the core.
+    core_status: ProbeStatus,
     costs: BTreeMap<SourceId, u32>,
     losses: BTreeMap<SourceId, u64>,
     /// The metrics that each runtime has measured. They are used for containers that the process probe cannot measure.
@@ -59,7 +66,7 @@ pub(super) struct LocalFacts {
 
 impl LocalFacts {
     /// Stores an update of a probe.
-    pub(super) fn take(&mut self, update: ProbeUpdate) {
+    pub(crate) fn take(&mut self, update: ProbeUpdate) {
         match update {
             ProbeUpdate::Facts(name, facts) => self.take_facts(name, facts),
             ProbeUpdate::Status(name, source) => self.take_status(name, source),
@@ -95,18 +102,24 @@ impl LocalFacts {
     }
 
     /// The blocks of metrics since the last call.
-    pub(super) fn take_metrics(&mut self) -> Vec<MetricBlock> {
+    pub(crate) fn take_metrics(&mut self) -> Vec<MetricBlock> {
         std::mem::take(&mut self.metrics)
     }
 
+    pub(crate) fn set_core_status(&mut self, status: ProbeStatus) {
+        self.core_status = status;
+        self.changed_keys.insert(FactKey::Status);
+    }
+
     /// Replaces the summary of the metrics.
-    pub(super) fn set_summary(&mut self, summary: MetricSummary) {
+    pub(crate) fn set_summary(&mut self, summary: MetricSummary) {
         self.summary = Some(summary);
         self.changed_keys.insert(FactKey::Summary);
     }
 
-    /// Takes a reading of this host's clock. If the clock was set, returns the step in milliseconds.
-    pub(super) fn observe_clock(&mut self, now: Timestamp, uptime_ms: u64) -> Option<i64> {
+    /// If the clock of this host was set, returns the step in milliseconds. Call this before updates are taken, because they may have new times.
+    pub(crate) fn follow_clock(&mut self) -> Option<i64> {
+        let (now, uptime_ms) = read_time_and_uptime().or_else(read_time_and_uptime)?;
         let with_times = || self.facts_by_probe.values().flat_map(BTreeMap::values).filter(|fact| has_times(fact));
         let step_ms = self.clock_steps.observe(now, uptime_ms, with_times())?;
         self.changed_keys.extend(with_times().map(Fact::key));
@@ -217,12 +230,12 @@ impl LocalFacts {
     }
 
     /// Whether a container is not published yet, because a runtime may still describe it.
-    pub(super) fn awaits_description(&self) -> bool {
+    pub(crate) fn awaits_description(&self) -> bool {
         self.undescribed.values().any(|rounds| *rounds < ROUNDS_UNTIL_SHOWN)
     }
 
     /// Reports in the status of this host why other hosts lack some of its facts. Returns whether the status has changed.
-    pub(super) fn set_publishing_problem(&mut self, reason: Option<&str>) -> bool {
+    pub(crate) fn set_publishing_problem(&mut self, reason: Option<&str>) -> bool {
         if self.status.sources.get(FACTS).map(|source| source.reason.as_str()) == reason {
             return false;
         }
@@ -251,6 +264,7 @@ impl LocalFacts {
             source.reason.extend([separator, OMITTED_ENTRIES]);
             source.state = SourceState::Degraded;
         }
+        status.sources.extend(self.core_status.sources.clone());
         status
     }
 
@@ -289,7 +303,7 @@ impl LocalFacts {
     }
 
     /// The facts that may have changed since the last call. Processes come before their listeners and flows.
-    pub(super) fn changes(&mut self) -> Vec<FactChange> {
+    pub(crate) fn changes(&mut self) -> Vec<FactChange> {
         let touched = std::mem::take(&mut self.changed_keys);
         touched.into_iter().map(|key| self.change(key)).collect()
     }
@@ -323,6 +337,7 @@ fn merge_metrics(first: ContainerMetrics, second: &ContainerMetrics) -> Containe
 #[cfg(test)]
 mod tests {
     use topology::ProcessId;
+    use topology::Timestamp;
     use topology::model::fact::{Container, Process};
     use topology::model::metrics::{ContainerSample, LimitUsage};
 

@@ -3,22 +3,19 @@
 use std::io;
 use std::sync::Arc;
 
-use access::{Issuer, TokenError, TokenKey, TokenVerifier};
-use gossip::Identity;
-use gossip::identity::secret::ClusterSecret;
+use access::{Issuer, TokenKey, TokenVerifier};
 use gossip::identity::state_dir::{StateDir, StateDirError};
-use gossip_net::service::UplinkRole;
+use gossip_net::service::Keypair;
 use jiff::{SignedDuration, Timestamp};
-use rpc::streams::{IncomingStream, PeerStreams};
 use serde::{Deserialize, Serialize};
-use tokio::net::{TcpListener, UnixListener};
-use tokio::sync::mpsc;
+use tokio::net::UnixListener;
+use tokio_util::sync::CancellationToken;
 use topology::HostId;
 use tracing::warn;
 use ui::control::HostControls;
-use ui::{AuditLog, CertificateError, KnownTokens, RevokedTokens, SilenceStore, Tls};
+use ui::{AuditLog, CertificateError, Https, KnownTokens, ProcessLink, RevokedTokens, Tls};
 
-use crate::{Config, Membership, PemCertificate};
+use crate::{Config, Membership, PemCertificate, VERSION, hostname};
 
 /// Name of the socket in the state directory, for the commands of this host. Anyone who can open it can do everything on this
 /// host.
@@ -30,8 +27,8 @@ const KNOWN_FILE: &str = "tokens.json";
 /// The revoked tokens, as JSON.
 const REVOKED_FILE: &str = "revoked.json";
 
-/// The silences of problems, as JSON.
-const SILENCES_FILE: &str = "silences.json";
+/// The private key for the tokens of this host, followed by its peer ID.
+const TOKEN_KEY_FILE: &str = "token.key";
 
 /// The certificate that this peer has created, as JSON.
 const CERTIFICATE_FILE: &str = "certificate.json";
@@ -41,9 +38,6 @@ const FILE_BYTES_MAX: u64 = 16 << 20;
 
 /// At its start, the peer replaces a certificate that expires within this time.
 const RENEW_BEFORE: SignedDuration = SignedDuration::from_hours(30 * 24);
-
-/// Separates the token key from other secrets that are derived from the peer's key.
-const TOKEN_KEY_DOMAIN: &[u8] = b"scope login key 1";
 
 /// Why the tokens or controls of a peer could not be set up.
 #[derive(Debug, thiserror::Error)]
@@ -70,97 +64,94 @@ pub(crate) struct ControlSetup {
     key: TokenKey,
     pub(crate) verifier: Arc<TokenVerifier>,
     pub(crate) revoked: RevokedTokens,
-    pub(crate) silences: SilenceStore,
     audit: AuditLog,
-    certificate: Option<Tls>,
+    pub(crate) certificate: Option<Tls>,
+    https: Option<Https>,
     local: UnixListener,
 }
 
 impl ControlSetup {
     /// Reads and creates the files in the state directory.
-    pub(crate) fn open(config: &Config, identity: &Identity, peer: &HostId) -> Result<Self, ControlSetupError> {
-        // Derived from the peer's key, so that tokens stay valid when the peer restarts.
-        let seed = identity.keypair().derive_secret(TOKEN_KEY_DOMAIN).expect("an ed25519 key can derive secrets");
+    pub(crate) fn open(config: &Config, peer: &HostId, port: Option<u16>) -> Result<Self, ControlSetupError> {
+        let seed = token_seed(&config.state_dir, peer)?;
         // With the operator key, a token for this peer controls all hosts. So tokens that an earlier run without the key has
         // created must not be valid. The different name of the issuer ensures this.
         let issuer = match config.control.operator {
             Some(_) => format!("{peer} with the operator key"),
-            None => peer.to_string(),
+            // The tokens of 0.3.0 have another issuer, so they do not count as attempts to guess one.
+            None => format!("core of {peer}"),
         };
         let key = TokenKey::new(&seed, Issuer::Host(issuer));
-        let verifier = verifier(config, &key, peer).map_err(|_| ControlSetupError::OperatorKey)?;
+        let mut verifier =
+            config.mesh.verifier(&key, peer, &hostname(config)).map_err(|_| ControlSetupError::OperatorKey)?;
+        // A peer that uses a service has no page, or shows it only on this machine.
+        let has_public_page = matches!(config.mesh, Membership::Peers(_));
+        if let Some((sign_on, roles)) = config.control.single_sign_on.as_ref().filter(|_| has_public_page) {
+            verifier = verifier.with_provider(sign_on.provider.verifier().clone(), roles.clone());
+        }
         let audit = audit_log(&config.state_dir)?;
+        let certificate = has_public_page.then(|| certificate(config)).transpose()?;
         Ok(Self {
             key,
             verifier: Arc::new(verifier),
             revoked: revoked_tokens(&config.state_dir)?.recording_in(audit.clone()),
-            silences: SilenceStore::open(&config.state_dir.path_of(SILENCES_FILE)),
             audit,
-            // A peer that uses a service has no page, or shows it only on this machine.
-            certificate: matches!(config.mesh, Membership::Peers(_)).then(|| certificate(config)).transpose()?,
+            https: certificate.as_ref().zip(port).map(|(tls, port)| Https::new(port, tls)).transpose()?,
+            certificate,
             local: listen_locally(&config.state_dir)?,
         })
     }
 
-    /// The configuration of the web server. `host` controls the containers and processes of this host.
-    pub(crate) fn finish(
+    /// The server of the core. `host` controls the containers and processes of this host.
+    pub(crate) fn serve(
         self,
         config: &Config,
-        host: Option<Arc<dyn HostControls>>,
-        peers: Arc<dyn PeerStreams>,
-        http: Option<TcpListener>,
-        from_peers: Option<mpsc::Receiver<IncomingStream>>,
-    ) -> (ui::Listeners, ui::Controls) {
-        let operator = config.control.operator.as_ref().map(|key| {
-            let mesh = match &config.mesh {
-                Membership::Peers(_) => key.join_secret().operator_label(),
-                Membership::Service(service) => service.token.tenant.operator_label(),
-            };
-            TokenKey::new(key.seed(), Issuer::Operator { mesh })
-        });
-        let single_sign_on = config.control.single_sign_on.as_ref().map(|(sign_on, _)| sign_on.clone());
+        own: &HostId,
+        host: Arc<dyn HostControls>,
+        front: ProcessLink,
+        stop: CancellationToken,
+    ) -> impl Future<Output = ()> + use<> {
+        let about = ui::PeerAbout { id: own.to_string(), hostname: hostname(config), version: VERSION };
         let controls = ui::Controls {
-            host: match host {
-                Some(host) => host,
-                None => Arc::new(ui::NoControls),
-            },
-            peers,
+            host,
             verifier: self.verifier,
             key: self.key,
             limit: config.control.limit,
-            view_without_login: config.control.view_without_login
-                || (config.mesh.is_open() && single_sign_on.is_none()),
-            single_sign_on,
-            operator,
+            view_without_login: config.shows_map_without_login(),
+            single_sign_on: config.control.single_sign_on.as_ref().map(|(sign_on, _)| sign_on.clone()),
+            operator: config.control.operator.as_ref().map(|key| config.mesh.signing_key(key)),
             revoked: self.revoked,
             known: KnownTokens::open(config.state_dir.path_of(KNOWN_FILE)),
-            silences: self.silences,
             audit: Some(self.audit),
+            ..ui::Controls::none(&about)
         };
-        let listeners = ui::Listeners { http, tls: self.certificate, local: Some(self.local), peers: from_peers };
-        (listeners, controls)
+        ui::serve_core(ui::App::of_core(about, config.access.clone(), controls), self.https, self.local, front, stop)
     }
 }
 
-/// Decides which tokens this peer accepts. `key` is its own token key.
-fn verifier(config: &Config, key: &TokenKey, peer: &HostId) -> Result<TokenVerifier, TokenError> {
-    let names = vec![peer.to_string(), crate::hostname(config)];
-    match &config.mesh {
-        Membership::Peers(mesh) => {
-            let verifier = TokenVerifier::new(key, mesh.secret.iter().flat_map(ClusterSecret::operator_keys), names)?;
-            Ok(match &config.control.single_sign_on {
-                Some((sign_on, roles)) => verifier.with_provider(sign_on.provider.verifier().clone(), roles.clone()),
-                None => verifier,
-            })
+/// The front has the key of the peer, so tokens need another one. A new peer gets a new one too, because its directory can be a copy.
+fn token_seed(state_dir: &StateDir, peer: &HostId) -> Result<[u8; 32], StateDirError> {
+    let peer = peer.as_str().as_bytes();
+    if let Some(file) = state_dir.read(TOKEN_KEY_FILE, FILE_BYTES_MAX)? {
+        let is_private = file.mode & 0o077 == 0;
+        match file.bytes.filter(|_| is_private).and_then(|bytes| bytes.strip_suffix(peer)?.try_into().ok()) {
+            Some(seed) => return Ok(seed),
+            None => warn!(
+                "{TOKEN_KEY_FILE} is of another peer, damaged, or not private: the tokens of this host are invalid"
+            ),
         }
-        Membership::Service(service) => match service.role {
-            UplinkRole::Publisher => {
-                TokenVerifier::behind_service(service.token.tenant.operator_label(), service.operator, peer.to_string())
-            }
-            // A viewer would pass a token of the operator on to its target host, which the service may have invented.
-            UplinkRole::Viewer => TokenVerifier::new(key, None, names),
-        },
     }
+    state_dir.remove(KNOWN_FILE)?;
+    let seed = Keypair::generate_ed25519()
+        .derive_secret(TOKEN_KEY_FILE.as_bytes())
+        .expect("an ed25519 key can derive secrets");
+    match state_dir.write(TOKEN_KEY_FILE, 0o600, &[&seed, peer].concat()) {
+        Err(error) if error.is_disk_full() => {
+            warn!(%error, "the disk is full: the tokens of this host end with this run");
+        }
+        written => written?,
+    }
+    Ok(seed)
 }
 
 fn revoked_tokens(state_dir: &StateDir) -> Result<RevokedTokens, ControlSetupError> {

@@ -5,14 +5,12 @@
 //! range. So each old value is remembered.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use probe::schedule::read_clocks;
+use rustix::time::{ClockId, clock_gettime};
 use topology::model::fact::Fact;
 use topology::{ClockOffset, Timestamp};
-use tracing::info;
-
-use super::metrics::SummarySchedule;
-use super::publish::uptime;
-use super::{Hub, wall_clock};
 
 /// A smaller step, in milliseconds, is ignored. The boot time in `/proc/stat` is up to a second too early.
 const STEP_MIN_MS: u64 = 1200;
@@ -20,23 +18,15 @@ const STEP_MIN_MS: u64 = 1200;
 /// Two clocks that were read more than this many milliseconds apart cannot be compared.
 const READING_MAX_MS: u128 = 100;
 
-impl Hub {
-    /// Handles a step of our clock. Call this before the updates of the probes are taken, because they may have new times.
-    pub(super) fn follow_own_clock(&mut self) {
-        let Some((now, uptime_ms)) = read_time_and_uptime().or_else(read_time_and_uptime) else { return };
-        let Some(step_ms) = self.local_facts.observe_clock(now, uptime_ms) else { return };
-        info!(step_ms, "the clock of this host was set");
-        // The next two summaries follow at once, and show the step to the other hosts.
-        self.summaries = SummarySchedule::default();
-        self.map.clocks.observe_own_step(self.now());
-        self.publish(self.now());
-    }
+/// Time since this host has booted.
+pub(crate) fn uptime() -> Duration {
+    Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default()
 }
 
 /// The time, and the milliseconds since the boot. `None` if this thread was interrupted between the two readings.
-fn read_time_and_uptime() -> Option<(Timestamp, u64)> {
+pub(super) fn read_time_and_uptime() -> Option<(Timestamp, u64)> {
     let before = uptime();
-    let now = wall_clock();
+    let now = read_clocks().at;
     let after = uptime();
     let uptime_ms = u64::try_from(after.as_millis()).ok()?;
     (after.saturating_sub(before).as_millis() <= READING_MAX_MS).then_some((now, uptime_ms))

@@ -1,5 +1,6 @@
 //! Reads the logs that the judge asks for, in the background. A runtime that hangs must not stop the judge.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +11,9 @@ use probe::secrets::masked;
 use serde_json::Value;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
+use topology::ContainerId;
+use topology::model::graph::HostGraph;
+use topology::model::workload::has_log;
 use tracing::debug;
 use ui::control::{ControlError, HostControls, LastLines, last_lines};
 
@@ -47,6 +51,39 @@ impl LogReader {
     /// The readings that have ended since the last call.
     pub(super) fn take_finished(&mut self) -> Vec<LogReading> {
         std::iter::from_fn(|| self.running.try_join_next()).flatten().collect()
+    }
+}
+
+/// Reads the new lines of all logs in turns, for `--record-diagnosis`. A later version of the judge can ask for other logs than this one.
+pub(super) struct AllLogs {
+    reader: LogReader,
+    /// The time of the last recorded line of each container.
+    recorded_until: BTreeMap<ContainerId, Timestamp>,
+    rounds: usize,
+}
+
+impl AllLogs {
+    pub(super) fn new(controls: Arc<dyn HostControls>) -> Self {
+        Self { reader: LogReader::new(controls), recorded_until: BTreeMap::new(), rounds: 0 }
+    }
+
+    /// Starts to read the next log, and returns the new lines of the readings that have ended.
+    pub(super) fn round(&mut self, graph: &HostGraph) -> Option<Vec<LogReading>> {
+        let reader = &mut self.reader;
+        let containers = &graph.containers;
+        let with_log = Vec::from_iter(containers.values().filter(|it| has_log(it) && !it.is_system_unit()));
+        self.rounds += 1;
+        reader.start(LogRequest::newest_lines(with_log[self.rounds.checked_rem(with_log.len())?].id.clone()));
+
+        let mut readings = reader.take_finished();
+        for reading in &mut readings {
+            let until = self.recorded_until.entry(reading.container.clone()).or_default();
+            reading.lines.retain(|line| line.time > *until);
+            *until = reading.lines.last().map_or(*until, |line| line.time);
+        }
+        self.recorded_until.retain(|id, _| containers.contains_key(id));
+        readings.retain(|reading| !reading.lines.is_empty());
+        Some(readings)
     }
 }
 

@@ -1,0 +1,286 @@
+//! The core of a peer: the process that keeps its privileges. It has the probes, the controls, the keys for tokens and the audit log.
+//!
+//! If the front ends, the core starts all its own parts again too. So neither side has to restore the state of the other.
+
+mod child;
+mod control_setup;
+mod facts;
+mod front_directory;
+mod host;
+mod log_reader;
+mod observer;
+
+use std::io;
+use std::net::SocketAddr;
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use access::TokenVerifier;
+use api::printable::{REASON_COLUMNS_MAX, fitted};
+use futures_util::future::OptionFuture;
+use gossip::{Epoch, Identity, IdentityError, PeerId};
+use limits::Backoff;
+use tokio::net::unix::ReadHalf;
+use tokio::net::{TcpListener, UnixStream};
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use topology::HostId;
+use tracing::warn;
+use ui::RevokedTokens;
+use ui::control::HostControls;
+
+use crate::channel::{self, QUEUE_MAX, Reader, Started, TO_CORE_BYTES_MAX, ToCore, ToFront};
+use crate::front::{FrontConfig, FrontIdentity, Setup};
+use crate::tasks::Tasks;
+use crate::{Config, RunError, STOP_TIMEOUT, host_id};
+use child::FrontProcess;
+use control_setup::ControlSetup;
+pub use control_setup::{CONTROL_SOCKET, ControlSetupError};
+#[cfg(test)]
+pub(crate) use facts::FactMerger;
+use host::{Host, ProbeInputs};
+
+/// The user and the group of the front. Debian and systemd give this ID to nobody, and containers with 65,536 IDs have it.
+const FRONT_USER: u32 = 65_524;
+
+/// The shortest and the longest delay before the front is started again.
+const RESTART_DELAY_MIN: Duration = Duration::from_millis(250);
+const RESTART_DELAY_MAX: Duration = Duration::from_secs(30);
+
+/// Like [`STOP_TIMEOUT`], before a new start. It is longer, because two runs of a probe would disturb each other.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The front has this much longer than [`STOP_TIMEOUT`] to end. Then it is killed.
+const EXIT_TIMEOUT: Duration = Duration::from_millis(300);
+
+/// Time limit for the start of a front.
+const START_TIMEOUT: Duration = Duration::from_mins(5);
+
+/// A front cannot ask for a higher epoch, so that it leaves enough for later runs.
+const EPOCH_MAX: u64 = u64::MAX / 2;
+
+/// Runs a peer until `stop` is cancelled. Its web server uses `listener`. Without one, it responds only on the local socket and
+/// on the streams of other peers. `ready` is called once, when the server listens, but before it responds to the first request. It also
+/// gets the restrictions that the front lacks, as texts for people.
+///
+/// # Errors
+/// [`RunError`] if the peer cannot start, or if an essential task of the core fails. A missing source of facts is no error. The map then
+/// shows fewer facts, and the status of the source gives the reason.
+pub async fn run(
+    config: Config,
+    listener: Option<TcpListener>,
+    stop: CancellationToken,
+    ready: impl FnOnce(&HostId, Vec<String>),
+) -> Result<(), RunError> {
+    let identity = Identity::open(config.state_dir.clone())?;
+    let address = listener.as_ref().map(TcpListener::local_addr).transpose().map_err(RunError::Http)?;
+    let mut core = Core { config, first_peer: identity.peer(), identity, address, listener, stop, ready: Some(ready) };
+    let mut backoff = Backoff::new(RESTART_DELAY_MIN, RESTART_DELAY_MAX).reset_after(2 * RESTART_DELAY_MAX);
+    loop {
+        backoff.succeeded(Instant::now());
+        let end = core.run_with_front().await?;
+        let delay = backoff.failed(Instant::now());
+        match end {
+            _ if core.stop.is_cancelled() => return Ok(()),
+            FrontEnd::NeedsNewKey => core.replace_key(),
+            FrontEnd::Failed(reason) if core.ready.is_some() => return Err(RunError::Front(reason)),
+            FrontEnd::Failed(reason) => warn!(reason, ?delay, "the front process has ended, and is started again"),
+        }
+        if core.stop.run_until_cancelled(sleep(delay)).await.is_none() {
+            return Ok(());
+        }
+        raise_epoch(&mut core.identity, Epoch(0));
+    }
+}
+
+struct Core<Ready> {
+    config: Config,
+    identity: Identity,
+    /// The peer ID at the start of this process.
+    first_peer: PeerId,
+    /// The address of the page.
+    address: Option<SocketAddr>,
+    /// Keeps its port while no front runs, so that no other user takes it. The core accepts nothing.
+    listener: Option<TcpListener>,
+    stop: CancellationToken,
+    /// `None` once a front has worked.
+    ready: Option<Ready>,
+}
+
+/// Why a front has ended.
+enum FrontEnd {
+    NeedsNewKey,
+    Failed(String),
+}
+
+impl<Ready: FnOnce(&HostId, Vec<String>)> Core<Ready> {
+    /// Runs until the front ends, or the peer is stopped.
+    async fn run_with_front(&mut self) -> Result<FrontEnd, RunError> {
+        let port = self.address.map(|address| address.port());
+        let setup = ControlSetup::open(&self.config, &host_id(self.identity.peer()), port)?;
+        let (mut front, mut socket, for_files) = match self.start_front(&setup) {
+            Ok(started) => started,
+            Err(error) => return Ok(FrontEnd::Failed(format!("cannot start its front process: {error}"))),
+        };
+        self.listener = None;
+        let (reader, writer) = socket.split();
+        let mut inbox = Inbox {
+            reader: Reader::new(reader, TO_CORE_BYTES_MAX),
+            inputs: ProbeInputs::default(),
+            revoked: setup.revoked.clone(),
+            verifier: setup.verifier.clone(),
+        };
+        let (to_front, mut queue) = mpsc::channel(QUEUE_MAX);
+        let mut tasks = Tasks::new(self.stop.child_token());
+        let first = async { timeout(START_TIMEOUT, inbox.follow(&mut self.identity)).await? };
+        let end = match self.stop.run_until_cancelled(first).await {
+            Some(Ok(Some(ToCore::Started(started)))) => {
+                self.start_parts(started, setup, for_files, &to_front, &mut inbox.inputs, &mut tasks)?;
+                let writing = async {
+                    channel::write_all(writer, &mut queue).await;
+                    std::future::pending().await
+                };
+                tokio::select! {
+                    stopped = tasks.until_stopped() => stopped.map(|()| None),
+                    last = inbox.follow(&mut self.identity) => Ok(end_of(last)),
+                    never = writing => never,
+                }
+            }
+            other => Ok(other.and_then(end_of)),
+        };
+        if self.stop.is_cancelled() {
+            front.ask_to_end();
+            let _ = tokio::join!(
+                tasks.end(STOP_TIMEOUT),
+                timeout(STOP_TIMEOUT + EXIT_TIMEOUT, inbox.follow(&mut self.identity))
+            );
+        } else {
+            // A front that has broken the protocol must not go on while the probes end.
+            let _ = front.end();
+            let listener = OptionFuture::from(self.address.map(TcpListener::bind)).await;
+            tasks.end(RESTART_TIMEOUT).await;
+            self.listener = listener.transpose().map_err(RunError::Http)?;
+        }
+        let status = front.end().map_err(RunError::Channel)?;
+        Ok(end?.unwrap_or_else(|| FrontEnd::Failed(format!("its front process has ended with {status}"))))
+    }
+
+    fn start_front(&self, controls: &ControlSetup) -> io::Result<(FrontProcess, UnixStream, OwnedFd)> {
+        let config = &self.config;
+        let listener = self.listener.as_ref();
+        let user = sandbox::can_switch_to(FRONT_USER).then_some(FRONT_USER);
+        let directory = front_directory::prepare(&config.state_dir, user);
+        let recording = config.probes.as_ref().and_then(|probes| probes.diagnosis_recording.as_ref());
+        let setup = Setup {
+            config: FrontConfig::of(config, controls.certificate.clone()),
+            identity: FrontIdentity::of(&self.identity, self.first_peer),
+            user,
+            directory_error: directory.as_ref().err().map(ToString::to_string),
+            has_listener: listener.is_some(),
+            has_recording: recording.is_some(),
+        };
+        let files =
+            [directory.as_ref().ok().map(OwnedFd::as_fd), listener.map(TcpListener::as_fd), recording.map(Arc::as_fd)];
+        FrontProcess::start(&config.front_arguments, &setup, &Vec::from_iter(files.into_iter().flatten()))
+    }
+
+    fn start_parts(
+        &mut self,
+        started: Started,
+        setup: ControlSetup,
+        for_files: OwnedFd,
+        front: &mpsc::Sender<ToFront>,
+        inputs: &mut ProbeInputs,
+        tasks: &mut Tasks,
+    ) -> Result<(), RunError> {
+        let config = &self.config;
+        let own = &host_id(self.identity.peer());
+        let controls: Arc<dyn HostControls> = match &config.probes {
+            Some(probes) => {
+                Host { config, probes, own, front, inputs, tasks }.start(started.mesh).map_err(RunError::Thread)?
+            }
+            None => Arc::new(ui::NoControls),
+        };
+        let (link, passing) = channel::link(for_files).map_err(RunError::Channel)?;
+        tasks.spawn_until_stopped(passing);
+        if let Some(ready) = self.ready.take() {
+            ready(own, started.sandbox_gaps);
+        }
+        let mut revoked = setup.revoked.changes();
+        revoked.mark_changed();
+        tasks.spawn_until_stopped(channel::send_changes(revoked, front.clone(), |all| {
+            ToFront::Revoked(all.values().cloned().collect())
+        }));
+        tasks.spawn(setup.serve(config, own, controls, link, tasks.stop()));
+        Ok(())
+    }
+
+    /// Takes a new key, because another machine uses the same one.
+    fn replace_key(&mut self) {
+        let old = self.identity.peer();
+        let stored = self.identity.replace_key();
+        warn!(
+            %old,
+            new = %self.identity.peer(),
+            "another machine uses this peer's key, because a state directory was copied: this peer takes a new key; its \
+             earlier tokens are invalid, and `scope login` creates a new one"
+        );
+        if let Err(error) =
+            stored.and(control_setup::remove_certificate(&self.config.state_dir).map_err(IdentityError::from))
+        {
+            warn!(%error, "cannot store the new key: this peer takes another one at each start");
+        }
+    }
+}
+
+/// Takes the messages of the front. It never waits for another part of the core, so the two processes cannot block each other.
+struct Inbox<'a> {
+    reader: Reader<ReadHalf<'a>>,
+    inputs: ProbeInputs,
+    revoked: RevokedTokens,
+    verifier: Arc<TokenVerifier>,
+}
+
+impl Inbox<'_> {
+    /// Returns the next message about the start or the end of the front, or `None` if it has ended without one. Cancel safe.
+    async fn follow(&mut self, identity: &mut Identity) -> io::Result<Option<ToCore>> {
+        let inputs = &self.inputs;
+        loop {
+            let Some(message) = self.reader.next().await? else { return Ok(None) };
+            match message {
+                ToCore::Superseded(epoch) => raise_epoch(identity, Epoch(epoch.min(EPOCH_MAX))),
+                ToCore::Revocations(all) => self.revoked.learn(all.iter().map(String::as_str), &self.verifier),
+                ToCore::Viewed => drop(inputs.viewed_at.send_replace(Some(Instant::now()))),
+                ToCore::Marks(marks) => inputs.flows_to_mark.add(marks),
+                ToCore::Checks(checks) => drop(inputs.checks.send_replace(checks)),
+                ToCore::Internet(addresses) => drop(inputs.internet.send_replace(addresses)),
+                ToCore::Hints(hints) => {
+                    inputs.public_names.send_replace(hints.public_names.clone());
+                    inputs.hints.send_replace(hints);
+                }
+                ToCore::Wanted(wanted) => drop(inputs.wanted.as_ref().map(|observer| observer.try_send(wanted))),
+                ToCore::Started(_) | ToCore::Failed(_) | ToCore::NeedsNewKey => return Ok(Some(message)),
+            }
+        }
+    }
+}
+
+/// The meaning of the last thing that was read from a front.
+fn end_of(last: io::Result<Option<ToCore>>) -> Option<FrontEnd> {
+    let reason = match last.transpose()? {
+        Ok(ToCore::NeedsNewKey) => return Some(FrontEnd::NeedsNewKey),
+        Ok(ToCore::Failed(reason)) => reason,
+        Ok(_) => "its front process has sent a message out of order".to_owned(),
+        Err(error) => format!("its front process is silent, or has sent an invalid message: {error}"),
+    };
+    Some(FrontEnd::Failed(fitted(&reason, REASON_COLUMNS_MAX)))
+}
+
+/// If this fails, other peers tell the next front which epoch it needs.
+fn raise_epoch(identity: &mut Identity, above: Epoch) {
+    if let Err(error) = identity.raise_epoch(above) {
+        warn!(%error, "cannot store the higher epoch");
+    }
+}

@@ -1,0 +1,83 @@
+//! The part of the configuration that the front gets.
+
+use std::path::PathBuf;
+
+use access::Role;
+use checks::CheckConfig;
+use gossip::identity::secret::OperatorKey;
+use limits::Strangers;
+use serde::{Deserialize, Serialize};
+use serde_with::{As, DisplayFromStr};
+use topology::Timing;
+use topology::search::AlertRule;
+use ui::{Access, IssuerUrl, Tls};
+
+use crate::channel::secrets::OperatorKeyText;
+use crate::notify::NotifyConfig;
+use crate::{Config, DemoConfig, HistoryConfig, Membership, hostname};
+
+/// See [`Config`]. An attacker in the front can read all of it.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct FrontConfig {
+    pub(crate) hostname: String,
+    /// `None` without probes.
+    pub(crate) host: Option<HostConfig>,
+    access: Access,
+    shows_map_to_strangers: bool,
+    pub(crate) shows_map_without_login: bool,
+    pub(crate) limit: Role,
+    pub(crate) certificate: Option<Tls>,
+    pub(crate) sign_in_issuer: Option<IssuerUrl>,
+    /// Only `scope open` has it.
+    #[serde(with = "As::<Option<OperatorKeyText>>")]
+    pub(crate) operator: Option<OperatorKey>,
+    pub(crate) mesh: Membership,
+    pub(crate) history: HistoryConfig,
+    pub(crate) notify: NotifyConfig,
+    pub(crate) demo: Option<DemoConfig>,
+}
+
+/// See [`ProbeConfig`](crate::ProbeConfig).
+#[derive(Serialize, Deserialize)]
+pub(crate) struct HostConfig {
+    pub(crate) proc_root: PathBuf,
+    pub(crate) checks: CheckConfig,
+    #[serde(with = "As::<Vec<DisplayFromStr>>")]
+    pub(crate) alerts: Vec<AlertRule>,
+    pub(crate) timing: Timing,
+}
+
+impl FrontConfig {
+    pub(crate) fn of(config: &Config, certificate: Option<Tls>) -> Self {
+        let sign_on = config.control.single_sign_on.as_ref().filter(|(sign_on, _)| sign_on.redirect.is_some());
+        Self {
+            hostname: hostname(config),
+            host: config.probes.as_ref().map(|probes| HostConfig {
+                proc_root: probes.proc_root.clone(),
+                checks: probes.checks.clone(),
+                alerts: probes.alerts.clone(),
+                timing: probes.timing,
+            }),
+            access: config.access.clone(),
+            shows_map_to_strangers: config.control.view_without_login,
+            shows_map_without_login: config.shows_map_without_login(),
+            limit: config.control.limit,
+            certificate,
+            sign_in_issuer: sign_on.map(|(sign_on, _)| sign_on.provider.verifier().settings().issuer.clone()),
+            operator: config.control.operator.clone(),
+            mesh: config.mesh.clone(),
+            history: config.history,
+            notify: config.notify.clone(),
+            demo: config.demo,
+        }
+    }
+
+    /// The page shares the strangers of the mesh, which learns their exceptions.
+    pub(super) fn access(&self) -> Access {
+        let strangers = match &self.mesh {
+            Membership::Peers(mesh) if !self.shows_map_to_strangers => mesh.strangers.clone(),
+            _ => Strangers::default(),
+        };
+        Access { strangers, ..self.access.clone() }
+    }
+}

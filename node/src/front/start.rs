@@ -1,0 +1,284 @@
+//! Starts the parts of the front, and connects them with channels.
+//!
+//! ```text
+//!  network ══ hub ◀── facts ──── core, checks, judge
+//!              └───── cluster ─▶ checks, judge, notifications, history, web server
+//! ```
+
+use std::fs::File;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use api::sites::CheckResults;
+use gossip::identity::state_dir::StateDir;
+use gossip::mesh::Role;
+use probe::UpdateSender;
+use probe::connections::{CheckConnections, UsageQueue};
+use prometheus_client::registry::Registry;
+use rpc::streams::{IncomingStream, PeerStreams};
+use tokio::runtime::Handle;
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
+use topology::HostId;
+
+use super::config::{FrontConfig, HostConfig};
+use super::identity::FrontIdentity;
+use super::inbox::Inbox;
+use crate::channel::{HostChanges, Observations, ToCore, send_changes};
+use crate::demo::{DemoChannels, DemoLogs, DemoTask};
+use crate::history_thread::{self, HistoryThread};
+use crate::hub::{CopiedKey, Hub, HubChannels, MapChannels, RevokedTokenSync};
+use crate::judge::{HostFaults, JudgeTask};
+use crate::membership::{Joined, Joiner};
+use crate::metrics::PeerMetrics;
+use crate::network::NetworkThread;
+use crate::sites::SiteTask;
+use crate::tasks::Tasks;
+use crate::{RunError, VERSION, agent, notify};
+
+/// The silences of problems, as JSON.
+const SILENCES_FILE: &str = "silences.json";
+
+/// A front whose parts are being started.
+pub(super) struct Peer<'a> {
+    pub(super) config: &'a FrontConfig,
+    pub(super) identity: &'a FrontIdentity,
+    pub(super) id: HostId,
+    pub(super) directory: StateDir,
+    /// Gets the inputs of the diagnosis.
+    pub(super) recording: Option<File>,
+    pub(super) core: mpsc::Sender<ToCore>,
+    pub(super) tasks: Tasks,
+}
+
+/// The parts that must wait for the core.
+pub(super) struct Parts {
+    pub(super) app: ui::App,
+    pub(super) inbox: Inbox,
+    /// The addresses on which the mesh listens.
+    pub(super) listen: Vec<SocketAddr>,
+    /// Streams that other peers have opened. `None` if this peer accepts none.
+    pub(super) incoming: Option<mpsc::Receiver<IncomingStream>>,
+}
+
+/// The channels of the hub and the network, for the other parts.
+struct MeshChannels {
+    updates: UpdateSender,
+    host_changes: mpsc::Sender<HostChanges>,
+    map: MapChannels,
+    faults: watch::Receiver<HostFaults>,
+    /// Opens streams to other peers.
+    streams: Arc<dyn PeerStreams>,
+}
+
+impl Peer<'_> {
+    pub(super) async fn start(
+        &mut self,
+        network: &NetworkThread,
+        stopped_by_user: CancellationToken,
+    ) -> Result<Parts, RunError> {
+        let config = self.config;
+        let mut registry = Registry::default();
+        let about = ui::PeerAbout { id: self.id.to_string(), hostname: config.hostname.clone(), version: VERSION };
+        let mut controls = self.controls(&about);
+        let mut joined = self.join_mesh(&controls, network).await?;
+        let listen = joined.hub.status.listen.clone();
+        let incoming = joined.incoming.take();
+        let mesh = self.start_hub(joined, PeerMetrics::new(&mut registry), stopped_by_user);
+        let stores = history_thread::stores(config, &self.directory, &self.id);
+        let problems = self.start_notifications(&mesh, &stores);
+
+        let (results, check_results) = watch::channel(Arc::default());
+        let judge = config.host.as_ref().map(|host| {
+            self.tasks.spawn_until_stopped(notify::publish_silences(controls.silences.clone(), mesh.updates.clone()));
+            self.start_checks(host, &mesh, results);
+            self.start_judge(host, &mesh, &stores)
+        });
+        let viewed_at = watch::Sender::default();
+        self.tell_core(viewed_at.subscribe(), |_| ToCore::Viewed);
+        let assignments = watch::Sender::default();
+        let inbox = Inbox {
+            own: self.id.clone(),
+            cluster: mesh.map.cluster.clone(),
+            assigned: matches!(config.mesh.role(), Role::Publisher).then(|| assignments.subscribe()),
+            core: self.core.clone(),
+            revoked: controls.revoked.clone(),
+            hub: mesh.host_changes,
+            judge,
+            usage: UsageQueue::default(),
+            addresses: watch::Sender::default(),
+        };
+
+        let MapChannels { metrics, clock_requests, cluster, peers } = mesh.map;
+        let (cluster, peers, demo_past) = match config.demo {
+            Some(demo) => {
+                let (task, DemoChannels { cluster, peers, past }) =
+                    DemoTask::new(demo, config, &self.directory, &stores, peers);
+                self.start_demo(task);
+                controls.host = Arc::new(DemoLogs(cluster.clone()));
+                (cluster, peers, Some(past))
+            }
+            None => (cluster, peers, None),
+        };
+        self.start_history(HistoryThread {
+            stores: stores.clone(),
+            cluster: cluster.clone(),
+            usage: inbox.usage.clone(),
+        })?;
+
+        let app = ui::App::new(about, cluster, peers, registry, config.access())
+            .with_controls(ui::Controls { peers: mesh.streams, ..controls })
+            .signing_in_at(config.sign_in_issuer.clone())
+            .reporting_viewers(viewed_at)
+            .measuring_clocks(clock_requests)
+            .with_history(stores)
+            .with_notifications(Arc::new(config.notify.clone()), problems)
+            .taking_assignments(assignments)
+            .with_check_results(check_results)
+            .with_aggregated_addresses(inbox.addresses.subscribe());
+        // The hosts of a demo have no peers that could send metrics or respond to queries.
+        let app = match demo_past {
+            Some(past) => app.showing_demo(past),
+            None => app.fetching_metrics(metrics),
+        };
+        Ok(Parts { app, inbox, listen, incoming })
+    }
+
+    /// Sends the core a message after each change of a value.
+    fn tell_core<T: Send + Sync + 'static>(&mut self, value: watch::Receiver<T>, message: fn(&T) -> ToCore) {
+        self.tasks.spawn_until_stopped(send_changes(value, self.core.clone(), message));
+    }
+
+    /// The front has no key of this host. It verifies only what the operator has signed for the mesh, such as silences.
+    fn controls(&mut self, about: &ui::PeerAbout) -> ui::Controls {
+        let config = self.config;
+        let none = ui::Controls::none(about);
+        self.tell_core(none.revoked.changes(), |all| {
+            ToCore::Revocations(all.values().filter_map(|token| token.statement.clone()).collect())
+        });
+        ui::Controls {
+            verifier: Arc::new(
+                config.mesh.verifier(&none.key, &self.id, &config.hostname).expect("the core has checked the keys"),
+            ),
+            limit: config.limit,
+            view_without_login: config.shows_map_without_login,
+            operator: config.operator.as_ref().map(|key| config.mesh.signing_key(key)),
+            silences: ui::SilenceStore::open(&self.directory.path_of(SILENCES_FILE)),
+            ..none
+        }
+    }
+
+    /// Starts the network on its thread.
+    async fn join_mesh(&self, controls: &ui::Controls, network: &NetworkThread) -> Result<Joined, RunError> {
+        let joiner = Joiner {
+            keypair: self.identity.keypair(),
+            has_new_key: self.identity.has_new_key,
+            agent: format!("{} (host {})", agent(VERSION), self.config.hostname),
+            state_dir: self.directory.clone(),
+            revoked_tokens: RevokedTokenSync::new(controls.revoked.clone(), controls.verifier.clone()),
+            stop: self.tasks.stop(),
+        };
+        network.run(joiner.join(self.config.mesh.clone())).await.map_err(RunError::Failed)?
+    }
+
+    /// The hub has its own thread, so that a burst of facts does not delay HTTP requests. It also has its own timers, because
+    /// otherwise each timer would wake two threads.
+    fn start_hub(&mut self, joined: Joined, metrics: PeerMetrics, stopped_by_user: CancellationToken) -> MeshChannels {
+        let mesh = self.identity.mesh(&self.config.mesh, joined.addresses);
+        let copied_key = CopiedKey::new(self.identity.run_statements());
+        self.tell_core(copied_key.superseded.subscribe(), |epoch| ToCore::Superseded(epoch.0));
+        let (mut hub, HubChannels { host_changes, updates, map }) = Hub::new(mesh, joined.hub, metrics, copied_key);
+        hub.awaits_first_facts = self.config.host.is_some();
+        self.tell_core(hub.flows_to_mark.subscribe(), |marks| ToCore::Marks(marks.take()));
+        let faults = hub.faults.subscribe();
+        let stop = self.tasks.stop();
+        self.tasks.spawn_blocking(move || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
+            runtime.block_on(hub.run(stop, stopped_by_user));
+            Ok(())
+        });
+        for task in joined.tasks {
+            self.tasks.adopt(task);
+        }
+        let (streams, background) = joined.opener.streams(map.peers.clone());
+        self.tasks.spawn_until_stopped(background);
+        MeshChannels { updates, host_changes, map, faults, streams }
+    }
+
+    /// Returns the log of problems that they read.
+    fn start_notifications(&mut self, mesh: &MeshChannels, stores: &ui::History) -> Arc<ui::ProblemLog> {
+        let config = self.config;
+        if let Some(monitor) = config.notify.heartbeat.clone() {
+            self.tasks.spawn_until_stopped(notify::send_heartbeats(monitor, mesh.updates.clone()));
+        }
+        // The problems of a demo must not get into the file.
+        let directory = (config.demo.is_none() && stores.recording.is_some()).then(|| self.directory.path());
+        let problems = Arc::new(ui::ProblemLog::open(directory, config.notify.timing));
+        for task in config.notify.tasks(
+            &self.id,
+            &mesh.map.cluster,
+            &problems,
+            &mesh.updates,
+            &self.directory,
+            config.mesh.secret(),
+        ) {
+            self.tasks.spawn_until_stopped(task);
+        }
+        problems
+    }
+
+    fn start_checks(&mut self, host: &HostConfig, mesh: &MeshChannels, results: watch::Sender<Arc<CheckResults>>) {
+        let (connections, known_connections) = watch::channel(CheckConnections::default());
+        self.tell_core(known_connections, |connections| ToCore::Checks(connections.clone()));
+        let task = SiteTask {
+            own: self.id.clone(),
+            config: host.checks.clone(),
+            timing: host.timing,
+            cluster: mesh.map.cluster.clone(),
+            state_dir: self.directory.clone(),
+            updates: mesh.updates.clone(),
+            connections,
+            results,
+        };
+        self.tasks.spawn(task.run(self.tasks.stop()));
+    }
+
+    fn start_judge(
+        &mut self,
+        host: &HostConfig,
+        mesh: &MeshChannels,
+        stores: &ui::History,
+    ) -> mpsc::Sender<Observations> {
+        let (input, observations) = mpsc::channel(1);
+        let judge = JudgeTask {
+            own: self.id.clone(),
+            cluster: mesh.map.cluster.clone(),
+            observations,
+            core: self.core.clone(),
+            timing: host.timing,
+            alerts: host.alerts.clone(),
+            faults: mesh.faults.clone(),
+            state_dir: stores.relations.is_some().then(|| self.directory.clone()),
+            updates: mesh.updates.clone(),
+            recording: self.recording.take(),
+        };
+        self.tasks.spawn_until_stopped(judge.run());
+        input
+    }
+
+    fn start_demo(&mut self, demo: DemoTask) {
+        let runtime = Handle::current();
+        let stop = self.tasks.stop();
+        self.tasks.spawn_blocking(move || {
+            runtime.block_on(stop.run_until_cancelled(demo.run()));
+            Ok(())
+        });
+    }
+
+    fn start_history(&mut self, history: HistoryThread) -> Result<(), RunError> {
+        if let Some(thread) = history.spawn(self.tasks.stop()).map_err(RunError::Thread)? {
+            self.tasks.adopt_thread(thread);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,70 @@
+//! Decodes any bytes as a message from the front to the core, and uses those parts with which the core computes.
+//!
+//! A fuzzer can hardly guess the names of fields, so the first byte chooses a sample message, or none. The rest are edits: a position and
+//! its new byte. Without a sample, the rest is the message.
+#![no_main]
+
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use diagnosis::{LogJudge, LogReading, LogRequest, Moment};
+use libfuzzer_sys::fuzz_target;
+use node::channel::{ToCore, Wanted, decode, encode};
+use serde_json::json;
+use topology::model::fact::{Container, ContainerState, Fact};
+use topology::model::graph::{FactChange, HostGraph};
+use topology::{ContainerId, HostId, Timestamp, Timing};
+
+const NOW: Moment = Moment { uptime: Duration::from_secs(100), at: Timestamp(1 << 40) };
+
+static SAMPLES: LazyLock<Vec<Vec<u8>>> = LazyLock::new(|| {
+    let suspects = json!({ "a/db": { "since": NOW.at, "is_waiting": true, "containers": ["db"] } });
+    let samples = [
+        json!({ "Wanted": { "closed_ports": [80], "logs": { "suspects": suspects, "shifts": [["a/db", NOW.at, NOW.at]] } } }),
+        json!({ "Internet": { "networks": [["8.8.8.0", 24], ["2001:db9::", 32]], "rules": [] } }),
+        json!({ "Hints": { "public_names": ["a.test"], "has_other_hosts": true, "offers": { "main": ["b", "watches"] } } }),
+        json!({ "Checks": { "servers": [[1, 80, "10.0.0.1"]], "destinations": [[1, "10.0.0.1:80"]] } }),
+        json!({ "Started": { "mesh": { "pid": 7, "listen": ["[::]:4030"] }, "sandbox_gaps": ["none"] } }),
+        json!({ "Revocations": ["v4.public.a"] }),
+    ];
+    samples.map(|sample| encode(&serde_json::from_value::<ToCore>(sample).expect("a message")).split_off(4)).into()
+});
+
+fuzz_target!(|input: &[u8]| {
+    let [number, rest @ ..] = input else { return };
+    let sample = SAMPLES.get(usize::from(*number) % (SAMPLES.len() + 1));
+    match decode(&sample.map_or_else(|| rest.to_vec(), |sample| edited(sample, rest))) {
+        Ok(ToCore::Wanted(wanted)) => judge_logs(&wanted),
+        Ok(ToCore::Internet(internet)) => {
+            for address in ["8.8.8.8", "2001:db9::1"] {
+                let _ = internet.contains(address.parse().expect("an address"), &["a.test"]);
+            }
+        }
+        _ => {}
+    }
+});
+
+fn edited(sample: &[u8], edits: &[u8]) -> Vec<u8> {
+    let mut bytes = sample.to_vec();
+    for &[position, byte] in edits.as_chunks().0 {
+        bytes[usize::from(position) % sample.len()] = byte;
+    }
+    bytes
+}
+
+fn judge_logs(wanted: &Wanted) {
+    let id = ContainerId::new("db").expect("an ID");
+    let mut graph = HostGraph::new(HostId::new("a").expect("an ID"));
+    graph.apply([FactChange::put(Fact::Container(Container {
+        name: "db".into(),
+        state: ContainerState::Running,
+        ..Container::new(id.clone())
+    }))]);
+    let mut judge = LogJudge::default();
+    judge.plan(NOW, &Timing::REAL, &graph, &wanted.logs);
+    assert!(judge.requests().iter().all(|LogRequest { container, .. }| *container == id));
+    let line = logs::Line { time: NOW.at.exact(), text: "ERROR secret".to_owned(), ..logs::Line::default() };
+    let findings =
+        judge.take(NOW, &[LogReading { container: id, lines: vec![line], has_start: true, health_check: Vec::new() }]);
+    assert!(!format!("{findings:?}").contains("ERROR secret"));
+}
