@@ -443,3 +443,40 @@ impl<S: Sync> FromRequestParts<S> for Caller {
 pub(crate) fn client_header(client: Client) -> HeaderValue {
     HeaderValue::try_from(client.address().to_string()).expect("an address is ASCII")
 }
+
+#[cfg(test)]
+mod tests {
+    use access::TokenClaims;
+
+    use super::*;
+
+    fn caller(authority: Authority, id: u64, person: Option<&str>, is_copy: bool) -> Caller {
+        let claims = TokenClaims { is_copy, ..TokenClaims::new(AccessTokenId(id), Role::View, Timestamp::MAX) };
+        let address = IpAddr::from([192, 0, 2, 1]);
+        Caller {
+            source: Source::Network { address, is_encrypted: true },
+            client: Client::at(address),
+            identity: Identity::Token(VerifiedToken { claims, authority, form: TokenForm::Direct }),
+            person: person.map(str::to_owned),
+            granted: Some(Role::View),
+            stranger: None,
+            forwarded_for: None,
+            forwarded_role: None,
+            forwarded_operator: None,
+        }
+    }
+
+    #[test]
+    fn a_read_only_link_has_its_own_name_and_limits() {
+        let [owner, link] = [false, true].map(|is_copy| caller(Authority::Host, 1, None, is_copy));
+        assert_ne!(owner.name(), link.name());
+        assert_ne!(owner.account(), link.account());
+    }
+
+    #[test]
+    fn the_limits_of_a_sign_in_follow_the_person_and_not_the_session() {
+        let account = |id, person| caller(Authority::Provider, id, Some(person), false).account();
+        assert_ne!(account(1, "ada"), account(1, "eve"));
+        assert_eq!(account(1, "eve"), account(2, "eve"));
+    }
+}

@@ -19,7 +19,9 @@ fn two_commands_secure_two_hosts_and_no_guide_opens_them_again() {
     let [alpha, beta] = ["alpha", "beta"].map(|name| lab.host(name));
     let systemd = boot(&alpha);
     let on_alpha = |line: &str| systemd.run("sh", &["-c", &format!("cd /etc/scope; {line}")]);
-    let printed = systemd.run("scope", &["init", "--no-ebpf"]);
+    let printed = systemd.run("sh", &["-c", "umask 000; scope init --no-ebpf"]);
+    assert_eq!(on_alpha("stat -c %a /etc/systemd/system/scope.service"), "644");
+    assert!(on_alpha("scope status").contains("the operator key is still in /etc/scope/operator.key"));
     let line_with = |part: &str| printed.lines().find(|line| line.contains(part)).expect(&printed).trim();
     let secret = on_alpha("cat join.secret");
     assert!(printed.contains(&secret) && line_with("/etc/scope/operator.key").contains("laptop"), "{printed}");
