@@ -8,12 +8,14 @@ mod messages;
 pub(crate) mod secrets;
 
 use std::io;
+use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::{mpsc, watch};
+use tokio::time::timeout;
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
 pub(crate) use connections::link;
@@ -28,6 +30,9 @@ pub(crate) const QUEUE_MAX: usize = 16;
 
 /// The decoder needs a buffer of this size for the longest text that a type parses, such as a URL.
 const TEXT_BYTES_MAX: usize = 128 << 10;
+
+/// A reader counts silence in steps of this length, so a pause of the whole machine is only one step.
+const SILENCE_STEP: Duration = Duration::from_secs(5);
 
 /// A message with its length.
 pub fn encode(message: &impl Serialize) -> Vec<u8> {
@@ -47,16 +52,30 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
 }
 
 /// Reads the messages of the other process.
-pub(crate) struct Reader<R>(FramedRead<R, LengthDelimitedCodec>);
+pub(crate) struct Reader<R> {
+    frames: FramedRead<R, LengthDelimitedCodec>,
+    /// A longer silence is an error. A peer with probes exchanges messages every two seconds.
+    pub(crate) silence_max: Option<Duration>,
+}
 
 impl<R: AsyncRead + Unpin> Reader<R> {
     pub(crate) fn new(socket: R, bytes_max: usize) -> Self {
-        Self(LengthDelimitedCodec::builder().max_frame_length(bytes_max).new_read(socket))
+        Self { frames: LengthDelimitedCodec::builder().max_frame_length(bytes_max).new_read(socket), silence_max: None }
     }
 
     /// `None` if the other process has ended. Cancel safe.
     pub(crate) async fn next<T: DeserializeOwned>(&mut self) -> io::Result<Option<T>> {
-        match self.0.next().await {
+        let Some(silence_max) = self.silence_max else { return self.read().await };
+        for _ in 0..silence_max.as_secs() / SILENCE_STEP.as_secs() {
+            if let Ok(message) = timeout(SILENCE_STEP, self.read()).await {
+                return message;
+            }
+        }
+        Err(io::Error::other(format!("no message for {silence_max:?}")))
+    }
+
+    async fn read<T: DeserializeOwned>(&mut self) -> io::Result<Option<T>> {
+        match self.frames.next().await {
             Some(Err(error)) if error.kind() == io::ErrorKind::ConnectionReset => Ok(None),
             frame => frame.map(|bytes| decode(&bytes?)).transpose(),
         }

@@ -58,6 +58,9 @@ const EXIT_TIMEOUT: Duration = Duration::from_millis(300);
 /// Time limit for the start of a front.
 const START_TIMEOUT: Duration = Duration::from_mins(5);
 
+/// A front that hangs for this time is replaced, because it would notice no outage. A restart ends terminals, so the limit is generous.
+const FRONT_SILENCE_MAX: Duration = Duration::from_mins(1);
+
 /// A front cannot ask for a higher epoch, so that it leaves enough for later runs.
 const EPOCH_MAX: u64 = u64::MAX / 2;
 
@@ -138,6 +141,7 @@ impl<Ready: FnOnce(&HostId, Vec<String>)> Core<Ready> {
         let end = match self.stop.run_until_cancelled(first).await {
             Some(Ok(Some(ToCore::Started(started)))) => {
                 self.start_parts(started, setup, for_files, &to_front, &mut inbox.inputs, &mut tasks)?;
+                inbox.reader.silence_max = self.config.probes.is_some().then_some(FRONT_SILENCE_MAX);
                 let writing = async {
                     channel::write_all(writer, &mut queue).await;
                     std::future::pending().await

@@ -9,7 +9,6 @@ use probe::certificates::public_names;
 use probe::connections::UsageQueue;
 use tokio::net::unix::OwnedReadHalf;
 use tokio::sync::{mpsc, watch};
-use tokio::time::timeout;
 use topology::cluster::aggregates::AggregatedAddresses;
 use topology::{Cluster, ClusterId, HostId};
 use ui::RevokedTokens;
@@ -17,10 +16,8 @@ use ui::RevokedTokens;
 use crate::channel::{HostChanges, MeshHints, Observations, Reader, ToCore, ToFront};
 use crate::orchestrators::best_offers;
 
-/// A core with probes sends a message every two seconds. If it hangs, the front ends, because other hosts would take its old facts for
-/// current ones. The front counts short waits, so a pause of the whole machine is only one of them.
-const WAIT: Duration = Duration::from_secs(5);
-const WAITS_MAX: u32 = 6;
+/// If the core hangs for this time, the front ends, because other hosts would take its old facts for current ones.
+const CORE_SILENCE_MAX: Duration = Duration::from_secs(30);
 
 pub(super) struct Inbox {
     pub(super) own: HostId,
@@ -39,6 +36,7 @@ pub(super) struct Inbox {
 impl Inbox {
     /// Runs until the core has ended. A part of the front refuses a message only while the front ends, so that is no error.
     pub(super) async fn run(self, first: ToFront, mut reader: Reader<OwnedReadHalf>) -> io::Result<()> {
+        reader.silence_max = self.judge.is_some().then_some(CORE_SILENCE_MAX);
         let mut hints = MeshHints::default();
         let mut internet = Arc::default();
         let mut next = Some(first);
@@ -51,21 +49,9 @@ impl Inbox {
                 let _ = self.core.send(ToCore::Internet(internet.clone())).await;
             }
             self.deliver(message).await;
-            next = self.next(&mut reader).await?;
+            next = reader.next().await?;
         }
         Ok(())
-    }
-
-    async fn next(&self, reader: &mut Reader<OwnedReadHalf>) -> io::Result<Option<ToFront>> {
-        if self.judge.is_none() {
-            return reader.next().await;
-        }
-        for _ in 0..WAITS_MAX {
-            if let Ok(message) = timeout(WAIT, reader.next()).await {
-                return message;
-            }
-        }
-        Err(io::Error::other(format!("the core has sent nothing for {:?}", WAIT * WAITS_MAX)))
     }
 
     async fn deliver(&self, message: ToFront) {

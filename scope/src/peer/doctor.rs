@@ -63,6 +63,11 @@ async fn run(launch: &LaunchArgs, report: &mut Report) -> Result<()> {
     report.begin("This host")?;
     match &running {
         Some(running) => report.print(running.checks())?,
+        // It still has its ports, so all further checks would mislead.
+        None if let Ok(Some(RunFile { pid, .. })) = RunFile::find(&state_dir) => {
+            let reason = format!("process {pid} does not respond: try again in a minute, and then read its log");
+            return report.print([Verdict::Failed.of("peer", reason)]);
+        }
         None => check_host(launch, &state_dir, report).await?,
     }
     let connection = running.as_ref().and_then(|running| ServiceConnection::of(&running.mesh.mesh));

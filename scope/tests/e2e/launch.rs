@@ -4,7 +4,7 @@ use rustix::process::Signal;
 use rustix::thread::CapabilitySet as Set;
 use testkit::hosts::chain;
 use testkit::lab;
-use testkit::peers::peer::Peer;
+use testkit::peers::peer::{self, Peer};
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::runtimes::image::IMAGE;
 use testkit::wait::{ensure, wait_for};
@@ -63,6 +63,19 @@ fn status_of_threads(pid: u32, fields: &str) -> String {
     let script = format!("grep -hE '^({fields})' /proc/{pid}/task/*/status | sort -u | xargs");
     let output = std::process::Command::new("sh").args(["-c", &script]).output().expect("a shell");
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
+}
+
+#[test]
+fn a_front_that_hangs_is_reported_and_replaced() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let peer = Peer::launch(&host, &["--no-ebpf"]);
+    let first = peer.front_pid().expect("a front");
+    testkit::process::send(first, Signal::STOP).expect("root may send signals");
+    let report = String::from_utf8(peer::run(&host, "doctor", &[]).stdout).expect("UTF-8");
+    assert!(report.contains("does not respond"), "{report}");
+    wait_for("another front", || peer.front_pid().filter(|pid| *pid != first).ok_or_else(|| peer.output()));
+    wait_for("the facts of the probes", || peer.api().view("hosts")?.has(&["alpha"]));
 }
 
 #[test]
