@@ -151,7 +151,7 @@ fn the_controls_of_units_need_the_role_host_unless_the_host_has_opted_in() {
         ensure(output.contains("guard.service is a part of the host, and would stop with nginx.service"), || output)
     });
     write_unit(&systemd, "fence.service", "[Unit]\nStopWhenUnneeded=yes\n[Service]\nExecStart=/bin/sleep 1000");
-    systemd.run("sh", &["-c", "systemctl add-wants worker fence && systemctl start fence"]);
+    systemd.run("sh", &["-c", "systemctl add-wants worker.service fence.service && systemctl start fence"]);
     wait_for("a refusal for a unit that would become unneeded", || {
         let output = systemd.run("sh", &["-c", &format!("{}; true", with_key("logs worker"))]);
         ensure(output.contains("fence.service is a part of the host, and would stop with worker.service"), || output)
