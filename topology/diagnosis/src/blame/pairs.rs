@@ -15,10 +15,16 @@ pub(super) fn findings(facts: &Facts<'_>, others: &[Finding]) -> Vec<Finding> {
     let is_slow = |subject: &SymptomEndpoint| {
         others.iter().any(|other| other.endpoint.name == subject.name && other.makes_wait())
     };
+    // A client that fails at one step of a request never gets to its other servers, and logs errors.
+    let fails_elsewhere = |client: &SymptomEndpoint, server: &SymptomEndpoint| {
+        let harming = others.iter().filter(|other| other.client == Some(Subject::of(client)) && other.is_total());
+        harming.map(|other| &other.endpoint.name).any(|name| ![&client.name, &server.name].contains(&name))
+    };
     let of_symptom = |symptom: &Symptom| match &symptom.kind {
         SymptomKind::Stalled { other, is_client, stall } => {
             Some(of_stall(symptom, other, *is_client, *stall)).filter(|_| facts.lost_with(other).is_none())
         }
+        SymptomKind::Shifted { server, shift: Shift::Ended, .. } if fails_elsewhere(&symptom.subject, server) => None,
         SymptomKind::Shifted { server, port, shift } => of_shift(facts, symptom, server, *port, *shift),
         SymptomKind::PacketLoss { to, percent } => Some(of_loss(symptom, to, *percent)),
         // Pressure alone is no problem.

@@ -1,10 +1,10 @@
 //! Traffic that ends, moves or breaks up after a deployment.
 
-use topology::model::fact::Direction;
+use topology::model::fact::{Direction, ExitCause};
 use topology::model::metrics::RequestProtocol::Http;
 use topology::model::signal::Signal;
 
-use crate::shop::{API, API_AT, DB, DB_AT, Incident, PAYMENT, Service, Shop, WEB, WORKER, fast};
+use crate::shop::{API, API_AT, DB, DB_AT, Incident, PAYMENT, PAYMENT_AT, Service, Shop, WEB, WORKER, fast};
 
 const NONE: [&str; 0] = [];
 const ERROR: &str = "ERROR the queue has no such topic";
@@ -59,6 +59,16 @@ fn a_shift_with_new_errors_at_either_end_is_an_outage_of_the_changed_workload() 
         assert!(shop.was_critical && problem.subject == subject && problem.summary.contains(words), "{problem:#?}");
         assert_eq!((problem.logs.len(), shop.quotes()), (1, vec![ERROR]), "{problem:#?}");
     }
+}
+
+#[test]
+fn a_client_that_fails_at_another_server_does_not_blame_the_one_that_it_no_longer_calls() {
+    let mut shop = Shop::new();
+    shop.deploy(PAYMENT);
+    shop.close(API, PAYMENT_AT);
+    shop.lose_db(137, ExitCause::OutOfMemory);
+    shop.repeat(3, API, ERROR);
+    assert_eq!(shop.problem().subject, "shop/db");
 }
 
 #[test]
