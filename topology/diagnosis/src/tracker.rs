@@ -23,6 +23,9 @@ const PENDING: Duration = Duration::from_secs(4);
 /// After its cause has gone, the effects continue an outage for at most this time. Clients retry with a backoff.
 const REMAINS_MAX: Duration = Duration::from_mins(2);
 
+/// A cause that has held for this time is final. What happens later, such as a stall of the machine, cannot have begun the outage.
+const SETTLED_AFTER: Duration = Duration::from_mins(2);
+
 /// While its cause is still there, or if they are only warnings, former effects become problems of their own after this time.
 const SPLIT_AFTER: Duration = Duration::from_secs(20);
 
@@ -60,9 +63,13 @@ pub struct Outage {
     pub best: Problem,
     /// Its description in the last round. `None` if it was missing.
     pub current: Option<Problem>,
+    /// Whether it is missing only because a later problem explains its symptoms too.
+    is_hidden: bool,
     /// Its stage.
     pub phase: Phase,
     began_at: Duration,
+    /// Since when `best` has had its cause.
+    explained_at: Duration,
     /// The beginning of its first description, which can have been a warning.
     first_since: Timestamp,
     /// Until when it was a problem, and until when this was not only its remains.
@@ -105,7 +112,7 @@ impl Tracker {
 
     /// Takes all current problems. Of `cluster`, only the liveness of the hosts counts.
     pub fn observe(&mut self, now: Moment, cluster: &Cluster, problems: &[Problem]) {
-        self.outages.iter_mut().for_each(|outage| outage.begin_round(now));
+        self.outages.iter_mut().for_each(|outage| outage.begin_round(now, &self.timing));
         let mut others = Vec::new();
         for problem in problems {
             let candidates = self.outages.iter_mut().rev().filter(|outage| outage.goes_on_as(problem));
@@ -115,7 +122,7 @@ impl Tracker {
             }
         }
         others.iter().for_each(|problem| self.take_new(problem, now));
-        self.merge_effects();
+        self.merge_effects(now);
         for outage in self.outages.iter_mut().filter(|outage| outage.phase != Phase::Ended) {
             outage.remains.retain(|subject, _| others.iter().any(|problem| problem.subject == *subject));
             outage.end_round(now, cluster, &self.timing);
@@ -145,7 +152,7 @@ impl Tracker {
     #[must_use]
     pub fn past(&self) -> Vec<Problem> {
         let mut past: Vec<Problem> =
-            self.outages.iter().filter(|outage| outage.current.is_none()).map(Outage::in_hindsight).collect();
+            self.outages.iter().filter(|outage| !outage.lasts()).map(Outage::in_hindsight).collect();
         past.sort_by_key(|problem| problem.until);
         past.reverse();
         past
@@ -154,7 +161,7 @@ impl Tracker {
     /// Changes when the result of [`Self::past`] does.
     #[must_use]
     pub fn past_version(&self) -> u64 {
-        let past = self.outages.iter().filter(|outage| outage.current.is_none());
+        let past = self.outages.iter().filter(|outage| !outage.lasts());
         past.map(|outage| outage.seen_at.0).fold(0, u64::wrapping_add)
     }
 
@@ -163,7 +170,7 @@ impl Tracker {
     pub fn saved(&self) -> Vec<Problem> {
         // The silence of a host is no end.
         let save = |outage: &Outage| {
-            let is_open = outage.current.is_some() || (outage.phase != Phase::Ended && outage.lost_at.is_some());
+            let is_open = outage.lasts() || (outage.phase != Phase::Ended && outage.lost_at.is_some());
             if is_open { outage.best.clone() } else { outage.in_hindsight() }
         };
         self.outages.iter().map(save).collect()
@@ -173,7 +180,8 @@ impl Tracker {
     #[must_use]
     pub fn find(&self, reference: &str) -> Option<Problem> {
         let outage = &self.outages[self.position_of(reference)?];
-        Some(outage.current.clone().unwrap_or_else(|| outage.in_hindsight()))
+        let shown = outage.current.as_ref().or(outage.is_hidden.then_some(&outage.best));
+        Some(shown.cloned().unwrap_or_else(|| outage.in_hindsight()))
     }
 
     /// Notes the first notification about an outage.
@@ -221,12 +229,14 @@ impl Tracker {
         }
     }
 
-    /// An outage that has turned out to be the effect of another one becomes part of that.
-    fn merge_effects(&mut self) {
+    /// An outage that has turned out to be the effect of another one becomes part of that. With a settled cause of its
+    /// own, it only stays open while the other one hides it.
+    fn merge_effects(&mut self, now: Moment) {
         let is_effect_of = |effect: &Outage, cause: &Outage| {
-            effect.phase != Phase::Ended
-                && effect.current.is_none()
-                && cause.current.as_ref().is_some_and(|cause| cause.explains(&effect.best))
+            let has_just_gone = effect.open_at == now.uptime;
+            let explains =
+                |cause: &Problem| cause.explains(&effect.best) && (has_just_gone || cause.since <= effect.seen_at);
+            effect.phase != Phase::Ended && effect.current.is_none() && cause.current.as_ref().is_some_and(explains)
         };
         let mut position = 0;
         while let Some(effect) = self.outages.get(position) {
@@ -234,6 +244,12 @@ impl Tracker {
                 position += 1;
                 continue;
             };
+            if effect.is_settled(&self.outages[cause].best, now) {
+                self.outages[position].is_hidden = true;
+                self.outages[position].seen_at = now.at;
+                position += 1;
+                continue;
+            }
             let effect = self.outages.remove(position);
             self.outages[cause - usize::from(cause > position)].remember(&effect.best);
         }
@@ -252,6 +268,7 @@ impl Outage {
             best: problem.clone(),
             current: Some(problem.clone()),
             began_at: now.uptime,
+            explained_at: now.uptime,
             first_since: problem.since,
             seen_at: now.at,
             cause_seen_at: now.at,
@@ -275,13 +292,27 @@ impl Outage {
         }
     }
 
-    /// An outage of the last round has lasted until this one.
-    fn begin_round(&mut self, now: Moment) {
-        if self.current.take().is_some() {
-            self.seen_at = now.at;
+    /// An outage of the last round has lasted until this one, unless this peer has stalled in between.
+    fn begin_round(&mut self, now: Moment, timing: &Timing) {
+        if self.lasts() {
+            if self.seen_at.seconds_until(now.at) < timing.outage_gap.as_secs() {
+                self.seen_at = now.at;
+            }
             self.open_at = now.uptime;
         }
+        self.current = None;
+        self.is_hidden = false;
         self.has_cause = false;
+    }
+
+    fn lasts(&self) -> bool {
+        self.current.is_some() || self.is_hidden
+    }
+
+    /// Whether its cause stands against another description. Only greater harm can still change it.
+    fn is_settled(&self, against: &Problem, now: Moment) -> bool {
+        let has_held = !is_guess(&self.best) && now.uptime - self.explained_at >= SETTLED_AFTER;
+        (has_held || self.phase == Phase::Ended) && against.severity >= self.best.severity
     }
 
     fn in_hindsight(&self) -> Problem {
@@ -308,7 +339,12 @@ impl Outage {
             && problem.kind != self.best.kind
             && problem.severity >= self.best.severity
             && now.uptime - self.began_at >= SPLIT_AFTER;
-        if is_better && !is_repair {
+        let is_other_cause = (&problem.id, problem.kind) != (&self.best.id, self.best.kind);
+        let is_settled = self.is_settled(problem, now);
+        if is_settled && is_other_cause {
+            self.remember_effects(problem);
+        } else if is_better && !is_repair && !is_settled {
+            self.explained_at = now.uptime;
             let old = std::mem::replace(&mut self.best, problem.clone());
             // A peer that has not seen a warning from long before could not find its reference.
             if problem.severity == old.severity || old.since.seconds_until(problem.since) < REFERENCE_SLACK_S / 2 {
@@ -338,26 +374,34 @@ impl Outage {
         self.seen_at = now.at;
     }
 
-    /// Keeps the names of another description, and its beginning. An old warning does not make an outage older.
+    /// Keeps the beginning, the logs and the effects of another description. An old warning does not make an outage older.
     fn remember(&mut self, other: &Problem) {
         let best = &mut self.best;
         if other.severity <= best.severity {
             best.since = best.since.min(other.since);
         }
+        // A log is read some seconds after the beginning, when the first symptoms can have gone already.
+        if best.logs.is_empty() && other.id == best.id {
+            best.logs.clone_from(&other.logs);
+            if other.kind == best.kind && other.before_quote.is_some() {
+                best.summary.clone_from(&other.summary);
+                // Both have the same figures.
+                best.evidence.clone_from(&other.evidence);
+                best.before_quote.clone_from(&other.before_quote);
+            }
+        }
+        self.remember_effects(other);
+    }
+
+    /// Keeps the names, the sites and the changes of another description.
+    fn remember_effects(&mut self, other: &Problem) {
+        let best = &mut self.best;
         best.notified = best.notified.or(other.notified);
         best.sites.extend(other.sites.iter().cloned());
         best.sites.sort();
         best.sites.dedup();
         best.sites.truncate(LIST_MAX);
         best.add_changes(other.changes.iter().cloned());
-        // A log is read some seconds after the beginning, when the first symptoms can have gone already.
-        if best.logs.is_empty() && other.id == best.id {
-            best.logs.clone_from(&other.logs);
-            if other.kind == best.kind && other.before_quote.is_some() {
-                best.summary.clone_from(&other.summary);
-                best.before_quote.clone_from(&other.before_quote);
-            }
-        }
         for name in other.explains.iter().chain([&other.subject]) {
             if *name != best.subject && !best.explains.contains(name) && best.explains.len() < 2 * LIST_MAX {
                 best.explains.push(name.clone());
@@ -382,7 +426,11 @@ impl Outage {
             (false, false) => is_rival && (is_as_sure || (is_guess(old) && !is_guess(problem))),
         };
         let began_in_time = problem.since <= if was_effect { self.cause_seen_at } else { self.seen_at };
-        let applies = self.current.is_none() && problem.severity <= old.severity && is_better && began_in_time;
+        let applies = self.current.is_none()
+            && problem.severity <= old.severity
+            && is_better
+            && began_in_time
+            && !self.is_settled(problem, now);
         if applies {
             self.continue_as(problem, now);
         }
@@ -397,7 +445,9 @@ impl Outage {
         let Some(effect) = is_former_effect.then_some(&problem.subject).or_else(guessed_for).cloned() else {
             return false;
         };
-        if problem.since > self.cause_seen_at || (self.has_cause && problem.basis == Basis::Fault) {
+        let is_new_cause =
+            problem.basis == Basis::Fault && (self.has_cause || !is_former_effect && self.is_settled(problem, now));
+        if problem.since > self.cause_seen_at || is_new_cause {
             return false;
         }
         let age = now.uptime - *self.remains.entry(problem.subject.clone()).or_insert(now.uptime);
@@ -435,7 +485,7 @@ impl Outage {
             self.lost_at = None;
         }
         // The symptoms of a silent host are unknown.
-        if self.current.is_some() || self.lost_at.is_some_and(|at| now.uptime < at + LOST_KEPT) {
+        if self.lasts() || self.lost_at.is_some_and(|at| now.uptime < at + LOST_KEPT) {
             self.open_at = now.uptime;
         }
         if now.uptime - self.open_at >= timing.outage_gap {

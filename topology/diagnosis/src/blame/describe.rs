@@ -202,15 +202,15 @@ impl<'g> Description<'g> {
         let fellows = self.incident.fellows.iter().flat_map(|fellow| &self.graph.node(fellow).findings);
         let of_lead = self.graph.node(self.seen_at).findings.iter().filter(|_| self.seen_at != self.subject);
         let findings: Vec<&Finding> = self.own_findings().iter().chain(fellows).chain(of_lead).collect();
-        // A server knows more than its clients, and pending findings are only needed while there are no others.
-        let lasting = || findings.iter().filter(|finding| finding.severity.is_some());
-        let with_lasting: BTreeSet<&Subject> = lasting().map(|finding| &finding.subject).collect();
-        let of_servers = lasting().filter(|finding| finding.requests().is_some() && !finding.is_from_client());
-        let with_own_figures: BTreeSet<&Subject> = of_servers.map(|finding| &finding.subject).collect();
+        // Pending findings are only needed while there are no others.
+        let lasting = findings.iter().filter(|finding| finding.severity.is_some());
+        let with_lasting: BTreeSet<&Subject> = lasting.map(|finding| &finding.subject).collect();
+        // Replicas and clients count in different periods. Only the first figure stays, because the summary has it.
+        let mut with_figure = BTreeSet::new();
         let needed = findings.iter().filter(|finding| {
             let is_pending = finding.severity.is_none() && !finding.is_fault();
-            let name = &finding.subject;
-            !(is_pending && with_lasting.contains(name) || finding.is_from_client() && with_own_figures.contains(name))
+            !(is_pending && with_lasting.contains(&finding.subject))
+                && (finding.requests().is_none() || with_figure.insert((&finding.subject, finding.statement.kind)))
         });
         let mut evidence: Vec<String> = needed.flat_map(|finding| finding.evidence.clone()).collect();
         evidence.extend(logs.iter().map(|(name, log)| log_evidence(name, &log.note)));

@@ -79,6 +79,23 @@ fn early_errors_of_all_replicas_stay_critical_while_their_share_swings() {
 }
 
 #[test]
+fn replicas_with_different_shares_of_errors_give_one_figure() {
+    const REPLICA: Service = Service("b", "api-2", 8);
+    let mut shop = Shop::new();
+    shop.add(REPLICA);
+    shop.change(REPLICA, |replica| replica.labels = API.container().labels);
+    for [one, other] in [[0, 0], [4, 3]] {
+        shop.signals.clear();
+        shop.serve(API, one, 2000);
+        shop.serve(REPLICA, other, 2000);
+        shop.pass(60);
+    }
+    let problem = shop.problem();
+    let text = format!("{} {:?}", problem.summary, problem.evidence);
+    assert_ne!(text.contains("100 %"), text.contains("75 %"), "{text}");
+}
+
+#[test]
 fn a_problem_of_requests_changes_its_severity_and_outlasts_a_pause_of_the_source() {
     let mut shop = Shop::new();
     let steps = [

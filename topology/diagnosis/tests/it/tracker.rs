@@ -207,3 +207,31 @@ fn the_last_errors_after_a_rollback_do_not_replace_its_crash_loop() {
     peer.run(10, &[Problem { basis: Basis::Change, ..api() }]);
     assert_eq!(peer.tracker.current()[0].kind, Kind::CrashLoop);
 }
+
+#[test]
+fn a_later_stall_of_the_machine_does_not_rewrite_an_outage() {
+    let release = || problem("api", Basis::Change, &["web"]);
+    let of_host = problem("host", Basis::Fault, &["api", "web"]);
+    let of_api = Problem { kind: Kind::Throttled, ..problem("api", Basis::Fault, &["web"]) };
+    for (stall, want) in [(of_host, "api host"), (of_api, "api")] {
+        let mut peer = Peer::default();
+        peer.run(300, &[release()]);
+        assert_eq!(peer.run(60, std::slice::from_ref(&stall)), stall.subject);
+        assert_eq!(peer.tracker.outages()[0].phase, Phase::Firing);
+        peer.run(60, &[release()]);
+        peer.seconds += 600;
+        assert_eq!(peer.in_hindsight(), want);
+        assert_eq!(peer.tracker.past()[0], Problem { until: Some(Timestamp(420_000)), ..release() });
+    }
+}
+
+#[test]
+fn an_outage_lasts_while_a_stall_hides_it_even_if_the_peer_has_stalled_too() {
+    let mut peer = Peer::default();
+    peer.run(300, &[problem("api", Basis::Change, &["web"])]);
+    peer.seconds += 100;
+    peer.run(200, &[Problem { since: Timestamp(350_000), ..problem("host", Basis::Fault, &["api", "web"]) }]);
+    assert_eq!((peer.tracker.outages()[0].phase, peer.tracker.past()), (Phase::Firing, vec![]));
+    peer.in_hindsight();
+    assert_eq!(peer.tracker.find("api").unwrap().until, Some(Timestamp(602_000)));
+}
