@@ -1,5 +1,6 @@
-//! The host probe: operating system, networks, CPU, memory and disk IO of the machine.
+//! The host probe: operating system, networks, CPU, memory, IO and temperatures of the machine.
 
+mod hardware;
 pub(super) mod networks;
 mod os_release;
 mod own_container;
@@ -23,7 +24,7 @@ pub use resources::{CpuTimes, HostMemory, HostResources, load1_hundredths};
 
 use crate::connections::address_changes::AddressChanges;
 use crate::connections::netns;
-use crate::io_counters::{DiskLayers, IoMeter, parse_diskstats};
+use crate::io_counters::{DiskLayers, IoCounters, IoMeter, parse_diskstats};
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use crate::{ProbeUpdate, SourceId, UpdateSender, kernel_file};
 
@@ -34,8 +35,11 @@ const HOST_POLL_INTERVAL: Duration = Duration::from_secs(2);
 const BUDGET: f64 = 0.002;
 
 /// Number of rounds after which the values that rarely change are read again: host name, operating system, CPUs, memory size
-/// and DNS servers.
+/// and DNS servers. Sensors are slow, so they are read as seldom.
 const RELEASE_ROUNDS: u32 = 30;
+
+/// Number of rounds between two readings of the traffic. The file has a line for each container.
+const TRAFFIC_ROUNDS: u32 = 5;
 
 /// Pid of the host's first process, which is in the host's own namespaces.
 const INIT: u32 = 1;
@@ -86,6 +90,9 @@ pub struct HostProbe {
     cpu: Option<CpuTimes>,
     disks: DiskLayers,
     disk_io: IoMeter<()>,
+    network_cards: Vec<String>,
+    traffic: IoMeter<()>,
+    temperatures: Vec<(String, u8)>,
     rounds: u32,
     /// Reports changes of the networks in `host`. `None` if the next round must read the networks.
     address_changes: Option<AddressChanges>,
@@ -110,6 +117,9 @@ impl HostProbe {
             cpu: None,
             disks: DiskLayers::default(),
             disk_io: IoMeter::default(),
+            network_cards: Vec::new(),
+            traffic: IoMeter::default(),
+            temperatures: Vec::new(),
             rounds: 0,
             address_changes: None,
             container_problem,
@@ -121,6 +131,7 @@ impl HostProbe {
         if self.rounds.is_multiple_of(RELEASE_ROUNDS) {
             self.refresh_release();
             self.disks.forget();
+            self.temperatures = hardware::temperatures(&self.classes());
             self.address_changes = None;
         }
         self.rounds = self.rounds.wrapping_add(1);
@@ -175,7 +186,18 @@ impl HostProbe {
         let networks = networks.map_err(|error| error.to_string())?;
         (self.host.networks, self.host.omitted_networks) = (networks.listed, networks.omitted.len());
         self.address_changes = changes;
+        let cards = hardware::network_cards(&self.classes(), &self.host.networks);
+        // A further card would add all of its earlier traffic at once.
+        if std::mem::replace(&mut self.network_cards, cards) != self.network_cards {
+            self.traffic = IoMeter::default();
+        }
         Ok(cpu_time)
+    }
+
+    /// The `/sys/class` of the host. Without root, this is our own.
+    fn classes(&self) -> PathBuf {
+        let of_host = self.config.proc_root.join(format!("{INIT}/root/sys/class"));
+        if of_host.exists() { of_host } else { "/sys/class".into() }
     }
 
     fn refresh_release(&mut self) {
@@ -205,6 +227,12 @@ impl HostProbe {
         let load1 = load1_hundredths(&read("loadavg")?)?;
         let disk_io = read("diskstats").and_then(|text| self.disks.total(parse_diskstats(&text)));
         self.disk_io.record(now.clock, disk_io.map(|counters| ((), counters)));
+        if self.rounds % TRAFFIC_ROUNDS == 1 {
+            let is_card = |name: &str| self.network_cards.iter().any(|card| card == name);
+            let traffic = read(&format!("{INIT}/net/dev")).and_then(|text| IoCounters::of_interfaces(&text, is_card));
+            self.traffic.record(now.clock, traffic.map(|counters| ((), counters)));
+        }
+        let traffic = self.traffic.rates();
         let IoRates { input: read, output: written } = self.disk_io.rates();
         let before = self.cpu.replace(cpu);
         Some(HostMetrics {
@@ -214,6 +242,9 @@ impl HostProbe {
             load1,
             // The hub adds the used space from the source `limits`.
             disks: DiskMetrics { used: None, read, written },
+            swap_kib: memory.swap_kib,
+            network: [traffic.input, traffic.output],
+            temperatures: self.temperatures.clone(),
             probe_cpu: Vec::new(),
             probe_lost: Vec::new(),
         })

@@ -30,9 +30,14 @@ impl IoCounters {
     /// Parses `/proc/PID/net/dev` (proc_pid_net(5)). Returns the sum of all interfaces except loopback; `None` if a line is
     /// malformed.
     pub(crate) fn parse_net_dev(text: &str) -> Option<Self> {
+        Self::of_interfaces(text, |name| name != "lo")
+    }
+
+    /// Like [`Self::parse_net_dev`], for the chosen interfaces.
+    pub(crate) fn of_interfaces(text: &str, counts: impl Fn(&str) -> bool) -> Option<Self> {
         // The two lines of the header have no colon. The name of an interface cannot contain one.
         let interfaces = text.lines().filter_map(|line| line.split_once(':'));
-        interfaces.filter(|(name, _)| name.trim_start_matches(' ') != "lo").try_fold(
+        interfaces.filter(|(name, _)| counts(name.trim_start_matches(' '))).try_fold(
             Self::default(),
             |sum, (_, line)| {
                 let mut numbers = line.split_ascii_whitespace();

@@ -127,6 +127,9 @@ impl DemoHost {
                 read: ByteRate::new(u64::from(cpu) * 300),
                 written: ByteRate::new(u64::from(cpu) * 900),
             },
+            swap_kib: Some([180_000, 4 << 20]),
+            network: [700, 1900].map(|factor| ByteRate::new(u64::from(cpu) * factor)),
+            temperatures: vec![("coretemp".into(), 42 + (cpu / 200) as u8), ("nvme".into(), 37)],
             ..HostMetrics::default()
         };
         [

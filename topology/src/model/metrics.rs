@@ -100,6 +100,12 @@ pub struct HostMetrics {
     pub load1: u32,
     /// Its disks.
     pub disks: DiskMetrics,
+    /// The used and the total swap space, in KiB. `None` if it has none.
+    pub swap_kib: Option<[u64; 2]>,
+    /// The received and the sent traffic of its network cards.
+    pub network: [ByteRate; 2],
+    /// The hottest sensor of each chip, in degrees Celsius.
+    pub temperatures: Vec<(String, u8)>,
     /// CPU usage of each source of the probe, in hundredths of a percent of one CPU.
     pub probe_cpu: Vec<(String, u32)>,
     /// Number of events, messages or connections that each source of the probe has missed since its start. Losses that
@@ -244,7 +250,11 @@ impl Columns for HostMetrics {
     fn bytes(&self) -> usize {
         let names = self.probe_cpu.iter().map(|(source, _)| source);
         let names = names.chain(self.probe_lost.iter().map(|(source, _)| source));
-        size_of_val(&*self.probe_cpu) + size_of_val(&*self.probe_lost) + names.map(String::len).sum::<usize>()
+        let names = names.chain(self.temperatures.iter().map(|(chip, _)| chip));
+        size_of_val(&*self.temperatures)
+            + size_of_val(&*self.probe_cpu)
+            + size_of_val(&*self.probe_lost)
+            + names.map(String::len).sum::<usize>()
     }
 }
 

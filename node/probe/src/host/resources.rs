@@ -93,6 +93,8 @@ pub struct HostMemory {
     pub total_kib: u64,
     /// Memory that programs could get without swapping.
     pub available_kib: u64,
+    /// The used and the total swap space. `None` if there is none.
+    pub swap_kib: Option<[u64; 2]>,
 }
 
 impl HostMemory {
@@ -105,7 +107,13 @@ impl HostMemory {
             value.split_ascii_whitespace().next()?.parse::<u64>().ok()
         };
         let older = || ["MemFree", "Buffers", "Cached"].into_iter().filter_map(field).fold(0, u64::saturating_add);
-        Some(Self { total_kib: field("MemTotal")?, available_kib: field("MemAvailable").unwrap_or_else(older) })
+        let swap = field("SwapTotal").filter(|total| *total > 0).zip(field("SwapFree"));
+        let swap_kib = swap.map(|(total, free)| [total.saturating_sub(free), total]);
+        Some(Self {
+            total_kib: field("MemTotal")?,
+            available_kib: field("MemAvailable").unwrap_or_else(older),
+            swap_kib,
+        })
     }
 }
 
@@ -161,10 +169,14 @@ btime 1795339800
 
     #[test]
     fn memory_and_load_are_parsed() {
-        let memory = |total_kib, available_kib| Some(HostMemory { total_kib, available_kib });
+        let memory = |total_kib, available_kib| Some(HostMemory { total_kib, available_kib, swap_kib: None });
         let cases = [
             ("MemTotal:  1000 kB\nMemFree: 100 kB\nMemAvailable:   600 kB\n", memory(1000, 600)),
             ("MemTotal:  1000 kB\nMemFree: 100 kB\nBuffers: 20 kB\nCached: 3 kB\nSwapCached: 7 kB", memory(1000, 123)),
+            (
+                "MemTotal: 9 kB\nSwapTotal: 8 kB\nSwapFree: 5 kB",
+                Some(HostMemory { total_kib: 9, available_kib: 0, swap_kib: Some([3, 8]) }),
+            ),
             ("MemTotal: x kB", None),
             ("", None),
         ];
