@@ -6,12 +6,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::sites::{CheckHistory, CheckResults, CheckedPeriod};
 use diagnosis::{Moment, Tracker, diagnose};
 use gossip::identity::state_dir::StateDir;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
+use topology::cluster::HostEntry;
 use topology::demo::{Demo, STEP};
+use topology::model::fact::Site;
 use topology::model::usage::FlowUsage;
 use topology::{Cluster, HostId, HostLiveness, Timestamp};
 
@@ -20,7 +23,7 @@ use probe::schedule::read_clocks;
 
 pub(crate) use self::logs::DemoLogs;
 use crate::front::FrontConfig;
-use crate::history_thread::{commit, demo_stores};
+use crate::history_thread::{commit, demo_stores, record};
 
 /// Everybody sees the same demo, so that people can talk about it and tests can rely on it.
 const SEED: u64 = 1;
@@ -99,8 +102,9 @@ impl DemoTask {
         }
         let first = demo.cluster();
         let (peers, reports) = watch::channel(Arc::new(report(&mesh.borrow(), &first, now)));
+        let checks = first.hosts().map(|(id, host)| (id.clone(), Arc::new(checks(host)))).collect();
         let (cluster, published) = watch::channel(first);
-        let past = ui::DemoPast { hosts: stores.clone(), problems: tracker.past() };
+        let past = ui::DemoPast { hosts: stores.clone(), problems: tracker.past(), checks };
         (Self { demo, stores, mesh, cluster, peers }, DemoChannels { cluster: published, peers: reports, past })
     }
 
@@ -126,9 +130,9 @@ impl DemoTask {
 
 /// Passes a cluster to the history of each host, with one new connection for each flow.
 fn observe(stores: &BTreeMap<HostId, ui::History>, now: Timestamp, cluster: &Cluster) {
-    for (id, ui::History { relations, recording, .. }) in stores {
-        recording.iter().for_each(|recording| recording.observe(now, cluster));
-        if let Some((relations, host)) = relations.as_ref().zip(cluster.host(id)) {
+    for (host, history) in stores.iter().filter_map(|(id, history)| Some((cluster.host(id)?, history))) {
+        record(history, now, cluster, &checks(host));
+        if let Some(relations) = &history.relations {
             let usage = host
                 .graph
                 .flows
@@ -137,6 +141,17 @@ fn observe(stores: &BTreeMap<HostId, ui::History>, now: Timestamp, cluster: &Clu
             relations.observe(now, cluster, usage.collect());
         }
     }
+}
+
+/// The sites of a demo have always been up, and are slower on a busy host.
+fn checks(host: &HostEntry) -> CheckResults {
+    let cpu = host.metrics.host().next_back().map_or(0, |block| u64::from(block.cpu));
+    let history = |site: &Site| CheckHistory {
+        status: Some(200),
+        response_micros: Some(site.key() % 40_000 + 20 * cpu),
+        periods: vec![CheckedPeriod { from: site.since, until: Timestamp(2 * site.since.0), is_up: true }],
+    };
+    host.graph.checked_sites().map(|site| (site.key(), history(site))).collect()
 }
 
 /// The report of a mesh with this peer and the peers of the demo.

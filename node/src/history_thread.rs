@@ -1,4 +1,4 @@
-//! The thread that passes each new cluster to the two stores of [`history`], and writes them to the disk.
+//! The thread that passes each new cluster to the stores of [`history`], and writes them to the disk.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -7,17 +7,20 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
+use api::sites::CheckResults;
 use gossip::identity::state_dir::{StateDir, StateDirError};
 use history::COMMIT_INTERVAL;
+use history::database::BYTES_MIN;
 use history::recording::Recording;
 use history::relations::Relations;
+use history::trends::Trends;
 use probe::connections::UsageQueue;
 use probe::schedule::read_clocks;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use tokio_util::sync::CancellationToken;
-use topology::{Cluster, HostId};
+use topology::{Cluster, HostId, Timestamp};
 use tracing::warn;
 
 use crate::demo::RECORDED_HOSTS_MAX;
@@ -25,6 +28,10 @@ use crate::front::FrontConfig;
 
 const RELATIONS_FILE: &str = "relations.sqlite";
 const RECORDING_FILE: &str = "history.sqlite";
+const TRENDS_FILE: &str = "trends.sqlite";
+
+/// The trends get the size limit of the recording divided by this number, and the recording keeps the rest.
+const TRENDS_SHARE: u64 = 8;
 
 /// Made-up hosts must not get into the history of real ones. So the files of a demo have this prefix, and each start removes them.
 const DEMO_PREFIX: &str = "demo-";
@@ -32,19 +39,19 @@ const DEMO_PREFIX: &str = "demo-";
 /// Minimum time between two clusters that the stores get. So a state of the map that lasts shorter can be missing in the history.
 const OBSERVE_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Size limits of the two files, in bytes. Zero switches a file off.
+/// Size limits of the files, in bytes. Zero switches a file off.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct HistoryConfig {
     /// For the table of this host's relations.
     pub relations_bytes_max: u64,
-    /// For the recording of the map.
+    /// For the recording of the map, and the trends.
     pub recording_bytes_max: u64,
 }
 
 /// Creates the stores of a peer. Their files are opened later, so a problem of the disk does not prevent the start.
 pub(crate) fn stores(config: &FrontConfig, directory: &StateDir, own: &HostId) -> ui::History {
     for prefix in (0..RECORDED_HOSTS_MAX).map(demo_host_prefix).chain([DEMO_PREFIX.to_owned()]) {
-        for file in [RELATIONS_FILE, RECORDING_FILE] {
+        for file in [RELATIONS_FILE, RECORDING_FILE, TRENDS_FILE] {
             for suffix in ["-wal", ""] {
                 // If this fails, the file only takes space.
                 let _ = directory.remove(&format!("{prefix}{file}{suffix}"));
@@ -74,11 +81,16 @@ fn stores_in(directory: &StateDir, prefix: &str, limits: HistoryConfig, own: &Ho
     let HistoryConfig { relations_bytes_max, recording_bytes_max } = limits;
     let path =
         |file, bytes_max: u64| (bytes_max > 0).then(|| safe_path(directory, &format!("{prefix}{file}"))).flatten();
+    // A limit that is too small for two files is left to the recording.
+    let trends_bytes_max =
+        if recording_bytes_max < TRENDS_SHARE * BYTES_MIN { 0 } else { recording_bytes_max / TRENDS_SHARE };
+    let recording_bytes_max = recording_bytes_max - trends_bytes_max;
     let recording = path(RECORDING_FILE, recording_bytes_max);
     let relations = path(RELATIONS_FILE, relations_bytes_max);
     ui::History {
         relations: relations.map(|path| Arc::new(Relations::new(path, relations_bytes_max, own.clone()))),
         recording: recording.map(|path| Arc::new(Recording::new(path, recording_bytes_max, own.clone()))),
+        trends: path(TRENDS_FILE, trends_bytes_max).map(|path| Arc::new(Trends::new(path, trends_bytes_max))),
         export_dir: Some(directory.path().to_owned()),
         is_file: false,
     }
@@ -98,6 +110,7 @@ pub(crate) struct HistoryThread {
     pub(crate) stores: ui::History,
     pub(crate) cluster: watch::Receiver<Cluster>,
     pub(crate) usage: UsageQueue,
+    pub(crate) checks: watch::Receiver<Arc<CheckResults>>,
 }
 
 impl HistoryThread {
@@ -131,7 +144,8 @@ impl HistoryThread {
             }
             if stop.run_until_cancelled(self.wait(now + OBSERVE_INTERVAL, commit_at)).await.is_none() {
                 self.observe();
-                return commit(&self.stores);
+                commit(&self.stores);
+                return self.stores.trends.iter().for_each(|trends| trends.flush());
             }
         }
     }
@@ -152,9 +166,17 @@ impl HistoryThread {
                 relations.note_loss();
             }
         }
-        if let Some(recording) = &self.stores.recording {
-            recording.observe(now, &cluster);
-        }
+        let checks = self.checks.borrow().clone();
+        record(&self.stores, now, &cluster, &checks);
+    }
+}
+
+/// Passes a cluster to the recording and the trends of one host.
+pub(crate) fn record(stores: &ui::History, now: Timestamp, cluster: &Cluster, checks: &CheckResults) {
+    let Some(recording) = &stores.recording else { return };
+    recording.observe(now, cluster);
+    if let Some((trends, own)) = stores.trends.as_ref().zip(cluster.host(recording.own())) {
+        trends.observe(now, own, |site| checks.get(&site.key())?.response_micros);
     }
 }
 

@@ -13,6 +13,7 @@ mod delivery;
 mod duty;
 mod file;
 mod heartbeat;
+mod page;
 mod target;
 #[cfg(test)]
 mod tests;
@@ -36,7 +37,7 @@ use tokio::time::sleep;
 use topology::Timing;
 use topology::model::fact::{Fact, SourceStatus};
 use topology::{Cluster, HostId};
-pub use ui::NotifyTest;
+pub use ui::Notifications;
 use ui::{ProblemLog, SilenceStore};
 
 use crate::channel::secrets::WebhookText;
@@ -64,6 +65,8 @@ pub struct NotifyConfig {
     pub with_warnings: bool,
     /// The URL of the page of this peer, if it has one.
     pub link: Option<String>,
+    /// Whether somebody has named this URL.
+    pub is_link_public: bool,
     /// The monitor that expects regular calls from this peer.
     #[serde(with = "As::<Option<WebhookText>>")]
     pub heartbeat: Option<Webhook>,
@@ -82,6 +85,23 @@ impl NotifyConfig {
         if self.with_warnings { Severity::Warning } else { Severity::Critical }
     }
 
+    /// Lets the targets prove their passwords with the secret of the mesh.
+    pub(crate) fn in_mesh(&self, secret: Option<&ClusterSecret>) -> Self {
+        let targets = self.targets.iter().map(|target| target.clone().in_mesh(secret.cloned())).collect();
+        Self { targets, ..self.clone() }
+    }
+
+    /// Offers the page of this peer for the links of all senders.
+    pub(crate) fn page_offer(&self, state_dir: &StateDir) -> Option<ProbeUpdate> {
+        let link = self.link.as_ref().filter(|_| !self.targets.is_empty())?;
+        let since = page::offered_since(state_dir, read_clocks().at);
+        Some(ProbeUpdate::Status(SourceId::Page, page::offer(link, self.is_link_public, since)))
+    }
+
+    fn link_for(&self, target: &NotifyTarget, cluster: &Cluster) -> Option<String> {
+        page::chosen(cluster, target).or_else(|| self.link.clone())
+    }
+
     /// A task for each target, so that a slow one delays no other. It runs until the hub has ended.
     pub(crate) fn tasks(
         &self,
@@ -90,25 +110,28 @@ impl NotifyConfig {
         problems: &Arc<ProblemLog>,
         updates: &UpdateSender,
         state_dir: &StateDir,
-        secret: Option<&ClusterSecret>,
     ) -> Vec<impl Future<Output = ()> + use<>> {
         let task = |target: &NotifyTarget| {
-            let target = &target.clone().in_mesh(secret.cloned());
             let mut notifier =
                 Notifier::new(own.clone(), target, self.least_severity(), problems.clone(), Instant::now());
             let (file, announcements) = AnnouncementFile::open(state_dir.clone(), notifier.source);
             notifier.restore(announcements);
-            run(notifier, file, self.link.clone(), cluster.clone(), updates.clone())
+            run(notifier, file, self.clone(), cluster.clone(), updates.clone())
         };
         self.targets.iter().map(task).collect()
     }
 }
 
-impl NotifyTest for NotifyConfig {
-    fn send_samples(&self) -> BoxFuture<'_, Vec<NotifyResult>> {
+impl Notifications for NotifyConfig {
+    fn link(&self, cluster: &Cluster) -> Option<String> {
+        self.link_for(self.targets.first()?, cluster)
+    }
+
+    fn send_samples(&self, cluster: &Cluster) -> BoxFuture<'_, Vec<NotifyResult>> {
         Box::pin(join_all(self.targets.iter().map(|target| {
             let name = format!("{}, {target}", SourceId::Notify(target.id(self.least_severity())));
-            async { NotifyResult { target: name, error: target.send_sample(self.link.as_deref()).await.err() } }
+            let link = self.link_for(target, cluster);
+            async move { NotifyResult { target: name, error: target.send_sample(link.as_deref()).await.err() } }
         })))
     }
 }
@@ -129,7 +152,7 @@ pub(crate) async fn publish_silences(store: SilenceStore, updates: UpdateSender)
 async fn run(
     mut notifier: Notifier,
     mut file: AnnouncementFile,
-    link: Option<String>,
+    config: NotifyConfig,
     clusters: watch::Receiver<Cluster>,
     updates: UpdateSender,
 ) {
@@ -139,6 +162,7 @@ async fn run(
     loop {
         let (cluster, now) = (clusters.borrow().clone(), read_clocks());
         notifier.observe(now, &cluster);
+        let link = if notifier.delivery.is_idle() { None } else { config.link_for(&target, &cluster) };
         drop(cluster);
         let is_sender = notifier.is_sender();
         notifier.delivery.send_due(&target, Sender { link: link.as_deref(), tenant: None }, now, is_sender).await;

@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use crate::cluster::{Cluster, ClusterWriter};
 use crate::model::fact::{
-    Fact, Host, Image, InterfaceAddress, Listener, ListenerKey, ProbeStatus, Process, Protocol, RemoteName,
-    SourceState, SourceStatus,
+    Fact, Host, Image, InterfaceAddress, Listener, ListenerKey, ProbeStatus, Process, Protocol, RemoteName, Site,
+    SiteSource, SiteState, SourceState, SourceStatus,
 };
 use crate::model::graph::FactChange;
 use crate::model::id::{HostId, ImageId, Netns, ProcessId, Timestamp};
@@ -190,7 +190,32 @@ impl DemoHost {
             })
         });
         let programs = (1..).zip(HOST_PROGRAMS).flat_map(|(pid, (name, port))| program(pid, name, port));
-        [Fact::Host(host), Fact::Status(status)].into_iter().chain(images).chain(names).chain(programs).collect()
+        [Fact::Host(host), Fact::Status(status)]
+            .into_iter()
+            .chain(images)
+            .chain(names)
+            .chain(programs)
+            .chain(self.sites(setup))
+            .collect()
+    }
+
+    /// Only the first copy of each service has its site.
+    fn sites(&self, setup: Setup) -> impl Iterator<Item = Fact> {
+        let originals = self.containers.iter().filter(|container| container.project() == container.service.project);
+        originals.filter_map(move |container| {
+            Some(Fact::Site(Site {
+                url: format!("https://{}", container.service.site?),
+                source: SiteSource::Label,
+                workload: Some(story::endpoint(self, container)),
+                proxy: None,
+                address: None,
+                state: SiteState::Up,
+                since: setup.booted,
+                failure: None,
+                has_worked: true,
+                certificate: None,
+            }))
+        })
     }
 }
 

@@ -17,6 +17,7 @@ mod access_error;
 pub(crate) mod audit;
 pub(crate) mod core_calls;
 pub(crate) mod credentials;
+pub(crate) mod devices;
 pub(crate) mod failed_logins;
 mod handlers;
 pub(crate) mod identity_provider;

@@ -90,7 +90,7 @@ pub use rpc::clocks::ClockRequests;
 pub use rpc::metrics::FetchedMetrics;
 pub use server::Https;
 pub use server::metrics::{MEDIA_TYPE as METRICS_MEDIA_TYPE, encoded as encoded_metrics};
-pub use status::NotifyTest;
+pub use status::Notifications;
 
 /// The peer's description of itself at `/api`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -137,7 +137,7 @@ pub struct App {
     viewed_at: watch::Sender<Option<std::time::Instant>>,
     clock_requests: Option<ClockRequests>,
     problems: Arc<ProblemLog>,
-    notify_test: Option<Arc<dyn NotifyTest>>,
+    notifications: Option<Arc<dyn Notifications>>,
     history: History,
     demo_past: DemoPast,
     is_tenant: bool,
@@ -174,7 +174,7 @@ impl App {
             viewed_at: watch::Sender::default(),
             clock_requests: None,
             problems: Arc::default(),
-            notify_test: None,
+            notifications: None,
             history: History::default(),
             demo_past: DemoPast::default(),
             is_tenant: false,
@@ -228,8 +228,8 @@ impl App {
 
     /// Lets root test the notifications, and feeds the log of problems that they read.
     #[must_use]
-    pub fn with_notifications(self, test: Arc<dyn NotifyTest>, problems: Arc<ProblemLog>) -> Self {
-        Self { notify_test: Some(test), problems, ..self }
+    pub fn with_notifications(self, notifications: Arc<dyn Notifications>, problems: Arc<ProblemLog>) -> Self {
+        Self { notifications: Some(notifications), problems, ..self }
     }
 
     /// Passes on the clusters that a hosted service tells this host to watch.

@@ -14,13 +14,14 @@ mod streams;
 mod topologies;
 mod unwatched;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::sites::CheckResults;
 use rpc::documents::HostDocuments;
 use rpc::metrics::{MetricExchange, Viewers};
-use topology::ViewKind;
 use topology::cluster::aggregates::AggregatedAddresses;
+use topology::{HostId, ViewKind};
 
 use crate::auth::Auth;
 use crate::map::problem_log::ProblemLog;
@@ -42,6 +43,8 @@ pub(crate) struct MapApi {
     pub(crate) problems: Arc<ProblemLog>,
     /// The problems of a tenant are computed by its own task, also while nobody looks.
     pub(crate) is_tenant: bool,
+    /// See [`DemoPast::checks`](crate::DemoPast::checks).
+    pub(crate) demo_checks: BTreeMap<HostId, Arc<CheckResults>>,
 }
 
 impl Viewers for LiveViews {

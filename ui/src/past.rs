@@ -23,6 +23,7 @@ pub(crate) mod routes;
 mod stored_metrics;
 pub(crate) mod stores;
 pub(crate) mod time;
+mod trends;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -33,10 +33,13 @@ use crate::server::{MapHosts, Server};
 use crate::status::store_metrics::StoreMetrics;
 use crate::views::live::LiveViews;
 
-/// Sends sample notifications.
-pub trait NotifyTest: std::fmt::Debug + Send + Sync {
-    /// Sends one to each target of the peer.
-    fn send_samples(&self) -> BoxFuture<'_, Vec<NotifyResult>>;
+/// What the server needs from the notifications of its peer.
+pub trait Notifications: std::fmt::Debug + Send + Sync {
+    /// The address of the page that they link to. `None` if this peer sends none.
+    fn link(&self, cluster: &topology::Cluster) -> Option<String>;
+
+    /// Sends a sample to each target of the peer.
+    fn send_samples(&self, cluster: &topology::Cluster) -> BoxFuture<'_, Vec<NotifyResult>>;
 }
 
 /// The state of the routes that describe this peer.
@@ -44,7 +47,7 @@ pub(crate) struct StatusApi {
     pub(crate) server: Arc<Server>,
     pub(crate) auth: Arc<Auth>,
     pub(crate) problems: Arc<ProblemLog>,
-    pub(crate) notify_test: Option<Arc<dyn NotifyTest>>,
+    pub(crate) notifications: Option<Arc<dyn Notifications>>,
     pub(crate) live: Arc<LiveViews>,
     pub(crate) history: History,
     /// Whether this peer shows the recording of another host, as `scope open` does.
@@ -130,8 +133,9 @@ async fn notify_test(State(api): State<Arc<StatusApi>>, request: Parts) -> Resul
     if Caller::of(&api.auth, &request).await?.identity != Identity::Root {
         return Err(AccessError::OnlyLocal.into());
     }
-    let Some(test) = &api.notify_test else { return Ok(Json(Vec::new())) };
-    Ok(Json(test.send_samples().await))
+    let Some(test) = &api.notifications else { return Ok(Json(Vec::new())) };
+    let sending = test.send_samples(&api.server.cluster.borrow());
+    Ok(Json(sending.await))
 }
 
 /// This description of the API.

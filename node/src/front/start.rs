@@ -124,6 +124,7 @@ impl Peer<'_> {
             stores: stores.clone(),
             cluster: cluster.clone(),
             usage: inbox.usage.clone(),
+            checks: check_results.clone(),
         })?;
 
         let app = ui::App::new(about, cluster, peers, registry, config.access())
@@ -132,7 +133,7 @@ impl Peer<'_> {
             .reporting_viewers(viewed_at)
             .measuring_clocks(clock_requests)
             .with_history(stores)
-            .with_notifications(Arc::new(config.notify.clone()), problems)
+            .with_notifications(Arc::new(config.notify.in_mesh(config.mesh.secret())), problems)
             .taking_assignments(assignments)
             .with_check_results(check_results)
             .with_aggregated_addresses(inbox.addresses.subscribe());
@@ -214,14 +215,12 @@ impl Peer<'_> {
         // The problems of a demo must not get into the file.
         let directory = (config.demo.is_none() && stores.recording.is_some()).then(|| self.directory.path());
         let problems = Arc::new(ui::ProblemLog::open(directory, config.notify.timing));
-        for task in config.notify.tasks(
-            &self.id,
-            &mesh.map.cluster,
-            &problems,
-            &mesh.updates,
-            &self.directory,
-            config.mesh.secret(),
-        ) {
+        if let Some(offer) = config.notify.page_offer(&self.directory) {
+            let updates = mesh.updates.clone();
+            tokio::spawn(async move { drop(updates.send(offer).await) });
+        }
+        let notify = config.notify.in_mesh(config.mesh.secret());
+        for task in notify.tasks(&self.id, &mesh.map.cluster, &problems, &mesh.updates, &self.directory) {
             self.tasks.spawn_until_stopped(task);
         }
         problems

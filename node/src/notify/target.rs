@@ -3,6 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use data_encoding::BASE64;
 use diagnosis::{Kind, Problem, Severity};
 use gossip::identity::secret::ClusterSecret;
 use outbound::{InvalidMailUrl, InvalidServiceUrl, Mailer, Url, Webhook};
@@ -249,7 +250,9 @@ impl NotifyTarget {
             }
             Channel::Mail(mailer) => {
                 let link = sender.link_to(&message.problem).unwrap_or_default();
-                mailer.send(&mail_subject(message), format!("{}\n\n{link}", inert(&text(message)))).await
+                mailer
+                    .send(&format!("[scope] {}", title(message)), format!("{}\n\n{link}", inert(&text(message))))
+                    .await
             }
         }
     }
@@ -263,7 +266,7 @@ impl WebTarget {
         sender: Sender<'_>,
         now: Timestamp,
     ) -> (Vec<(&'static str, String)>, String) {
-        let Message { problem, subject, others, .. } = message;
+        let Message { problem, others, .. } = message;
         let link = sender.link_to(problem);
         let with_link = |text: String| link.iter().fold(text, |text, link| format!("{text}\n{link}"));
         let (status, ntfy_priority) = match (problem.until, problem.severity) {
@@ -295,9 +298,7 @@ impl WebTarget {
             }
             Format::Alertmanager => [message].into_iter().chain(others).map(|it| alert(it, sender, now)).collect(),
             Format::Ntfy => {
-                let title =
-                    format!("{}: {}", word(problem), one_line(subject)).replace(|it: char| !it.is_ascii_graphic(), " ");
-                let mut headers = vec![("title", title), ("priority", ntfy_priority.to_owned())];
+                let mut headers = vec![("title", header_text(&title(message))), ("priority", ntfy_priority.to_owned())];
                 headers.extend(link.map(|link| ("click", link)));
                 return (headers, inert(&text(message)));
             }
@@ -306,9 +307,15 @@ impl WebTarget {
     }
 }
 
-fn mail_subject(Message { problem, others, .. }: &Message) -> String {
+/// A text that is not ASCII becomes an encoded word (RFC 2047), which ntfy has read since version 2.4.
+fn header_text(text: &str) -> String {
+    if text.is_ascii() { text.to_owned() } else { format!("=?UTF-8?B?{}?=", BASE64.encode(text.as_bytes())) }
+}
+
+/// The line that a locked phone shows.
+fn title(Message { problem, others, .. }: &Message) -> String {
     let more = if others.is_empty() { String::new() } else { format!(", and {} more", others.len()) };
-    one_line(&format!("[scope] {}: {}{more}", word(problem), problem.summary))
+    one_line(&format!("{}: {}{more}", word(problem), problem.summary))
 }
 
 fn alert(Message { problem, subject, .. }: &Message, sender: Sender<'_>, now: Timestamp) -> Value {
@@ -328,11 +335,19 @@ fn alert(Message { problem, subject, .. }: &Message, sender: Sender<'_>, now: Ti
     })
 }
 
-fn word(problem: &Problem) -> &'static str {
+fn word(problem: &Problem) -> String {
     match (problem.until, problem.severity) {
-        (Some(_), _) => "Ended",
-        (None, Severity::Critical) => "Critical",
-        (None, Severity::Warning) => "Warning",
+        (Some(until), _) => format!("Ended after {}", duration(problem.since.seconds_until(until))),
+        (None, Severity::Critical) => "Critical".to_owned(),
+        (None, Severity::Warning) => "Warning".to_owned(),
+    }
+}
+
+fn duration(seconds: u64) -> String {
+    match seconds / 60 {
+        ..2 => format!("{seconds} s"),
+        minutes @ 2..60 => format!("{minutes} min"),
+        minutes => format!("{} h {} min", minutes / 60, minutes % 60),
     }
 }
 

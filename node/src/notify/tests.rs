@@ -356,10 +356,10 @@ fn each_format_has_the_beginning_and_the_end() {
     assert_eq!([&json("discord", None)["content"], &json("telegram", None)["text"]], [&want; 2]);
     assert_eq!(json("telegram", None)["chat_id"], "-7");
 
-    let headers = [("title", "Critical: f rst"), ("priority", "high"), ("click", &link)];
+    let headers = [("title", "Critical: db was removed"), ("priority", "high"), ("click", &link)];
     let headers = headers.map(|(name, value)| (name, value.to_owned())).to_vec();
     assert_eq!(request("ntfy", None), (headers, format!("{headline}\n- api is refused")));
-    assert!(request("ntfy", end).1.starts_with("Ended: db was removed."));
+    assert!(request("ntfy", end).1.starts_with("Ended after 1 s: db was removed."));
 
     let labels = json!({ "alertname": "ScopeProblem", "id": "db", "subject": "fïrst", "severity": "critical", "tenant": "acme" });
     for (until, ends_at) in [(None, Timestamp(300_000)), (end, Timestamp(1000))] {
@@ -378,4 +378,27 @@ fn only_members_with_the_secret_can_test_a_password_against_the_status() {
     };
     assert_eq!(published("right", None), published("wrong", None));
     assert_ne!(published("right", Some(&secret)), published("wrong", Some(&secret)));
+}
+
+#[test]
+fn all_senders_link_to_the_oldest_live_page_of_a_host_that_knows_the_target() {
+    let target: NotifyTarget = "http://example.com/secret".parse().unwrap();
+    let mut writer = ClusterWriter::default();
+    let steps = [
+        // a further host, the host in its proof, whether its address is public, its first offer; the chosen host
+        ("m", "m", false, 10_000, "m"),
+        ("a", "a", false, 20_000, "m"),
+        ("evil", "m", true, 0, "m"),
+        ("localhost", "localhost", false, 0, "m"),
+        ("z", "z", true, 30_000, "z"),
+    ];
+    for (name, proven, is_public, since, want) in steps {
+        let duty = Offer { role: Role::Standby, is_failing: false, digest: 0 }.status(&target, &host(proven), None);
+        let page = page::offer(&format!("https://{name}/"), is_public, Timestamp(since));
+        let sources = [("notify-1".to_owned(), duty), ("page".to_owned(), page)].into();
+        writer.apply(&host(name), [FactChange::put(Fact::Status(ProbeStatus { sources }))]);
+        assert_eq!(page::chosen(&writer.cluster(), &target), Some(format!("https://{want}/")), "after {name}");
+    }
+    writer.set_life(&host("z"), HostLiveness::Gone { since: Timestamp(0) });
+    assert_eq!(page::chosen(&writer.cluster(), &target).as_deref(), Some("https://m/"));
 }

@@ -181,6 +181,7 @@ fn notify(launch: &LaunchArgs, listener: Option<&TcpListener>) -> Result<NotifyC
         targets,
         with_warnings: launch.notifications.notify_warnings,
         link,
+        is_link_public: launch.public_url().is_some(),
         heartbeat: launch.notifications.monitor()?,
         timing: crate::process::timing::timing(),
     })

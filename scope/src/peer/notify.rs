@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use api::client::ApiRequest;
 use api::status::NotifyResult;
 use hyper::Method;
-use node::notify::{NotifyConfig, NotifyTest as _};
+use node::notify::{Notifications as _, NotifyConfig};
 
 use crate::args::NotifyTestArgs;
 use crate::client::local_peer::{self, block_on};
@@ -17,7 +17,7 @@ pub(crate) fn test(args: &NotifyTestArgs) -> Result<()> {
         let peer = local_peer::find(&args.running)?;
         block_on(async { Ok(peer.json(ApiRequest::new(Method::POST, "/api/notify/test")).await?) })?
     } else {
-        block_on(async { Ok(config.send_samples().await) })?
+        block_on(async { Ok(config.send_samples(&topology::Cluster::default()).await) })?
     };
     ensure!(!results.is_empty(), "the peer sends no notifications: start it with --notify or --notify-file");
     for (number, NotifyResult { target, error }) in (1..).zip(&results) {

@@ -210,7 +210,12 @@ fn a_peer_runs_without_the_history_of_a_newer_version_and_does_not_change_it() {
             file.and_then(|file| file.write_all_at(&[byte], 60)).expect("the peer has created the file");
         }
     };
-    let checksums = || host.run("sh", &["-c", &format!("sha256sum {STATE_DIR}/front/*.sqlite*")]);
+    let checksums = || {
+        host.run(
+            "sh",
+            &["-c", &format!("sha256sum {STATE_DIR}/front/history.sqlite* {STATE_DIR}/front/relations.sqlite*")],
+        )
+    };
     let peer = Peer::launch(&host, &FEW_SOURCES);
     let api = peer.api();
     let before = recorded_host(&api);

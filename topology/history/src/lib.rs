@@ -1,12 +1,12 @@
-//! The history of a peer: two SQLite files in its state directory.
+//! The history of a peer: three SQLite files in its state directory.
 //!
 //! ```text
 //!              ┌─ own host ──▶ relations ──▶ responses: what has changed, which connections are new
-//! Cluster ─────┤
+//! Cluster ─────┼─ own host ──▶ trends ─────▶ the charts of a year
 //!              └─ all hosts ─▶ recording ──▶ the Cluster of a past moment
 //! ```
 //!
-//! Both parts read the finished [`Cluster`](topology::Cluster), and compare it with the one that they have seen before. So the hub
+//! The relations and the recording read the finished [`Cluster`](topology::Cluster), and compare it with the one that they have seen before. So the hub
 //! never waits for a disk. If a disk is slow, the next comparison covers more time. Only the [usage](topology::model::usage) of flows arrives
 //! through a queue, from the probe.
 //!
@@ -17,9 +17,11 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
+mod bytes;
 pub mod database;
 pub mod recording;
 pub mod relations;
+pub mod trends;
 
 use std::time::Duration;
 

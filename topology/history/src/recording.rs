@@ -25,7 +25,6 @@
 
 mod activity;
 mod batch;
-mod bytes;
 mod entries;
 mod export;
 mod host_source;

@@ -170,7 +170,7 @@ impl Demo {
     }
 }
 
-fn endpoint(host: &DemoHost, container: &DemoContainer) -> SymptomEndpoint {
+pub(super) fn endpoint(host: &DemoHost, container: &DemoContainer) -> SymptomEndpoint {
     let name = format!("{}/{}", container.project(), container.service.name);
     SymptomEndpoint { name, host: Some(host.peer.clone()), container: Some(container.id()) }
 }

@@ -123,7 +123,8 @@ impl<'a> Projection<'a> {
     }
 
     /// The node of a container: the container itself, or what contains it. A sandbox stands for its pod.
-    pub(crate) fn container(self, peer: &HostId, container: &Container) -> Option<NodeId> {
+    #[must_use]
+    pub fn container(self, peer: &HostId, container: &Container) -> Option<NodeId> {
         match self.kind {
             ViewKind::Processes | ViewKind::ProcessesByName => None,
             ViewKind::Hosts => Some(NodeId::Host(peer.clone())),

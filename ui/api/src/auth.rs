@@ -36,6 +36,9 @@ pub struct LoginStatus {
     /// Whether this is a hosted service, which has no controls.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hosted: bool,
+    /// Whether this host accepts the login links of an operator key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_operator: bool,
     /// The owner of the token, if it names one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub person: Option<String>,
@@ -76,6 +79,43 @@ pub struct OneTimeCode {
 pub struct NewToken {
     /// For the header `Authorization: Bearer`.
     pub token: String,
+}
+
+/// The offer to log in another device.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct DeviceOffer {
+    /// The text after `#device=` in the link for that device.
+    pub code: String,
+    /// The seconds until it ends.
+    pub expires_in: u64,
+    /// The page that notifications link to, if this host sends any. A login is valid only at its own address.
+    pub notification_link: Option<String>,
+}
+
+/// The request of the device that has opened an offer.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct DeviceRequest {
+    /// The code of the offer.
+    pub code: String,
+    /// A random text that only this device knows. It is the same in each repetition.
+    pub key: String,
+}
+
+/// The response to that device.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct DeviceState {
+    /// The digits that the person must enter on the first device.
+    pub number: String,
+    /// The token, once the person has done so.
+    pub token: Option<String>,
+}
+
+/// The confirmation of the first device.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct DeviceConfirmation {
+    /// The digits that the other device shows.
+    pub number: String,
 }
 
 /// A request for a login link.

@@ -1,5 +1,6 @@
 //! The recorded history of a peer.
 
+use history::trends::TrendLine;
 use serde::{Deserialize, Serialize};
 use topology::model::rfc3339;
 use topology::{MetricSample, Timestamp};
@@ -101,6 +102,23 @@ pub struct StoredMetrics {
     #[serde(default)]
     pub marks: Vec<Mark>,
     /// Why metrics can be missing.
+    pub problem: Option<String>,
+}
+
+/// The metrics of a host, a workload or a site, in steps of equal length.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Trend {
+    /// The start of the first step.
+    #[serde(with = "rfc3339")]
+    pub from: Timestamp,
+    /// The length of a step.
+    pub step_seconds: u32,
+    /// A host also has the CPU and the memory of its largest workloads. Their line without an object is the sum of the others.
+    pub lines: Vec<TrendLine>,
+    /// Its deployments, restarts and problems, the oldest first. At most 100.
+    pub marks: Vec<Mark>,
+    /// Why values can be missing.
     pub problem: Option<String>,
 }
 

@@ -126,7 +126,7 @@ impl Features {
             status: Arc::new(StatusApi {
                 server: server.clone(),
                 auth: auth.clone(),
-                notify_test: app.notify_test,
+                notifications: app.notifications,
                 problems: problems.clone(),
                 live: live.clone(),
                 has_remote_past: auth.operator.is_some() && history.recording.is_none(),
@@ -147,6 +147,7 @@ impl Features {
                 check_results,
                 problems,
                 is_tenant: app.is_tenant,
+                demo_checks: app.demo_past.checks,
             }),
             server,
             auth,

@@ -62,6 +62,7 @@ pub(super) fn routes(features: &Features) -> OpenApiRouter {
     reading_routes(features)
         .merge(host_api::routes::routes(&features.host_api, of_host))
         .merge(auth::routes::routes(&features.auth))
+        .merge(auth::devices::routes(&features.auth, features.status.notifications.clone()))
         .merge(status::routes::local_routes(&features.status))
         .merge(peer_api::routes::routes(&features.peer_api))
 }

@@ -40,8 +40,11 @@ const FAILURES_BYTES_MAX: u64 = 1 << 20;
 /// The actions that only read.
 const READS: [&str; 4] = ["environment", "export", "inspect", "logs"];
 
+/// Its target is the address of the device.
+pub(super) const DEVICE_ACTION: &str = "log in device";
+
 /// The actions that the front carries out itself, and the owner of their rate limit in the core.
-const OF_FRONT: [&str; 3] = ["export", "refuse", "silence"];
+const OF_FRONT: [&str; 4] = ["export", "refuse", "silence", DEVICE_ACTION];
 const FRONT_ACCOUNT: &str = "front";
 
 /// The action of a revocation. Its name is part of the format of the log.

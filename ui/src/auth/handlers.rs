@@ -52,6 +52,7 @@ pub(crate) async fn status(State(auth): State<Arc<Auth>>, request: Parts) -> Res
         is_encrypted: caller.source.is_private(&auth.server.proxies, &request.headers),
         https_port: auth.server.https.as_ref().map(|https| https.port),
         hosted: false,
+        has_operator: auth.verifier.has_operator(),
         person: caller.person.clone(),
         sign_in_origin,
     }))

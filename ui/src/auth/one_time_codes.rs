@@ -43,7 +43,7 @@ impl OneTimeCodes {
     }
 }
 
-fn hash(code: &str) -> [u8; 32] {
+pub(super) fn hash(code: &str) -> [u8; 32] {
     Sha256::digest(code).into()
 }
 

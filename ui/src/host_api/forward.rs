@@ -72,13 +72,14 @@ const OF_WEBSOCKETS: [HeaderName; 6] =
     [CONNECTION, UPGRADE, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION];
 
 /// Endings of the routes that a page or a peer uses before an action, or for details. Requests to them change nothing.
-const READING: [&str; 8] = [
+const READING: [&str; 9] = [
     "/access",
     "/actions",
     "/nonce",
     "/summed-addresses",
     "/checks",
     "/history/metrics",
+    "/history/trends",
     "/history/answer",
     "/history/events",
 ];

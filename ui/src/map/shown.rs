@@ -100,7 +100,11 @@ impl Shown {
 
     /// See [`HostDocuments::fetch`](rpc::documents::HostDocuments::fetch).
     pub(crate) async fn fetch_check_results(&self, hosts: BTreeSet<HostId>) -> BTreeMap<HostId, Arc<CheckResults>> {
-        if self.is_live() { self.api.check_results.fetch(hosts).await } else { BTreeMap::new() }
+        match self.server().hosts {
+            _ if !self.is_live() => BTreeMap::new(),
+            MapHosts::Demo => self.api.demo_checks.clone(),
+            _ => self.api.check_results.fetch(hosts).await,
+        }
     }
 
     /// Like [`Self::fetch_check_results`].

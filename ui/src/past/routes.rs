@@ -7,7 +7,7 @@ use tower_http::compression::CompressionLayer;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::{PastApi, export, map, overview, stored_metrics};
+use super::{PastApi, export, map, overview, stored_metrics, trends};
 use crate::auth::refuse_peers;
 use crate::server::response_limit::limited;
 
@@ -17,6 +17,7 @@ pub(crate) fn routes(api: &Arc<PastApi>) -> OpenApiRouter {
         .routes(routes!(overview::serve))
         .routes(routes!(map::serve))
         .routes(routes!(stored_metrics::of_node))
+        .routes(routes!(trends::of_cluster))
         .route_layer(from_fn(refuse_peers));
     // There is one export at a time, and most of the file is compressed already.
     let export =
@@ -26,5 +27,8 @@ pub(crate) fn routes(api: &Arc<PastApi>) -> OpenApiRouter {
 
 /// The routes that read the metrics of one host.
 pub(crate) fn host_routes(api: &Arc<PastApi>) -> OpenApiRouter {
-    OpenApiRouter::new().routes(routes!(stored_metrics::of_this_host)).with_state(api.clone())
+    OpenApiRouter::new()
+        .routes(routes!(stored_metrics::of_this_host))
+        .routes(routes!(trends::of_this_host))
+        .with_state(api.clone())
 }

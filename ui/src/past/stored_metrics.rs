@@ -16,6 +16,7 @@ use axum::extract::{Path, State};
 use futures_util::future::join_all;
 use history::recording::{Measured, POINTS_MAX, Recording};
 use rpc::connection::PeerConnection;
+use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 use topology::cluster::HostEntry;
 use topology::model::clock_offset::ClockOffset;
@@ -42,10 +43,10 @@ use crate::views::params::kind;
 const FETCH_DEADLINE: Duration = Duration::from_secs(3);
 
 /// Maximum size of the response of another host. A series of 500 samples has about 30 KB.
-const RESPONSE_BYTES_MAX: usize = 512 * 1024;
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 /// Maximum number of hosts that one chart of a workload asks. Those with its replicas come first.
-const HOSTS_MAX: usize = 32;
+pub(super) const HOSTS_MAX: usize = 32;
 
 /// Time between two stored samples, in milliseconds.
 const STORED_STEP_MS: u64 = 15_000;
@@ -83,7 +84,7 @@ pub(crate) async fn of_node(
         NodeId::Host(host) => of_one_host(host, Measured::Host).await?,
         NodeId::Process(host, pid) => of_one_host(host, Measured::Process(*pid)).await?,
         NodeId::Container(id) => of_one_host(own, Measured::Container(id.clone())).await?,
-        NodeId::Workload(path) => of_workload(&api, client, &node, path, period).await?,
+        NodeId::Workload(_) => of_workload(&api, client, &node, period).await?,
         // Groups and pseudo nodes have no metrics.
         _ => empty(period),
     };
@@ -107,37 +108,53 @@ async fn of_host(
     if host != *api.past()?.recording.own() && api.server.hosts == MapHosts::Peers {
         match fetch(api, &host, &selection).await {
             Ok(metrics) => return Ok(metrics),
-            Err(reason) => problem = Some(format!("only this peer's record of the host is shown: {reason}")),
+            Err(reason) => problem = Some(format!("only a summary of the host is shown: {reason}")),
         }
     }
     Ok(StoredMetrics { problem, ..read(api, client, host, selection).await? })
 }
 
-/// `path` is that of [`NodeId::Workload`]. Replicas move, so hosts without one are asked too.
-async fn of_workload(
-    api: &PastApi,
-    client: Client,
-    node: &NodeId,
-    path: &str,
-    period: Period,
-) -> Result<StoredMetrics, PastError> {
-    let [place, project, name] = path.splitn(3, '/').collect::<Vec<_>>()[..] else { return Ok(empty(period)) };
-    let selection = Selection { measured: Measured::Workload(Workload::key_of(project, name)), period, created: None };
+/// The hosts to ask about a workload. Replicas move, so hosts without one are asked too.
+pub(super) struct Placement<'a> {
+    /// See [`Workload::key`].
+    pub(super) key: u32,
+    pub(super) hosts: Vec<&'a HostId>,
+    pub(super) with_replicas: BTreeSet<&'a HostId>,
+}
+
+impl<'a> Placement<'a> {
+    /// `None` if the node is no workload.
+    pub(super) fn of(cluster: &'a Cluster, node: &'a NodeId) -> Option<Self> {
+        let NodeId::Workload(path) = node else { return None };
+        let [place, project, name] = path.splitn(3, '/').collect::<Vec<_>>()[..] else { return None };
+        let is_in_place = |host: &&HostEntry| {
+            place.is_empty() || host.graph.peer.as_str() == place || host.graph.members.contains_key(place)
+        };
+        let with_replicas: BTreeSet<_> =
+            containers_of(cluster, ViewKind::Workloads, node).map(|(host, _)| &host.graph.peer).collect();
+        let mut hosts =
+            Vec::from_iter(cluster.hosts().map(|(_, host)| host).filter(is_in_place).map(|host| &host.graph.peer));
+        hosts.sort_by_key(|host| !with_replicas.contains(host));
+        hosts.truncate(HOSTS_MAX);
+        Some(Self { key: Workload::key_of(project, name), hosts, with_replicas })
+    }
+
+    pub(super) fn problem(&self) -> Option<String> {
+        let hosts = self.with_replicas.len();
+        (hosts > HOSTS_MAX).then(|| format!("only the replicas on {HOSTS_MAX} of {hosts} hosts are shown"))
+    }
+}
+
+async fn of_workload(api: &PastApi, client: Client, node: &NodeId, period: Period) -> Result<StoredMetrics, PastError> {
     let cluster = api.cluster();
-    let is_in_place = |host: &&HostEntry| {
-        place.is_empty() || host.graph.peer.as_str() == place || host.graph.members.contains_key(place)
-    };
-    let with_replicas: BTreeSet<_> =
-        containers_of(&cluster, ViewKind::Workloads, node).map(|(host, _)| &host.graph.peer).collect();
-    let mut hosts =
-        Vec::from_iter(cluster.hosts().map(|(_, host)| host).filter(is_in_place).map(|host| &host.graph.peer));
-    hosts.sort_by_key(|host| !with_replicas.contains(host));
-    hosts.truncate(HOSTS_MAX);
+    let Some(placement) = Placement::of(&cluster, node) else { return Ok(empty(period)) };
+    let selection = Selection { measured: Measured::Workload(placement.key), period, created: None };
+    let Placement { hosts, with_replicas, .. } = &placement;
     let responses = join_all(hosts.iter().map(|host| of_host(api, client, (*host).clone(), selection.clone()))).await;
 
     let mut stored = empty(period);
     let mut by_id = BTreeMap::<String, Vec<Vec<MetricSample>>>::new();
-    for (host, response) in hosts.into_iter().zip(responses) {
+    for (host, response) in hosts.iter().zip(responses) {
         let StoredMetrics { from, metrics, marks, problem, .. } = response?;
         stored.from = stored.from.min(from);
         stored.marks.extend(marks);
@@ -146,9 +163,7 @@ async fn of_workload(
             by_id.entry(series.id).or_default().push(series.samples);
         }
     }
-    if with_replicas.len() > HOSTS_MAX {
-        stored.problem = Some(format!("only the replicas on {HOSTS_MAX} of {} hosts are shown", with_replicas.len()));
-    }
+    stored.problem = placement.problem().or(stored.problem);
     let step_ms = ((stored.to.0 - stored.from.0) / POINTS_MAX as u64).max(STORED_STEP_MS);
     let combined =
         |(id, all): (String, Vec<_>)| Series { samples: replica_metrics::combined_samples(&id, &all, step_ms), id };
@@ -168,7 +183,7 @@ fn containers_of<'a>(
 }
 
 /// The name by which problems know a node.
-fn subject_of(cluster: &Cluster, kind: ViewKind, node: &NodeId) -> Option<String> {
+pub(super) fn subject_of(cluster: &Cluster, kind: ViewKind, node: &NodeId) -> Option<String> {
     if let NodeId::Host(host) = node {
         return Some(cluster.host(host)?.graph.name().to_owned());
     }
@@ -277,14 +292,9 @@ async fn read(api: &PastApi, client: Client, host: HostId, selection: Selection)
 
 /// Asks another host, and converts the times of its response. The error is a text for people.
 async fn fetch(api: &PastApi, host: &HostId, selection: &Selection) -> Result<StoredMetrics, String> {
-    let clock = match api.cluster().host(host) {
-        Some(entry) if !matches!(entry.life, HostLiveness::Gone { .. }) => entry.clock,
-        _ => return Err("the host is gone".to_owned()),
-    };
-    let path = format!("/api/hosts/{host}/history/metrics?{}", selection.query(clock));
-    let asked = timeout(FETCH_DEADLINE, ask(api, host, path)).await;
-    let mut response =
-        asked.map_err(|_| format!("the host did not respond within {} s", FETCH_DEADLINE.as_secs()))??;
+    let (mut response, clock): (StoredMetrics, _) =
+        fetch_history(api, host, |clock| format!("/api/hosts/{host}/history/metrics?{}", selection.query(clock)))
+            .await?;
     for sample in response.metrics.iter_mut().flat_map(|series| &mut series.samples) {
         sample.date = clock.ours(sample.date);
     }
@@ -293,13 +303,30 @@ async fn fetch(api: &PastApi, host: &HostId, selection: &Selection) -> Result<St
     Ok(StoredMetrics { from: clock.ours(response.from).min(to), to, problem: None, ..response })
 }
 
-async fn ask(api: &PastApi, host: &HostId, path: String) -> Result<StoredMetrics, String> {
+/// Gets a document of the history of another host, and the clock of that host. The error is a text for people.
+pub(super) async fn fetch_history<T: DeserializeOwned>(
+    api: &PastApi,
+    host: &HostId,
+    path: impl FnOnce(ClockOffset) -> String,
+) -> Result<(T, ClockOffset), String> {
+    let clock = match api.cluster().host(host) {
+        Some(entry) if !matches!(entry.life, HostLiveness::Gone { .. }) => entry.clock,
+        _ => return Err("the host is gone".to_owned()),
+    };
+    let asked = timeout(FETCH_DEADLINE, ask(api, host, path(clock))).await;
+    Ok((asked.map_err(|_| format!("the host did not respond within {} s", FETCH_DEADLINE.as_secs()))??, clock))
+}
+
+async fn ask<T: DeserializeOwned>(api: &PastApi, host: &HostId, path: String) -> Result<T, String> {
     let mut peer = PeerConnection::open(&api.rpc, host).await.map_err(|error| error.to_string())?;
     let response = peer.get(&path).await.map_err(|error| error.to_string())?;
     match response.status() {
         status if status.is_success() => {}
         status if status == ErrorCode::NoHistory.status() => {
             return Err("the host runs with --history 0".to_owned());
+        }
+        status if status == ErrorCode::NoRoute.status() => {
+            return Err("the host runs an older version of scope".to_owned());
         }
         status => return Err(format!("the host responded with the status {status}")),
     }

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use api::sites::CheckResults;
 use diagnosis::Problem;
 use history::recording::Recording;
 use history::relations::Relations;
+use history::trends::Trends;
 use topology::{HostId, Timestamp};
 
 /// The history files of a peer. The server only reads them. The default is no history.
@@ -16,6 +18,8 @@ pub struct History {
     pub relations: Option<Arc<Relations>>,
     /// Gives the map of past moments.
     pub recording: Option<Arc<Recording>>,
+    /// Gives the charts of this host for a year.
+    pub trends: Option<Arc<Trends>>,
     /// A directory that only this peer writes to. An export needs `export.tmp` in it while its file is written. `None` forbids exports.
     /// Ended problems are stored there too.
     pub export_dir: Option<PathBuf>,
@@ -31,6 +35,8 @@ pub struct DemoPast {
     pub hosts: BTreeMap<HostId, History>,
     /// The problems that have ended before the start.
     pub problems: Vec<Problem>,
+    /// The checks of the sites of each host.
+    pub checks: BTreeMap<HostId, Arc<CheckResults>>,
 }
 
 impl History {

@@ -67,7 +67,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 81] = [
+const ROWS: [Row; 86] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -93,6 +93,7 @@ const ROWS: [Row; 81] = [
     get("/api/history"),
     get("/api/history/map"),
     get("/api/history/metrics/{t}/{id}"),
+    get("/api/history/trends"),
     get("/api/history/export"),
     get("/api/changes"),
     row("GET", "/api/events", Kind::Events),
@@ -103,6 +104,9 @@ const ROWS: [Row; 81] = [
     get("/api/login"),
     row("POST", "/api/login", Kind::Code),
     post("/api/login/read-only"),
+    post("/api/login/device"),
+    post("/api/login/device/request"),
+    post("/api/login/device/confirmation"),
     post("/api/sign-in"),
     post("/api/sign-in/code"),
     post("/api/sign-in/renewal"),
@@ -117,6 +121,7 @@ const ROWS: [Row; 81] = [
     get("/api/hosts/{host}/checks"),
     get("/api/sites"),
     get("/api/hosts/{host}/history/metrics"),
+    get("/api/hosts/{host}/history/trends"),
     get("/api/hosts/{host}/history/answer"),
     get("/api/hosts/{host}/history/events"),
     get("/api/hosts/{host}/actions"),

@@ -57,6 +57,7 @@ async fn a_login_link_works_once_and_gives_a_token_of_its_role() {
     let status = host.served.ask("GET", "/api/login", &[("authorization", &authorization)]).await.json();
     let want = json!({
         "level": "lifecycle", "id": link["id"], "expires": link["expires"], "isEncrypted": true, "httpsPort": null,
+        "hasOperator": true,
     });
     assert_eq!(status, want);
     let ask = async |method, path: &str| {
@@ -250,6 +251,30 @@ async fn a_read_only_copy_only_views_and_ends_with_its_token_or_its_operator_key
     assert_eq!(rotated.expect("a key").verify(&copy, Timestamp::now()), Err(access::TokenError::OtherMesh));
     host.ask_as_root("POST", "/api/logins/revoked", &json!({ "id": want["id"] })).await;
     assert!(error(&ask("GET", "/api", &copy).await).contains("revoked"));
+}
+
+#[tokio::test]
+async fn another_device_gets_the_same_login_and_loses_it_with_the_first() {
+    let host = start(HostOptions::default()).await;
+    let laptop = bearer(&session(Role::Exec));
+    let post = async |path: &str, headers: &[(&str, &str)], body: Value| {
+        host.served.send("POST", &format!("/api/login/{path}"), &[&[JSON], headers].concat(), &body.to_string()).await
+    };
+    let status = async |token: &str| host.served.ask("GET", "/api/login", &[("authorization", token)]).await;
+    let token_in = |response: Response| bearer(response.json()["token"].as_str().expect("a token"));
+    let owner = [("authorization", &*laptop)];
+    let link = token_in(post("read-only", &owner, Value::Null).await);
+    assert_eq!(post("device", &[("authorization", &link)], Value::Null).await.status.as_u16(), 403);
+
+    let request = json!({ "code": post("device", &owner, Value::Null).await.json()["code"], "key": "phone" });
+    assert!(error(&post("device/request", &remote("http"), request.clone()).await).contains("not encrypted"));
+    let waiting = post("device/request", &[], request.clone()).await.json();
+    post("device/confirmation", &owner, json!({ "number": waiting["number"] })).await;
+    let phone = token_in(post("device/request", &[], request).await);
+    let login = status(&laptop).await.json();
+    assert_eq!(status(&phone).await.json(), login);
+    host.ask_as_root("POST", "/api/logins/revoked", &json!({ "id": login["id"] })).await;
+    assert!(error(&status(&phone).await).contains("revoked"));
 }
 
 #[tokio::test]

@@ -51,7 +51,7 @@ impl Stores {
             recording: Some(self.recording.clone()),
             relations: Some(self.relations.clone()),
             export_dir,
-            is_file: false,
+            ..History::default()
         }
     }
 

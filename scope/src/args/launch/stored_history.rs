@@ -11,9 +11,10 @@ use topology::model::units::parse_size;
 #[derive(Debug, Args)]
 #[command(next_help_heading = "History")]
 pub(crate) struct StoredHistoryArgs {
-    /// Disk space for the map of past moments; 0 switches it off
+    /// Disk space for the map of past moments and for charts; 0 switches both off
     ///
     /// The file is front/history.sqlite in the state directory. It has the changes of all hosts. The oldest ones are deleted first.
+    /// An eighth of the space is for front/trends.sqlite, which has the charts of a year.
     /// `scope status` shows how far back it reaches.
     #[arg(long, value_name = "SIZE", env = "SCOPE_HISTORY", default_value = "256MB", value_parser = file_size)]
     history: u64,

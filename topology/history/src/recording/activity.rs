@@ -6,11 +6,11 @@ use rusqlite::Connection;
 use topology::{Timestamp, ViewKind};
 
 use super::Recording;
-use super::bytes::{Reader, put_number, put_signed};
 use super::map_changes::{MapChange, level};
 use super::pending::{PendingRun, Row};
 use super::schema::{Offset, Position};
 use super::timeline::{Period, Timeline};
+use crate::bytes::{Reader, put_number, put_signed};
 use crate::database::DatabaseError;
 
 /// Maximum number of steps in an [`Activity`].

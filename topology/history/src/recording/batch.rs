@@ -4,10 +4,10 @@ use std::ops::Range;
 
 use topology::model::redaction::Redaction;
 
-use super::bytes::{self, Reader, put_bytes, put_signed};
 use super::entries;
 use super::pending::{PendingRun, Row};
 use super::schema::Offset;
+use crate::bytes::{self, Reader, put_bytes, put_signed};
 
 /// A batch ends when it has this size. This limits the memory of zstd.
 const BATCH_BYTES: usize = 128 * 1024;

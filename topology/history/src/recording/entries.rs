@@ -8,7 +8,7 @@ use topology::model::graph::FactChange;
 use topology::model::redaction::Redaction;
 use topology::{ClockOffset, FactKey, HostId, HostLiveness, Timestamp};
 
-use super::bytes::{Reader, put_bytes, put_number, put_signed};
+use crate::bytes::{Reader, put_bytes, put_number, put_signed};
 
 const LIFE: &[u8] = b"life";
 const CLOCK: &[u8] = b"clock";

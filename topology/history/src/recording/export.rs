@@ -11,12 +11,12 @@ use rusqlite::{Connection, OptionalExtension as _, params_from_iter};
 use topology::Timestamp;
 use topology::model::redaction::Redaction;
 
-use super::bytes::{self, PLAIN_BYTES_MAX, Unpacker};
 use super::retention::FirstRows;
 use super::schema::{self, Position};
 use super::store::Store;
 use super::timeline::{Run, Timeline};
 use super::{Recording, SCHEMA, batch, entries};
+use crate::bytes::{self, PLAIN_BYTES_MAX, Unpacker};
 use crate::database::{Database, DatabaseError, PortableFile};
 
 /// Number of rows that are copied at once. The recorder can take the lock between two such steps.

@@ -2,7 +2,7 @@
 //!
 //! Most values of a host do not change for minutes. Their differences are runs of zeros, which zstd reduces to a few bytes.
 
-use super::bytes::{Reader, put_number, put_signed};
+use crate::bytes::{Reader, put_number, put_signed};
 
 /// No block has more columns.
 const COLUMNS_MAX: u64 = 16;

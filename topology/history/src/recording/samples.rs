@@ -15,10 +15,10 @@ use topology::model::metrics::{
 use topology::model::text::stable_hash;
 use topology::model::workload::{Workload, is_sandbox, replica_name};
 
-use super::bytes::{self, Reader, Unpacker};
 use super::metric_table::MetricTable;
 use super::pending::{PendingRun, Row};
 use super::schema::{Based, Offset, Position};
+use crate::bytes::{self, Reader, Unpacker};
 
 /// Time between two samples, in milliseconds.
 const SAMPLE_INTERVAL_MS: i64 = 15_000;

@@ -6,9 +6,10 @@ use topology::FactKey;
 use topology::cluster::HostEntry;
 use topology::model::graph::HostGraph;
 
+use super::entries;
 use super::pending::Row;
 use super::schema::Offset;
-use super::{bytes, entries};
+use crate::bytes;
 
 /// Time between two snapshots of a host, in milliseconds.
 const SNAPSHOT_INTERVAL_MS: i64 = 5 * 60_000;

@@ -8,10 +8,10 @@ use rusqlite::{Connection, OptionalExtension as _};
 use topology::HostId;
 
 use super::batch::{self, Record};
-use super::bytes::{PLAIN_BYTES_MAX, Unpacker};
 use super::host_source::{HostSource, Piece};
 use super::schema::{self, Position};
 use super::timeline::Run;
+use crate::bytes::{PLAIN_BYTES_MAX, Unpacker};
 use crate::database::is_portable;
 
 /// Maximum number of hosts in a moment.

@@ -1,5 +1,6 @@
-//! Tests of the two stores through their public interfaces, with real files and virtual time.
+//! Tests of the stores through their public interfaces, with real files and virtual time.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod recording;
 mod relations;
+mod trends;

@@ -13,9 +13,14 @@ pub const RESTARTS: &str = "restarts";
 /// Time between two samples that a host sends, in milliseconds.
 const LIVE_STEP_MS: u64 = 2000;
 
-/// The value of two replicas together. This is their sum, but the worst share of errors and the worst latency stand for all.
-pub(super) fn combined(id: &str, one: f64, other: f64) -> f64 {
-    if ["request_errors_percent", "request_latency_seconds"].contains(&id) { one.max(other) } else { one + other }
+/// The value of two replicas together. This is their sum, but the worst percentage or latency stands for all.
+#[must_use]
+pub fn combined(id: &str, one: f64, other: f64) -> f64 {
+    if ["request_errors_percent", "request_latency_seconds", "disk_space_percent"].contains(&id) {
+        one.max(other)
+    } else {
+        one + other
+    }
 }
 
 /// Combines the samples that several replicas or hosts have of one metric. Each series is ordered by time, and has a sample about every
