@@ -6,7 +6,8 @@ use testkit::command::{output, succeed};
 use testkit::hosts::lab::OUTSIDE;
 use testkit::lab;
 use testkit::logs::Log;
-use testkit::peers::browser;
+use testkit::peers::browser::{self, picture};
+use testkit::peers::closed_mesh::{self, OPERATOR_KEY};
 use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::{self, Peer, STATE_DIR};
 use testkit::peers::service::write_private;
@@ -159,6 +160,37 @@ fn the_link_opens_its_problem_after_a_login_and_after_its_end() {
         &token,
         "alpha/db is paused",
     ]));
+}
+
+#[test]
+fn a_phone_gets_the_login_of_a_laptop_and_repairs_a_container_on_another_host() {
+    peer::at_double_speed();
+    let lab = lab!();
+    let (url, messages) = webhook::start((OUTSIDE, 0), SECRET);
+    let laptop = lab.host("laptop");
+    let hosts = ["alpha", "beta"].map(|name| lab.host(name));
+    let docker = Dockerd::start(&hosts[1]);
+    docker.run("db", &[], &["sh", "-c", "echo ready to serve; trap exit TERM; sleep 100000 & wait"]);
+    let mesh = closed_mesh::launch_with(
+        laptop.namespaces(),
+        hosts.into(),
+        &["--no-ebpf", "--notify", &url, "--notify-warnings"],
+    );
+    mesh.wait_met();
+    let started = || docker.engine().inspect("db")["State"]["StartedAt"].clone();
+    let first_start = started();
+    docker.docker(&["pause", "db"]);
+    let message = std::iter::from_fn(|| messages.recv_timeout(WAIT_MAX).ok())
+        .find(|it| it["problem"]["kind"] == "paused")
+        .expect("a message");
+    let link = message["link"].as_str().expect("a link");
+    assert!(link.starts_with(&format!("https://{}:", mesh.hosts[0].address())), "not the first host: {link}");
+
+    let printed = laptop.run(peer::binary(), &["login", "--key", OPERATOR_KEY, "--role", "lifecycle"]);
+    let (_, code) = printed.split_whitespace().find_map(|word| word.split_once("#login=")).expect("a link");
+    browser::run(browser::script("live-phone.mjs").args([link, code]).arg(picture("phone")));
+    assert_ne!(started(), first_start);
+    assert!(mesh.peers[0].output().contains(r#"action="log in device""#), "{}", mesh.peers[0].output());
 }
 
 #[test]

@@ -65,7 +65,7 @@ test("with all tabs of Kubernetes, a login and several problems, the page has fe
   ];
   await page.setViewportSize(DESKTOP);
   await open("#/containers?token=exec");
-  for (const name of ["Services", "Changes", "Logged in", "Logs", "Start", "+ 2 more", "1 host", "History"])
+  for (const name of ["Services", "Changes", "Logged in", "Logs", "Details", "+ 2 more", "1 host", "History"])
     await button(name).waitFor();
   await assertFewControls(page);
 

@@ -93,7 +93,7 @@ test("the details of a container have its changes, and the panel has the new des
   await open();
   await select("api");
   const list = panel("api").getByRole("list", { name: "Recent changes" });
-  assert.match(await list.innerText(), /New edge: api → api.payments.example :443 · node.*telemetry/s);
+  assert.match(await list.innerText(), /New connection: api → api.payments.example :443 · node.*telemetry/s);
   assert.doesNotMatch(await list.innerText(), /ntpd/);
   assert.ok(mock.changes.asked.some((path) => /since=1d.*host=tokyo/.test(path)));
   await assertAccessible();

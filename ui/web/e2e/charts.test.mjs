@@ -1,10 +1,10 @@
-/** What the charts show if samples are missing. `views/charts.mjs` tests them with real containers. */
+/** The pages of charts in a demo. `views/charts.mjs` tests them with real containers. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { open, WEB } from "./demo-fixture.mjs";
-import { ignoreErrors, page, panel, select } from "./fixture.mjs";
+import { assertAccessible, ignoreErrors, page, panel, select } from "./fixture.mjs";
 
-const chart = () => page.getByRole("group", { name: `Chart of CPU of ${WEB}` });
+const chart = () => page.getByRole("group", { name: "Chart of CPU", exact: true });
 
 async function openChart() {
   await open();
@@ -16,9 +16,26 @@ async function openChart() {
 test("the chart of a node that is gone keeps its samples, and says why they end", async () => {
   await openChart();
   await page.route("**/api/topology/containers/*", (route) => route.fulfill({ status: 404 }));
-  await chart().getByText("This node no longer exists.").waitFor();
+  await page.getByText("This no longer exists.").waitFor();
   assert.equal(await chart().getByRole("img", { name: / to / }).count(), 1);
   // The page asks for the node as long as it is open.
   await page.goto("about:blank");
   ignoreErrors("404");
+});
+
+test("the year of a container is that of its workload", async () => {
+  await openChart();
+  await page.getByRole("button", { name: "Year" }).click();
+  await page.getByText("All replicas of its workload. Each point is the mean of 1 d").waitFor();
+});
+
+test("a demo says that it is one, and its sites have charts", async () => {
+  await open();
+  await page.getByRole("banner").getByText("Demo").waitFor();
+  await page.goto(page.url().replace(/#.*/, "#/containers?problem=sites"));
+  await page.getByRole("button", { name: "Charts of https://shop.example.org" }).click();
+  await page.getByRole("group", { name: "Chart of Uptime" }).getByText("100 %").first().waitFor();
+  await assertAccessible();
+  await page.keyboard.press("Escape");
+  await page.getByRole("row", { name: "shop.example.org" }).waitFor();
 });

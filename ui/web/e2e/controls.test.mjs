@@ -95,7 +95,9 @@ test("a change that takes long shows what the host says, until the container has
     await panel("web")
       .getByText(`The container runtime still works on this: ${name.toLowerCase()}.`)
       .waitFor();
+    await action("More…").click();
     assert.equal(await action("Kill").getAttribute("aria-disabled"), "false", "it can still be killed");
+    await action("Cancel").click();
     assert.equal(await panel("web").getByText(done).count(), 0);
     mock.controls.held.pop()();
     await panel("web").getByText(done).waitFor();
@@ -110,6 +112,7 @@ test("an action that interrupts clients names them, and Enter or Escape cancels 
     ["Pause", "Enter"],
     ["Kill", "Enter"],
   ]) {
+    if (["Pause", "Kill"].includes(name)) await action("More…").click();
     await action(name).click();
     await panel("web").getByText("web? client uses it.").waitFor();
     await action("Cancel").and(page.locator(":focus")).waitFor();
@@ -122,6 +125,7 @@ test("an action that interrupts clients names them, and Enter or Escape cancels 
 
 test("dangerous actions ask first", async () => {
   await openAs("lifecycle");
+  await action("More…").click();
   await action("Kill").click();
   await panel("web").getByLabel("Signal").selectOption("HUP");
   await action("Send").click();
@@ -140,7 +144,7 @@ test("dangerous actions ask first", async () => {
   await action("Start").waitFor();
   assert.deepEqual(mock.controls.changes, ["kill web HUP"]);
   await confirm("Remove");
-  await panel("web").getByText("This node no longer exists.").first().waitFor();
+  await panel("web").getByText("This no longer exists.").first().waitFor();
   assert.deepEqual(mock.controls.changes, ["kill web HUP", "remove web"]);
   ignoreErrors("status of 404");
 });

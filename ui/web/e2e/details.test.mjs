@@ -49,7 +49,7 @@ test("values can be copied, and everything is available as JSON", async () => {
   await select(WEB);
   await panel(WEB).getByRole("button", { name: "Copy Compose project" }).focus();
   await page.keyboard.press("Enter");
-  const search = page.getByRole("combobox", { name: "Search nodes" });
+  const search = page.getByRole("combobox", { name: "Search the map" });
   await search.press("Control+V");
   assert.equal(await search.inputValue(), "shop");
   await search.fill("");

@@ -64,13 +64,13 @@ export async function clearStorage(address) {
   await devtools.detach();
 }
 
-export const node = (label) => page.locator(`[aria-label="Nodes"] [data-label="${label}"]`);
+export const node = (label) => page.locator(`[aria-label="On the map"] [data-label="${label}"]`);
 export const panel = (label) => page.getByRole("complementary", { name: `Details of ${label}` });
 
 /** Waits until the list of nodes contains exactly these labels. */
 export async function waitForNodes(labels) {
   await page.waitForFunction((want) => {
-    const found = [...document.querySelectorAll('[aria-label="Nodes"] li')];
+    const found = [...document.querySelectorAll('[aria-label="On the map"] li')];
     return (
       found.length === want.length && want.every((label) => found.some((li) => li.dataset.label === label))
     );
@@ -79,11 +79,11 @@ export async function waitForNodes(labels) {
 
 /** The position of each node on the map. Waits until all nodes have one. */
 export async function places() {
-  await page.locator('[aria-label="Nodes"]').waitFor({ state: "attached" });
+  await page.locator('[aria-label="On the map"]').waitFor({ state: "attached" });
   await page.waitForFunction(() =>
-    [...document.querySelectorAll('[aria-label="Nodes"] li')].every((li) => li.dataset.x !== undefined),
+    [...document.querySelectorAll('[aria-label="On the map"] li')].every((li) => li.dataset.x !== undefined),
   );
-  return page.$$eval('[aria-label="Nodes"] li', (items) =>
+  return page.$$eval('[aria-label="On the map"] li', (items) =>
     Object.fromEntries(items.map((li) => [li.dataset.label, [li.dataset.x, li.dataset.y]])),
   );
 }

@@ -3,7 +3,7 @@
 export function historyOf(page) {
   const strip = page.getByRole("region", { name: "History" });
   const button = (name) => strip.getByRole("button", { name, exact: true });
-  const node = (label) => page.locator(`[aria-label="Nodes"] [data-label="${label}"]`);
+  const node = (label) => page.locator(`[aria-label="On the map"] [data-label="${label}"]`);
   /** A parameter of the page's address as a time. `NaN` if it is missing. */
   const timeInAddress = (name) => Date.parse(new URLSearchParams(page.url().split("?").at(-1)).get(name));
 

@@ -136,12 +136,14 @@ test("details, search, table and counts are those of the moment, and the past ha
   await page.getByText("Unknown at this moment: kyoto").waitFor();
   await (await openView(page)).getByText("by image (5)").waitFor({ state: "attached" });
   await page.keyboard.press("Escape");
-  await page.getByRole("combobox", { name: "Search nodes" }).fill("cron");
+  await page.getByRole("combobox", { name: "Search the map" }).fill("cron");
   await page.getByText("1 of 5").waitFor();
   // The peer has sent this node only once, at a later moment.
-  await page.getByRole("combobox", { name: "Search nodes" }).fill("client");
+  await page.getByRole("combobox", { name: "Search the map" }).fill("client");
   await chooseInView(page, "Table");
   await page.getByRole("row", { name: "client" }).getByText("1h 5m").waitFor();
+  await ui.button("Back to live").click();
+  await logs.waitFor();
 
   await page.goto(`${url}#/hosts?time=${iso(times.start)}`);
   await waitForTexts(page, ["kyoto", "unknown"]);
@@ -149,8 +151,6 @@ test("details, search, table and counts are those of the moment, and the past ha
     `${url}#/containers?time=${iso(times.start)}&edge=containers~${["api", "redis"].map((label) => history.states[0].containers.find((node) => node.label === label).id).join("~")}`,
   );
   await ui.details("api → redis").getByText("both ends report").waitFor();
-  await ui.button("Back to live").click();
-  await logs.waitFor();
   ignoreErrors("status of 404");
 });
 

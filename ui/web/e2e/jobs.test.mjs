@@ -125,6 +125,9 @@ test("which ports of a host are open, and who uses them: 2 clicks", async () => 
   clicks = 0;
   await click(page.getByRole("navigation").getByRole("button", { name: /^Hosts/ }));
   await click(page.getByRole("rowheader", { name: "vm-1" }));
+  // The containers of the host come first.
+  await assertSeen(row("vm-1", "Containers", "shop-proxy-1"));
+  await row("vm-1", "Used by", ":22 sshd").evaluate((first) => first.scrollIntoView({ block: "center" }));
   await assertSeen(row("vm-1", "Used by", ":22 sshd · no clients"));
   await assertSeen(row("vm-1", "Used by", ":80 traefik · published at 0.0.0.0:80"));
   await assertSeen(row("vm-1", "Used by", "203.0.113.").first());
@@ -144,7 +147,7 @@ test("give a colleague this view: 2 clicks, also on a page without encryption", 
   await click(page.getByRole("button", { name: "Copy a link to this view" }));
   await page.getByText("The link is copied. It opens exactly this view.").waitFor();
   assert.equal(clicks, 2);
-  const search = page.getByRole("combobox", { name: "Search nodes" });
+  const search = page.getByRole("combobox", { name: "Search the map" });
   await search.fill("");
   await search.press("Control+V");
   const link = await search.inputValue();

@@ -18,7 +18,7 @@ const rows = (...texts) =>
 const screenshot = (name) => screenshots && page.screenshot({ path: join(screenshots, `${name}.png`) });
 try {
   await page.goto(url);
-  await page.getByRole("list", { name: "Nodes" }).waitFor({ state: "attached" });
+  await page.getByRole("list", { name: "On the map" }).waitFor({ state: "attached" });
   await page.getByRole("button", { name: /^Changes/ }).click();
   await rows("Replaced", replacedContainer, newImage).first().waitFor();
   await panel.getByText("did not respond, so").filter({ hasText: silentHost }).waitFor();

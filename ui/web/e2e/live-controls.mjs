@@ -39,7 +39,7 @@ const screenLine = (text) => pane("Terminal").locator(".xterm-rows > div", { has
 
 async function logIn() {
   await page.goto(link);
-  await page.locator(`[aria-label="Nodes"] [data-label="${name}"] button`).first().focus();
+  await page.locator(`[aria-label="On the map"] [data-label="${name}"] button`).first().focus();
   await page.keyboard.press("Enter");
   await action("Environment variables").click();
   await details().getByText("only-on-its-host").waitFor();

@@ -13,6 +13,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { assertCalm } from "./calm.mjs";
 import { clickNode, mapTexts, waitForTexts } from "./map-texts.mjs";
+import { assertSteady, positionsOf } from "./positions.mjs";
 import { checkLooks, LOGS_LINK, onRealPage, PAGE_URL } from "./real-page.mjs";
 
 const [lab, port] = process.argv.slice(2);
@@ -36,6 +37,7 @@ const EXPECTED = {
     logLine: "does not exist",
     hostWithSmallDisk: "web2",
   },
+  selfhosted: { texts: ["traefik", "redmine"] },
 }[lab];
 
 const LAB_SCRIPT = fileURLToPath(new URL("../../../benches/incidents/lab", import.meta.url));
@@ -64,7 +66,7 @@ async function theHealthyMapHoldsStill(page) {
   await waitForTexts(page, [...EXPECTED.texts, /req\/s$/]);
   const first = new Map();
   for (let second = 0; second < 60 * EXPECTED.quietMinutes; second++) {
-    const nodes = await page.$$eval('[aria-label="Nodes"] li[data-x]', (items) =>
+    const nodes = await page.$$eval('[aria-label="On the map"] li[data-x]', (items) =>
       items.map((li) => ({ ...li.dataset })),
     );
     const texts = (await mapTexts(page)).map(({ text }) => text);
@@ -123,13 +125,43 @@ async function oneActionShowsTheFullDisk(page) {
   await checkLooks(page, `${lab}-hosts`);
 }
 
-const STEPS = [
+async function unrelatedContainersMoveNothing(page) {
+  const docker = (...words) => inLab("on", "1", "docker", ...words);
+  await page.goto(LOGS_LINK);
+  await waitForTexts(page, [...EXPECTED.texts, /req\/s$/]);
+  // A visitor comes only every few seconds, and each new connection is another graph.
+  await page.waitForTimeout(120_000);
+  await assertSteady(page, {
+    labels: Object.keys(await positionsOf(page)),
+    added: ["aardvark"],
+    add: () =>
+      docker("run", "--detach", "--name=aardvark", "--network=none", "--entrypoint=sleep", "minio:1", "1000"),
+    remove: async () => {
+      await docker("rm", "--force", "aardvark");
+      await page.locator('[data-label="aardvark"]').waitFor({ state: "detached" });
+    },
+  });
+  await checkLooks(page, `${lab}-healthy`);
+}
+
+async function theHostHasItsPage(page) {
+  await openAnew(page);
+  await page.getByRole("navigation").getByRole("button", { name: "Hosts" }).click();
+  await page.getByRole("row").nth(1).click();
+  await page.getByRole("button", { name: "Charts", exact: true }).click();
+  await page.getByRole("group", { name: "Chart of Memory by workload" }).waitFor();
+  await checkLooks(page, `${lab}-host`);
+}
+
+const OUTAGE_STEPS = [
   theHealthyMapHoldsStill,
   theNotificationTellsAllWithoutAClick,
   twoActionsShowWhatHappened,
   twoActionsShowTheLatencyAroundADeployment,
   ...(EXPECTED.hostWithSmallDisk ? [oneActionShowsTheFullDisk] : []),
 ];
+
+const STEPS = [...(EXPECTED.outage ? OUTAGE_STEPS : [unrelatedContainersMoveNothing]), theHostHasItsPage];
 
 async function runSteps(page) {
   page.setDefaultTimeout(120_000);

@@ -16,7 +16,7 @@ import { openBrowser } from "./browser.mjs";
 const [check, ...parameters] = process.argv.slice(2);
 const { page, close } = await openBrowser({ ignoreHTTPSErrors: true });
 
-const node = (label) => page.locator(`[aria-label="Nodes"] [data-label="${label}"]`);
+const node = (label) => page.locator(`[aria-label="On the map"] [data-label="${label}"]`);
 const withoutLogin = (link) => link.replace(/#.*/, "");
 
 async function invited(link, emptyLink, directory) {
@@ -43,7 +43,7 @@ async function invited(link, emptyLink, directory) {
   await page.keyboard.press("Enter");
   const details = page.getByRole("complementary", { name: "Details of web" });
   await details.getByRole("img", { name: /^Memory, last two minutes/ }).waitFor();
-  await page.getByRole("button", { name: "2 hosts" }).click();
+  await page.getByRole("contentinfo").getByRole("button", { name: "2 hosts" }).click();
   await page.locator("[data-peer=beta]").waitFor();
   await page.getByText("Live", { exact: true }).waitFor();
   await screenshot("map");

@@ -23,7 +23,7 @@ const { page, close } = await openBrowser({ ignoreHTTPSErrors: true }, [], THIRD
 await page.context().route(/fonts\.googleapis/, (route) => route.abort());
 
 const screenshot = (name) => page.screenshot({ path: join(directory, `sign-on-${name}.png`) });
-const node = (label) => page.locator(`[aria-label="Nodes"] [data-label="${label}"]`);
+const node = (label) => page.locator(`[aria-label="On the map"] [data-label="${label}"]`);
 const alert = (text) => page.getByRole("alert").filter({ hasText: text }).first().waitFor();
 
 /** The token in the last request of the page. */

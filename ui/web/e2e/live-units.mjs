@@ -18,7 +18,7 @@ try {
     .locator(".line", { hasText: "Ready to accept" });
 
   await page.goto(link);
-  await page.locator('[aria-label="Nodes"] [data-label="redis"] button').first().focus();
+  await page.locator('[aria-label="On the map"] [data-label="redis"] button').first().focus();
   await page.keyboard.press("Enter");
   await action("Logs").click();
   await starts.first().waitFor();

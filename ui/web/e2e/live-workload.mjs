@@ -13,15 +13,16 @@ try {
   const details = page.getByRole("complementary", { name: "Details of web" });
   await page.goto(url);
   await page.getByRole("button", { name: /^Workloads/ }).click();
-  await page.locator('[aria-label="Nodes"] [data-label="web"] button').first().focus();
+  await page.locator('[aria-label="On the map"] [data-label="web"] button').first().focus();
   await page.keyboard.press("Enter");
   await details.getByRole("button", { name: "1 h" }).click();
   await details
     .getByRole("button", { name: /Memory/ })
     .first()
     .click();
-  await page.getByRole("img", { name: /^Deployment at .*shop\/web:4/ }).waitFor();
-  const marks = await page.getByRole("img", { name: /^Deployment at/ }).count();
+  const chart = page.getByRole("group", { name: "Chart of Memory" });
+  await chart.getByRole("img", { name: /^Deployment at .*shop\/web:4/ }).waitFor();
+  const marks = await chart.getByRole("img", { name: /^Deployment at/ }).count();
   if (marks !== 3) throw new Error(`the chart has ${marks} marks`);
 } finally {
   await page.screenshot({ path: screenshot });

@@ -45,7 +45,7 @@ const list = (text) => text.split(",").filter((part) => part !== "");
 
 /** Runs in the page. Returns whether the page shows what is expected, or a list of the differences if `explain` is true. */
 function compare({ nodes, edges, absent, peers, explain }) {
-  const items = [...document.querySelectorAll('[aria-label="Nodes"] li')];
+  const items = [...document.querySelectorAll('[aria-label="On the map"] li')];
   const named = (label) => items.filter((li) => li.dataset.label === label);
   const connects = ([from, to]) =>
     named(from).some((li) =>
@@ -78,7 +78,7 @@ function compare({ nodes, edges, absent, peers, explain }) {
 async function open(page) {
   if (flags.login !== "") {
     await page.goto(flags.login);
-    await page.locator('[aria-label="Nodes"] li').first().waitFor({ state: "attached" });
+    await page.locator('[aria-label="On the map"] li').first().waitFor({ state: "attached" });
   }
   const address = new URL(flags.url);
   const panel = flags.peers === "" ? "" : "?panel=peers";
@@ -108,7 +108,7 @@ async function check(page, want) {
     await page.waitForFunction(compare, want);
   } catch (error) {
     const wrong = await page.evaluate(compare, { ...want, explain: true });
-    const shown = await page.$$eval('[aria-label="Nodes"] li', (items) =>
+    const shown = await page.$$eval('[aria-label="On the map"] li', (items) =>
       items.map((li) => li.dataset.label),
     );
     const reason = wrong.length > 0 ? wrong.join(", ") : error.message;
@@ -118,7 +118,7 @@ async function check(page, want) {
 
 async function openDetails(page) {
   if (flags.open === "") return;
-  await page.locator(`[aria-label="Nodes"] [data-label="${flags.open}"] button`).first().focus();
+  await page.locator(`[aria-label="On the map"] [data-label="${flags.open}"] button`).first().focus();
   await page.keyboard.press("Enter");
   await page
     .getByRole("complementary", { name: `Details of ${flags.open}` })

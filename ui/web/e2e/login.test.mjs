@@ -113,7 +113,7 @@ test("the token of a page at the root keeps its name in the storage", async () =
 test("a closed mesh shows its map after a login, and hides it when the token is revoked", async () => {
   await start(CLOSED);
   await page.goto(`${peer.url}#/hosts`);
-  await page.getByRole("heading", { name: "This mesh shows its map only after you log in" }).waitFor();
+  await page.getByRole("heading", { name: "Log in to see this map" }).waitFor();
   await assertAccessible();
   await page.getByLabel("Login link").fill(`${peer.url}#token=${await token("view")}`);
   await page.getByRole("button", { name: "Log in" }).click();

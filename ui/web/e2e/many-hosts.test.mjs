@@ -48,7 +48,7 @@ test("among 500 hosts, one click shows the one whose disk is nearly full", async
   });
   await page.goto(await demo());
   await page.getByRole("navigation").getByRole("button", { name: "Hosts" }).click();
-  await page.getByText("500 nodes").waitFor();
+  await page.getByText("500 items").waitFor();
   await page.getByRole("row").nth(1).filter({ hasText: "vm-321" }).getByText("97 %").waitFor();
   await assertAccessible();
 });

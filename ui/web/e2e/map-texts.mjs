@@ -86,7 +86,7 @@ export async function waitForNames(page) {
         .filter(({ text, isTitle }) => !isTitle && (!text.includes("…") || text.length > 12))
         .map(({ text }) => text.replace(/ ×\d+$/, "").split("…"))
         .sort((a, b) => b.join().length - a.join().length);
-      const items = [...document.querySelectorAll('[aria-label="Nodes"] li')].map((li) => li.dataset);
+      const items = [...document.querySelectorAll('[aria-label="On the map"] li')].map((li) => li.dataset);
       // The members of a stack have one place. A name on the map can lack the project and the number of the replica.
       const names = [...new Map(items.map(({ x, y, label }) => [`${x} ${y}`, label])).values()];
       return (names.length > 0 ? names : ["any node"]).filter((name) => {

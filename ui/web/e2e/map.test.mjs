@@ -97,7 +97,7 @@ test("on a phone, the search and the button that closes the details stay usable"
   await page.setViewportSize({ width: 375, height: 700 });
   await page.goto(`${await demo()}#/containers?q=web`);
   await button("Clear search").waitFor();
-  assert.ok((await page.getByRole("combobox", { name: "Search nodes" }).boundingBox()).width > 60);
+  assert.ok((await page.getByRole("combobox", { name: "Search the map" }).boundingBox()).width > 60);
   await select(name);
   const { x, width } = await panel(name).getByRole("button", { name: "Close" }).boundingBox();
   assert.ok(x + width < 375);
@@ -222,7 +222,7 @@ test("the map stays sharp on a monitor with more pixels", async () => {
 
 test("Enter opens the only result of a search", async () => {
   await open();
-  await page.getByRole("combobox", { name: "Search nodes" }).fill("name:postgres");
+  await page.getByRole("combobox", { name: "Search the map" }).fill("name:postgres");
   await page.keyboard.press("Enter");
   await panel(POSTGRES).waitFor();
 });

@@ -10,7 +10,7 @@ import { cluster } from "./synthetic.mjs";
 
 beforeEach(() => page.setViewportSize({ width: 1440, height: 900 }));
 
-const search = (text) => page.getByRole("combobox", { name: "Search nodes" }).fill(text);
+const search = (text) => page.getByRole("combobox", { name: "Search the map" }).fill(text);
 
 /** Opens a demo whose map does not change. Returns the function that sends a diff. */
 async function openFrozen(containers, hash = "") {
@@ -79,9 +79,9 @@ test("one action shows only the clients and dependencies of a node, with a link 
 
 test("the edges of a scraper are a badge until it is selected", async () => {
   await openFrozen(50);
-  await waitForTexts(page, ["prometheus", "→ 3"], [":9100"]);
+  await waitForTexts(page, ["prometheus", "→ 3"], [":9093"]);
   await clickNode(page, "prometheus");
-  await waitForTexts(page, [":9100"]);
+  await waitForTexts(page, [":9093"]);
 });
 
 test("at 300 containers, the cause needs no click, and the clients of a database need two", async () => {

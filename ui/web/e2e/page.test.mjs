@@ -24,7 +24,7 @@ const HOSTS = ["vm-1", "vm-2", "The Internet", "api.stripe.com"];
 /** A text that only the details of the container have. */
 const WEB_COMMAND = "/usr/local/bin/web --config";
 
-const searchBox = () => page.getByRole("combobox", { name: "Search nodes" });
+const searchBox = () => page.getByRole("combobox", { name: "Search the map" });
 
 test("the page lists the nodes and their connections, and ignores unknown fields", async () => {
   await freezeLive((_, named) => (named(WEB).fieldOfANewerPeer = { value: 1 }));
@@ -304,11 +304,11 @@ test("the peers panel opens by click, key or link, and closes with esc", async (
   await page.goto(url);
   const bar = page.getByRole("button", { name: /^2 of 4 hosts not responding/ });
   await bar.click();
-  const peers = page.getByRole("region", { name: "Peers of this mesh" });
-  await peers.getByText("Open mesh: anyone with a private or allowed address can join").waitFor();
+  const peers = page.getByRole("region", { name: "Hosts that run scope" });
+  await peers.getByText("Not secured: anyone with a private or allowed address can join").waitFor();
   assert.match(page.url(), /panel=peers/);
   assert.equal(await bar.getAttribute("aria-expanded"), "true");
-  assert.match(await bar.textContent(), /open mesh/);
+  assert.match(await bar.textContent(), /not secured/);
   const rows = await peers
     .getByRole("row")
     .evaluateAll((all) =>
@@ -318,9 +318,9 @@ test("the peers panel opens by click, key or link, and closes with esc", async (
   const report = await (await fetch(`${url}api/peers`)).json();
   const names = report.peers.map(({ host, id }) => `${host} …${id.slice(-6)}`.trim());
   assert.deepEqual(rows, [
-    [names[0], "live", "192.0.2.7:4030 this peer", version, "up to date", "", "", ""],
+    [names[0], "live", "192.0.2.7:4030 this host", version, "up to date", "", "", ""],
     [names[1], "live", "192.0.2.11:4030 outgoing", version, "up to date", "0.42 ms", "121 KB", "9.42 MB"],
-    [names[2], "live", "192.0.2.7:4030 via other peers", version, "2 versions behind", "", "", ""],
+    [names[2], "live", "192.0.2.7:4030 via other hosts", version, "2 versions behind", "", "", ""],
     [names[3], rows[3][1], "192.0.2.7:4030", version, "up to date", "", "", ""],
     [names[4], "gone last contact 3 min ago", "192.0.2.7:4030", version, "up to date", "", "", ""],
   ]);
@@ -328,7 +328,7 @@ test("the peers panel opens by click, key or link, and closes with esc", async (
   await peers.getByText("scope.weave.local").waitFor();
   problems.push("another machine uses this peer's key");
   await peers.getByText("another machine uses this peer's key").waitFor();
-  await page.getByRole("button", { name: /1 mesh problem/ }).waitFor();
+  await page.getByRole("button", { name: /1 network problem/ }).waitFor();
   const { hash } = new URL(page.url());
   await page.keyboard.press("Escape");
   await peers.waitFor({ state: "detached" });

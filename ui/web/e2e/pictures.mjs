@@ -14,9 +14,9 @@ const PHONE = { width: 390, height: 844 };
 const openApi = (page) => page.locator('[data-label="shop-api-1"] button').press("Enter");
 
 async function openCharts(page) {
-  await openApi(page);
-  for (const name of ["CPU", "Memory"]) await page.getByRole("button", { name: `Chart of ${name}` }).click();
-  await page.getByRole("complementary").getByRole("button", { name: "Close" }).click();
+  await page.getByRole("button", { name: /^Hosts/ }).click();
+  await page.getByRole("row", { name: "vm-1" }).click();
+  await page.getByRole("button", { name: "Charts", exact: true }).click();
 }
 
 /** `texts` must be on a canvas before `act` runs. */
@@ -28,7 +28,6 @@ const PICTURES = [
   {
     name: "charts",
     containers: 20,
-    hash: "?metric=docker_cpu_total_usage",
     texts: ["search"],
     act: openCharts,
   },

@@ -220,6 +220,16 @@ test("the page works with a peer that knows no problems", async () => {
   ignoreErrors("status of 404");
 });
 
+test("the page does not say that all is well while it cannot get the problems", async () => {
+  await page.goto(await demo(20, STORY.healthy));
+  const allIsWell = page.getByRole("button", { name: "All is well" });
+  await allIsWell.waitFor();
+  await page.route(/api\/problems/, (route) => route.abort());
+  await allIsWell.waitFor({ state: "detached" });
+  await page.unrouteAll();
+  await allIsWell.waitFor();
+});
+
 test("the healthy demo has a past problem, with its deployment and its charts", async () => {
   await page.goto(await demo(20, STORY.healthy));
   await page.getByRole("button", { name: "All is well" }).click();

@@ -46,7 +46,7 @@ export async function onRealPage(test, { link = VIEW_LINK, ...options } = {}) {
     if (PAGE_DIST) await loadFrom(context, PAGE_DIST);
     if (link !== "") {
       await page.goto(link);
-      await page.locator('[aria-label="Nodes"] [data-label="web"]').waitFor({ state: "attached" });
+      await page.locator('[aria-label="On the map"] [data-label="web"]').waitFor({ state: "attached" });
     }
     await test(page);
     assert.deepEqual(errors, []);

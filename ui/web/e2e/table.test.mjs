@@ -13,7 +13,7 @@ const names = async () =>
 test("map and table share selection, search and options, and the map does not move", async () => {
   await open();
   const before = await places();
-  await page.getByRole("combobox", { name: "Search nodes" }).fill("name:web or name:redis");
+  await page.getByRole("combobox", { name: "Search the map" }).fill("name:web or name:redis");
   await page.keyboard.press("Tab");
   await chooseInView(page, "Table");
   await grid()
@@ -26,7 +26,7 @@ test("map and table share selection, search and options, and the map does not mo
   await grid().waitFor({ state: "detached" });
   await panel(WEB).waitFor();
   assert.equal(
-    await page.getByRole("combobox", { name: "Search nodes" }).inputValue(),
+    await page.getByRole("combobox", { name: "Search the map" }).inputValue(),
     "name:web or name:redis",
   );
   assert.deepEqual(await places(), before);
@@ -35,9 +35,9 @@ test("map and table share selection, search and options, and the map does not mo
   await chooseInView(page, "Stopped");
   await grid().getByRole("rowheader").first().waitFor({ state: "detached" });
   await chooseInView(page, "Any");
-  await page.getByRole("combobox", { name: "Search nodes" }).fill("name:nothing");
-  await page.getByText("0 nodes, 7 hidden by the search").waitFor();
-  await page.getByText("No node matches the search.").waitFor();
+  await page.getByRole("combobox", { name: "Search the map" }).fill("name:nothing");
+  await page.getByText("0 items, 7 hidden by the search").waitFor();
+  await page.getByText("Nothing matches the search.").waitFor();
 });
 
 test("the keyboard reaches every row and opens its details", async () => {
@@ -116,7 +116,7 @@ test("thousands of rows need few elements", async () => {
   assert.ok(count > 2000);
   await page
     .getByRole("status")
-    .filter({ hasText: `${count.toLocaleString("en")} nodes` })
+    .filter({ hasText: `${count.toLocaleString("en")} items` })
     .waitFor();
   const first = await names();
   assert.ok(first.length < 60, `${first.length} rows in the document`);

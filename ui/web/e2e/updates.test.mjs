@@ -8,7 +8,7 @@ import { mapTexts, waitForTexts } from "./map-texts.mjs";
 import { mock, open as openMock } from "./mock-fixture.mjs";
 
 const button = (name) => page.getByRole("button", { name });
-const searchBox = () => page.getByRole("combobox", { name: "Search nodes" });
+const searchBox = () => page.getByRole("combobox", { name: "Search the map" });
 const placeOf = async (name) => (await mapTexts(page)).find(({ text }) => text === name);
 
 /** A map without boxes. Nothing on it is folded into cards. */
@@ -115,7 +115,7 @@ test("the search can hide all other nodes, and new nodes appear if they match", 
   });
   await openChangeable(({ nodes }) => nodes.push(...added));
   await searchBox().fill("name:redis");
-  await page.getByRole("button", { name: "Hide all other nodes" }).click();
+  await page.getByRole("button", { name: "Hide everything else" }).click();
   await waitForNodes([REDIS]);
   await page.getByText("6 hidden by the search").waitFor();
   added.push(container("redis-2"), container("worker"));
@@ -124,7 +124,7 @@ test("the search can hide all other nodes, and new nodes appear if they match", 
   await page.reload();
   await waitForNodes([REDIS, "redis-2"]);
   await searchBox().fill("nothing");
-  await page.getByRole("button", { name: "Show all nodes" }).click();
+  await page.getByRole("button", { name: "Show everything" }).click();
   await waitForNodes([...SHOP, "redis-2", "worker"]);
 });
 

@@ -2,6 +2,7 @@
   import { onMount, untrack } from "svelte";
   import { Account } from "./account.svelte";
   import { Keyboard } from "./commands/keyboard.svelte";
+  import LogsInAddress from "./control/LogsInAddress.svelte";
   import { Panes } from "./control/panes.svelte";
   import { strings } from "./strings";
   import type { MapView } from "./scene/map";
@@ -38,8 +39,7 @@
   const covered = $derived(session.card ? panelWidth(pageWidth) : 0);
 
   const { isHosted } = $derived(account);
-  const hasCharts = $derived(session.setting("charts") !== "");
-  const { mode, screen, openProblem } = $derived(session);
+  const { mode, screen, openProblem, charts } = $derived(session);
   const context = $derived({ session, map, theme, account, panes });
   const panel = $derived(session.state.view.panel);
 
@@ -47,9 +47,7 @@
 
   /** The panels, the table and the countdown show seconds. The map alone needs fewer ticks, which saves CPU time. */
   const tickMs = $derived(
-    session.card || hasCharts || panel !== "" || mode === "table" || session.state.link.status === "lost"
-      ? 1000
-      : 5000,
+    session.card || panel !== "" || mode === "table" || session.state.link.status === "lost" ? 1000 : 5000,
   );
   $effect(() => {
     nowMs = Date.now();
@@ -108,7 +106,7 @@
     {#if account.isShutOut}<ShutOut {account} />{/if}
   {/if}
   {#if !account.isShutOut}
-    {#if problems.length > 0 && screen !== "embed" && openProblem === ""}
+    {#if (problems.length > 0 ? screen !== "embed" : session.isAllWell && screen === "") && openProblem === ""}
       {#await import("./problems/ProblemBanner.svelte") then { default: ProblemBanner }}
         <ProblemBanner {session} {account} {panes} nowMs={shownMs} />
       {:catch}
@@ -116,8 +114,20 @@
       {/await}
     {/if}
     <!-- The map stays in the page while another view is shown, so that it is the same when the user returns. -->
-    <main class:hides-map={mode !== "map" || openProblem !== ""}>
-      {#if openProblem !== ""}
+    <main class:hides-map={mode !== "map" || openProblem !== "" || charts !== null}>
+      {#if charts}
+        {#await import("./charts/ChartPage.svelte") then { default: ChartPage }}
+          {#key session.setting("charts")}<ChartPage
+              {session}
+              {theme}
+              card={charts}
+              {covered}
+              nowMs={peerNowMs}
+            />{/key}
+        {:catch}
+          <Outdated />
+        {/await}
+      {:else if openProblem !== ""}
         {#await import("./problems/page/ProblemsPane.svelte") then { default: ProblemsPane }}
           {#key openProblem}<ProblemsPane {context} nowMs={peerNowMs} />{/key}
         {:catch}
@@ -175,13 +185,7 @@
         </p>
       {/if}
     </main>
-    {#if hasCharts}
-      {#await import("./charts/ChartDock.svelte") then { default: ChartDock }}
-        <ChartDock {session} {theme} nowMs={peerNowMs} />
-      {:catch}
-        <Outdated />
-      {/await}
-    {/if}
+    {#if session.state.probes && screen === ""}<LogsInAddress {session} {account} {panes} />{/if}
     {#if panes.list.length > 0}
       {#await import("./control/PaneDock.svelte") then { default: PaneDock }}
         <!-- The past has no controls. Logs and terminals keep running, and return with the present. -->

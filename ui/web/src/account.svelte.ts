@@ -21,6 +21,8 @@ import {
   type LoginLink,
   type LoginStatus,
 } from "./account/login";
+import { showWantedView } from "./account/wanted-view";
+import { forgetLayouts } from "./layout/memory";
 import { fields, text } from "./protocol/parse";
 import { strings } from "./strings";
 
@@ -35,6 +37,7 @@ const SHUT_OUT: LoginStatus = {
   isSecure: false,
   httpsPort: 0,
   isHosted: false,
+  hasOperator: false,
   person: "",
   signInOrigin: "",
 };
@@ -48,6 +51,8 @@ export class Account {
   epoch = $state(0);
   /** Whether a login link is being used. The page does not request the map before the login is complete. */
   isBusy = $state(false);
+  /** The code from the QR code of another device, while this one waits for its login. */
+  deviceCode = $state("");
   /** A login link that was not used, because the connection is not encrypted. */
   private unused = $state.raw<LoginLink | null>(null);
   /** Whether the last link had a view too. Its purpose is to show this view, so it must not replace a valid token. */
@@ -57,8 +62,8 @@ export class Account {
 
   /** Whether the browser has a token. */
   readonly isLoggedIn = $derived(this.status !== null && this.status.id !== "");
-  /** Whether this browser may not even see the map. */
-  readonly isShutOut = $derived(this.status !== null && this.status.level === null);
+  /** Whether the page shows only the login: this browser may not see the map, or waits for another device. */
+  readonly isShutOut = $derived(this.status?.level === null || this.deviceCode !== "");
   /** Whether a service hosts this page. Then nobody can control hosts here. */
   readonly isHosted = $derived(this.status?.isHosted === true);
   /** Whether the token comes from single sign-on on this page. On a host, such a token begins with the ID token. */
@@ -76,6 +81,7 @@ export class Account {
 
   /** Removes a login link from the URL at once. {@link start} logs in with it later. */
   constructor() {
+    this.takeDeviceCode();
     this.unused = this.takeLink("");
     this.isBusy = this.unused !== null || this.signInReturn !== null;
   }
@@ -111,6 +117,7 @@ export class Account {
   }
 
   async logOut(): Promise<void> {
+    forgetLayouts();
     setToken("");
     this.problem = "";
     await this.refresh();
@@ -149,6 +156,7 @@ export class Account {
   private useHash(addressBefore: string): void {
     // The page chooses between the token of a screen and that of the browser when it is loaded.
     if (screenTokenIn(location.hash) !== screenToken) return location.reload();
+    this.takeDeviceCode();
     const link = this.takeLink(addressBefore.replace(/^[^#]*/, ""));
     if (link) void this.use(link);
   }
@@ -165,6 +173,13 @@ export class Account {
     history.replaceState(null, "", location.pathname + location.search + hash);
     this.isForView = view !== "";
     return isFramed || screenToken !== "" ? null : link;
+  }
+
+  private takeDeviceCode(): void {
+    const [, code] = /^#device=([\w-]+)$/.exec(location.hash) ?? [];
+    if (!code || isFramed) return;
+    this.deviceCode = code;
+    history.replaceState(null, "", location.pathname + location.search);
   }
 
   private async check(): Promise<void> {
@@ -185,7 +200,8 @@ export class Account {
     return isPrivate(location.href) || status?.isSecure === true;
   }
 
-  private async use(link: LoginLink): Promise<void> {
+  /** Logs in. If that fails, {@link problem} says why. */
+  async use(link: LoginLink): Promise<void> {
     this.problem = "";
     // The role of a code is not known before it is used. So a code is never sent without encryption.
     const isHarmless = "token" in link && levelOfToken(link.token) === "view";
@@ -204,6 +220,7 @@ export class Account {
       this.problem = outcome.message || strings.loginFailed;
       return;
     }
+    showWantedView();
     setToken(token);
     if (outcome.ok) this.status = parseLoginStatus(outcome.body);
     this.epoch += 1;

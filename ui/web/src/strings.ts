@@ -14,11 +14,7 @@ const MEMBERS: Readonly<Record<string, [string, string]>> = {
 
 export const strings = {
   appName: "scope",
-  nav: "Topologies",
-  tabTitle: (name: string, nodes: number, edges: number, filtered: number): string =>
-    `${name}: ${plural(nodes, "node", "nodes")}, ${plural(edges, "edge", "edges")}` +
-    (filtered > 0 ? `, ${filtered} hidden by options` : ""),
-
+  nav: "Views",
   /** `1 problem, 2 warnings`. Empty if all is well. */
   problemCount: (problems: readonly Problem[]): string => {
     const critical = problems.filter(({ isCritical }) => isCritical).length;
@@ -30,7 +26,7 @@ export const strings = {
       .join(", ");
   },
 
-  searchLabel: "Search nodes",
+  searchLabel: "Search the map",
   searchPlaceholder: "Search, e.g. cpu > 50%",
 
   /** Title of the box with all nodes that have no group. */
@@ -40,22 +36,21 @@ export const strings = {
   openGroup: (title: string): string => `Open ${title}`,
   joinedGroups: (pattern: string, groups: number): string => `${pattern} (${groups})`,
   groupSize: (nodes: number, shape: string, silent: number): string =>
-    silent > 0 ? `${silent} of ${nodes} silent` : plural(nodes, ...(MEMBERS[shape] ?? ["node", "nodes"])),
+    silent > 0 ? `${silent} of ${nodes} silent` : plural(nodes, ...(MEMBERS[shape] ?? ["item", "items"])),
   inGroup: {
     troubles: (nodes: number): string => `${nodes} in trouble`,
     warnings: (nodes: number): string => `${nodes} with warnings`,
   },
   edgeErrors: (percent: number): string => `${percent} % errors`,
   edgeRequests: (rate: string): string => `${rate} req/s`,
-  load: (percent: number): string => `CPU ${percent} %`,
   shortLived: "short-lived",
 
   close: "Close",
 
   mapLabel: (nodes: string, edges: string): string =>
-    `Map of ${nodes} and ${edges}. A list of the nodes follows.`,
-  nodeCount: (nodes: number): string => plural(nodes, "node", "nodes"),
-  edgeCount: (edges: number): string => plural(edges, "edge", "edges"),
+    `Map of ${nodes} and ${edges}. A list of the items follows.`,
+  nodeCount: (nodes: number): string => plural(nodes, "item", "items"),
+  edgeCount: (edges: number): string => plural(edges, "connection", "connections"),
 
   staleMap: "Connection lost. This is the last map received.",
 
@@ -64,7 +59,7 @@ export const strings = {
   edgeTip: (source: string, target: string, stats: EdgeStats | undefined, failure?: string): string =>
     [`${source} → ${target}`, ...(failure ? [failure] : []), ...(stats ? summary(stats) : [])].join(" · "),
 
-  scriptFailed: "The page is older than the peer that serves it. Reload the page.",
+  scriptFailed: "The page is older than the program that serves it. Reload the page.",
 
   loginNobody: "Not logged in",
   loginButton: "Log in",

@@ -1,48 +1,50 @@
 import { expect, test } from "vitest";
-import { CHARTS_MAX, keyOf, OpenCharts, parseChartIds } from "../src/charts/address";
+import { formatCharts, parseCharts } from "../src/charts/address";
 import { columnsOf, loneIndexes, sharedSpan, type Series } from "../src/charts/series";
 import { EMPTY_VIEW, formatHash, parseHash } from "../src/model/url";
-import { sampleAt } from "../src/panels/sparkline";
+import { sampleAt, sparkline } from "../src/panels/sparkline";
+
+const gapMs = 15_000;
 
 /** The value of each sample is its second. */
 function seriesOf(...seconds: number[]): Series {
-  return { samples: seconds.map((second) => ({ atMs: 1000 * second, value: second })), gapMs: 15_000 };
+  return { samples: seconds.map((second) => ({ atMs: 1000 * second, value: second })), label: "" };
 }
 
-test("the address keeps charts whose ids contain its separators", () => {
-  const charts = [
-    { topologyId: "containers", metricId: "cpu", id: "a,b~c%2c;<container>" },
-    { topologyId: "hosts", metricId: "load1", id: "h" },
-  ];
-  const hash = formatHash({ ...EMPTY_VIEW, settings: { charts: charts.map(keyOf).join() } });
-  expect(parseChartIds(parseHash(hash).settings.charts ?? "")).toEqual(charts);
+test("the address keeps an id with its separators, and a link of 0.3 opens its first node", () => {
+  const card = { topologyId: "containers", id: "a,b~c%2c;<container>" };
+  const hash = formatHash({ ...EMPTY_VIEW, settings: { charts: formatCharts(card) } });
+  expect(parseCharts(parseHash(hash).settings.charts ?? "")).toEqual(card);
+  expect(["hosts~load1~a,hosts~load1~b", "~~", "hosts"].map(parseCharts)).toEqual([
+    { topologyId: "hosts", id: "a" },
+    null,
+    null,
+  ]);
 });
 
-test("invalid, repeated and too many charts in an address are ignored", () => {
-  expect(parseChartIds("a~b,a~b~c~d,~~,t~m~n,t~m~n,t~m~%").map(keyOf)).toEqual(["t~m~n"]);
-  expect(parseChartIds(Array.from({ length: 99 }, (_, i) => `t~m~${i}`).join())).toHaveLength(CHARTS_MAX);
+test("in a stack, a workload that does not run has no height", () => {
+  const [, ...heights] = columnsOf({ lines: [seriesOf(1, 3), seriesOf(1, 2, 3)], gapMs, isStacked: true });
+  expect(heights).toEqual([
+    [1, 0, 3],
+    [2, 2, 6],
+  ]);
 });
 
-test("a chart above the limit replaces the oldest, and a second toggle closes it", () => {
-  const settings = new Map<string, string>();
-  const charts = new OpenCharts({
-    hasPast: false,
-    setting: (name) => settings.get(name) ?? "",
-    go: { setSetting: (name, value) => void settings.set(name, value) },
-  });
-  for (const id of "abcdefgc") charts.toggle({ topologyId: "t", metricId: "m", id });
-  expect(charts.list.map(({ id }) => id).join("")).toBe("bdefg");
+test("a share of a limit is drawn against that limit", () => {
+  const endOf = (percent: number) =>
+    sparkline(seriesOf(percent, percent).samples, 100, 102, undefined, 100)?.line.split(" ").at(-1);
+  expect([20, 100].map(endOf)).toEqual(["81", "1"]);
 });
 
 test("a gap interrupts the line, and a sample between two gaps is a point", () => {
-  const [times, values] = columnsOf(seriesOf(0, 2, 40, 80, 82));
+  const [times, values = []] = columnsOf({ lines: [seriesOf(0, 2, 40, 80, 82)], gapMs });
   expect(values).toEqual([0, 2, null, 40, null, 80, 82]);
   expect(times).toEqual([...new Set(times)].sort((a, b) => a - b));
   expect(loneIndexes(values)).toEqual([3]);
 });
 
 test("the cursor has the nearest value, but none in a gap", () => {
-  const { samples, gapMs } = seriesOf(20, 22, 80, 94);
+  const { samples } = seriesOf(20, 22, 80, 94);
   const at = (second: number) => sampleAt(samples, 1000 * second, gapMs)?.value ?? null;
   expect([0, 19, 21.5, 35, 50, 86, 88, 105, 120].map(at)).toEqual([
     null,

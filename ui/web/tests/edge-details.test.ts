@@ -51,7 +51,7 @@ test("an edge says why it is unconfirmed, fading or stale", () => {
   const stale = (state: string) => ({ fading: true, stale: { state, since: "2026-11-22T09:59:00Z" } });
   const cases: [Record<string, unknown>, RegExp][] = [
     [{ confirmed: false }, /The other end's host does not run scope/],
-    [of(internet), /The other end is outside this mesh/],
+    [of(internet), /The other end does not run scope/],
     // The processes of a host can form a pseudo node, like the Internet. But they are inside the mesh.
     [of({ label: "sshd (50)", host: "beta" }), /The other end's host does not run scope/],
     [of(internet, { label: "sshd (50)", host: "beta" }), /The other end's host does not run scope/],

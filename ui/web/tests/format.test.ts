@@ -15,7 +15,7 @@ test("values are formatted by their type", () => {
     ["datetime", "yesterday", "yesterday"],
     ["filesize", "1536", "1.5 KB"],
     ["filesize", "", ""],
-    ["percent", "12.345", "12.3 %"],
+    ["percent", "12.345", "12 %"],
     ["unknown", "42", "42"],
   ];
   for (const [type, value, want] of cases)
@@ -25,8 +25,9 @@ test("values are formatted by their type", () => {
 test("metrics are formatted with units", () => {
   const cases: [string, number, string, string][] = [
     ["percent", 0, "0 %", "0%"],
-    ["percent", 4.25, "4.25 %", "4.3%"],
-    ["percent", 99.96, "100 %", "100%"],
+    ["percent", 4.25, "4.3 %", "4.3%"],
+    ["percent", 47.4, "47 %", "47%"],
+    ["percent", 99.96, "99.96 %", "100%"],
     ["filesize", 0, "0 B", "0B"],
     ["filesize", 189 * 1024 * 1024, "189 MB", "189M"],
     ["filesize", 1.5 * 1024 ** 3, "1.5 GB", "1.5G"],

@@ -1,5 +1,5 @@
 /** Measures how readable a map is. */
-import { RIGHT, type Area } from "../src/layout/boxes";
+import type { Area } from "../src/layout/boxes";
 import { boundsOf, directCurve, sample } from "../src/layout/curve";
 import {
   cellAt,
@@ -191,9 +191,7 @@ function overlaps(areas: readonly Bounds[]): number {
 function strangers(map: MapLayout, cells: readonly Bounds[]): number {
   return map.areas.reduce(
     (sum, { box, bounds }) =>
-      sum +
-      cells.filter((cell, i) => ![box, RIGHT].includes(get(map.nodes, i).box) && overlap(cell, bounds))
-        .length,
+      sum + cells.filter((cell, i) => get(map.nodes, i).box !== box && overlap(cell, bounds)).length,
     0,
   );
 }

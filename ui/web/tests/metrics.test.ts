@@ -54,7 +54,7 @@ test("a value axis has round steps and includes the highest value", () => {
   const cases: [string, number, number, string][] = [
     ["percent", 47, 5, "0 %, 10 %, 20 %, 30 %, 40 %, 50 %"],
     ["percent", 47, 2, "0 %, 50 %"],
-    ["percent", 0.004, 4, "0 %, 0.01 %"],
+    ["percent", 0.004, 4, "0 %, 0.1 %"],
     ["rate", 1.1 * MB, 4, "0 B/s, 512 KB/s, 1 MB/s, 1.5 MB/s"],
     ["rate", 0, 4, "0 B/s, 1 B/s"],
     ["filesize", 3, 5, "0 B, 1 B, 2 B, 3 B"],

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { cluster } from "../e2e/synthetic.mjs";
+import { LEFT } from "../src/layout/boxes";
 import { LayoutService } from "../src/layout/messages";
 import { DEFAULT_GROUPING } from "../src/overview/grouping";
 import { parseNode } from "../src/protocol/protocol";
@@ -80,3 +81,21 @@ test("no edge passes a foreign node or box while a cluster grows", () => {
     expect(qualityOf(map).foreign, `${count} containers`).toBe(0);
   }
 });
+
+// The shop has no such clients.
+test.each(Object.keys(MAPS).filter((name) => name !== "shop"))(
+  "in the map %s, clients from outside move nothing else",
+  (name) => {
+    const all = parsed(MAPS[name] ?? []);
+    const inner = new Map([...all].filter(([, { pseudo, adjacency }]) => !pseudo || adjacency.length === 0));
+    const [withClients, without] = [all, inner].map((summaries) => {
+      const { nodes, points, areas } = mapOf(summaries);
+      const { left = 0, top = 0 } = areas[0]?.bounds ?? {};
+      return points
+        .filter((_, i) => nodes[i]?.box !== LEFT)
+        .map(({ x, y }) => [(x - left).toFixed(3), (y - top).toFixed(3)]);
+    });
+    expect(inner.size).toBeLessThan(all.size);
+    expect(withClients).toEqual(without);
+  },
+);

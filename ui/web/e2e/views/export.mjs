@@ -92,10 +92,10 @@ async function compareImages(urls) {
 }
 
 async function checkTables(page) {
-  const nodes = String(await save(page, "the nodes as CSV", /\.csv$/));
+  const nodes = String(await save(page, "the items as CSV", /\.csv$/));
   assert.match(nodes, /^\uFEFFName,CPU \(%\),Memory \(B\),/);
   assert.match(nodes, /^cruncher,[\d.e-]+,\d+,.*beta/m);
-  const edges = String(await save(page, "the edges as CSV", /-edges-.*\.csv$/));
+  const edges = String(await save(page, "the connections as CSV", /-edges-.*\.csv$/));
   assert.match(edges, /^web,alpha,db,alpha,5432,1,[1-9]/m);
 
   const view = JSON.parse(await save(page, "this view as JSON", /\.json$/));
@@ -117,7 +117,7 @@ async function checkFailure(page) {
   await page.route("**/api/report", (route) => route.abort());
   await openShare(page);
   await page.getByRole("button", { name: "Save everything as JSON" }).click();
-  await page.getByText("The file was not saved. The peer does not respond.").waitFor();
+  await page.getByText("The file was not saved. The host does not respond.").waitFor();
 }
 
 async function checkFilter(page) {

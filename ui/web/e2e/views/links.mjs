@@ -1,11 +1,11 @@
-/** The host names of proxies are links: on the map, in the details and in the table. */
+/** The host names of proxies are links in the details and in the table. */
 import assert from "node:assert/strict";
 import { chooseInView } from "../bars.mjs";
 import { clickNode, waitForTexts } from "../map-texts.mjs";
 import { onRealPage } from "../real-page.mjs";
 
 await onRealPage(async (page) => {
-  await waitForTexts(page, ["web", "photos.example.org", "media.example.org"]);
+  await waitForTexts(page, ["web"]);
   await clickNode(page, "web");
   await assertLink(page.getByRole("complementary"));
   await assertLink(page.locator(".pane"));

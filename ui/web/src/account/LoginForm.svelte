@@ -13,10 +13,8 @@
 
   let pasted = $state("");
   const signInOrigin = $derived(account.status?.signInOrigin ?? "");
-  const how = $derived.by(() => {
-    if (account.isHosted) return viewStrings.invitationHow;
-    return account.isShutOut ? viewStrings.loginHowView : viewStrings.loginHow;
-  });
+  const { device, operator, host } = viewStrings.loginWays;
+  const ways = $derived(account.status?.hasOperator ? [device, operator, host] : [device, host]);
   const label = $derived(account.isHosted ? viewStrings.invitationPaste : viewStrings.loginPaste);
 
   async function submit(event: SubmitEvent): Promise<void> {
@@ -43,7 +41,11 @@
   <p><a href={account.httpsAddress}>{account.httpsAddress.replace(/#.*/, "")}</a></p>
   <p class="note minor"><Prose text={viewStrings.loginHttpsNote} /></p>
 {:else}
-  <p><Prose text={how} /></p>
+  {#if account.isHosted}
+    <p>{viewStrings.invitationHow}</p>
+  {:else}
+    {#each ways as [title, how] (title)}<p><b>{title}</b><br /><Prose text={how} /></p>{/each}
+  {/if}
   <form onsubmit={submit}>
     <!-- A password field, so that the token is not visible on a shared screen and the browser does not suggest it again. -->
     <input

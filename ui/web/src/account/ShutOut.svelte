@@ -1,7 +1,9 @@
 <script lang="ts">
   import type { Account } from "../account.svelte";
   import { viewStrings } from "../views/strings";
+  import DeviceRequest from "./DeviceRequest.svelte";
   import LoginForm from "./LoginForm.svelte";
+  import { rememberWantedView } from "./wanted-view";
 
   interface Props {
     account: Account;
@@ -9,14 +11,21 @@
   let { account }: Props = $props();
 
   const title = $derived.by(() => {
+    if (account.deviceCode !== "") return viewStrings.device.confirmTitle;
     if (account.status?.signInOrigin) return viewStrings.memberShutOut;
     return account.isHosted ? viewStrings.invitationShutOut : viewStrings.loginShutOut;
   });
+
+  $effect(rememberWantedView);
 </script>
 
 <main class="card" aria-labelledby="shut-out">
   <h2 id="shut-out">{title}</h2>
-  <LoginForm {account} />
+  {#if account.deviceCode === ""}
+    <LoginForm {account} />
+  {:else}
+    <DeviceRequest {account} />
+  {/if}
 </main>
 
 <style>

@@ -23,6 +23,8 @@ export interface LoginStatus {
   httpsPort: number;
   /** Whether a service hosts this page. A service only shows the map, and its tokens are invitations. */
   isHosted: boolean;
+  /** Whether the login links of an operator key work here. */
+  hasOperator: boolean;
   /** The owner of the token. Empty if it names nobody. */
   person: string;
   /** The origin of the page on which people use single sign-on. Empty if there is none. */
@@ -55,6 +57,7 @@ export function parseLoginStatus(raw: unknown): LoginStatus | null {
       isSecure: f.isEncrypted === true,
       httpsPort: wholeNumber(f.httpsPort),
       isHosted: f.hosted === true,
+      hasOperator: f.hasOperator === true,
       person: shownText(f.person),
       signInOrigin: text(f.signInOrigin),
     }

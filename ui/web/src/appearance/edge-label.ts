@@ -29,7 +29,13 @@ export function figureLabel(stats: EdgeStats): EdgeLabel {
   if (stats.stale) return { text: "", colour: "muted" };
   if (errorPercent >= 1) return { text: strings.edgeErrors(Math.round(errorPercent)), colour: "danger" };
   if (p95Micros) return { text: `p95 ${formatMicros(p95Micros)}`, colour: "warn" };
-  if (requestRate) return { text: strings.edgeRequests(formatNumber(requestRate)), colour: "muted" };
+  if (requestRate)
+    return {
+      text: strings.edgeRequests(
+        formatNumber(requestRate < 1 ? Number(requestRate.toPrecision(1)) : Math.round(requestRate)),
+      ),
+      colour: "muted",
+    };
   const bytes = traffic(stats) ?? 0;
   return { text: bytes >= TRAFFIC_MIN ? formatRate(bytes) : "", colour: "muted" };
 }

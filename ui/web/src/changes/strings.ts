@@ -31,7 +31,7 @@ export const changeStrings = {
 
   loading: "Asking all hosts…",
   failed: (reason: string, hasRows: boolean): string =>
-    `The peer did not respond to the query.${because(reason)}${hasRows ? " This is its last response." : ""}`,
+    `The host did not respond to the query.${because(reason)}${hasRows ? " This is its last response." : ""}`,
   retry: "Ask again",
   silent: (hosts: readonly string[], reason: string): string =>
     `${hosts.join(", ")} did not respond, so ${hosts.length === 1 ? "its" : "their"} rows are missing.${because(reason)}`,
@@ -88,7 +88,7 @@ export const changeStrings = {
     "image-gone": "Image unused",
     "port-opened": "Port opened",
     "port-closed": "Port closed",
-    "relation-new": "New edge",
+    "relation-new": "New connection",
   } as Readonly<Record<string, string>>,
   otherKind: "Changed",
   detail: ({ relation, detail }: Change): string =>

@@ -1,33 +1,30 @@
-<!-- One metric of one node: its title, its value at the cursor, and its line. -->
+<!-- One chart: its title, its lines, and their values at the cursor. -->
 <script lang="ts">
   import { untrack } from "svelte";
-  import { shareOf, type Span } from "../history/axis";
+  import type { Palette } from "../appearance/palette";
+  import type { Span } from "../history/axis";
+  import type { Mark } from "../history/charts";
   import { valueTicks } from "../metrics/round";
   import { formatMetric } from "../model/format";
-  import type { Metric, NodeSummary } from "../protocol/protocol";
   import { sampleAt } from "../panels/sparkline";
-  import type { Palette } from "../appearance/palette";
-  import IconButton from "../kit/IconButton.svelte";
   import ChartMarks from "./ChartMarks.svelte";
-  import type { Feed } from "./feed.svelte";
-  import { INSETS, Plot, TIME_AXIS_PX } from "./plot";
-  import type { Series } from "./series";
+  import { cursor } from "./cursor.svelte";
+  import { coloursOf, INSETS, Plot, TIME_AXIS_PX } from "./plot";
+  import { columnsOf, type ChartContent, type Point } from "./series";
   import { chartStrings } from "./strings";
+  import TimeCursor from "./TimeCursor.svelte";
 
   interface Props {
-    feed: Pick<Feed, "isLoaded" | "note" | "marks"> & { node: Pick<NodeSummary, "label" | "parents"> | null };
-    metric: Pick<Metric, "label" | "format">;
-    series: Series;
+    chart: ChartContent;
+    marks: readonly Mark[];
     span: Span;
-    /** `null` if there is no cursor. Then the chart shows its last value. */
-    cursorMs: number | null;
     palette: Palette;
-    /** Whether this chart has the labels of the time axis. */
-    hasTimes: boolean;
-    onopen: () => void;
-    onclose?: () => void;
+    /** The current time by the peer's clock. */
+    nowMs: number;
+    /** The time whose values the chart shows without a cursor, and what it is. The default is the end. */
+    rest?: { atMs: number; label: string };
   }
-  let { feed, metric, series, span, cursorMs, palette, hasTimes, onopen, onclose }: Props = $props();
+  let { chart, marks, span, palette, nowMs, rest }: Props = $props();
 
   /** Minimum distance between two labels of the value axis, in pixels. */
   const TICK_GAP_PX = 22;
@@ -38,25 +35,40 @@
   let height = $state(0);
   let plot = $state.raw<Plot>();
 
-  const { format } = $derived(metric);
-  const nodeLabel = $derived(feed.node?.label ?? (feed.isLoaded ? chartStrings.unknownNode : "…"));
-  const host = $derived(feed.node?.parents.find(({ topologyId }) => topologyId === "hosts")?.label);
-  const name = $derived(chartStrings.chartOf(metric.label, nodeLabel));
-  const values = $derived(
-    series.samples.filter(({ atMs }) => atMs >= span.fromMs && atMs <= span.toMs).map(({ value }) => value),
+  const { title, format, lines, gapMs, limit } = $derived(chart);
+  const shown = (value: number): string => formatMetric(format, value);
+  const columns = $derived(columnsOf(chart));
+  const heights = $derived(
+    columns
+      .slice(1)
+      .flat()
+      .filter((value) => value !== null),
   );
-  const highest = $derived(Math.max(0, ...values));
-  const lineHeight = $derived(height - INSETS.top - INSETS.bottom - (hasTimes ? TIME_AXIS_PX : 0));
+  const highest = $derived(Math.max(0, ...heights));
+  const lineHeight = $derived(height - INSETS.top - INSETS.bottom - TIME_AXIS_PX);
   const steps = $derived(Math.min(TICK_STEPS_MAX, Math.max(1, Math.floor(lineHeight / TICK_GAP_PX))));
-  const ticks = $derived(valueTicks(format, highest, steps));
-  const content = $derived({ series, span, format, ticks, width, height });
-  const sample = $derived(sampleAt(series.samples, cursorMs ?? span.toMs, series.gapMs));
-  const summary = $derived(
-    values.length > 0
-      ? chartStrings.summary(name, formatMetric(format, Math.min(...values)), formatMetric(format, highest))
-      : name,
+  /** An earlier limit can have been higher. */
+  const ticks = $derived(
+    limit && limit >= highest ? [0, limit / 2, limit] : valueTicks(format, highest, steps),
   );
-  const look = $derived({ palette, hasTimes });
+  const content = $derived({ columns, span, format, ticks, width, height });
+
+  const cursorMs = $derived(
+    cursor.atMs !== null && cursor.atMs >= span.fromMs ? Math.min(cursor.atMs, span.toMs) : null,
+  );
+  const values = $derived(
+    lines.map(({ label, samples }) => {
+      const point: Point | undefined = sampleAt(samples, cursorMs ?? rest?.atMs ?? span.toMs, gapMs);
+      return { label, text: point ? shown(point.value) : chartStrings.noValue, peak: point?.peak };
+    }),
+  );
+  const only = $derived(values.find(({ label }) => label === ""));
+  const name = $derived(chartStrings.chartOf(title));
+
+  // The plot is created again only if one of these values changes.
+  const count = $derived(lines.length);
+  const isStacked = $derived(chart.isStacked === true);
+  const look = $derived({ palette, colours: coloursOf(palette, count), isStacked });
   const hasRoom = $derived(width > 0 && height > 0);
 
   $effect(() => {
@@ -72,133 +84,105 @@
   $effect(() => plot?.update(content));
 </script>
 
-<div class="chart" role="group" aria-label={name} style:--times="{hasTimes ? TIME_AXIS_PX : 0}px">
-  <div class="title">
-    <button type="button" class="node truncate" title={chartStrings.details} onclick={onopen}
-      >{nodeLabel}</button
-    >
-    {#if host}<span class="host truncate">{host}</span>{/if}
-    <span class="truncate">{metric.label}</span>
-    <span class="value" class:pointed={cursorMs !== null}
-      >{sample ? formatMetric(format, sample.value) : feed.isLoaded ? chartStrings.noValue : ""}</span
-    >
-    <span class="note truncate" role="status" title={feed.note}>{feed.note}</span>
-    {#if onclose}<IconButton
-        icon="close"
-        label={chartStrings.close(metric.label, nodeLabel)}
-        size={13}
-        class="not-on-screens"
-        onclick={onclose}
-      />{/if}
-  </div>
+<div class="chart" role="group" aria-label={name}>
+  <p class="title">
+    <b class="truncate">{title}</b>
+    {#if only}
+      <b class="value" class:pointed={cursorMs !== null}>{only.text}</b>
+      {#if limit && format !== "percent"}<span class="minor">{chartStrings.ofLimit(shown(limit))}</span>{/if}
+      {#if cursorMs === null}
+        <span class="minor">{rest?.label}</span>
+      {:else if only.peak}
+        <span class="minor">{chartStrings.peak(shown(only.peak))}</span>
+      {/if}
+    {/if}
+  </p>
   <div class="plot" bind:clientWidth={width} bind:clientHeight={height}>
-    <div class="canvas" role="img" aria-label={summary} bind:this={parent}></div>
+    <div
+      class="canvas"
+      role="img"
+      aria-label={chartStrings.summary(name, shown(Math.min(...heights)), shown(highest))}
+      bind:this={parent}
+    ></div>
     <div
       class="area"
       style:inset="{INSETS.top}px {INSETS.right}px auto {INSETS.left}px"
       style:block-size="{lineHeight}px"
     >
-      <ChartMarks marks={feed.marks} {span} />
-      {#if values.length === 0}
-        <p>{feed.isLoaded ? chartStrings.noSamples : chartStrings.loading}</p>
-      {:else if sample && cursorMs !== null}
-        <span
-          class="dot"
-          style:left="{100 * shareOf(sample.atMs, span)}%"
-          style:bottom="{100 * Math.min(1, sample.value / (ticks.at(-1) ?? 1))}%"
-        ></span>
-      {/if}
+      <ChartMarks {marks} {span} />
     </div>
+    <TimeCursor
+      {span}
+      {cursorMs}
+      {nowMs}
+      valuesText={values.map(({ label, text }) => `${label || title} ${text}`).join(", ")}
+    />
   </div>
+  {#if !only}
+    <ul class="minor" role="list">
+      {#each values as { label, text }, i (i)}
+        <li style:--colour={look.colours[i]}>
+          <span class="truncate" title={label}>{label}</span> <b class:pointed={cursorMs !== null}>{text}</b>
+        </li>
+      {/each}
+    </ul>
+  {/if}
 </div>
 
 <style>
   .chart {
-    display: flex;
-    flex: 1 0 calc(62px + var(--times));
-    flex-direction: column;
-  }
-
-  .title {
-    --icon-button: 24px;
-    display: flex;
-    align-items: center;
-    gap: 8px;
-    padding-inline: 16px 12px;
-    font-size: 12px;
+    min-inline-size: 0;
+    font-variant-numeric: tabular-nums;
     white-space: nowrap;
   }
 
-  /* The buttons lie over the area of the time cursor. */
-  .title > :global(button) {
-    z-index: 1;
-    block-size: 24px;
+  .title,
+  li {
+    display: flex;
+    align-items: baseline;
+    gap: 6px;
   }
 
-  .node {
-    min-inline-size: 24px;
-    font-weight: 600;
-    text-align: start;
-  }
-
-  .node:hover {
-    text-decoration: underline;
-    text-underline-offset: 2px;
-  }
-
-  .host {
-    color: var(--muted);
+  .title {
+    padding: 0 16px 6px;
   }
 
   .value {
-    font-weight: 600;
-    font-variant-numeric: tabular-nums;
+    margin-inline-start: auto;
   }
 
   .pointed {
     color: var(--accent);
   }
 
-  .note {
-    flex: 1;
-    color: var(--warn);
-    text-align: end;
-  }
-
   .plot {
     position: relative;
-    flex: 1;
+    block-size: var(--plot-height, 150px);
     overflow: hidden;
   }
 
   .canvas,
-  .area,
-  .dot {
+  .area {
     position: absolute;
-  }
-
-  .canvas {
     inset: 0;
   }
 
-  .area {
+  /* The columns keep their widths while the cursor changes the values. */
+  ul {
     display: grid;
-    place-content: center;
+    grid-template-columns: repeat(auto-fill, minmax(150px, 1fr));
+    gap: 2px 14px;
+    margin: 0;
+    padding: 4px 16px 0;
   }
 
-  p {
-    padding-inline: 8px;
-    background: var(--surface);
-    color: var(--muted);
-    font-size: 12px;
-  }
-
-  .dot {
-    inline-size: 9px;
-    block-size: 9px;
-    border: 1.5px solid var(--surface);
-    border-radius: 50%;
-    background: var(--accent);
-    translate: -50% 50%;
+  li::before {
+    content: "";
+    flex: none;
+    inline-size: 8px;
+    block-size: 8px;
+    border-radius: 2px;
+    background: var(--colour);
+    forced-color-adjust: none;
   }
 </style>

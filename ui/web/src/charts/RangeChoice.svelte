@@ -2,19 +2,15 @@
 <script lang="ts">
   import { historyStrings } from "../history/strings";
   import SegmentedControl from "../kit/SegmentedControl.svelte";
-  import { RANGES, type OpenCharts } from "./address";
+  import type { Session } from "../session";
+  import { rangeOf, type Ranges } from "./address";
 
-  interface Props {
-    charts: OpenCharts;
-  }
-  let { charts }: Props = $props();
-
-  const choices = [...RANGES].map(([value, ms]) => ({ value, label: historyStrings.rangeName(ms) }));
+  let { session, ranges }: { session: Session; ranges: Ranges } = $props();
 </script>
 
 <SegmentedControl
   label={historyStrings.chartRange}
-  {choices}
-  chosen={[charts.range]}
-  onchoose={(range) => charts.setRange(range)}
+  choices={ranges}
+  chosen={[rangeOf(ranges, session.setting("range")).value]}
+  onchoose={(range) => session.go.setSetting("range", range)}
 />

@@ -1,4 +1,4 @@
-<!-- The line that crosses all charts at one time. The mouse, a finger and the arrow keys move it. -->
+<!-- The line in a chart that marks the shared time. The mouse, a finger and the arrow keys move it. -->
 <script lang="ts">
   import { clamp, shareOf, timeAt, type Span } from "../history/axis";
   import { formatMoment, SECOND_MS } from "../history/times";
@@ -106,7 +106,7 @@
   }
 
   .line {
-    inset-block: 28px 20px;
+    inset-block: 6px 20px;
     border-inline-start: 1px solid var(--muted);
   }
 

@@ -1,89 +1,49 @@
-/** The open charts and their period, as the address stores them. */
+/** The page of charts and its period, as the address stores them. */
 import { DAY_MS, HOUR_MS } from "../history/times";
 import type { NodeCard } from "../model/url";
 import { RECENT_MS } from "../panels/sparkline";
-import type { Session } from "../session";
 
-/** One metric of one node. */
-export interface ChartId extends NodeCard {
-  metricId: string;
+/** Takes the place of a topology for the charts of a site, whose id is its URL. */
+export const SITES = "sites";
+
+export interface Range {
+  /** Its name in the address. */
+  value: string;
+  label: string;
+  ms: number;
+  /** Its name in `api/history/trends`. */
+  period?: string;
 }
 
-/** Maximum number of open charts. More would be too flat to read. A further chart replaces the oldest. */
-export const CHARTS_MAX = 6;
+/** The periods to choose from. The first one is the default. */
+export type Ranges = readonly [Range, ...Range[]];
 
-/** The periods to choose from, by their names in the address. `Infinity` is all stored samples. */
-export const RANGES: ReadonlyMap<string, number> = new Map([
-  ["", RECENT_MS],
-  ["1h", HOUR_MS],
-  ["1d", DAY_MS],
-  ["all", Infinity],
-]);
+export const PAGE_RANGES: Ranges = [
+  { value: "1h", label: "Hour", ms: HOUR_MS, period: "hour" },
+  { value: "1d", label: "Day", ms: DAY_MS, period: "day" },
+  { value: "1w", label: "Week", ms: 7 * DAY_MS, period: "week" },
+  { value: "1mo", label: "Month", ms: 31 * DAY_MS, period: "month" },
+  { value: "1y", label: "Year", ms: 366 * DAY_MS, period: "year" },
+];
 
-/** Parses `containers~cpu~a,hosts~load1~b`. Invalid and repeated charts are ignored. */
-export function parseChartIds(text: string): ChartId[] {
-  const charts = [...new Set(text.split(","))].flatMap((one) => {
-    const [topologyId, metricId, id, more] = one.split("~").map(unescape);
-    const chart = topologyId && metricId && id && more === undefined ? { topologyId, metricId, id } : null;
-    return chart && keyOf(chart) === one ? [chart] : [];
-  });
-  return charts.slice(-CHARTS_MAX);
+/** For the sparklines. Without a history, only the first one exists. */
+export const SHORT_RANGES: Ranges = [
+  { value: "", label: "2 min", ms: RECENT_MS },
+  { value: "1h", label: "1 h", ms: HOUR_MS },
+  { value: "1d", label: "1 d", ms: DAY_MS },
+  { value: "all", label: "All", ms: Infinity },
+];
+
+export function rangeOf(ranges: Ranges, value: string): Range {
+  return ranges.find((range) => range.value === value) ?? ranges[0];
 }
 
-/** The text of a chart in the address. It is unique. */
-export function keyOf({ topologyId, metricId, id }: ChartId): string {
-  return [topologyId, metricId, id].map(escape).join("~");
+export function formatCharts({ topologyId, id }: NodeCard): string {
+  return `${topologyId}~${id.replace(/[%~,]/g, (char) => `%${char.charCodeAt(0).toString(16)}`)}`;
 }
 
-function escape(id: string): string {
-  return id.replace(/[%~,]/g, (char) => `%${char.charCodeAt(0).toString(16)}`);
-}
-
-function unescape(text: string): string {
-  return text.replace(/%(25|7e|2c)/g, (_, code: string) => String.fromCharCode(parseInt(code, 16)));
-}
-
-/** Reads and changes the charts in the address. It has no state of its own. */
-export class OpenCharts {
-  constructor(
-    private readonly session: Pick<Session, "setting" | "hasPast"> & {
-      readonly go: Pick<Session["go"], "setSetting">;
-    },
-  ) {}
-
-  /** The oldest is first. */
-  get list(): ChartId[] {
-    return parseChartIds(this.session.setting("charts"));
-  }
-
-  /** A key of {@link RANGES}. Without a history, only the recent samples exist. */
-  get range(): string {
-    const range = this.session.setting("range");
-    return this.session.hasPast && RANGES.has(range) ? range : "";
-  }
-
-  get rangeMs(): number {
-    return RANGES.get(this.range) ?? RECENT_MS;
-  }
-
-  setRange(range: string): void {
-    this.session.go.setSetting("range", range);
-  }
-
-  has(chart: ChartId): boolean {
-    return this.list.map(keyOf).includes(keyOf(chart));
-  }
-
-  toggle(chart: ChartId): void {
-    const others = this.list.filter((open) => keyOf(open) !== keyOf(chart));
-    this.show(this.has(chart) ? others : [...others, chart]);
-  }
-
-  closeAll(): void {
-    this.show([]);
-  }
-
-  private show(charts: readonly ChartId[]): void {
-    this.session.go.setSetting("charts", charts.slice(-CHARTS_MAX).map(keyOf).join(), "push");
-  }
+/** Reverses {@link formatCharts}. A link of 0.3 is a list such as `hosts~load1~a,hosts~load1~b`, and opens its first node. */
+export function parseCharts(text: string): NodeCard | null {
+  const [, topologyId, id] = /^([^~,]+)~(?:[^~,]+~)?([^~,]+)/.exec(text) ?? [];
+  return topologyId && id ? { topologyId, id: id.replace(/%(25|7e|2c)/g, decodeURIComponent) } : null;
 }

@@ -1,21 +1,26 @@
-/** Loads the samples of one node for its charts. */
-import { loadCharts, STORED_GAP_MS, STORED_INTERVAL_MS, type Charts, type Mark } from "../history/charts";
-import { rfc3339 } from "../history/times";
+/**
+ * Loads the samples for a page of charts, from the first source that has some: the trends of a year, the recording of the map, or the
+ * last two minutes. Processes, past moments and lost hosts have no trends, and groups are not recorded.
+ */
+import { loadCharts, parseMark, STORED_GAP_MS, type Mark } from "../history/charts";
+import { HOUR_MS, rfc3339 } from "../history/times";
 import { hasStoredMetrics } from "../model/collections";
 import { sentence } from "../model/format";
-import { parseDetail } from "../protocol/node-details";
-import type { NodeSummary } from "../protocol/protocol";
 import type { NodeCard } from "../model/url";
-import { detailUrl, get, optionsAt, poll, type Options } from "../net/api";
-import { RECENT_GAP_MS, RECENT_MS, recentSamples } from "../panels/sparkline";
-import type { Series } from "./series";
+import { detailUrl, get, optionsAt, pathUrl, poll, type Options } from "../net/api";
+import { RECENT_MS, recentSamples } from "../panels/sparkline";
+import { parseDetail, type NodeDetail } from "../protocol/node-details";
+import { fields, list, number, shownText, timestamp, withId, type Fields } from "../protocol/parse";
+import { SITES, type Range } from "./address";
+import type { Line } from "./layout";
 import { chartStrings } from "./strings";
 
-const RECENT_INTERVAL_MS = 2000;
+/** For periods of up to an hour, and for longer ones. */
+const INTERVAL_MS = { short: 5000, long: 60_000 };
 
 /** Which samples the charts need. */
 export interface Request {
-  rangeMs: number;
+  range: Range;
   /** The past moment at which the charts end. Empty for the present. */
   moment: string;
   /** The options of the node's topology. They decide which members a group has. */
@@ -24,60 +29,92 @@ export interface Request {
   endMs: () => number;
 }
 
+interface Samples {
+  lines: Line[];
+  gapMs: number;
+  marks: readonly Mark[];
+  /** What the samples are, or why some are missing. Can be empty. */
+  note: string;
+}
+
 export class Feed {
   /** The last known state of the node. It stays when the node is gone. */
-  node = $state.raw<NodeSummary | null>(null);
-  private stored = $state.raw<Charts | null>(null);
-  private gapMs = $state(RECENT_GAP_MS);
-  /** Why samples are missing. Empty if there is no known reason. */
-  note = $state("");
-  isLoaded = $state(false);
+  node = $state.raw<NodeDetail | null>(null);
+  /** `null` until the peer has responded. */
+  samples = $state.raw<Samples | null>(null);
+  /** Why the node has no current state. Empty if it has one. */
+  absence = $state("");
 
-  constructor(readonly card: NodeCard) {}
-
-  /** The stored samples, or the recent ones if none are stored. */
-  seriesOf(metricId: string): Series {
-    const chart = this.stored?.chartOf(metricId);
-    if (chart && chart.samples.length > 0) return { samples: chart.samples, gapMs: chart.period.gapMs };
-    const metric = this.node?.metrics.find(({ id }) => id === metricId);
-    return { samples: metric ? recentSamples(metric) : [], gapMs: this.gapMs };
-  }
-
-  /** Only stored samples have marks. */
-  get marks(): readonly Mark[] {
-    return this.stored?.chartOf("").marks ?? [];
-  }
+  constructor(private readonly card: NodeCard) {}
 
   /** Asks the peer again and again. Returns a function that stops this. */
   watch(request: Request): () => void {
-    // The details of the past lack the samples of other hosts.
-    const needsStored = request.rangeMs > RECENT_MS || request.moment !== "";
-    return poll(needsStored ? STORED_INTERVAL_MS : RECENT_INTERVAL_MS, (signal) =>
-      this.load(request, needsStored, signal),
-    );
+    return poll(INTERVAL_MS[request.range.ms > HOUR_MS ? "long" : "short"], async (signal) => {
+      const [trend] = await Promise.all([this.trend(request, signal), this.loadNode(request, signal)]);
+      const best = trend?.lines.length ? trend : ((await this.stored(request, signal)) ?? this.recent());
+      if (!signal.aborted) this.samples = { ...best, note: trend?.note || best.note };
+    });
   }
 
-  private async load(request: Request, needsStored: boolean, signal: AbortSignal): Promise<void> {
-    const { rangeMs, moment, options } = request;
+  private async loadNode({ options, moment }: Request, signal: AbortSignal): Promise<void> {
+    if (this.card.topologyId === SITES) return;
     const response = await get(detailUrl(document.baseURI, this.card, optionsAt(options, moment)), signal);
-    const current = response.type === "ok" ? parseDetail(response.body) : null;
-    const node = current ?? this.node;
-    // The peer finds a node that is gone only by a time at which it existed.
-    const seenMs = current ? undefined : node?.metrics[0]?.samples.at(-1)?.atMs;
-    const period = { rangeMs, nowMs: request.endMs(), moment, seenAt: seenMs ? rfc3339(seenMs) : "" };
-    const stored =
-      needsStored && node && hasStoredMetrics(node) ? await loadCharts(this.card, period, signal) : null;
     if (signal.aborted) return;
-    this.node = node;
-    this.stored = stored;
-    // With stored samples the page asks less often, so the last recent sample can be older.
-    this.gapMs = moment === "" && !stored ? RECENT_GAP_MS : STORED_GAP_MS;
-    this.isLoaded = true;
-    if (response.type === "missing") this.note = moment === "" ? chartStrings.gone : chartStrings.absent;
-    else if (!current) this.note = chartStrings.unreachable;
-    else if (!hasStoredMetrics(current) && rangeMs > RECENT_MS) this.note = chartStrings.notStored;
-    else if (stored?.firstMs === null && stored.problem === "" && moment === "")
-      this.note = chartStrings.noneStored;
-    else this.note = sentence(stored?.problem ?? "");
+    if (response.type === "ok") this.node = parseDetail(response.body);
+    if (response.type === "missing") this.absence = moment === "" ? chartStrings.gone : chartStrings.absent;
+    else this.absence = response.type === "ok" ? "" : chartStrings.unreachable;
   }
+
+  private async trend({ range, moment }: Request, signal: AbortSignal): Promise<Samples | null> {
+    const { topologyId, id } = this.card;
+    // A container has the trends of its workload. For the last hour, its own samples say more.
+    const isOfWorkload = topologyId === "containers" && range.ms > HOUR_MS;
+    const hasTrend = isOfWorkload || ["hosts", "workloads", SITES].includes(topologyId);
+    if (!hasTrend || !range.period || moment !== "") return null;
+    const response = await get(
+      pathUrl(document.baseURI, "api/history/trends", { of: id, period: range.period }),
+      signal,
+    );
+    return response.type === "ok" ? parseTrend(response.body, isOfWorkload) : null;
+  }
+
+  private async stored({ range, moment, endMs }: Request, signal: AbortSignal): Promise<Samples | null> {
+    const { node } = this;
+    if (!node || !hasStoredMetrics(node) || range.ms <= RECENT_MS) return null;
+    // The peer finds a node that is gone only by a time at which it existed.
+    const seenMs = this.absence === "" ? undefined : node.metrics[0]?.samples.at(-1)?.atMs;
+    const period = { rangeMs: range.ms, nowMs: endMs(), moment, seenAt: seenMs ? rfc3339(seenMs) : "" };
+    const { metrics, chartOf, problem } = await loadCharts(this.card, period, signal);
+    const lines = metrics.map((metric) => ({ metric, object: "", samples: chartOf(metric).samples }));
+    const first = chartOf(metrics[0] ?? "");
+    return first.samples.length > 1
+      ? { lines, gapMs: first.period.gapMs, marks: first.marks, note: sentence(problem) }
+      : null;
+  }
+
+  private recent(): Samples {
+    const lines = (this.node?.metrics ?? []).map((metric) => ({
+      metric: metric.id,
+      object: "",
+      samples: recentSamples(metric),
+    }));
+    return { lines, gapMs: STORED_GAP_MS, marks: [], note: lines.length > 0 ? chartStrings.noneStored : "" };
+  }
+}
+
+function parseTrend(raw: unknown, isOfWorkload: boolean): Samples {
+  const trend = fields<"Trend">(raw);
+  const fromMs = timestamp(trend?.from) ?? 0;
+  const stepMs = 1000 * number(trend?.stepSeconds);
+  const parseLine = withId("metric", (line: Fields<"TrendLine">, metric): Line => {
+    const points = list(line.points, (point) => list(point, (figure) => number(figure)));
+    const samples = points.flatMap(([value, peak = 0], i) =>
+      value === undefined ? [] : { atMs: fromMs + i * stepMs, value, peak },
+    );
+    return { metric, object: shownText(line.object), samples };
+  });
+  const lines = list(trend?.lines, parseLine);
+  const note =
+    sentence(shownText(trend?.problem)) || (lines.length > 0 ? chartStrings.steps(stepMs, isOfWorkload) : "");
+  return { lines, gapMs: 1.9 * stepMs, marks: list(trend?.marks, parseMark), note };
 }

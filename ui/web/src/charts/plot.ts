@@ -1,4 +1,4 @@
-/** Draws one line with its axes. Only this file uses uPlot. */
+/** Draws lines with their axes. Only this file uses uPlot. */
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import type { Span } from "../history/axis";
@@ -6,24 +6,44 @@ import { formatClock, formatDay, MINUTE_MS } from "../history/times";
 import { formatMetric } from "../model/format";
 import type { Palette } from "../appearance/palette";
 import { minorFont } from "../appearance/text";
-import { columnsOf, loneIndexes, type Series } from "./series";
+import { loneIndexes } from "./series";
 
 /** Distances in pixels between the line's area and the edges of a chart. They are the same for all charts, so that their times align. */
-export const INSETS = { left: 78, right: 24, top: 7, bottom: 7 };
+export const INSETS = { left: 72, right: 16, top: 7, bottom: 7 };
 
 /** Height of the labels of the time axis, in pixels. */
 export const TIME_AXIS_PX = 20;
 
 const TIME_LABEL_GAP_PX = 80;
 
+/** For the lines after the first. They are visible in both themes, and neighbours differ in brightness. */
+const COLOURS = [
+  "#e69f00",
+  "#009e73",
+  "#cc79a7",
+  "#56b4e9",
+  "#b8621b",
+  "#9467d8",
+  "#9bb53a",
+  "#2a8fa3",
+  "#e58a8a",
+  "#8a94a9",
+];
+
+export function coloursOf(palette: Palette, count: number): string[] {
+  return Array.from({ length: count }, (_, i) => COLOURS[(i - 1) % COLOURS.length] ?? palette.accent);
+}
+
 export interface Look {
   palette: Palette;
-  /** Whether the time axis has labels. */
-  hasTimes: boolean;
+  /** One for each line. */
+  colours: readonly string[];
+  isStacked: boolean;
 }
 
 export interface Content {
-  series: Series;
+  /** See `columnsOf`. */
+  columns: uPlot.AlignedData;
   span: Span;
   format: string;
   /** The values on the axis, from 0 to its end. */
@@ -40,21 +60,21 @@ export class Plot {
     look: Look,
     private content: Content,
   ) {
-    this.plot = new uPlot(this.options(look), columnsOf(content.series), parent);
+    this.plot = new uPlot(this.options(look), content.columns, parent);
   }
 
   update(content: Content): void {
     const { width, height } = content;
     this.content = content;
     if (width !== this.plot.width || height !== this.plot.height) this.plot.setSize({ width, height });
-    this.plot.setData(columnsOf(content.series));
+    this.plot.setData(content.columns);
   }
 
   destroy(): void {
     this.plot.destroy();
   }
 
-  private options({ palette, hasTimes }: Look): uPlot.Options {
+  private options({ palette, colours, isStacked }: Look): uPlot.Options {
     const axis = {
       stroke: palette.muted,
       font: minorFont(13),
@@ -76,11 +96,10 @@ export class Plot {
       axes: [
         {
           ...axis,
-          size: hasTimes ? TIME_AXIS_PX : 0,
+          size: TIME_AXIS_PX,
           gap: 7,
           space: TIME_LABEL_GAP_PX,
-          values: (_plot, times, _axis, _space, stepMs) =>
-            times.map((atMs) => (hasTimes ? timeLabel(atMs, stepMs) : "")),
+          values: (_plot, times, _axis, _space, stepMs) => times.map((atMs) => timeLabel(atMs, stepMs)),
         },
         {
           ...axis,
@@ -94,20 +113,28 @@ export class Plot {
       ],
       series: [
         {},
-        {
-          stroke: palette.accent,
-          fill: `${palette.accent}24`,
-          width: 1.5,
-          points: {
-            show: false,
-            size: 4,
-            fill: palette.accent,
-            filter: ({ data }) => loneIndexes([...(data[1] ?? [])]),
-          },
-        },
+        ...colours.map((colour) => lineOf(colour, isStacked ? "b0" : colours.length === 1 ? "24" : "00")),
+        ...(isStacked ? [] : colours.map(peaksOf)),
       ],
+      // The area of a stacked line ends at the line below it.
+      bands: isStacked ? colours.slice(1).map((_, i) => ({ series: [i + 2, i + 1] })) : [],
     };
   }
+}
+
+/** `opacity` is that of the area below the line, in two hexadecimal digits. */
+function lineOf(colour: string, opacity: string): uPlot.Series {
+  const filter = ({ data }: uPlot, index: number): number[] => loneIndexes([...(data[index] ?? [])]);
+  return {
+    stroke: colour,
+    fill: colour + opacity,
+    width: 1.5,
+    points: { show: false, size: 4, fill: colour, filter },
+  };
+}
+
+function peaksOf(colour: string): uPlot.Series {
+  return { width: 0, fill: `${colour}18`, points: { show: false } };
 }
 
 /** Seconds appear only if the labels are less than a minute apart. Midnight is labelled with its day. */

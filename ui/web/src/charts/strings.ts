@@ -1,5 +1,7 @@
 /** The texts of the charts. */
 
+import { formatAge } from "../model/format";
+
 const MARKS: Readonly<Record<string, string>> = {
   deployment: "Deployment",
   restart: "Restart",
@@ -7,27 +9,26 @@ const MARKS: Readonly<Record<string, string>> = {
 };
 
 export const chartStrings = {
-  title: "Charts",
-  chartOf: (metric: string, node: string): string => `Chart of ${metric} of ${node}`,
+  title: (name: string): string => `Charts of ${name}`,
+  chartOf: (title: string): string => `Chart of ${title}`,
   summary: (name: string, low: string, high: string): string => `${name}: ${low} to ${high}`,
-  close: (metric: string, node: string): string => `Close the chart of ${metric} of ${node}`,
-  closeAll: "Close all charts",
-  details: "Show the details",
-  addHint: "Click a metric in the details to add its chart.",
-  full: (count: number): string => `${count} charts are the limit. A further one replaces the first.`,
+  back: "Back",
+  details: "Details and controls",
+  others: "others",
+  ofLimit: (limit: string): string => `of ${limit}`,
+  peak: (value: string): string => `peak ${value}`,
+  steps: (stepMs: number, isOfWorkload: boolean): string =>
+    `${isOfWorkload ? "All replicas of its workload. " : ""}Each point is the mean of ${formatAge(stepMs)}, and the pale area shows the peaks.`,
   mark: (kind: string, time: string, text: string): string =>
     `${MARKS[kind] ?? "Event"} at ${time}${text && ": "}${text}`,
   cursor: "Time cursor",
   latest: "Latest values",
-  until: (time: string): string => `until ${time}`,
+  until: (time: string): string => `Until ${time}.`,
   noValue: "no value",
-  unknownNode: "Unknown node",
-
   loading: "Loading…",
   noSamples: "No samples in this period.",
-  gone: "This node no longer exists.",
-  absent: "This node did not exist at this time.",
-  unreachable: "The peer does not respond. The page tries again.",
-  noneStored: "The history has no samples of this node, so these are the last two minutes.",
-  notStored: "A group has only the samples of the last two minutes.",
+  gone: "This no longer exists.",
+  absent: "This did not exist at that time.",
+  unreachable: "The host does not respond. The page tries again.",
+  noneStored: "The history has no samples of this, so these are the last two minutes.",
 } as const;

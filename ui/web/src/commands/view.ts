@@ -44,13 +44,14 @@ export function panelCommands({ session }: CommandContext): Command[] {
 
 /**
  * Closes the panel below the map if it has the focus. Otherwise does the first possible of these steps: closes the visible
- * details, closes this panel, leaves a problem, zooms out of the resources by one level, clears the search, leaves a group or a focus.
+ * details, closes this panel, leaves charts or a problem, zooms out of the resources by one level, clears the search, leaves a group or a focus.
  */
 function escape(session: Session): void {
   const { panel, query, focus, inside: groups } = session.state.view;
   const inside = session.mode === "resources" ? session.setting("inside") : "";
   if (panel !== "" && (hasFocus(panel) || !session.card)) closePanel(session);
   else if (session.card) session.go.closeTop();
+  else if (session.charts) session.go.setSetting("charts", "", "push");
   else if (session.openProblem !== "") session.go.openProblem("");
   else if (inside !== "") session.go.setSetting("inside", /^([^/]*)\//.exec(inside)?.[1] ?? "", "push");
   else if (query !== "" || session.mode !== "map") session.go.setQuery("");

@@ -39,7 +39,11 @@
   /** These changes can interrupt clients. So they need a confirmation, which names the clients. */
   const DISRUPTIVE: readonly Change[] = ["stop", "restart", "pause", "kill", "signal", "delete"];
 
-  type Question = { type: "command" } | { type: "confirm"; action: Action & { id: Change } };
+  /** People seldom need these, and could click them by mistake. */
+  const IN_MENU: readonly Action["id"][] = ["pause", "kill"];
+
+  type Question =
+    { type: "menu" } | { type: "command" } | { type: "confirm"; action: Action & { id: Change } };
 
   let actions = $state.raw<readonly Action[]>([]);
   /** Why the list of actions could not be loaded. Empty if there is no problem. */
@@ -54,6 +58,7 @@
   const job = $derived(jobs.of(target));
   const isBusy = $derived(job?.status === "running");
   const key = $derived(targetKey(target));
+  const inMenu = $derived(actions.filter(({ id }) => IN_MENU.includes(id)));
   const refused = $derived(refusals(actions));
 
   // Requests the actions again after each change, because other actions are possible then.
@@ -119,10 +124,11 @@
 
   /** Shows the buttons again. The button that opened the question gets the focus. */
   async function close(): Promise<void> {
-    const id = question?.type === "confirm" ? question.action.id : "exec";
+    const id =
+      question?.type === "confirm" ? question.action.id : question?.type === "menu" ? "pause" : "exec";
     question = null;
     await tick();
-    section?.querySelector<HTMLElement>(`[data-action="${id}"]`)?.focus();
+    section?.querySelector<HTMLElement>(`[data-action~="${id}"]`)?.focus();
   }
 
   function isOff(action: Action): boolean {
@@ -147,6 +153,17 @@
     element.focus();
   }
 </script>
+
+{#snippet button(action: Action)}
+  <button
+    type="button"
+    class="button"
+    data-action={action.id}
+    aria-disabled={isOff(action)}
+    title={action.isAllowed ? undefined : action.reason}
+    onclick={() => choose(action)}>{action.label}</button
+  >
+{/snippet}
 
 {#if actions.length > 0 || problem !== ""}
   <section aria-label={actionStrings.actions} bind:this={section}>
@@ -174,6 +191,8 @@
             {@attach focus}
           />
           <button type="submit" class="button strong">{actionStrings.actionRun}</button>
+        {:else if question.type === "menu"}
+          {#each inMenu as action (action.id)}{@render button(action)}{/each}
         {:else}
           {@const { id, label } = question.action}
           <p id="question">
@@ -212,23 +231,17 @@
           class="button"
           aria-describedby={question.type === "confirm" ? "question" : undefined}
           onclick={close}
-          {@attach question.type === "confirm" && question.action.id !== "scale" && focus}
-          >{actionStrings.actionCancel}</button
+          {@attach (question.type === "confirm"
+            ? question.action.id !== "scale"
+            : question.type === "menu") && ((cancel) => focus(cancel))}>{actionStrings.actionCancel}</button
         >
       </form>
     {:else}
-      {#each [actions.filter(opensPane), actions.filter((action) => !opensPane(action))] as group, i (i)}
+      {#each [actions.filter(opensPane), actions.filter((action) => !opensPane(action) && !inMenu.includes(action))] as group, i (i)}
         <div class="buttons">
           {#each group as action (action.id)}
             <span class:pair={action.id === "exec" && !isOff(action)}>
-              <button
-                type="button"
-                class="button"
-                data-action={action.id}
-                aria-disabled={isOff(action)}
-                title={action.isAllowed ? undefined : action.reason}
-                onclick={() => choose(action)}>{action.label}</button
-              >{#if action.id === "exec" && !isOff(action)}<button
+              {@render button(action)}{#if action.id === "exec" && !isOff(action)}<button
                   type="button"
                   class="button"
                   aria-label={actionStrings.actionPlus}
@@ -237,6 +250,14 @@
                 >{/if}
             </span>
           {/each}
+          {#if i > 0 && inMenu.length > 0}
+            <button
+              type="button"
+              class="button"
+              data-action={IN_MENU.join(" ")}
+              onclick={() => ask({ type: "menu" })}>{actionStrings.actionMore}</button
+            >
+          {/if}
         </div>
       {/each}
     {/if}

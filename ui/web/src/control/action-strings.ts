@@ -7,6 +7,7 @@ export const actionStrings = {
   actionOwnShell: "Default shell",
   actionCommand: "Command",
   actionCommandHint: "or a command, e.g. top",
+  actionMore: "More…",
   actionRun: "Run",
   actionCancel: "Cancel",
   actionSignal: "Signal",
@@ -60,5 +61,5 @@ export const actionStrings = {
   slowReplica: (next: string): string =>
     `a replica takes long, so ${next} and further ones were left as they are; use \`scope container\` for them`,
   actionFailed: (label: string, reason: string): string =>
-    `${label} failed: ${reason === "" ? "the peer does not respond" : reason}`,
+    `${label} failed: ${reason === "" ? "the host does not respond" : reason}`,
 } as const;

@@ -1,18 +1,19 @@
 <!-- The choice of the period that the sparklines of a node show. Loads the stored metrics for it. -->
 <script lang="ts">
   import { untrack } from "svelte";
-  import type { OpenCharts } from "../charts/address";
+  import { rangeOf, SHORT_RANGES } from "../charts/address";
   import RangeChoice from "../charts/RangeChoice.svelte";
   import { sentence } from "../model/format";
   import { cardKey, type NodeCard } from "../model/url";
   import { poll } from "../net/api";
   import { RECENT_MS } from "../panels/sparkline";
+  import type { Session } from "../session";
   import { loadCharts, STORED_INTERVAL_MS, type Charts } from "./charts";
   import { historyStrings } from "./strings";
   import { formatMoment } from "./times";
 
   interface Props {
-    open: OpenCharts;
+    session: Session;
     card: NodeCard;
     /** The past moment at which the charts end. Empty for the present. */
     moment: string;
@@ -21,10 +22,10 @@
     /** Gets the charts of the chosen period. `null` means the recent samples. */
     onchange: (chartOf: Charts["chartOf"] | null) => void;
   }
-  let { open, card, moment, nowMs, onchange }: Props = $props();
+  let { session, card, moment, nowMs, onchange }: Props = $props();
 
   let charts = $state.raw<Charts | null>(null);
-  const rangeMs = $derived(open.rangeMs);
+  const rangeMs = $derived(rangeOf(SHORT_RANGES, session.setting("range")).ms);
   const subject = $derived(cardKey(card) + moment);
 
   $effect(() => {
@@ -42,7 +43,7 @@
 </script>
 
 <div class="range minor">
-  <RangeChoice charts={open} />
+  <RangeChoice {session} ranges={SHORT_RANGES} />
   {#if charts}
     <span
       >{charts.firstMs === null

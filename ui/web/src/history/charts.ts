@@ -23,6 +23,8 @@ export interface Chart {
 }
 
 export interface Charts {
+  /** The ids of the stored metrics. */
+  metrics: string[];
   /** A metric that is not stored has a chart without samples. */
   chartOf: (metricId: string) => Chart;
   /** The time of the oldest sample. `null` if there is none. */
@@ -63,7 +65,7 @@ const parseSeries = withId(
   (f: Fields<"Series">, id) => [id, list(f.samples, parseSample).sort((a, b) => a.atMs - b.atMs)] as const,
 );
 
-function parseMark(raw: unknown): Mark | null {
+export function parseMark(raw: unknown): Mark | null {
   const f = fields<"Mark">(raw);
   const atMs = timestamp(f?.at);
   return f && atMs !== null ? { atMs, kind: text(f.kind), text: shownText(f.text) } : null;
@@ -101,7 +103,12 @@ export function parseCharts(raw: unknown): Charts {
       period: { fromMs: firstMs ?? fromMs, toMs, gapMs: Math.max(STORED_GAP_MS, GAP_FACTOR * usualMs) },
     };
   };
-  return { chartOf, firstMs, problem: shownText(fields<"StoredMetrics">(raw)?.problem) };
+  return {
+    metrics: [...series.keys()],
+    chartOf,
+    firstMs,
+    problem: shownText(fields<"StoredMetrics">(raw)?.problem),
+  };
 }
 
 /** 0 if there are too few samples. */

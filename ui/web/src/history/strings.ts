@@ -41,11 +41,11 @@ export const historyStrings = {
   exportFailed: (reason: string): string => `The export failed. ${reason}`.trim(),
 
   failedTitle: "This moment cannot be shown",
-  noResponse: "The peer does not respond. The page tries again.",
-  noTopology: "This peer does not know this topology.",
+  noResponse: "The host does not respond. The page tries again.",
+  noTopology: "This host does not know this view.",
   unrecordedTitle: "This moment is not recorded",
   unrecordedText:
-    "The peer did not run at this time, or its history does not reach back so far. Another peer may have recorded it.",
+    "This host did not run scope at this time, or its history does not reach back so far. Another host may have recorded it.",
   notComparable: (moment: string): string => `${moment} is not recorded, so there is nothing to compare.`,
   unknownHosts: (names: readonly string[], isCompared: boolean): string => {
     const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : "";

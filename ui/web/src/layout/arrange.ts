@@ -1,19 +1,23 @@
 /**
  * Computes the layout of a whole graph. The content of each box is laid out by itself, with clients above servers. Then the
- * boxes are packed, and mirrored where this helps.
- * Things outside the cluster are in columns at the left and at the right.
+ * boxes are packed in an order that depends only on their names and the edges between them. So people can learn the map: a change
+ * elsewhere neither reorders the boxes nor changes what is inside them.
+ *
+ * Clients outside the cluster are at the left. Servers outside are below the box of their clients, or else at the right.
  */
-import { blockOf, bordered, gridOf, insideCorner, joined, stacked, stretched, type Block } from "./blocks";
-import { AREA_GAP, LEFT, RIGHT, titleOf, type Area } from "./boxes";
+import { blockOf, bordered, gridOf, joined, withSingles, type Block } from "./blocks";
+import { AREA_GAP, FREE, LEFT, RIGHT, titleOf, type Area } from "./boxes";
 import { splitGraph } from "./communities";
 import { coordinates, isotonic } from "./coordinates";
 import {
   at,
   CELL_HEIGHT,
+  compare,
   FOOT,
   GAP_X,
   HEAD,
   LAYER_GAP,
+  predecessors,
   ROW_GAP,
   StepCounter,
   subgraph,
@@ -22,9 +26,8 @@ import {
   type Point,
 } from "./geometry";
 import { assignLayers } from "./layers";
-import { mirrorBoxes } from "./mirror";
 import { reduceCrossings } from "./order";
-import { LEFT_SIDE, pack, RIGHT_SIDE, type Link } from "./pack";
+import { pack } from "./pack";
 
 /** Ratio of width to height of the map area on a usual screen. */
 export const ASPECT = 1.8;
@@ -34,6 +37,9 @@ const BOX_ASPECT = 1.3;
 
 /** Nodes without a box are in flat blocks, so that edges reach them from above. */
 const CLUSTER_ASPECT = 4;
+
+/** Room for the things at the sides. It is always planned, so that the first client from outside changes nothing else. */
+const SIDES_WIDTH = 200;
 
 export interface Arrangement {
   /** The position of each node, in the order of `graph.nodes`. */
@@ -62,7 +68,6 @@ export function arrangeNodes(
   counter: StepCounter,
 ): Block {
   const out = successors(graph.nodes.length, graph.edges);
-  const pulls = pullsOf(graph);
   const byBox = new Map<string, number[]>();
   for (const vertex of members) {
     const { box } = at(graph.nodes, vertex);
@@ -70,28 +75,97 @@ export function arrangeNodes(
     if (same) same.push(vertex);
     else byBox.set(box, [vertex]);
   }
-  const [left, right] = [byBox.get(LEFT) ?? [], byBox.get(RIGHT) ?? []];
+  const left = byBox.get(LEFT) ?? [];
+  const servers = byBox.get(RIGHT) ?? [];
   byBox.delete(LEFT);
   byBox.delete(RIGHT);
-  const blocks = [...byBox].flatMap(([box, inside]) => {
-    if (titleOf(box) !== "")
-      return bordered(graph, contentOf(graph, inside, out, pulls, BOX_ASPECT, counter), box);
-    if (byBox.size === 1) return contentOf(graph, inside, out, pulls, aspect, counter);
+  const homes = homesOf(graph, servers);
+  const right = servers.filter((server) => !byBox.has(homes.get(server) ?? RIGHT));
+  const named = [...byBox].sort(([a], [b]) => Number(a === FREE) - Number(b === FREE) || compare(a, b));
+  const blocks = named.flatMap(([box, inside]) => {
+    if (titleOf(box) !== "") {
+      const own = servers.filter((server) => homes.get(server) === box);
+      return withRowBelow(
+        graph,
+        bordered(graph, contentOf(graph, inside, out, BOX_ASPECT, counter), box),
+        own,
+      );
+    }
+    if (byBox.size === 1) return contentOf(graph, inside, out, aspect, counter);
     return clustersOf(graph, inside, out, counter).map((part) =>
-      contentOf(graph, part, out, pulls, CLUSTER_ASPECT, counter),
+      contentOf(graph, part, out, CLUSTER_ASPECT, counter),
     );
   });
+  const linked = new Set(graph.edges.filter(([from]) => at(graph.nodes, from).box !== LEFT).flat());
+  const hasEdges = (block: Block): boolean => block.members.some((vertex) => linked.has(vertex));
+  const lasting = clientsFirst(graph, blocks.filter(hasEdges));
+  const ordered = [...lasting, ...blocks.filter((block) => !hasEdges(block))];
+  const room = { gap: AREA_GAP, aspect, aside: aspect < 1 ? 0 : SIDES_WIDTH };
+  const middle = joined(graph, ordered, pack(ordered, room, counter, lasting.length));
   // On a high screen, the things outside the cluster are above and below the map.
-  const isHigh = aspect < 1;
-  const aside = isHigh ? 0 : [left, right].reduce((sum, line) => sum + columnWidth(graph, line), 0);
-  const places = pack(blocks, linksBetween(graph, blocks, left, right), AREA_GAP, aspect, counter, aside);
-  const full = blocks.map((block, i) => stretched(block, at(places, i).width, at(places, i).height));
-  const middle = joined(graph, full, places);
-  const map = isHigh
+  return aspect < 1
     ? beside(graph, beside(graph, middle, left, "top"), right, "bottom")
     : beside(graph, beside(graph, middle, left, "left"), right, "right");
-  mirrorBoxes(graph, map, full);
-  return map;
+}
+
+/** For each server outside whose clients are all in one box with a border, that box. */
+function homesOf({ nodes, edges }: IndexGraph, servers: readonly number[]): Map<number, string> {
+  const clients = predecessors(nodes.length, edges);
+  return new Map(
+    servers.flatMap((server) => {
+      const [box = FREE, ...others] = new Set(at(clients, server).map((client) => at(nodes, client).box));
+      return others.length === 0 && titleOf(box) !== "" ? [[server, box] as const] : [];
+    }),
+  );
+}
+
+/** Adds servers below the border of a box, in the order of their clients. */
+function withRowBelow(graph: IndexGraph, box: Block, servers: number[]): Block {
+  if (servers.length === 0) return box;
+  const wanted = meanOfNeighbours(graph, box, servers, false);
+  const row = gridOf(
+    graph,
+    servers.sort((a, b) => (wanted.get(a) ?? 0) - (wanted.get(b) ?? 0)),
+    box.width,
+    CLUSTER_ASPECT,
+  );
+  const middle = [...wanted.values()].reduce((sum, x) => sum + x) / wanted.size;
+  const x = Math.max(0, Math.min(middle - row.width / 2, box.width - row.width));
+  return joined(
+    graph,
+    [box, row],
+    [
+      { x: 0, y: 0 },
+      { x, y: box.height + AREA_GAP },
+    ],
+  );
+}
+
+/** Orders blocks so that each follows its clients, and connected ones come before the others. Otherwise they keep their order. */
+function clientsFirst({ edges }: IndexGraph, blocks: readonly Block[]): Block[] {
+  const blockOfVertex = new Map(
+    blocks.flatMap(({ members }, i) => members.map((vertex) => [vertex, i] as const)),
+  );
+  const links = edges
+    .flatMap(([source, target]) => {
+      const from = blockOfVertex.get(source);
+      const to = blockOfVertex.get(target);
+      return from === undefined || to === undefined || from === to ? [] : [[from, to] as const];
+    })
+    .sort((a, b) => a[0] - b[0] || a[1] - b[1]);
+  const clients = predecessors(blocks.length, links);
+  const servers = successors(blocks.length, links);
+  const seen = new Set<number>();
+  const order: Block[] = [];
+  const visit = (block: number): void => {
+    if (seen.has(block)) return;
+    seen.add(block);
+    at(clients, block).forEach(visit);
+    order.push(at(blocks, block));
+    at(servers, block).forEach(visit);
+  };
+  [...links.map(([from]) => from), ...blocks.keys()].forEach(visit);
+  return order;
 }
 
 /**
@@ -112,85 +186,32 @@ function clustersOf(
   return [...connected, ...singles].filter((part) => part.length > 0);
 }
 
-/** An edge to a side of the map is expected to cross this many edges for each node that it passes in its box. */
-const PULL = 0.5;
-
-/** How much each node should be at the right of its box, because of its edges to the sides of the map. */
-function pullsOf({ nodes, edges }: IndexGraph): number[] {
-  const pulls = nodes.map(() => 0);
-  for (const [from, to] of edges) {
-    if (at(nodes, to).box === RIGHT) pulls[from] = at(pulls, from) + PULL;
-    if (at(nodes, from).box === LEFT) pulls[to] = at(pulls, to) - PULL;
-  }
-  return pulls;
-}
-
-/** Width of a column of nodes at the side of the map. */
-function columnWidth({ nodes }: IndexGraph, line: readonly number[]): number {
-  return line.length === 0
-    ? 0
-    : AREA_GAP + GAP_X + Math.max(...line.map((vertex) => at(nodes, vertex).width));
-}
-
-/** People begin to read a map where requests enter it. So such an edge counts as this many. */
-const ENTRY_WEIGHT = 3;
-
-function linksBetween(
-  graph: IndexGraph,
-  blocks: readonly Block[],
-  left: readonly number[],
-  right: readonly number[],
-): Link[] {
-  const blockOfVertex = new Map([
-    ...blocks.flatMap(({ members }, i) => members.map((vertex) => [vertex, i] as const)),
-    ...left.map((vertex) => [vertex, LEFT_SIDE] as const),
-    ...right.map((vertex) => [vertex, RIGHT_SIDE] as const),
-  ]);
-  const links = new Map<string, Link>();
-  for (const [source, target] of graph.edges) {
-    const from = blockOfVertex.get(source);
-    const to = blockOfVertex.get(target);
-    if (from === undefined || to === undefined || from === to || (from < 0 && to < 0)) continue;
-    const link = links.get(`${from},${to}`);
-    const count = from === LEFT_SIDE ? ENTRY_WEIGHT : 1;
-    if (link) link.count += count;
-    else links.set(`${from},${to}`, { from, to, count });
-  }
-  return [...links.values()];
-}
-
 /**
- * Arranges the nodes of one box. Each connected group is laid out in layers. Nodes without edges are in a grid below. Hubs,
+ * Arranges the nodes of one box. Each connected group is laid out in layers. Nodes without edges fill the free places. Hubs,
  * the nodes with very many edges, have their own rows. Hubs that are mostly clients are above everything else.
  */
 function contentOf(
   graph: IndexGraph,
   members: readonly number[],
   out: readonly number[][],
-  pulls: readonly number[],
   aspect: number,
   counter: StepCounter,
 ): Block {
   const parts = splitGraph(members.length, subgraph(members, out), counter);
   const named = (local: readonly number[]): number[] => local.map((i) => at(members, i));
-  const groups = parts.groups.map((group) => layered(graph, named(group), out, pulls, aspect, counter));
-  const connected = joined(graph, groups, pack(groups, [], 1.5 * GAP_X, aspect, counter));
-  const singles = parts.singles.map((group) =>
-    gridOf(
-      graph,
-      named(group).sort((a, b) => at(pulls, a) - at(pulls, b)),
-      connected.width,
-      aspect,
-    ),
-  );
-  const [first, ...others] = singles;
-  const full = groups.length > 0 && first ? insideCorner(graph, connected, first) : null;
-  const body = stacked(
-    graph,
-    full ? [full, ...others] : groups.length > 0 ? [connected, ...singles] : singles,
-    ROW_GAP,
-  );
+  const groups = parts.groups.map((group) => layered(graph, named(group), out, aspect, counter));
+  const connected = joined(graph, groups, pack(groups, { gap: 1.5 * GAP_X, aspect }, counter));
+  const singles = named(parts.singles.flat()).sort((a, b) => pullOf(graph, a, out) - pullOf(graph, b, out));
+  const body = withSingles(graph, connected, singles, out, aspect);
   return beside(graph, beside(graph, body, named(parts.hubsAbove), "top"), named(parts.hubsBelow), "bottom");
+}
+
+/** An edge that leaves a box is expected to cross this many edges for each node that it passes. */
+const PULL = 0.5;
+
+/** How much a node should be at the right of its box, where the way to its servers elsewhere is free. */
+function pullOf({ nodes }: IndexGraph, vertex: number, out: readonly number[][]): number {
+  return PULL * at(out, vertex).filter((server) => at(nodes, server).box !== at(nodes, vertex).box).length;
 }
 
 /** Lays out a connected group in layers. */
@@ -198,14 +219,13 @@ function layered(
   graph: IndexGraph,
   members: number[],
   out: readonly number[][],
-  pulls: readonly number[],
   aspect: number,
   counter: StepCounter,
 ): Block {
   const layers = assignLayers(members.length, subgraph(members, out), counter);
   reduceCrossings(
     layers,
-    members.map((vertex) => at(pulls, vertex)),
+    members.map((vertex) => pullOf(graph, vertex, out)),
     counter,
   );
   const widths = members.map((vertex) => at(graph.nodes, vertex).width);

@@ -8,10 +8,13 @@ import {
   at,
   CELL_HEIGHT,
   cellAt,
+  FOOT,
   GAP_X,
+  HEAD,
   LAYER_PITCH,
   overlap,
   ROW_GAP,
+  subgraph,
   union,
   type Bounds,
   type IndexGraph,
@@ -68,22 +71,9 @@ export function movedTo(block: Block, { x: dx, y: dy }: Point): Block {
 /** Puts a border around a block. */
 export function bordered(graph: IndexGraph, block: Block, box: string): Block {
   const bounds = framed({ left: 0, top: 0, right: block.width, bottom: block.height });
-  const made = blockOf(graph, block.members, block.points, [...block.areas, { box, bounds }]);
-  return stretched(made, Math.max(made.width, titleWidth(box)), made.height);
-}
-
-/** Enlarges a block with a border. Its nodes stay at the top, in the middle between both sides. */
-export function stretched(block: Block, width: number, height: number): Block {
-  const [area] = block.areas;
-  if (!area || block.areas.length > 1) return block;
-  const aside = (width - block.width) / 2;
-  return {
-    members: block.members,
-    points: block.points.map(({ x, y }) => ({ x: x + aside, y })),
-    areas: [{ box: area.box, bounds: { left: 0, top: 0, right: width, bottom: height } }],
-    width,
-    height,
-  };
+  const aside = Math.max(0, titleWidth(box) - (bounds.right - bounds.left)) / 2;
+  const area = { box, bounds: { ...bounds, left: bounds.left - aside, right: bounds.right + aside } };
+  return blockOf(graph, block.members, block.points, [...block.areas, area]);
 }
 
 /** Places nodes in a grid, row by row in the given order. It is about as wide as `width`, or has about this `aspect`. */
@@ -104,42 +94,48 @@ export function gridOf(graph: IndexGraph, members: number[], width: number, aspe
   return blockOf(graph, members, points);
 }
 
-/** Places a small block in a free corner of another one. `null` if there is no room. */
-export function insideCorner(graph: IndexGraph, block: Block, small: Block): Block | null {
-  const taken = cellsOf(graph, block);
+/** Adds nodes to a block, row by row in the cells of a grid that its nodes and edges leave free. `out` has the servers of each node. */
+export function withSingles(
+  graph: IndexGraph,
+  block: Block,
+  singles: number[],
+  out: readonly number[][],
+  aspect: number,
+): Block {
+  if (singles.length === 0) return block;
+  if (block.members.length === 0) return gridOf(graph, singles, 0, aspect);
+  const cells = block.members.map((vertex, i) => cellAt(at(block.points, i), at(graph.nodes, vertex).width));
+  const taken = subgraph(block.members, out).map(([from, to]) => union([at(cells, from), at(cells, to)]));
   // Edges from other boxes arrive along the first row.
-  for (const y of [block.height - small.height, LAYER_PITCH, 0]) {
-    for (const x of [0, block.width - small.width]) {
-      if (x < 0 || y < 0 || y + small.height > block.height) continue;
-      const moved = movedTo(small, { x, y });
-      const cells = cellsOf(graph, moved);
-      if (!cells.some((cell) => taken.some((other) => overlap(cell, other, GAP_X))))
-        return joined(
-          graph,
-          [block, moved],
-          [
-            { x: 0, y: 0 },
-            { x: 0, y: 0 },
-          ],
-        );
+  taken.push(...cells, { left: 0, top: 0, right: block.width, bottom: CELL_HEIGHT });
+  const width = Math.max(...singles.map((vertex) => at(graph.nodes, vertex).width));
+  const pitch = width + GAP_X;
+  const within = Math.floor((block.width + GAP_X) / pitch);
+  const withColumns = (added: number): Block => {
+    const columns = Array.from(
+      { length: Math.max(1, within + added) },
+      (_, i) => block.width + GAP_X + (i - within) * pitch + width / 2,
+    );
+    const points: Point[] = [];
+    let y = HEAD;
+    while (points.length < singles.length) {
+      const isFree = (x: number): boolean =>
+        !taken.some((other) => overlap(cellAt({ x, y }, width), other, GAP_X - 0.01));
+      points.push(...columns.filter(isFree).map((x) => ({ x, y })));
+      y += y + FOOT < block.height ? LAYER_PITCH : CELL_HEIGHT + ROW_GAP;
     }
-  }
-  return null;
-}
-
-function cellsOf({ nodes }: IndexGraph, { members, points }: Block): Bounds[] {
-  return members.map((vertex, i) => cellAt(at(points, i), at(nodes, vertex).width));
-}
-
-/** Places blocks below each other. */
-export function stacked(graph: IndexGraph, blocks: readonly Block[], gap: number): Block {
-  let top = 0;
-  const corners = blocks.map(({ height }) => {
-    const corner = { x: 0, y: top };
-    top += height + gap;
-    return corner;
-  });
-  return joined(graph, blocks, corners);
+    return blockOf(
+      graph,
+      [...block.members, ...singles],
+      [...block.points, ...points.slice(0, singles.length)],
+    );
+  };
+  // The block becomes wider only if it would otherwise grow too high.
+  const narrow = withColumns(0);
+  const wanted = Math.sqrt(narrow.width * narrow.height * aspect);
+  return narrow.height <= block.height + 1
+    ? narrow
+    : withColumns(Math.max(0, Math.floor((wanted - block.width) / pitch)));
 }
 
 function shifted({ left, top, right, bottom }: Bounds, dx: number, dy: number): Bounds {

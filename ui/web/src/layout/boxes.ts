@@ -1,7 +1,7 @@
 /**
  * Each node belongs to a box, and the nodes of a box are placed together. Most boxes have a title and a border. The nodes
  * without such a box are in {@link FREE}. Things outside the cluster are in {@link LEFT} if they are clients, and in
- * {@link RIGHT} if they are servers. These two are columns at the sides of the map, but see `outside.ts`.
+ * {@link RIGHT} if they are servers. These two are columns at the sides of the map, but see `arrange.ts`.
  */
 import type { Bounds } from "./geometry";
 

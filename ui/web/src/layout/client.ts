@@ -1,6 +1,7 @@
 /**
  * Sends the requests of the page to the layout worker, one at a time. Of the waiting requests, only the newest is kept.
  */
+import { storedLayout, storeLayout } from "./memory";
 import type { LayoutReply, LayoutRequest } from "./messages";
 
 export class LayoutClient {
@@ -10,12 +11,14 @@ export class LayoutClient {
   });
   private running: LayoutRequest | null = null;
   private waiting: LayoutRequest | null = null;
+  private lastLayout = "";
 
   /** `onReply` gets each reply together with its request. */
   constructor(onReply: (request: LayoutRequest, reply: LayoutReply) => void) {
     this.worker.onmessage = (event: MessageEvent<LayoutReply>) => {
       const request = this.running;
       this.running = null;
+      if (request) storeLayout(request, event.data);
       if (request) onReply(request, event.data);
       const next = this.waiting;
       this.waiting = null;
@@ -39,6 +42,8 @@ export class LayoutClient {
 
   private send(request: LayoutRequest): void {
     this.running = request;
-    this.worker.postMessage(request);
+    const isOther = request.layout !== this.lastLayout;
+    this.lastLayout = request.layout;
+    this.worker.postMessage({ ...request, stored: isOther ? storedLayout(request) : undefined });
   }
 }

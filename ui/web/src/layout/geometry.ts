@@ -160,6 +160,7 @@ export class StepCounter {
   steps = 0;
 }
 
-function compare(a: string, b: string): number {
+/** Unlike `localeCompare`, this is the same in all browsers. */
+export function compare(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

@@ -1,7 +1,7 @@
 /** The messages between the page and the layout worker, and the worker's logic. */
 import type { Area } from "./boxes";
 import { indexGraph, StepCounter, type LayoutNode, type Point } from "./geometry";
-import { besideClients, inFormerBoxes } from "./outside";
+import type { StoredLayout } from "./memory";
 import { EMPTY_LAYOUT, moved, place, tidy, type Layout } from "./place";
 import { rate, rateAgain, type Rating } from "./quality";
 import { routeEdges, routeKey, type Routes } from "./routes";
@@ -20,6 +20,8 @@ export interface LayoutRequest {
   dragged?: (Point & { id: string }) | undefined;
   /** Ratio of width to height of the screen area for the map. */
   aspect: number;
+  /** The layout from before a reload. It counts only if the worker has none. */
+  stored?: StoredLayout | undefined;
 }
 
 export interface LayoutReply {
@@ -62,12 +64,12 @@ export class LayoutService {
     const { nodes, aspect } = request;
     const pairs = edgePairs(nodes, request.edges);
     const drawn = pairs.length - (request.hidden ?? 0);
-    const asked = indexGraph(nodes, pairs.slice(0, drawn));
-    const hidden = indexGraph(asked.nodes, pairs.slice(drawn)).edges;
-    const last = this.layouts.get(request.layout);
+    const graph = indexGraph(nodes, pairs.slice(0, drawn));
+    const hidden = indexGraph(graph.nodes, pairs.slice(drawn)).edges;
+    const own = this.layouts.get(request.layout);
+    const last = own ?? restored(request);
     const known = last?.placed ?? EMPTY_LAYOUT;
     const fresh = request.tidy || !nodes.some(({ id }) => known.shown.has(id));
-    const graph = fresh ? besideClients(asked) : inFormerBoxes(asked, known);
     const before = request.dragged ? moved(known, graph, request.dragged.id, request.dragged) : known;
     const kept = fresh ? undefined : last;
     const placed = kept ? place(before, graph, aspect, counter) : tidy(graph, aspect, counter);
@@ -85,7 +87,7 @@ export class LayoutService {
         routes.size > 0 ? routes.get(routeKey(pointOf(from), pointOf(to)))?.curve : undefined,
       ),
       isDraft: !routed,
-      fresh,
+      fresh: fresh || !own,
       gain: rating.gain,
     };
   }
@@ -96,6 +98,15 @@ export class LayoutService {
     const [oldest] = this.layouts.keys();
     if (this.layouts.size > LAYOUTS_MAX && oldest !== undefined) this.layouts.delete(oldest);
   }
+}
+
+/** A stored layout that lacks most nodes is of another system. */
+function restored({ stored, nodes }: LayoutRequest): Kept | undefined {
+  const names = new Set(stored?.places.map(([, { name }]) => name));
+  if (!stored || 2 * nodes.filter(({ name }) => names.has(name)).length < nodes.length) return undefined;
+  const at = new Map(stored.places);
+  const placed = { at, areas: stored.areas, emptied: [], shown: new Set(at.keys()) };
+  return { placed, routes: new Map(), rating: { cost: 0, gain: 1 } };
 }
 
 function edgePairs(nodes: readonly LayoutNode[], edges: Uint32Array): [string, string][] {

@@ -265,7 +265,11 @@ class Placement {
     }
     // New nodes that are connected to each other are laid out together.
     if (box === FREE && this.newNeighbours(vertex).length > 0) return null;
-    const others = this.cells(box);
+    // A server below a box does not belong to the column at the side.
+    const rightEdge = union(this.ground.areas.map(({ bounds }) => bounds)).right;
+    const others = this.cells(box).filter(
+      ({ left }) => box !== RIGHT || this.aspect < 1 || left >= rightEdge,
+    );
     const map = this.bounds();
     // On a high screen, the things outside the cluster are in rows above and below the map.
     if ((box === LEFT || box === RIGHT) && this.aspect < 1) {

@@ -18,7 +18,7 @@ const STEP_MIN = 0.01;
 
 /** Round values in equal steps from 0 to at least `highest`. There are at most `stepsMax` steps. */
 export function valueTicks(format: string, highest: number, stepsMax: number): number[] {
-  const stepMin = format === "integer" ? 1 : STEP_MIN;
+  const stepMin = { integer: 1, celsius: 1, percent: 0.1, latency: 0.0001 }[format] ?? STEP_MIN;
   const step = Math.max(stepMin, roundUp(format, highest / stepsMax));
   const steps = Math.min(stepsMax, Math.max(1, Math.ceil(highest / step)));
   return Array.from({ length: steps + 1 }, (_, i) => i * step);

@@ -1,7 +1,7 @@
 /** The texts of the metric on the map. */
 
 export const metricStrings = {
-  fill: "Fill nodes by",
+  fill: "Fill by",
   none: "None",
 
   legend: "Scale of the metric",
@@ -9,5 +9,5 @@ export const metricStrings = {
   levels: ["Empty", "Half full", "Full"],
   atMost: (value: string): string => `≤ ${value}`,
   highest: "Stacks and cards show their highest value.",
-  noValues: "No node has a value of the chosen metric.",
+  noValues: "Nothing has a value of the chosen metric.",
 } as const;

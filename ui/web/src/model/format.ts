@@ -40,8 +40,10 @@ export function formatMicros(micros: number): string {
   return `${formatNumber(micros / 1000)} ms`;
 }
 
+/** Decimals matter only near 0 and near 100. */
 export function formatPercent(value: number): string {
-  return `${formatNumber(value)} %`;
+  const isExtreme = Math.abs(value) < 0.1 || (value > 99 && value < 100);
+  return `${trimZeros(value.toFixed(isExtreme ? 2 : Math.abs(value) < 10 ? 1 : 0))} %`;
 }
 
 /** Formats a duration in its two largest units that are not zero: `3d 4h`, `2m 5s`. A duration below one second is `0s`. */
@@ -115,6 +117,8 @@ export function formatMetric(format: string, value: number): string {
       return formatRate(value);
     case "latency":
       return formatMicros(value * 1e6);
+    case "celsius":
+      return `${formatInteger(value)} °C`;
     case "integer":
       return formatInteger(value);
     case "duration":

@@ -45,6 +45,8 @@ export interface State {
   problems: readonly Problem[];
   /** Whether the first request for the problems has ended. */
   hasProblems: boolean;
+  /** Whether the last request for the problems has succeeded. */
+  areProblemsCurrent: boolean;
   silences: readonly Silence[];
   view: View;
   link: LinkState;
@@ -78,7 +80,7 @@ export type Action =
   | { type: "mesh"; mesh: Mesh }
   | { type: "topologies"; topologies: Topology[] }
   | { type: "probes"; probes: Probe[] }
-  | { type: "problems"; problems: readonly Problem[]; silences: readonly Silence[] }
+  | { type: "problems"; problems: readonly Problem[]; silences: readonly Silence[]; isCurrent: boolean }
   | { type: "view"; view: View }
   | { type: "found"; result: SearchResult }
   | { type: "searchRefused"; problem: string }
@@ -103,6 +105,7 @@ export const INITIAL: State = {
   probes: null,
   problems: NO_PROBLEMS,
   hasProblems: false,
+  areProblemsCurrent: false,
   silences: [],
   view: EMPTY_VIEW,
   search: NO_SEARCH,
@@ -133,7 +136,13 @@ export function reduce(state: State, action: Action): State {
     case "probes":
       return { ...state, probes: action.probes };
     case "problems":
-      return { ...state, problems: action.problems, hasProblems: true, silences: action.silences };
+      return {
+        ...state,
+        problems: action.problems,
+        hasProblems: true,
+        areProblemsCurrent: action.isCurrent,
+        silences: action.silences,
+      };
     case "view":
       return withFilter(state, show(state, action.view));
     case "found":
@@ -163,7 +172,7 @@ export function flatten(topologies: readonly Topology[]): Topology[] {
 }
 
 /** Without pods, the page opens the first of these topologies that has nodes. */
-const PREFERRED = ["containers", "processes", "hosts"];
+const PREFERRED = ["containers", "workloads", "processes", "hosts"];
 
 /** The topology that the page opens if the user has not chosen one. */
 export function defaultTopology(topologies: readonly Topology[]): string {

@@ -17,11 +17,9 @@ export interface NodeStatus {
   stale: Stale["state"] | null;
   /** Time since the last contact with a host that reports the node, for example `3 min`. Empty if there is no such time. */
   age: string;
-  /** The first host name at which a proxy serves the node. Empty if there is none. */
-  site: string;
   /**
-   * Second line of the label: the age, the troubles, the state, `site` or `labelMinor`. There is room only for the first that
-   * exists. The state of a collection comes before its troubles, unless it looks normal.
+   * Second line of the label: what is wrong with the node, or else where it runs.
+   * The state of a collection comes before its troubles, unless it looks normal.
    */
   minor: string;
   /** A line for tooltips: age, `labelMinor` and state. */
@@ -34,7 +32,6 @@ export interface NodeStatus {
 }
 
 const STATE_ROW = "docker_container_state_human";
-const URLS_ROW = "proxy_urls";
 
 /** Matches the states of running containers. Docker's own texts, for example "Up 2 hours", match too. */
 const RUNNING = /^(running|restarting|up)\b/;
@@ -43,7 +40,7 @@ const RUNNING = /^(running|restarting|up)\b/;
 const ONE_MEMBER = /^1 (process|container)$/;
 
 /** Matches the states of collections that show no trouble. */
-const WELL = /^(Running|\d+ endpoints?|(\d+) of \2 ready)$/;
+const WELL = /^((?:\d+ )?Running|\d+ endpoints?|(\d+) of \2 ready)$/;
 
 type Subject = Pick<NodeSummary, "labelMinor" | "stack" | "metadata" | "stale" | "troubles" | "warnings">;
 
@@ -57,15 +54,14 @@ export function statusOf(node: Subject, nowMs: number): NodeStatus {
   const age = stale && !isUnknown ? formatAge(nowMs - stale.sinceMs) : "";
   const troubles = stateOf(node) !== "" && !WELL.test(node.labelMinor) ? "" : alertText(node);
   const silence = isUnknown ? "unknown" : age && `${age} ago`;
-  const site = node.metadata.find((row) => row.id === URLS_ROW)?.value.split(/[/,]/)[2] ?? "";
   return {
     runState,
     stateText,
     stale: stale?.state ?? null,
     age,
-    site,
     // The replicas of an outdated object still report their state.
-    minor: (node.stale && silence) || troubles || stateText || site || node.labelMinor,
+    minor:
+      (node.stale && silence) || troubles || stateText || (WELL.test(node.labelMinor) ? "" : node.labelMinor),
     subtitle: [silence, node.labelMinor, stateText].filter((part) => part !== "").join(" · "),
     alert: alertOf(node),
     isInTrouble: alertOf(node) !== "",

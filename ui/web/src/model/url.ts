@@ -35,8 +35,9 @@ export type Mode = (typeof MODES)[number];
 /** Parameters of the URL that only parts of the page understand which are loaded later. */
 const SETTINGS = [
   "boxes", // `all` if the resources view also magnifies the usage outside of containers
-  "charts", // the open charts
+  "charts", // the node or site whose charts cover the map
   "inside", // the host or container that fills the resources view
+  "logs", // the open logs
   "problem", // the reference of the problem that covers the map, `all` or `sites`
   "range", // the period of charts and sparklines
   "screen", // one of `SCREENS`

@@ -6,9 +6,9 @@
  */
 import { levelOfToken, parseLoginLink } from "../account/login";
 import { parseHash, screenOf } from "../model/url";
+import { recall, remember, storageKey } from "../storage";
 
-/** The tenants of a service share one origin, and so one storage. Each path has its own token. */
-const KEY = `scope.token${new URL(".", document.baseURI).pathname.slice(0, -1)}`;
+const ENTRY = "token";
 
 /**
  * The name of the WebSocket protocol that carries the token begins with this text. The token follows. Kubernetes uses
@@ -25,13 +25,13 @@ export const screenToken = screenTokenIn(location.hash);
 /** A frame never uses the token of the browser, which may allow controls. */
 const usesStorage = !isFramed && screenToken === "";
 
-let token = usesStorage ? read() : screenToken;
+let token = usesStorage ? recall(ENTRY) : screenToken;
 const listeners = new Set<() => void>();
 
 // Other tabs of this browser log in and out too.
 window.addEventListener("storage", (event) => {
-  if (!usesStorage || (event.key !== KEY && event.key !== null)) return;
-  token = read();
+  if (!usesStorage || (event.key !== storageKey(ENTRY) && event.key !== null)) return;
+  token = recall(ENTRY);
   for (const listener of listeners) listener();
 });
 
@@ -49,13 +49,7 @@ export function currentToken(): string {
 /** Stores a token. An empty text removes it. */
 export function setToken(next: string): void {
   token = next;
-  if (!usesStorage) return;
-  try {
-    if (next === "") localStorage.removeItem(KEY);
-    else localStorage.setItem(KEY, next);
-  } catch {
-    // The browser may block the storage. Then the token ends when the page is closed.
-  }
+  if (usesStorage) remember(ENTRY, next);
 }
 
 /** Calls `listener` when another tab has changed the token. */
@@ -91,12 +85,4 @@ export function optionalProtocols(): string[] {
 /** Tokens contain only ASCII characters. */
 function base64url(ascii: string): string {
   return btoa(ascii).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
-}
-
-function read(): string {
-  try {
-    return localStorage.getItem(KEY) ?? "";
-  } catch {
-    return "";
-  }
 }

@@ -71,7 +71,7 @@ const FAR_LABELS_MAX = 60;
  */
 const MARGIN_PX = 90;
 
-/** Whether edges show their rate, and nodes their load. */
+/** Whether edges show their rate. */
 export function hasFigures(radius: number): boolean {
   return radius >= FIGURE_RADIUS;
 }

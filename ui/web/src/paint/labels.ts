@@ -5,11 +5,8 @@
 import { endDirection } from "../layout/curve";
 import { GAP_X, overlap, type Bounds, type Point } from "../layout/geometry";
 import { figureLabel, portsLabel } from "../appearance/edge-label";
-import { cpuOf } from "../metrics/metrics";
 import { sumOfStats, type EdgeStats } from "../protocol/edges";
-import { strings } from "../strings";
 import { hasFigures } from "./draw-list";
-import { metricOf } from "./marks";
 import type { SceneEdge, SceneNode } from "../scene/elements";
 import type { Frame } from "./frame";
 import { fitText, labelFont, minorFont, TEXT_PX_MIN, textWidth } from "../appearance/text";
@@ -18,13 +15,10 @@ import { fitText, labelFont, minorFont, TEXT_PX_MIN, textWidth } from "../appear
 const LABEL_PX = 13;
 
 /** A name may be this much wider than the layout has planned, because there is space between the nodes. */
-const ENLARGED = 1.12;
+const ENLARGED = 1.2;
 
 /** Maximum width of a name on a small map, in pixels. There, a name may be wider than the place of its node. */
 const SPARSE_WIDTH_MAX = 100;
-
-/** Maximum width of a host name below the name of its node, in pixels. */
-const SITE_WIDTH_MAX = 160;
 
 /** Maximum width of the name under the pointer, in pixels. */
 const POINTED_WIDTH_MAX = 360;
@@ -68,10 +62,9 @@ export function drawLabels({ ctx, palette }: Frame, labels: readonly Label[]): v
   ctx.textAlign = "center";
   ctx.textBaseline = "middle";
   for (const { left, top, right, bottom, text, font, colour, owner } of labels) {
-    ctx.globalAlpha = 0.85 * owner.presence * owner.shade;
+    ctx.globalAlpha = owner.presence * owner.shade;
     ctx.fillStyle = owner.area ? palette.area : palette.background;
     ctx.fillRect(left, top, right - left, bottom - top);
-    ctx.globalAlpha = owner.shade * owner.presence;
     ctx.font = font;
     ctx.fillStyle = colour;
     ctx.fillText(text, (left + right) / 2, (top + bottom) / 2 + 0.5);
@@ -107,26 +100,10 @@ function linesOf(
   if (isSparse && cell >= CUT_WIDTH_MIN) names.push(line(owner.node.label, font, colour, top, cell));
   if (owner.node.pseudo) names.push(line(owner.node.label, font, colour, name.bottom, room));
   const isUrgent = isPointedAt || (!isSparse && (isResting || status.isInTrouble));
-  const load = !isUrgent && showsOnlyHost(owner) ? loadOf(owner, radius) : "";
-  const minor = load || status.minor;
+  const { minor } = status;
   if (minor === "" || !(isUrgent || size > TEXT_PX_MIN)) return { names, seconds: [] };
   const width = isUrgent ? Math.max(room, SPARSE_WIDTH_MAX) : room;
-  // A host name is usually longer than the name of its node.
-  const widths = minor === status.site ? [Math.max(width, SITE_WIDTH_MAX), width] : [width];
-  const second = (most: number): Label =>
-    line(minor, minorFont(size), load ? palette.accent : minorColour, name.bottom, most);
-  return { names, seconds: widths.map(second) };
-}
-
-/** Whether the second line is empty, or has only the hosts of a container. It can also have a count, such as "1 stopped". */
-function showsOnlyHost({ node, status: { minor } }: SceneNode): boolean {
-  return minor === "" || (node.shape === "hexagon" && minor === node.labelMinor && !/^\d+ /.test(minor));
-}
-
-/** Empty if the node is idle, or has a figure inside. */
-function loadOf(item: SceneNode, radius: number): string {
-  const percent = Math.round(cpuOf(item.node)?.value ?? 0);
-  return percent > 0 && hasFigures(radius) && !metricOf(item, radius) ? strings.load(percent) : "";
+  return { names, seconds: [line(minor, minorFont(size), minorColour, name.bottom, width)] };
 }
 
 /** The part of the screen that the glyph or logo of a node covers. */

@@ -1,6 +1,5 @@
 <script lang="ts">
   import type { Account } from "../account.svelte";
-  import { OpenCharts } from "../charts/address";
   import ActionBar from "../control/ActionBar.svelte";
   import { jobs } from "../control/jobs.svelte";
   import type { Panes } from "../control/panes.svelte";
@@ -65,9 +64,7 @@
   /** A workload of Kubernetes has both. */
   const targets = $derived([replicas, target].filter((it) => it !== null));
   /** The hosts of `scope launch --demo` do not exist, so they have only logs. */
-  const isDemo = $derived(
-    session.state.probes?.some(({ id, sources }) => id === targets[0]?.host && sources[0]?.mode === "demo"),
-  );
+  const { isDemo } = $derived(session);
   const values = $derived.by(() => {
     if (!target || isDemo) return null;
     let obstacle = "";
@@ -99,10 +96,7 @@
     card && card.topologyId !== session.state.view.topologyId ? session.find(card.topologyId) : undefined,
   );
 
-  const openCharts = $derived(new OpenCharts(session));
-  const charts = $derived(
-    nodeCard ? { open: openCharts, card: nodeCard, moment, hasHistory: session.hasPast } : undefined,
-  );
+  const charts = $derived(nodeCard ? { session, card: nodeCard, moment } : undefined);
 
   let isRaw = $state(false);
   /** On narrow screens the panel covers the whole page, unless logs or terminals are open at the bottom. */
@@ -161,6 +155,11 @@
           />
         {/if}
         {#if nodeCard && detail.status === "shown"}
+          {#if width > 0 && !node?.pseudo}
+            <button type="button" class="button" onclick={() => session.go.openCharts(nodeCard)}
+              ><Icon name="chart" size={14} />{panelStrings.charts}</button
+            >
+          {/if}
           <button
             type="button"
             class="button"
@@ -235,14 +234,7 @@
       {:else if node}
         {#key cardKey(card)}
           <NodeProblems problems={problemsOf(session.state.problems, card.topologyId, node)} {nowMs} />
-          <NodeDetails
-            {node}
-            {nowMs}
-            {charts}
-            {values}
-            onchart={() => (wantsMap = width === 0)}
-            onopen={(next) => session.go.open(next)}
-          >
+          <NodeDetails {node} {nowMs} {charts} {values} onopen={(next) => session.go.open(next)}>
             {#snippet history()}
               {#if session.hasChanges && !session.isPast && !node.pseudo}
                 {@const host = target?.kind === "object" ? undefined : target?.host}

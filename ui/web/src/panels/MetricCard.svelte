@@ -4,8 +4,8 @@
   import { STORED_GAP_MS, type Chart } from "../history/charts";
   import { formatMoment } from "../history/times";
   import { formatMetric } from "../model/format";
-  import type { Metric } from "../protocol/protocol";
-  import { recentPeriod, recentSamples, sampleAt, sparkline } from "./sparkline";
+  import type { Metric, NodeSummary } from "../protocol/protocol";
+  import { limitOf, recentPeriod, recentSamples, sampleAt, sparkline } from "./sparkline";
   import { panelStrings } from "./strings";
 
   interface Props {
@@ -14,14 +14,12 @@
     chart?: Chart | undefined;
     /** Whether the metric is from a past moment. Then its samples are further apart. */
     isPast?: boolean;
-    /** Whether the metric is a sum of several nodes. Their limits can be the memory of the same host, so their sum is not shown. */
-    isSum?: boolean;
-    /** Whether the large chart of the metric is open. */
-    isOpen?: boolean;
-    /** Absent if the metric has no large chart. */
-    ontoggle?: () => void;
+    /** Absent for the metrics of a connection. */
+    node?: NodeSummary;
+    /** Opens the large charts, if the metric has one. */
+    onopen?: (() => void) | undefined;
   }
-  let { metric, chart, isPast = false, isSum = false, isOpen = false, ontoggle }: Props = $props();
+  let { metric, chart, isPast = false, node, onopen }: Props = $props();
 
   const WIDTH = 160;
   const HEIGHT = 34;
@@ -30,7 +28,8 @@
   let isPointed = $state(false);
   const samples = $derived(chart?.samples ?? recentSamples(metric));
   const period = $derived(chart?.period ?? recentPeriod(samples, isPast ? STORED_GAP_MS : undefined));
-  const spark = $derived(sparkline(samples, WIDTH, HEIGHT, period));
+  const limit = $derived(limitOf(metric, node));
+  const spark = $derived(sparkline(samples, WIDTH, HEIGHT, period, limit));
   const marks = $derived(chart?.marks.filter(({ atMs }) => atMs >= period.fromMs) ?? []);
   const cursorMs = $derived(spark ? cursor.atMs : null);
   const pointed = $derived(cursorMs === null ? undefined : sampleAt(samples, cursorMs, period.gapMs));
@@ -38,13 +37,7 @@
     const shown = cursorMs === null && !metric.valueEmpty ? metric : pointed;
     return shown ? formatMetric(metric.format, shown.value) : panelStrings.noValue;
   });
-  /** Only memory and open files have a limit. The maximum of other metrics is 100 % or their highest sample. */
-  const hasLimit = $derived(
-    !isSum &&
-      !metric.valueEmpty &&
-      metric.max > 0 &&
-      (metric.format === "filesize" || metric.id === "open_files_count"),
-  );
+  const hasLimit = $derived(limit !== undefined && !metric.valueEmpty && metric.format !== "percent");
   const label = $derived(
     spark
       ? (chart ? panelStrings.chart : metric.valueEmpty ? panelStrings.sparklineOld : panelStrings.sparkline)(
@@ -70,7 +63,7 @@
   }
 </script>
 
-<div class="tile" class:open={isOpen}>
+<div class="tile">
   <p>
     <span class="label minor truncate"
       >{chart && isPointed && pointed ? formatMoment(pointed.atMs, period.toMs) : metric.label}</span
@@ -100,15 +93,14 @@
       {/if}
     </svg>
   {/if}
-  {#if ontoggle}
+  {#if onopen}
     <button
       type="button"
       aria-label={panelStrings.chartToggle(metric.label)}
-      aria-pressed={isOpen}
-      title={panelStrings.chartHint(isOpen)}
+      title={panelStrings.chartHint}
       onpointermove={point}
       onpointerleave={leave}
-      onclick={ontoggle}
+      onclick={onopen}
     ></button>
   {/if}
 </div>
@@ -135,10 +127,6 @@
 
   button:hover {
     box-shadow: inset 0 0 0 1px var(--line-strong);
-  }
-
-  .open button {
-    box-shadow: inset 0 0 0 1.5px var(--accent);
   }
 
   p {

@@ -1,15 +1,16 @@
 <script lang="ts">
   import type { Snippet } from "svelte";
-  import type { OpenCharts } from "../charts/address";
+  import { HOST } from "../control/pane";
   import ChartRange from "../history/ChartRange.svelte";
   import type { Chart } from "../history/charts";
-  import { hasStoredMetrics, HIDDEN_ROWS, stateOf } from "../model/collections";
+  import { hasStoredMetrics, HIDDEN_ROWS } from "../model/collections";
   import { CONDITION_ROWS } from "../model/condition";
   import { IMAGE_NAME, IMAGE_TAG } from "../model/image";
   import { total } from "../model/node-traffic";
   import type { MetadataTable, NodeDetail } from "../protocol/node-details";
   import { MORE_PRIORITY } from "../protocol/protocol";
   import type { Card, NodeCard } from "../model/url";
+  import type { Session } from "../session";
   import { portsOf, serversOf } from "./connections";
   import ConnectionTable from "./ConnectionTable.svelte";
   import Environment from "./Environment.svelte";
@@ -24,17 +25,15 @@
   interface Props {
     node: NodeDetail;
     nowMs: number;
-    /** The open charts, and the node and the moment of these details. With a history, the user can ask for stored metrics. */
-    charts?: { open: OpenCharts; card: NodeCard; moment: string; hasHistory: boolean } | undefined;
+    /** The node and the moment of these details. With a history, the user can ask for stored metrics. */
+    charts?: { session: Session; card: NodeCard; moment: string } | undefined;
     /** The address of the values of environment variables, and why the page cannot use it. `epoch` changes with the login. */
     values?: { url: string; obstacle: string; epoch: number } | null;
-    /** Called when the user has opened a chart. */
-    onchart?: () => void;
     onopen: (card: Card) => void;
     /** Further sections, below the connections. */
     history?: Snippet;
   }
-  let { node, nowMs, charts, values, onchart, onopen, history }: Props = $props();
+  let { node, nowMs, charts, values, onopen, history }: Props = $props();
 
   /** The first two metrics and these are shown until the user asks for more. Two rows leave room for the clients on the first screen. */
   const KEY_METRICS = [
@@ -58,17 +57,13 @@
   );
   const first = $derived(metadata.filter((row) => row.priority < MORE_PRIORITY));
   const children = $derived(node.children.filter((group) => group.nodes.length > 0));
+  /** On a host, people look for its containers first. */
+  const isMain = ({ topologyId }: { topologyId: string }): boolean =>
+    topologyId === "containers" && node.id.endsWith(HOST);
   const servers = $derived(serversOf(node));
   const ports = $derived(portsOf(node));
   const clients = $derived(ports.rows.flatMap((port) => port.clients));
   const tables = $derived(node.tables.filter((table) => table.rows.length > 0 || table.truncationCount > 0));
-
-  function toggleChart(metricId: string): void {
-    if (!charts) return;
-    const chart = { ...charts.card, metricId };
-    charts.open.toggle(chart);
-    if (charts.open.has(chart)) onchart?.();
-  }
 </script>
 
 {#snippet closedTables(list: readonly MetadataTable[])}
@@ -83,21 +78,34 @@
   {/each}
 {/snippet}
 
+{#snippet childTables(groups: typeof children)}
+  {#each groups as group (group.topologyId + group.label)}
+    <Section title={group.label} count={group.nodes.length}>
+      <NodeTable
+        label={group.label}
+        columns={group.columns}
+        nodes={group.nodes}
+        {nowMs}
+        onopen={(id) => onopen({ topologyId: group.topologyId, id })}
+      />
+    </Section>
+  {/each}
+{/snippet}
+
 {#if metrics.length > 0}
   <div class="metrics">
     {#each allMetrics ? metrics : keyMetrics as metric (metric.id)}<MetricCard
         {metric}
         chart={stored?.(metric.id)}
         isPast={Boolean(charts?.moment)}
-        isSum={node.stack || stateOf(node) !== ""}
-        isOpen={charts?.open.has({ ...charts.card, metricId: metric.id }) ?? false}
-        ontoggle={() => toggleChart(metric.id)}
+        {node}
+        onopen={charts && (() => charts.session.go.openCharts(charts.card))}
       />{/each}
   </div>
   <div class="tools">
     <ShowMore hidden={metrics.length - keyMetrics.length} bind:open={allMetrics} />
-    {#if charts?.hasHistory && hasStoredMetrics(node)}<ChartRange
-        open={charts.open}
+    {#if charts?.session.hasPast && hasStoredMetrics(node)}<ChartRange
+        session={charts.session}
         card={charts.card}
         moment={charts.moment}
         {nowMs}
@@ -107,6 +115,8 @@
 {/if}
 
 {@render closedTables(tables.filter(({ id }) => id === LIMITS))}
+
+{@render childTables(children.filter(isMain))}
 
 {#if ports.rows.length > 0}
   <Section
@@ -142,17 +152,7 @@
 
 {@render history?.()}
 
-{#each children as group (group.topologyId + group.label)}
-  <Section title={group.label} count={group.nodes.length}>
-    <NodeTable
-      label={group.label}
-      columns={group.columns}
-      nodes={group.nodes}
-      {nowMs}
-      onopen={(id) => onopen({ topologyId: group.topologyId, id })}
-    />
-  </Section>
-{/each}
+{@render childTables(children.filter((group) => !isMain(group)))}
 
 {#if metadata.length > 0}
   <Section title={panelStrings.info}>

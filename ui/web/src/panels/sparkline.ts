@@ -1,5 +1,6 @@
 /** Draws the recent history of a metric as SVG path data. */
-import type { Metric, Sample } from "../protocol/protocol";
+import { stateOf } from "../model/collections";
+import type { Metric, NodeSummary, Sample } from "../protocol/protocol";
 
 export interface Sparkline {
   line: string;
@@ -22,6 +23,16 @@ export const RECENT_MS = 120_000;
 /** A longer distance between two recent samples is a gap. */
 export const RECENT_GAP_MS = 15_000;
 
+/**
+ * The limit of which a metric is a share. The maximum of other metrics is only their highest sample. Several nodes can have the memory
+ * of one host as their limits, so a sum has none.
+ */
+export function limitOf({ id, format, max }: Metric, node?: NodeSummary): number | undefined {
+  if (format === "percent") return 100;
+  const isSum = node && (node.stack || stateOf(node) !== "");
+  return !isSum && max > 0 && (format === "filesize" || id === "open_files_count") ? max : undefined;
+}
+
 /** The samples that are drawn, oldest first. */
 export function recentSamples(metric: Metric): Sample[] {
   const samples = [...metric.samples].sort((a, b) => a.atMs - b.atMs);
@@ -36,20 +47,21 @@ export function recentPeriod(samples: readonly Sample[], gapMs = RECENT_GAP_MS):
 }
 
 /**
- * Draws the samples as a line. Returns `null` if there are fewer than two. The scale goes from 0 to a little above the
- * highest value.
+ * Draws the samples as a line. Returns `null` if there are fewer than two. The scale goes from 0 to the limit, or else to a
+ * little above the highest value.
  */
 export function sparkline(
   samples: readonly Sample[],
   width: number,
   height: number,
   { fromMs, toMs, gapMs } = recentPeriod(samples),
+  limit?: number,
 ): Sparkline | null {
   const newest = samples.at(-1);
   if (!newest || samples.length < 2) return null;
   const values = samples.map((sample) => sample.value);
   const [low, high] = [Math.min(...values), Math.max(...values)];
-  const scale = Math.max(high * 1.15, Number.EPSILON);
+  const scale = Math.max(high, limit ?? high * 1.15, Number.EPSILON);
   const x = (sample: Sample): number => round(width * ((sample.atMs - fromMs) / (toMs - fromMs)));
   const y = (sample: Sample): number =>
     round(height - (Math.max(0, sample.value) / scale) * (height - 2) - 1);
@@ -75,7 +87,7 @@ export function sampleAt(samples: readonly Sample[], atMs: number, gapMs: number
 }
 
 /** Splits the samples at the gaps. */
-export function runs(samples: readonly Sample[], gapMs: number): Sample[][] {
+function runs(samples: readonly Sample[], gapMs: number): Sample[][] {
   const found: Sample[][] = [];
   let before = -Infinity;
   for (const sample of samples) {

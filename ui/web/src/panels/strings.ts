@@ -29,7 +29,7 @@ export const panelStrings = {
     login: "The values stay on the host. To see them, log in with `scope login --role logs`.",
     past: "The values are not recorded. Only the host of an existing container has them.",
     hosted: "The values stay on the host. `scope open` with the operator key shows them.",
-    unreachable: "The values are missing, because the peer does not respond.",
+    unreachable: "The values are missing, because the host does not respond.",
   },
   connectionColumns: { name: "Name", count: "Recent", open: "Open", sent: "Sent", received: "Received" },
   port: (protocol: string, port: number): string =>
@@ -53,11 +53,11 @@ export const panelStrings = {
     ]
       .filter((part) => part !== "")
       .join("  "),
-  totalHint: "↑ sent and ↓ received by this node, per second",
+  totalHint: "↑ sent and ↓ received by this item, per second",
 
   json: "Show as JSON",
   jsonLabel: "JSON of the details",
-  jsonFailed: "The peer did not send the details.",
+  jsonFailed: "The host did not send the details.",
   download: "Download",
 
   back: "Back",
@@ -76,8 +76,8 @@ export const panelStrings = {
   absentAt: (moment: string): string => `This is not on the map of ${moment}`,
   detailsLabel: (name: string): string => `Details of ${name}`,
   detailsLoading: "Loading details…",
-  detailsGone: "This node no longer exists. Below is its last known state.",
-  detailsMissing: "This node no longer exists.",
+  detailsGone: "This no longer exists. Below is its last known state.",
+  detailsMissing: "This no longer exists.",
   edgeLoading: "Loading the connections…",
   edgeGone: "This connection no longer exists. Below is its last known state.",
   edgeMissing: "This connection no longer exists.",
@@ -87,7 +87,7 @@ export const panelStrings = {
   edgeConfirmed: "Confirmed: both ends report this connection.",
   edgeOneSided:
     "Reported by one end only. The other end's host does not run scope, or scope cannot see the connection there.",
-  edgeOutside: "Reported by one end only. The other end is outside this mesh.",
+  edgeOutside: "Reported by one end only. The other end does not run scope.",
   edgeFading: (age: string): string =>
     `Last seen ${age === "" ? "some time" : age} ago. It will disappear from the map unless it is seen again.`,
   edgeStale: {
@@ -141,7 +141,8 @@ export const panelStrings = {
   ofLimit: (limit: string): string => `of ${limit}`,
   noValue: "no value",
   chartToggle: (label: string): string => `Chart of ${label}`,
-  chartHint: (isOpen: boolean): string => (isOpen ? "Close the chart" : "Open as a chart"),
+  chartHint: "Open all charts",
+  charts: "Charts",
   sparklineOld: (label: string, low: string, high: string): string =>
     `${label}, last two minutes with data: ${low} to ${high}`,
   sparkline: (label: string, low: string, high: string): string =>
@@ -149,13 +150,13 @@ export const panelStrings = {
   chart: (label: string, low: string, high: string): string =>
     `${label} in the chosen period: ${low} to ${high}`,
 
-  peersTitle: "Peers",
-  peersLabel: "Peers of this mesh",
-  peersLoading: "Loading the peers…",
-  peersNone: "This peer is not part of a mesh.",
+  peersTitle: "Connected hosts",
+  peersLabel: "Hosts that run scope",
+  peersLoading: "Loading the hosts…",
+  peersNone: "This host is not connected to others.",
   peersNoHost: "No host is connected to the service.",
   peersOpen:
-    "Open mesh: anyone with a private or allowed address can join and see everything. " +
+    "Not secured: anyone with a private or allowed address can join and see everything. " +
     "To prevent this, create a secret with `scope secret new` and start scope on every host with --secret-file.",
   peersListen: (addresses: string): string => `Listening on ${addresses}`,
   peersColumns: {
@@ -170,13 +171,13 @@ export const panelStrings = {
   },
   liveness: { live: "live", suspect: "suspect", gone: "gone" },
   lastContact: (age: string): string => `last contact ${age} ago`,
-  thisPeer: "this peer",
-  relayed: "via other peers",
+  thisPeer: "this host",
+  relayed: "via other hosts",
   incoming: "incoming",
   outgoing: "outgoing",
   upToDate: "up to date",
   behind: (versions: number): string => `${plural(versions, "version", "versions")} behind`,
-  discovery: "Names and addresses used to find peers",
+  discovery: "Names and addresses used to find hosts",
 } as const;
 
 function requestNote(requests: Requests | null): string {

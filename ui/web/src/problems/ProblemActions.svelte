@@ -2,6 +2,7 @@
 <script lang="ts">
   import type { Account } from "../account.svelte";
   import { jobs } from "../control/jobs.svelte";
+  import { CONTAINER } from "../control/pane";
   import type { Panes } from "../control/panes.svelte";
   import { rfc3339 } from "../history/times";
   import { notice } from "../kit/notice.svelte";
@@ -10,6 +11,7 @@
   import { parseActions, type Action, type Target } from "../control/control";
   import { containerOf, readQuote } from "./logs";
   import type { Problem } from "./problems";
+  import { problemStrings } from "./strings";
   import { get, poll } from "../net/api";
   import { actionsUrl } from "../net/control";
   import type { Session } from "../session";
@@ -43,6 +45,9 @@
         action.id === "start" || action.id === "unpause",
     ),
   );
+
+  /** The row above the map has a further button if there are several problems. */
+  const hasRoomForStart = $derived(!isShort || session.state.problems.length < 2);
 
   // A login or a change makes other actions possible.
   $effect(() => {
@@ -81,7 +86,17 @@
 
 <div class:short={isShort}>
   {#if target && logs}{@render button(logs, panes.isFull, () => openLogs(target))}{/if}
-  {#if target && start}{@render button(start, jobStatus === "running", () => jobs.run(target, start))}{/if}
+  {#if target && start && hasRoomForStart}{@render button(start, jobStatus === "running", () =>
+      jobs.run(target, start),
+    )}{/if}
+  {#if target && !isShort}
+    <button
+      type="button"
+      class="button"
+      onclick={() => session.go.open({ topologyId: "containers", id: target.id + CONTAINER })}
+      >{problemStrings.openSubject(target.name)}</button
+    >
+  {/if}
   <p role="status" class:truncate={isShort}>
     {#if job}<Prose text={job.message} />{/if}
   </p>

@@ -1,4 +1,4 @@
-<!-- The worst problem in one row above the map. -->
+<!-- The row above the map: the worst problem that is not silenced, or that all is well. -->
 <script lang="ts">
   import type { Account } from "../account.svelte";
   import type { Panes } from "../control/panes.svelte";
@@ -19,24 +19,38 @@
   let { session, account, panes, nowMs }: Props = $props();
 
   const { problems } = $derived(session.state);
-  const [worst] = $derived(problems);
+  const worst = $derived(problems.find(({ silence }) => !silence) ?? problems[0]);
+  const isUrgent = $derived(worst?.isCritical && !worst.silence);
 </script>
 
 {#if worst}
-  <section class="problem-row" class:critical={worst.isCritical} aria-label={problemStrings.problems}>
+  <section class="problem-row" class:critical={isUrgent} aria-label={problemStrings.problems}>
     <p class="sentence">
       <Icon name="warn" />
-      <span class="text"><ProblemSentence problem={worst} {nowMs} /></span>
+      <span class="text"
+        >{#if worst.silence}{problemStrings.silencedTitle}:
+        {/if}<ProblemSentence problem={worst} {nowMs} /></span
+      >
     </p>
-    {#if session.screen === "" && worst.isCritical}
+    {#if session.screen === "" && isUrgent}
       {#key worst.id}<ProblemActions {session} {account} {panes} problem={worst} isShort />{/key}
     {/if}
-    <button
-      type="button"
-      class="more bar-button"
-      onclick={() => session.go.openProblem(problems.length > 1 ? ALL_PROBLEMS : worst.reference)}
-    >
-      {problems.length > 1 ? problemStrings.more(problems.length - 1) : problemStrings.details}
+    <div class="more">
+      <button type="button" class="bar-button" onclick={() => session.go.openProblem(worst.reference)}
+        >{problemStrings.details}</button
+      >
+      {#if problems.length > 1}
+        <button type="button" class="bar-button" onclick={() => session.go.openProblem(ALL_PROBLEMS)}
+          >{problemStrings.more(problems.length - 1)}</button
+        >
+      {/if}
+    </div>
+  </section>
+{:else}
+  <section class="problem-row well" aria-label={problemStrings.health}>
+    <button type="button" class="sentence" onclick={() => session.go.openProblem(ALL_PROBLEMS)}>
+      <Icon name="check" />
+      <span><b>{problemStrings.allWell}.</b> {problemStrings.noneOn(session.state.probes?.length ?? 0)}</span>
     </button>
   </section>
 {/if}
@@ -64,6 +78,18 @@
     --severity: var(--danger);
   }
 
+  .well {
+    --severity: var(--ok);
+  }
+
+  button.sentence {
+    block-size: 100%;
+  }
+
+  button.sentence:hover {
+    text-decoration: underline;
+  }
+
   .sentence {
     display: flex;
     align-items: center;
@@ -84,6 +110,7 @@
   }
 
   .more {
+    display: flex;
     margin-inline-start: auto;
     font-size: 12px;
   }

@@ -9,6 +9,7 @@
   import { fields } from "../protocol/parse";
   import type { Silence } from "./problems";
   import { pathUrl, request } from "../net/api";
+  import { isOfDemo } from "../protocol/sources";
   import type { Session } from "../session";
   import { problemStrings, SILENCE_DURATIONS } from "./strings";
 
@@ -28,9 +29,7 @@
   let group = $state<HTMLElement>();
 
   const nowMs = (): number => Date.now() + session.state.clockOffsetMs;
-  const live = $derived(
-    (session.state.probes ?? []).filter(({ stale, sources }) => !stale && sources[0]?.mode !== "demo"),
-  );
+  const live = $derived((session.state.probes ?? []).filter((probe) => !probe.stale && !isOfDemo(probe)));
   const isPossible = $derived(
     !session.isPast && !account.isHosted && session.screen === "" && live.length > 0,
   );

@@ -1,6 +1,6 @@
 /** The texts about problems. */
 import { DAY_MS, formatMoment, HOUR_MS } from "../history/times";
-import { formatAge } from "../model/format";
+import { formatAge, formatDuration, plural } from "../model/format";
 import type { Problem } from "./problems";
 
 export const SILENCE_DURATIONS = [
@@ -23,11 +23,16 @@ export const problemStrings = {
   silencedTitle: "Silenced",
   past: "Past problems",
   ended: "Ended",
+  health: "Health",
+  noneOn: (hosts: number): string => `scope sees no problem on ${plural(hosts, "host", "hosts")}.`,
+  openSubject: (name: string): string => `Open ${name}`,
+  period: (since: string, lastedMs: number | null): string =>
+    `It began at ${since}, and ${lastedMs === null ? "has not ended" : `lasted ${formatDuration(lastedMs / 1000)}`}.`,
   allWell: "All is well",
   wellSince: (moment: string): string => `scope has seen no problem since ${moment}.`,
   noneEnded: "No problem has ended yet.",
   loading: "Loading…",
-  unknown: "This host does not know that problem. It is too old, or the peer did not run at that time.",
+  unknown: "This host does not know that problem. It is too old, or scope did not run at that time.",
   path: "From the cause to its users",
   cause: "cause",
   probableCause: "probable cause",
@@ -63,7 +68,7 @@ export const problemStrings = {
   cancel: "Cancel",
   endSilence: "End silence",
   silenceSaved: "Saved.",
-  silenceFailed: "The peer does not respond.",
+  silenceFailed: "The host does not respond.",
   /** A silence without a host covers all hosts. One without an end comes from a label. */
   silenced: (host: string, until: string, person: string): string =>
     `Silenced${host && ` on ${host}`}${until ? ` until ${until}` : " by a label"}${person && ` by ${person}`}`,

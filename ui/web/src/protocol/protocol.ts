@@ -133,7 +133,6 @@ export interface Topology {
   options: OptionGroup[];
   subTopologies: Topology[];
   nodeCount: number;
-  edgeCount: number;
   filteredCount: number;
 }
 
@@ -273,16 +272,17 @@ function parseTopology(raw: unknown): Topology | null {
       parseTopology({ ...fields<"TopologyEntry">(sub), sub_topologies: [] }),
     ),
     nodeCount: number(stats.nonpseudo_node_count ?? stats.node_count),
-    edgeCount: number(stats.edge_count),
     filteredCount: number(stats.filtered_nodes),
   };
 }
 
 /** Parses `GET api/topology`. The result is in the order of the navigation bar. */
 export function parseTopologies(raw: unknown): Topology[] {
+  // The API has the order of Weave Scope, which begins with the view that people need least.
+  const rankOf = ({ id, rank }: Topology): number => (id === "processes" ? Infinity : rank);
   const place = ({ id }: Topology): number => COLLECTION_VIEWS.indexOf(id);
   return list(raw, parseTopology).sort(
-    (a, b) => a.rank - b.rank || place(a) - place(b) || a.name.localeCompare(b.name),
+    (a, b) => rankOf(a) - rankOf(b) || place(a) - place(b) || a.name.localeCompare(b.name),
   );
 }
 

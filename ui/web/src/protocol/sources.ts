@@ -14,6 +14,11 @@ export function isDisabled(source: Source): boolean {
   return source.state === "off" && (source.mode === "disabled" || source.mode === "absent");
 }
 
+/** Whether a host of `scope launch --demo` is made up. */
+export function isOfDemo({ sources }: Probe): boolean {
+  return sources[0]?.mode === "demo";
+}
+
 /** Sources that are off or degraded, but not disabled: see {@link isDisabled}. Sources that are off come first. */
 export function sourceProblems(probes: readonly Probe[]): ProbeSource[] {
   const problems = sources(probes).filter(({ source }) => source.state !== "ok" && !isDisabled(source));

@@ -313,10 +313,10 @@ export class MapView {
     else if (!this.clicked.item.isCard) this.events.onFocus(this.clicked.item.id);
   }
 
-  /** Ratio of width to height of the free part of the screen. Very wide or high maps would be hard to read. */
+  /** Ratio of width to height of the screen, whichever panel is open. Very wide or high maps would be hard to read. */
   private aspect(): number {
     const { viewport } = this.viewpoint;
-    return viewport.width <= 1 ? ASPECT : Math.min(2.4, Math.max(0.5, aspectOf(viewport)));
+    return viewport.width <= 1 ? ASPECT : Math.min(2.4, Math.max(0.5, aspectOf({ ...viewport, covered: 0 })));
   }
 
   /** The element at a screen position. Nodes have priority over edges, and edges over titles. */

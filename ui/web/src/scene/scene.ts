@@ -2,7 +2,7 @@
  * The nodes and edges on the map with their current positions, animations and highlighting. It does not draw: the folder `paint`
  * selects what is visible, and draws it.
  */
-import { RIGHT, titleOf } from "../layout/boxes";
+import { titleOf } from "../layout/boxes";
 import { boundsOf, directCurve, distanceTo, loopCurve } from "../layout/curve";
 import {
   cellAt,
@@ -216,8 +216,7 @@ export class Scene {
       items.set(id, item);
       moved = this.put(item, node, to, graph) || moved;
       Object.assign(item, { width, isCard, halfWidth: halfWidthOf({ width, isCard }) });
-      const possible = box === RIGHT ? areas : areasOfBox.get(box);
-      item.area = possible?.find(({ bounds }) => contains(bounds, cellAt(to, width))) ?? null;
+      item.area = areasOfBox.get(box)?.find(({ bounds }) => contains(bounds, cellAt(to, width))) ?? null;
     });
     const connected = yield* connect(items, edges, reply.curves, graph);
     yield* this.style(connected);

@@ -2,6 +2,8 @@
 <script lang="ts">
   import type { Session } from "../session";
   import IconButton from "../kit/IconButton.svelte";
+  import { get, optionsAt, searchUrl } from "../net/api";
+  import { idsOf, parseResult } from "./search";
   import { viewStrings } from "../views/strings";
 
   interface Props {
@@ -10,12 +12,43 @@
   }
   let { session, found }: Props = $props();
 
-  const { onlyFound } = $derived(session.state.view);
+  const { onlyFound, topologyId, query, options } = $derived(session.state.view);
+  const hidesStopped = $derived(
+    (options["stopped"] ?? "running") === "running" && (session.topology?.filteredCount ?? 0) > 0,
+  );
+  const urlWithStopped = $derived(
+    hidesStopped
+      ? searchUrl(
+          document.baseURI,
+          topologyId,
+          optionsAt({ ...options, stopped: "both" }, session.moment),
+          query,
+        )
+      : "",
+  );
+
+  let withStopped = $state.raw<string[]>([]);
+  const stopped = $derived(withStopped.filter((id) => !session.state.nodes.has(id)));
+
+  $effect(() => {
+    withStopped = [];
+    if (urlWithStopped === "") return undefined;
+    const off = new AbortController();
+    void get(urlWithStopped, off.signal).then((response) => {
+      if (response.type === "ok") withStopped = [...idsOf(parseResult(response.body, query))];
+    });
+    return () => off.abort();
+  });
 </script>
 
 <span class="found minor" class:none={found === 0} role="status">
   {viewStrings.searchFound(found, session.state.nodes.size)}
 </span>
+{#if stopped.length > 0}
+  <button type="button" class="found link" onclick={() => session.go.setOption("stopped", "both")}
+    >{viewStrings.searchStopped(stopped.length)}</button
+  >
+{/if}
 <IconButton
   icon="filter"
   label={viewStrings.searchOnlyFound}

@@ -1,4 +1,5 @@
 /** Changes what the user looks at. The URL contains the whole view, so each change goes through the URL. */
+import { formatCharts } from "../charts/address";
 import type { Options } from "../net/api";
 import { isFramed, screenToken } from "../net/token";
 import type { Grouping } from "../overview/grouping";
@@ -28,6 +29,9 @@ import type { Store } from "./store.svelte";
 /** Another topology or a filter ends the focus, and leaves the open group. */
 const WHOLE_MAP = { inside: [], focus: "" };
 
+/** Neither a problem nor charts cover the map. */
+const UNCOVERED = { problem: "", charts: "" };
+
 const HOSTS = "hosts";
 
 export class Navigation {
@@ -46,7 +50,7 @@ export class Navigation {
     const { view } = this.store.state;
     if (topologyId !== HOSTS) return this.openTopology(topologyId);
     if (view.topologyId === HOSTS)
-      return this.navigate({ ...view, mode: "table", settings: { ...view.settings, problem: "" } });
+      return this.navigate({ ...view, mode: "table", settings: { ...view.settings, ...UNCOVERED } });
     this.openTopology(HOSTS, "table");
     this.modeBeforeHosts = view.mode;
   }
@@ -170,8 +174,19 @@ export class Navigation {
   /** Covers the map with a problem. An empty reference shows the map again. */
   openProblem(reference: string): void {
     const { view } = this.store.state;
-    if (reference === this.store.openProblem) return;
-    this.navigate({ ...view, cards: [], settings: { ...view.settings, problem: reference } });
+    if (reference === this.store.openProblem && !this.store.charts) return;
+    this.navigate({ ...view, cards: [], settings: { ...view.settings, ...UNCOVERED, problem: reference } });
+  }
+
+  /** Covers the map or the problem with the charts of a node or a site. */
+  openCharts(card: NodeCard): void {
+    const { view } = this.store.state;
+    this.navigate({
+      ...view,
+      cards: [],
+      panel: "",
+      settings: { ...view.settings, charts: formatCharts(card) },
+    });
   }
 
   /** Changes the order or the columns of the table. */
@@ -247,7 +262,7 @@ export class Navigation {
     );
     const view = {
       ...wanted,
-      settings: leavesProblem && how !== "correct" ? { ...wanted.settings, problem: "" } : wanted.settings,
+      settings: leavesProblem && how !== "correct" ? { ...wanted.settings, ...UNCOVERED } : wanted.settings,
       pathTo,
       spot: layoutOf(wanted) === layoutOf(this.store.state.view) ? wanted.spot : "",
     };

@@ -206,15 +206,20 @@ export class Requests {
   private watchProblems(moment: string): () => void {
     const url = pathUrl(document.baseURI, "api/problems", optionsAt({}, moment));
     let etag: string | undefined;
+    let body: unknown = null;
     const ask = async (signal: AbortSignal): Promise<void> => {
       const response = await get(url, signal, etag);
       if (signal.aborted || response.type === "same") return;
+      const isCurrent = response.type === "ok";
+      etag = isCurrent ? response.etag : undefined;
       // Like the map, the last problems stay while the peer does not respond. Those of another moment do not.
-      if (response.type === "unreachable" && etag !== undefined) return;
-      const isOk = response.type === "ok";
-      etag = isOk ? response.etag : undefined;
-      const body = isOk ? response.body : null;
-      this.store.dispatch({ type: "problems", problems: parseProblems(body), silences: parseSilences(body) });
+      if (response.type !== "unreachable") body = isCurrent ? response.body : null;
+      this.store.dispatch({
+        type: "problems",
+        problems: parseProblems(body),
+        silences: parseSilences(body),
+        isCurrent,
+      });
     };
     return poll(moment === "" ? PROBLEMS_INTERVAL_MS : PAST_INTERVAL_MS, ask, { whileHidden: moment === "" });
   }

@@ -1,6 +1,8 @@
 /** The state of the page, and what follows from it. It sends no requests and does not change the URL. */
 import type { Past } from "../history/past.svelte";
+import { parseCharts } from "../charts/address";
 import { isFramed } from "../net/token";
+import { isOfDemo } from "../protocol/sources";
 import type { ChangeMarks } from "../model/change-marks";
 import { EMPTY_MODEL, nextModel } from "../model/map-model";
 import { entered, parse, partOf, roomOf, titleIn } from "../overview/overview";
@@ -103,6 +105,17 @@ export class Store {
   readonly overlay = $derived(this.model.overlay);
   /** The reference of the problem that covers the map, `ALL_PROBLEMS` or `ALL_SITES`. Empty if there is none. */
   readonly openProblem = $derived(this.setting("problem"));
+  /** The node or site whose charts cover the map. */
+  readonly charts = $derived(parseCharts(this.setting("charts")));
+  /** Only a page that is up to date, and hears from all hosts, may say so. */
+  readonly isAllWell = $derived.by(() => {
+    const { link, areProblemsCurrent, problems, probes, peer } = this.state;
+    const silent = peer ? peer.peerCounts.suspect + peer.peerCounts.gone : 1;
+    const isInformed =
+      link.status === "live" && areProblemsCurrent && silent === 0 && Boolean(probes?.length);
+    return isInformed && !this.isPast && problems.length === 0;
+  });
+  readonly isDemo = $derived(Boolean(this.state.probes?.length && this.state.probes.every(isOfDemo)));
   /** The marks that the map shows. */
   readonly marks = $derived(this.changeMarks ?? withFailures(this.liveMarks, this.overlay));
   readonly hasPast = $derived(this.state.peer?.hasHistory === true);

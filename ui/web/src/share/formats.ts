@@ -8,8 +8,8 @@ export const FORMATS = {
   svg: { subject: "the map", type: "SVG" },
   png: { subject: "the map", type: "PNG" },
   mmd: { subject: "the diagram", type: "Mermaid" },
-  nodes: { subject: "the nodes", type: "CSV" },
-  edges: { subject: "the edges", type: "CSV" },
+  nodes: { subject: "the items", type: "CSV" },
+  edges: { subject: "the connections", type: "CSV" },
   view: { subject: "this view", type: "JSON" },
   report: { subject: "everything", type: "JSON" },
 } as const;

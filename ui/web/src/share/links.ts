@@ -28,7 +28,7 @@ export function linkTo(page: string, view: View, token: string): string {
 
 /** Open details and panels would cover the map. */
 export function screenLink(page: string, view: View, screen: Screen, token: string): string {
-  const settings = { ...view.settings, screen };
+  const settings = { ...view.settings, screen, logs: "" };
   return linkTo(page, { ...view, cards: [], pathTo: "", panel: "", settings }, token);
 }
 

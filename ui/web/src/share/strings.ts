@@ -6,7 +6,7 @@ export const shareStrings = {
   copyLink: "Copy link",
   rows: {
     link: { title: "Link", hint: "Opens this view. Contains no token" },
-    readOnly: { title: "Read-only link", hint: "For others, or for your phone" },
+    readOnly: { title: "Read-only link", hint: "For others" },
     picture: { title: "Picture", hint: "The map, with its folded groups" },
     diagram: { title: "Diagram", hint: "All groups, as text for a README" },
     tables: { title: "Tables", hint: "CSV for spreadsheets" },
@@ -26,8 +26,8 @@ export const shareStrings = {
     svg: "SVG",
     png: "PNG",
     mmd: "Mermaid",
-    nodes: "Nodes",
-    edges: "Edges",
+    nodes: "Items",
+    edges: "Connections",
     view: "This view",
     report: "Everything",
   },
@@ -35,13 +35,13 @@ export const shareStrings = {
   saving: "Creating the file…",
   saved: (name: string): string => `Saved ${name}.`,
   notSaved: (reason: string): string => `The file was not saved. ${reason}`,
-  noNodes: "The map has no nodes.",
-  unreachable: "The peer does not respond. Try again when the page is connected.",
-  refused: (status: number): string => `The peer responded with status ${status}.`,
+  noNodes: "The map is empty.",
+  unreachable: "The host does not respond. Try again when the page is connected.",
+  refused: (status: number): string => `The host responded with status ${status}.`,
   pngReduced:
-    "The map is too large for readable names in a PNG. Save it as SVG, or hide nodes with the search.",
+    "The map is too large for readable names in a PNG. Save it as SVG, or hide items with the search.",
   mermaidTooLarge:
-    "The diagram is too large for the default limits of Mermaid. Save it as SVG, or hide nodes with the search.",
+    "The diagram is too large for the default limits of Mermaid. Save it as SVG, or hide items with the search.",
   caption: (title: string, filter: string, metric: string, atMs: number): string =>
     [
       title,
@@ -73,9 +73,9 @@ export const shareStrings = {
   embedHint: "Shows this view in a wiki or dashboard. A frame never has controls.",
   embedCode: "HTML of the frame",
   embedAllowed: (origins: readonly string[]): string =>
-    `Allowed on ${origins.join(", ")}. For other sites, start the peer with \`--allow-embed ORIGIN\`.`,
+    `Allowed on ${origins.join(", ")}. For other sites, start scope with \`--allow-embed ORIGIN\`.`,
   embedForbidden:
-    "No site may embed this page yet. Start the peer with `--allow-embed https://wiki.example.org`.",
+    "No site may embed this page yet. Start scope with `--allow-embed https://wiki.example.org`.",
   embedHosted: "This service allows no site to embed its pages.",
   frameTitle: (title: string): string => `scope: ${title}`,
   viewLink: "View link or token",

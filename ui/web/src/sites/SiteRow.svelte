@@ -1,5 +1,8 @@
 <!-- One site, with its open and ended problems. In a narrow window the cells form a grid. -->
 <script lang="ts">
+  import { SITES } from "../charts/address";
+  import { chartStrings } from "../charts/strings";
+  import IconButton from "../kit/IconButton.svelte";
   import Links from "../links/Links.svelte";
   import { parseLinks } from "../links/urls";
   import { formatDate, formatMicros } from "../model/format";
@@ -42,6 +45,14 @@
     {#if link}<Links
         links={[{ ...link, text: link.href.replace(/^https:\/\/|\/$/g, "") }]}
       />{:else}{url}{/if}
+    {#if session.hasPast && !session.isPast}
+      <IconButton
+        icon="chart"
+        small
+        label={chartStrings.title(url)}
+        onclick={() => session.go.openCharts({ topologyId: SITES, id: url })}
+      />
+    {/if}
     <p class="minor">{site.reason}</p>
     {#if problems.length > 0}
       <details class="minor">

@@ -5,7 +5,7 @@
   import { parseLinks } from "../links/urls";
   import { nodeTraffic } from "../model/node-traffic";
   import type { NodeSummary } from "../protocol/protocol";
-  import { NAME } from "./sort";
+  import { NAME, sortRows } from "./sort";
   import { alertOf, staleOf, statusOf } from "../model/status";
   import { outlineOf } from "../appearance/shapes";
   import type { Session } from "../session";
@@ -13,12 +13,13 @@
   import { strings } from "../strings";
   import { viewStrings } from "../views/strings";
   import NodeIcon from "../appearance/NodeIcon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import SortHead from "../kit/SortHead.svelte";
   import { SteadyRows } from "./steady-rows.svelte";
   import ColumnMenu from "./ColumnMenu.svelte";
   import { columnsOf, elapsedSince, nodeRows, textOf, type Column, type Context } from "./columns";
   import { csvFile } from "./csv";
-  import { brokenFirst, formatOrder, orderOf, sorted } from "./order";
+  import { formatOrder, needsAttention, orderOf, sorted } from "./order";
   import { tableStrings } from "./strings";
 
   interface Props {
@@ -62,6 +63,9 @@
     elapsedMs: (receivedMs) => elapsedSince(receivedMs, nowMs, session.shown),
   });
 
+  /** Until the user chooses an order, these rows are above the others. Both parts are sorted as the header says. */
+  const isPinned = (node?: NodeSummary): boolean =>
+    table.sort === "" && node !== undefined && needsAttention(node, available);
   const steady = new SteadyRows();
   const rows = $derived.by(() => {
     const { found } = session;
@@ -73,7 +77,7 @@
     const asked = [topologyId, query].join("\u0000");
     const inOrder = sorted(matching, order, available, now);
     return steady.apply(
-      table.sort === "" ? brokenFirst(inOrder, available) : inOrder,
+      sortRows(inOrder, (node) => Number(isPinned(node)), true),
       ({ id }) => id,
       order,
       asked,
@@ -216,6 +220,7 @@
             aria-rowindex={first + i + 2}
             aria-selected={node.id === session.selected}
             class:active={node.id === active}
+            class:last-pinned={isPinned(node) && !isPinned(rows[first + i + 1])}
           >
             <th scope="row" data-alert={alertOf(node)} title={node.label}>
               <span class="name">
@@ -228,6 +233,9 @@
                   {node}
                 />
                 <span>{start}</span>{#if end !== ""}<span class="end">{end}</span>{/if}
+                {#if isPinned(node)}<span class="silent minor" title={tableStrings.pinnedHint}
+                    ><Icon name="pin" size={12} /></span
+                  >{/if}
                 {#if silent !== ""}<span class="silent minor">{silent}</span>{/if}
               </span>
             </th>
@@ -285,6 +293,10 @@
     overflow: hidden;
     text-overflow: ellipsis;
     white-space: nowrap;
+  }
+
+  .last-pinned > * {
+    border-block-end: 3px double var(--muted);
   }
 
   /* The names and the header stay visible while the table scrolls. */

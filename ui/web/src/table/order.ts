@@ -31,12 +31,7 @@ export function sorted(
   return sortRows(nodes, (node) => (column ? column.valueOf(node, context) : node.label), descending);
 }
 
-/** Moves the broken and the silent nodes to the top, and those with a warning or a bad value after them. */
-export function brokenFirst(nodes: readonly NodeSummary[], columns: readonly Column[]): NodeSummary[] {
-  const placeOf = (node: NodeSummary): number => {
-    if (node.stale || alertOf(node) === "danger") return 0;
-    const alerts = [alertOf(node), ...columns.map((column) => column.alertOf?.(node))];
-    return alerts.includes("danger") ? 1 : alerts.includes("warn") ? 2 : 3;
-  };
-  return sortRows(nodes, placeOf, false);
+/** Whether a node is broken or silent, or has a warning or a bad value. */
+export function needsAttention(node: NodeSummary, columns: readonly Column[]): boolean {
+  return Boolean(node.stale) || alertOf(node) !== "" || columns.some((column) => column.alertOf?.(node));
 }

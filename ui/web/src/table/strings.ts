@@ -14,5 +14,6 @@ export const tableStrings = {
   /** What the table leaves out because of the search. */
   count: (shown: string, hidden: number): string =>
     hidden > 0 ? `${shown}, ${hidden} hidden by the search` : shown,
-  nothingFound: "No node matches the search.",
+  pinnedHint: "Pinned to the top, because it needs attention. A click on a column sorts all rows together.",
+  nothingFound: "Nothing matches the search.",
 } as const;

@@ -22,11 +22,11 @@ export const unwatchedStrings = {
       : count === 1
         ? "1 machine of your networks talks to these hosts but is not watched."
         : `${formatNumber(count)} machines of your networks talk to these hosts but are not watched.`,
-  unknown: "The peer has not responded yet.",
+  unknown: "The host has not responded yet.",
   none: "All machines of your networks that talk to these hosts are watched.",
   howToAdd: "To add a machine, install scope on it and run this command.",
   howToAddUnknown:
-    "No peer has an address that another machine can dial. Otherwise, the command is “sudo scope launch HOST”.",
+    "No host has an address that another machine can dial. Otherwise, the command is “sudo scope launch HOST”.",
   theCommand: "the command",
   activity: ({ serves, uses, hosts, mayBeRouter }: Machine): string =>
     [
@@ -42,5 +42,5 @@ export const unwatchedStrings = {
   restore: "Restore",
   dismissed: (count: number): string => `Dismissed in this browser (${formatNumber(count)})`,
   more: (count: number): string =>
-    `The peer does not list ${plural(count, "further machine", "further machines")}.`,
+    `The host does not list ${plural(count, "further machine", "further machines")}.`,
 } as const;

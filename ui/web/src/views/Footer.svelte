@@ -1,14 +1,12 @@
-<!-- The bottom bar: the state of the connection and of the hosts, the size of the map, and the history. -->
+<!-- The bottom bar: the state of the connection and of the hosts, what the map hides, and the history. -->
 <script lang="ts">
   import type { Snippet } from "svelte";
   import Icon from "../kit/Icon.svelte";
   import Outdated from "../kit/Outdated.svelte";
   import Popover from "../kit/Popover.svelte";
-  import { ALL_PROBLEMS } from "../problems/problems";
   import { NO_PEERS } from "../protocol/peer-counts";
   import { sourceProblems } from "../protocol/sources";
   import type { Session } from "../session";
-  import { strings } from "../strings";
   import { unwatchedStrings } from "../unwatched/strings";
   import { unwatched } from "../unwatched/watch.svelte";
   import SourceList from "./SourceList.svelte";
@@ -44,9 +42,6 @@
     ].filter(Boolean);
   });
   const isWrong = $derived(silent > 0 || faults.length > 0);
-  const isAllWell = $derived(
-    link.status === "live" && !session.isPast && silent === 0 && session.state.problems.length === 0,
-  );
   /** The time strip names a past moment. */
   const status = $derived.by(() => {
     if (session.isPast) return "";
@@ -72,16 +67,6 @@
           >{viewStrings.retryNow}</button
         >
       {/if}
-      {#if isAllWell}
-        <button
-          type="button"
-          class="bar-button"
-          title={viewStrings.allWellHint}
-          onclick={() => session.go.openProblem(ALL_PROBLEMS)}
-        >
-          <Icon name="check" size={13} />{viewStrings.allWell}
-        </button>
-      {/if}
       {#if session.state.probes}
         <button
           type="button"
@@ -106,8 +91,6 @@
           {#if session.state.leftOut.size > 0}
             <span class="warn">{viewStrings.leftOut(session.state.leftOut.size)}</span>
           {/if}
-          <span>{strings.nodeCount(session.nodes.size)}</span>
-          <span>{strings.edgeCount(session.graph.edgeCount)}</span>
           {#if hidden > 0}<span>{viewStrings.hiddenCount(hidden)}</span>{/if}
           {#if session.hiddenCount > 0}
             <span>{viewStrings.hiddenBySearch(session.hiddenCount)}</span>
@@ -207,7 +190,7 @@
       gap: 2px;
     }
 
-    /* A past time needs the whole row. The tabs show the number of nodes too. */
+    /* A past time needs the whole row. */
     .past .status,
     .counts span:not(.warn) {
       display: none;

@@ -4,6 +4,7 @@
   import Icon from "../kit/Icon.svelte";
   import type { IconName } from "../kit/icons";
   import { openPopover } from "../kit/open-popover";
+  import Outdated from "../kit/Outdated.svelte";
   import Popover from "../kit/Popover.svelte";
   import { ALL_SITES } from "../problems/problems";
   import { copyLink } from "../share/copy-link";
@@ -60,6 +61,9 @@
       </section>
     {/if}
     {#if !account.isShutOut}
+      {#if account.isLoggedIn && !account.isHosted}
+        {@render item("phone", viewStrings.device.item, () => openPopover("device"))}
+      {/if}
       {@render item("table", viewStrings.sites, () => session.go.openProblem(ALL_SITES))}
       {@render item("link", viewStrings.copyLink, copyLink)}
       {@render item("download", viewStrings.shareItem, () => openPopover("share"))}
@@ -70,6 +74,14 @@
     {@render item("help", viewStrings.help, onhelp, "?")}
     {#if peer}<p class="minor">{viewStrings.servedBy(peer.hostname, peer.version)}</p>{/if}
   {/snippet}
+</Popover>
+
+<Popover id="device" label={viewStrings.device.title} bar="top" width={360}>
+  {#await import("../account/DeviceOffer.svelte") then { default: DeviceOffer }}
+    <DeviceOffer />
+  {:catch}
+    <Outdated />
+  {/await}
 </Popover>
 
 <style>

@@ -29,13 +29,13 @@
   <div class="brand">
     <img src="./logo.svg" alt="" width="24" height="24" />
     <h1>{strings.appName}</h1>
+    {#if session.isDemo}<b class="pill caution" title={viewStrings.demoHint}>{viewStrings.demo}</b>{/if}
   </div>
   <nav aria-label={strings.nav}>
     {#each shown as main (main.id)}
       <button
         type="button"
         aria-current={main.id === session.family?.id ? "page" : undefined}
-        title={strings.tabTitle(main.name, session.countOf(main), main.edgeCount, main.filteredCount)}
         onclick={() => session.go.openTab(main.id)}
       >
         {main.name}<span class="count">{session.countOf(main)}</span>
@@ -210,7 +210,13 @@
       padding-inline-end: 6px;
     }
 
-    h1 {
+    .pill {
+      padding-inline: 3px;
+      font-size: 10px;
+    }
+
+    h1,
+    .brand:has(.pill) img {
       position: absolute;
       clip-path: inset(50%);
     }

@@ -4,12 +4,12 @@ import type { GROUPINGS } from "../overview/grouping";
 import { IN_TROUBLE } from "../search/search";
 
 export const viewStrings = {
-  subNav: "Combine nodes",
+  subNav: "Combine",
   ungrouped: "Default",
   view: "View",
   /** Follows the number of choices that differ from their default. */
   changed: "changed",
-  showAs: "Show the nodes as",
+  showAs: "Show as",
   modes: { map: "Map", table: "Table", resources: "Resources" },
   optionGroups: {
     system: "Kind",
@@ -68,10 +68,42 @@ export const viewStrings = {
   loginPerson: "Person",
   loginMay: "This browser",
   loginMayNothing: "may not see the map",
-  loginHow:
-    "To control containers, run `sudo scope login` on the host that serves this page, or `scope login --key operator.key` for all hosts. Open the link, or paste it here.",
-  loginHowView: "Run `sudo scope login` on the host that serves this page. Open the link, or paste it here.",
-  loginShutOut: "This mesh shows its map only after you log in",
+  loginWays: {
+    device: [
+      "From a device that is logged in",
+      "Open this address there, choose “Log in your phone” in the menu, and scan the code.",
+    ],
+    operator: [
+      "With the operator key, for all hosts",
+      "Run `scope login --key operator.key`, and paste the link below.",
+    ],
+    host: [
+      "As root, to control only this host",
+      "Run `sudo scope login` there. Open the link, or paste it below.",
+    ],
+  },
+  device: {
+    item: "Log in your phone…",
+    title: "Log in your phone",
+    how: "Scan this code with your other device. Then enter the number that it shows.",
+    warning:
+      "That device gets your login, with the same rights and the same end. Never enter a number that somebody else tells you.",
+    qrCode: "QR code for your other device",
+    link: "the link for your other device",
+    number: "Number",
+    confirm: "Confirm",
+    done: "Your other device is logged in.",
+    expired: "The code has expired.",
+    failed: "This host does not respond.",
+    again: "Show a new code",
+    otherPage: (page: string): string =>
+      `Notifications link to \`${page}\`, and a login is valid only at its own address. To follow them on your phone, log in at that address and show the code there.`,
+    localPage:
+      "This address works only on this machine. Open the page with the name of a host, with a link from `scope login`, and show the code there.",
+    confirmTitle: "Confirm this device",
+    enterThere: "Enter this number on the device that shows the QR code.",
+  },
+  loginShutOut: "Log in to see this map",
   loginPaste: "Login link",
   invitationHow: "Ask the people who run this service for an invitation. Open its link, or paste it here.",
   invitationShutOut: "You need an invitation to see this map",
@@ -84,9 +116,9 @@ export const viewStrings = {
   loginHttps:
     "This connection is not encrypted. Everybody in the network could read your token. Use the encrypted page:",
   loginHttpsNote:
-    "The browser warns about the certificate, because the peer has created it itself. Compare its fingerprint with the one that `sudo scope login` prints.",
+    "The browser warns about the certificate, because the host has created it itself. Compare its fingerprint with the one that `sudo scope login` prints.",
   refusedMap:
-    "The peer responds, but it does not send the map. If a reverse proxy is in between, it must pass on the header `Host`, " +
+    "The host responds, but it does not send the map. If a reverse proxy is in between, it must pass on the header `Host`, " +
     "and WebSockets or event streams. An HTTPS proxy in a container or on another machine must be named with `--trusted-proxy`.",
   refusedHostedMap:
     "The service responds, but it does not send the map. Too many browsers may show this map, or a proxy blocks WebSockets and event streams.",
@@ -96,13 +128,13 @@ export const viewStrings = {
   emptyTitle: (topology: string): string => `Nothing to show in ${topology}`,
   emptyNoProbes: "No host has sent data yet. After a start this takes a few seconds.",
   emptyHidden: (nodes: number): string =>
-    `${plural(nodes, "node is", "nodes are")} hidden by the options in the menu View.`,
-  emptySearch: (nodes: number): string => `The search hides ${plural(nodes, "node", "nodes")}.`,
-  showAll: "Show all nodes",
+    `${plural(nodes, "item is", "items are")} hidden by the options in the menu View.`,
+  emptySearch: (nodes: number): string => `The search hides ${plural(nodes, "item", "items")}.`,
+  showAll: "Show everything",
   emptyQuiet: (topology: string): string =>
     `All sources work. There is nothing in ${topology} at the moment.`,
   emptyEdges:
-    "Connections appear as lines between nodes. Point at a line to see its traffic, or click it for details.",
+    "Connections appear as lines between items. Point at a line to see its traffic, or click it for details.",
   emptyOn: (host: string): string => `on ${host}`,
   sourceCost: (percent: string): string => `${percent} of a CPU core`,
   sourceLost: (lost: number): string => plural(lost, "event lost", "events lost"),
@@ -110,39 +142,39 @@ export const viewStrings = {
   themeToLight: "Switch to the light theme",
   help: "Help and shortcuts",
   searchClear: "Clear search",
-  searchOnlyFound: "Hide all other nodes",
+  searchOnlyFound: "Hide everything else",
   searchFound: (found: number, total: number): string => `${found} of ${total}`,
   searchHints: "Hints for the search",
   searchContinue: "Ways to continue the search",
-  searchNodes: "Found nodes",
+  searchNodes: "Results",
   searchAlert:
     "To make this an alert, run this command. It applies to the host where you run it, and replaces the alerts there.",
   searchAlertCommand: "the command",
   sites: "Sites",
   summaries: (hosts: number, ageSeconds: number): string =>
     `Metrics of ${plural(hosts, "host", "hosts")} are up to ${formatAge(ageSeconds * 1000)} old`,
-  summariesHelp: "Only 64 hosts send all their metrics. Zoom in or select a node to get those of its host.",
+  summariesHelp: "Only 64 hosts send all their metrics. Zoom in or select an item to get those of its host.",
 
   breadcrumbs: "Part of the map",
   wholeMap: "Whole map",
-  emptyGroup: "has no nodes at this time",
+  emptyGroup: "is empty at this time",
   focusOn: "Focus",
   focusHint: "Show only its clients and dependencies",
   focusedOn: (name: string | undefined): string =>
-    name === undefined ? "The node of this focus is gone" : `Clients and dependencies of ${name}`,
-  focus: "Around the selected node",
+    name === undefined ? "The item of this focus is gone" : `Clients and dependencies of ${name}`,
+  focus: "Around the selected item",
   hopsLabel: "Distance of the highlighted neighbours",
   hops: (hops: number): string => plural(hops, "hop", "hops"),
   neighbours: (near: number, beyond: number): string =>
     plural(near, "neighbour", "neighbours") + (beyond > 0 ? `, ${beyond} more behind` : ""),
   pathTo: "Path to…",
-  choosePath: "Select the other node.",
-  noPath: "No path connects these nodes.",
+  choosePath: "Select the other item.",
+  noPath: "No path connects these items.",
   openStack: (label: string): string => `Unfold ${label}`,
 
-  nodeList: "Nodes",
+  nodeList: "On the map",
   nodeListMore: (more: number): string =>
-    `${plural(more, "more node is", "more nodes are")} on the map. Use the search to find them.`,
+    `${plural(more, "more item is", "more items are")} on the map. Use the search to find them.`,
   nodeName: (
     label: string,
     minor: string,
@@ -177,29 +209,30 @@ export const viewStrings = {
 
   hiddenCount: (hidden: number): string => `${hidden} hidden by options`,
   hiddenBySearch: (hidden: number): string => `${hidden} hidden by the search`,
-  leftOut: (more: number): string => `${plural(more, "node is", "nodes are")} not shown: the map is full`,
+  leftOut: (more: number): string => `${plural(more, "item is", "items are")} not shown: the map is full`,
   zoomIn: "Zoom in",
   zoomOut: "Zoom out",
   fit: "Show the whole map",
   tidy: "Tidy up the layout",
   tidyHint: "Tidy up for a clearer map",
-  outside: (nodes: number): string => `${plural(nodes, "node", "nodes")} out of view`,
+  outside: (nodes: number): string => `${plural(nodes, "item", "items")} out of view`,
 
   connecting: "Connecting…",
   live: "Live",
   liveWithoutSockets: "Live, but a proxy blocks WebSockets, so logs and terminals do not work",
   retryIn: (seconds: number): string => (seconds > 0 ? `Reconnecting in ${seconds} s` : "Reconnecting…"),
-  allWell: "All is well",
-  allWellHint: "No problem is open. Show the past ones",
+  demo: "Demo",
+  demoHint: "These hosts are made up. “sudo scope launch” shows your own.",
+  searchStopped: (found: number): string => `+ ${found} stopped`,
   retryNow: "Retry now",
 
   hosts: (hosts: number): string => plural(hosts, "host", "hosts"),
   hostsSilent: (silent: number, hosts: number): string =>
     `${silent} of ${plural(hosts, "host", "hosts")} not responding`,
-  openMesh: "open mesh",
-  meshProblems: (problems: number): string => plural(problems, "mesh problem", "mesh problems"),
+  openMesh: "not secured",
+  meshProblems: (problems: number): string => plural(problems, "network problem", "network problems"),
   silentFor: (age: string): string => (age === "" ? "" : `no data for ${age}`),
-  peersHint: "Peers of this mesh, their data sources, and machines that are not watched",
+  peersHint: "Hosts that run scope, their data sources, and machines that are not watched",
 
   problems: (problems: number): string => plural(problems, "source with problems", "sources with problems"),
   sourceProblem: (source: string, state: string, reason: string): string =>

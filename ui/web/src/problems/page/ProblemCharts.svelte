@@ -5,19 +5,17 @@
   import { STORED_INTERVAL_MS } from "../../history/charts";
   import { MINUTE_MS } from "../../history/times";
   import { poll } from "../../net/api";
-  import type { Session } from "../../session";
   import type { Theme } from "../../theme.svelte";
   import type { Problem } from "../problems";
   import { problemStrings } from "../strings";
   import { chartsOf, type ProblemChart } from "./charts";
 
   interface Props {
-    session: Session;
     theme: Theme;
     problem: Problem;
     nowMs: number;
   }
-  let { session, theme, problem, nowMs }: Props = $props();
+  let { theme, problem, nowMs }: Props = $props();
 
   const AROUND_MS = 10 * MINUTE_MS;
 
@@ -39,17 +37,20 @@
 {#if charts.length > 0}
   <section aria-label={problemStrings.charts}>
     <h3>{problemStrings.charts}</h3>
-    <div style:--count={charts.length}>
-      {#each charts as { name, card, metric, marks, samples, period }, i (i)}
+    <div>
+      {#each charts as { name, metric, marks, samples, period }, i (i)}
         <Chart
-          feed={{ node: { label: name, parents: [] }, isLoaded: true, note: problemStrings.atMost, marks }}
-          {metric}
-          series={{ samples, gapMs: period.gapMs }}
+          chart={{
+            title: `${metric.label} of ${name}`,
+            format: metric.format,
+            lines: [{ label: "", samples }],
+            gapMs: period.gapMs,
+          }}
+          {marks}
           {span}
-          cursorMs={peakMs(samples)}
           palette={theme.palette}
-          hasTimes={i === charts.length - 1}
-          onopen={() => session.go.open(card, true)}
+          {nowMs}
+          rest={{ atMs: peakMs(samples), label: problemStrings.atMost }}
         />
       {/each}
     </div>
@@ -58,9 +59,8 @@
 
 <style>
   div {
-    display: flex;
-    flex-direction: column;
-    block-size: calc(var(--count) * 88px + 24px);
+    --plot-height: 88px;
+
     margin-inline: -16px;
   }
 </style>

@@ -138,7 +138,7 @@
           {/each}
         </ol>
       </section>
-      {#if session.hasPast}<ProblemCharts {session} {theme} {problem} {nowMs} />{/if}
+      {#if session.hasPast}<ProblemCharts {theme} {problem} {nowMs} />{/if}
     </div>
   </div>
 </article>

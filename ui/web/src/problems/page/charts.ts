@@ -27,7 +27,6 @@ const NEAR_MS = 20 * SECOND_MS;
 
 export interface ProblemChart extends Chart {
   name: string;
-  card: NodeCard;
   metric: { label: string; format: string };
 }
 
@@ -42,7 +41,7 @@ export async function chartsOf(problem: Problem, span: Span, signal: AbortSignal
     if (!found) return [];
     const { card, seenAt } = found;
     const stored = await loadCharts(card, { ...period, seenAt }, signal);
-    return metrics.map((metric) => ({ ...stored.chartOf(metric.id), name: endpoint.name, card, metric }));
+    return metrics.map((metric) => ({ ...stored.chartOf(metric.id), name: endpoint.name, metric }));
   };
   const outermost = problem.steps.filter(({ harm }) => harm !== "").at(-1);
   const charts = await Promise.all([load(outermost, HARM), load(problem.parties[0], USAGE)]);

@@ -31,16 +31,22 @@ export function markdownOf(problem: Problem, quotes: Readonly<Record<string, Quo
       title,
       items.map((item) => `- ${escaped(item)}`),
     );
-  const logs = Object.entries(quotes).map(([name, { messages }]) => {
-    const lines = messages.flatMap(({ headline, lines }) => [headline, ...lines]);
-    return section(
-      problemStrings.log(name),
-      lines.map((line) => line.replace(/^/gm, "    ")),
-    );
-  });
+  const { sinceMs, untilMs } = problem;
+  // Further messages are usually effects of the best one. A count of 0 stands for a last line that need not be an error.
+  const logs = problem.logs
+    .filter(({ count }) => count > 0)
+    .map(({ name }) => {
+      const messages = quotes[name]?.messages.slice(0, 1) ?? [];
+      const lines = messages.flatMap(({ headline, lines }) => [headline, ...lines]);
+      return section(
+        problemStrings.log(name),
+        lines.map((line) => line.replace(/^/gm, "    ")),
+      );
+    });
   const parts = [
     `# ${problemStrings.severity(problem)}: ${escaped(problem.summary)}`,
     problem.impact && `${escaped(problem.impact)}.`,
+    problemStrings.period(rfc3339(sinceMs), untilMs === null ? null : untilMs - sinceMs),
     listed(
       problemStrings.path,
       problem.steps.map(({ name, harm }) => `${name} ${harm}`.trim()),
