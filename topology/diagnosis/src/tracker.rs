@@ -415,7 +415,7 @@ impl Outage {
         let is_as_sure = problem.basis <= old.basis && (is_guess(old) || !is_guess(problem));
         let was_effect = old.explains.contains(&problem.subject);
         // The harm of the old subject has ended, or the connections of a network recover one by one.
-        let looks_repaired = old.steps.first().is_some_and(|step| !step.harm.is_empty())
+        let looks_repaired = has_own_harm(old)
             || (old.kind.is(Tag::LostPackets) && (problem.kind.is(Tag::LostPackets) || is_guess(problem)));
         // No guess replaces a fault that says what is wrong.
         let beats_old_fault = !is_guess(problem) || old.basis != Basis::Fault || old.kind.is(Tag::Vague);
@@ -440,8 +440,10 @@ impl Outage {
     /// Hides a former effect for a while, or a new guess about its cause. If it is as severe as the outage, it stands for the outage.
     fn take_as_remains(&mut self, problem: &Problem, now: Moment) -> bool {
         let is_former_effect = self.best.explains(problem) || self.best.id == problem.id;
-        let guessed_for =
-            || self.common_effect(problem).filter(|_| !self.has_cause && problem.severity >= self.best.severity);
+        // After lost packets, the late responses of any connection look like harm in its server.
+        let is_new_harm = has_own_harm(problem) && !self.best.kind.is(Tag::LostPackets);
+        let may_be_about_remains = !self.has_cause && problem.severity >= self.best.severity && !is_new_harm;
+        let guessed_for = || self.common_effect(problem).filter(|_| may_be_about_remains);
         let Some(effect) = is_former_effect.then_some(&problem.subject).or_else(guessed_for).cloned() else {
             return false;
         };
@@ -506,6 +508,11 @@ impl Outage {
 
 fn is_guess(problem: &Problem) -> bool {
     !problem.suspects.is_empty()
+}
+
+/// Whether scope sees harm in the subject itself, and not only in its clients.
+fn has_own_harm(problem: &Problem) -> bool {
+    problem.steps.first().is_some_and(|step| !step.harm.is_empty())
 }
 
 /// A crash is a fault also if a change has caused it.

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use diagnosis::{Basis, Kind, Moment, Phase, Problem, Severity, Tracker};
+use diagnosis::{Basis, Kind, Moment, PathStep, Phase, Problem, Severity, Tracker};
+use topology::model::fact::SymptomEndpoint;
 use topology::{Cluster, Timestamp};
 
 #[derive(Default)]
@@ -86,6 +87,14 @@ fn a_guess_during_the_recovery_does_not_replace_a_fault() {
         assert_eq!(peer.in_hindsight(), "db");
         assert_eq!(peer.tracker.past()[0].basis, Basis::Fault);
     }
+}
+
+#[test]
+fn harm_in_another_server_during_the_recovery_is_a_new_outage() {
+    let step = PathStep { endpoint: SymptomEndpoint::default(), harm: "hangs".to_owned() };
+    let cache = Problem { steps: vec![step], ..problem("cache", Basis::DeepestHarm, &["api"]) };
+    let mut peer = Peer::default();
+    assert_eq!([peer.run(60, &[db()]), peer.run(20, &[cache])], ["db", "cache"]);
 }
 
 #[test]
