@@ -215,6 +215,11 @@
       font-size: 10px;
     }
 
+    /* The result of a search needs the room. */
+    header:has(:global(.found)) .pill {
+      display: none;
+    }
+
     h1,
     .brand:has(.pill) img {
       position: absolute;
