@@ -33,7 +33,7 @@ use crate::server::{MapHosts, Server};
 use crate::status::store_metrics::StoreMetrics;
 use crate::views::live::LiveViews;
 
-/// What the server needs from the notifications of its peer.
+/// Lets the server read the link of notifications, and send samples.
 pub trait Notifications: std::fmt::Debug + Send + Sync {
     /// The address of the page that they link to. `None` if this peer sends none.
     fn link(&self, cluster: &topology::Cluster) -> Option<String>;
