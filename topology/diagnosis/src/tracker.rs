@@ -425,7 +425,9 @@ impl Outage {
             (false, true) => is_as_sure && is_guess(old) && !looks_repaired,
             (false, false) => is_rival && (is_as_sure || (is_guess(old) && !is_guess(problem))),
         };
-        let began_in_time = problem.since <= if was_effect { self.cause_seen_at } else { self.seen_at };
+        // A change during the recovery cannot have begun the outage.
+        let needs_old_cause = was_effect || problem.basis == Basis::Change;
+        let began_in_time = problem.since <= if needs_old_cause { self.cause_seen_at } else { self.seen_at };
         let applies = self.current.is_none()
             && problem.severity <= old.severity
             && is_better

@@ -31,7 +31,12 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
     let subject = &incident.cause.subject;
     let seen_at = incident.seen_at;
     let lead = graph.node(seen_at).best().expect("a verdict needs a finding");
-    let critical = incident.findings(graph).filter(|finding| finding.is_critical());
+    // Harm from before the change that is to blame is left over from an earlier outage.
+    let is_left_over = |finding: &Finding| match incident.cause.reason {
+        Reason::Change(change) => finding.since.0 < change.at.0.saturating_sub(BEFORE_CHANGE_MS),
+        _ => false,
+    };
+    let critical = incident.findings(graph).filter(|finding| finding.is_critical() && !is_left_over(finding));
     let since = critical.map(|finding| finding.since).fold(lead.since, Timestamp::min);
     let description = Description { graph, incident, subject, node: graph.node(subject), lead, seen_at, since };
 

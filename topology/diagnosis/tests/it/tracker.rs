@@ -98,6 +98,15 @@ fn harm_in_another_server_during_the_recovery_is_a_new_outage() {
 }
 
 #[test]
+fn a_bad_change_during_the_recovery_is_a_new_outage() {
+    let mut peer = Peer::default();
+    peer.run(60, &[problem("db", Basis::Change, &["api", "web"])]);
+    peer.run(10, &[api()]);
+    peer.run(20, &[Problem { since: Timestamp(66_000), ..problem("cache", Basis::Change, &["api", "web"]) }]);
+    assert_eq!(peer.in_hindsight(), "cache db");
+}
+
+#[test]
 fn effects_that_stay_or_begin_later_are_outages_of_their_own() {
     let mut peer = Peer::default();
     assert_eq!([peer.run(60, &[db()]), peer.run(200, &[api()])], ["db", "db, api"]);

@@ -41,6 +41,23 @@ fn a_problem_has_the_harm_and_the_changes_of_its_path() {
 }
 
 #[test]
+fn harm_from_before_a_change_does_not_make_its_problem_older() {
+    let mut shop = busy_shop();
+    shop.see_api();
+    shop.call(API, PAYMENT_AT, Http, fast(8, 0));
+    shop.pass(80);
+    shop.fail_api();
+    shop.pass(24);
+    let deployed_at = shop.now.at;
+    shop.deploy(PAYMENT);
+    shop.call(API, PAYMENT_AT, Http, fast(8, 8));
+    shop.pass(60);
+    assert_eq!(shop.lines(), ["Critical payment failing [api web]"]);
+    let problem = shop.problem();
+    assert!(problem.since >= deployed_at, "{problem:?}");
+}
+
+#[test]
 fn a_change_explains_only_harm_that_follows_at_once() {
     check("an old change", &["Critical api failing [web]"], |shop| {
         shop.deploy(PAYMENT);
