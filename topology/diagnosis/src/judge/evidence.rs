@@ -119,6 +119,12 @@ impl Evidence {
         self.bad_at - self.since.uptime
     }
 
+    /// Whether it was bad for less than `grace`, and has been good for a whole trial since. That is too little for [`Self::is_over`], but
+    /// it is what a rollout leaves behind.
+    pub(super) fn was_brief(&self, grace: Duration) -> bool {
+        self.span() < grace && self.good_in_a_row >= 1.0
+    }
+
     pub(super) fn is_confirmed(&self) -> bool {
         self.highest_sum >= CONFIRMED
     }

@@ -325,7 +325,9 @@ impl Call {
 
     fn verdicts(&mut self, key: &CallKey, round: Round<'_>, serials: &mut Serials) -> Vec<Verdict> {
         for trouble in self.replicas.values_mut().flat_map(|replica| replica.troubles.values_mut()) {
-            let stage = trouble.evidence.stage(round.timing.requests_hold, serials);
+            // If the requests end now, a brief trouble never recovers, and would take the blame for the next outage.
+            let grace = round.timing.requests_hold;
+            let stage = trouble.evidence.stage(grace, serials).filter(|_| !trouble.evidence.was_brief(grace));
             let is_current = |(old_stage, old): &(Stage, Deviation)| {
                 Some(*old_stage) == stage && (old.mirrors.is_some() || trouble.deviation.mirrors.is_none())
             };

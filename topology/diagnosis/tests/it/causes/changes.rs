@@ -58,6 +58,27 @@ fn harm_from_before_a_change_does_not_make_its_problem_older() {
 }
 
 #[test]
+fn errors_of_a_rollback_that_have_ended_do_not_explain_the_next_outage() {
+    let mut shop = busy_shop();
+    shop.call(API, PAYMENT_AT, Http, fast(8, 0));
+    shop.see_api();
+    shop.fail_api();
+    shop.pass(40);
+    shop.deploy(PAYMENT);
+    for errors in [8, 0, 8, 8, 0, 8, 8, 0, 0, 0] {
+        shop.call(API, PAYMENT_AT, Http, fast(8, errors));
+        shop.call(WEB, API_AT, Http, fast(8, errors / 2));
+        shop.pass(4);
+    }
+    // From now on, `api` fails before it calls `payment`.
+    shop.signals.clear();
+    shop.call(API, DB_AT, Postgres, after(4, 3000));
+    shop.fail_api();
+    shop.pass(60);
+    assert_eq!(shop.lines(), ["Critical db slow [api web worker]"]);
+}
+
+#[test]
 fn a_change_explains_only_harm_that_follows_at_once() {
     check("an old change", &["Critical api failing [web]"], |shop| {
         shop.deploy(PAYMENT);
