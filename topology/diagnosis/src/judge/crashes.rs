@@ -44,8 +44,8 @@ struct Series {
 pub(super) struct Crashes {
     /// The crashes without a stable run between them, by the name of the workload.
     crashes: HashMap<String, Series>,
-    /// The OOM kills, by the name of the workload, each with the memory limit at the newest one.
-    kills: HashMap<String, (Series, Option<u64>)>,
+    /// The OOM kills, by the name of the workload, each with the lowest memory limit since the newest one.
+    kills: HashMap<String, (Series, u64)>,
     /// The names of the workloads that have ended by themselves with success. They are jobs that somebody starts again and again.
     completed: HashSet<String>,
     /// The start of the peer. Of an earlier exit, nobody knows any more whether it was requested.
@@ -183,14 +183,15 @@ impl Crashes {
         if !is_new(at, now) && !self.kills.contains_key(&subject.name) {
             return None;
         }
-        let limit = container.limits.as_ref().and_then(|limits| limits.memory_bytes);
+        let limit = container.limits.as_ref().and_then(|limits| limits.memory_bytes).unwrap_or(u64::MAX);
         let kill = ContainerExit { at, code: ContainerExit::KILLED, cause: ExitCause::OutOfMemory };
         let (series, old_limit) =
             self.kills.entry(subject.name.clone()).or_insert_with(|| (Series::new(kill, now), limit));
-        if series.add(at, now) {
+        // A higher limit is a repair. A lower one kills at once, so it can become known after its kill.
+        if series.add(at, now) || (at == series.newest_at && limit < *old_limit) {
             *old_limit = limit;
         }
-        if at != series.newest_at || limit != *old_limit {
+        if at != series.newest_at || limit > *old_limit {
             return None;
         }
         let age = now.uptime - series.seen_at;

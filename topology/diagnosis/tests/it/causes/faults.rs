@@ -306,3 +306,18 @@ fn a_volume_belongs_only_to_a_disk_of_its_own_host() {
     shop.pass(60);
     assert_eq!(shop.lines(), ["Critical b disk-full []", "Critical api disk-full [web]"]);
 }
+
+#[test]
+fn only_a_higher_limit_ends_the_problem_of_a_kill() {
+    let mut shop = Shop::new();
+    let killed_at = shop.now.at;
+    // A lower limit kills at once, so the probe can learn of it after the kill.
+    for (mib, count) in [(48, 1), (30, 1), (40, 0)] {
+        shop.change(DB, |db| {
+            db.oom_kill_at = Some(killed_at);
+            db.limits.get_or_insert_default().memory_bytes = Some(mib << 20);
+        });
+        shop.pass(20);
+        assert_eq!(shop.lines().len(), count, "{mib} MiB");
+    }
+}
