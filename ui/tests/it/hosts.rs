@@ -275,6 +275,7 @@ pub(crate) struct FakeHost {
     pub(crate) queries: AtomicUsize,
     /// Whether the programs `sleep` have woken up.
     pub(crate) awake: watch::Sender<bool>,
+    resizes: watch::Sender<usize>,
 }
 
 impl Default for FakeHost {
@@ -285,6 +286,7 @@ impl Default for FakeHost {
             written: watch::Sender::new(0),
             queries: AtomicUsize::new(0),
             awake: watch::Sender::new(false),
+            resizes: watch::Sender::new(0),
         }
     }
 }
@@ -299,6 +301,11 @@ impl FakeHost {
     pub(crate) async fn wait_for_action(&self, action: &str) {
         let done = |actions: &Vec<String>| actions.iter().any(|done| done == action);
         self.actions.subscribe().wait_for(done).await.expect("the sender exists");
+    }
+
+    /// Waits until terminals were resized this number of times.
+    pub(crate) async fn wait_for_resizes(&self, number: usize) {
+        self.resizes.subscribe().wait_for(|resizes| *resizes == number).await.expect("the sender exists");
     }
 
     /// Waits until this number of programs run.
@@ -428,7 +435,12 @@ impl HostControls for FakeHost {
             }
         };
         self.running.send_modify(|running| *running += 1);
-        let session = Box::new(FakeSession { code, running: self.running.clone(), size: request.size });
+        let session = Box::new(FakeSession {
+            resizes: self.resizes.clone(),
+            code,
+            running: self.running.clone(),
+            size: request.size,
+        });
         Box::pin(async move { Ok(Terminal { input: Box::pin(input), output, session }) })
     }
 
@@ -452,12 +464,14 @@ impl HostControls for FakeHost {
 struct FakeSession {
     code: i32,
     running: watch::Sender<usize>,
+    resizes: watch::Sender<usize>,
     size: TerminalSize,
 }
 
 impl TerminalSession for FakeSession {
     fn resize(&mut self, size: TerminalSize) -> ControlFuture<'_, ()> {
         self.size = size;
+        self.resizes.send_modify(|resizes| *resizes += 1);
         Box::pin(async { Ok(()) })
     }
 

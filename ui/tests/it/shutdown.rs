@@ -67,7 +67,10 @@ async fn a_client_that_does_not_read_its_response_is_disconnected() {
     sleep(Duration::from_secs(31)).await;
     assert_eq!(served.connections().await, 1, "only the connection of this request");
     let mut response = Vec::new();
-    stream.read_to_end(&mut response).await.expect("the data that was already sent, then the end");
+    // After some time, the kernel gives up on the unread data of a closed socket.
+    if let Err(error) = stream.read_to_end(&mut response).await {
+        assert_eq!(error.kind(), std::io::ErrorKind::ConnectionReset);
+    }
     assert!(response.len() < LARGE_BYTES, "the response was complete: {}", response.len());
 }
 

@@ -52,11 +52,13 @@ fn result(message: &Bytes) -> Value {
 #[tokio::test]
 async fn people_type_into_a_program_and_see_its_output() {
     let (entry, acting) = start().await;
-    for through in [&acting, &entry] {
+    for (resizes, through) in [(1, &acting), (2, &entry)] {
         let mut socket = open(through, &exec(&acting, "tty=1&columns=80&rows=24")).await.expect("a terminal");
         send(&mut socket, b"\0hello").await;
         assert_eq!(next(&mut socket).await.expect("the echo"), &b"\x01hello"[..]);
         send(&mut socket, b"\x04{\"Width\":100,\"Height\":30}").await;
+        // Sizes and input take different ways, so the end could overtake the size.
+        acting.fake.wait_for_resizes(resizes).await;
         send(&mut socket, b"\xff\0").await;
         let end = result(&next(&mut socket).await.expect("the result"));
         // The program returns the width of its terminal.
