@@ -89,6 +89,8 @@ struct Round<'a> {
     due: Option<BTreeSet<Part>>,
     /// By part, limit and object. Of several workers or sockets, only the fullest counts.
     usage: BTreeMap<(Part, Limit, String), Usage>,
+    /// Further rows of the host, which cause no signals: see [`mounts::FileSystem::is_lent`].
+    lent: Vec<LimitUsage>,
     /// Those that are no usage.
     signals: Vec<Signal>,
     /// The parts that the next round must measure.
@@ -128,14 +130,14 @@ impl Round<'_> {
         all.dedup_by(|((part, limit, _), usage), (first, _)| {
             (part, limit) == (&first.0, &first.1) && *limit != Limit::Space && !usage.is_signal(*limit)
         });
-        let rows = all.into_iter().take(LimitUsage::PER_HOST_MAX).map(|((part, limit, object), usage)| LimitUsage {
+        let rows = all.into_iter().map(|((part, limit, object), usage)| LimitUsage {
             container: part.as_ref().map(ContainerId::prefix),
             limit: *limit,
             object: object.clone(),
             used: usage.used,
             max: usage.max,
         });
-        rows.collect()
+        self.lent.iter().cloned().chain(rows).take(LimitUsage::PER_HOST_MAX).collect()
     }
 }
 
@@ -186,8 +188,15 @@ impl SaturationProbe {
         let number = self.rounds;
         self.rounds += 1;
         let due = Some(std::mem::take(&mut self.next)).filter(|_| number % 2 == 1);
-        let mut round =
-            Round { graph, number, due, usage: BTreeMap::new(), signals: Vec::new(), next: BTreeSet::new() };
+        let mut round = Round {
+            graph,
+            number,
+            due,
+            usage: BTreeMap::new(),
+            lent: Vec::new(),
+            signals: Vec::new(),
+            next: BTreeSet::new(),
+        };
         let mut other_threads_cpu_time = Duration::ZERO;
         if round.due.as_ref().is_none_or(|due| !due.is_empty()) {
             self.cgroups.measure(root, now.clock, &mut round);

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use rustix::fs::{Mode, OFlags, StatVfs, fstat, fstatvfs, major, minor, open};
 use topology::model::fact::Limit;
+use topology::model::metrics::LimitUsage;
 
 use super::Round;
 use super::mounts::{Device, FileSystem, Mount};
@@ -96,6 +97,9 @@ fn add(file_system: &FileSystem, stat: &StatVfs, round: &mut Round<'_>) {
     for (limit, used, max) in [space, inodes].into_iter().filter(|(_, _, max)| *max > 0) {
         for (holder, name) in &file_system.holders {
             round.add(holder.clone(), limit, name, used, max);
+        }
+        if file_system.is_lent && limit == Limit::Space {
+            round.lent.push(LimitUsage { container: None, limit, object: file_system.mount.point.clone(), used, max });
         }
     }
 }

@@ -26,6 +26,9 @@ const REMOTE_TYPES: [&str; 9] = ["nfs", "nfs4", "cifs", "smb3", "ceph", "lustre"
 const SYSTEM_POINTS: [&str; 10] =
     ["/", "/dev/shm", "/home", "/run", "/tmp", "/var", "/var/log", "/var/lib", "/var/lib/docker", "/var/lib/kubelet"];
 
+/// Container runtimes and the kubelet mount their volumes below these places.
+const RUNTIME_POINTS: [&str; 2] = ["/var/lib/", "/run/"];
+
 /// Major and minor number.
 pub(super) type Device = (u32, u32);
 
@@ -53,6 +56,8 @@ impl Mount {
 pub(super) struct FileSystem {
     pub(super) mount: Mount,
     pub(super) holders: Vec<(Holder, String)>,
+    /// Whether containers hold it, but an operator has mounted it on the host. Then the host lists it too, by its mount point.
+    pub(super) is_lent: bool,
 }
 
 #[derive(Default)]
@@ -102,15 +107,14 @@ impl Mounts {
         self.file_systems.clear();
         for mount in mounts {
             let users = users.remove(&mount.device).unwrap_or_default();
-            let holders = if belongs_to_host(&mount, &users) {
-                vec![(Holder::Host, mount.point.clone())]
-            } else {
-                holders(&users)
-            };
-            self.file_systems.push(FileSystem { mount, holders });
+            let is_of_host = belongs_to_host(&mount, &users);
+            let holders = if is_of_host { vec![(Holder::Host, mount.point.clone())] } else { holders(&users) };
+            let is_lent = !is_of_host && !RUNTIME_POINTS.iter().any(|start| mount.point.starts_with(start));
+            self.file_systems.push(FileSystem { mount, holders, is_lent });
         }
-        let others =
-            users.values().filter_map(|all| Some(FileSystem { mount: all.first()?.1.clone(), holders: holders(all) }));
+        let others = users.values().filter_map(|all| {
+            Some(FileSystem { mount: all.first()?.1.clone(), holders: holders(all), is_lent: false })
+        });
         self.file_systems.extend(others);
         self.file_systems.truncate(FILE_SYSTEMS_MAX);
         self.file_systems.sort_by_key(|file_system| file_system.mount.is_remote());

@@ -62,6 +62,15 @@ impl Bench {
         self.probe.round(&self.graph, self.now).0
     }
 
+    /// Empty unless the next round measures everything.
+    fn disks_of_host(&mut self) -> Vec<String> {
+        self.now.clock += SCHEDULE.base;
+        let (_, report) = self.probe.round(&self.graph, self.now);
+        let [ProbeUpdate::MetricBlock(_, MetricBlock::Limits(rows))] = &report.updates[..] else { return Vec::new() };
+        let disks = rows.iter().filter(|row| row.container.is_none() && row.limit == Limit::Space);
+        disks.map(|row| row.object.clone()).collect()
+    }
+
     /// The usage signals of the next round, each with the first letter of its container.
     fn usage(&mut self) -> Vec<String> {
         let text = |signal| {
@@ -200,6 +209,10 @@ fn a_full_file_system_belongs_to_its_containers_unless_it_is_shared_by_the_host(
     let want = want.map(|(holder, name)| format!("{holder} Space({name}) 100% of 95"));
     // The first round gives up at the hung mount. On a busy machine, other rounds can miss their timeout too.
     let found = std::iter::repeat_with(|| bench.usage()).take(20).find(|found| found.len() >= want.len());
+    assert_eq!(found.unwrap(), want);
+
+    let want = ["/dedicated", "/", "/remote", "/shared"];
+    let found = std::iter::repeat_with(|| bench.disks_of_host()).take(40).find(|found| found.len() >= want.len());
     assert_eq!(found.unwrap(), want);
 }
 

@@ -1,19 +1,23 @@
 //! Which metrics have trends. `ui/web/src/charts/layout.ts` arranges them in charts.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
-use topology::MetricValue;
 use topology::cluster::HostEntry;
 use topology::model::fact::{Container, Limit, Site, SiteState};
 use topology::model::metrics::{HostMetrics, LimitUsage};
 use topology::model::text::stable_hash;
 use topology::model::workload::{Workload, is_sandbox};
 use topology::replica_metrics::RESTARTS;
+use topology::{ContainerId, MetricValue};
 
 use super::bucket::Bucket;
 
 /// A host also has these metrics of each of its workloads.
 const STACKED: [&str; 2] = ["docker_cpu_total_usage", "docker_memory_usage"];
+
+/// The file systems of a host at and below these places are no disks.
+const IN_MEMORY: [&str; 3] = ["/run", "/dev", "/sys"];
 
 /// The host, one of its workloads, or one of its sites. Files and other peers know it by this number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -71,8 +75,8 @@ fn add_host(reading: &mut Bucket, host: &HostEntry, block: &HostMetrics) {
     for (chip, degrees) in &block.temperatures {
         set("host_temperature_celsius", chip, f64::from(*degrees));
     }
-    for (disk, percent) in host.metrics.limits(None).filter_map(disk_usage) {
-        set("disk_space_percent", disk, percent);
+    for disk in disks(host, None).filter(|disk| !IN_MEMORY.iter().any(|it| Path::new(&disk.object).starts_with(it))) {
+        set("disk_space_percent", &disk.object, percent(disk));
     }
 }
 
@@ -97,17 +101,21 @@ fn add_workload(reading: &mut Bucket, host: &HostEntry, replicas: &[&Container])
     if let Some(limit) = replicas.iter().map(memory_limit).sum() {
         reading.set(subject, "memory_limit_bytes", "", limit);
     }
-    // A disk that only some workloads use is listed under their containers.
-    for (disk, percent) in
-        replicas.iter().flat_map(|replica| host.metrics.limits(Some(&replica.id))).filter_map(disk_usage)
-    {
-        reading.set(subject, "disk_space_percent", disk, percent);
-        reading.set(TrendSubject::HOST, "disk_space_percent", &format!("{disk} of {name}"), percent);
+    for disk in replicas.iter().flat_map(|replica| disks(host, Some(&replica.id))) {
+        reading.set(subject, "disk_space_percent", &disk.object, percent(disk));
+        // The host has no name for a volume with its own file system.
+        if !disks(host, None).any(|own| (own.used, own.max) == (disk.used, disk.max)) {
+            reading.set(TrendSubject::HOST, "disk_space_percent", &format!("{} of {name}", disk.object), percent(disk));
+        }
     }
 }
 
-fn disk_usage(row: &LimitUsage) -> Option<(&str, f64)> {
-    (row.limit == Limit::Space).then(|| (&*row.object, 100.0 * row.used as f64 / row.max.max(1) as f64))
+fn disks<'a>(host: &'a HostEntry, container: Option<&ContainerId>) -> impl Iterator<Item = &'a LimitUsage> {
+    host.metrics.limits(container).filter(|row| row.limit == Limit::Space)
+}
+
+fn percent(row: &LimitUsage) -> f64 {
+    100.0 * row.used as f64 / row.max.max(1) as f64
 }
 
 fn add_site(reading: &mut Bucket, site: &Site, response_micros: Option<u64>) {
