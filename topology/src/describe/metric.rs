@@ -42,6 +42,9 @@ pub struct MetricRow {
     /// Greatest possible value. If there is no limit, the greatest value of the samples. It is 0 for a rate if only the newest
     /// sample was selected.
     pub max: f64,
+    /// Whether `max` is the memory of the host, because the container or process has no limit. Only rows with samples have this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unlimited: bool,
     /// Time of the oldest sample, by this peer's clock.
     #[serde(with = "rfc3339")]
     pub first: Timestamp,
@@ -174,6 +177,7 @@ impl Series {
             priority: metric.priority,
             min: self.range.0,
             max: max.unwrap_or(self.range.1),
+            unlimited: false,
             first: samples.first().map_or(Timestamp(0), |sample| sample.date),
             last: newest.map_or(Timestamp(0), |sample| sample.date),
             samples: self.all,
@@ -215,7 +219,15 @@ pub(crate) fn rows(subject: &NodeSubject, cluster: &Cluster, keep: SampleSelecti
     };
     // Only servers have requests.
     let series = |metric: &Metric| series(metric).filter(|series| series.newest.is_some() || !metric.is_of_requests());
-    let row = |metric| Some(series(metric)?.row(metric, max(metric.max, subject, entry, keep)).adjusted_to_host(entry));
+    let has_own_limit = |row: &MetricRow| {
+        matches!(subject, NodeSubject::Host { .. }) || row.max < Unit::Kib.shown(entry.graph.host.memory_bytes / 1024)
+    };
+    let row = |metric: &Metric| {
+        let row = series(metric)?.row(metric, max(metric.max, subject, entry, keep));
+        let is_memory = matches!(metric.max, Max::HostMemory | Max::ContainerMemory);
+        let unlimited = keep == SampleSelection::All && is_memory && !has_own_limit(&row);
+        Some(MetricRow { unlimited, ..row }.adjusted_to_host(entry))
+    };
     METRICS.iter().filter_map(row).collect()
 }
 

@@ -281,6 +281,7 @@ fn a_summary_has_the_json_format_of_weave_scope() {
           "min": 0.0,
           "priority": 2.0,
           "samples": [],
+          "unlimited": true,
           "value": 0.0,
           "valueEmpty": true
         },

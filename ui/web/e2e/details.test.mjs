@@ -40,8 +40,9 @@ test("the details lead with the state and the clients, and end with closed label
   await panel(WEB).getByRole("button", { name: "Docker labels", expanded: false }).waitFor();
   assert.match(
     await panel(WEB).innerText(),
-    /Running for .*Image example.org\/shop\/web:5.2.*Host vm-1.*Memory.*of 32 GB.*Used by.*Uses.*Info.*Docker labels/s,
+    /Running for .*Image example.org\/shop\/web:5.2.*Host vm-1.*Memory.*Used by.*Uses.*Info.*Docker labels/s,
   );
+  assert.doesNotMatch(await panel(WEB).innerText(), /of 32 GB/, "the memory of the host is no limit");
 });
 
 test("values can be copied, and everything is available as JSON", async () => {

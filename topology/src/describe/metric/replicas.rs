@@ -66,6 +66,7 @@ fn combined_row(mut rows: Vec<MetricRow>) -> Option<MetricRow> {
     let sum = rows.into_iter().reduce(|sum, row| MetricRow {
         value: combined(row.id, sum.value, row.value),
         max: if row.format == "filesize" { sum.max + row.max } else { sum.max.max(row.max) },
+        unlimited: sum.unlimited || row.unlimited,
         ..sum
     })?;
     Some(MetricRow { samples: series.map(|series| combined_samples(sum.id, &series, LIVE_STEP_MS)), ..sum })
@@ -86,6 +87,7 @@ fn restarts(collection: &Collection, other: &MetricRow) -> MetricRow {
         samples: Some(vec![MetricSample { date: other.last, value }]),
         min: value,
         max: value,
+        unlimited: false,
         first: other.last,
         last: other.last,
     }

@@ -38,12 +38,9 @@
   const name = $derived(node?.label ?? (card.topologyId === SITES ? visible(card.id) : "…"));
   const range = $derived(session.hasPast ? rangeOf(PAGE_RANGES, session.setting("range")) : SHORT_RANGES[0]);
   const endMs = $derived(session.isPast ? Date.parse(moment) : nowMs);
-  /** Only trends store the limit. Without one, a container reports the memory of its host, which would flatten its line. */
-  const memoryLimit = $derived.by(() => {
-    const memory = node?.metrics.find(({ format }) => format === "filesize");
-    const limit = memory && node ? limitOf(memory, node) : undefined;
-    return memory && limit && memory.value >= limit / 10 ? limit : undefined;
-  });
+  /** Only trends store the limit. */
+  const memory = $derived(node?.metrics.find(({ format }) => format === "filesize"));
+  const memoryLimit = $derived(memory && limitOf(memory));
   const charts = $derived(
     samples ? chartsOf(samples.lines, samples.gapMs, card.topologyId === "hosts", memoryLimit) : [],
   );

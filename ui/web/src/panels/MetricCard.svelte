@@ -4,7 +4,7 @@
   import { STORED_GAP_MS, type Chart } from "../history/charts";
   import { formatMoment } from "../history/times";
   import { formatMetric } from "../model/format";
-  import type { Metric, NodeSummary } from "../protocol/protocol";
+  import type { Metric } from "../protocol/protocol";
   import { limitOf, recentPeriod, recentSamples, sampleAt, sparkline } from "./sparkline";
   import { panelStrings } from "./strings";
 
@@ -14,12 +14,10 @@
     chart?: Chart | undefined;
     /** Whether the metric is from a past moment. Then its samples are further apart. */
     isPast?: boolean;
-    /** Absent for the metrics of a connection. */
-    node?: NodeSummary;
     /** Opens the large charts, if the metric has one. */
     onopen?: (() => void) | undefined;
   }
-  let { metric, chart, isPast = false, node, onopen }: Props = $props();
+  let { metric, chart, isPast = false, onopen }: Props = $props();
 
   const WIDTH = 160;
   const HEIGHT = 34;
@@ -28,7 +26,7 @@
   let isPointed = $state(false);
   const samples = $derived(chart?.samples ?? recentSamples(metric));
   const period = $derived(chart?.period ?? recentPeriod(samples, isPast ? STORED_GAP_MS : undefined));
-  const limit = $derived(limitOf(metric, node));
+  const limit = $derived(limitOf(metric));
   const spark = $derived(sparkline(samples, WIDTH, HEIGHT, period, limit));
   const marks = $derived(chart?.marks.filter(({ atMs }) => atMs >= period.fromMs) ?? []);
   const cursorMs = $derived(spark ? cursor.atMs : null);

@@ -98,7 +98,6 @@
         {metric}
         chart={stored?.(metric.id)}
         isPast={Boolean(charts?.moment)}
-        {node}
         onopen={charts && (() => charts.session.go.openCharts(charts.card))}
       />{/each}
   </div>

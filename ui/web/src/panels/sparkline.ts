@@ -1,6 +1,5 @@
 /** Draws the recent history of a metric as SVG path data. */
-import { stateOf } from "../model/collections";
-import type { Metric, NodeSummary, Sample } from "../protocol/protocol";
+import type { Metric, Sample } from "../protocol/protocol";
 
 export interface Sparkline {
   line: string;
@@ -23,14 +22,10 @@ export const RECENT_MS = 120_000;
 /** A longer distance between two recent samples is a gap. */
 export const RECENT_GAP_MS = 15_000;
 
-/**
- * The limit of which a metric is a share. The maximum of other metrics is only their highest sample. Several nodes can have the memory
- * of one host as their limits, so a sum has none.
- */
-export function limitOf({ id, format, max }: Metric, node?: NodeSummary): number | undefined {
+/** The limit of which a metric is a share. The maximum of other metrics is only their highest sample. */
+export function limitOf({ id, format, max, unlimited }: Metric): number | undefined {
   if (format === "percent") return 100;
-  const isSum = node && (node.stack || stateOf(node) !== "");
-  return !isSum && max > 0 && (format === "filesize" || id === "open_files_count") ? max : undefined;
+  return !unlimited && max > 0 && (format === "filesize" || id === "open_files_count") ? max : undefined;
 }
 
 /** The samples that are drawn, oldest first. */

@@ -59,6 +59,8 @@ export interface Metric {
   min: number;
   /** Maximum possible value, such as 100 for percentages or the host's memory. 0 if unknown. */
   max: number;
+  /** Whether `max` is only the memory of the host. Only the details know this. */
+  unlimited?: boolean;
   samples: Sample[];
 }
 
@@ -215,6 +217,7 @@ export const parseMetric = withId("id", (f: Fields<"MetricRow">, id): Metric => 
   priority: number(f.priority),
   min: number(f.min),
   max: number(f.max),
+  ...(f.unlimited === true && { unlimited: true }),
   samples: list(f.samples, parseSample),
 }));
 
