@@ -41,7 +41,15 @@ pub(crate) async fn serve(
     let now = api.server.clock.now();
     let period = Period::parse(&query, now)?;
     let step = query.get("step").map_or(Ok(DEFAULT_STEP), |text| parse_step(text))?;
-    let overview = move |recording: &Recording| overview(recording, relations.as_deref(), period, step, now);
+    let trends = api.history.trends.clone();
+    let overview = move |recording: &Recording| {
+        let mut overview = overview(recording, relations.as_deref(), period, step, now);
+        // The trends share the size limit of the recording, so people know them as a part of it.
+        if let Some(recorded) = overview.recording.as_mut().filter(|recorded| recorded.problem.is_none()) {
+            recorded.problem = trends.and_then(|trends| trends.problem());
+        }
+        overview
+    };
     Ok(Json(past.query(client, overview).await?))
 }
 
