@@ -16,7 +16,7 @@ export async function positionsOf(page, labels) {
 /** Loads the page like a browser that has never seen it. */
 export async function reloadAsNew(page) {
   await page.evaluate(() => {
-    localStorage.removeItem("scope.layouts-1");
+    localStorage.removeItem("scope.layouts-2");
     Storage.prototype.setItem = () => undefined;
   });
   await page.reload();

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { arrange, ASPECT } from "../src/layout/arrange";
 import { boxTitled, FREE, LEFT, RIGHT, type Area } from "../src/layout/boxes";
 import {
@@ -14,7 +14,8 @@ import {
   type Point,
 } from "../src/layout/geometry";
 import { isotonic } from "../src/layout/coordinates";
-import { LayoutService } from "../src/layout/messages";
+import { storedLayout, storeLayout } from "../src/layout/memory";
+import { LayoutService, type LayoutRequest } from "../src/layout/messages";
 import { EMPTY_LAYOUT, moved, place, REMEMBERED_MAX, tidy, type Layout } from "../src/layout/place";
 import { seededRandom } from "./fixtures";
 
@@ -371,6 +372,36 @@ test("the service keeps a layout for each topology and reports new layouts", () 
   expect(second.fresh).toBe(false);
   expect([...second.xy.slice(0, 4)]).toEqual([...first.xy]);
   expect(ask("containers", ["a", "b", "c"], true).fresh).toBe(true);
+});
+
+test("after a reload, stopped and recreated nodes come back to their places", () => {
+  const entries = new Map<string, string>();
+  vi.stubGlobal("document", { baseURI: "http://localhost/" });
+  vi.stubGlobal("localStorage", {
+    getItem: (key: string) => entries.get(key),
+    setItem: (key: string, value: string) => entries.set(key, value),
+  });
+  /** Each call is a new tab. */
+  const open = (ids: string[], more: Partial<LayoutRequest> = {}) => {
+    const request = {
+      layout: "t",
+      nodes: ids.map(layoutNode),
+      edges: Uint32Array.of(),
+      tidy: false,
+      aspect: ASPECT,
+    };
+    const reply = new LayoutService().handle({ ...request, stored: storedLayout(request), ...more });
+    storeLayout(request, reply);
+    return [...reply.xy];
+  };
+  const all = ["shop/a", "shop/b", "shop/c", "blog/d", "blog/e", "f"];
+  const first = open(all);
+  const dragged = open(all, { dragged: { id: "f", x: 900, y: 600 } });
+  expect(dragged).not.toEqual(first);
+  open(all.slice(0, 2));
+  expect(open(all)).toEqual(dragged);
+  expect(open(all.map((id) => `${id}#2`))).toEqual(dragged);
+  vi.unstubAllGlobals();
 });
 
 test("a new layout is suggested when a row of single nodes becomes a chain", () => {

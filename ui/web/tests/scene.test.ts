@@ -110,7 +110,16 @@ function sceneOf(text: string): Scene {
 const unboxed = (id: string) => ({ id, box: "", width: 100 });
 
 function replyWith(xy: Float64Array): LayoutReply {
-  return { layout: "t", xy, areas: [], curves: [], isDraft: false, fresh: true, gain: 1 };
+  return {
+    layout: "t",
+    xy,
+    areas: [],
+    removed: { places: [], areas: [] },
+    curves: [],
+    isDraft: false,
+    fresh: true,
+    gain: 1,
+  };
 }
 
 test("a marked edge is drawn once, also if the graph does not have it", () => {

@@ -27,7 +27,16 @@ function svgOf(list: NodeSummary[], legend: string[] = []): string {
   const scene = new Scene();
   scene.reducedMotion = true;
   const xy = Float64Array.from(list.flatMap((_, i) => [(i % 30) * 150, Math.floor(i / 30) * 140]));
-  const reply = { layout: "t", xy, areas: [], curves: [], isDraft: false, fresh: true, gain: 1 };
+  const reply = {
+    layout: "t",
+    xy,
+    areas: [],
+    removed: { places: [], areas: [] },
+    curves: [],
+    isDraft: false,
+    fresh: true,
+    gain: 1,
+  };
   const placed = list.map(({ id }) => ({ id, box: "", width: 100 }));
   finish(scene.place(placed, [], reply, nodes, graphOf(nodes)));
   const picture = pictureOf(scene, PALETTES.dark, "caption", legend);

@@ -1,7 +1,7 @@
 /** Stores the last layouts in the browser, so that a reload keeps all positions. */
 import { recall, remember } from "../storage";
 import type { Area } from "./boxes";
-import type { LayoutReply, LayoutRequest } from "./messages";
+import type { LayoutReply, LayoutRequest, Removed } from "./messages";
 import type { Place } from "./place";
 
 export interface StoredLayout {
@@ -9,10 +9,11 @@ export interface StoredLayout {
   /** By the ids of the nodes. */
   places: [string, Place][];
   areas: readonly Area[];
+  removed: Removed;
 }
 
 /** Other distances or fields need another number. */
-const ENTRY = "layouts-1";
+const ENTRY = "layouts-2";
 /** Maximum number of nodes in all layouts together, at about 200 bytes each. The oldest layouts are dropped first. */
 const NODES_MAX = 2000;
 
@@ -20,16 +21,18 @@ export function storedLayout(request: LayoutRequest): StoredLayout | undefined {
   return all().find(({ key }) => key === keyOf(request));
 }
 
-export function storeLayout(request: LayoutRequest, { xy, areas }: LayoutReply): void {
+export function storeLayout(request: LayoutRequest, { xy, areas, removed }: LayoutReply): void {
   if (request.nodes.length > NODES_MAX || request.nodes.length === 0) return;
   const key = keyOf(request);
   const places = request.nodes.map(({ id, name, box }, i) => [
     id,
     { name, box, x: xy[2 * i], y: xy[2 * i + 1] },
   ]);
-  let room = NODES_MAX - places.length;
-  const older = all().filter((other) => other.key !== key && (room -= other.places.length) >= 0);
-  remember(ENTRY, JSON.stringify([{ key, places, areas }, ...older]));
+  let room = NODES_MAX - places.length - removed.places.length;
+  const fits = (other: StoredLayout): boolean =>
+    (room -= other.places.length + other.removed.places.length) >= 0;
+  const older = all().filter((other) => other.key !== key && fits(other));
+  remember(ENTRY, JSON.stringify([{ key, places, areas, removed }, ...older]));
 }
 
 /** The names of the containers must not outlast a logout. */
@@ -44,8 +47,8 @@ function keyOf({ layout, aspect }: LayoutRequest): string {
 
 function all(): StoredLayout[] {
   try {
-    return (JSON.parse(recall(ENTRY)) as StoredLayout[]).filter(
-      ({ places, areas }) => Array.isArray(places) && Array.isArray(areas),
+    return (JSON.parse(recall(ENTRY)) as StoredLayout[]).filter(({ places, areas, removed }) =>
+      [places, areas, removed.places, removed.areas].every(Array.isArray),
     );
   } catch {
     return [];

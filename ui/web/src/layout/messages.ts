@@ -2,7 +2,7 @@
 import type { Area } from "./boxes";
 import { indexGraph, StepCounter, type LayoutNode, type Point } from "./geometry";
 import type { StoredLayout } from "./memory";
-import { EMPTY_LAYOUT, moved, place, tidy, type Layout } from "./place";
+import { EMPTY_LAYOUT, hasSurvivor, moved, place, tidy, type Layout, type Place } from "./place";
 import { rate, rateAgain, type Rating } from "./quality";
 import { routeEdges, routeKey, type Routes } from "./routes";
 
@@ -24,12 +24,19 @@ export interface LayoutRequest {
   stored?: StoredLayout | undefined;
 }
 
+/** The last nodes and borders that were removed. They get their places again if they come back. */
+export interface Removed {
+  places: [string, Place][];
+  areas: readonly Area[];
+}
+
 export interface LayoutReply {
   layout: string;
   /** `x, y` of each node, in the order of the request. */
   xy: Float64Array;
   /** The borders around the nodes. */
   areas: readonly Area[];
+  removed: Removed;
   /**
    * The curves of the edges, in the order of the request: see `curve.ts`. Edges without a curve are direct: see
    * `directCurve`.
@@ -48,6 +55,9 @@ export interface LayoutReply {
 
 /** Maximum number of layouts kept. The least recently used one is dropped first. */
 const LAYOUTS_MAX = 12;
+
+/** Maximum number of removed nodes in a reply. */
+const REMOVED_MAX = 100;
 
 /** The result of the last request for a layout. */
 interface Kept {
@@ -69,7 +79,7 @@ export class LayoutService {
     const own = this.layouts.get(request.layout);
     const last = own ?? restored(request);
     const known = last?.placed ?? EMPTY_LAYOUT;
-    const fresh = request.tidy || !nodes.some(({ id }) => known.shown.has(id));
+    const fresh = request.tidy || !hasSurvivor(known, nodes);
     const before = request.dragged ? moved(known, graph, request.dragged.id, request.dragged) : known;
     const kept = fresh ? undefined : last;
     const placed = kept ? place(before, graph, aspect, counter) : tidy(graph, aspect, counter);
@@ -83,6 +93,10 @@ export class LayoutService {
       layout: request.layout,
       xy: Float64Array.from(nodes.flatMap(({ id }) => [pointOf(id).x, pointOf(id).y])),
       areas: placed.areas,
+      removed: {
+        places: [...placed.at].filter(([id]) => !placed.shown.has(id)).slice(-REMOVED_MAX),
+        areas: placed.emptied,
+      },
       curves: pairs.map(([from, to]) =>
         routes.size > 0 ? routes.get(routeKey(pointOf(from), pointOf(to)))?.curve : undefined,
       ),
@@ -102,10 +116,12 @@ export class LayoutService {
 
 /** A stored layout that lacks most nodes is of another system. */
 function restored({ stored, nodes }: LayoutRequest): Kept | undefined {
-  const names = new Set(stored?.places.map(([, { name }]) => name));
-  if (!stored || 2 * nodes.filter(({ name }) => names.has(name)).length < nodes.length) return undefined;
-  const at = new Map(stored.places);
-  const placed = { at, areas: stored.areas, emptied: [], shown: new Set(at.keys()) };
+  if (!stored) return undefined;
+  const { places, areas, removed } = stored;
+  const at = new Map([...removed.places, ...places]);
+  const names = new Set([...at.values()].map(({ name }) => name));
+  if (2 * nodes.filter(({ name }) => names.has(name)).length < nodes.length) return undefined;
+  const placed = { at, areas, emptied: removed.areas, shown: new Set(places.map(([id]) => id)) };
   return { placed, routes: new Map(), rating: { cost: 0, gain: 1 } };
 }
 

@@ -63,6 +63,17 @@ export function tidy(graph: IndexGraph, aspect = ASPECT, counter: StepCounter = 
   };
 }
 
+/** Whether a node of the layout is still there, perhaps with a new id. Otherwise nothing has to stay in place. */
+export function hasSurvivor({ at, shown }: Layout, nodes: readonly LayoutNode[]): boolean {
+  if (nodes.some(({ id }) => shown.has(id))) return true;
+  const names = new Set([...at].filter(([id]) => shown.has(id)).map(([, place]) => nameInBox(place)));
+  return nodes.some((node) => names.has(nameInBox(node)));
+}
+
+function nameInBox({ box, name }: Pick<Place, "box" | "name">): string {
+  return `${box}\u0000${name}`;
+}
+
 /** Updates the layout to `graph`. Nodes that were shown before keep their places. */
 export function place(
   before: Layout,
@@ -70,8 +81,7 @@ export function place(
   aspect = ASPECT,
   counter: StepCounter = new StepCounter(),
 ): Layout {
-  // No node of the old map is left, so nothing has to stay in place.
-  if (!graph.nodes.some(({ id }) => before.shown.has(id))) return tidy(graph, aspect, counter);
+  if (!hasSurvivor(before, graph.nodes)) return tidy(graph, aspect, counter);
   const placement = new Placement(before, graph, aspect, counter);
   placement.restore();
   placement.attach();
@@ -128,12 +138,12 @@ class Placement {
     const left = new Map<string, string[]>();
     for (const [id, old] of this.before.at) {
       if (this.places.has(id)) continue;
-      const key = `${old.box}\u0000${old.name}`;
+      const key = nameInBox(old);
       left.set(key, [...(left.get(key) ?? []), id]);
     }
     for (const node of this.graph.nodes) {
       if (this.places.has(node.id)) continue;
-      const namesakes = left.get(`${node.box}\u0000${node.name}`) ?? [];
+      const namesakes = left.get(nameInBox(node)) ?? [];
       for (const id of [node.id, ...namesakes]) {
         const old = this.before.at.get(id);
         if (old?.box !== node.box || !this.reopen(node, old)) continue;
