@@ -80,7 +80,7 @@
   <p class="minor">{texts.warning}</p>
 {/if}
 <p role="status">{message}</p>
-{#if !offer && message !== ""}<p>
+{#if offer || message !== ""}<p>
     <button type="button" class="button" onclick={create}>{texts.again}</button>
   </p>{/if}
 

@@ -120,9 +120,10 @@
   </div>
   {#if !only}
     <ul class="minor" role="list">
-      {#each values as { label, text }, i (i)}
+      {#each values as { label, text, peak }, i (i)}
         <li style:--colour={look.colours[i]}>
           <span class="truncate" title={label}>{label}</span> <b class:pointed={cursorMs !== null}>{text}</b>
+          {#if cursorMs !== null && peak}{chartStrings.peak(shown(peak))}{/if}
         </li>
       {/each}
     </ul>
@@ -170,7 +171,7 @@
   /* The columns keep their widths while the cursor changes the values. */
   ul {
     display: grid;
-    grid-template-columns: repeat(auto-fill, minmax(150px, 1fr));
+    grid-template-columns: repeat(auto-fill, minmax(min(100%, 210px), 1fr));
     gap: 2px 14px;
     margin: 0;
     padding: 4px 16px 0;

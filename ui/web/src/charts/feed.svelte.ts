@@ -65,7 +65,7 @@ export class Feed {
     else this.absence = response.type === "ok" ? "" : chartStrings.unreachable;
   }
 
-  private async trend({ range, moment }: Request, signal: AbortSignal): Promise<Samples | null> {
+  private async trend({ range, moment, endMs }: Request, signal: AbortSignal): Promise<Samples | null> {
     const { topologyId, id } = this.card;
     // A container has the trends of its workload. For the last hour, its own samples say more.
     const isOfWorkload = topologyId === "containers" && range.ms > HOUR_MS;
@@ -75,7 +75,7 @@ export class Feed {
       pathUrl(document.baseURI, "api/history/trends", { of: id, period: range.period }),
       signal,
     );
-    return response.type === "ok" ? parseTrend(response.body, isOfWorkload) : null;
+    return response.type === "ok" ? parseTrend(response.body, isOfWorkload, endMs()) : null;
   }
 
   private async stored({ range, moment, endMs }: Request, signal: AbortSignal): Promise<Samples | null> {
@@ -102,14 +102,19 @@ export class Feed {
   }
 }
 
-function parseTrend(raw: unknown, isOfWorkload: boolean): Samples {
+function parseTrend(raw: unknown, isOfWorkload: boolean, endMs: number): Samples {
   const trend = fields<"Trend">(raw);
   const fromMs = timestamp(trend?.from) ?? 0;
   const stepMs = 1000 * number(trend?.stepSeconds);
+  /** A point stands in the middle of its step. The last step is not over yet. */
+  const timeOf = (i: number): number => {
+    const startMs = fromMs + i * stepMs;
+    return Math.max(startMs, Math.min(startMs + stepMs / 2, endMs));
+  };
   const parseLine = withId("metric", (line: Fields<"TrendLine">, metric): Line => {
     const points = list(line.points, (point) => list(point, (figure) => number(figure)));
     const samples = points.flatMap(([value, peak = 0], i) =>
-      value === undefined ? [] : { atMs: fromMs + i * stepMs, value, peak },
+      value === undefined ? [] : { atMs: timeOf(i), value, peak },
     );
     return { metric, object: shownText(line.object), samples };
   });

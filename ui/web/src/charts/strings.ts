@@ -18,7 +18,7 @@ export const chartStrings = {
   ofLimit: (limit: string): string => `of ${limit}`,
   peak: (value: string): string => `peak ${value}`,
   steps: (stepMs: number, isOfWorkload: boolean): string =>
-    `${isOfWorkload ? "All replicas of its workload. " : ""}Each point is the mean of ${formatAge(stepMs)}, and the pale area shows the peaks.`,
+    `${isOfWorkload ? "All replicas of its workload. " : ""}Each point is the mean of ${formatAge(stepMs)}. The cursor shows its peak.`,
   mark: (kind: string, time: string, text: string): string =>
     `${MARKS[kind] ?? "Event"} at ${time}${text && ": "}${text}`,
   cursor: "Time cursor",
