@@ -220,7 +220,7 @@ async fn the_wait_for_a_host_ends_when_the_mesh_loses_it() {
     let _unanswered = streams.recv().await.expect("a request");
     a.host.served.write(|writer| writer.set_life(&host_id("mute"), HostLiveness::Suspect { since: now() }));
     let response = asked.await.expect("a response").json();
-    assert_eq!(response["silentHosts"][0]["reason"], "the mesh has lost contact with it", "{response}");
+    assert_eq!(response["silentHosts"][0]["reason"], "the other hosts have lost contact with it", "{response}");
 }
 
 #[tokio::test]

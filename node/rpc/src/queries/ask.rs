@@ -34,7 +34,7 @@ pub struct AskedHost {
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages explain the variants")]
 pub enum NoResponse {
-    #[error("the mesh has lost contact with it")]
+    #[error("the other hosts have lost contact with it")]
     Lost,
     #[error("it did not respond within {} s", .0.as_secs())]
     TimedOut(Duration),

@@ -85,7 +85,7 @@ fn of_lost_hosts(facts: &Facts<'_>, lost: &LostHosts<'_>) -> Finding {
     finding.severity.take_if(|_| !lost.hosts.iter().any(|host| is_gone(host)));
     finding
         .evidence
-        .push(format!("the mesh has lost contact with {}", listed(lost.hosts.iter().map(|host| host.graph.name()))));
+        .push(format!("scope has lost contact with {}", listed(lost.hosts.iter().map(|host| host.graph.name()))));
     if facts.live_hosts().count() == 1 {
         finding.evidence.push("this host reaches no other one, so it may be cut off itself".to_owned());
     }

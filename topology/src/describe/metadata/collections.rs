@@ -152,6 +152,6 @@ fn control_rows(kind: &str, object: &Object, peer: &str) -> Vec<MetadataRow> {
             11.0,
             TEXT,
         ),
-        MetadataRow { truncate: 12, ..row("object_peer", "Read by peer", peer, 12.0, TEXT) },
+        MetadataRow { truncate: 12, ..row("object_peer", "Read by host", peer, 12.0, TEXT) },
     ]
 }
