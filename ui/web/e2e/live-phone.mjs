@@ -38,6 +38,8 @@ async function logInPhone() {
   const tab = await phone.context.newPage();
   await tab.goto(scanned);
   const number = await tab.getByLabel("Number").filter({ hasText: /\d/ }).innerText();
+  await tab.reload();
+  await tab.getByLabel("Number").filter({ hasText: number }).waitFor();
   await look(tab, "number");
   await laptop.page.getByLabel("Number").fill(number);
   await laptop.page.getByRole("button", { name: "Confirm" }).click();

@@ -21,6 +21,7 @@ import {
   type LoginLink,
   type LoginStatus,
 } from "./account/login";
+import { beginDeviceRequest, pendingDeviceRequest } from "./account/device-request";
 import { showWantedView } from "./account/wanted-view";
 import { forgetLayouts } from "./layout/memory";
 import { fields, text } from "./protocol/parse";
@@ -51,8 +52,8 @@ export class Account {
   epoch = $state(0);
   /** Whether a login link is being used. The page does not request the map before the login is complete. */
   isBusy = $state(false);
-  /** The code from the QR code of another device, while this one waits for its login. */
-  deviceCode = $state("");
+  /** Set while this device waits for the login that another one has offered by a QR code. */
+  deviceRequest = $state.raw(pendingDeviceRequest());
   /** A login link that was not used, because the connection is not encrypted. */
   private unused = $state.raw<LoginLink | null>(null);
   /** Whether the last link had a view too. Its purpose is to show this view, so it must not replace a valid token. */
@@ -63,7 +64,7 @@ export class Account {
   /** Whether the browser has a token. */
   readonly isLoggedIn = $derived(this.status !== null && this.status.id !== "");
   /** Whether the page shows only the login: this browser may not see the map, or waits for another device. */
-  readonly isShutOut = $derived(this.status?.level === null || this.deviceCode !== "");
+  readonly isShutOut = $derived(this.status?.level === null || this.deviceRequest !== null);
   /** Whether a service hosts this page. Then nobody can control hosts here. */
   readonly isHosted = $derived(this.status?.isHosted === true);
   /** Whether the token comes from single sign-on on this page. On a host, such a token begins with the ID token. */
@@ -178,7 +179,7 @@ export class Account {
   private takeDeviceCode(): void {
     const [, code] = /^#device=([\w-]+)$/.exec(location.hash) ?? [];
     if (!code || isFramed) return;
-    this.deviceCode = code;
+    this.deviceRequest = beginDeviceRequest(code);
     history.replaceState(null, "", location.pathname + location.search);
   }
 

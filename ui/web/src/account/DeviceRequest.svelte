@@ -4,15 +4,15 @@
   import { pathUrl, poll, request } from "../net/api";
   import { fields, text } from "../protocol/parse";
   import { viewStrings } from "../views/strings";
+  import { type DeviceRequest, endDeviceRequest } from "./device-request";
 
   let { account }: { account: Account } = $props();
 
   const INTERVAL_MS = 1000;
-  const key = crypto.getRandomValues(new Uint32Array(4)).join("-");
 
   let number = $state("");
 
-  async function ask(code: string, signal: AbortSignal): Promise<void> {
+  async function ask({ code, key }: DeviceRequest, signal: AbortSignal): Promise<void> {
     const outcome = await request(
       "POST",
       pathUrl(document.baseURI, "api/login/device/request"),
@@ -26,12 +26,13 @@
     if (token !== "") await account.use({ token });
     else if (!outcome.ok && outcome.message !== "") account.problem = outcome.message;
     else return;
-    account.deviceCode = "";
+    endDeviceRequest();
+    account.deviceRequest = null;
   }
 
   $effect(() => {
-    const code = account.deviceCode;
-    return poll(INTERVAL_MS, (signal) => ask(code, signal));
+    const pending = account.deviceRequest;
+    return pending ? poll(INTERVAL_MS, (signal) => ask(pending, signal)) : undefined;
   });
 </script>
 

@@ -11,7 +11,7 @@
   let { account }: Props = $props();
 
   const title = $derived.by(() => {
-    if (account.deviceCode !== "") return viewStrings.device.confirmTitle;
+    if (account.deviceRequest) return viewStrings.device.confirmTitle;
     if (account.status?.signInOrigin) return viewStrings.memberShutOut;
     return account.isHosted ? viewStrings.invitationShutOut : viewStrings.loginShutOut;
   });
@@ -21,7 +21,7 @@
 
 <main class="card" aria-labelledby="shut-out">
   <h2 id="shut-out">{title}</h2>
-  {#if account.deviceCode === ""}
+  {#if account.deviceRequest === null}
     <LoginForm {account} />
   {:else}
     <DeviceRequest {account} />

@@ -87,7 +87,7 @@ export const viewStrings = {
     title: "Log in your phone",
     how: "Scan this code with your other device. Then enter the number that it shows.",
     warning:
-      "That device gets your login, with the same rights and the same end. Never enter a number that somebody else tells you.",
+      "That device gets your login, with the same rights, until it expires or is revoked. Never enter a number that somebody else tells you.",
     qrCode: "QR code for your other device",
     link: "the link for your other device",
     number: "Number",
