@@ -23,10 +23,12 @@ test("the chart of a node that is gone keeps its samples, and says why they end"
   ignoreErrors("404");
 });
 
-test("the year of a container is that of its workload", async () => {
+test("the year of a container is that of its workload, in finer steps while it is young", async () => {
   await openChart();
   await page.getByRole("button", { name: "Year" }).click();
-  await page.getByText("All replicas of its workload. Each point is the mean of 1 d").waitFor();
+  await page
+    .getByText(/no older samples yet. All replicas of its workload. Each point is the mean of (30 s|5 min)/)
+    .waitFor();
 });
 
 test("a demo says that it is one, and its sites have charts", async () => {

@@ -14,6 +14,7 @@
   import TopBar from "./views/TopBar.svelte";
   import { closePanel } from "./panels/close";
   import { panelWidth } from "./panels/width";
+  import { ALL_SITES } from "./problems/problems";
   import Footer from "./views/Footer.svelte";
   import RefusedMap from "./map-pane/RefusedMap.svelte";
   import ShutOut from "./account/ShutOut.svelte";
@@ -106,7 +107,7 @@
     {#if account.isShutOut}<ShutOut {account} />{/if}
   {/if}
   {#if !account.isShutOut}
-    {#if (problems.length > 0 ? screen !== "embed" : session.isAllWell && screen === "") && openProblem === ""}
+    {#if (problems.length > 0 ? screen !== "embed" : session.isAllWell && screen === "") && ["", ALL_SITES].includes(openProblem)}
       {#await import("./problems/ProblemBanner.svelte") then { default: ProblemBanner }}
         <ProblemBanner {session} {account} {panes} nowMs={shownMs} />
       {:catch}

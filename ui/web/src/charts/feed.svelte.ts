@@ -11,8 +11,9 @@ import { detailUrl, get, optionsAt, pathUrl, poll, type Options } from "../net/a
 import { RECENT_MS, recentSamples } from "../panels/sparkline";
 import { parseDetail, type NodeDetail } from "../protocol/node-details";
 import { fields, list, number, shownText, timestamp, withId, type Fields } from "../protocol/parse";
-import { SITES, type Range } from "./address";
+import { PAGE_RANGES, SITES, type Range } from "./address";
 import type { Line } from "./layout";
+import { firstSampleMs } from "./series";
 import { chartStrings } from "./strings";
 
 /** For periods of up to an hour, and for longer ones. */
@@ -71,11 +72,16 @@ export class Feed {
     const isOfWorkload = topologyId === "containers" && range.ms > HOUR_MS;
     const hasTrend = isOfWorkload || ["hosts", "workloads", SITES].includes(topologyId);
     if (!hasTrend || !range.period || moment !== "") return null;
-    const response = await get(
-      pathUrl(document.baseURI, "api/history/trends", { of: id, period: range.period }),
-      signal,
-    );
-    return response.type === "ok" ? parseTrend(response.body, isOfWorkload, endMs()) : null;
+    let best: Samples | null = null;
+    // A year of a new host would be one point, so the shortest period that has all samples is used.
+    for (const { period = "", ms } of PAGE_RANGES.filter(({ ms }) => ms <= range.ms).reverse()) {
+      if (best && firstSampleMs(best.lines) - best.gapMs < endMs() - ms) break;
+      const response = await get(pathUrl(document.baseURI, "api/history/trends", { of: id, period }), signal);
+      const trend = response.type === "ok" ? parseTrend(response.body, isOfWorkload, endMs()) : null;
+      if (!trend?.lines.length) return best ?? trend;
+      best = ms === range.ms ? trend : { ...trend, note: `${chartStrings.nothingOlder} ${trend.note}` };
+    }
+    return best;
   }
 
   private async stored({ range, moment, endMs }: Request, signal: AbortSignal): Promise<Samples | null> {

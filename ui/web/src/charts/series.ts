@@ -29,10 +29,13 @@ export interface ChartContent {
 
 type Column = (number | null)[];
 
+export function firstSampleMs(all: readonly Pick<Series, "samples">[]): number {
+  return Math.min(...all.map(({ samples }) => samples[0]?.atMs ?? Infinity));
+}
+
 /** The period that all charts share. It begins with the oldest sample in the range, so that a young container fills its chart too. */
 export function sharedSpan(all: readonly Series[], rangeMs: number, toMs: number): Span {
-  const firstMs = Math.min(...all.map(({ samples }) => samples[0]?.atMs ?? Infinity));
-  return { fromMs: Math.min(toMs - RECENT_MS, Math.max(toMs - rangeMs, firstMs)), toMs };
+  return { fromMs: Math.min(toMs - RECENT_MS, Math.max(toMs - rangeMs, firstSampleMs(all))), toMs };
 }
 
 /** The times, the heights of each line, and then the peaks of each line. The value `null` interrupts a line. */

@@ -27,6 +27,7 @@ export const chartStrings = {
   noValue: "no value",
   loading: "Loading…",
   noSamples: "No samples in this period.",
+  nothingOlder: "There are no older samples yet.",
   gone: "This no longer exists.",
   absent: "This did not exist at that time.",
   unreachable: "The host does not respond. The page tries again.",

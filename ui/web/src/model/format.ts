@@ -59,6 +59,7 @@ export function formatDuration(seconds: number): string {
     const count = Math.floor(rest / length);
     rest -= count * length;
     if (count > 0) parts.push(`${count}${unit}`);
+    else if (parts.length > 0) break;
   }
   return parts.slice(0, 2).join(" ") || "0s";
 }

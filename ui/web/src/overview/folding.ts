@@ -124,7 +124,11 @@ export function* fold(
   yield;
   shortenSimilarNames(shown.values());
   const hasOneHost = grouping === "host" || new Set(hosts.values()).size === 1;
-  return { shown, standIns, hosts: hasOneHost ? new Map() : hosts };
+  return {
+    shown,
+    standIns,
+    hosts: new Map(hasOneHost ? [] : [...hosts].map(([box, host]) => [box, withoutDomain(host)])),
+  };
 }
 
 /** Nodes that become one node on the map. */
@@ -168,10 +172,14 @@ function tagOf(nodes: readonly NodeSummary[], grouping: Grouping, isHostKnown: b
     const workload = workloadOf(node)?.label ?? node.label;
     if (workload !== node.label) return workload;
     if (grouping === "host") return groupOf(node, "project");
-    return isHostKnown ? "" : (groupOf(node, "host").split(".")[0] ?? "");
+    return isHostKnown ? "" : withoutDomain(groupOf(node, "host"));
   };
   const [first = "", ...others] = [...new Set(nodes.map(tagOfOne))].filter((tag) => tag !== "").sort();
   return others.length === 0 ? first : `${first} +${others.length}`;
+}
+
+function withoutDomain(host: string): string {
+  return host.split(".")[0] ?? "";
 }
 
 /** The name of a node's program, or of its image without the registry. */

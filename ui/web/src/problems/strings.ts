@@ -37,6 +37,7 @@ export const problemStrings = {
   cause: "cause",
   probableCause: "probable cause",
   atMost: "at its peak",
+  atMostBefore: "at most, before the problem",
   timeline: "Timeline",
   firstSymptom: "The first symptom appears",
   notified: "A notification is sent",

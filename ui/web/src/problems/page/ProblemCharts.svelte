@@ -39,6 +39,7 @@
     <h3>{problemStrings.charts}</h3>
     <div>
       {#each charts as { name, metric, marks, samples, period }, i (i)}
+        {@const hasLater = samples.some(({ atMs }) => atMs > problem.sinceMs)}
         <Chart
           chart={{
             title: `${metric.label} of ${name}`,
@@ -50,7 +51,10 @@
           {span}
           palette={theme.palette}
           {nowMs}
-          rest={{ atMs: peakMs(samples), label: problemStrings.atMost }}
+          rest={{
+            atMs: peakMs(samples),
+            label: hasLater ? problemStrings.atMost : problemStrings.atMostBefore,
+          }}
         />
       {/each}
     </div>
