@@ -19,6 +19,7 @@ mod history_thread;
 mod hub;
 mod judge;
 mod local_facts;
+pub mod map_address;
 mod membership;
 mod metrics;
 mod network;

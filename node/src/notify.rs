@@ -46,6 +46,7 @@ pub(crate) use delivery::Delivery;
 use duty::{Offer, Role};
 use file::AnnouncementFile;
 pub(crate) use heartbeat::send_heartbeats;
+pub use page::PageAddress;
 pub(crate) use target::Sender;
 pub use target::{InvalidNotifyTarget, NotifyTarget};
 
@@ -63,10 +64,8 @@ pub struct NotifyConfig {
     pub targets: Vec<NotifyTarget>,
     /// Whether warnings cause messages too.
     pub with_warnings: bool,
-    /// The URL of the page of this peer, if it has one.
-    pub link: Option<String>,
-    /// Whether somebody has named this URL.
-    pub is_link_public: bool,
+    /// The page of this peer, if it has one.
+    pub page: Option<PageAddress>,
     /// The monitor that expects regular calls from this peer.
     #[serde(with = "As::<Option<WebhookText>>")]
     pub heartbeat: Option<Webhook>,
@@ -91,15 +90,18 @@ impl NotifyConfig {
         Self { targets, ..self.clone() }
     }
 
-    /// Offers the page of this peer for the links of all senders.
-    pub(crate) fn page_offer(&self, state_dir: &StateDir) -> Option<ProbeUpdate> {
-        let link = self.link.as_ref().filter(|_| !self.targets.is_empty())?;
-        let since = page::offered_since(state_dir, read_clocks().at);
-        Some(ProbeUpdate::Status(SourceId::Page, page::offer(link, self.is_link_public, since)))
+    /// A task that offers the page of this peer for the links of all senders.
+    pub(crate) fn page_offer(
+        &self,
+        state_dir: &StateDir,
+        updates: UpdateSender,
+    ) -> Option<impl Future<Output = ()> + use<>> {
+        let page = self.page.clone().filter(|_| !self.targets.is_empty())?;
+        Some(page.keep_offering(page::offered_since(state_dir, read_clocks().at), updates))
     }
 
     fn link_for(&self, target: &NotifyTarget, cluster: &Cluster) -> Option<String> {
-        page::chosen(cluster, target).or_else(|| self.link.clone())
+        page::chosen(cluster, target).or_else(|| self.page.as_ref()?.url())
     }
 
     /// A task for each target, so that a slow one delays no other. It runs until the hub has ended.

@@ -215,9 +215,8 @@ impl Peer<'_> {
         // The problems of a demo must not get into the file.
         let directory = (config.demo.is_none() && stores.recording.is_some()).then(|| self.directory.path());
         let problems = Arc::new(ui::ProblemLog::open(directory, config.notify.timing));
-        if let Some(offer) = config.notify.page_offer(&self.directory) {
-            let updates = mesh.updates.clone();
-            tokio::spawn(async move { drop(updates.send(offer).await) });
+        if let Some(task) = config.notify.page_offer(&self.directory, mesh.updates.clone()) {
+            self.tasks.spawn_until_stopped(task);
         }
         let notify = config.notify.in_mesh(config.mesh.secret());
         for task in notify.tasks(&self.id, &mesh.map.cluster, &problems, &mesh.updates, &self.directory) {

@@ -3,14 +3,20 @@
 //! Each host with a target offers its page, and the oldest offer of a live host wins. An offer counts only for the targets that its host
 //! knows. Otherwise any member of the mesh could send people to a login page of its own.
 
+use std::net::SocketAddr;
+use std::time::Duration;
+
 use gossip::identity::state_dir::StateDir;
 use outbound::Url;
+use probe::{ProbeUpdate, UpdateSender};
+use serde::{Deserialize, Serialize};
 use topology::cluster::HostEntry;
 use topology::model::fact::{SourceState, SourceStatus};
 use topology::{Cluster, Timestamp};
 use tracing::warn;
 
 use super::{NotifyTarget, SourceId};
+use crate::map_address::best_url;
 use crate::state_files::{json, read};
 
 /// Has the time of the first offer of this host, so that a restart keeps its rank.
@@ -19,6 +25,43 @@ const FILE: &str = "page.json";
 /// Other peers read these words in the mode of the source, so they must not change.
 const SINCE: &str = " since ";
 const PUBLIC: &str = "public ";
+
+/// Time between two readings of the address of this host, which DHCP can change.
+const ADDRESS_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Where people open the page of a peer.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum PageAddress {
+    /// The URL from `--public-url`.
+    Public(String),
+    /// The address on which the page listens. It can stand for all addresses of the host.
+    Listener(SocketAddr),
+}
+
+impl PageAddress {
+    /// The URL at this moment.
+    pub(super) fn url(&self) -> Option<String> {
+        match self {
+            Self::Public(url) => Some(url.clone()),
+            Self::Listener(address) => best_url(*address),
+        }
+    }
+
+    /// Publishes an offer, and a new one after each change of the URL.
+    pub(super) async fn keep_offering(self, since: Timestamp, updates: UpdateSender) {
+        let mut offered = String::new();
+        loop {
+            if let Some(url) = self.url().filter(|url| *url != offered) {
+                let status = offer(&url, matches!(self, Self::Public(_)), since);
+                if updates.send(ProbeUpdate::Status(SourceId::Page, status)).await.is_err() {
+                    return;
+                }
+                offered = url;
+            }
+            tokio::time::sleep(ADDRESS_INTERVAL).await;
+        }
+    }
+}
 
 /// The status of the source `page`. An address from `--public-url` beats those that hosts have guessed.
 pub(super) fn offer(link: &str, is_public: bool, since: Timestamp) -> SourceStatus {

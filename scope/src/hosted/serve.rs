@@ -8,6 +8,7 @@ use accounts::{Accounts, Database};
 use anyhow::{Context, Result, bail, ensure};
 use hosting::{ProcessPort, Tls};
 use node::PemCertificate;
+use node::map_address::main_address;
 use node::service::ServiceUrl;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -15,7 +16,6 @@ use tracing::level_filters::LevelFilter;
 use tracing::{info, warn};
 
 use crate::args::{ServeArgs, read_certificate};
-use crate::client::map_address::main_address;
 use crate::output::stdout::print_line;
 use crate::peer::launch::{Resources, block_on, listen};
 use crate::peer::systemd;

@@ -13,6 +13,7 @@ use std::time::Duration;
 use access::Role;
 use anyhow::{Context, Result};
 use api::client::LocalPeer;
+use node::map_address::local_url;
 use node::service::UplinkRole;
 use node::{ControlConfig, Membership, Strangers, discovery};
 use tokio::net::TcpListener;
@@ -21,7 +22,6 @@ use tracing::warn;
 
 use crate::args::{HTTP_PORT, LogFormat, OpenArgs, RunningPeerArgs};
 use crate::auth::login::{create_link, link_at, new_login};
-use crate::client::map_address::local_url;
 use crate::client::service_connection::ServiceConnection;
 use crate::output::stdout::print_line;
 use crate::peer::launch::{block_on_peer, serve};

@@ -5,13 +5,13 @@ use std::time::Duration;
 use access::{Issuer, Role, TokenClaims, TokenKey};
 use anyhow::{Context, Result};
 use node::ExportedHistory;
+use node::map_address::local_url;
 use tokio_util::sync::CancellationToken;
 use tracing::level_filters::LevelFilter;
 
 use crate::args::{LogFormat, ShowArgs};
 use crate::auth::login::end_of_token;
 use crate::client::host_requests::{new_token_id, random_bytes};
-use crate::client::map_address::local_url;
 use crate::map::open::{browser, listen};
 use crate::output::stdout::print_line;
 use crate::peer::launch::block_on_peer;

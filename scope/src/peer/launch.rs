@@ -9,7 +9,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use api::client::LocalPeer;
 use futures_util::future::OptionFuture;
 use node::Membership;
-use node::notify::NotifyConfig;
+use node::notify::{NotifyConfig, PageAddress};
 use node::probe::host::{is_in_container, join_host_cgroups};
 use node::state_dir::StateDirError;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -22,7 +22,6 @@ use tracing::{info, warn};
 
 use crate::args::{LaunchArgs, is_read_only};
 use crate::client::local_peer;
-use crate::client::map_address::best_url;
 use crate::peer::announcement::Announcement;
 use crate::peer::{detach, host_names, systemd};
 use crate::process::signals::stop_on_signal;
@@ -176,12 +175,11 @@ fn notify(launch: &LaunchArgs, listener: Option<&TcpListener>) -> Result<NotifyC
     // The peers choose the sender by the status of their hosts.
     ensure!(targets.is_empty() || !launch.no_probe, "only a peer that observes its host can notify: omit --no-probe");
     let page = listener.filter(|_| !targets.is_empty()).and_then(|listener| listener.local_addr().ok());
-    let link = launch.public_url().map(ToString::to_string).or_else(|| best_url(page?));
+    let public = launch.public_url().map(|url| PageAddress::Public(url.to_string()));
     Ok(NotifyConfig {
         targets,
         with_warnings: launch.notifications.notify_warnings,
-        link,
-        is_link_public: launch.public_url().is_some(),
+        page: public.or(page.map(PageAddress::Listener)),
         heartbeat: launch.notifications.monitor()?,
         timing: crate::process::timing::timing(),
     })

@@ -10,6 +10,7 @@ use api::past::Overview;
 use api::peers::MeshReport;
 use api::printable::{REASON_COLUMNS_MAX, fitted};
 use api::status::{About, Probe};
+use node::map_address::urls;
 use serde_json::json;
 
 pub(crate) use mesh::mesh_address;
@@ -17,7 +18,6 @@ pub(crate) use mesh::mesh_address;
 use crate::args::StatusArgs;
 use crate::client::local_peer;
 use crate::client::local_peer::block_on;
-use crate::client::map_address::urls;
 use crate::output::stdout::print_line;
 use crate::output::table::indented;
 use crate::run_file::RunSettings;

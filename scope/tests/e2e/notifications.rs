@@ -64,6 +64,23 @@ fn an_outage_causes_one_notification_and_one_recovery_although_the_sender_is_kil
 }
 
 #[test]
+fn the_link_follows_a_new_address_of_the_host() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let (url, messages) = webhook::start((OUTSIDE, 0), SECRET);
+    let peer = Peer::launch(&host, &["--notify", &url]);
+    peer.api().wait_source("page", &["ok"]);
+
+    host.run("ip", &["address", "add", "10.99.0.7/32", "dev", "eth0"]);
+    host.run("ip", &["route", "replace", "default", "dev", "eth0", "src", "10.99.0.7"]);
+    wait_for("a link to the new address", || {
+        succeed(host.namespaces().command(&peer::program()).args(["notify", "test", "--state-dir", STATE_DIR]));
+        let link = messages.recv_timeout(WAIT_MAX).expect("a message")["link"].to_string();
+        ensure(link.contains("//10.99.0.7:"), || link)
+    });
+}
+
+#[test]
 fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
     peer::at_double_speed();
     let lab = lab!();

@@ -8,8 +8,7 @@ use anyhow::{Context as _, Result};
 use api::auth::{LoginLink, NewLogin};
 use api::client::{ApiRequest, LocalPeer};
 use jiff::Timestamp;
-
-use crate::client::map_address::{local_url, remote_url};
+use node::map_address::{local_url, remote_url};
 
 /// The request for a token that ends at the time `valid` from now.
 pub(crate) fn new_login(role: Role, valid: Duration, person: Option<String>) -> Result<NewLogin> {

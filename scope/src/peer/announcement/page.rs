@@ -6,12 +6,12 @@ use std::net::SocketAddr;
 use access::Role;
 use anyhow::Result;
 use api::client::LocalPeer;
+use node::map_address::urls;
 use node::probe::host::is_in_container;
 
 use crate::args::{LaunchArgs, TOKEN_DURATION};
 use crate::auth::login::{login_links, new_login};
 use crate::client::local_peer;
-use crate::client::map_address::urls;
 use crate::output::stdout::print_line;
 
 /// The people who can see the map, and the ways to log in.

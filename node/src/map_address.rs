@@ -6,9 +6,10 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 const ANYWHERE: (Ipv4Addr, u16) = (Ipv4Addr::new(192, 0, 2, 1), 9);
 
 /// The URLs of the map. If `address` means all addresses, there is a URL for each address of the host.
-pub(crate) fn urls(address: SocketAddr) -> Vec<String> {
+#[must_use]
+pub fn urls(address: SocketAddr) -> Vec<String> {
     let hosts = if address.ip().is_unspecified() {
-        let own = node::probe::host::addresses();
+        let own = probe::host::addresses();
         own.into_iter().filter(|own| own.is_ipv4() || address.is_ipv6()).collect()
     } else {
         vec![address.ip()]
@@ -19,7 +20,8 @@ pub(crate) fn urls(address: SocketAddr) -> Vec<String> {
 }
 
 /// The URL for a browser on this machine. `None` if the page does not respond on `localhost`.
-pub(crate) fn local_url(address: SocketAddr) -> Option<String> {
+#[must_use]
+pub fn local_url(address: SocketAddr) -> Option<String> {
     let is_local = address.ip().is_unspecified() || address.ip().is_loopback();
     let host = if address.ip().is_loopback() { address.ip() } else { Ipv4Addr::LOCALHOST.into() };
     let host = if host == Ipv4Addr::LOCALHOST { "localhost".to_owned() } else { host_in_url(host) };
@@ -27,13 +29,15 @@ pub(crate) fn local_url(address: SocketAddr) -> Option<String> {
 }
 
 /// The encrypted URL for a browser on another machine. `None` if others cannot reach the page.
-pub(crate) fn remote_url(address: SocketAddr) -> Option<String> {
+#[must_use]
+pub fn remote_url(address: SocketAddr) -> Option<String> {
     let ip = if address.ip().is_unspecified() { main_address()? } else { address.ip() };
     (!ip.is_loopback()).then(|| format!("https://{}:{}/", host_in_url(ip), address.port()))
 }
 
 /// The URL that works on the most machines.
-pub(crate) fn best_url(address: SocketAddr) -> Option<String> {
+#[must_use]
+pub fn best_url(address: SocketAddr) -> Option<String> {
     remote_url(address).or_else(|| local_url(address))
 }
 
@@ -43,11 +47,12 @@ fn host_in_url(ip: IpAddr) -> String {
 
 /// The address with which this machine reaches other networks. This sends nothing: connecting a UDP socket only selects
 /// a route.
-pub(crate) fn main_address() -> Option<IpAddr> {
+#[must_use]
+pub fn main_address() -> Option<IpAddr> {
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok();
     let routed = socket.and_then(|socket| socket.connect(ANYWHERE).and_then(|()| socket.local_addr()).ok());
     // Without a default route, any address of this machine is better than none.
-    routed.map(|address| address.ip()).or_else(|| node::probe::host::addresses().into_iter().next())
+    routed.map(|address| address.ip()).or_else(|| probe::host::addresses().into_iter().next())
 }
 
 #[cfg(test)]
