@@ -86,7 +86,7 @@ pub(crate) struct Hub {
     /// The judge reads these.
     pub(crate) faults: watch::Sender<HostFaults>,
     /// Delays the contact with other peers until the core has read its sources. Other peers drop all facts of the previous run when they
-    /// hear of a new one, so each restart would leave a gap in their maps.
+    /// hear of a new one, so each restart would leave a gap in their maps. The first run of a peer does not wait.
     pub(crate) awaits_first_facts: bool,
     host_changes: mpsc::Receiver<HostChanges>,
     updates: mpsc::Receiver<ProbeUpdate>,

@@ -6,14 +6,14 @@
 //! - If a runtime does not respond, its last descriptions stay, but only those of containers that still have processes.
 //! - An absent runtime is reported as a problem only if its containers run here.
 //! - A container that only the process probe knows is published after [`ROUNDS_UNTIL_SHOWN`] measurements. Usually, its runtime
-//!   describes it much earlier, or has just removed it.
+//!   describes it much earlier, or has just removed it. If its runtime is switched off, it is published at once.
 
 mod clock_steps;
 mod pod_owners;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use topology::model::fact::{Fact, Limit, ProbeStatus, SourceState, SourceStatus};
+use topology::model::fact::{Container, Fact, Limit, ProbeStatus, SourceState, SourceStatus};
 use topology::model::graph::FactChange;
 use topology::model::metrics::{ContainerMetrics, MetricBlock, MetricSummary};
 use topology::{ContainerId, FactKey};
@@ -153,12 +153,18 @@ impl LocalFacts {
     }
 
     fn take_status(&mut self, name: SourceId, source: SourceStatus) {
+        let state = source.state;
+        if source.mode == SourceStatus::DISABLED {
+            self.changed_keys.extend(self.undescribed.keys().cloned().map(FactKey::Container));
+        }
+        self.status.sources.insert(name.to_string(), source);
+        self.changed_keys.insert(FactKey::Status);
         if name.is_runtime() {
-            if source.state != SourceState::Ok {
+            if state != SourceState::Ok {
                 // These metrics may be outdated. A runtime that still responds sends new ones soon.
                 self.runtime_metrics.remove(&name);
             }
-            let is_off = source.state == SourceState::Off;
+            let is_off = state == SourceState::Off;
             let has_changed =
                 if is_off { self.silent_runtimes.insert(name) } else { self.silent_runtimes.remove(&name) };
             if has_changed {
@@ -167,8 +173,6 @@ impl LocalFacts {
                 self.find_undescribed();
             }
         }
-        self.status.sources.insert(name.to_string(), source);
-        self.changed_keys.insert(FactKey::Status);
     }
 
     /// Removes everything that a source has reported.
@@ -196,12 +200,11 @@ impl LocalFacts {
         self.populated = populated;
     }
 
-    /// Finds the containers that only the process probe knows. Containers to which this probe has given a name are left out,
-    /// because they have no runtime that could describe them.
+    /// Finds the containers that only the process probe knows, although a runtime can describe them.
     fn find_undescribed(&mut self) {
         let mut known = std::mem::take(&mut self.undescribed);
         let nameless = |(key, fact): (&FactKey, &Fact)| match fact {
-            Fact::Container(container) if container.name.is_empty() && !self.is_described(key) => {
+            Fact::Container(container) if self.can_be_described(container) && !self.is_described(key) => {
                 Some(container.id.clone())
             }
             _ => None,
@@ -212,6 +215,17 @@ impl LocalFacts {
         if !known.is_empty() {
             self.changed_keys.insert(FactKey::Status);
         }
+    }
+
+    /// Whether a runtime can describe a container of the process probe. That probe gives a name only to those without a runtime.
+    fn can_be_described(&self, container: &Container) -> bool {
+        // `--no-docker` and `--no-cri` each switch off two runtimes, and only one of them says so.
+        let runtime = self.status.sources.get(match container.runtime.as_str() {
+            "podman" => "docker",
+            "cri-o" => "containerd",
+            other => other,
+        });
+        container.name.is_empty() && runtime.is_none_or(|status| status.mode != SourceStatus::DISABLED)
     }
 
     fn is_described(&self, key: &FactKey) -> bool {
@@ -289,7 +303,7 @@ impl LocalFacts {
     fn counts(&self, name: SourceId, fact: &Fact) -> bool {
         let Fact::Container(container) = fact else { return true };
         if name == SourceId::Process {
-            return !container.name.is_empty()
+            return !self.can_be_described(container)
                 || self.undescribed.get(&container.id).is_some_and(|rounds| *rounds >= ROUNDS_UNTIL_SHOWN);
         }
         if self.silent_runtimes.contains(&name) && !self.populated.contains(&container.id) {
@@ -338,7 +352,7 @@ fn merge_metrics(first: ContainerMetrics, second: &ContainerMetrics) -> Containe
 mod tests {
     use topology::ProcessId;
     use topology::Timestamp;
-    use topology::model::fact::{Container, Process};
+    use topology::model::fact::Process;
     use topology::model::metrics::{ContainerSample, LimitUsage};
 
     use super::*;
@@ -422,6 +436,17 @@ mod tests {
             (by_docker(&[]), vec![None]), // Docker has removed it, and the process probe has not noticed it yet
             (measured(), vec![]),
         ]);
+    }
+
+    #[test]
+    fn a_container_does_not_wait_for_a_runtime_that_is_switched_off() {
+        let fact = Fact::Container(Container { runtime: "podman".into(), ..Container::new(id()) });
+        let found = || ProbeUpdate::Facts(SourceId::Process, [(fact.key(), fact.clone())].into());
+        let status =
+            SourceStatus { state: SourceState::Off, mode: SourceStatus::DISABLED.into(), reason: String::new() };
+        let disabled = || ProbeUpdate::Status(SourceId::Docker, status.clone());
+        check(vec![(disabled(), vec![]), (found(), vec![Some("")])]);
+        check(vec![(found(), vec![None]), (disabled(), vec![Some("")])]);
     }
 
     #[test]

@@ -35,6 +35,11 @@ impl FrontIdentity {
         }
     }
 
+    /// Whether other peers can have facts of an earlier run with this key. The first run has the epoch 1.
+    pub(super) fn has_run_before(&self) -> bool {
+        self.epoch > 1
+    }
+
     pub(crate) fn keypair(&self) -> Keypair {
         Keypair::from_protobuf_encoding(&self.key).expect("the core has encoded it")
     }

@@ -189,7 +189,7 @@ impl Peer<'_> {
         let copied_key = CopiedKey::new(self.identity.run_statements());
         self.tell_core(copied_key.superseded.subscribe(), |epoch| ToCore::Superseded(epoch.0));
         let (mut hub, HubChannels { host_changes, updates, map }) = Hub::new(mesh, joined.hub, metrics, copied_key);
-        hub.awaits_first_facts = self.config.host.is_some();
+        hub.awaits_first_facts = self.config.host.is_some() && self.identity.has_run_before();
         self.tell_core(hub.flows_to_mark.subscribe(), |marks| ToCore::Marks(marks.take()));
         let faults = hub.faults.subscribe();
         let stop = self.tasks.stop();
