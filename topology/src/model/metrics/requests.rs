@@ -140,6 +140,20 @@ impl Histogram {
         self.0.is_empty()
     }
 
+    fn add(&mut self, other: &Self) {
+        for &(bucket, count) in &other.0 {
+            match self.0.binary_search_by_key(&bucket, |(bucket, _)| *bucket) {
+                Ok(at) => self.0[at].1 = self.0[at].1.saturating_add(count),
+                Err(at) => self.0.insert(at, (bucket, count)),
+            }
+        }
+    }
+
+    fn halve(&mut self) {
+        self.0.iter_mut().for_each(|(_, count)| *count /= 2);
+        self.0.retain(|(_, count)| *count > 0);
+    }
+
     /// Number of durations.
     #[must_use]
     pub fn count(&self) -> u64 {
@@ -223,32 +237,25 @@ impl RequestCounts {
 
     /// Adds the requests of another period or connection.
     pub fn add(&mut self, other: &Self) {
-        let both = |one: &Histogram, other: &Histogram| [&one.0[..], &other.0].concat().into();
-        *self = Self { details: self.details.joined(&other.details), ..self.zip(other, u32::saturating_add, both) };
+        let more = [other.responses, other.checked, other.server_errors, other.client_errors, other.unanswered];
+        for (sum, count) in self.counters().into_iter().zip(more) {
+            *sum = sum.saturating_add(count);
+        }
+        self.latency.add(&other.latency);
+        self.cancelled.add(&other.cancelled);
+        self.details = self.details.joined(&other.details);
     }
 
     /// Halves all counts, so that old requests count less.
     pub fn halve(&mut self) {
-        let half = |times: &Histogram, _: &_| Vec::from_iter(times.0.iter().map(|(at, count)| (*at, count / 2))).into();
-        *self = Self { details: self.details.halved(), ..self.zip(self, |count, _| count / 2, half) };
+        self.counters().into_iter().for_each(|count| *count /= 2);
+        self.latency.halve();
+        self.cancelled.halve();
+        self.details = self.details.halved();
     }
 
-    fn zip(
-        &self,
-        other: &Self,
-        join: fn(u32, u32) -> u32,
-        join_times: fn(&Histogram, &Histogram) -> Histogram,
-    ) -> Self {
-        Self {
-            responses: join(self.responses, other.responses),
-            checked: join(self.checked, other.checked),
-            server_errors: join(self.server_errors, other.server_errors),
-            client_errors: join(self.client_errors, other.client_errors),
-            unanswered: join(self.unanswered, other.unanswered),
-            latency: join_times(&self.latency, &other.latency),
-            cancelled: join_times(&self.cancelled, &other.cancelled),
-            details: RequestDetails::default(),
-        }
+    fn counters(&mut self) -> [&mut u32; 5] {
+        [&mut self.responses, &mut self.checked, &mut self.server_errors, &mut self.client_errors, &mut self.unanswered]
     }
 }
 

@@ -41,6 +41,10 @@ const PROGRAMS: [(&str, CgroupSkbAttachType, usize); 2] = [
 /// The assumed time of a run, if the kernel does not measure it.
 const RUN_TIME: Duration = Duration::from_nanos(400);
 
+/// The whole cost of a run, as a multiple of the time that the kernel measures. That time omits the call of the program, in
+/// `__cgroup_bpf_run_filter_skb`. The factor is from a profile of `scripts/probe-cost.sh requests`.
+const WITH_CALL: f64 = 1.4;
+
 const _: () = assert!(shared::BUCKETS == Histogram::BUCKETS);
 
 /// One end of all connections with the same addresses, server port and protocol.
@@ -197,21 +201,19 @@ impl RequestCounter {
         Vec::from_iter(self.visitors.keys().map_while(Result::ok))
             .iter()
             .for_each(|key| drop(self.visitors.remove(key)));
-        let before = std::mem::take(&mut self.read);
-        let mut rows = Vec::new();
-        for (key, row) in Vec::from_iter(self.rows.iter().flatten()) {
-            let old = before.get(&key);
-            if old != Some(&row) {
+        let mut rows = Vec::with_capacity(self.read.len());
+        for key in Vec::from_iter(self.rows.keys().map_while(Result::ok)) {
+            let Ok(row) = self.rows.get(&key, 0) else { continue };
+            let old = self.read.insert(key, row);
+            if old != Some(row) {
                 let counts = gain(row.counts, old.map(|old| old.counts));
-                rows.extend(decode(
-                    &key,
-                    &shared::row { counts, buckets: gain(row.buckets, old.map(|old| old.buckets)) },
-                ));
+                let buckets = gain(row.buckets, old.map(|old| old.buckets));
+                rows.extend(decode(&key, &shared::row { counts, buckets }));
             } else if self.rows.remove(&key).is_ok() {
-                continue;
+                self.read.remove(&key);
             }
-            self.read.insert(key, row);
         }
+        self.read.shrink_to(2 * self.read.len());
         rows
     }
 
@@ -261,7 +263,7 @@ impl RequestCounter {
         let cpu_time = |(counter, (account, before)): (usize, &mut (Account, u64))| {
             let all = sum(counter);
             let runs = all.saturating_sub(std::mem::replace(before, all));
-            account.update(runs).cpu_time.unwrap_or_else(|| RUN_TIME.mul_f64(runs as f64))
+            account.update(runs).cpu_time.unwrap_or_else(|| RUN_TIME.mul_f64(runs as f64)).mul_f64(WITH_CALL)
         };
         let counters = PROGRAMS.into_iter().map(|(.., counter)| counter);
         (counters.zip(&mut self.accounts).map(cpu_time).sum(), sum(shared::LOST_ROWS))

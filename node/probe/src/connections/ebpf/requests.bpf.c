@@ -88,6 +88,12 @@ INLINE void observe_tcp(struct __sk_buff *skb, struct bpf_sock *sk, u32 offset, 
 		return;
 	u32 own_side = side_of(tcp);
 	u64 side = own_side ^ !is_egress;
+
+	if (side == SERVER && continues_response(connection, &packet)) {
+		connection->next_seq[SERVER] += packet.length;
+		connection->small_from = 0;
+		return;
+	}
 	u64 now = bpf_ktime_get_ns();
 	int has_turns = connection->protocol != HTTP2;
 

@@ -153,6 +153,13 @@ INLINE void server_sends(struct __sk_buff *skb, struct connection *connection, c
 	connection->turn = NONE;
 }
 
+/* Whether a packet of the server only continues a response that is already counted. Most packets of a download do. */
+INLINE int continues_response(const struct connection *connection, const struct packet *packet)
+{
+	return packet->length >= SMALL_BYTES && !(packet->flags & (FIN | RST)) && connection->turn == NONE &&
+	       connection->protocol != OTHER && connection->protocol != HTTP2 && packet->seq == connection->next_seq[SERVER];
+}
+
 /* Takes a packet with data. */
 INLINE void sends(struct __sk_buff *skb, struct connection *connection, struct packet *packet, struct event *event, u64 side, u64 now,
 		  int has_missed)
