@@ -1,5 +1,5 @@
 //! The thread that follows conntrack. It updates a [`ConntrackTable`] with the entries of the host's network namespace. It
-//! reads events, or regular dumps if the kernel sends no events. After a failure, the thread tries again.
+//! reads events, or regular dumps if the kernel sends no events or too many. After a failure, the thread tries again.
 
 mod schedule;
 mod session;

@@ -1,10 +1,11 @@
-//! Follows conntrack through events or dumps, until a failure or until the events are turned on or off in the kernel's
-//! settings.
+//! Follows conntrack through events or dumps, until a failure or until the events are turned on or off, by the kernel's
+//! settings or by their budget.
 
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use limits::{Rate, TokenBucket};
 use tokio::sync::watch;
 use topology::model::fact::{SourceState, SourceStatus};
 
@@ -24,6 +25,11 @@ use crate::schedule::thread_cpu_time;
 const GATHER: Duration = Duration::from_millis(20);
 /// Interval of the health reports while only the CPU time changes.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
+/// The budget for events about new and changed entries. Applications pay for them, because the kernel builds each event while it
+/// handles a packet: a saturated nginx lost 30 % at 8,600 events a second. Removals do not count, because they come in bursts.
+const EVENT_BUDGET: Rate = Rate::per_second(4_000, 20_000);
+/// Time for which dumps replace the events after these have exceeded their budget.
+const EVENTS_PAUSE: Duration = Duration::from_mins(1);
 
 /// Why conntrack cannot be followed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -52,6 +58,8 @@ pub(super) struct ConntrackSession<'a> {
     /// Value of `ConntrackTable::forgotten` at the last dump.
     forgotten: u64,
     is_too_small: bool,
+    /// Set while the events pause.
+    paused_at: Option<Instant>,
 }
 
 impl<'a> ConntrackSession<'a> {
@@ -78,6 +86,7 @@ impl<'a> ConntrackSession<'a> {
             lost_at: None,
             forgotten: 0,
             is_too_small: false,
+            paused_at: None,
         }
     }
 
@@ -89,10 +98,12 @@ impl<'a> ConntrackSession<'a> {
         if self.has_events()? { self.listen() } else { self.poll() }
     }
 
-    fn has_events(&self) -> Result<bool, ConntrackSessionError> {
+    fn has_events(&mut self) -> Result<bool, ConntrackSessionError> {
+        self.paused_at.take_if(|at| at.elapsed() >= EVENTS_PAUSE);
         setting(&self.proc_root, "netfilter/nf_conntrack_count").ok_or(ConntrackSessionError::Absent)?;
         // A kernel without events does not have this setting.
-        Ok(setting(&self.proc_root, "netfilter/nf_conntrack_events").is_some_and(|events| events > 0))
+        let are_on = setting(&self.proc_root, "netfilter/nf_conntrack_events").is_some_and(|events| events > 0);
+        Ok(are_on && self.paused_at.is_none())
     }
 
     fn filter(&self) -> ConntrackEventFilter {
@@ -105,6 +116,8 @@ impl<'a> ConntrackSession<'a> {
         let mut listener = ConntrackListener::open(ConntrackListenerOptions::new(filter))?;
         let mut repair = ConntrackDumpSchedule::new(REPAIR_EVERY, Instant::now());
         let mut has_caught_up = true;
+        let mut budget = TokenBucket::default();
+        let start = Instant::now();
         while !self.shared.is_stopped() {
             // Dump only when the event queue is empty. After a loss, the kernel drops all new events until we have read
             // the queue. If we dumped before that, the table would miss the events that are dropped after the dump.
@@ -120,7 +133,12 @@ impl<'a> ConntrackSession<'a> {
                 self.resync(&mut repair)?;
             }
             let received = listener.receive(&mut self.changes)?;
+            let seen = self.changes.iter().filter(|change| matches!(change, ConntrackChange::Seen(_))).count();
             self.apply();
+            if !budget.try_take(start.elapsed(), seen as u64, EVENT_BUDGET) {
+                self.paused_at = Some(Instant::now());
+                return Ok(());
+            }
             if received.lost {
                 self.losses += 1;
                 self.lost_at = Some(Instant::now());
@@ -198,7 +216,11 @@ impl<'a> ConntrackSession<'a> {
 
     fn report_progress(&mut self, mode: &'static str) {
         let mut reasons = Vec::new();
-        if mode == DUMPS {
+        if self.paused_at.is_some() {
+            reasons.push(
+                "too many new connections: events would slow them down, so short flows can be missing".to_owned(),
+            );
+        } else if mode == DUMPS {
             reasons.push("net.netfilter.nf_conntrack_events is 0: short flows are missing; set it to 2".to_owned());
         }
         if self.lost_at.is_some_and(|at| at.elapsed() < LOSS_SHOWN) {

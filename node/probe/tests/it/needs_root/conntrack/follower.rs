@@ -112,6 +112,27 @@ async fn lost_events_are_counted_and_a_dump_corrects_the_table() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_flood_of_new_flows_makes_the_follower_use_dumps() {
+    let world = TestNetwork::new();
+    let following = Following::start(&world.gateway, proc());
+    following.until(|health| health.state == SourceState::Ok).await;
+    let health = following.follower.health();
+    world.client.run(move || {
+        for source in (40000..40200).take_while(|_| health.borrow().mode == "events") {
+            let socket = std::net::UdpSocket::bind(("10.40.0.2", source)).expect("the port is free");
+            for port in 1..=1000 {
+                socket.send_to(b"?", ("10.41.0.2", port)).expect("there is a route");
+            }
+        }
+    });
+    let health = following.until(|health| health.mode == "dumps").await;
+    assert!(health.reason.starts_with("too many new connections"), "{}", health.reason);
+    assert!(!following.follower.table().is_empty());
+    flush(&world);
+    following.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_events_the_follower_uses_dumps_and_reports_it() {
     let world = TestNetwork::new();
     let set_events = |value: &'static str| {
