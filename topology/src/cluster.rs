@@ -264,7 +264,7 @@ impl ClusterWriter {
 
     /// Finds the flows that the changes since the last call can affect.
     fn outdate_flows(&mut self) {
-        self.take_changes();
+        let own_flows = self.take_changes();
         if std::mem::take(&mut self.are_rules_outdated) {
             self.rebuild_services();
         }
@@ -272,6 +272,11 @@ impl ClusterWriter {
             let mut changed = NetworkCounts::default();
             changed.update(&BTreeSet::new(), &std::mem::take(&mut self.changed_networks));
             self.outdate_addresses(Vec::from_iter(self.flows.addresses().filter(|address| changed.have(*address))));
+        }
+        // These enter the index last. Otherwise the steps above would find each flow of a joining host again.
+        for (peer, flows) in own_flows {
+            self.flows.update(&peer, self.cluster.host(&peer), flows.iter());
+            self.outdated.entry(peer).or_default().extend(flows);
         }
     }
 
@@ -435,8 +440,10 @@ impl ClusterWriter {
         Arc::make_mut(self.cluster.hosts.get_mut(peer).expect("the host has an entry"))
     }
 
-    /// Updates the claims of the changed hosts, and outdates the flows that depend on the changes.
-    fn take_changes(&mut self) {
+    /// Updates the claims of the changed hosts, and outdates the flows of other hosts that depend on the changes. Returns the outdated
+    /// flows of the changed hosts themselves.
+    fn take_changes(&mut self) -> Vec<(HostId, Vec<FlowKey>)> {
+        let mut own_flows = Vec::new();
         let changed = std::mem::take(&mut self.changed_hosts);
         let with_old_facts = |peer: &HostId| {
             let entry = self.cluster.hosts.get(peer)?;
@@ -455,12 +462,12 @@ impl ClusterWriter {
             if !Arc::ptr_eq(&old, &claims) {
                 self.replace_claims(&peer, &old, &claims);
             }
-            if !flows.is_empty() {
-                self.flows.update(&peer, self.cluster.host(&peer), flows.iter());
-                self.outdated.entry(peer.clone()).or_default().extend(flows);
-            }
             self.take_rules(&peer);
+            if !flows.is_empty() {
+                own_flows.push((peer, flows));
+            }
         }
+        own_flows
     }
 
     /// Copies the service rules of a host to `rules`.

@@ -81,7 +81,7 @@ mod timing;
 pub mod view;
 
 pub use cluster::Cluster;
-pub use cluster::claims::Endpoint;
+pub use cluster::claims::{ContainerIdentity, Endpoint};
 pub use cluster::threads::Threads;
 pub use describe::metadata::{MetadataRow, MetadataTable, MetadataTableCells, MetadataTableRow};
 pub use describe::metric::{MetricRow, MetricSample, MetricValue, replicas as replica_metrics};

@@ -289,7 +289,7 @@ fn doubted_workloads(host: &HostEntry) -> BTreeSet<String> {
     let has_failed = |serial| host.metrics.requests(serial, 0).is_some_and(|requests| requests.recent.failures() > 0);
     let failed =
         host.edges.values().filter(|edge| edge.flow.direction == Direction::Incoming && has_failed(edge.serial));
-    let servers = failed.filter_map(|edge| edge.server.container_or_unit());
+    let servers = failed.filter_map(|edge| host.container_of(&edge.server));
     let mut names = BTreeSet::from_iter(servers.map(|server| SymptomEndpoint::of_container(graph, server).name));
     let pending = graph.workloads.values().flat_map(|report| &report.pending);
     for symptom in pending.chain(graph.symptoms.values().map(AsRef::as_ref)) {

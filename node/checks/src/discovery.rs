@@ -165,9 +165,8 @@ impl<'a> Discovery<'a> {
         let servers = unlabelled.filter_map(|target| target.workload.container.as_ref());
         let mut backends = BTreeMap::from_iter(servers.map(|server| (server, BTreeSet::new())));
         for edge in host.edges.values() {
-            if let Some(names) = edge.client.container_or_unit().and_then(|client| backends.get_mut(&client.id))
-                && let Some(backend) =
-                    edge.server.container_or_unit().and_then(|server| self.graph.containers.get(&server.id))
+            if let Some(names) = edge.client.container_or_unit().and_then(|client| backends.get_mut(client.id()))
+                && let Some(backend) = host.container_of(&edge.server)
                 && backend.state == ContainerState::Running
                 && !backend.is_system_unit()
             {
@@ -300,7 +299,7 @@ impl HttpPorts {
                 && edge.client.peer() != Some(&host.graph.peer)
                 && diagnosis::is_use(edge)
                 && let Some(container) =
-                    edge.server.container_or_unit().filter(|container| pod_uid(container).is_none())
+                    host.container_of(&edge.server).filter(|container| pod_uid(container).is_none())
             {
                 let key = format!("{}:{}", SymptomEndpoint::of_container(&host.graph, container).name, edge.flow.port);
                 if !self.is_full() || self.0.contains_key(&key) {

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use topology::cluster::resolve::Edge;
 use topology::model::fact::{
-    Container, Dependency, Direction, Flow, FlowOwner, Process, Protocol, SymptomEndpoint, Traffic, Visibility,
+    Dependency, Direction, Flow, FlowOwner, Process, Protocol, SymptomEndpoint, Traffic, Visibility,
 };
 use topology::model::graph::HostGraph;
 use topology::model::image_name::image_name;
@@ -15,8 +15,9 @@ use topology::{Cluster, Endpoint, Netns};
 
 /// The workload, program or host at the end of an edge. `None` outside the cluster.
 pub(crate) fn of_end(cluster: &Cluster, end: &Endpoint) -> Option<SymptomEndpoint> {
-    let graph = &cluster.host(end.peer()?)?.graph;
-    Some(match (end.container(), end) {
+    let host = cluster.host(end.peer()?)?;
+    let graph = &host.graph;
+    Some(match (host.container_of(end), end) {
         (Some(container), _) => SymptomEndpoint::of_container(graph, container),
         (None, Endpoint::Process { process, .. }) => SymptomEndpoint::of_process(graph, process),
         (None, _) => SymptomEndpoint::of_host(graph),
@@ -103,7 +104,7 @@ pub fn is_use(edge: &Edge) -> bool {
     let is_monitoring_program = matches!(&edge.client, Endpoint::Process { process, .. } if is_monitor(&process.name));
     !is_of_infrastructure(edge)
         && !is_monitoring_program
-        && !edge.client.container().is_some_and(|client| has_monitor_image(client))
+        && !edge.client.container().is_some_and(|client| is_monitor_image(client.image()))
 }
 
 /// Whether a workload or program of this host is a monitor.
@@ -112,11 +113,11 @@ pub(crate) fn is_monitoring(graph: &HostGraph, client: &SymptomEndpoint) -> bool
         return client.container.is_none() && is_monitor(&client.name);
     };
     let program = container.init_pid.and_then(|pid| graph.process(pid));
-    has_monitor_image(container) || program.is_some_and(|process| is_monitor(&process.name))
+    is_monitor_image(&container.image) || program.is_some_and(|process| is_monitor(&process.name))
 }
 
-fn has_monitor_image(container: &Container) -> bool {
-    is_monitor(image_name(&container.image))
+fn is_monitor_image(image: &str) -> bool {
+    is_monitor(image_name(image))
 }
 
 fn only_checks(process: &Process) -> bool {

@@ -56,7 +56,12 @@ impl End {
     /// the id is known is named by this id.
     #[must_use]
     pub fn of_container(host_name: &str, container: &Container) -> Self {
-        let Workload { kind, project, name } = Workload::of(container);
+        Self::of_workload(host_name, Workload::of(container))
+    }
+
+    /// The end of the containers of a workload on one host.
+    #[must_use]
+    pub fn of_workload(host_name: &str, Workload { kind, project, name }: Workload<'_>) -> Self {
         let name = &name;
         match kind {
             WorkloadKind::Orchestrated(_) => {

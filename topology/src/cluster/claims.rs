@@ -10,6 +10,7 @@
 //! [`AddressClaims`] has the addresses, which change when a container starts or stops. [`HostIndex`] has the listeners and the incoming
 //! flows, which change all the time.
 
+mod container_identity;
 mod differences;
 mod endpoint;
 mod from_facts;
@@ -27,6 +28,7 @@ use crate::model::address::{self, IpNetwork};
 use crate::model::fact::{Flow, FlowOwner, Protocol};
 use crate::model::id::{ClusterId, ContainerId, Netns, ProcessId};
 
+pub use container_identity::ContainerIdentity;
 pub(crate) use differences::ClaimDifferences;
 pub use endpoint::Endpoint;
 pub(crate) use host_index::HostIndex;
@@ -212,7 +214,7 @@ impl AddressClaims {
         }
         let of_client = |home: &AddressTarget| match home.netns {
             Some(netns) => netns == flow.netns,
-            None => client.container().is_some_and(|container| home.container.as_ref() == Some(&container.id)),
+            None => client.container().is_some_and(|container| home.container.as_ref() == Some(container.id())),
         };
         self.namespace_addresses.get(&remote).is_some_and(of_client)
     }

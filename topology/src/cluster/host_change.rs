@@ -57,10 +57,10 @@ impl HostChange {
             change.flows.extend(old.flows.keys());
             return change;
         };
-        differences.containers.extend(new.containers.changed_keys(&old.containers).cloned());
+        differences.containers.extend(change.index.containers.changed_keys(&entry.index.containers).cloned());
         differences.namespaces.extend(new.namespaces.changed_keys(&old.namespaces));
         differences.namespaces.extend(change.claims.namespaces_of(&differences.containers));
-        let pids = changed_pids(old, new, &differences.containers);
+        let pids = changed_pids(old, new, &change.index, &differences.containers);
 
         let mut sockets = HashSet::from_iter(flows.iter().flatten().flatten().flat_map(|flow| accepting_ports(flow)));
         sockets.extend(new.listeners.changed_keys(&old.listeners).map(|key| (key.netns, key.protocol, key.port)));
@@ -79,15 +79,18 @@ impl HostChange {
     ) -> Vec<NamespacePort> {
         let ClaimDifferences { namespaces, addresses, .. } = differences;
         let mut sockets = Vec::new();
-        if pids.is_empty() && namespaces.is_empty() && addresses.is_empty() {
+        for pid in pids {
+            for flow in graph.flows_of(*pid) {
+                self.flows.push(flow.key);
+                sockets.extend(accepting_ports(flow));
+            }
+            sockets.extend(self.index.listening_ports(*pid));
+        }
+        if namespaces.is_empty() && addresses.is_empty() {
             return sockets;
         }
         for flow in graph.flows.values() {
-            let has_changed_owner = match flow.key.owner {
-                FlowOwner::Process(id) => pids.contains(&id.pid),
-                FlowOwner::Netns(netns) => namespaces.contains(&netns),
-                FlowOwner::Forwarded(_) => false,
-            };
+            let has_changed_owner = matches!(flow.key.owner, FlowOwner::Netns(netns) if namespaces.contains(&netns));
             // A client of another host cannot have an address that this host has got.
             if has_changed_owner
                 || namespaces.contains(&flow.netns)
@@ -97,11 +100,8 @@ impl HostChange {
                 sockets.extend(accepting_ports(flow));
             }
         }
-        for (key, listener) in graph.listeners.iter() {
-            if namespaces.contains(&key.netns) || listener.owners.iter().any(|id| pids.contains(&id.pid)) {
-                sockets.push((key.netns, key.protocol, key.port));
-            }
-        }
+        let listeners = graph.listeners.keys().filter(|key| namespaces.contains(&key.netns));
+        sockets.extend(listeners.map(|key| (key.netns, key.protocol, key.port)));
         sockets
     }
 
@@ -186,19 +186,27 @@ impl HostChange {
 
 /// The pids of the changed processes, and of those in `containers`. The ancestors of a worker decide whether it belongs to a listener,
 /// so a process also counts if an ancestor has come, gone or got another parent.
-fn changed_pids(old: &HostGraph, new: &HostGraph, containers: &HashSet<ContainerId>) -> HashSet<u32> {
-    let changed = Vec::from_iter(new.processes.changed_keys(&old.processes));
-    let parent = |graph: &HostGraph, id| graph.processes.get(id).map(|process| process.parent);
-    let mut pids =
-        HashSet::from_iter(changed.iter().filter(|id| parent(old, **id) != parent(new, **id)).map(|id| id.pid));
-    let mut known = 0;
-    for _ in 0..GENERATIONS_MAX {
-        if std::mem::replace(&mut known, pids.len()) < pids.len() {
-            let children = new.processes.values().filter(|process| pids.contains(&process.parent));
-            pids.extend(Vec::from_iter(children.map(|process| process.id.pid)));
-        }
+fn changed_pids(
+    old: &HostGraph,
+    new: &HostGraph,
+    index: &HostIndex,
+    containers: &HashSet<ContainerId>,
+) -> HashSet<u32> {
+    let mut pids = HashSet::default();
+    let mut generation = Vec::new();
+    for versions in new.processes.differences(&old.processes) {
+        let [old_parent, new_parent] = versions.map(|version| version.map(|(_, process)| process.parent));
+        let pid = versions.into_iter().flatten().next().map(|(id, _)| id.pid);
+        pids.extend(pid);
+        generation.extend(pid.filter(|_| old_parent != new_parent));
     }
-    pids.extend(changed.iter().map(|id| id.pid));
+    for _ in 0..GENERATIONS_MAX {
+        // Several processes can have one pid, and must not multiply its children.
+        generation.sort_unstable();
+        generation.dedup();
+        generation = generation.into_iter().flat_map(|pid| index.children(pid)).collect();
+        pids.extend(&generation);
+    }
     if !containers.is_empty() {
         let is_inside = |process: &&Arc<Process>| process.container.as_ref().is_some_and(|id| containers.contains(id));
         pids.extend(new.processes.values().filter(is_inside).map(|process| process.id.pid));

@@ -190,7 +190,7 @@ type ClientIdentity = (Option<ContainerId>, Option<ProcessId>);
 
 fn runs_in(client: &Endpoint) -> ClientIdentity {
     match (client.container(), client) {
-        (Some(container), _) => (Some(container.id.clone()), None),
+        (Some(container), _) => (Some(container.id().clone()), None),
         (None, Endpoint::Process { process, .. }) => (None, Some(process.id)),
         (None, _) => (None, None),
     }

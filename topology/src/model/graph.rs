@@ -9,8 +9,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::model::fact::{
-    CompleteSet, Container, Fact, Flow, FlowKey, Host, Image, Listener, ListenerKey, Member, Namespace, Object,
-    ProbeStatus, Process, RemoteName, Silence, Site, Symptom, UnixListener, WorkloadReport,
+    CompleteSet, Container, Fact, Flow, FlowKey, FlowOwner, Host, Image, Listener, ListenerKey, Member, Namespace,
+    Object, ProbeStatus, Process, RemoteName, Silence, Site, Symptom, UnixListener, WorkloadReport,
 };
 use crate::model::id::{ClusterId, ContainerId, HostId, ImageId, Netns, ProcessId};
 use crate::model::key::FactKey;
@@ -232,6 +232,13 @@ impl HostGraph {
     #[must_use]
     pub fn process(&self, pid: u32) -> Option<&Arc<Process>> {
         self.processes.last_up_to(&ProcessId { pid, start: u64::MAX }).filter(|process| process.id.pid == pid)
+    }
+
+    /// The flows of all processes with this `pid`.
+    pub(crate) fn flows_of(&self, pid: u32) -> impl Iterator<Item = &Flow> {
+        // The other kinds of owners are ordered after the processes.
+        let pid_of = |key: &FlowKey| if let FlowOwner::Process(id) = key.owner { id.pid.into() } else { u64::MAX };
+        self.flows.with_prefix(u64::from(pid), pid_of)
     }
 
     /// The container that a process runs in. `None` if it runs in no container, or if the container's fact is missing.

@@ -158,11 +158,11 @@ impl NodeSource {
                 Self::Process(Arc::as_ptr(process))
             }
             (ViewKind::Containers, Endpoint::Process { container: Some(container), .. }) => {
-                Self::Container(Arc::as_ptr(container))
+                Self::Container(container.names())
             }
-            (_, Endpoint::Process { container: Some(container), .. }) => Self::ProcessIn(Arc::as_ptr(container)),
+            (_, Endpoint::Process { container: Some(container), .. }) => Self::ProcessIn(container.names()),
             (_, Endpoint::Process { container: None, .. }) => Self::ProcessOn(host),
-            (_, Endpoint::Container { container, .. }) => Self::Container(Arc::as_ptr(container)),
+            (_, Endpoint::Container { container, .. }) => Self::Container(container.names()),
             (_, _) => Self::Host(host),
         })
     }

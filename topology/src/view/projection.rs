@@ -4,7 +4,7 @@ use std::sync::{Arc, LazyLock};
 
 use super::ViewKind;
 use crate::cluster::Cluster;
-use crate::cluster::claims::Endpoint;
+use crate::cluster::claims::{ContainerIdentity, Endpoint};
 use crate::cluster::objects::{self, ObjectSet, ObjectSets, UsedService};
 use crate::cluster::resolve::Relation;
 use crate::model::fact::{Container, Dialled, Object, ObjectKind, Process};
@@ -51,7 +51,8 @@ impl<'a> Projection<'a> {
     /// The node of a server. `port` is the one on which it listens.
     #[must_use]
     pub fn server(self, endpoint: &Endpoint, port: u16, dialled: Dialled) -> Option<NodeId> {
-        match endpoint.container().filter(|container| self.kind == ViewKind::Services && container.owner.is_some()) {
+        let container = endpoint.container().map(ContainerIdentity::names);
+        match container.filter(|container| self.kind == ViewKind::Services && container.owner.is_some()) {
             Some(container) => self.service(&ReplicaNames::of(container), port, dialled),
             None if *endpoint == Endpoint::Internet => Some(NodeId::InternetOut),
             None => self.endpoint(endpoint),
@@ -101,8 +102,10 @@ impl<'a> Projection<'a> {
 
     fn endpoint(self, endpoint: &Endpoint) -> Option<NodeId> {
         match endpoint {
-            Endpoint::Process { peer, process, container } => self.process(peer, process, container.as_deref()),
-            Endpoint::Container { peer, container } => self.container(peer, container),
+            Endpoint::Process { peer, process, container } => {
+                self.process(peer, process, container.as_ref().map(ContainerIdentity::names))
+            }
+            Endpoint::Container { peer, container } => self.container(peer, container.names()),
             // The real endpoint can be a container behind the host's masquerade, so only the hosts view can show this edge.
             Endpoint::Host(peer) => (self.kind == ViewKind::Hosts).then(|| NodeId::Host(peer.clone())),
             Endpoint::Service(service) => Some(NodeId::Service(service.name.clone())),

@@ -19,7 +19,7 @@ type Drawn = (NodeId, NodeId);
 
 /// The node that stands for an endpoint in a view. `internet` is the node that stands for the Internet at this end of an
 /// edge.
-fn node_of(kind: ViewKind, endpoint: &Endpoint, internet: NodeId) -> Option<NodeId> {
+fn node_of(cluster: &Cluster, kind: ViewKind, endpoint: &Endpoint, internet: NodeId) -> Option<NodeId> {
     match (kind, endpoint) {
         (_, Endpoint::Internet) => Some(internet),
         (_, Endpoint::Service(service)) => Some(NodeId::Service(service.name.clone())),
@@ -33,7 +33,7 @@ fn node_of(kind: ViewKind, endpoint: &Endpoint, internet: NodeId) -> Option<Node
         }
         (ViewKind::Processes | ViewKind::ProcessesByName, _) | (_, Endpoint::Host(_)) => None,
         (_, Endpoint::Process { peer, container: None, .. }) => Some(NodeId::Uncontained(peer.clone())),
-        (_, inside) => node_of_container(kind, inside.peer()?, inside.container()?),
+        (_, inside) => node_of_container(kind, inside.peer()?, cluster.host(inside.peer()?)?.container_of(inside)?),
     }
 }
 
@@ -52,8 +52,8 @@ fn node_of_container(kind: ViewKind, peer: &HostId, container: &Container) -> Op
 fn expected_edges(cluster: &Cluster, kind: ViewKind) -> BTreeSet<Drawn> {
     let edges = cluster.relations();
     let edges = edges.iter().filter_map(|relation| {
-        let client = node_of(kind, &relation.client, NodeId::InternetIn)?;
-        Some((client, node_of(kind, &relation.server, NodeId::InternetOut)?))
+        let client = node_of(cluster, kind, &relation.client, NodeId::InternetIn)?;
+        Some((client, node_of(cluster, kind, &relation.server, NodeId::InternetOut)?))
     });
     edges.collect()
 }

@@ -373,10 +373,10 @@ fn endpoint(endpoint: &Endpoint) -> String {
     let host = |peer: &HostId| peer.as_str().trim_start_matches("peer-").to_owned();
     match endpoint {
         Endpoint::Process { peer, process, container } => {
-            let container = container.iter().map(|container| format!("{}/", container.name)).collect::<String>();
+            let container = container.iter().map(|container| format!("{}/", container.name())).collect::<String>();
             format!("{container}{}@{}", process.name, host(peer))
         }
-        Endpoint::Container { peer, container } => format!("{}@{}", container.name, host(peer)),
+        Endpoint::Container { peer, container } => format!("{}@{}", container.name(), host(peer)),
         Endpoint::Host(peer) => format!("@{}", host(peer)),
         Endpoint::Service(service) => format!("service {}", service.name),
         Endpoint::Unknown { network, prefix } => format!("unknown {network}/{prefix}"),

@@ -8,9 +8,9 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
-    Container, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener,
-    ListenerKey, Member, Namespace, Port, Process, Protocol, RemoteName, Symptom, SymptomEndpoint, SymptomKind,
-    UnixListener, WatchOffer,
+    Container, ContainerHealth, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress,
+    Listener, ListenerKey, Member, Namespace, Port, Process, Protocol, RemoteName, Symptom, SymptomEndpoint,
+    SymptomKind, UnixListener, WatchOffer,
 };
 use topology::model::graph::FactChange;
 use topology::model::services::{RulePattern, ServiceRule};
@@ -391,11 +391,16 @@ fn the_edges_follow_each_single_fact_that_is_removed_changed_or_restored() {
         fixture::write(&mut writer, text);
         for (host, entry) in writer.cluster().hosts() {
             for fact in facts_of(&entry.graph) {
-                let changed = match fact.clone() {
-                    Fact::Container(container) => Fact::Container(Container { restart_count: 1, ..container }),
-                    fact => fact,
-                };
-                for change in [FactChange::put(changed), FactChange::Remove(fact.key()), FactChange::put(fact)] {
+                let mut changes = vec![FactChange::Remove(fact.key())];
+                if let Fact::Container(container) = &fact {
+                    let versions = [
+                        Container { name: "renamed".into(), ..container.clone() },
+                        Container { init_pid: None, ..container.clone() },
+                        Container { network_mode: "host".into(), ..container.clone() },
+                    ];
+                    changes.extend(versions.map(Fact::Container).map(FactChange::put));
+                }
+                for change in changes.into_iter().flat_map(|change| [change, FactChange::put(fact.clone())]) {
                     writer.apply(host, [change.clone()]);
                     let cluster = writer.cluster();
                     let edges =
@@ -403,6 +408,25 @@ fn the_edges_follow_each_single_fact_that_is_removed_changed_or_restored() {
                     assert_eq!(edges(&cluster), edges(&afresh(&cluster)), "{text}\nafter {change:?}");
                 }
             }
+        }
+    }
+}
+
+#[test]
+fn the_health_and_the_counters_of_a_container_change_no_edge() {
+    for text in DISTANT_DEPENDENCIES {
+        let mut writer = ClusterWriter::default();
+        fixture::write(&mut writer, text);
+        let before = writer.cluster();
+        for (host, entry) in before.hosts() {
+            for container in entry.graph.containers.values() {
+                let health = Some(ContainerHealth::Unhealthy);
+                let changed = Container { health, restart_count: 1, ..Container::clone(container) };
+                writer.apply(host, [FactChange::put(Fact::Container(changed))]);
+            }
+        }
+        for ((_, old), (_, new)) in before.hosts().zip(writer.cluster().hosts()) {
+            assert!(new.edges.is_shared_with(&old.edges), "{text}");
         }
     }
 }

@@ -224,9 +224,7 @@ fn name_of(cluster: &Cluster, endpoint: &Endpoint) -> Option<String> {
         Endpoint::Process { peer, process, .. } => {
             SymptomEndpoint::of_process(&cluster.host(peer)?.graph, process).name
         }
-        Endpoint::Container { peer, container } => {
-            SymptomEndpoint::of_container(&cluster.host(peer)?.graph, container).name
-        }
+        Endpoint::Container { peer, container } => container.workload().subject(cluster.host(peer)?.graph.name()),
         Endpoint::Host(peer) => cluster.host(peer)?.graph.name().to_owned(),
         Endpoint::Service(service) if !service.is_unlisted => service.name.to_string(),
         Endpoint::Unknown { .. } => "unknown".to_owned(),

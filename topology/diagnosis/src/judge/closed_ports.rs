@@ -107,7 +107,7 @@ impl ClosedPorts {
             let Some(server) = endpoint::of_end(cluster, &edge.server).filter(|_| carries_data(host, flow)) else {
                 continue;
             };
-            for port in ports_of_host(&host.graph, flow, edge.server.container().map(AsRef::as_ref)) {
+            for port in ports_of_host(&host.graph, flow, host.container_of(&edge.server)) {
                 if self.0.len() < PORTS_MAX || self.0.contains_key(&(port, None)) {
                     self.0.entry((port, None)).or_default().note_client(&server, flow, now);
                 }

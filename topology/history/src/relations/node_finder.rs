@@ -125,20 +125,17 @@ impl NodeFinder {
 fn endpoints_by_end(host: &HostEntry) -> EndpointsByEnd {
     let graph = &host.graph;
     let mut endpoints = EndpointsByEnd::default();
-    let mut add = |end, endpoint| endpoints.entry(end).or_default().push(endpoint);
-    add(End::of_host(graph.name()), Endpoint::Host(graph.peer.clone()));
+    let mut add = |end, endpoint| endpoints.entry(end).or_default().extend(endpoint);
+    add(End::of_host(graph.name()), Some(Endpoint::Host(graph.peer.clone())));
     for container in graph.containers.values() {
-        let endpoint = Endpoint::Container { peer: graph.peer.clone(), container: container.clone() };
-        add(End::of_container(graph.name(), container), endpoint);
+        add(End::of_container(graph.name(), container), host.container(&container.id));
     }
     for process in graph.processes.values() {
-        let container = graph.container_of(process).cloned();
-        let endpoint = Endpoint::Process { peer: graph.peer.clone(), process: process.clone(), container };
-        add(End::of_process(graph, process), endpoint);
+        add(End::of_process(graph, process), host.process(process.id));
     }
     endpoints
 }
 
 fn is_running(endpoint: &Endpoint) -> bool {
-    !matches!(endpoint, Endpoint::Container { container, .. } if !container.state.is_running())
+    !matches!(endpoint, Endpoint::Container { container, .. } if !container.state().is_running())
 }

@@ -3,7 +3,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use crate::model::fact::{Container, Process};
+use super::ContainerIdentity;
+use crate::model::fact::Process;
 use crate::model::id::{ContainerId, HostId, Netns};
 use crate::model::services::Service;
 
@@ -28,14 +29,14 @@ pub enum Endpoint {
         /// The process.
         process: Arc<Process>,
         /// Its container, if it runs in one.
-        container: Option<Arc<Container>>,
+        container: Option<ContainerIdentity>,
     },
     /// An unknown process of a container.
     Container {
         /// Its host.
         peer: HostId,
         /// The container.
-        container: Arc<Container>,
+        container: ContainerIdentity,
     },
     /// The host itself, or an unknown endpoint on it, such as a container behind masquerade.
     Host(HostId),
@@ -66,13 +67,13 @@ impl Endpoint {
     /// The endpoint itself if it is a container, or the container that the endpoint runs in. `None` for a host workload,
     /// because it uses the network of its host.
     #[must_use]
-    pub fn container(&self) -> Option<&Arc<Container>> {
-        self.container_or_unit().filter(|it| matches!(self, Self::Container { .. }) || !it.id.is_host_workload())
+    pub fn container(&self) -> Option<&ContainerIdentity> {
+        self.container_or_unit().filter(|it| matches!(self, Self::Container { .. }) || !it.id().is_host_workload())
     }
 
     /// Like [`Self::container`], but a process outside of containers has its unit or its program.
     #[must_use]
-    pub fn container_or_unit(&self) -> Option<&Arc<Container>> {
+    pub fn container_or_unit(&self) -> Option<&ContainerIdentity> {
         match self {
             Self::Process { container, .. } => container.as_ref(),
             Self::Container { container, .. } => Some(container),

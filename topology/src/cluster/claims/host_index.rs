@@ -1,22 +1,27 @@
-//! The listeners and the incoming flows of a host by port.
+//! The facts of a host in the forms that edges need: listeners and incoming flows by port, processes by parent, containers as identities.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use super::NamespacePort;
+use super::{ContainerIdentity, NamespacePort};
 use crate::model::fact::{Direction, Flow, FlowKey, FlowOwner, Listener, Protocol};
 use crate::model::graph::HostGraph;
-use crate::model::id::Netns;
-use crate::model::shared_map::SharedMap;
+use crate::model::id::{ContainerId, Netns, ProcessId};
+use crate::model::shared_map::{MapEntry, SharedMap};
 
 /// Each entry follows from one fact alone.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HostIndex {
-    listeners: SharedMap<((NamespacePort, IpAddr), Arc<Listener>)>,
+    /// All edges of a container share this identity, so they keep at most one older version of its fact alive.
+    pub(crate) containers: SharedMap<(ContainerId, ContainerIdentity)>,
+    listeners: SharedMap<(ListenerPlace, Arc<Listener>)>,
     /// Each flow is listed under its own port, and under the port that its clients connected to. The value is [`Flow::via`].
     incoming: SharedMap<(IncomingKey, Option<SocketAddr>)>,
+    by_owner: SharedMap<((u32, ListenerPlace), ())>,
+    by_parent: SharedMap<((u32, ProcessId), ())>,
 }
 
+type ListenerPlace = (NamespacePort, IpAddr);
 type IncomingKey = (u16, Protocol, Netns, FlowKey);
 
 /// The indexed fields of an incoming flow.
@@ -49,19 +54,34 @@ impl IncomingFlow<'_> {
 impl HostIndex {
     /// The index of `new`, if this is the index of `old`. `flows` are the versions of the changed flows.
     pub(crate) fn updated(&self, old: &HostGraph, new: &HostGraph, flows: &[[Option<&Flow>; 2]]) -> Self {
-        let mut index = self.clone();
-        for key in new.listeners.changed_keys(&old.listeners) {
-            let place = ((key.netns, key.protocol, key.port), key.address);
-            match new.listeners.get(key) {
-                Some(listener) => index.listeners.insert((place, listener.clone())),
-                None => drop(index.listeners.remove(&place)),
+        let listeners = Vec::from_iter(new.listeners.differences(&old.listeners));
+        let processes = Vec::from_iter(new.processes.differences(&old.processes));
+        let mut containers = self.containers.clone();
+        for id in new.containers.changed_keys(&old.containers) {
+            match new.containers.get(id) {
+                Some(container) => _ = containers.put((id.clone(), ContainerIdentity::of(container))),
+                None => _ = containers.remove(id),
             }
         }
-        for (key, _) in flows.iter().filter_map(|[old, _]| *old).flat_map(entries_of) {
-            index.incoming.remove(&key);
+        Self {
+            containers,
+            listeners: updated(&self.listeners, &listeners, |(_, listener)| [(place_of(listener), listener.clone())]),
+            incoming: updated(&self.incoming, flows, entries_of),
+            by_owner: updated(&self.by_owner, &listeners, |(_, listener)| {
+                listener.owners.iter().map(|owner| ((owner.pid, place_of(listener)), ()))
+            }),
+            by_parent: updated(&self.by_parent, &processes, |(id, process)| [((process.parent, *id), ())]),
         }
-        index.incoming.insert_all(flows.iter().filter_map(|[_, new]| *new).flat_map(entries_of).collect());
-        index
+    }
+
+    /// The pids of the processes with this parent.
+    pub(crate) fn children(&self, pid: u32) -> impl Iterator<Item = u32> {
+        self.by_parent.with_prefix(pid, |key| key.0).map(|((_, child), ())| child.pid)
+    }
+
+    /// The ports on which the processes with this pid listen.
+    pub(crate) fn listening_ports(&self, pid: u32) -> impl Iterator<Item = NamespacePort> {
+        self.by_owner.with_prefix(pid, |key| key.0).map(|((_, (port, _)), ())| *port)
     }
 
     /// The ports under which a flow is listed. An outgoing flow has none.
@@ -85,6 +105,24 @@ impl HostIndex {
     pub(super) fn incoming(&self, protocol: Protocol, port: u16) -> impl Iterator<Item = IncomingFlow<'_>> + Clone {
         self.incoming.with_prefix((port, protocol), |key| (key.0, key.1)).map(flow_of)
     }
+}
+
+fn place_of(Listener { key, .. }: &Listener) -> ListenerPlace {
+    ((key.netns, key.protocol, key.port), key.address)
+}
+
+/// An index after some facts have changed. `versions` has the old and the new version of each fact.
+fn updated<F: Copy, E: MapEntry, I: IntoIterator<Item = E>>(
+    index: &SharedMap<E>,
+    versions: &[[Option<F>; 2]],
+    entries_of: impl Fn(F) -> I,
+) -> SharedMap<E> {
+    let mut index = index.clone();
+    for entry in versions.iter().filter_map(|[old, _]| *old).flat_map(&entries_of) {
+        index.remove(entry.key());
+    }
+    index.insert_all(versions.iter().filter_map(|[_, new]| *new).flat_map(&entries_of).collect());
+    index
 }
 
 fn entries_of(flow: &Flow) -> impl Iterator<Item = (IncomingKey, Option<SocketAddr>)> {

@@ -4,20 +4,30 @@ use std::net::IpAddr;
 
 use super::Endpoint;
 use crate::cluster::HostEntry;
-use crate::model::fact::{FlowOwner, InterfaceAddress};
+use crate::model::fact::{Container, FlowOwner, InterfaceAddress};
 use crate::model::id::{ContainerId, Netns, ProcessId};
 
 impl HostEntry {
     /// The endpoint for a process id. `None` if the host has no such process.
-    pub(crate) fn process(&self, id: ProcessId) -> Option<Endpoint> {
+    #[must_use]
+    pub fn process(&self, id: ProcessId) -> Option<Endpoint> {
         let process = self.graph.processes.get(&id)?.clone();
-        let container = self.graph.container_of(&process).cloned();
+        let container = process.container.as_ref().and_then(|id| self.index.containers.get(id)).cloned();
         Some(Endpoint::Process { peer: self.graph.peer.clone(), process, container })
     }
 
-    pub(super) fn container(&self, id: &ContainerId) -> Option<Endpoint> {
-        let container = self.graph.containers.get(id)?.clone();
+    /// The endpoint for a container id. `None` if the host has no such container.
+    #[must_use]
+    pub fn container(&self, id: &ContainerId) -> Option<Endpoint> {
+        let container = self.index.containers.get(id)?.clone();
         Some(Endpoint::Container { peer: self.graph.peer.clone(), container })
+    }
+
+    /// The fact of the container or unit of an endpoint. `None` if it is on another host.
+    #[must_use]
+    pub fn container_of(&self, endpoint: &Endpoint) -> Option<&Container> {
+        let container = endpoint.container_or_unit().filter(|_| endpoint.peer() == Some(&self.graph.peer))?;
+        self.graph.containers.get(container.id()).map(AsRef::as_ref)
     }
 
     /// The container that has `address`, or else the host. If several containers share the namespace, only the sandbox of a pod counts.

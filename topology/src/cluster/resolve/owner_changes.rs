@@ -18,9 +18,9 @@ use std::net::IpAddr;
 use foldhash::{HashMap, HashSet};
 
 use super::{Edge, EdgeMap};
-use crate::cluster::claims::{AddressClaims, Endpoint};
+use crate::cluster::claims::{AddressClaims, ContainerIdentity, Endpoint};
 use crate::cluster::{Cluster, HostEntry};
-use crate::model::fact::{Container, Direction, Flow, Protocol};
+use crate::model::fact::{Direction, Flow, Protocol};
 use crate::model::id::HostId;
 use crate::model::workload::{is_sandbox, pod_uid};
 
@@ -31,7 +31,7 @@ pub(super) fn may_be_older(flow: &Flow, host: &HostId, remote: &Endpoint) -> boo
     let Some(remote_host) = remote.peer().filter(|_| !is_sending) else { return false };
     // A short job connects before the runtime has noted its start, and only the flow of its server remains.
     let container = remote.container().filter(|container| remote_host == host && !is_ended_pod(container));
-    let started_at = container.and_then(|container| container.started_at);
+    let started_at = container.and_then(ContainerIdentity::started_at);
     flow.remote_has_left || started_at.is_some_and(|started_at| flow.first_seen.0 > 0 && started_at > flow.first_seen)
 }
 
@@ -99,11 +99,11 @@ fn endpoints_that_left<'a>(before: &'a EdgeMap, host: &HostEntry, cluster: &Clus
 
 /// Whether `new` is the endpoint that has `left`, and has not restarted. A container keeps its id when it restarts.
 fn has_returned(left: &Endpoint, new: &Endpoint) -> bool {
-    let started_at = |endpoint: &Endpoint| endpoint.container().and_then(|container| container.started_at);
+    let started_at = |endpoint: &Endpoint| endpoint.container().and_then(ContainerIdentity::started_at);
     // A container can connect while its start is still unknown.
     let is_same_run = started_at(left).is_none_or(|at| Some(at) == started_at(new));
     let pods = left.container().zip(new.container());
-    pods.is_some_and(|(left, new)| is_ended_pod(new) && pod_uid(left) == pod_uid(new))
+    pods.is_some_and(|(left, new)| is_ended_pod(new) && pod_uid(left.names()) == pod_uid(new.names()))
         || includes(left, new) && (!matches!(left, Endpoint::Container { .. }) || is_same_run)
 }
 
@@ -112,8 +112,8 @@ fn includes(old: &Endpoint, new: &Endpoint) -> bool {
     old.peer() == new.peer()
         && match (old, new) {
             (Endpoint::Process { process: old, .. }, Endpoint::Process { process: new, .. }) => old.id == new.id,
-            (Endpoint::Container { container, .. }, _) if is_sandbox(container) => {
-                new.container().is_some_and(|new| pod_uid(new) == pod_uid(container))
+            (Endpoint::Container { container, .. }, _) if is_sandbox(container.names()) => {
+                new.container().is_some_and(|new| pod_uid(new.names()) == pod_uid(container.names()))
             }
             (Endpoint::Container { .. }, _) => is_in_same_container(old, new),
             (old, _) => matches!(old, Endpoint::Host(_)),
@@ -121,12 +121,12 @@ fn includes(old: &Endpoint, new: &Endpoint) -> bool {
 }
 
 /// The edges of a job outlast its processes.
-fn is_ended_pod(container: &Container) -> bool {
-    pod_uid(container).is_some() && !container.state.is_running()
+fn is_ended_pod(container: &ContainerIdentity) -> bool {
+    pod_uid(container.names()).is_some() && !container.state().is_running()
 }
 
 fn is_in_same_container(a: &Endpoint, b: &Endpoint) -> bool {
-    a.container().zip(b.container()).is_some_and(|(a, b)| a.id == b.id)
+    a.container().zip(b.container()).is_some_and(|(a, b)| a.id() == b.id())
 }
 
 /// Whether the new server of an outgoing flow has its connections, for example as another worker. A mark would change

@@ -20,6 +20,7 @@ use foldhash::HashMap;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use crate::cluster::claims::ContainerIdentity;
 use crate::cluster::objects::ObjectSets;
 use crate::cluster::resolve::{FlowRef, Relation};
 use crate::cluster::{Cluster, HostEntry};
@@ -219,7 +220,9 @@ impl<'a> FlowIndex<'a> {
 
     /// The Kubernetes Service that the client has dialled: `shop/web:80`.
     pub(super) fn service(&self, relation: &Relation) -> Option<String> {
-        let server = ReplicaNames::of(relation.server.container().filter(|container| container.owner.is_some())?);
+        let server = ReplicaNames::of(
+            relation.server.container().map(ContainerIdentity::names).filter(|it| it.owner.is_some())?,
+        );
         let mut dialled = self.of(relation).filter_map(|account| account.flow.via);
         // A Service without a selector does not name its pods.
         let at = |via| {

@@ -259,14 +259,15 @@ impl RelationEnd {
                 (label, Some(peer), NodeId::Process(peer.clone(), pid), ViewKind::Processes)
             }
             Endpoint::Container { peer, container }
-                if is_sandbox(container)
-                    && let Some((name, uid)) = ReplicaNames::of(container).pod =>
+                if is_sandbox(container.names())
+                    && let Some((name, uid)) = ReplicaNames::of(container.names()).pod =>
             {
                 (name.to_owned(), Some(peer), NodeId::Pod(uid.into()), ViewKind::Pods)
             }
             Endpoint::Container { peer, container } => {
-                let label = summary::container_label(container).to_owned();
-                (label, Some(peer), NodeId::Container(container.id.clone()), ViewKind::Containers)
+                let fact = cluster.host(peer).and_then(|host| host.container_of(endpoint));
+                let label = fact.map_or(container.name(), summary::container_label).to_owned();
+                (label, Some(peer), NodeId::Container(container.id().clone()), ViewKind::Containers)
             }
             Endpoint::Host(peer) => (name(peer), Some(peer), NodeId::Host(peer.clone()), ViewKind::Hosts),
             Endpoint::Service(service) => (service.name.to_string(), None, NodeId::Service(service.name.clone()), kind),

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use crate::cluster::claims::ContainerIdentity;
 use crate::cluster::resolve::Edge;
-use crate::model::fact::{Container, Protocol};
+use crate::model::fact::Protocol;
 
 /// Maximum number of ports on an edge. An edge with more ports lists none, because such a list changes all the time.
 const PORTS_MAX: usize = 6;
@@ -26,8 +27,8 @@ pub(super) struct Ports(BTreeSet<(Protocol, Port)>);
 impl Ports {
     pub(super) fn add(&mut self, edge: &Edge) {
         let (_, number) = edge.server_socket;
-        let exposes = |container: &Container| container.ports.iter().any(|port| port.container_port == number);
-        let is_fixed = number < DYNAMIC_PORT_MIN || edge.server.container().is_some_and(|container| exposes(container));
+        let mut exposed = edge.server.container().into_iter().flat_map(ContainerIdentity::ports);
+        let is_fixed = number < DYNAMIC_PORT_MIN || exposed.any(|port| port.container_port == number);
         if self.0.len() <= PORTS_MAX {
             self.0.insert((edge.flow.protocol, if is_fixed { Port::Fixed(number) } else { Port::Dynamic }));
         }

@@ -32,7 +32,7 @@ impl<'a> EndpointNames<'a> {
         let graph = &self.cluster.host(endpoint.peer()?)?.graph;
         let host = Some(graph.host.name.as_str()).filter(|name| !name.is_empty())?;
         let end = match (endpoint.container(), endpoint) {
-            (Some(container), _) => End::of_container(host, container),
+            (Some(container), _) => End::of_workload(host, container.workload()),
             (None, Endpoint::Process { process, .. })
                 if process.container.as_ref().is_some_and(|id| !id.is_host_workload()) =>
             {
@@ -69,12 +69,12 @@ impl<'a> EndpointNames<'a> {
 
 /// Whether only the cgroup shows the container of an endpoint. Its runtime usually reports the name a moment later.
 pub(super) fn lacks_name(endpoint: &Endpoint) -> bool {
-    endpoint.container().is_some_and(|container| container.name.is_empty() && container.image.is_empty())
+    endpoint.container().is_some_and(|container| container.name().is_empty() && container.image().is_empty())
 }
 
 /// Whether the endpoint is a container whose start has not been reported. The cluster cannot tell yet if it is newer than a flow.
 pub(super) fn is_starting(endpoint: &Endpoint) -> bool {
-    lacks_name(endpoint) || endpoint.container().is_some_and(|container| container.state == ContainerState::Created)
+    lacks_name(endpoint) || endpoint.container().is_some_and(|container| container.state() == ContainerState::Created)
 }
 
 /// The program that listens on a port. `None` if there are several, on different addresses.

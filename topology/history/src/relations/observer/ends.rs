@@ -393,13 +393,12 @@ fn published_port(usage: &FlowUsage, known: &KnownFlow) -> Option<u16> {
     let (server, is_translated) = match usage.key.direction {
         Direction::Outgoing => {
             let server = known.remote.as_ref()?.container()?;
-            let is_direct =
-                server.networks.values().flatten().any(|address| *address == usage.key.remote.to_canonical());
+            let is_direct = server.has_address(usage.key.remote.to_canonical());
             (server, !is_direct && netns != Some(usage.netns))
         }
         Direction::Incoming => (known.local.as_ref()?.container()?, netns != Some(usage.netns)),
     };
     let dialled = usage.via.map(|via| via.port()).or(is_translated.then_some(usage.key.port))?;
-    let is_published = server.ports.iter().any(|port| port.published.is_some_and(|at| at.port() == dialled));
+    let is_published = server.ports().iter().any(|port| port.published.is_some_and(|at| at.port() == dialled));
     (is_published || dialled != server_port).then_some(dialled)
 }

@@ -87,7 +87,7 @@ impl<'a> EndpointNumbering<'a> {
             };
             return NumberedEndpoint { ident, host: None, container: None };
         };
-        let container = endpoint.container().map(|container| number(&mut self.containers, (host, &container.id)));
+        let container = endpoint.container().map(|container| number(&mut self.containers, (host, container.id())));
         let ident = match (endpoint, container) {
             (Endpoint::Process { process, .. }, _) => EndpointNumber::Process(host, process.id),
             (_, Some(container)) => EndpointNumber::Container(container),

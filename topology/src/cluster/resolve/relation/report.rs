@@ -62,7 +62,9 @@ impl<'a> FlowReport<'a> {
     /// themselves.
     pub(super) fn client_container(&self) -> Option<usize> {
         match (&self.edge.client, self.client.ident) {
-            (Endpoint::Container { container, .. }, EndpointNumber::Container(number)) if !is_sandbox(container) => {
+            (Endpoint::Container { container, .. }, EndpointNumber::Container(number))
+                if !is_sandbox(container.names()) =>
+            {
                 Some(number)
             }
             _ => None,
