@@ -10,7 +10,7 @@ use gossip::{EntryChange, Interval, PeerId, Replica, ReplicaLimits};
 use sha2::{Digest as _, Sha256};
 
 use super::workload::{Round, keys_and_values};
-use super::{Measurement, Workload, heap};
+use super::{Measurement, Stage, Workload, heap, time_stages};
 use crate::origins;
 use crate::whole_state::CrdtMapState;
 
@@ -19,6 +19,8 @@ use crate::whole_state::CrdtMapState;
 pub enum Alternative {
     /// Applies each interval as an operation to the [`Replica`] of scope. The replica also hashes each new entry.
     Replica,
+    /// The same, but the clock stops during these hashes. Only the signatures need them, and the other maps compute none.
+    ReplicaWithoutHash,
     /// Applies each change as an operation to a `Map` of the `crdts` crate. It resolves conflicts with vector clocks.
     CrdtsMap,
     /// Stores each change in the standard library's `HashMap`. The last change wins, whatever its version is.
@@ -33,7 +35,7 @@ pub enum Alternative {
 
 impl Alternative {
     /// The alternatives that store the entries.
-    pub const STORES: [Alternative; 3] = [Self::Replica, Self::CrdtsMap, Self::HashMap];
+    pub const STORES: [Alternative; 4] = [Self::Replica, Self::ReplicaWithoutHash, Self::CrdtsMap, Self::HashMap];
 
     /// The alternatives that only read the bytes.
     pub const READERS: [Alternative; 3] = [Self::Sha256, Self::Blake3, Self::Memcpy];
@@ -41,7 +43,7 @@ impl Alternative {
     /// The name in the table.
     #[must_use]
     pub fn name(self) -> &'static str {
-        ["scope", "crdts::Map", "HashMap", "SHA-256", "BLAKE3", "memcpy"][self as usize]
+        ["scope", "unhashed", "crdts::Map", "HashMap", "SHA-256", "BLAKE3", "memcpy"][self as usize]
     }
 
     /// Measures one pass through a workload.
@@ -51,6 +53,12 @@ impl Alternative {
             Alternative::Replica => {
                 let replica = Replica::new(origins::reader(), ReplicaLimits::default());
                 measure_store(workload, replica, Replica::apply)
+            }
+            Alternative::ReplicaWithoutHash => {
+                let mut replica = Replica::new(origins::reader(), ReplicaLimits::default());
+                let measured = prepare(workload, &mut replica, Replica::apply);
+                let stages = time_stages(|| measured.into_iter().for_each(|interval| replica.apply(interval)));
+                Measurement { time: stages[Stage::Apply as usize] / workload.rounds(), ..Measurement::default() }
             }
             Alternative::CrdtsMap => {
                 measure_store(workload, CrdtMapState::default(), |map, interval| map.write(&interval))
@@ -77,10 +85,14 @@ fn write_to_hash_map(maps: &mut PlainMaps, interval: &Interval) {
     }
 }
 
-/// Each store gets its own copy of the intervals, and drops it. The copy shares the bytes, and is made before the measurement.
+/// Gives a store its initial state, and returns its own copy of the measured intervals. The copy shares the bytes.
+fn prepare<S>(workload: &Workload, store: &mut S, write: impl Fn(&mut S, Interval)) -> Vec<Interval> {
+    intervals(&workload.before).for_each(|interval| write(store, interval.clone()));
+    intervals(&workload.measured).cloned().collect()
+}
+
 fn measure_store<S>(workload: &Workload, mut store: S, write: impl Fn(&mut S, Interval)) -> Measurement {
-    intervals(&workload.before).for_each(|interval| write(&mut store, interval.clone()));
-    let measured: Vec<Interval> = intervals(&workload.measured).cloned().collect();
+    let measured = prepare(workload, &mut store, &write);
     let start = Instant::now();
     measured.into_iter().for_each(|interval| write(&mut store, interval));
     let time = start.elapsed() / workload.rounds();

@@ -7,7 +7,7 @@ use super::Alternative;
 use super::report::{ScenarioResult, time};
 
 /// The bars of a scenario: the stores of [`Alternative::STORES`], then the whole peer.
-const COLOURS: [&str; 4] = ["#0b63ce", "#8a929c", "#c4c9d0", "#9cc3f2"];
+const COLOURS: [&str; 5] = ["#0b63ce", "#4f91e0", "#8a929c", "#c4c9d0", "#9cc3f2"];
 
 const NAME_WIDTH: usize = 210;
 const LONGEST_BAR: f64 = 330.0;

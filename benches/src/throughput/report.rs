@@ -36,7 +36,7 @@ pub struct ScenarioResult {
     pub(super) name: String,
     pub(super) size: RoundSize,
     /// In the order of [`Alternative::STORES`].
-    pub(super) stores: [Measurement; 3],
+    pub(super) stores: [Measurement; 4],
     /// In the order of [`Alternative::READERS`].
     pub(super) readers: [Measurement; 3],
     /// The whole way from frames to the cluster.
@@ -65,7 +65,7 @@ impl ScenarioResult {
     fn to_json(&self) -> Value {
         let cost =
             |cost: &Measurement| json!({ "seconds": cost.time.as_secs_f64(), "bytes_per_host": cost.bytes_per_host });
-        let by_name = |names: [Alternative; 3], costs: &[Measurement; 3]| -> Map<_, _> {
+        let by_name = |names: &[Alternative], costs: &[Measurement]| -> Map<_, _> {
             names.iter().zip(costs).map(|(name, measurement)| (name.name().to_owned(), cost(measurement))).collect()
         };
         let stages = Stage::ALL.iter().zip(self.peer.stages.into_iter().flatten());
@@ -75,11 +75,11 @@ impl ScenarioResult {
             "keys": self.size.keys,
             "received_bytes": self.size.received_bytes,
             "plain_bytes": self.size.plain_bytes,
-            "merge": by_name(Alternative::STORES, &self.stores),
+            "merge": by_name(&Alternative::STORES, &self.stores),
             "peer": cost(&self.peer),
             "cpu_seconds": self.peer.cpu_time.map(|time| time.as_secs_f64()),
             "stage_seconds": stages,
-            "read": by_name(Alternative::READERS, &self.readers),
+            "read": by_name(&Alternative::READERS, &self.readers),
         })
     }
 }
@@ -96,18 +96,21 @@ pub fn json(results: &[ScenarioResult], views: Duration) -> Value {
 pub fn summary(results: &[ScenarioResult]) -> String {
     let row = |scenario: Scenario| results.iter().find(|row| row.name == scenario.name()).expect("all scenarios");
     let real = (row(Scenario::Labs).peer.time.as_secs_f64().recip() / 100.0).round() * 100.0;
-    let ratio =
-        |ScenarioResult { stores: [scope, crdts, _], .. }: &ScenarioResult| crdts.time.div_duration_f64(scope.time);
-    let mut ratios = Vec::from_iter(results.iter().map(ratio));
-    ratios.sort_by(f64::total_cmp);
-    let (worst, best) = (ratios[0], ratios[ratios.len() - 1]);
+    let against_crdts = |ours: Alternative| {
+        let ratios = results.iter().map(|ScenarioResult { stores, .. }| {
+            stores[Alternative::CrdtsMap as usize].time.div_duration_f64(stores[ours as usize].time)
+        });
+        format!("{:.1} to {:.1}", ratios.clone().fold(f64::INFINITY, f64::min), ratios.fold(0.0, f64::max))
+    };
     let join = row(Scenario::Join { hosts: 1000, reports: 1 }).peer;
     format!(
         "One core verifies {real} changes per second and puts them on the map, such as the start of a container. 1,000 hosts at rest send 33.\n\
          A new peer computes the map of 1,000 synthetic hosts in {}, and uses {} of CPU time for it.\n\
-         Our replicated map (a CRDT) merges {worst:.1} to {best:.1} times as fast as the general-purpose Map of the crate crdts, depending on the row.",
+         Our replicated map (a CRDT) merges {} times as fast as the Map of the crate crdts, and {} times without the hashes for signatures.",
         time(join.time),
         time(join.cpu_time.unwrap_or_default()),
+        against_crdts(Alternative::Replica),
+        against_crdts(Alternative::ReplicaWithoutHash),
     )
 }
 
@@ -121,12 +124,13 @@ pub fn tables(results: &[ScenarioResult]) -> String {
     };
     let memory = |measurement: &Measurement| measurement.bytes_per_host.map(bytes).unwrap_or_default();
     let stores = Alternative::STORES.map(Alternative::name);
+    let with_memory = [Alternative::Replica, Alternative::CrdtsMap, Alternative::HashMap];
     let merge = table(
-        "1. The CRDT merge alone, beside two maps that get the same keys and values: time, then memory per host",
-        &[&["keys"], &stores[..], &stores[..]].concat(),
+        "1. The CRDT merge alone, with and without its hashes, beside two maps that compute none: time, then memory per host",
+        &[&["keys"], &stores[..], &with_memory.map(Alternative::name)[..]].concat(),
         &|row| {
             let times = row.stores.map(|cost| time(cost.time));
-            let sizes = row.stores.each_ref().map(memory);
+            let sizes = with_memory.map(|store| memory(&row.stores[store as usize]));
             [&[row.size.keys.to_string()], &times[..], &sizes[..]].concat()
         },
     );
