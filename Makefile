@@ -424,10 +424,6 @@ pictures: ## take the pictures of the README and the guides again, from real con
 	cp $(TARGET)/e2e/history-compare.png docs/images/compare.png
 	cd $(WEB) && SCOPE_BIN=$(abspath $(TARGET))/debug/scope node e2e/pictures.mjs ../../docs/images
 
-.PHONY: soak
-soak: ## check for 45 minutes whether a peer returns the memory that it needed for containers, a spike and clients
-	@scripts/probe-cost.sh soak
-
 .PHONY: service-cost
 service-cost: ## measure what 1,000 tenants cost the hosted service; takes three minutes
 	@scripts/service-cost.sh
@@ -450,7 +446,6 @@ bench-merge: ## measure how fast a peer merges what other hosts send; OLD=DIR co
 bench-history: export GLIBC_TUNABLES := glibc.malloc.arena_max=2:glibc.malloc.mmap_threshold=131072:glibc.malloc.trim_threshold=131072
 bench-history: build-costs ## measure the time for past maps, and the cost and size of the recording
 	$(OPTIMISED)/bench-history
-	$(OPTIMISED)/bench-past
 
 .PHONY: bench
 bench: ## run the benchmarks

@@ -5,6 +5,7 @@
 #   scripts/mesh-cost.sh rest-10 busy-10    measures only these loads: rest-1, rest-10, rest-20, rest-40, busy-10, busy-20, clients-50,
 #                                           clients-300, quiet, containers, short-5, short-50, idle-250
 #   scripts/mesh-cost.sh rest-1+rest-10     measures loads at the same time
+#   scripts/mesh-cost.sh start              measures how soon three new peers know each other
 #   scripts/mesh-cost.sh waits              measures how soon another host shows containers, edges, metrics and a killed peer
 #   scripts/mesh-cost.sh large              measures 100 peers: at rest, with an open page, in a partition and two rolling restarts;
 #                                           takes 20 minutes and 6 GB of memory
@@ -15,7 +16,7 @@
 #   DURATION=300  seconds for which each load is measured; 600 in `large`
 #   PEERS=100     number of peers in `large`
 #   WARM_UP=90    seconds between the start of a load and its measurement
-#   SAMPLES=30    number of containers and of each kind of edge in `waits`
+#   SAMPLES=30    number of containers and of each kind of edge in `waits`; 10 starts in `start`
 #   MEASURED_PROGRAM   absolute path of another build of scope, which is measured as the new one
 set -euo pipefail
 

@@ -137,7 +137,7 @@ need_for_test() {
     need redis-tools "the tests count requests to their own Redis" has redis-check-rdb
     need mariadb-server-core "the tests count requests to their own MariaDB" has mariadbd
     need mariadb-client-core "sends these requests" has mariadb
-    need nghttp2-client "sends the requests of a benchmark" has h2load
+    need wrk "sends the requests of a benchmark" has wrk
     need python3-aiosmtpd "receives the e-mail of the tests" /usr/bin/python3 -c 'import aiosmtpd'
     need caddy "the page is tested behind it" has caddy
     need fail2ban "checks of sites must not get their host banned" has fail2ban-server

@@ -16,7 +16,6 @@ pub struct Usage {
     /// User and system time of all threads since the process started.
     pub cpu: Duration,
     pub resident_bytes: u64,
-    pub peak_bytes: u64,
 }
 
 impl Usage {
@@ -33,16 +32,11 @@ impl Usage {
         let own = Self {
             cpu: Duration::from_millis(ticks(&read("stat")) * 1000 / TICKS_PER_SECOND),
             resident_bytes: bytes(&status, "VmRSS:"),
-            peak_bytes: bytes(&status, "VmHWM:"),
         };
         let Some(front) = testkit::peers::peer::front_of(pid) else { return own };
         let other = Self::of(front);
         let shared = shared_bytes(pid, front);
-        Self {
-            cpu: own.cpu + other.cpu,
-            resident_bytes: own.resident_bytes + other.resident_bytes - shared,
-            peak_bytes: own.peak_bytes + other.peak_bytes - shared,
-        }
+        Self { cpu: own.cpu + other.cpu, resident_bytes: own.resident_bytes + other.resident_bytes - shared }
     }
 }
 

@@ -5,8 +5,8 @@ use std::sync::Barrier;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use costs::setting;
 use costs::usage::Usage;
+use costs::{quantile, setting};
 use testkit::hosts::host::Host;
 use testkit::hosts::lab::Lab;
 use testkit::peers::mesh::Mesh;
@@ -70,7 +70,7 @@ pub(crate) fn columns(before: &[Reading], after: &[Reading]) -> String {
     let column = |decimals: usize, value: fn(&Reading, &Reading, f64) -> f64| {
         let of_host =
             |(before, after): (&Reading, &Reading)| value(before, after, (after.at - before.at).as_secs_f64());
-        summary(before.iter().zip(after).map(of_host).collect(), decimals)
+        summary(&Vec::from_iter(before.iter().zip(after).map(of_host)), decimals)
     };
     let cells = [
         column(2, |before, after, seconds| (after.bytes - before.bytes) as f64 / seconds / 1e3),
@@ -99,10 +99,9 @@ fn counted(host: &Host, firewall: &str) -> [u64; 2] {
     std::array::from_fn(|_| numbers.next().unwrap_or_default())
 }
 
-fn summary(mut values: Vec<f64>, decimals: usize) -> String {
+fn summary(values: &[f64], decimals: usize) -> String {
     if let [server, other] = values[..] {
         return format!("{server:.decimals$} / {other:.decimals$}");
     }
-    values.sort_by(f64::total_cmp);
-    format!("{:.decimals$}", values[values.len() / 2])
+    format!("{:.decimals$}", quantile(values, 0.5))
 }

@@ -8,7 +8,6 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use costs::load as host_load;
 use rustix::net::{AddressFamily, SocketType};
 use testkit::command::output;
 use testkit::hosts::host::Host;
@@ -19,6 +18,8 @@ use testkit::process::Process;
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::runtimes::image::{IMAGE, TRAFFIC};
 use testkit::wait::{ensure, wait_for};
+
+use crate::containers;
 
 /// Port of the servers.
 const PORT: u16 = 8080;
@@ -59,9 +60,9 @@ pub(crate) const LOADS: [MeshLoad; 16] = [
     load("busy-20", "20 busy hosts", 20, Some("16 KB/s, 1.2 %"), |hosts| busy(hosts, 5)),
     load("clients-50", "2 hosts, 50 new clients/s", 2, Some("0.8 %, 45 MB"), |hosts| clients(&hosts[0], 50)),
     load("clients-300", "2 hosts, 300 new clients/s", 2, Some("1.5 %, 45 MB"), |hosts| clients(&hosts[0], 300)),
-    load("quiet", "4 containers", 1, Some("0.3 %"), |hosts| Box::new(host_load::quiet(&hosts[0], 110))),
-    load("containers", "65 containers, 2,000 connections", 1, Some("0.8 %"), |hosts| {
-        Box::new(host_load::talking(&hosts[0], 2_000))
+    load("quiet", "4 containers", 1, Some("0.3 %"), |hosts| Box::new(containers::quiet(&hosts[0], 110))),
+    load("containers", "65 containers, 2,000 connections", 1, Some("1 %"), |hosts| {
+        Box::new(containers::talking(&hosts[0], 2_000))
     }),
     load("short-5", "4 containers, 5 short processes/s", 1, Some("0.6 %"), |hosts| short_processes(hosts, 5)),
     load("short-50", "4 containers, 50 short processes/s", 1, Some("1.2 %"), |hosts| short_processes(hosts, 50)),
@@ -69,7 +70,7 @@ pub(crate) const LOADS: [MeshLoad; 16] = [
     load("deployment", "20 containers start and are removed", 1, None, |hosts| deployments(&hosts[0])),
     load("restarts", "a container fails every two seconds", 1, None, |hosts| restart_loop(&hosts[0])),
     load("mixed", "4 busy hosts, with deployments, restarts and quiet containers", 4, None, |hosts| {
-        Box::new((busy(hosts, 5), deployments(&hosts[1]), restart_loop(&hosts[2]), host_load::quiet(&hosts[3], 110)))
+        Box::new((busy(hosts, 5), deployments(&hosts[1]), restart_loop(&hosts[2]), containers::quiet(&hosts[3], 110)))
     }),
 ];
 
@@ -131,7 +132,7 @@ fn busy(hosts: &[Host], rate: u32) -> Running {
 }
 
 fn short_processes(hosts: &[Host], rate: u32) -> Running {
-    let containers = host_load::quiet(&hosts[0], 110);
+    let containers = containers::quiet(&hosts[0], 110);
     Box::new((busy(hosts, rate), containers))
 }
 
@@ -156,7 +157,7 @@ fn clients(host: &Host, rate: u32) -> Running {
 
 fn idle_containers(host: &Host, count: usize) -> Running {
     let docker = Dockerd::start(host);
-    (0..count).for_each(|number| host_load::start(&docker, &format!("idle{number}"), &["sleep", "1000000"]));
+    (0..count).for_each(|number| containers::start(&docker, &format!("idle{number}"), &["sleep", "1000000"]));
     Box::new(docker)
 }
 

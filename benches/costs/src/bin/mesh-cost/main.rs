@@ -4,6 +4,7 @@
 //! Each build gets its own test hosts with the same load. The builds run at the same time, so that the noise of the machine affects
 //! them alike. Missed targets are only printed.
 
+mod containers;
 mod cost;
 mod large;
 mod load;
@@ -34,6 +35,7 @@ fn main() {
         ["record"] => record::all(),
         ["record-facts"] => record_facts::record(),
         ["large"] => builds.iter().for_each(|build| at_once([build], large::measure)),
+        ["start"] => waits::measure_start(&builds),
         ["waits"] => builds.iter().for_each(|build| at_once([build], waits::measure)),
         [] => measure(LOADS.iter().filter(|load| load.targets.is_some()).map(|load| vec![load]).collect(), &builds),
         ref groups => {

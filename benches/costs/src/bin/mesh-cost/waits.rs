@@ -45,6 +45,25 @@ pub(crate) fn measure(build: &Build) {
     report(build, "killed peer", vec![killed_peer(&mut mesh)]);
 }
 
+/// Measures the time from the start of the first of three new peers until each one knows all hosts. The builds take turns.
+pub(crate) fn measure_start(builds: &[Build]) {
+    let lab = Lab::named("mesh-cost.start");
+    let mut names = (0..).map(|number| format!("host{number}"));
+    let mut samples = vec![Vec::new(); builds.len()];
+    for _ in 0..setting("SAMPLES", 10) {
+        for (build, sample) in builds.iter().zip(&mut samples) {
+            let hosts = names.by_ref().take(3).map(|name| lab.host(&name)).collect();
+            let started = Instant::now();
+            let _mesh = load::launch(hosts, &build.program, "info");
+            sample.push(started.elapsed());
+        }
+    }
+    builds
+        .iter()
+        .zip(samples)
+        .for_each(|(build, sample)| report(build, "three new peers know each other (2 s)", sample));
+}
+
 pub(crate) fn report(build: &Build, what: &str, mut sample: Vec<Duration>) {
     sample.sort();
     let median = sample[sample.len() / 2].as_millis();
@@ -105,7 +124,7 @@ fn new_edges(mesh: &Mesh, samples: u64) -> Vec<Duration> {
         map.read_during(|| thread::sleep(PAUSE));
         let started = Instant::now();
         client.close_input();
-        map.wait_until("the edge", |view| has_edge(view, "", &format!("response {port}"))) - started
+        map.wait_until("the edge", |view| has_edge(view, "", &format!("answer {port}"))) - started
     };
     pairs.iter_mut().zip(&ports).map(sample).collect()
 }
@@ -119,7 +138,7 @@ fn new_processes(mesh: &Mesh, samples: u64) -> Vec<Duration> {
         let started = Instant::now();
         let script = format!("exec /run/applets/{TRAFFIC} hold 1 {address} >/dev/null 2>&1");
         let _client = Process::applet(&mesh.hosts[1], &["sh", "-c", &script]);
-        map.wait_until("the edge", |view| has_edge(view, "hold 1", &format!("response {port}"))) - started
+        map.wait_until("the edge", |view| has_edge(view, "hold 1", &format!("answer {port}"))) - started
     };
     (10_000..10_000 + samples).map(sample).collect()
 }
@@ -138,7 +157,7 @@ fn lasting_clients(mesh: &Mesh, samples: u64) -> Vec<Duration> {
         map.read_during(|| thread::sleep(2 * PAUSE));
         let started = Instant::now();
         shell.signal(Signal::USR1);
-        map.wait_until("the edge", |view| has_edge(view, "hold 1", &format!("response {port}"))) - started
+        map.wait_until("the edge", |view| has_edge(view, "hold 1", &format!("answer {port}"))) - started
     };
     (11_000..11_000 + samples).map(sample).collect()
 }

@@ -10,11 +10,10 @@ use std::io::{self, Read as _, Write as _};
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
+use costs::quantile;
 use testkit::hosts::lab::Lab;
 use testkit::peers::closed_mesh::{self, control};
 use testkit::runtimes::dockerd::Dockerd;
-
-use crate::table::milliseconds;
 
 /// Length of a line of the logs in bytes, with its line break.
 const LINE_BYTES: usize = 100;
@@ -37,11 +36,11 @@ pub(crate) fn measure(keys: u64, log_megabytes: u64) {
     }
 
     let echo = control(&alpha, &["exec"], &["--interactive", "--tty", "gamma/terminal", "--", "cat"]);
-    let mut times = echo_times(echo, keys);
+    let times = echo_times(echo, keys);
     println!(
         "{keys} keys in a terminal on another host, time until the echo: median {}, p99 {}",
-        milliseconds(&mut times, 0.5),
-        milliseconds(&mut times, 0.99)
+        milliseconds(&times, 0.5),
+        milliseconds(&times, 0.99)
     );
 
     let rate = |command: &dyn Fn() -> Command| {
@@ -101,4 +100,8 @@ fn megabytes_per_second(megabytes: u64, seconds: f64) -> String {
     #[expect(clippy::cast_precision_loss, reason = "a few thousand")]
     let rate = megabytes as f64 / seconds;
     format!("{rate:.1} MB/s")
+}
+
+fn milliseconds(seconds: &[f64], share: f64) -> String {
+    format!("{:.1} ms", quantile(seconds, share) * 1e3)
 }

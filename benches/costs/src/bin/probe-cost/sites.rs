@@ -3,6 +3,7 @@
 use std::thread::sleep;
 use std::time::Duration;
 
+use costs::usage::Usage;
 use testkit::hosts::lab::Lab;
 use testkit::peers::peer::Peer;
 use testkit::runtimes::dockerd::Dockerd;
@@ -25,7 +26,10 @@ pub(crate) fn measure(duration: Duration) {
         sleep(WARM_UP);
         let requests = || host.run("cat", &["/run/access.log"]).lines().count();
         let before = requests();
-        let cost = crate::cost::over(duration, &mut peer, || 0);
-        println!("{} checks: {:.2} % of a core", requests() - before, cost.cpu_percent);
+        let pid = peer.process().pid().expect("the peer runs");
+        let cpu_before = Usage::of(pid).cpu;
+        sleep(duration);
+        let share = (Usage::of(pid).cpu - cpu_before).div_duration_f64(duration);
+        println!("{} checks: {:.2} % of a core", requests() - before, 100.0 * share);
     }
 }

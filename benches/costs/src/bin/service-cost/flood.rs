@@ -53,5 +53,5 @@ async fn latency(service: &Service, quiet: &ConnectedTenant) -> String {
         sleep(PAUSE).await;
     }
     // The first request opens the connection and the map.
-    quantiles(times.split_off(1))
+    quantiles(&times.split_off(1))
 }

@@ -89,7 +89,7 @@ async fn watch_maps(service: &Service, tenants: &[ConnectedTenant]) {
         times.push(started.elapsed());
         viewers.spawn(async move { while stream.next().await.is_some() {} });
     }
-    row("time until the first viewer has all containers", &quantiles(times), "300 ms");
+    row("time until the first viewer has all containers", &quantiles(&times), "300 ms");
     let before = Usage::of(service.pid());
     sleep(MEMORY_SETTLES).await;
     let after = Usage::of(service.pid());

@@ -20,8 +20,8 @@ pub(crate) fn megabytes(bytes: f64) -> String {
 }
 
 /// The median and the 99th percentile, by the nearest-rank method.
-pub(crate) fn quantiles(mut times: Vec<Duration>) -> String {
-    times.sort();
-    let [median, p99] = [50, 99].map(|percent| times[(times.len() * percent).div_ceil(100) - 1].as_secs_f64() * 1e3);
+pub(crate) fn quantiles(times: &[Duration]) -> String {
+    let seconds = Vec::from_iter(times.iter().map(Duration::as_secs_f64));
+    let [median, p99] = [0.5, 0.99].map(|share| costs::quantile(&seconds, share) * 1e3);
     format!("median {median:.1} ms, p99 {p99:.1} ms")
 }
