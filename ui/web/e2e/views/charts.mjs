@@ -54,7 +54,7 @@ await onRealPage(
     await checkLooks(page, "charts");
     await page.getByRole("button", { name: "Week" }).click();
     await page.reload();
-    await page.getByText("the mean of 30 min").waitFor();
+    await page.getByText("There are no older samples yet").waitFor();
     await page.getByRole("button", { name: "Back", exact: true }).click();
     assert.doesNotMatch(page.url(), /charts=/);
   },
