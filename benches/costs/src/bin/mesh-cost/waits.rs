@@ -45,16 +45,18 @@ pub(crate) fn measure(build: &Build) {
     report(build, "killed peer", vec![killed_peer(&mut mesh)]);
 }
 
-/// Measures the time from the start of the first of three new peers until each one knows all hosts. The builds take turns.
+/// Measures the time from the start of the first of three new peers until each map shows all hosts. The builds take turns.
 pub(crate) fn measure_start(builds: &[Build]) {
     let lab = Lab::named("mesh-cost.start");
     let mut names = (0..).map(|number| format!("host{number}"));
     let mut samples = vec![Vec::new(); builds.len()];
     for _ in 0..setting("SAMPLES", 10) {
         for (build, sample) in builds.iter().zip(&mut samples) {
-            let hosts = names.by_ref().take(3).map(|name| lab.host(&name)).collect();
+            let hosts = Vec::from_iter(names.by_ref().take(3).map(|name| lab.host(&name)));
             let started = Instant::now();
-            let _mesh = load::launch(hosts, &build.program, "info");
+            let start = |host| load::start_peer(host, &hosts[0], &build.program, "info", &[]);
+            let mesh = Mesh { peers: hosts.iter().map(start).collect(), hosts };
+            mesh.wait_met();
             sample.push(started.elapsed());
         }
     }

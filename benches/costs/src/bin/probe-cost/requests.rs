@@ -25,7 +25,7 @@ const LOADS: [(&str, &str); 4] = [
     ("nginx, small requests", "wrk -t 1 -d $T -s /run/report.lua -c 50 http://127.0.0.1/"),
     ("nginx, new connections", "wrk -t 1 -d $T -s /run/report.lua -c 50 -H 'Connection: close' http://$HOST:8080/"),
     ("nginx, files of 8 MB", "wrk -t 1 -d $T -s /run/report.lua -c 2 http://127.0.0.1/large"),
-    ("Redis, small requests", "redis-benchmark -t get -n $((T * 100000)) --csv | awk -F '\"' '{ print $4, $14 }'"),
+    ("Redis, small requests", "redis-benchmark -t get -n $((T * 50000)) --csv | awk -F '\"' '{ print $4, $14 }'"),
 ];
 
 /// A new peer reads the whole host, and its sources may exceed their budgets for a moment.
