@@ -1,4 +1,4 @@
-//! What an edge knows about a container.
+//! The part of a container's fact that edges depend on.
 
 use std::net::IpAddr;
 use std::sync::Arc;

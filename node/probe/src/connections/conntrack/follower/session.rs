@@ -26,7 +26,7 @@ const GATHER: Duration = Duration::from_millis(20);
 /// Interval of the health reports while only the CPU time changes.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
 /// The budget for events about new and changed entries. Applications pay for them, because the kernel builds each event while it
-/// handles a packet: a saturated nginx lost 30 % at 8,600 events a second. Removals do not count, because they come in bursts.
+/// handles a packet: a saturated nginx lost 30 % at 8,600 connections a second. Removals do not count, because they come in bursts.
 const EVENT_BUDGET: Rate = Rate::per_second(4_000, 20_000);
 /// Time for which dumps replace the events after these have exceeded their budget.
 const EVENTS_PAUSE: Duration = Duration::from_mins(1);
