@@ -53,7 +53,8 @@ impl Account {
         let spent = self.meter.update(&text, runs);
         if self.meter.age == 0 {
             self.measurement = None;
-        } else if self.measurement.is_none() && self.meter.age >= MEASURE_EVERY {
+        } else if self.measurement.is_none() && self.meter.age >= MEASURE_EVERY && runs > 0 {
+            // A measurement slows down all BPF programs of the host, and that of a detached program would not end.
             self.measurement = (self.start_measurement)();
         }
         spent
@@ -133,6 +134,8 @@ mod tests {
             account.update(1);
             assert!(account.measurement.is_none());
         }
+        account.update(0);
+        assert!(account.measurement.is_none(), "the program is detached");
         account.update(1);
         assert!(account.measurement.is_some());
     }
