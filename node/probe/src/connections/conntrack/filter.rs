@@ -5,7 +5,7 @@
 //! UDP, SCTP                all events
 //! TCP, both addresses new  all events, because the host may only forward it, and then no socket shows its end
 //! TCP, one address new     new and removed entries
-//! TCP, not translated      nothing
+//! TCP, not translated      new and removed entries of one in 64 connections, so that the budget can count the others
 //! ```
 //!
 //! Without the filter, a short TCP connection causes six or seven events. If an event lacks an attribute that the filter
@@ -17,7 +17,9 @@ use std::mem::size_of;
 use std::os::fd::{AsFd, AsRawFd};
 
 use rustix::io::Errno;
+use topology::model::fact::Protocol;
 
+use super::ConntrackEntry;
 use super::parse::{ENTRY_GONE, FAMILY_HEADER_BYTES, attribute, protocol, status};
 use crate::connections::netlink::HEADER_BYTES;
 
@@ -27,6 +29,17 @@ pub struct ConntrackEventFilter {
     /// Whether conntrack also tracks the connections of IPVS (`net.ipv4.vs.conntrack`).
     pub has_ipvs: bool,
 }
+
+impl ConntrackEventFilter {
+    /// The number of connections for which an event that has passed stands.
+    pub(super) fn weight(self, entry: &ConntrackEntry) -> u64 {
+        let is_sample = !self.has_ipvs && entry.original.protocol == Protocol::Tcp && !entry.is_translated();
+        if is_sample { 1 << SAMPLE_BITS.count_ones() } else { 1 }
+    }
+}
+
+/// A connection is a sample if these bits of the client's port are 0. The lowest bit is left out, because Linux prefers even ports.
+const SAMPLE_BITS: u32 = 0b111_1110;
 
 /// One instruction, `struct sock_filter`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,6 +82,7 @@ const LOAD_CONSTANT: u16 = 0x00;
 const LOAD_WORD_AT: u16 = 0x20;
 const LOAD_HALF_AT: u16 = 0x28;
 const LOAD_WORD_AT_X: u16 = 0x40;
+const LOAD_HALF_AT_X: u16 = 0x48;
 const LOAD_BYTE_AT_X: u16 = 0x50;
 const LOAD_MEMORY: u16 = 0x60;
 const LOAD_X_CONSTANT: u16 = 0x01;
@@ -127,9 +141,12 @@ fn program(ConntrackEventFilter { has_ipvs }: ConntrackEventFilter) -> Vec<Filte
     steps.push(if_set(status::DESTINATION_NAT, JumpTarget::Label(Accept), JumpTarget::Label(Drop)));
 
     steps.push(FilterStep::Here(NewOrGone));
-    let otherwise = if has_ipvs { Accept } else { Drop };
+    let otherwise = if has_ipvs { JumpTarget::Label(Accept) } else { JumpTarget::Next };
     steps.push(FilterStep::Do { code: LOAD_MEMORY, operand: STATUS });
-    steps.push(if_set(TRANSLATED, JumpTarget::Label(Accept), JumpTarget::Label(otherwise)));
+    steps.push(if_set(TRANSLATED, JumpTarget::Label(Accept), otherwise));
+    find(&mut steps, &[attribute::TUPLE_ORIGINAL, attribute::TUPLE_PROTOCOL, attribute::PROTOCOL_SOURCE_PORT]);
+    steps.push(FilterStep::Do { code: LOAD_HALF_AT_X, operand: ATTRIBUTE_HEADER_BYTES });
+    steps.push(if_set(SAMPLE_BITS, JumpTarget::Label(Drop), JumpTarget::Label(Accept)));
 
     steps.push(FilterStep::Here(Drop));
     steps.push(FilterStep::Do { code: RETURN, operand: 0 });

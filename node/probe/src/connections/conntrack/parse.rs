@@ -33,7 +33,7 @@ pub(super) mod attribute {
     pub(super) const IP_V6_SOURCE: u16 = 3;
     pub(super) const IP_V6_DESTINATION: u16 = 4;
     pub(in super::super) const PROTOCOL_NUMBER: u16 = 1;
-    pub(super) const PROTOCOL_SOURCE_PORT: u16 = 2;
+    pub(in super::super) const PROTOCOL_SOURCE_PORT: u16 = 2;
     pub(super) const PROTOCOL_DESTINATION_PORT: u16 = 3;
     pub(super) const INFO_TCP: u16 = 1;
     pub(super) const TCP_STATE: u16 = 1;

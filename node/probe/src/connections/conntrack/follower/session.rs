@@ -28,7 +28,7 @@ const REPORT_EVERY: Duration = Duration::from_secs(1);
 /// The budget for events about new and changed entries. Applications pay for them, because the kernel builds each event while it
 /// handles a packet: a saturated nginx lost 30 % at 8,600 connections a second. Removals do not count, because they come in bursts.
 const EVENT_BUDGET: Rate = Rate::per_second(4_000, 20_000);
-/// Time for which dumps replace the events after these have exceeded their budget.
+/// Minimum time for which dumps replace the events after these have exceeded their budget.
 const EVENTS_PAUSE: Duration = Duration::from_mins(1);
 
 /// Why conntrack cannot be followed.
@@ -133,9 +133,13 @@ impl<'a> ConntrackSession<'a> {
                 self.resync(&mut repair)?;
             }
             let received = listener.receive(&mut self.changes)?;
-            let seen = self.changes.iter().filter(|change| matches!(change, ConntrackChange::Seen(_))).count();
+            let weight = |change: &ConntrackChange| match change {
+                ConntrackChange::Seen(entry) => filter.weight(entry),
+                ConntrackChange::Gone(_) => 0,
+            };
+            let seen = self.changes.iter().map(weight).sum();
             self.apply();
-            if !budget.try_take(start.elapsed(), seen as u64, EVENT_BUDGET) {
+            if !budget.try_take(start.elapsed(), seen, EVENT_BUDGET) {
                 self.paused_at = Some(Instant::now());
                 return Ok(());
             }

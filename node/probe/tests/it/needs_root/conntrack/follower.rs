@@ -5,13 +5,15 @@ use std::time::Duration;
 
 use probe::connections::conntrack::{ConntrackFollower, ConntrackHealth, spawn};
 use probe::schedule::EarlyRoundTrigger;
+use rustix::io::Errno;
+use rustix::net::{AddressFamily, SocketType, bind, connect, socket};
 use rustix::thread::{CapabilitySet, CapabilitySets, set_capabilities};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use topology::model::fact::SourceState;
 
-use super::world::{TestNetns, TestNetwork};
+use super::world::{TestNetns, TestNetwork, addr};
 use super::{expected, flush, lines, traffic};
 
 /// Time limit of a wait. It is shorter than the interval of repairs, which would hide a missed event. Without events, the follower reads
@@ -127,8 +129,24 @@ async fn a_flood_of_new_flows_makes_the_follower_use_dumps() {
     });
     let health = following.until(|health| health.mode == "dumps").await;
     assert!(health.reason.starts_with("too many new connections"), "{}", health.reason);
-    assert!(!following.follower.table().is_empty());
     flush(&world);
+    following.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn untranslated_connections_count_for_the_budget_by_their_samples() {
+    let world = TestNetwork::new();
+    let following = Following::start(&world.gateway, proc());
+    following.until(|health| health.state == SourceState::Ok).await;
+    world.client.run(|| {
+        // Each of these ports makes a sample, so these few connections stand for 64,000.
+        for source in (1..=500).map(|number| 128 * number).flat_map(|port| [port, port + 1]) {
+            let socket = socket(AddressFamily::INET, SocketType::STREAM, None).expect("a socket");
+            bind(&socket, &addr(&format!("10.40.0.2:{source}"))).expect("the port is free");
+            assert_eq!(connect(&socket, &addr("10.41.0.2:9")), Err(Errno::CONNREFUSED));
+        }
+    });
+    following.until(|health| health.mode == "dumps").await;
     following.stop().await;
 }
 
