@@ -34,6 +34,7 @@ mod dns_message;
 mod failed_lookups;
 mod lookup_signals;
 mod open_questions;
+mod packet_budget;
 mod packet_socket;
 mod published;
 mod received;

@@ -55,20 +55,24 @@ impl Outcomes {
 
 /// The responses of a short time, by client and name.
 #[derive(Debug)]
-pub(super) struct Batch<C>(HashMap<C, HashMap<Arc<str>, Outcomes>>);
+pub(super) struct Batch<C> {
+    clients: HashMap<C, HashMap<Arc<str>, Outcomes>>,
+    /// Whether a pause has begun during this batch. Then the look-ups of that time lack their end, so none of them has failed.
+    pub(super) is_cut: bool,
+}
 
 impl<C> Default for Batch<C> {
     fn default() -> Self {
-        Self(HashMap::new())
+        Self { clients: HashMap::new(), is_cut: false }
     }
 }
 
 impl<C: Copy + Eq + Hash> Batch<C> {
     pub(super) fn add(&mut self, client: C, name: Arc<str>, more: Outcomes) {
-        if more == Outcomes::default() || self.0.len() >= CLIENTS_MAX && !self.0.contains_key(&client) {
+        if more == Outcomes::default() || self.clients.len() >= CLIENTS_MAX && !self.clients.contains_key(&client) {
             return;
         }
-        let names = self.0.entry(client).or_default();
+        let names = self.clients.entry(client).or_default();
         if names.len() < NAMES_MAX || names.contains_key(&name) {
             let sum = names.entry(name).or_default();
             sum.is_asked |= more.is_asked;
@@ -79,7 +83,7 @@ impl<C: Copy + Eq + Hash> Batch<C> {
     }
 
     pub(super) fn rows(&self) -> impl Iterator<Item = (C, &Arc<str>, Outcomes)> {
-        self.0.iter().flat_map(|(client, names)| names.iter().map(|(name, outcomes)| (*client, name, *outcomes)))
+        self.clients.iter().flat_map(|(client, names)| names.iter().map(|(name, outcomes)| (*client, name, *outcomes)))
     }
 }
 
@@ -111,6 +115,7 @@ impl FailedLookups {
         self.batches.rotate_left(1);
         self.batches[2] = batch;
         self.failed_at.forget_while(|at| now.saturating_duration_since(*at) >= RECENTLY_FAILED);
+        let is_cut = self.batches[1..].iter().any(|batch| batch.is_cut);
         let mut signals = Vec::new();
         for (netns, name, outcomes) in self.batches[1].rows() {
             let Some(netns) = netns else { continue };
@@ -127,6 +132,7 @@ impl FailedLookups {
                 let failed = stems(name).filter(|stem| self.failed_at.get(&(netns, Arc::from(*stem))).is_some());
                 signals.extend(failed.map(|stem| signal(stem, None, outcomes.successes)));
             } else if !(outcomes.failures == 0
+                || is_cut
                 || is_forwarded
                 || is_ignored(netns, name)
                 || self.is_miss(netns, name, &search_list(netns)))
@@ -153,6 +159,9 @@ impl FailedLookups {
                 self.waiting.entry(key).or_insert(now);
             }
         }
+        if batch.is_cut {
+            self.waiting.clear();
+        }
         for ((netns, name), _) in self.waiting.extract_if(|_, at| now.saturating_duration_since(*at) >= RESPONSE_WITHIN)
         {
             // A client often gives up before it asks for the name without a suffix.
@@ -164,7 +173,7 @@ impl FailedLookups {
 
     /// Whether a failure may be only a step in the search list.
     fn is_miss(&self, netns: Netns, name: &str, search: &SearchList) -> bool {
-        self.batches.iter().filter_map(|batch| batch.0.get(&Some(netns))).any(|names| {
+        self.batches.iter().filter_map(|batch| batch.clients.get(&Some(netns))).any(|names| {
             let is_related = |other: &str| forms(other, search).any(|one| forms(name, search).any(|own| own == one));
             names.len() >= NAMES_MAX
                 || forms(name, search).any(|form| form != name && names.contains_key(form))
@@ -174,7 +183,7 @@ impl FailedLookups {
 
     /// Whether the host has probably asked for somebody else, as Docker and caching DNS servers do.
     fn is_forwarded(&self, host: Netns, name: &str) -> bool {
-        let mut clients = self.batches.iter().flat_map(|batch| &batch.0);
+        let mut clients = self.batches.iter().flat_map(|batch| &batch.clients);
         clients.any(|(client, names)| *client != Some(host) && names.contains_key(name))
             || self.waiting.keys().any(|(client, other)| *client != host && **other == *name)
     }
@@ -198,15 +207,15 @@ mod tests {
     use super::*;
 
     /// A batch consists of words. `2-db` is a negative response for `db` in namespace 2, `2+db` a positive one, and `2?db` a query.
-    /// The host is 1. Only the search list of 4 is known.
+    /// With `|`, a pause begins. The host is 1. Only the search list of 4 is known.
     fn signals(batches: &[&str]) -> String {
         let mut lookups = FailedLookups::new();
         let mut lines = Vec::new();
         let mut now = Instant::now();
         for words in batches.iter().chain(&[""]) {
             now += Duration::from_secs(2);
-            let mut batch = Batch::default();
-            for word in words.split_whitespace() {
+            let mut batch = Batch { is_cut: words.ends_with('|'), ..Batch::default() };
+            for word in words.trim_end_matches('|').split_whitespace() {
                 let outcomes = match &word[1..2] {
                     "-" => Outcomes::failed(Failure::NoSuchName),
                     "+" => Outcomes { successes: 1, ..Outcomes::default() },
@@ -228,7 +237,7 @@ mod tests {
     #[test]
     fn only_a_look_up_without_any_address_fails_and_only_for_its_first_client() {
         let many: Vec<String> = (0..NAMES_MAX).map(|number| format!("2-n{number}")).collect();
-        let cases: [(&[&str], &str); 23] = [
+        let cases: [(&[&str], &str); 27] = [
             (&["4-api.wrong.com 4+api.good.com"], "4-api.wrong.com"),
             (&["4-db.lan 4+db.corp"], ""),
             (&["2?db", "2?db", "", "", ""], "2-db"),
@@ -251,6 +260,10 @@ mod tests {
             (&["1?db 2?db", "", "1?db", "", "", "", "", ""], "2-db"),
             (&["2+db", "1+db", "1?db", "", "", "", ""], "1-db"),
             (&["1-own"], ""),
+            (&["2?db", "|", "", "", "", ""], ""),
+            (&["2-db.lan |"], ""),
+            (&["2-db.lan", "|"], ""),
+            (&["2-db", "", "|", "2-web"], "2-db 2-web"),
             (&[&many.join(" ")], ""),
         ];
         for (batches, want) in cases {

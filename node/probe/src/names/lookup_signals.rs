@@ -93,8 +93,9 @@ impl LookupSignals {
             return;
         }
         self.batch_at = Some(now);
-        let mut batch = Batch::default();
         let snooped = self.config.received.0.with(|known| std::mem::take(&mut known.responses));
+        let mut batch = Batch::default();
+        batch.is_cut = snooped.is_cut;
         for (asker, name, outcomes) in snooped.rows() {
             batch.add(self.netns_of(asker, now), name.clone(), outcomes);
         }

@@ -1,4 +1,4 @@
-//! Opens a [`PacketSocket`] for DNS questions and answers. Its filter drops all other packets in the kernel.
+//! Opens a [`PacketSocket`] for DNS questions and answers. Of the other packets, its filter passes only samples that show their number.
 
 use std::io;
 use std::path::Path;
@@ -17,6 +17,12 @@ use crate::packet_socket::steps::{
 /// Maximum number of bytes captured per packet. Answers over UDP usually have at most 1,232 bytes, and at most 4,096 if
 /// the server has a high limit. If an answer is longer, only the records that fit are read.
 pub(super) const CAPTURE_MAX: usize = 4096 + 128;
+
+/// The filter passes one in this many other packets, at random. Must be a power of two.
+pub(super) const PACKETS_PER_SAMPLE: u32 = 4096;
+
+/// Length of such a sample: only the version of IP leaves the kernel.
+pub(super) const SAMPLE_BYTES: usize = 1;
 
 /// Why DNS answers cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -45,9 +51,9 @@ pub(super) fn open(proc_root: &Path, door: u32) -> Result<(PacketSocket, Duratio
 
 /// The filter of the socket, in classic BPF. It accepts UDP packets over IPv4 and IPv6 that are DNS answers from port 53 or
 /// DNS questions to port 53, and TCP segments with data from or to this port. Packets begin with their IP header. Packets that
-/// leave through the loopback interface (index 1) are dropped, because they are seen again when they arrive.
+/// leave through the loopback interface (index 1) count as other packets, because they are seen again when they arrive.
 #[rustfmt::skip] // one instruction per line
-fn filter() -> [libc::sock_filter; 28] {
+fn filter() -> [libc::sock_filter; 31] {
     const UDP: u32 = 17;
     const PUSH: u32 = 0x08;
     const DNS_PORT: u32 = 53;
@@ -82,7 +88,10 @@ fn filter() -> [libc::sock_filter; 28] {
         half_after(2),                                      // 24: destination port
         equal(DNS_PORT, 0, 1),                              // 25: else 27
         take(CAPTURE_MAX as u32),                           // 26
-        take(0),                                            // 27
+        ancillary(libc::SKF_AD_RANDOM),                     // 27: other packets
+        any_bit(PACKETS_PER_SAMPLE - 1, 1, 0),              // 28: then 30
+        take(SAMPLE_BYTES as u32),                          // 29
+        take(0),                                            // 30
     ]
 }
 
@@ -112,6 +121,16 @@ mod tests {
         use super::*;
         use crate::new_netns::with_new_netns;
 
+        /// The last byte of each waiting packet, without the samples.
+        fn marks(packets: &PacketSocket) -> Vec<u8> {
+            let mut buffer = [0; CAPTURE_MAX];
+            let mut marks = Vec::new();
+            while let Some((_, packet)) = packets.next(&mut buffer).unwrap() {
+                marks.extend(packet[SAMPLE_BYTES..].last());
+            }
+            marks
+        }
+
         #[test]
         fn only_questions_and_answers_pass_the_filter_and_each_only_once() {
             let test = || {
@@ -139,14 +158,10 @@ mod tests {
                 for (mark, (from, to, flags)) in (0..).zip(cases) {
                     UdpSocket::bind(from).unwrap().send_to(&message(flags, mark), to).unwrap();
                 }
-                let mut buffer = [0; CAPTURE_MAX];
                 // The loopback delivers packets before `send_to` returns, also to the packet socket. If no program listens
                 // at a port, the packet comes back inside an ICMP message. The filter drops this message, because it is not
                 // UDP.
-                let marks = std::iter::from_fn(|| {
-                    packets.next(&mut buffer).unwrap().map(|(_, packet)| *packet.last().unwrap())
-                });
-                assert_eq!(marks.collect::<Vec<_>>(), [0, 3, 6, 7, 10, 11, 12]);
+                assert_eq!(marks(&packets), [0, 3, 6, 7, 10, 11, 12]);
             };
             with_new_netns(test, |_, ()| ());
         }
@@ -164,12 +179,8 @@ mod tests {
                     server.write_all(&[mark + 1]).unwrap();
                     client.read_exact(&mut [0]).unwrap();
                 }
-                let mut buffer = [0; CAPTURE_MAX];
-                let marks = std::iter::from_fn(|| {
-                    packets.next(&mut buffer).unwrap().map(|(_, packet)| *packet.last().unwrap())
-                });
                 // A busy machine may send a segment twice.
-                assert_eq!(marks.collect::<BTreeSet<_>>(), [0, 1, 4, 5].into());
+                assert_eq!(BTreeSet::from_iter(marks(&packets)), [0, 1, 4, 5].into());
             };
             with_new_netns(test, |_, ()| ());
         }

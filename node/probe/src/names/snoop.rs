@@ -1,5 +1,6 @@
 //! Reads DNS questions and answers from the network, within a CPU budget. When the budget is used up, reading pauses. If the
 //! socket's buffer is full before the pause ends, the kernel drops packets, and the status reports the loss.
+//! If there are too many other packets, the socket is closed for a while: see [`super::packet_budget`].
 
 use std::io;
 use std::path::Path;
@@ -13,7 +14,8 @@ use tokio::time::sleep;
 use super::dns_message::DnsMessage;
 use super::failed_lookups::Outcomes;
 use super::open_questions::OpenDnsQuestions;
-use super::packet_socket::{self, CAPTURE_MAX, PacketSocketError};
+use super::packet_budget::PacketBudget;
+use super::packet_socket::{self, CAPTURE_MAX, PACKETS_PER_SAMPLE, PacketSocketError, SAMPLE_BYTES};
 use super::worker_state::NameWorkerState;
 use crate::packet_socket::{PacketSighting, PacketSocket};
 use crate::schedule::thread_cpu_time;
@@ -42,41 +44,46 @@ const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(5 * 60);
 pub(super) async fn run(proc_root: &Path, door: u32, shared: &NameWorkerState) {
     let mut backoff = Backoff::default().reset_after(BACKOFF_RESET_AFTER);
     loop {
-        let opened = packet_socket::open(proc_root, door).and_then(|(packets, cpu_time)| {
+        let watch = async {
+            let (packets, cpu_time) = packet_socket::open(proc_root, door)?;
             shared.spend(cpu_time);
-            packets.watched().map_err(PacketSocketError::Failed)
-        });
-        let error = match opened {
-            Ok(packets) => {
-                shared.snoops();
-                backoff.succeeded(Instant::now());
-                PacketSocketError::Failed(read(&packets, shared).await)
-            }
-            Err(error) => error,
+            let packets = packets.watched().map_err(PacketSocketError::Failed)?;
+            shared.snoops();
+            backoff.succeeded(Instant::now());
+            read(&packets, shared).await.map_err(PacketSocketError::Failed)
         };
-        let delay = backoff.failed(Instant::now());
-        tracing::debug!(%error, retry = ?delay, "cannot read DNS answers");
-        shared.fails_to_snoop(error.to_string());
+        let delay = match watch.await {
+            Ok(pause) => {
+                shared.pauses_until(Instant::now() + pause);
+                pause
+            }
+            Err(error) => {
+                let delay = backoff.failed(Instant::now());
+                tracing::debug!(%error, retry = ?delay, "cannot read DNS answers");
+                shared.fails_to_snoop(error.to_string());
+                delay
+            }
+        };
         sleep(delay).await;
     }
 }
 
-/// Reads until the socket fails, and returns the error.
-async fn read(packets: &AsyncFd<PacketSocket>, shared: &NameWorkerState) -> io::Error {
+/// Reads until the other packets have exceeded their budget, and returns the length of the pause.
+///
+/// # Errors
+/// If the socket fails.
+async fn read(packets: &AsyncFd<PacketSocket>, shared: &NameWorkerState) -> io::Result<Duration> {
     let mut buffer = vec![0; CAPTURE_MAX];
     let mut questions = OpenDnsQuestions::new();
-    let mut allowance = SnoopCpuBudget::new(Instant::now());
-    let mut drops_at = Instant::now();
+    let start = Instant::now();
+    let mut allowance = SnoopCpuBudget::new(start);
+    let mut packet_budget = PacketBudget::default();
+    let mut drops_at = start;
     loop {
-        let mut ready = match packets.readable().await {
-            Ok(ready) => ready,
-            Err(error) => return error,
-        };
+        let mut ready = packets.readable().await?;
         let began = thread_cpu_time();
-        let is_all = match read_batch(packets.get_ref(), &mut buffer, &mut questions, shared) {
-            Ok(is_all) => is_all,
-            Err(error) => return error,
-        };
+        let BatchSummary { other_packets, is_all } =
+            read_batch(packets.get_ref(), &mut buffer, &mut questions, shared)?;
         if is_all {
             ready.clear_ready();
         }
@@ -86,20 +93,38 @@ async fn read(packets: &AsyncFd<PacketSocket>, shared: &NameWorkerState) -> io::
             note_drops(packets.get_ref(), &mut questions, shared);
         }
         shared.account();
+        if let Some(pause) = packet_budget.spend(now.saturating_duration_since(start), other_packets) {
+            return Ok(pause);
+        }
         let owed = allowance.spend(now, thread_cpu_time().saturating_sub(began));
         sleep(if is_all { owed.max(GAP) } else { owed }).await;
     }
 }
 
-/// Reads up to one batch of packets. Returns true if no packets are left.
+/// What [`read_batch`] has found beside DNS messages.
+struct BatchSummary {
+    /// The estimated number of packets other than DNS.
+    other_packets: u32,
+    /// Whether no packets are left.
+    is_all: bool,
+}
+
+/// Reads up to one batch of packets.
 fn read_batch(
     packets: &PacketSocket,
     buffer: &mut [u8],
     questions: &mut OpenDnsQuestions,
     shared: &NameWorkerState,
-) -> io::Result<bool> {
+) -> io::Result<BatchSummary> {
+    let mut other_packets = 0;
     for _ in 0..BATCH {
-        let Some((seen, packet)) = packets.next(buffer)? else { return Ok(true) };
+        let Some((seen, packet)) = packets.next(buffer)? else {
+            return Ok(BatchSummary { other_packets, is_all: true });
+        };
+        if packet.len() == SAMPLE_BYTES {
+            other_packets += PACKETS_PER_SAMPLE;
+            continue;
+        }
         // A question that leaves the host may have arrived from a container before. Find out now whether the kernel has
         // dropped that earlier packet.
         if seen.is_outgoing {
@@ -109,7 +134,7 @@ fn read_batch(
             handle_message(message, seen, Instant::now(), questions, shared);
         }
     }
-    Ok(false)
+    Ok(BatchSummary { other_packets, is_all: false })
 }
 
 /// Asks the kernel whether it has dropped packets.
@@ -226,6 +251,31 @@ mod tests {
             handle_message(DnsMessage::in_packet(&packet).next().unwrap(), from_host, now, &mut questions, &shared);
             let got: Vec<Asker> = shared.with(|known| known.cache.askers().collect());
             assert_eq!(got, Vec::from_iter(want), "{seen:?}");
+        }
+    }
+
+    mod needs_root {
+        use super::*;
+        use crate::new_netns::enter_new_netns;
+
+        #[test]
+        fn the_number_of_other_packets_is_estimated() {
+            const SENT: u32 = 25 * PACKETS_PER_SAMPLE;
+            enter_new_netns();
+            let thread = rustix::thread::gettid().as_raw_pid().cast_unsigned();
+            let (packets, _) = packet_socket::open(Path::new("/proc"), thread).unwrap();
+            let socket = std::net::UdpSocket::bind("127.0.0.1:4000").unwrap();
+            for _ in 0..SENT {
+                socket.send_to(b"this is not DNS", "127.0.0.1:4000").unwrap();
+            }
+            let shared = NameWorkerState::new();
+            let mut estimate = 0;
+            for _ in 0..10 {
+                let batch = read_batch(&packets, &mut [0; CAPTURE_MAX], &mut OpenDnsQuestions::new(), &shared);
+                estimate += batch.unwrap().other_packets;
+            }
+            // Each packet leaves and arrives. So 50 samples are expected, with a standard deviation of 7.
+            assert!((SENT / 4..5 * SENT).contains(&estimate), "{estimate}");
         }
     }
 

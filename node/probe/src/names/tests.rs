@@ -85,7 +85,7 @@ fn the_status_says_what_works_and_what_does_not() {
         }
     };
     type Change<'a> = &'a dyn Fn(&NameWorkerState);
-    let cases: [(Change<'_>, SourceState, &str, &str); 6] = [
+    let cases: [(Change<'_>, SourceState, &str, &str); 7] = [
         (&|_| {}, SourceState::Ok, "answers and reverse look-ups", ""),
         (&|shared| shared.fails_to_snoop(denied()), SourceState::Degraded, "reverse look-ups", "may not"),
         (&fail, SourceState::Degraded, "answers", "no reverse look-ups: no server"),
@@ -112,6 +112,12 @@ fn the_status_says_what_works_and_what_does_not() {
             SourceState::Degraded,
             "answers and reverse look-ups",
             "too many DNS answers: some names are missing",
+        ),
+        (
+            &|shared| shared.pauses_until(Instant::now()),
+            SourceState::Degraded,
+            "answers and reverse look-ups",
+            "too many packets: DNS is watched only at times, so names and failures can be missing",
         ),
     ];
     for (change, state, mode, reason) in cases {

@@ -16,7 +16,7 @@ use super::lookup_signals::DnsNamespace;
 use super::reverse_lookup::ReverseLookups;
 use crate::schedule::thread_cpu_time;
 
-/// Time for which the status reports dropped answers and names.
+/// Time for which the status reports dropped answers and names, and a pause.
 const DROPS_SHOWN: Duration = Duration::from_secs(60);
 
 /// The learned names, and the lookups to do.
@@ -65,6 +65,8 @@ struct SnoopFailures {
     /// Why DNS answers cannot be read.
     failure: Option<String>,
     dropped_at: Option<Instant>,
+    /// The end of the last pause, which can be in the future.
+    paused_until: Option<Instant>,
 }
 
 /// Whether DNS answers are read, and what is wrong.
@@ -107,9 +109,16 @@ impl NameWorkerState {
     /// Whether DNS answers are read at `now`, and what is wrong.
     pub(super) fn snooping(&self, now: Instant) -> SnoopingStatus {
         let state = self.snooping.lock().unwrap_or_else(PoisonError::into_inner);
-        let drops = state.dropped_at.is_some_and(|at| now.saturating_duration_since(at) < DROPS_SHOWN);
-        let dropped = || drops.then(|| "too many DNS answers: some names are missing".to_owned());
-        SnoopingStatus { works: state.failure.is_none(), problem: state.failure.clone().or_else(dropped) }
+        let gaps = [
+            (state.dropped_at, "too many DNS answers: some names are missing"),
+            (
+                state.paused_until,
+                "too many packets: DNS is watched only at times, so names and failures can be missing",
+            ),
+        ];
+        let is_recent = |at: Instant| now.saturating_duration_since(at) < DROPS_SHOWN;
+        let gap = gaps.into_iter().find(|(at, _)| at.is_some_and(is_recent)).map(|(_, reason)| reason.to_owned());
+        SnoopingStatus { works: state.failure.is_none(), problem: state.failure.clone().or(gap) }
     }
 
     pub(super) fn snoops(&self) {
@@ -122,6 +131,11 @@ impl NameWorkerState {
 
     pub(super) fn dropped(&self, now: Instant) {
         self.snooping.lock().unwrap_or_else(PoisonError::into_inner).dropped_at = Some(now);
+    }
+
+    pub(super) fn pauses_until(&self, end: Instant) {
+        self.with(|known| known.responses.is_cut = true);
+        self.snooping.lock().unwrap_or_else(PoisonError::into_inner).paused_until = Some(end);
     }
 
     /// Adds the CPU time of this thread since the last call. Only the worker thread may call this method.
