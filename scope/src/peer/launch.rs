@@ -15,7 +15,7 @@ use node::state_dir::StateDirError;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use tracing::level_filters::LevelFilter;
 use tracing::{info, warn};
@@ -31,6 +31,10 @@ use crate::settings::{self, Origin, Setting, Settings, ShownSetting, kept_secret
 
 /// Time between two attempts to write the run file.
 const RUN_FILE_RETRY: Duration = Duration::from_secs(2);
+
+/// After a core was killed, its front holds the ports until the kernel has ended it too. A new peer waits this long for that.
+const PORT_WAIT_MAX: Duration = Duration::from_secs(3);
+const PORT_RETRY: Duration = Duration::from_millis(100);
 
 /// Number of threads for HTTP. The probes, the hub and the network have their own threads.
 const WORKERS: usize = 2;
@@ -111,7 +115,7 @@ async fn run(launch: LaunchArgs, settings: RunSettings, log: log::LogStyle) -> R
         );
     }
     let probes = launch.probes()?;
-    let listener = OptionFuture::from(launch.page().map(listen)).await.transpose()?;
+    let listener = OptionFuture::from(launch.page().map(listen_when_free)).await.transpose()?;
     if !launch.no_probe && !rustix::process::geteuid().is_root() {
         warn!("not root: connections of other users' processes are missing; `sudo scope launch` shows all");
     }
@@ -285,6 +289,19 @@ fn check_container(state_dir: &Path) -> Result<()> {
     Ok(())
 }
 
+/// Like [`listen`], but waits up to [`PORT_WAIT_MAX`] for a port that is in use.
+async fn listen_when_free(address: SocketAddr) -> Result<TcpListener> {
+    let deadline = Instant::now() + PORT_WAIT_MAX;
+    while Instant::now() < deadline {
+        match TcpListener::bind(address).await {
+            Ok(listener) => return Ok(listener),
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse => sleep(PORT_RETRY).await,
+            Err(_) => break,
+        }
+    }
+    listen(address).await
+}
+
 /// Opens the port of the web page.
 ///
 /// # Errors
@@ -306,6 +323,15 @@ pub(crate) async fn listen(address: SocketAddr) -> Result<TcpListener> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_new_peer_waits_for_the_port_of_a_killed_one() {
+        let old = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        let address = old.local_addr().expect("it is bound");
+        assert!(listen_when_free(address).await.expect_err("it stays open").to_string().contains("is in use"));
+        let (new, ()) = tokio::join!(biased; listen_when_free(address), async { drop(old) });
+        new.expect("the port has become free");
+    }
 
     #[test]
     fn a_peer_may_open_more_files_than_programs_usually_may() {
