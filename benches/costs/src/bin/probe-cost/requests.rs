@@ -57,7 +57,9 @@ pub(crate) fn measure(duration: Duration, pairs: usize) {
         peer.api().wait_source("ebpf", &["ok"]);
         peer.api().wait_source("requests", &["ok"]);
         let observed = run_all(&host, number, duration);
-        eprintln!("the source `requests`: {}", peer.api().source("requests").expect("the peer runs"));
+        for source in ["requests", "names", "conntrack"] {
+            eprintln!("the source `{source}`: {}", peer.api().source(source).expect("the peer runs"));
+        }
         drop(peer);
         let alone = earlier.unwrap_or_else(|| run_all(&host, number, duration));
         for (load, pairs) in results.iter_mut().enumerate() {
