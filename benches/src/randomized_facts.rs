@@ -66,6 +66,7 @@ impl FactRandomizer {
             | Fact::Services(_)
             | Fact::Symptom(_)
             | Fact::Workload(_)
+            | Fact::Expected(_)
             | Fact::Silence(_)
             | Fact::Site(_)
             | Fact::Summary(_)

@@ -110,18 +110,19 @@ impl Identity {
         run.finalize().into()
     }
 
-    /// Starts a new run with an epoch above `epoch`. This is necessary if other peers know another run with that epoch.
-    /// Blocks while it waits for the disk.
+    /// Starts a new run with an epoch above `epoch`. This is necessary if other peers know another run with that epoch. The caller
+    /// should [store](Self::store_epoch) the result. Otherwise the other peers have to tell a later run which epoch it needs.
+    pub fn raise_epoch(&mut self, epoch: Epoch) -> Epoch {
+        self.origin.epoch = Epoch(self.origin.epoch.max(epoch).0.saturating_add(1));
+        self.origin.epoch
+    }
+
+    /// Stores the epoch of a run. Blocks while it waits for the disk.
     ///
     /// # Errors
-    /// [`IdentityError`]; the run keeps its epoch.
-    pub fn raise_epoch(&mut self, epoch: Epoch) -> Result<OriginId, IdentityError> {
-        let Some(raised) = self.origin.epoch.max(epoch).0.checked_add(1) else {
-            return Err(IdentityError::NotAnEpoch(self.state_dir.path_of(EPOCH_FILE)));
-        };
-        write_epoch(&self.state_dir, raised)?;
-        self.origin.epoch = Epoch(raised);
-        Ok(self.origin)
+    /// [`StateDirError`]
+    pub fn store_epoch(state_dir: &StateDir, epoch: Epoch) -> Result<(), StateDirError> {
+        write_epoch(state_dir, epoch.0)
     }
 
     /// The id of the peer that uses a state directory. `None` if it has no readable key. Changes nothing, and needs no lock.
@@ -253,10 +254,10 @@ mod tests {
         assert_eq!(secret, identity.run_secret());
         // Columns: the epoch that other peers know; the local epoch after the call.
         for (known, want) in [(7, 8), (7, 9), (3, 10)] {
-            assert_eq!(identity.raise_epoch(Epoch(known)).unwrap().epoch, Epoch(want));
+            assert_eq!(identity.raise_epoch(Epoch(known)), Epoch(want));
         }
         assert_ne!(secret, identity.run_secret());
-        assert!(matches!(identity.raise_epoch(Epoch(u64::MAX)), Err(IdentityError::NotAnEpoch(_))));
+        Identity::store_epoch(&identity.state_dir, identity.origin().epoch).unwrap();
         drop(identity);
         assert_eq!(open(dir.path()).unwrap().origin().epoch, Epoch(11));
     }

@@ -258,6 +258,12 @@ impl Mesh {
         self.replication.origin()
     }
 
+    /// The role of this peer.
+    #[must_use]
+    pub fn role(&self) -> Role {
+        self.config.role
+    }
+
     /// Limits for the data of all peers, including this one.
     #[must_use]
     pub fn limits(&self) -> ReplicaLimits {

@@ -1,6 +1,6 @@
 //! The channel between the core and the front of a peer. `docs/design/security.md` says what each side may learn.
 //!
-//! The standard input of the front is a socket that carries only descriptors. The first one is the socket for messages. Each message is
+//! The standard input of the front is a socket that carries only descriptors. The first one is the socket for messages, and the second one takes the listening sockets of the front. Each message is
 //! CBOR after its length in four bytes. The first is the setup, which says which descriptors follow. All later ones are HTTP connections.
 
 mod connections;

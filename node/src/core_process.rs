@@ -4,6 +4,7 @@
 
 mod child;
 mod control_setup;
+mod epoch_file;
 mod facts;
 mod front_directory;
 mod front_log;
@@ -17,28 +18,28 @@ use std::os::fd::{AsFd as _, OwnedFd};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use access::TokenVerifier;
 use api::printable::{REASON_COLUMNS_MAX, fitted};
 use futures_util::future::OptionFuture;
 use gossip::{Epoch, Identity, IdentityError, PeerId};
 use limits::Backoff;
 use tokio::net::unix::ReadHalf;
 use tokio::net::{TcpListener, UnixStream};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use topology::HostId;
-use tracing::warn;
-use ui::RevokedTokens;
+use tracing::{info, warn};
 use ui::control::HostControls;
 
 use crate::channel::{self, QUEUE_MAX, Reader, Started, TO_CORE_BYTES_MAX, ToCore, ToFront};
 use crate::front::{FrontConfig, FrontIdentity, Setup};
+use crate::state_files::FileCopies;
 use crate::tasks::Tasks;
 use crate::{Config, RunError, STOP_TIMEOUT, host_id};
 use child::FrontProcess;
 use control_setup::ControlSetup;
 pub use control_setup::{CONTROL_SOCKET, ControlSetupError};
+use epoch_file::EpochFile;
 #[cfg(test)]
 pub(crate) use facts::FactMerger;
 use host::{Host, ProbeInputs};
@@ -65,6 +66,15 @@ const FRONT_SILENCE_MAX: Duration = Duration::from_mins(1);
 /// A front cannot ask for a higher epoch, so that it leaves enough for later runs.
 const EPOCH_MAX: u64 = u64::MAX / 2;
 
+/// Connects a peer with the program that runs it.
+#[derive(Clone, Debug, Default)]
+pub struct Supervision {
+    /// Cancel this before the peer is stopped, if its host leaves the mesh. Otherwise the other peers wait for its return.
+    pub leave: CancellationToken,
+    /// Changes every few seconds while both processes work.
+    pub progress: watch::Sender<()>,
+}
+
 /// Runs a peer until `stop` is cancelled. Its web server uses `listener`. Without one, it responds only on the local socket and
 /// on the streams of other peers. `ready` is called once, when the server listens, but before it responds to the first request. It also
 /// gets the restrictions that the front lacks, as texts for people.
@@ -80,7 +90,18 @@ pub async fn run(
 ) -> Result<(), RunError> {
     let identity = Identity::open(config.state_dir.clone())?;
     let address = listener.as_ref().map(TcpListener::local_addr).transpose().map_err(RunError::Http)?;
-    let mut core = Core { config, first_peer: identity.peer(), identity, address, listener, stop, ready: Some(ready) };
+    let mut core = Core {
+        epochs: EpochFile::start(config.state_dir.clone(), identity.origin().epoch),
+        controls: open_controls(&config, &identity, address)?,
+        config,
+        first_peer: identity.peer(),
+        identity,
+        copies: FileCopies::default(),
+        address,
+        listener,
+        stop,
+        ready: Some(ready),
+    };
     let mut backoff = Backoff::new(RESTART_DELAY_MIN, RESTART_DELAY_MAX).reset_after(2 * RESTART_DELAY_MAX);
     loop {
         backoff.succeeded(Instant::now());
@@ -88,20 +109,34 @@ pub async fn run(
         let delay = backoff.failed(Instant::now());
         match end {
             _ if core.stop.is_cancelled() => return Ok(()),
-            FrontEnd::NeedsNewKey => core.replace_key(),
+            FrontEnd::NeedsNewKey => {
+                core.replace_key();
+                core.controls = open_controls(&core.config, &core.identity, address)?;
+            }
+            FrontEnd::DiskIsBack => {
+                info!("the state directory responds again, so the front process is started with it");
+            }
             FrontEnd::Failed(reason) if core.ready.is_some() => return Err(RunError::Front(reason)),
             FrontEnd::Failed(reason) => warn!(reason, ?delay, "the front process has ended, and is started again"),
         }
         if core.stop.run_until_cancelled(sleep(delay)).await.is_none() {
             return Ok(());
         }
-        raise_epoch(&mut core.identity, Epoch(0));
+        core.epochs.store(core.identity.raise_epoch(Epoch(0)));
     }
+}
+
+fn open_controls(config: &Config, identity: &Identity, page: Option<SocketAddr>) -> Result<ControlSetup, RunError> {
+    Ok(ControlSetup::open(config, &host_id(identity.peer()), page.map(|address| address.port()))?)
 }
 
 struct Core<Ready> {
     config: Config,
     identity: Identity,
+    epochs: EpochFile,
+    /// It is opened only once, so that a new front needs no working disk.
+    controls: ControlSetup,
+    copies: FileCopies,
     /// The peer ID at the start of this process.
     first_peer: PeerId,
     /// The address of the page.
@@ -116,51 +151,52 @@ struct Core<Ready> {
 /// Why a front has ended.
 enum FrontEnd {
     NeedsNewKey,
+    /// It has run without its directory.
+    DiskIsBack,
     Failed(String),
 }
 
 impl<Ready: FnOnce(&HostId, Vec<String>)> Core<Ready> {
     /// Runs until the front ends, or the peer is stopped.
     async fn run_with_front(&mut self) -> Result<FrontEnd, RunError> {
-        let port = self.address.map(|address| address.port());
-        let setup = ControlSetup::open(&self.config, &host_id(self.identity.peer()), port)?;
-        let (mut front, mut socket, for_files) = match self.start_front(&setup) {
+        let has_disk = self.epochs.disk_responds().await;
+        let disk_is_back = OptionFuture::from((!has_disk).then(|| self.epochs.until_written()));
+        if !has_disk {
+            warn!("the disk of the state directory does not respond, so the front process runs without its files");
+        }
+        let (mut front, mut socket, for_files) = match self.start_front(has_disk) {
             Ok(started) => started,
             Err(error) => return Ok(FrontEnd::Failed(format!("cannot start its front process: {error}"))),
         };
         self.listener = None;
         let (reader, writer) = socket.split();
-        let mut inbox = Inbox {
-            reader: Reader::new(reader, TO_CORE_BYTES_MAX),
-            inputs: ProbeInputs::default(),
-            revoked: setup.revoked.clone(),
-            verifier: setup.verifier.clone(),
-        };
+        let mut inbox = Inbox { reader: Reader::new(reader, TO_CORE_BYTES_MAX), inputs: ProbeInputs::default() };
         let (to_front, mut queue) = mpsc::channel(QUEUE_MAX);
         let mut tasks = Tasks::new(self.stop.child_token());
-        let first = async { timeout(START_TIMEOUT, inbox.follow(&mut self.identity)).await? };
-        let end = match self.stop.run_until_cancelled(first).await {
+        let stop = self.stop.clone();
+        let first = async { timeout(START_TIMEOUT, self.follow(&mut inbox)).await? };
+        let end = match stop.run_until_cancelled(first).await {
             Some(Ok(Some(ToCore::Started(started)))) => {
-                self.start_parts(started, setup, for_files, &to_front, &mut inbox.inputs, &mut tasks)?;
-                inbox.reader.silence_max = self.config.probes.is_some().then_some(FRONT_SILENCE_MAX);
+                self.start_parts(started, for_files, &to_front, &mut inbox.inputs, &mut tasks)?;
+                inbox.reader.silence_max = Some(FRONT_SILENCE_MAX);
                 let writing = async {
                     channel::write_all(writer, &mut queue).await;
                     std::future::pending().await
                 };
                 tokio::select! {
                     stopped = tasks.until_stopped() => stopped.map(|()| None),
-                    last = inbox.follow(&mut self.identity) => Ok(end_of(last)),
                     never = writing => never,
+                    () = front.until_stuck() => Ok(None),
+                    Some(()) = disk_is_back => Ok(Some(FrontEnd::DiskIsBack)),
+                    last = self.follow(&mut inbox) => Ok(end_of(last)),
                 }
             }
             other => Ok(other.and_then(end_of)),
         };
         if self.stop.is_cancelled() {
-            front.ask_to_end();
-            let _ = tokio::join!(
-                tasks.end(STOP_TIMEOUT),
-                timeout(STOP_TIMEOUT + EXIT_TIMEOUT, inbox.follow(&mut self.identity))
-            );
+            front.ask_to_end(self.config.supervision.leave.is_cancelled());
+            let _ =
+                tokio::join!(tasks.end(STOP_TIMEOUT), timeout(STOP_TIMEOUT + EXIT_TIMEOUT, self.follow(&mut inbox)));
         } else {
             // A front that has broken the protocol must not go on while the probes end.
             let _ = front.end();
@@ -169,19 +205,25 @@ impl<Ready: FnOnce(&HostId, Vec<String>)> Core<Ready> {
             self.listener = listener.transpose().map_err(RunError::Http)?;
         }
         let status = front.end().map_err(RunError::Channel)?;
-        Ok(end?.unwrap_or_else(|| FrontEnd::Failed(format!("its front process has ended with {status}"))))
+        let how =
+            status.map_or_else(|| "is stuck in the kernel".to_owned(), |status| format!("has ended with {status}"));
+        Ok(end?.unwrap_or_else(|| FrontEnd::Failed(format!("its front process {how}"))))
     }
 
-    fn start_front(&self, controls: &ControlSetup) -> io::Result<(FrontProcess, UnixStream, OwnedFd)> {
+    fn start_front(&self, has_disk: bool) -> io::Result<(FrontProcess, UnixStream, OwnedFd)> {
         let config = &self.config;
         let listener = self.listener.as_ref();
         let user = sandbox::can_switch_to(FRONT_USER).then_some(FRONT_USER);
-        let directory = front_directory::prepare(&config.state_dir, user);
+        let directory = match has_disk {
+            true => front_directory::prepare(&config.state_dir, user),
+            false => Err(io::Error::other("its disk does not respond")),
+        };
         let recording = config.probes.as_ref().and_then(|probes| probes.diagnosis_recording.as_ref());
         let setup = Setup {
-            config: FrontConfig::of(config, controls.certificate.clone()),
+            config: FrontConfig::of(config, self.controls.certificate.clone()),
             identity: FrontIdentity::of(&self.identity, self.first_peer),
             user,
+            files: self.copies.clone(),
             directory_error: directory.as_ref().err().map(ToString::to_string),
             has_listener: listener.is_some(),
             has_recording: recording.is_some(),
@@ -194,7 +236,6 @@ impl<Ready: FnOnce(&HostId, Vec<String>)> Core<Ready> {
     fn start_parts(
         &mut self,
         started: Started,
-        setup: ControlSetup,
         for_files: OwnedFd,
         front: &mpsc::Sender<ToFront>,
         inputs: &mut ProbeInputs,
@@ -213,12 +254,12 @@ impl<Ready: FnOnce(&HostId, Vec<String>)> Core<Ready> {
         if let Some(ready) = self.ready.take() {
             ready(own, started.sandbox_gaps);
         }
-        let mut revoked = setup.revoked.changes();
+        let mut revoked = self.controls.revoked.changes();
         revoked.mark_changed();
         tasks.spawn_until_stopped(channel::send_changes(revoked, front.clone(), |all| {
             ToFront::Revoked(all.values().cloned().collect())
         }));
-        tasks.spawn(setup.serve(config, own, controls, link, tasks.stop()));
+        tasks.spawn(self.controls.serve(config, own, controls, link, tasks.stop()).map_err(RunError::Channel)?);
         Ok(())
     }
 
@@ -238,25 +279,19 @@ impl<Ready: FnOnce(&HostId, Vec<String>)> Core<Ready> {
             warn!(%error, "cannot store the new key: this peer takes another one at each start");
         }
     }
-}
 
-/// Takes the messages of the front. It never waits for another part of the core, so the two processes cannot block each other.
-struct Inbox<'a> {
-    reader: Reader<ReadHalf<'a>>,
-    inputs: ProbeInputs,
-    revoked: RevokedTokens,
-    verifier: Arc<TokenVerifier>,
-}
-
-impl Inbox<'_> {
-    /// Returns the next message about the start or the end of the front, or `None` if it has ended without one. Cancel safe.
-    async fn follow(&mut self, identity: &mut Identity) -> io::Result<Option<ToCore>> {
-        let inputs = &self.inputs;
+    /// Takes the messages of the front, and returns the next one about its start or its end. `None` if it has ended without one. This never
+    /// waits for another part of the core, so the two processes cannot block each other. Cancel safe.
+    async fn follow(&mut self, Inbox { reader, inputs }: &mut Inbox<'_>) -> io::Result<Option<ToCore>> {
+        let ControlSetup { revoked, verifier, .. } = &self.controls;
         loop {
-            let Some(message) = self.reader.next().await? else { return Ok(None) };
+            let Some(message) = reader.next().await? else { return Ok(None) };
+            if matches!(message, ToCore::Wanted(_) | ToCore::Alive) {
+                self.config.supervision.progress.send_replace(());
+            }
             match message {
-                ToCore::Superseded(epoch) => raise_epoch(identity, Epoch(epoch.min(EPOCH_MAX))),
-                ToCore::Revocations(all) => self.revoked.learn(all.iter().map(String::as_str), &self.verifier),
+                ToCore::Superseded(epoch) => self.epochs.store(self.identity.raise_epoch(Epoch(epoch.min(EPOCH_MAX)))),
+                ToCore::Revocations(all) => revoked.learn(all.iter().map(String::as_str), verifier),
                 ToCore::Viewed => drop(inputs.viewed_at.send_replace(Some(Instant::now()))),
                 ToCore::Marks(marks) => inputs.flows_to_mark.add(marks),
                 ToCore::Checks(checks) => drop(inputs.checks.send_replace(checks)),
@@ -266,10 +301,18 @@ impl Inbox<'_> {
                     inputs.hints.send_replace(hints);
                 }
                 ToCore::Wanted(wanted) => drop(inputs.wanted.as_ref().map(|observer| observer.try_send(wanted))),
+                ToCore::Alive => {}
+                ToCore::File { name, content } => self.copies.set(name, content),
                 ToCore::Started(_) | ToCore::Failed(_) | ToCore::NeedsNewKey => return Ok(Some(message)),
             }
         }
     }
+}
+
+/// The messages of one front, and the parts of the core that take them.
+struct Inbox<'a> {
+    reader: Reader<ReadHalf<'a>>,
+    inputs: ProbeInputs,
 }
 
 /// The meaning of the last thing that was read from a front.
@@ -281,11 +324,4 @@ fn end_of(last: io::Result<Option<ToCore>>) -> Option<FrontEnd> {
         Err(error) => format!("its front process is silent, or has sent an invalid message: {error}"),
     };
     Some(FrontEnd::Failed(fitted(&reason, REASON_COLUMNS_MAX)))
-}
-
-/// If this fails, other peers tell the next front which epoch it needs.
-fn raise_epoch(identity: &mut Identity, above: Epoch) {
-    if let Err(error) = identity.raise_epoch(above) {
-        warn!(%error, "cannot store the higher epoch");
-    }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::sites::{CheckHistory, CheckResults, CheckedPeriod};
-use diagnosis::{Moment, Tracker, diagnose};
+use diagnosis::{Moment, Silences, Tracker, diagnose};
 use gossip::identity::state_dir::StateDir;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
@@ -97,6 +97,7 @@ impl DemoTask {
                     Moment { uptime: Duration::from_secs(PAST_S - age), at },
                     &cluster,
                     &diagnose(&cluster),
+                    &Silences::default(),
                 );
             }
         }

@@ -73,7 +73,7 @@ impl ExportedHistory {
             view_without_login: false,
             single_sign_on: None,
             operator: None,
-            silences: ui::SilenceStore::default(),
+            settings: ui::SharedSettings::default(),
             revoked: ui::RevokedTokens::default(),
             known: ui::KnownTokens::default(),
             audit: None,

@@ -5,16 +5,18 @@ mod config;
 mod confinement;
 mod identity;
 mod inbox;
+mod lasting_state;
 mod start;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use std::error::Error;
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::net::TcpListener;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use gossip::identity::state_dir::StateDir;
 use probe::connections::{MeshProcess, own_pid};
@@ -22,17 +24,23 @@ use sandbox::descriptors;
 use serde::{Deserialize, Serialize};
 use tokio::net::unix::OwnedReadHalf;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use crate::channel::{self, QUEUE_MAX, Reader, Started, ToCore};
+use crate::hub::Farewell;
 use crate::network::NetworkThread;
+use crate::state_files::{FileCopies, StateFiles};
 use crate::tasks::Tasks;
-use crate::{RunError, STOP_TIMEOUT, host_id};
+use crate::{RunError, STOP_TIMEOUT, host_id, with_causes};
 pub(crate) use config::FrontConfig;
 pub use confinement::NO_LANDLOCK;
 pub(crate) use identity::FrontIdentity;
 use start::{Parts, Peer};
+
+/// A SIGTERM means a leave if root has announced that within this time.
+const LEAVE_WITHIN: Duration = Duration::from_mins(1);
 
 /// The first message of the core. Its last fields say which descriptors follow, in this order.
 #[derive(Serialize, Deserialize)]
@@ -41,6 +49,8 @@ pub(crate) struct Setup {
     pub(crate) identity: FrontIdentity,
     /// `None`: the front keeps the user of the core.
     pub(crate) user: Option<u32>,
+    /// The files of the last front, which the disk may lack.
+    pub(crate) files: FileCopies,
     pub(crate) directory_error: Option<String>,
     pub(crate) has_listener: bool,
     pub(crate) has_recording: bool,
@@ -52,6 +62,8 @@ pub struct Front {
     sandbox_gaps: Vec<String>,
     messages: UnixStream,
     for_files: OwnedFd,
+    /// Takes the sockets that listen, so that the core can close them if this process cannot end.
+    for_listeners: OwnedFd,
     listener: Option<TcpListener>,
     recording: Option<File>,
 }
@@ -66,6 +78,7 @@ impl Front {
         let for_files = io::stdin().as_fd().try_clone_to_owned()?;
         let next_file = || descriptors::receive(&for_files)?.ok_or_else(|| io::Error::other("a descriptor is missing"));
         let mut messages = UnixStream::from(next_file()?);
+        let for_listeners = next_file()?;
         let mut length = [0; 4];
         messages.read_exact(&mut length)?;
         let mut bytes = vec![0; u32::from_be_bytes(length) as usize];
@@ -79,10 +92,10 @@ impl Front {
             let _ = messages.write_all(&channel::encode(&ToCore::Failed(reason)));
         })?;
         messages.set_nonblocking(true)?;
-        Ok(Self { setup, sandbox_gaps, messages, for_files, listener, recording })
+        Ok(Self { setup, sandbox_gaps, messages, for_files, for_listeners, listener, recording })
     }
 
-    /// Runs until SIGTERM, a failure or the end of the core. Tells the core why it ends.
+    /// Runs until SIGTERM or SIGINT, a failure or the end of the core. Tells the core why it ends.
     ///
     /// # Errors
     /// If it cannot use the channel to the core.
@@ -91,10 +104,8 @@ impl Front {
         let (core, mut queue) = mpsc::channel(QUEUE_MAX);
         // The core kills a front that has sent its last message.
         tokio::spawn(async move { channel::write_all(writer, &mut queue).await });
-        let last = self.serve(Reader::new(reader, u32::MAX as usize), &core).await.unwrap_or_else(|error| {
-            let causes = std::iter::successors(Some(&error as &dyn Error), |&error| error.source());
-            Some(ToCore::Failed(Vec::from_iter(causes.map(ToString::to_string)).join(": ")))
-        });
+        let last = self.serve(Reader::new(reader, u32::MAX as usize), &core).await;
+        let last = last.unwrap_or_else(|error| Some(ToCore::Failed(with_causes(&error))));
         if let Some(message) = last {
             let _ = tokio::time::timeout(STOP_TIMEOUT, async { tokio::join!(core.send(message), core.closed()) }).await;
         }
@@ -107,21 +118,29 @@ impl Front {
         mut reader: Reader<OwnedReadHalf>,
         core: &mpsc::Sender<ToCore>,
     ) -> Result<Option<ToCore>, RunError> {
-        let Setup { config, identity, .. } = &self.setup;
+        let Setup { config, identity, files, .. } = self.setup;
         let mut terminate = signal(SignalKind::terminate()).map_err(RunError::Channel)?;
-        let stopped_by_user = CancellationToken::new();
+        let mut interrupt = signal(SignalKind::interrupt()).map_err(RunError::Channel)?;
+        let farewell = Arc::new(OnceLock::new());
         let network = NetworkThread::spawn().map_err(RunError::Thread)?;
+        let directory = StateDir::current().map_err(gossip::IdentityError::from)?;
+        let files = StateFiles::new(directory.clone(), files);
+        tokio::spawn(files.clone().save());
         let mut peer = Peer {
-            config,
-            identity,
+            config: &config,
+            identity: &identity,
             id: host_id(identity.peer()),
-            directory: StateDir::current().map_err(gossip::IdentityError::from)?,
+            directory,
+            files: files.clone(),
             recording: self.recording,
             core: core.clone(),
-            tasks: Tasks::new(stopped_by_user.child_token()),
+            tasks: Tasks::new(CancellationToken::new()),
         };
-        let Parts { app, inbox, listen, incoming } = peer.start(&network, stopped_by_user.clone()).await?;
+        let Parts { app, inbox, listen, incoming, state } = peer.start(&network, farewell.clone()).await?;
         let mut tasks = peer.tasks;
+        if let Err(error) = descriptors::send_listeners(&self.for_listeners) {
+            tracing::debug!(%error, "the core cannot close the ports of this process");
+        }
         let pid = config.host.as_ref().and_then(|host| own_pid(&host.proc_root));
         let _ = core
             .send(ToCore::Started(Started { mesh: MeshProcess { pid, listen }, sandbox_gaps: self.sandbox_gaps }))
@@ -132,17 +151,31 @@ impl Front {
         tokio::spawn(passing);
         let http = self.listener.map(TryFrom::try_from).transpose().map_err(RunError::Http)?;
         let listeners = ui::Listeners { http, tls: config.certificate.clone(), core: Some(link), peers: incoming };
-        tasks.spawn_fallible(ui::serve(listeners, app, tasks.stop()));
+        let (asked, leave_asked_at) = watch::channel(None);
+        tasks.spawn_fallible(ui::serve(listeners, app.reporting_leave(asked), tasks.stop()));
+        tasks.spawn_until_stopped(files.clone().copy(core.clone()));
+        let signalled = async {
+            tokio::select! {
+                _ = interrupt.recv() => Farewell::Leave,
+                _ = terminate.recv() => {
+                    let is_leave = leave_asked_at.borrow().is_some_and(|at| at.elapsed() < LEAVE_WITHIN);
+                    if is_leave { Farewell::Leave } else { Farewell::Restart }
+                }
+            }
+        };
         let last = tokio::select! {
-            _ = terminate.recv() => {
-                stopped_by_user.cancel();
+            reason = signalled => {
+                farewell.get_or_init(|| reason);
                 Ok(None)
             }
             // Only the hub stops the tasks.
             stopped = tasks.until_stopped() => stopped.map(|()| Some(ToCore::NeedsNewKey)),
             ended = tokio::spawn(inbox.run(first, reader)) => ended.map_err(RunError::Failed)?.map(|()| None).map_err(RunError::Channel),
         };
+        let deadline = Instant::now() + STOP_TIMEOUT;
+        state.save(farewell.get() == Some(&Farewell::Leave));
         tasks.end(STOP_TIMEOUT).await;
+        let _ = timeout_at(deadline, files.saved()).await;
         last
     }
 }

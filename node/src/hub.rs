@@ -21,10 +21,13 @@ mod mesh_report;
 mod mesh_time;
 mod metrics;
 mod new_relations;
+mod presence;
 mod publish;
+mod relay;
 mod revoked_tokens;
 
 use std::future::pending;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use gossip::mesh::{Input, Mesh, Output, Time};
@@ -42,15 +45,19 @@ use crate::judge::HostFaults;
 use crate::local_facts::LocalFacts;
 use crate::metrics::PeerMetrics;
 use crate::network::{LocalMeshStatus, NetworkChannels};
+use crate::roster::{RosterFeed, SharedRoster};
 pub(crate) use copied_key::CopiedKey;
 pub(crate) use departures::LEAVE_KEY;
 pub(crate) use dial_back::DialBackSync;
 pub(crate) use map::{Fetched, MapChannels, MeshMap};
 pub(crate) use mesh_time::{MESH_TIME_AT_START, MeshTime};
 use metrics::SummarySchedule;
+pub(crate) use presence::{Farewell, Presence};
 use probe::ProbeUpdate;
 use probe::schedule::read_clocks;
 use publish::Publisher;
+use relay::Relay;
+pub(crate) use relay::learn_settings;
 pub(crate) use revoked_tokens::RevokedTokenSync;
 
 /// Maximum number of updates that wait for the hub. If the queue is full, the probes wait.
@@ -72,6 +79,9 @@ pub(crate) struct Hub {
     mesh: Mesh,
     links: NetworkChannels,
     map: MeshMap,
+    roster: RosterFeed,
+    relay: Relay,
+    pub(crate) presence: Presence,
     copied_key: CopiedKey,
     local_facts: LocalFacts,
     publisher: Publisher,
@@ -122,6 +132,7 @@ enum WakeReason {
     Network,
     RevokedTokens,
     DialBackCalls,
+    Settings,
     Timer,
 }
 
@@ -132,10 +143,11 @@ impl Hub {
         HubNetwork { links, status, member }: HubNetwork,
         metrics: PeerMetrics,
         copied_key: CopiedKey,
+        roster: SharedRoster,
     ) -> (Self, HubChannels) {
         let (updates, received) = mpsc::channel(UPDATES_MAX);
         let (host_changes, from_core) = mpsc::channel(QUEUE_MAX);
-        let (map, map_channels) = MeshMap::new([].into());
+        let (map, map_channels) = MeshMap::new([].into(), roster.clone());
         let hub = Self {
             time: MeshTime::start(),
             publisher: Publisher::new(
@@ -145,6 +157,9 @@ impl Hub {
             mesh,
             links,
             map,
+            relay: Relay::new(&roster),
+            roster: RosterFeed::new(roster),
+            presence: Presence::default(),
             copied_key,
             local_facts: LocalFacts::default(),
             summaries: SummarySchedule::default(),
@@ -161,8 +176,9 @@ impl Hub {
         (hub, HubChannels { host_changes, updates, map: map_channels })
     }
 
-    /// Runs until `stop` is cancelled. Cancels it if this peer needs a new key. Announces its leave if `stopped_by_user` is cancelled too.
-    pub(crate) async fn run(mut self, stop: CancellationToken, stopped_by_user: CancellationToken) {
+    /// Runs until `stop` is cancelled. Cancels it if this peer needs a new key. At its end, it announces `farewell` if that is set.
+    pub(crate) async fn run(mut self, stop: CancellationToken, farewell: Arc<OnceLock<Farewell>>) {
+        self.follow_presence();
         self.perform().await;
         self.report();
         let mut updates = Vec::with_capacity(BATCH_MAX);
@@ -177,6 +193,7 @@ impl Hub {
                 WakeReason::Network => self.take_events(),
                 WakeReason::RevokedTokens => self.publish_revoked_tokens(),
                 WakeReason::DialBackCalls => self.publish_dial_back_calls(),
+                WakeReason::Settings => self.relay_entries(&self.mesh.peers(self.now())),
                 WakeReason::Timer => {
                     self.publish(self.now());
                     self.mesh.handle(self.now(), Input::Tick);
@@ -191,8 +208,8 @@ impl Hub {
                 self.report();
             }
         }
-        if stopped_by_user.is_cancelled() {
-            self.announce_leave().await;
+        if let Some(farewell) = farewell.get() {
+            self.announce(*farewell).await;
         }
     }
 
@@ -209,7 +226,8 @@ impl Hub {
 
     async fn wait(&mut self, updates: &mut Vec<ProbeUpdate>, has_probes: bool) -> WakeReason {
         let joins_at = self.joins_at(self.now());
-        let due = [self.mesh.poll_timeout(), self.publisher.poll_timeout(), joins_at].into_iter().flatten().min();
+        let due = [self.mesh.poll_timeout(), self.publisher.poll_timeout(), joins_at, Some(self.map.report_due_at())];
+        let due = due.into_iter().flatten().min();
         let member = async {
             let Some(member) = &mut self.member else { return pending().await };
             tokio::select! {
@@ -223,6 +241,7 @@ impl Hub {
             Some(fetched) = self.map.fetched() => WakeReason::Fetched(fetched),
             () = self.links.readable(), if joins_at.is_none() => WakeReason::Network,
             reason = member => reason,
+            () = self.relay.settings_changed() => WakeReason::Settings,
             () = self.time.sleep_until(due) => WakeReason::Timer,
         }
     }
@@ -262,6 +281,7 @@ impl Hub {
             }
         }
         self.awaits_first_facts &= !is_complete;
+        self.presence.has_read_sources |= is_complete;
         self.store_local_metrics(metrics);
         self.publish_with(self.now(), changes);
     }
@@ -288,12 +308,13 @@ impl Hub {
     /// Carries out the outputs of the mesh.
     async fn perform(&mut self) {
         while let Some(output) = self.mesh.poll_output() {
+            self.roster.observe(self.now(), &self.mesh, &output);
             match output {
                 Output::Changed { interval, held, differences } => {
                     let changes = differences.as_deref().unwrap_or_else(|| interval.changes_after(held));
                     self.take_changes(interval.origin().peer, changes);
                 }
-                Output::Life { peer, life } => self.map.set_life(self.now(), &self.mesh, peer, life),
+                Output::Life { peer, .. } => self.map.update_life(self.now(), &self.mesh, peer),
                 Output::Forgotten { peer } => {
                     info!(%peer, "peer forgotten");
                     self.map.forget(peer);
@@ -316,14 +337,18 @@ impl Hub {
             member.revoked_tokens.learn(changes);
             member.dial_back.learn(peer, changes);
         }
-        self.map.take_changes(self.now(), peer, changes);
+        self.relay.learn(changes);
+        self.map.take_changes(self.now(), &self.mesh, peer, changes);
     }
 
     /// Sends the state of the mesh to its readers, to discovery and to the metrics.
     fn report(&mut self) {
         let now = self.now();
         let peers = self.mesh.peers(now);
-        self.map.remove_departed(now, &self.mesh, &peers);
+        self.roster.maintain(now, &self.mesh);
+        self.map.follow_silent_hosts(now, &self.mesh, &peers);
+        self.follow_presence();
+        self.relay_entries(&peers);
         self.send_cluster();
         self.metrics.observe_mesh(&peers, self.mesh.counters());
         self.mesh_status.problems = Vec::from_iter(self.copied_key.problem(now));

@@ -8,7 +8,6 @@ use std::fs::File;
 use std::time::Duration;
 
 use diagnosis::{Judge, Moment};
-use gossip::identity::state_dir::StateDir;
 use probe::schedule::{Watchdog, read_clocks};
 use probe::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::sync::{mpsc, watch};
@@ -18,8 +17,10 @@ use topology::model::fact::{Direction, Fact, SourceState, SourceStatus};
 use topology::model::signal::Signal;
 use topology::search::AlertRule;
 use topology::{Cluster, FactKey, HostId, Timing};
+use ui::SharedSettings;
 
 use crate::channel::{Observations, ToCore, Wanted};
+use crate::state_files::StateFiles;
 use files::JudgeFiles;
 use recording_file::RecordingFile;
 
@@ -37,7 +38,9 @@ pub(crate) struct JudgeTask {
     pub(crate) alerts: Vec<AlertRule>,
     pub(crate) faults: watch::Receiver<HostFaults>,
     /// Where the judge keeps what must outlast a restart. `None` if this peer stores nothing about its host.
-    pub(crate) state_dir: Option<StateDir>,
+    pub(crate) files: Option<StateFiles>,
+    /// They have the dismissed problems.
+    pub(crate) settings: SharedSettings,
     pub(crate) updates: UpdateSender,
     /// Gets the inputs of each round.
     pub(crate) recording: Option<File>,
@@ -55,8 +58,7 @@ impl JudgeTask {
     pub(crate) async fn run(mut self) {
         let start = Instant::now();
         let mut judge = Judge::new(self.own.clone(), self.timing).with_alerts(self.alerts);
-        let mut files =
-            self.state_dir.map(|directory| JudgeFiles::restore(directory, self.timing, &mut judge, read_clocks().at));
+        let mut files = self.files.map(|files| JudgeFiles::restore(files, self.timing, &mut judge, read_clocks().at));
         let mut recording = self.recording.map(|file| RecordingFile::new(self.own.clone(), file));
         let mut published_facts = BTreeMap::new();
         let mut published_status = None;
@@ -68,6 +70,7 @@ impl JudgeTask {
             let cluster = self.cluster.borrow().clone();
             signals.extend(self.faults.borrow().signals());
             signals.extend(cluster.host(&self.own).and_then(short_connections));
+            judge.set_silences(self.settings.silences(&cluster));
             let logs = judge.round(now, &cluster, &signals, &findings);
             if self.core.send(ToCore::Wanted(Wanted { closed_ports: judge.closed_ports(), logs })).await.is_err() {
                 return;

@@ -18,6 +18,7 @@ mod front;
 mod history_thread;
 mod hub;
 mod judge;
+mod label_silences;
 mod local_facts;
 pub mod map_address;
 mod membership;
@@ -28,6 +29,7 @@ mod orchestrators;
 mod probes;
 mod redaction;
 mod requests;
+mod roster;
 pub mod services_file;
 mod sites;
 mod state_files;
@@ -37,7 +39,7 @@ pub mod tenant;
 pub use checks;
 pub use control;
 pub use control_config::{ControlConfig, PemCertificate};
-pub use core_process::{CONTROL_SOCKET, ControlSetupError, run};
+pub use core_process::{CONTROL_SOCKET, ControlSetupError, Supervision, run};
 pub use demo::DemoConfig;
 pub use exported_history::{ExportedHistory, ExportedHistoryError};
 pub use front::{Front, NO_LANDLOCK};
@@ -77,7 +79,7 @@ pub const RESERVED_PORTS: RangeInclusive<u16> = 1..=1023;
 /// Maximum number of tombstones that are kept per origin. A peer that needs older tombstones gets a snapshot.
 const TOMBSTONES_MAX: usize = 4096;
 
-/// Silence after which a host is removed from the map.
+/// Silence after which the mesh forgets a peer. Its host stays on the map only if the [roster] expects it.
 const FORGET_AFTER: Duration = Duration::from_secs(600);
 
 /// Maximum size of the encoded facts of one host. Ten thousand facts about containers, processes and flows need at most a
@@ -110,6 +112,8 @@ pub struct Config {
     pub demo: Option<DemoConfig>,
     /// With these arguments, this program runs a [`Front`].
     pub front_arguments: Vec<String>,
+    /// Tells why the peer stops, and whether it works.
+    pub supervision: Supervision,
 }
 
 impl Config {
@@ -162,6 +166,12 @@ fn replica_limits() -> ReplicaLimits {
 /// The name and the version of this program, as other peers show them.
 fn agent(version: &str) -> String {
     format!("scope/{version}")
+}
+
+/// An error with all its causes, as one text.
+fn with_causes(error: &dyn std::error::Error) -> String {
+    let causes = std::iter::successors(Some(error), |&error| error.source());
+    Vec::from_iter(causes.map(ToString::to_string)).join(": ")
 }
 
 fn host_id(peer: gossip::PeerId) -> HostId {

@@ -46,6 +46,8 @@ pub(crate) struct LocalFacts {
     core_status: ProbeStatus,
     /// Sources that have stopped finishing their rounds.
     stalled: BTreeSet<SourceId>,
+    /// Sources that have worked in this run.
+    worked: BTreeSet<SourceId>,
     costs: BTreeMap<SourceId, u32>,
     losses: BTreeMap<SourceId, u64>,
     /// The metrics that each runtime has measured. They are used for containers that the process probe cannot measure.
@@ -117,6 +119,13 @@ impl LocalFacts {
         self.changed_keys.insert(FactKey::Status);
     }
 
+    /// See [`ProbeStatus::is_starting`]. Returns whether the status has changed.
+    pub(crate) fn set_starting(&mut self, is_starting: bool) -> bool {
+        let has_changed = std::mem::replace(&mut self.status.is_starting, is_starting) != is_starting;
+        self.changed_keys.extend(has_changed.then_some(FactKey::Status));
+        has_changed
+    }
+
     /// Replaces the summary of the metrics.
     pub(crate) fn set_summary(&mut self, summary: MetricSummary) {
         self.summary = Some(summary);
@@ -163,6 +172,7 @@ impl LocalFacts {
         if source.mode == SourceStatus::DISABLED {
             self.changed_keys.extend(self.undescribed.keys().cloned().map(FactKey::Container));
         }
+        self.worked.extend((state != SourceState::Off && source.mode != SourceStatus::STARTING).then_some(name));
         self.status.sources.insert(name.to_string(), source);
         self.changed_keys.insert(FactKey::Status);
         if name.is_runtime() {
@@ -193,6 +203,7 @@ impl LocalFacts {
         self.silent_runtimes.remove(&name);
         self.runtime_metrics.remove(&name);
         self.stalled.remove(&name);
+        self.worked.remove(&name);
         self.costs.remove(&name);
         self.losses.remove(&name);
         self.status.sources.remove(&name.to_string());
@@ -299,6 +310,14 @@ impl LocalFacts {
                 STALLED.clone_into(&mut source.reason);
             }
         }
+        let has_stopped = |name: &&SourceId| {
+            status.sources.get(&name.to_string()).is_some_and(|source| match source.state {
+                SourceState::Off => self.worked.contains(name) && !source.is_unused(),
+                _ => self.stalled.contains(name),
+            })
+        };
+        status.stopped = self.worked.union(&self.stalled).filter(has_stopped).map(SourceId::to_string).collect();
+        status.stopped.extend(self.core_status.stopped.iter().cloned());
         status.sources.extend(self.core_status.sources.clone());
         status
     }

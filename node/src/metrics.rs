@@ -183,7 +183,7 @@ mod tests {
         let metrics = PeerMetrics::new(&mut registry);
         let sources = [("docker", SourceState::Off), ("host", SourceState::Ok)]
             .map(|(name, state)| (name.to_owned(), SourceStatus { state, mode: String::new(), reason: String::new() }));
-        metrics.observe_status(&ProbeStatus { sources: sources.into() });
+        metrics.observe_status(&ProbeStatus::of(sources.into()));
         metrics.observe_costs(&HostMetrics {
             probe_cpu: vec![("process".into(), 25)],
             probe_lost: vec![("ebpf".into(), 12)],

@@ -1,4 +1,4 @@
-//! Notifications: one message when a problem begins, and one when it ends.
+//! Notifications: one message when a problem begins, at most one when its cause changes, and one when it ends.
 //!
 //! ```text
 //! cluster ──▶ problems ──▶ tracker ──▶ announcements ──▶ target
@@ -11,7 +11,6 @@
 mod announcements;
 mod delivery;
 mod duty;
-mod file;
 mod heartbeat;
 mod page;
 mod target;
@@ -22,30 +21,28 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use api::status::NotifyResult;
-use diagnosis::Severity;
+use diagnosis::{Severity, Tracker};
 use futures_util::future::{BoxFuture, join_all};
 use gossip::identity::secret::ClusterSecret;
-use gossip::identity::state_dir::StateDir;
 use outbound::Webhook;
 use probe::schedule::{ClockReading, read_clocks};
 use probe::{ProbeUpdate, SourceId, UpdateSender};
 use serde::{Deserialize, Serialize};
 use serde_with::As;
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
 use tokio::time::sleep;
 use topology::Timing;
-use topology::model::fact::{Fact, SourceStatus};
+use topology::model::fact::SourceStatus;
 use topology::{Cluster, HostId};
 pub use ui::Notifications;
-use ui::{ProblemLog, SilenceStore};
+use ui::ProblemLog;
 
 use crate::channel::secrets::WebhookText;
+use crate::state_files::StateFiles;
 pub(crate) use announcements::Announcement;
 pub(crate) use delivery::Delivery;
 use duty::{Offer, Role};
-use file::AnnouncementFile;
-pub(crate) use heartbeat::send_heartbeats;
+pub(crate) use heartbeat::Heartbeat;
 pub use page::PageAddress;
 pub(crate) use target::Sender;
 pub use target::{InvalidNotifyTarget, NotifyTarget};
@@ -84,6 +81,11 @@ impl NotifyConfig {
         if self.with_warnings { Severity::Warning } else { Severity::Critical }
     }
 
+    /// The names of the targets in the status of this host.
+    fn sources(&self) -> impl Iterator<Item = SourceId> {
+        self.targets.iter().map(|target| SourceId::Notify(target.id(self.least_severity())))
+    }
+
     /// Lets the targets prove their passwords with the secret of the mesh.
     pub(crate) fn in_mesh(&self, secret: Option<&ClusterSecret>) -> Self {
         let targets = self.targets.iter().map(|target| target.clone().in_mesh(secret.cloned())).collect();
@@ -93,11 +95,11 @@ impl NotifyConfig {
     /// A task that offers the page of this peer for the links of all senders.
     pub(crate) fn page_offer(
         &self,
-        state_dir: &StateDir,
+        files: &StateFiles,
         updates: UpdateSender,
     ) -> Option<impl Future<Output = ()> + use<>> {
         let page = self.page.clone().filter(|_| !self.targets.is_empty())?;
-        Some(page.keep_offering(page::offered_since(state_dir, read_clocks().at), updates))
+        Some(page.keep_offering(page::offered_since(files, read_clocks().at), updates))
     }
 
     fn link_for(&self, target: &NotifyTarget, cluster: &Cluster) -> Option<String> {
@@ -111,14 +113,14 @@ impl NotifyConfig {
         cluster: &watch::Receiver<Cluster>,
         problems: &Arc<ProblemLog>,
         updates: &UpdateSender,
-        state_dir: &StateDir,
+        files: &StateFiles,
     ) -> Vec<impl Future<Output = ()> + use<>> {
         let task = |target: &NotifyTarget| {
-            let mut notifier =
-                Notifier::new(own.clone(), target, self.least_severity(), problems.clone(), Instant::now());
-            let (file, announcements) = AnnouncementFile::open(state_dir.clone(), notifier.source);
-            notifier.restore(announcements);
-            run(notifier, file, self.clone(), cluster.clone(), updates.clone())
+            let mut notifier = Notifier::new(own.clone(), target, self.least_severity(), Instant::now());
+            let announcements: Vec<Announcement> = files.read(&notifier.file());
+            problems.restore(announcements.iter().filter_map(Announcement::open_problem).collect());
+            notifier.delivery.restore(announcements);
+            run(notifier, problems.clone(), files.clone(), self.clone(), cluster.clone(), updates.clone())
         };
         self.targets.iter().map(task).collect()
     }
@@ -138,42 +140,27 @@ impl Notifications for NotifyConfig {
     }
 }
 
-/// Publishes the silences of this peer as facts. Runs until the hub has ended.
-pub(crate) async fn publish_silences(store: SilenceStore, updates: UpdateSender) {
-    let mut changes = store.changes();
-    loop {
-        let facts = changes.borrow_and_update().values().cloned().map(Fact::Silence).map(|it| (it.key(), it)).collect();
-        if updates.send(ProbeUpdate::Facts(SourceId::Silences, facts)).await.is_err()
-            || changes.changed().await.is_err()
-        {
-            return;
-        }
-    }
-}
-
 async fn run(
     mut notifier: Notifier,
-    mut file: AnnouncementFile,
+    problems: Arc<ProblemLog>,
+    files: StateFiles,
     config: NotifyConfig,
     clusters: watch::Receiver<Cluster>,
     updates: UpdateSender,
 ) {
     let (source, target) = (notifier.source, notifier.target.clone());
     let mut published = None;
-    let mut writer: Option<JoinHandle<()>> = None;
     loop {
         let (cluster, now) = (clusters.borrow().clone(), read_clocks());
-        notifier.observe(now, &cluster);
+        notifier.observe(now, &cluster, &problems.tracker());
         let link = if notifier.delivery.is_idle() { None } else { config.link_for(&target, &cluster) };
         drop(cluster);
         let is_sender = notifier.is_sender();
         notifier.delivery.send_due(&target, Sender { link: link.as_deref(), tenant: None }, now, is_sender).await;
         for (reference, at) in notifier.delivery.announcements.times(now.at) {
-            notifier.problems.note_notification(&reference, at);
+            problems.note_notification(&reference, at);
         }
-        if writer.as_ref().is_none_or(JoinHandle::is_finished) {
-            writer = file.save(&notifier.delivery.announcements.all);
-        }
+        files.write(&notifier.file(), &notifier.delivery.announcements.all);
         let status = notifier.status();
         if published.as_ref() != Some(&status) {
             published = Some(status.clone());
@@ -194,12 +181,11 @@ struct Notifier {
     role: Role,
     /// A new sender waits for one round. If two peers have taken the duty at once, one of them gives it up in this time.
     was_sender: bool,
-    problems: Arc<ProblemLog>,
     delivery: Delivery,
 }
 
 impl Notifier {
-    fn new(own: HostId, target: &NotifyTarget, least: Severity, problems: Arc<ProblemLog>, started: Instant) -> Self {
+    fn new(own: HostId, target: &NotifyTarget, least: Severity, started: Instant) -> Self {
         Self {
             own,
             target: target.clone(),
@@ -207,27 +193,32 @@ impl Notifier {
             started,
             role: Role::Starting,
             was_sender: false,
-            problems,
             delivery: Delivery::new(target, least),
         }
     }
 
-    /// Continues with the announcements from before a restart.
-    fn restore(&mut self, announcements: Vec<Announcement>) {
-        self.problems.restore(announcements.iter().filter_map(Announcement::open_problem).collect());
-        self.delivery.restore(announcements);
+    /// The name of the file with what the target knows, so that a restart of the peer repeats no message and loses none.
+    fn file(&self) -> String {
+        format!("{}.json", self.source)
     }
 
-    fn observe(&mut self, now: ClockReading, cluster: &Cluster) {
-        self.delivery.follow(now, &self.problems.tracker());
+    fn observe(&mut self, now: ClockReading, cluster: &Cluster, tracker: &Tracker) {
+        self.delivery.follow(now, tracker);
         if now.clock.duration_since(self.started) < START {
             return;
         }
         self.was_sender = self.role == Role::Holder;
         let name = self.source.to_string();
         let others = duty::offers(cluster, &name, &self.target).filter(|(peer, _)| **peer != self.own);
-        let (holder, offer) = duty::holder(&name, (&self.own, self.offer()), others);
+        let others = Vec::from_iter(others);
+        let (holder, offer) = duty::holder(&name, (&self.own, self.offer()), others.iter().copied());
         self.role = if *holder == self.own { Role::Holder } else { Role::Standby };
+        if self.is_sender() {
+            self.delivery.announcements.take_over(!others.is_empty());
+        } else if self.role == Role::Standby && self.offer().is_failing && offer.digest == self.offer().digest {
+            // After a partition, the digests can be equal too. But the target may know an outage of each side under another ID.
+            self.delivery.announcements.hand_over();
+        }
         let is_up_to_date = offer.role == Role::Holder
             && !offer.is_failing
             && offer.digest == self.delivery.announcements.wanted_digest();

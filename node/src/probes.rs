@@ -48,6 +48,8 @@ pub struct ProbeConfig {
     pub certificates: bool,
     /// The sites to check.
     pub checks: checks::CheckConfig,
+    /// Whether this host may vanish without a problem, as a laptop or an autoscaled machine does.
+    pub is_ephemeral: bool,
     /// The rules of `--alert`.
     pub alerts: Vec<topology::search::AlertRule>,
     /// Names that the operator gave to services outside the cluster.

@@ -7,23 +7,21 @@ use api::sites::CheckResults;
 use checks::{Call, CheckConfig, Checker};
 use diagnosis::Moment;
 use futures_util::future::join_all;
-use gossip::identity::state_dir::StateDir;
 use probe::connections::CheckConnections;
 use probe::schedule::{Watchdog, read_clocks};
 use probe::{ProbeUpdate, SourceId, UpdateSender};
 use tokio::sync::watch;
-use tokio::task::{JoinHandle, JoinSet, spawn_blocking};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
-use topology::model::fact::{Fact, Site, SourceState, SourceStatus};
+use topology::model::fact::{Fact, Site, SiteState, SourceState, SourceStatus};
 use topology::{Cluster, HostId, Timing};
-use tracing::warn;
 
-use crate::state_files::{json, read};
+use crate::state_files::StateFiles;
 
 const FILE: &str = "sites.json";
 
-/// Time between two writes of the file. After a crash of the peer, this much of the uptime is unknown.
+/// Time between two writes of the file, unless an outage begins or ends. After a crash of the peer, this much of the uptime is unknown.
 const SAVED_EVERY: Duration = Duration::from_mins(5);
 
 /// The task that checks the sites.
@@ -32,7 +30,7 @@ pub(crate) struct SiteTask {
     pub(crate) config: CheckConfig,
     pub(crate) timing: Timing,
     pub(crate) cluster: watch::Receiver<Cluster>,
-    pub(crate) state_dir: StateDir,
+    pub(crate) files: StateFiles,
     pub(crate) updates: UpdateSender,
     pub(crate) connections: watch::Sender<CheckConnections>,
     pub(crate) results: watch::Sender<Arc<CheckResults>>,
@@ -41,10 +39,10 @@ pub(crate) struct SiteTask {
 impl SiteTask {
     /// Runs until `stop` is cancelled or the hub has ended, and then saves the history.
     pub(crate) async fn run(self, stop: CancellationToken) {
-        let saved = read(&self.state_dir, FILE);
+        let saved = self.files.read(FILE);
         let mut checker = Checker::new(self.own.clone(), &self.config, saved, self.timing, read_clocks().at);
         stop.run_until_cancelled(self.check(&mut checker)).await;
-        drop(self.save(&checker).await);
+        self.files.write(FILE, checker.saved());
     }
 
     async fn check(&self, checker: &mut Checker) -> Option<()> {
@@ -55,7 +53,6 @@ impl SiteTask {
             checker.set_address(given, address);
         }
         let mut calls = JoinSet::new();
-        let mut writer: Option<JoinHandle<()>> = None;
         // Until the probes have reported, all workloads would look removed.
         let mut follow_at = self.timing.burst;
         let mut save_at = 2 * self.timing.check_interval;
@@ -72,13 +69,16 @@ impl SiteTask {
             }
             calls.extend(checker.due(now).into_iter().map(Call::run));
             if checker.sites().ne(&published.0) || checker.is_full() != published.1 {
+                if checker.sites().map(is_down).ne(published.0.iter().map(is_down)) {
+                    save_at = now.uptime;
+                }
                 published = self.publish(checker).await?;
             } else if is_following {
                 self.results.send_replace(Arc::new(checker.results()));
             }
-            if now.uptime >= save_at && writer.as_ref().is_none_or(JoinHandle::is_finished) {
+            if now.uptime >= save_at {
                 save_at = now.uptime + SAVED_EVERY;
-                writer = Some(self.save(checker));
+                self.files.write(FILE, checker.saved());
             }
             let interval = if published.0.is_empty() { self.timing.burst / 2 } else { Checker::INTERVAL };
             watchdog.finish_round(interval);
@@ -106,15 +106,8 @@ impl SiteTask {
         };
         SourceStatus { state, mode: mode.to_owned(), reason: reason.to_owned() }
     }
+}
 
-    /// Writes in the background, because a disk that hangs must not stop the checks.
-    fn save(&self, checker: &Checker) -> JoinHandle<()> {
-        let directory = self.state_dir.clone();
-        let bytes = json(checker.saved());
-        spawn_blocking(move || {
-            if let Err(error) = directory.write(FILE, 0o600, &bytes) {
-                warn!(%error, "cannot save the uptime of the sites");
-            }
-        })
-    }
+fn is_down(site: &Site) -> bool {
+    site.state == SiteState::Down
 }

@@ -31,6 +31,7 @@ use tracing::{Instrument as _, error_span};
 use crate::hub::{MESH_TIME_AT_START, MapChannels};
 use crate::network::Links;
 use crate::requests::ServiceStreams;
+use crate::roster::SharedRoster;
 use hub::{MapRequest, TenantHub};
 pub use problem_watch::{ProblemWatch, TenantTarget};
 pub use summary::TenantSummary;
@@ -72,6 +73,7 @@ pub struct TenantPeer {
     /// Whether the mesh has a live peer, or a silent host that a map would show.
     has_peers: Arc<AtomicBool>,
     summary: watch::Receiver<TenantSummary>,
+    roster: SharedRoster,
     hub: AbortOnDropHandle<()>,
 }
 
@@ -110,16 +112,18 @@ impl TenantPeer {
             start_tenant(TenantNetworkConfig { keypair, hosts_max, viewers_max, bytes_per_second_max });
         let (map_requests, requests) = mpsc::channel(1);
         let has_peers = Arc::<AtomicBool>::default();
+        let roster = SharedRoster::new(topology::Timing::REAL, ui::SharedSettings::default());
         let hub = TenantHub::new(
             mesh,
             Links::new(events, commands),
             (acceptor.clone(), opener.clone()),
             requests,
             has_peers.clone(),
+            roster.clone(),
         );
         let summary = hub.summary();
         let hub = AbortOnDropHandle::new(tokio::spawn(hub.run().instrument(span.clone())));
-        TenantPeer { peer, version, acceptor, opener, map_requests, has_peers, summary, hub }
+        TenantPeer { peer, version, acceptor, opener, map_requests, has_peers, summary, roster, hub }
     }
 
     /// Takes the connections of hosts and viewers.
@@ -152,6 +156,12 @@ impl TenantPeer {
         let app = ui::App::new(about, cluster, peers, ui::Registry::default(), access);
         let app = app.fetching_metrics(metrics).measuring_clocks(clock_requests);
         Some(TenantMap { app, streams, guard })
+    }
+
+    /// The settings of the hosts, and those that people have written in the service.
+    #[must_use]
+    pub fn settings(&self) -> ui::SharedSettings {
+        self.roster.settings.clone()
     }
 
     /// The current state in brief.

@@ -35,7 +35,7 @@ pub(crate) use launch::control::read_certificate;
 pub(crate) use launch::notify::{NotifyCommand, NotifyTestArgs};
 pub(crate) use launch::stored_history::ShowArgs;
 pub(crate) use launch::{HTTP_PORT, LaunchArgs, LogFormat};
-pub(crate) use list::{EdgesArgs, Listed, ProblemsArgs, PsArgs, SilenceArgs, SortKey};
+pub(crate) use list::{DismissArgs, EdgesArgs, HostCommand, Listed, ProblemsArgs, PsArgs, SilenceArgs, SortKey};
 pub(crate) use login::{LoginArgs, LoginCommand, NewLoginArgs, OpenArgs, RevokeArgs, TOKEN_DURATION};
 pub(crate) use map::MapArgs;
 pub(crate) use queries::{AskArgs, ChangesArgs, EventsArgs, ExportArgs};
@@ -91,7 +91,7 @@ pub(crate) enum CliCommand {
     Join(Box<LaunchArgs>),
     /// Stop the peer that runs on this host
     ///
-    /// Returns when the peer has ended. Example: `sudo scope stop`.
+    /// This host leaves the mesh, so the other peers do not report its loss. Returns when the peer has ended. Example: `sudo scope stop`.
     Stop(RunningPeerArgs),
     /// Restart the peer on this host, for example with new settings
     ///
@@ -136,13 +136,27 @@ pub(crate) enum CliCommand {
     ///
     /// Each problem is one cause, with its evidence and the workloads that it affects. The worst one comes first.
     Problems(ProblemsArgs),
-    /// Pause the notifications about a problem, a workload or a host
+    /// Pause the notifications about a problem, or plan maintenance
     ///
-    /// The problems stay visible. With the operator key, also that of `scope open`, the silence covers all hosts. Otherwise it covers only
-    /// this host.
+    /// A problem is silenced until it recovers or gets another cause. If NAME has no problem, or with `--from` or `--reason`, this plans
+    /// maintenance: it covers all problems of NAME, and does not count against the uptime. The problems stay visible.
     ///
-    /// Examples: `scope silence shop/db --for 30m`; `scope silence shop/db --end`; `scope silence` lists the silences.
+    /// With the operator key, also that of `scope open`, a silence covers all hosts. Otherwise it covers only this host.
+    ///
+    /// Examples: `scope silence shop/db`; `scope silence db1 --from 3h --for 30m --reason "new disk"`; `scope silence shop/db --end`;
+    /// `scope silence` lists the silences.
     Silence(SilenceArgs),
+    /// End a problem although scope has seen no recovery
+    ///
+    /// This is for something that is broken on purpose, or that nobody uses any more. A later problem is reported as usual.
+    ///
+    /// Example: `scope dismiss shop/old-api`.
+    Dismiss(DismissArgs),
+    /// Remove a lost host
+    ///
+    /// Example: `sudo scope host rm db1`.
+    #[command(subcommand)]
+    Host(HostCommand),
     /// Set the number of replicas of a Deployment or a StatefulSet
     ///
     /// Example: `scope scale shop/web 3`.

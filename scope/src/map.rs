@@ -2,9 +2,11 @@
 
 pub(crate) mod diagram;
 pub(crate) mod edges;
+pub(crate) mod host;
 pub(crate) mod open;
 pub(crate) mod problems;
 pub(crate) mod ps;
 pub(crate) mod silence;
 mod sites;
+mod subjects;
 pub(crate) mod top;

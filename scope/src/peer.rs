@@ -14,6 +14,7 @@ pub(crate) mod secure;
 pub(crate) mod status;
 pub(crate) mod stop;
 pub(crate) mod systemd;
+mod watchdog;
 
 use anyhow::Result;
 

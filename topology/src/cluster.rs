@@ -101,6 +101,12 @@ impl HostEntry {
         self.summary.filter(|_| !self.has_metrics())
     }
 
+    /// Whether the host reports, and has read all its sources. Only then does a missing fact mean something.
+    #[must_use]
+    pub fn has_complete_facts(&self) -> bool {
+        self.life.is_live() && !self.graph.status.is_starting
+    }
+
     /// Applies changes. Returns whether they can change claims, edges or views.
     fn take(&mut self, changes: impl IntoIterator<Item = FactChange>) -> bool {
         let mut of_graph = changes.into_iter().filter(|change| !take_summary(&mut self.summary, change)).peekable();
@@ -260,6 +266,12 @@ impl ClusterWriter {
         while self.resolve_some() {}
         self.choose_objects();
         self.cluster.clone()
+    }
+
+    /// The facts and the liveness of a host. Its edges can be outdated.
+    #[must_use]
+    pub fn host(&self, peer: &HostId) -> Option<&HostEntry> {
+        self.cluster.host(peer)
     }
 
     /// Finds the flows that the changes since the last call can affect.

@@ -178,7 +178,7 @@ impl DemoHost {
         };
         let works = SourceStatus { state: SourceState::Ok, mode: "demo".into(), reason: String::new() };
         let sources = ["host", "process", "connections", ProbeStatus::EBPF, "docker"];
-        let status = ProbeStatus { sources: sources.map(|name| (name.to_owned(), works.clone())).into() };
+        let status = ProbeStatus::of(sources.map(|name| (name.to_owned(), works.clone())).into());
         let used = self.containers.iter().map(|container| container.service.image);
         let images = used.chain([story::SLOW_IMAGE]).map(|name| Fact::Image(image(name)));
         let names = OUTSIDE.iter().map(|(name, address)| {

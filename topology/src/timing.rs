@@ -43,6 +43,10 @@ pub struct Timing {
     pub symptoms_saved_every: Duration,
     /// An outage ends after its problem has been missing for this time.
     pub outage_gap: Duration,
+    /// A new host is expected to stay once its peer has run for this time.
+    pub expected_after: Duration,
+    /// Time that a host has to return after its peer has ended for a restart or a reboot.
+    pub return_within: Duration,
     /// Time after the last connection during which a flow still counts as open.
     pub flow_fades_after: Duration,
     /// Time after the last connection until a flow is removed. A flow that has returned stays longer.
@@ -61,6 +65,8 @@ impl Timing {
         check_interval: Duration::from_mins(1),
         symptoms_saved_every: Duration::from_secs(15),
         outage_gap: Duration::from_secs(30),
+        expected_after: Duration::from_mins(1),
+        return_within: Duration::from_mins(5),
         // The edge of a client that connects every ten seconds never fades.
         flow_fades_after: Duration::from_secs(12),
         flow_removed_after: Duration::from_secs(45),
@@ -81,6 +87,8 @@ impl Timing {
             check_interval: self.check_interval / factor,
             symptoms_saved_every: self.symptoms_saved_every / factor,
             outage_gap: self.outage_gap / factor,
+            expected_after: self.expected_after / factor,
+            return_within: self.return_within / factor,
             flow_fades_after: self.flow_fades_after / factor,
             flow_removed_after: self.flow_removed_after / factor,
         }

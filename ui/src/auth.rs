@@ -61,10 +61,10 @@ use crate::http::client::Client;
 use crate::http::error::ApiError;
 use crate::http::other_process::OtherProcess;
 use crate::http::source::Source;
-use crate::map::silences::SilenceStore;
 use crate::server::clock::{CLOCK_SKEW_MAX, token_time};
 use crate::server::random::random_bytes;
 use crate::server::{Server, host_check};
+use crate::settings::SharedSettings;
 use core_calls::ShownToken;
 use failed_logins::FailedLogins;
 use known_tokens::KnownTokens;
@@ -98,7 +98,7 @@ pub(crate) struct Auth {
     pub(crate) revoked: RevokedTokens,
     pub(crate) known: KnownTokens,
     pub(crate) renewals: Renewals,
-    pub(crate) silences: SilenceStore,
+    pub(crate) settings: SharedSettings,
     pub(crate) codes: OneTimeCodes,
     pub(crate) nonces: Nonces,
     pub(crate) failed: FailedLogins,

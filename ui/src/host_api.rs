@@ -11,8 +11,8 @@ mod logs;
 mod objects;
 mod remote_past;
 pub(crate) mod routes;
+pub(crate) mod settings;
 mod signals;
-mod silences;
 mod terminal;
 mod tokens;
 

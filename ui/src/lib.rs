@@ -53,6 +53,7 @@ mod peer_api;
 mod queries;
 mod removed;
 mod server;
+mod settings;
 mod status;
 mod views;
 
@@ -80,7 +81,6 @@ pub use control::no_controls::NoControls;
 pub use http::certificate::{CertificateError, Tls, VALID_DAYS as CERTIFICATE_DAYS};
 pub use http::other_process::ProcessLink;
 pub use map::problem_log::ProblemLog;
-pub use map::silences::SilenceStore;
 pub use openidconnect::{ClientId, IssuerUrl, RedirectUrl};
 pub use page::embedding::{EmbedOrigin, EmbedOriginError};
 pub use page::has_page;
@@ -90,6 +90,7 @@ pub use rpc::clocks::ClockRequests;
 pub use rpc::metrics::FetchedMetrics;
 pub use server::Https;
 pub use server::metrics::{MEDIA_TYPE as METRICS_MEDIA_TYPE, encoded as encoded_metrics};
+pub use settings::SharedSettings;
 pub use status::Notifications;
 
 /// The peer's description of itself at `/api`.
@@ -135,6 +136,7 @@ pub struct App {
     check_results: watch::Receiver<Arc<CheckResults>>,
     fetched_metrics: Option<mpsc::Sender<FetchedMetrics>>,
     viewed_at: watch::Sender<Option<std::time::Instant>>,
+    leave_asked_at: watch::Sender<Option<std::time::Instant>>,
     clock_requests: Option<ClockRequests>,
     problems: Arc<ProblemLog>,
     notifications: Option<Arc<dyn Notifications>>,
@@ -172,6 +174,7 @@ impl App {
             core: None,
             sign_in_issuer: None,
             viewed_at: watch::Sender::default(),
+            leave_asked_at: watch::Sender::default(),
             clock_requests: None,
             problems: Arc::default(),
             notifications: None,
@@ -212,6 +215,12 @@ impl App {
     #[must_use]
     pub fn reporting_viewers(self, viewed_at: watch::Sender<Option<std::time::Instant>>) -> Self {
         Self { viewed_at, ..self }
+    }
+
+    /// Sends the current time to `leave_asked_at` when root says that this host is about to leave the mesh.
+    #[must_use]
+    pub fn reporting_leave(self, leave_asked_at: watch::Sender<Option<std::time::Instant>>) -> Self {
+        Self { leave_asked_at, ..self }
     }
 
     /// Fetches the metrics of other hosts while somebody looks at the map. The receiver of `fetched` must put them into the cluster.

@@ -25,7 +25,7 @@ use crate::auth::{AccessError, Auth, Caller, Identity};
 use crate::http::encoding::shared_json::SharedJson;
 use crate::http::error::ApiError;
 use crate::map::problem_log::ProblemLog;
-use crate::map::sites;
+use crate::map::{problems, sites};
 use crate::page::embedding::EmbedOrigin;
 use crate::server::host_check::check_name;
 use crate::server::metrics::{CurrentCounts, MEDIA_TYPE, encoded};
@@ -48,6 +48,7 @@ pub(crate) struct StatusApi {
     pub(crate) auth: Arc<Auth>,
     pub(crate) problems: Arc<ProblemLog>,
     pub(crate) notifications: Option<Arc<dyn Notifications>>,
+    pub(crate) leave_asked_at: tokio::sync::watch::Sender<Option<std::time::Instant>>,
     pub(crate) live: Arc<LiveViews>,
     pub(crate) history: History,
     /// Whether this peer shows the recording of another host, as `scope open` does.
@@ -117,9 +118,15 @@ async fn metrics(State(api): State<Arc<StatusApi>>, caller: Caller, request: Par
     }
     let of_map = || {
         let mut problems = api.problems.tracker().current();
-        api.auth.silences.mark(&cluster, &mut problems, api.server.clock.now());
+        let silences = api.auth.settings.silences(&cluster);
+        problems::apply(&silences, &cluster, &mut problems, api.server.clock.now());
         let own_sites = HostId::new(&api.server.about.id).map(|own| {
-            sites::rows(&cluster.only(&own), &[(own, api.check_results.own())].into(), api.server.clock.now())
+            sites::rows(
+                &cluster.only(&own),
+                &[(own, api.check_results.own())].into(),
+                &silences,
+                api.server.clock.now(),
+            )
         });
         encoded(&map_metrics::registry(&cluster, &api.server.about.id, &problems, &own_sites.unwrap_or_default()))
     };
@@ -136,6 +143,17 @@ async fn notify_test(State(api): State<Arc<StatusApi>>, request: Parts) -> Resul
     let Some(test) = &api.notifications else { return Ok(Json(Vec::new())) };
     let sending = test.send_samples(&api.server.cluster.borrow());
     Ok(Json(sending.await))
+}
+
+/// Says that this host is about to leave the mesh. If the peer ends within a minute, the others do not wait for its return. Only over the
+/// socket in the state directory.
+#[utoipa::path(post, path = "/api/leave", responses((status = 204)))]
+async fn leave(State(api): State<Arc<StatusApi>>, request: Parts) -> Result<axum::http::StatusCode, ApiError> {
+    if Caller::of(&api.auth, &request).await?.identity != Identity::Root {
+        return Err(AccessError::OnlyLocal.into());
+    }
+    api.leave_asked_at.send_replace(Some(std::time::Instant::now()));
+    Ok(axum::http::StatusCode::NO_CONTENT)
 }
 
 /// This description of the API.

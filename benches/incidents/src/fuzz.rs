@@ -34,8 +34,8 @@ use crate::expectation::{self, Incident};
 use crate::replay;
 use crate::variant::Variant;
 
-/// The labs have no Kubernetes, and not all symptoms. The samples of a release have each kind of fact.
-const SAMPLES: &str = include_str!("../../../scope/tests/fixtures/versions/0.3.0/facts.json");
+/// The labs have no Kubernetes, and not all symptoms. These samples have each kind of fact.
+const SAMPLES: &str = include_str!("fuzz_samples.json");
 
 /// A case has this number of rounds, each with up to this number of changes.
 const ROUNDS: u64 = 24;
@@ -136,7 +136,7 @@ impl Corpus {
             writer.set_time(now.at);
             let cluster = writer.cluster();
             judge.round(now, &cluster, &[], &diagnosis::LogFindings::default());
-            tracker.observe(now, &cluster, &diagnose(&cluster));
+            tracker.observe(now, &cluster, &diagnose(&cluster), &diagnosis::Silences::new(&cluster, Vec::new()));
             serialize(&tracker.saved());
             views[random.random_range(0..ViewKind::ALL.len())].update(&cluster);
         }

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use diagnosis::recording::Round;
-use diagnosis::{Judge, LogJudge, Moment, Phase, Problem, Severity, Tracker, diagnose};
+use diagnosis::{Judge, LogJudge, Moment, Phase, Problem, Severity, Silences, Tracker, diagnose};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::Fact;
 use topology::model::graph::FactChange;
@@ -36,6 +36,8 @@ pub(crate) struct Outcome {
     pub(crate) is_stuck: bool,
     /// The subjects of all critical problems that were old enough for a notification, at any time.
     pub(crate) blamed: BTreeSet<String>,
+    /// Each new set of the references of the critical problems, with its time.
+    pub(crate) critical_references: Vec<(Timestamp, BTreeSet<String>)>,
     /// Each new list of problems, with its time.
     pub(crate) story: String,
     pub(crate) renaming: Renaming,
@@ -61,6 +63,11 @@ struct Peer {
 }
 
 pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
+    run_with_restart(recording, variant, None)
+}
+
+/// Like [`run`], but each peer also restarts at a time.
+pub(crate) fn run_with_restart(recording: &Recording, variant: Variant, restart_at: Option<Timestamp>) -> Outcome {
     let mut outcome = Outcome { renaming: variant.renaming(recording), ..Outcome::default() };
     let recording = &*variant.of(recording);
     outcome.failed_visits = failed_visits(recording);
@@ -77,8 +84,9 @@ pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
     let mut told = String::new();
     for (position, round) in rounds {
         let peer = &mut peers[position];
-        if round.is_first && round.at > peer.started_at {
-            peer.restart(round.at);
+        let is_due = restart_at.is_some_and(|at| peer.started_at < at && at <= round.at);
+        if is_due || (round.is_first && round.at > peer.started_at) {
+            peer.restart(round);
             if position == 0 {
                 tracker.restore(tracker.saved(), round.at);
             }
@@ -100,12 +108,16 @@ pub(crate) fn run(recording: &Recording, variant: Variant) -> Outcome {
             continue;
         }
         let cluster = peers[0].cluster.cluster();
-        tracker.observe(now, &cluster, &diagnose(&cluster));
+        tracker.observe(now, &cluster, &diagnose(&cluster), &Silences::default());
         let mut current = tracker.current();
         current.iter_mut().for_each(|problem| add_quotes(problem, &peers));
         let seconds = recording.times.broken.seconds_until(now.at);
         let critical = current.iter().filter(|problem| is_critical(problem)).count();
         outcome.critical_after_s = outcome.critical_after_s.or((critical > 0).then_some(seconds));
+        let references = current.iter().filter(|it| is_critical(it)).map(|it| it.reference.clone()).collect();
+        if outcome.critical_references.last().is_none_or(|(_, last)| *last != references) {
+            outcome.critical_references.push((now.at, references));
+        }
         outcome.is_stuck = critical > 0;
         outcome.most_critical_at_once = outcome.most_critical_at_once.max(critical);
         let firing = tracker.outages().iter().filter(|outage| outage.phase == Phase::Firing);
@@ -142,11 +154,13 @@ impl Peer {
         }
     }
 
-    fn restart(&mut self, at: Timestamp) {
+    fn restart(&mut self, round: &Round) {
         self.judge = self.judge.restarted();
         self.log_judge = self.log_judge.restarted();
-        self.started_at = at;
-        self.published.clear();
+        self.started_at = round.at;
+        if round.is_first {
+            self.published.clear();
+        }
     }
 
     /// Takes what has arrived. Nothing arrives from a silent host until it returns.

@@ -49,14 +49,14 @@ const PREFIX_WITH_OPERATOR: &str = "scope2-";
 /// Start of the text of a secret that has replaced another one.
 const PREFIX_ROTATED: &str = "scope3-";
 
-/// Length of the decoded text of a rotated secret or key: two halves, the generation and the label.
+/// Length of the decoded text of a rotated secret or key: two halves, the generation and the label. Its former keys follow.
 const ROTATED_BYTES: usize = 2 * KEY_BYTES + 2 + 16;
 
 /// The Noise prologue of an open mesh, whose peers have no secret.
 pub const OPEN_PROLOGUE: &[u8] = b"scope open mesh 1";
 
 /// 32 random bytes that all peers of a closed mesh share, and the public half of the operator key if there is one. The
-/// text form is `scope1-` and 52 characters of base32, `scope2-` and 103, or `scope3-` and 132. For an overlap, white space separates two
+/// text form is `scope1-` and 52 characters of base32, `scope2-` and 103, or `scope3-` and at least 132. For an overlap, white space separates two
 /// such texts. Only [`ClusterSecret::reveal`] returns the text, so the secret does not get into logs by mistake.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ClusterSecret {
@@ -66,24 +66,40 @@ pub struct ClusterSecret {
     previous: Option<Box<ClusterSecret>>,
 }
 
+/// The label and the public half of an operator key.
+pub type LabelledKey = ([u8; 16], [u8; KEY_BYTES]);
+
+/// Length of a [`LabelledKey`], and the maximum number of former ones in a secret.
+const FORMER_KEY_BYTES: usize = 16 + KEY_BYTES;
+const FORMER_KEYS_MAX: usize = 8;
+
 /// Connects a secret with the ones that it has replaced.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 struct Rotation {
     generation: u16,
     /// The cluster label of generation 0.
     label: [u8; 16],
+    /// The operator keys of the last generations, the newest first.
+    former_keys: Vec<LabelledKey>,
 }
 
 impl Rotation {
-    /// Splits a decoded text into its two halves and its rotation.
-    fn split(bytes: [u8; ROTATED_BYTES]) -> ([u8; 64], Option<Self>) {
-        let [high, low, label @ ..] = *bytes.last_chunk::<18>().expect("the text is longer");
-        let rotation = Self { generation: u16::from_be_bytes([high, low]), label };
-        (*bytes.first_chunk().expect("the text is longer"), Some(rotation))
+    /// Decodes the text of a rotated secret or key into its two halves and its rotation.
+    fn decode(characters: &str) -> Result<([u8; 64], Option<Self>), TextFormError> {
+        let text_length = |count| text_form::encoded_length(ROTATED_BYTES + count * FORMER_KEY_BYTES);
+        let count = (0..FORMER_KEYS_MAX).find(|count| text_length(*count) >= characters.len());
+        let length = ROTATED_BYTES + count.unwrap_or(FORMER_KEYS_MAX) * FORMER_KEY_BYTES;
+        let bytes = text_form::decode_exactly(characters, length)?;
+        let (halves, rest) = bytes.split_first_chunk().expect("the text is longer");
+        let (&[high, low, label @ ..], keys) = rest.split_first_chunk::<18>().expect("the text is longer");
+        let split = |key: &[u8]| Some((*key.first_chunk()?, *key.last_chunk()?));
+        let former_keys = keys.chunks(FORMER_KEY_BYTES).filter_map(split).collect();
+        Ok((*halves, Some(Self { generation: u16::from_be_bytes([high, low]), label, former_keys })))
     }
 
-    fn bytes(self) -> Vec<u8> {
-        [&self.generation.to_be_bytes()[..], &self.label].concat()
+    fn bytes(&self) -> Vec<u8> {
+        let keys = self.former_keys.iter().flat_map(|(label, public)| label.iter().chain(public));
+        self.generation.to_be_bytes().iter().chain(&self.label).chain(keys).copied().collect()
     }
 }
 
@@ -142,7 +158,7 @@ impl ClusterSecret {
     /// The number of rotations that have led to this secret.
     #[must_use]
     pub fn generation(&self) -> u16 {
-        self.rotation.map_or(0, |rotation| rotation.generation)
+        self.rotation.as_ref().map_or(0, |rotation| rotation.generation)
     }
 
     /// The older secret, which the host still accepts during an overlap.
@@ -154,7 +170,7 @@ impl ClusterSecret {
     /// The text of the secret, to configure other peers. This is the only way to see the secret.
     #[must_use]
     pub fn reveal(&self) -> String {
-        let prefix = match (self.rotation, self.operator) {
+        let prefix = match (&self.rotation, self.operator) {
             (Some(_), _) => PREFIX_ROTATED,
             (None, Some(_)) => PREFIX_WITH_OPERATOR,
             (None, None) => PREFIX,
@@ -164,10 +180,15 @@ impl ClusterSecret {
     }
 
     /// The [label](Self::operator_label) and the public half of each operator key whose tokens the host accepts.
-    pub fn operator_keys(&self) -> impl Iterator<Item = ([u8; 16], [u8; KEY_BYTES])> {
+    pub fn operator_keys(&self) -> impl Iterator<Item = LabelledKey> {
         std::iter::once(self)
             .chain(self.previous())
             .filter_map(|secret| Some((secret.operator_label(), secret.operator?)))
+    }
+
+    /// The operator keys that rotations have replaced. Their tokens are invalid, but the settings that they have signed stay.
+    pub fn former_operator_keys(&self) -> impl Iterator<Item = LabelledKey> {
+        self.rotation.iter().flat_map(|rotation| rotation.former_keys.iter().copied())
     }
 
     /// The secret Noise prologue. A handshake succeeds only if both sides use the same prologue.
@@ -180,7 +201,7 @@ impl ClusterSecret {
     /// cluster cannot be replayed in another.
     #[must_use]
     pub fn cluster_label(&self) -> [u8; 16] {
-        self.rotation.map_or_else(|| self.operator_label(), |rotation| rotation.label)
+        self.rotation.as_ref().map_or_else(|| self.operator_label(), |rotation| rotation.label)
     }
 
     /// The public label that names the operator key in tokens. Each generation has its own.
@@ -201,7 +222,7 @@ impl ClusterSecret {
 
     /// The shared part, then the operator key and the rotation if they exist.
     fn bytes(&self) -> Vec<u8> {
-        let rotation = self.rotation.into_iter().flat_map(Rotation::bytes);
+        let rotation = self.rotation.iter().flat_map(Rotation::bytes);
         self.shared.into_iter().chain(self.operator.into_iter().flatten()).chain(rotation).collect()
     }
 
@@ -213,7 +234,7 @@ impl ClusterSecret {
             return Err(ClusterSecretError::OperatorKey);
         }
         let (bytes, rotation) = if let Some(characters) = text.strip_prefix(PREFIX_ROTATED) {
-            Rotation::split(text_form::decode(characters)?)
+            Rotation::decode(characters)?
         } else if let Some(characters) = text.strip_prefix(PREFIX_WITH_OPERATOR) {
             (text_form::decode(characters)?, None)
         } else {

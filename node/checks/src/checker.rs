@@ -76,7 +76,7 @@ impl Checker {
         for (place, monitor) in &mut saved.monitors {
             // Version 0.4 did not store this. It also called paths that nobody had named.
             monitor.is_allowed |= monitor.site.not_checked.is_none() && !place.contains('/');
-            monitor.restart(now, &timing);
+            monitor.restart(now);
         }
         let finds_sites = config.finds_sites;
         Self { own, timing, finds_sites, saved, calls: BTreeMap::new(), doubted: BTreeSet::new(), is_full: false }

@@ -57,6 +57,9 @@ pub(crate) struct Monitor {
     usual_status: Option<(u16, u32)>,
     /// The time of the last successful check.
     worked_at: Option<Timestamp>,
+    /// Whether it is doubtful only because the peer did not run. One failed check then continues its outage.
+    #[serde(default)]
+    was_down: bool,
     /// When its proxy has last called each workload. Without labels, nothing says which of them serves this site.
     #[serde(default)]
     backends: BTreeMap<String, Timestamp>,
@@ -108,6 +111,7 @@ impl Monitor {
             ingress_address: None,
             usual_status: None,
             worked_at: None,
+            was_down: false,
             backends: BTreeMap::new(),
             given: None,
             address: None,
@@ -119,13 +123,16 @@ impl Monitor {
         }
     }
 
-    /// Forgets the verdict from before a restart, unless the site was down a moment ago.
-    pub(crate) fn restart(&mut self, now: Timestamp, timing: &Timing) {
-        let is_recent =
-            |it: &CheckedPeriod| it.until.seconds_until(now) < (RARE_INTERVALS * timing.check_interval).as_secs();
-        let is_still_down = self.site.state == SiteState::Down && self.history.periods.last().is_some_and(is_recent);
-        if !is_still_down && self.site.state != SiteState::Paused {
-            self.suspend(SiteState::Unknown, now);
+    /// Forgets the verdict from before a restart. A site that was down can have been repaired since, so the next check decides.
+    pub(crate) fn restart(&mut self, now: Timestamp) {
+        match self.site.state {
+            SiteState::Down => {
+                self.site.state = SiteState::Doubtful;
+                self.was_down = true;
+            }
+            SiteState::Paused => {}
+            _ if self.was_down => {}
+            _ => self.suspend(SiteState::Unknown, now),
         }
     }
 
@@ -137,7 +144,8 @@ impl Monitor {
         if self.schedule.is_none() {
             // The probes at the other end first have to learn that these connections are checks. After that, a given site does not
             // wait for its turn, because somebody has just added it and wants to see that it works.
-            let due_at = if self.given.is_some() { now.uptime + timing.burst } else { self.next_turn(now, 1, timing) };
+            let is_urgent = self.given.is_some() || self.was_down;
+            let due_at = if is_urgent { now.uptime + timing.burst } else { self.next_turn(now, 1, timing) };
             self.schedule = Some(Schedule { due_at, ..Schedule::default() });
         }
     }
@@ -364,7 +372,8 @@ impl Monitor {
         if !self.site.is_failing() {
             self.set_state(SiteState::Doubtful, self.started_at.filter(|_| !grace.is_zero()).unwrap_or(now.at));
         }
-        if *count >= FAILURES_MIN && now.uptime - first.uptime >= timing.requests_hold && grace.is_zero() {
+        let has_lasted = *count >= FAILURES_MIN && now.uptime - first.uptime >= timing.requests_hold && grace.is_zero();
+        if has_lasted || std::mem::take(&mut self.was_down) {
             self.site.state = SiteState::Down;
         }
         let is_rejected = self.history.status.is_some_and(is_rejection);
@@ -387,6 +396,7 @@ impl Monitor {
     }
 
     fn set_state(&mut self, state: SiteState, since: Timestamp) {
+        self.was_down = false;
         if std::mem::replace(&mut self.site.state, state) != state {
             self.site.since = since;
         }

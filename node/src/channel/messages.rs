@@ -43,6 +43,15 @@ pub enum ToCore {
     Hints(MeshHints),
     /// The response to each round of observations.
     Wanted(Wanted),
+    /// Sent regularly by a front that gets no observations.
+    Alive,
+    /// A file for the next front, in case the disk fails. The core never reads it.
+    File {
+        /// Only the front knows its meaning.
+        name: String,
+        /// `None` if it is too large.
+        content: Option<String>,
+    },
 }
 
 /// The front has joined the mesh.

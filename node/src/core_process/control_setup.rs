@@ -59,15 +59,15 @@ pub enum ControlSetupError {
 }
 
 /// The parts that the web server needs for tokens and controls, before the peer has started.
-#[derive(Debug)]
 pub(crate) struct ControlSetup {
-    key: TokenKey,
+    seed: [u8; 32],
+    issuer: Issuer,
     pub(crate) verifier: Arc<TokenVerifier>,
     pub(crate) revoked: RevokedTokens,
     audit: AuditLog,
     pub(crate) certificate: Option<Tls>,
     https: Option<Https>,
-    local: UnixListener,
+    local: std::os::unix::net::UnixListener,
 }
 
 impl ControlSetup {
@@ -81,7 +81,8 @@ impl ControlSetup {
             // The tokens of 0.3.0 have another issuer, so they do not count as attempts to guess one.
             None => format!("core of {peer}"),
         };
-        let key = TokenKey::new(&seed, Issuer::Host(issuer));
+        let issuer = Issuer::Host(issuer);
+        let key = TokenKey::new(&seed, issuer.clone());
         let mut verifier =
             config.mesh.verifier(&key, peer, &hostname(config)).map_err(|_| ControlSetupError::OperatorKey)?;
         // A peer that uses a service has no page, or shows it only on this machine.
@@ -92,40 +93,44 @@ impl ControlSetup {
         let audit = audit_log(&config.state_dir)?;
         let certificate = has_public_page.then(|| certificate(config)).transpose()?;
         Ok(Self {
-            key,
+            seed,
+            issuer,
             verifier: Arc::new(verifier),
             revoked: revoked_tokens(&config.state_dir)?.recording_in(audit.clone()),
             audit,
             https: certificate.as_ref().zip(port).map(|(tls, port)| Https::new(port, tls)).transpose()?,
             certificate,
-            local: listen_locally(&config.state_dir)?,
+            local: config.state_dir.listen(CONTROL_SOCKET)?,
         })
     }
 
     /// The server of the core. `host` controls the containers and processes of this host.
     pub(crate) fn serve(
-        self,
+        &self,
         config: &Config,
         own: &HostId,
         host: Arc<dyn HostControls>,
         front: ProcessLink,
         stop: CancellationToken,
-    ) -> impl Future<Output = ()> + use<> {
+    ) -> io::Result<impl Future<Output = ()> + use<>> {
+        self.local.set_nonblocking(true)?;
+        let local = UnixListener::from_std(self.local.try_clone()?)?;
         let about = ui::PeerAbout { id: own.to_string(), hostname: hostname(config), version: VERSION };
         let controls = ui::Controls {
             host,
-            verifier: self.verifier,
-            key: self.key,
+            verifier: self.verifier.clone(),
+            key: TokenKey::new(&self.seed, self.issuer.clone()),
             limit: config.control.limit,
             view_without_login: config.shows_map_without_login(),
             single_sign_on: config.control.single_sign_on.as_ref().map(|(sign_on, _)| sign_on.clone()),
             operator: config.control.operator.as_ref().map(|key| config.mesh.signing_key(key)),
-            revoked: self.revoked,
+            revoked: self.revoked.clone(),
             known: KnownTokens::open(config.state_dir.path_of(KNOWN_FILE)),
-            audit: Some(self.audit),
+            audit: Some(self.audit.clone()),
             ..ui::Controls::none(&about)
         };
-        ui::serve_core(ui::App::of_core(about, config.access.clone(), controls), self.https, self.local, front, stop)
+        let app = ui::App::of_core(about, config.access.clone(), controls);
+        Ok(ui::serve_core(app, self.https.clone(), local, front, stop))
     }
 }
 
@@ -166,17 +171,6 @@ fn audit_log(state_dir: &StateDir) -> Result<AuditLog, StateDirError> {
     AuditLog::open(state_dir.path()).map_err(|source| StateDirError::Io {
         action: "write",
         path: state_dir.path().to_owned(),
-        source,
-    })
-}
-
-/// Creates the socket for the commands of this host.
-fn listen_locally(state_dir: &StateDir) -> Result<UnixListener, StateDirError> {
-    let listener = state_dir.listen(CONTROL_SOCKET)?;
-    let asynchronous = listener.set_nonblocking(true).and_then(|()| UnixListener::from_std(listener));
-    asynchronous.map_err(|source| StateDirError::Io {
-        action: "listen on",
-        path: state_dir.path_of(CONTROL_SOCKET),
         source,
     })
 }

@@ -42,6 +42,7 @@ pub(crate) struct FrontConfig {
 pub(crate) struct HostConfig {
     pub(crate) proc_root: PathBuf,
     pub(crate) checks: CheckConfig,
+    pub(crate) is_ephemeral: bool,
     #[serde(with = "As::<Vec<DisplayFromStr>>")]
     pub(crate) alerts: Vec<AlertRule>,
     pub(crate) timing: Timing,
@@ -55,6 +56,7 @@ impl FrontConfig {
             host: config.probes.as_ref().map(|probes| HostConfig {
                 proc_root: probes.proc_root.clone(),
                 checks: probes.checks.clone(),
+                is_ephemeral: probes.is_ephemeral,
                 alerts: probes.alerts.clone(),
                 timing: probes.timing,
             }),

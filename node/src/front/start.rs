@@ -7,7 +7,8 @@
 
 use std::fs::File;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use api::sites::CheckResults;
 use gossip::identity::state_dir::StateDir;
@@ -18,26 +19,28 @@ use prometheus_client::registry::Registry;
 use rpc::streams::{IncomingStream, PeerStreams};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
-use tokio_util::sync::CancellationToken;
 use topology::HostId;
 
 use super::config::{FrontConfig, HostConfig};
 use super::identity::FrontIdentity;
 use super::inbox::Inbox;
+use super::lasting_state::LastingState;
 use crate::channel::{HostChanges, Observations, ToCore, send_changes};
 use crate::demo::{DemoChannels, DemoLogs, DemoTask};
 use crate::history_thread::{self, HistoryThread};
-use crate::hub::{CopiedKey, Hub, HubChannels, MapChannels, RevokedTokenSync};
+use crate::hub::{CopiedKey, Farewell, Hub, HubChannels, MapChannels, Presence, RevokedTokenSync};
 use crate::judge::{HostFaults, JudgeTask};
+use crate::label_silences::LabelTask;
 use crate::membership::{Joined, Joiner};
 use crate::metrics::PeerMetrics;
 use crate::network::NetworkThread;
 use crate::sites::SiteTask;
+use crate::state_files::StateFiles;
 use crate::tasks::Tasks;
 use crate::{RunError, VERSION, agent, notify};
 
-/// The silences of problems, as JSON.
-const SILENCES_FILE: &str = "silences.json";
+/// Time between two signs of life of a front without a judge.
+const ALIVE_EVERY: Duration = Duration::from_secs(10);
 
 /// A front whose parts are being started.
 pub(super) struct Peer<'a> {
@@ -45,6 +48,7 @@ pub(super) struct Peer<'a> {
     pub(super) identity: &'a FrontIdentity,
     pub(super) id: HostId,
     pub(super) directory: StateDir,
+    pub(super) files: StateFiles,
     /// Gets the inputs of the diagnosis.
     pub(super) recording: Option<File>,
     pub(super) core: mpsc::Sender<ToCore>,
@@ -55,6 +59,7 @@ pub(super) struct Peer<'a> {
 pub(super) struct Parts {
     pub(super) app: ui::App,
     pub(super) inbox: Inbox,
+    pub(super) state: LastingState,
     /// The addresses on which the mesh listens.
     pub(super) listen: Vec<SocketAddr>,
     /// Streams that other peers have opened. `None` if this peer accepts none.
@@ -75,25 +80,31 @@ impl Peer<'_> {
     pub(super) async fn start(
         &mut self,
         network: &NetworkThread,
-        stopped_by_user: CancellationToken,
+        farewell: Arc<OnceLock<Farewell>>,
     ) -> Result<Parts, RunError> {
         let config = self.config;
         let mut registry = Registry::default();
         let about = ui::PeerAbout { id: self.id.to_string(), hostname: config.hostname.clone(), version: VERSION };
         let mut controls = self.controls(&about);
+        let state = LastingState::restore(config, self.identity, controls.revoked.clone(), self.files.clone());
+        controls.settings = state.roster.settings.clone();
         let mut joined = self.join_mesh(&controls, network).await?;
         let listen = joined.hub.status.listen.clone();
         let incoming = joined.incoming.take();
-        let mesh = self.start_hub(joined, PeerMetrics::new(&mut registry), stopped_by_user);
+        let mesh = self.start_hub(joined, PeerMetrics::new(&mut registry), &state, farewell);
         let stores = history_thread::stores(config, &self.directory, &self.id);
-        let problems = self.start_notifications(&mesh, &stores);
+        self.start_notifications(&mesh, &state.problems);
+        self.tasks.spawn_until_stopped(state.clone().follow());
 
         let (results, check_results) = watch::channel(Arc::default());
         let judge = config.host.as_ref().map(|host| {
-            self.tasks.spawn_until_stopped(notify::publish_silences(controls.silences.clone(), mesh.updates.clone()));
+            self.start_label_silences(&mesh, &state.problems);
             self.start_checks(host, &mesh, results);
-            self.start_judge(host, &mesh, &stores)
+            self.start_judge(host, &mesh, &stores, controls.settings.clone())
         });
+        if judge.is_none() {
+            self.tasks.spawn_until_stopped(report_life(self.core.clone()));
+        }
         let viewed_at = watch::Sender::default();
         self.tell_core(viewed_at.subscribe(), |_| ToCore::Viewed);
         let assignments = watch::Sender::default();
@@ -133,7 +144,7 @@ impl Peer<'_> {
             .reporting_viewers(viewed_at)
             .measuring_clocks(clock_requests)
             .with_history(stores)
-            .with_notifications(Arc::new(config.notify.in_mesh(config.mesh.secret())), problems)
+            .with_notifications(Arc::new(config.notify.in_mesh(config.mesh.secret())), state.problems.clone())
             .taking_assignments(assignments)
             .with_check_results(check_results)
             .with_aggregated_addresses(inbox.addresses.subscribe());
@@ -142,7 +153,7 @@ impl Peer<'_> {
             Some(past) => app.showing_demo(past),
             None => app.fetching_metrics(metrics),
         };
-        Ok(Parts { app, inbox, listen, incoming })
+        Ok(Parts { app, inbox, state, listen, incoming })
     }
 
     /// Sends the core a message after each change of a value.
@@ -150,7 +161,7 @@ impl Peer<'_> {
         self.tasks.spawn_until_stopped(send_changes(value, self.core.clone(), message));
     }
 
-    /// The front has no key of this host. It verifies only what the operator has signed for the mesh, such as silences.
+    /// The front has no key for the tokens of this host. It verifies only what the operator has signed for the mesh.
     fn controls(&mut self, about: &ui::PeerAbout) -> ui::Controls {
         let config = self.config;
         let none = ui::Controls::none(about);
@@ -164,7 +175,6 @@ impl Peer<'_> {
             limit: config.limit,
             view_without_login: config.shows_map_without_login,
             operator: config.operator.as_ref().map(|key| config.mesh.signing_key(key)),
-            silences: ui::SilenceStore::open(&self.directory.path_of(SILENCES_FILE)),
             ..none
         }
     }
@@ -184,18 +194,28 @@ impl Peer<'_> {
 
     /// The hub has its own thread, so that a burst of facts does not delay HTTP requests. It also has its own timers, because
     /// otherwise each timer would wake two threads.
-    fn start_hub(&mut self, joined: Joined, metrics: PeerMetrics, stopped_by_user: CancellationToken) -> MeshChannels {
+    fn start_hub(
+        &mut self,
+        joined: Joined,
+        metrics: PeerMetrics,
+        state: &LastingState,
+        farewell: Arc<OnceLock<Farewell>>,
+    ) -> MeshChannels {
         let mesh = self.identity.mesh(&self.config.mesh, joined.addresses);
         let copied_key = CopiedKey::new(self.identity.run_statements());
         self.tell_core(copied_key.superseded.subscribe(), |epoch| ToCore::Superseded(epoch.0));
-        let (mut hub, HubChannels { host_changes, updates, map }) = Hub::new(mesh, joined.hub, metrics, copied_key);
+        let (mut hub, HubChannels { host_changes, updates, map }) =
+            Hub::new(mesh, joined.hub, metrics, copied_key, state.roster.clone());
+        if let Some(host) = &self.config.host {
+            hub.presence = Presence::of_host(host.timing, host.is_ephemeral, self.identity.has_run_before());
+        }
         hub.awaits_first_facts = self.config.host.is_some() && self.identity.has_run_before();
         self.tell_core(hub.flows_to_mark.subscribe(), |marks| ToCore::Marks(marks.take()));
         let faults = hub.faults.subscribe();
         let stop = self.tasks.stop();
         self.tasks.spawn_blocking(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
-            runtime.block_on(hub.run(stop, stopped_by_user));
+            runtime.block_on(hub.run(stop, farewell));
             Ok(())
         });
         for task in joined.tasks {
@@ -206,23 +226,37 @@ impl Peer<'_> {
         MeshChannels { updates, host_changes, map, faults, streams }
     }
 
-    /// Returns the log of problems that they read.
-    fn start_notifications(&mut self, mesh: &MeshChannels, stores: &ui::History) -> Arc<ui::ProblemLog> {
-        let config = self.config;
-        if let Some(monitor) = config.notify.heartbeat.clone() {
-            self.tasks.spawn_until_stopped(notify::send_heartbeats(monitor, mesh.updates.clone()));
+    fn start_notifications(&mut self, mesh: &MeshChannels, problems: &Arc<ui::ProblemLog>) {
+        let notify = self.config.notify.in_mesh(self.config.mesh.secret());
+        if let Some(monitor) = notify.heartbeat.clone() {
+            let heartbeat = notify::Heartbeat {
+                monitor,
+                config: notify.clone(),
+                is_first_run: !self.identity.has_run_before(),
+                own: self.id.clone(),
+                cluster: mesh.map.cluster.clone(),
+                problems: problems.clone(),
+                updates: mesh.updates.clone(),
+            };
+            self.tasks.spawn_until_stopped(heartbeat.run());
         }
-        // The problems of a demo must not get into the file.
-        let directory = (config.demo.is_none() && stores.recording.is_some()).then(|| self.directory.path());
-        let problems = Arc::new(ui::ProblemLog::open(directory, config.notify.timing));
-        if let Some(task) = config.notify.page_offer(&self.directory, mesh.updates.clone()) {
+        if let Some(task) = notify.page_offer(&self.files, mesh.updates.clone()) {
             self.tasks.spawn_until_stopped(task);
         }
-        let notify = config.notify.in_mesh(config.mesh.secret());
-        for task in notify.tasks(&self.id, &mesh.map.cluster, &problems, &mesh.updates, &self.directory) {
+        for task in notify.tasks(&self.id, &mesh.map.cluster, problems, &mesh.updates, &self.files) {
             self.tasks.spawn_until_stopped(task);
         }
-        problems
+    }
+
+    fn start_label_silences(&mut self, mesh: &MeshChannels, problems: &Arc<ui::ProblemLog>) {
+        let task = LabelTask {
+            own: self.id.clone(),
+            cluster: mesh.map.cluster.clone(),
+            problems: problems.clone(),
+            files: self.files.clone(),
+            updates: mesh.updates.clone(),
+        };
+        self.tasks.spawn_until_stopped(task.run());
     }
 
     fn start_checks(&mut self, host: &HostConfig, mesh: &MeshChannels, results: watch::Sender<Arc<CheckResults>>) {
@@ -233,7 +267,7 @@ impl Peer<'_> {
             config: host.checks.clone(),
             timing: host.timing,
             cluster: mesh.map.cluster.clone(),
-            state_dir: self.directory.clone(),
+            files: self.files.clone(),
             updates: mesh.updates.clone(),
             connections,
             results,
@@ -246,6 +280,7 @@ impl Peer<'_> {
         host: &HostConfig,
         mesh: &MeshChannels,
         stores: &ui::History,
+        settings: ui::SharedSettings,
     ) -> mpsc::Sender<Observations> {
         let (input, observations) = mpsc::channel(1);
         let judge = JudgeTask {
@@ -256,7 +291,8 @@ impl Peer<'_> {
             timing: host.timing,
             alerts: host.alerts.clone(),
             faults: mesh.faults.clone(),
-            state_dir: stores.relations.is_some().then(|| self.directory.clone()),
+            files: stores.relations.is_some().then(|| self.files.clone()),
+            settings,
             updates: mesh.updates.clone(),
             recording: self.recording.take(),
         };
@@ -278,5 +314,15 @@ impl Peer<'_> {
             self.tasks.adopt_thread(thread);
         }
         Ok(())
+    }
+}
+
+/// With a judge, its responses show the core that the front works.
+async fn report_life(core: mpsc::Sender<ToCore>) {
+    loop {
+        tokio::time::sleep(ALIVE_EVERY).await;
+        if core.send(ToCore::Alive).await.is_err() {
+            return;
+        }
     }
 }

@@ -32,6 +32,7 @@ pub(crate) fn config(state_dir: &Path, mesh: Membership) -> Config {
         notify: crate::notify::NotifyConfig::default(),
         demo: None,
         front_arguments: [std::thread::current().name().unwrap(), "--exact", "--nocapture"].map(str::to_owned).into(),
+        supervision: crate::Supervision::default(),
     }
 }
 

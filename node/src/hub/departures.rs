@@ -1,4 +1,5 @@
-//! Removes hosts from the map that will not return: their peer has announced a leave, or a new peer runs on the same machine.
+//! Finds the hosts that will not return: their peer has announced a leave, somebody has removed them or their Kubernetes node, or a new
+//! peer runs on the same machine.
 //!
 //! Each peer decides this for its own map, and only for silent peers. The mesh keeps their entries and still dials them. So a
 //! wrong decision or a lie ends as soon as the peer responds again.
@@ -7,23 +8,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use bytes::Bytes;
-use gossip::mesh::{Input, Mesh, PeerLiveness, PeerStatus, Time};
-use gossip::{EntryChange, EntryKey, PeerId};
+use gossip::mesh::{Mesh, PeerLiveness, PeerStatus, Time};
+use gossip::{EntryChange, PeerId};
 use topology::Netns;
 use topology::model::fact::{Host, InterfaceAddress};
-use tracing::{debug, info};
+use tracing::info;
 
-use super::Hub;
-
-/// Key of the entry that a peer publishes when it is stopped. The next run does not have it.
+/// Key of the entry that a peer publishes when it leaves. The next run does not have it.
 pub(crate) const LEAVE_KEY: &[u8] = b"goodbye";
 
 /// Time in which a peer can restart after its leave message without leaving the map.
 const RETURN_WITHIN: Duration = Duration::from_secs(10);
-
-/// Time for which a stopped peer stays connected, so that its neighbours get the leave message.
-const LEAVE_FOR: Duration = Duration::from_millis(300);
 
 /// The last sign of life of a peer can arrive this much later than the first one of its successor.
 const OVERLAP_MAX: Duration = Duration::from_secs(3);
@@ -71,63 +66,49 @@ impl Departures {
         self.departed.remove(&peer);
     }
 
-    /// Returns the silent peers that have announced a leave or were replaced, each only once. `host_fact` reads the map.
+    /// Returns the silent hosts that will not return. `host_fact` reads the map.
     pub(super) fn find_new<'a>(
         &mut self,
         now: Time,
-        mesh: &Mesh,
-        peers: &[PeerStatus],
+        (mesh, peers): (&Mesh, &[PeerStatus]),
+        silent: Vec<SilentHost<'a>>,
         host_fact: impl Fn(PeerId) -> Option<&'a Host>,
     ) -> Vec<PeerId> {
-        let is_silent = |peer: &&PeerStatus| peer.life != PeerLiveness::Live;
-        let silent: Vec<_> = peers.iter().filter(is_silent).filter(|peer| !self.contains(peer.origin.peer)).collect();
         if silent.is_empty() {
             return Vec::new();
         }
-        let live = LiveMachines::new(peers.iter().filter(|peer| !is_silent(peer)).filter_map(|peer| {
+        let live = LiveMachines::new(peers.iter().filter(|peer| peer.life == PeerLiveness::Live).filter_map(|peer| {
             let known_since = self.known_since.get(&peer.origin.peer);
             Some((host_fact(peer.origin.peer)?, *known_since.unwrap_or(&super::MESH_TIME_AT_START)))
         }));
         let mut found = Vec::new();
-        for status in silent {
-            let peer = status.origin.peer;
-            let last_seen = now.saturating_sub(status.silent);
-            let reason = if self.stopped.contains(&peer) && mesh.silence(now, peer) >= RETURN_WITHIN {
-                "its peer was stopped"
-            } else if host_fact(peer).is_some_and(|host| live.replaces(host, last_seen)) {
-                "a new peer runs on the same machine"
-            } else {
-                continue;
+        for SilentHost { peer, host, last_seen, removal } in silent {
+            let has_left = self.stopped.contains(&peer);
+            let reason = match removal {
+                _ if has_left && mesh.silence(now, peer) < RETURN_WITHIN => continue,
+                _ if has_left => "its peer was stopped",
+                Some(reason) => reason,
+                None if host.is_some_and(|host| live.replaces(host, last_seen)) => {
+                    "a new peer runs on the same machine"
+                }
+                None => continue,
             };
             info!(%peer, "host removed from the map: {reason}");
             found.push(peer);
         }
-        self.departed.extend(&found);
+        self.departed.extend(found.iter().filter(|peer| self.known_since.contains_key(peer)));
         found
     }
 }
 
-impl Hub {
-    /// Tells the other peers that this peer stops.
-    pub(super) async fn announce_leave(&mut self) {
-        if self.mesh.live_peers() < 2 {
-            return;
-        }
-        let entry = (EntryKey::new(LEAVE_KEY).expect("the key is short"), Some(Bytes::new()));
-        if let Err(error) = self.mesh.publish(self.now(), [entry]) {
-            return debug!(%error, "cannot publish the leave message");
-        }
-        // A neighbour that is not a child first has to request the entry.
-        let _ = tokio::time::timeout(LEAVE_FOR, async {
-            loop {
-                self.perform().await;
-                let _ = tokio::time::timeout(LEAVE_FOR / 10, self.links.readable()).await;
-                self.take_events();
-                self.mesh.handle(self.now(), Input::Tick);
-            }
-        })
-        .await;
-    }
+/// A peer that does not respond.
+pub(super) struct SilentHost<'a> {
+    pub(super) peer: PeerId,
+    /// `None` if the peer has no host.
+    pub(super) host: Option<&'a Host>,
+    pub(super) last_seen: Time,
+    /// The reason, if somebody has removed it.
+    pub(super) removal: Option<&'static str>,
 }
 
 /// Something that the old and the new peer of a machine have in common.

@@ -9,18 +9,21 @@ use gossip::mesh::{Mesh, PeerLiveness, PeerStatus, Time};
 use gossip::{EntryChange, PeerId};
 use tokio::sync::{mpsc, watch};
 use topology::cluster::ClusterWriter;
+use topology::cluster::objects::NodeState;
 use topology::model::clock_offset::ClockMeasurement;
 use topology::model::codec::{self, DecodeError};
 use topology::model::fact::Fact;
 use topology::model::graph::FactChange;
 use topology::model::metrics::MetricBlock;
-use topology::{Cluster, HostId, HostLiveness, Timestamp};
+use topology::{Cluster, HostId, Timestamp};
 use tracing::debug;
 use ui::{FetchedMetrics, MeshReport};
 
 use super::clocks::MeshClocks;
-use super::departures::Departures;
+use super::departures::{Departures, SilentHost};
+use super::mesh_report::forgotten_peer;
 use super::{LocalMeshStatus, wall_clock};
+use crate::roster::{Overlay, SharedRoster, host_liveness};
 
 /// Maximum number of fetched metrics that wait for the hub. If the queue is full, the fetching tasks wait.
 const FETCHED_MAX: usize = 64;
@@ -38,6 +41,8 @@ pub(crate) struct MeshMap {
     /// Peers that the mesh had before this map existed, and whose entries are not read yet.
     unread: BTreeSet<PeerId>,
     departures: Departures,
+    roster: SharedRoster,
+    overlay: Overlay,
     pub(super) clocks: MeshClocks,
     /// Time of the last report about the mesh. Zero means that a new report is due.
     reported: Time,
@@ -68,7 +73,7 @@ pub(crate) enum Fetched {
 impl MeshMap {
     /// Creates an empty map. `known_since` has the peers that the mesh knows already, each with the time when it first learned
     /// of them. [`MeshMap::read_next`] adds their hosts.
-    pub(crate) fn new(known_since: BTreeMap<PeerId, Time>) -> (Self, MapChannels) {
+    pub(crate) fn new(known_since: BTreeMap<PeerId, Time>, roster: SharedRoster) -> (Self, MapChannels) {
         let (metrics, fetched_metrics) = mpsc::channel(FETCHED_MAX);
         let (cluster, published) = watch::channel(Cluster::default());
         let (peers, reports) = watch::channel(Arc::default());
@@ -79,6 +84,8 @@ impl MeshMap {
             host_ids: BTreeMap::new(),
             unread: known_since.keys().copied().collect(),
             departures: Departures::new(known_since),
+            roster,
+            overlay: Overlay::default(),
             clocks,
             reported: Time::ZERO,
             cluster,
@@ -91,13 +98,13 @@ impl MeshMap {
     /// Adds one of the peers that the mesh had before this map. Returns `false` if none is left.
     pub(crate) fn read_next(&mut self, now: Time, mesh: &Mesh) -> bool {
         let Some(peer) = self.unread.pop_first() else { return false };
-        self.set_life(now, mesh, peer, mesh.life(peer));
-        self.take_changes(now, peer, &mesh.entries(peer));
+        self.update_life(now, mesh, peer);
+        self.take_changes(now, mesh, peer, &mesh.entries(peer));
         true
     }
 
     /// Applies the new entries of another peer, and compares its clock with ours if they contain a summary.
-    pub(crate) fn take_changes(&mut self, now: Time, peer: PeerId, changes: &[EntryChange]) {
+    pub(crate) fn take_changes(&mut self, now: Time, mesh: &Mesh, peer: PeerId, changes: &[EntryChange]) {
         if self.unread.contains(&peer) {
             return;
         }
@@ -106,7 +113,16 @@ impl MeshMap {
             return;
         }
         let host = self.host_id(peer);
-        let facts = changes.iter().filter_map(decode).collect::<Vec<_>>();
+        let mut facts = changes.iter().filter_map(decode).collect::<Vec<_>>();
+        if self.overlay.has(&host) {
+            // The last facts stay until the mesh can replace them.
+            if mesh.entry(peer, b"host").is_none() {
+                return;
+            }
+            self.drop_host(&host);
+            self.update_life(now, mesh, peer);
+            facts = mesh.entries(peer).iter().filter_map(decode).collect();
+        }
         let summary_time = facts.iter().find_map(summary_time);
         self.apply(&host, facts);
         if let Some(read) = summary_time {
@@ -125,37 +141,37 @@ impl MeshMap {
     }
 
     /// Stores the new liveness of a peer. Puts a departed host back on the map if its peer is live again.
-    pub(crate) fn set_life(&mut self, now: Time, mesh: &Mesh, peer: PeerId, life: PeerLiveness) {
-        if self.departures.note_life(now, peer, life) {
-            self.take_changes(now, peer, &mesh.entries(peer));
+    pub(crate) fn update_life(&mut self, now: Time, mesh: &Mesh, peer: PeerId) {
+        if self.departures.note_life(now, peer, mesh.life(peer)) {
+            self.take_changes(now, mesh, peer, &mesh.entries(peer));
         }
-        let silent = mesh.silence(now, peer).as_millis();
-        let since = Timestamp(wall_clock().0.saturating_sub(u64::try_from(silent).unwrap_or(u64::MAX)));
-        let life = match life {
-            PeerLiveness::Live => HostLiveness::Live,
-            PeerLiveness::Suspect => HostLiveness::Suspect { since },
-            PeerLiveness::Gone => HostLiveness::Gone { since },
-        };
         let host = self.host_id(peer);
+        let life = self.roster.lock().life(&host).unwrap_or_else(|| host_liveness(now, mesh, peer));
         debug!(peer = %host, ?life, "liveness changed");
         self.writer.set_life(&host, life);
         self.is_changed = true;
         self.reported = Time::ZERO; // sends a report at once
     }
 
-    /// Whether a peer has announced its leave, or was replaced.
+    /// Whether a peer has announced its leave, or was removed or replaced.
     pub(crate) fn has_departed(&self, peer: PeerId) -> bool {
         self.departures.contains(peer)
     }
 
-    /// Removes a peer that the mesh has forgotten.
+    /// Removes a peer that the mesh has forgotten. An expected host stays, with the facts that the roster has.
     pub(crate) fn forget(&mut self, peer: PeerId) {
         self.unread.remove(&peer);
         self.departures.forget(peer);
         if let Some(host) = self.host_ids.remove(&peer) {
-            self.writer.forget(&host);
-            self.is_changed = true;
+            self.drop_host(&host);
+            self.overlay.apply(&self.roster.lock(), &mut self.writer);
         }
+    }
+
+    fn drop_host(&mut self, host: &HostId) {
+        self.overlay.release(host);
+        self.writer.forget(host);
+        self.is_changed = true;
     }
 
     /// Stores new metrics of this host.
@@ -199,18 +215,28 @@ impl MeshMap {
     }
 
     pub(crate) fn is_report_due(&self, now: Time) -> bool {
-        now >= self.reported + REPORT_EVERY
+        now >= self.report_due_at()
     }
 
-    /// Removes the hosts of silent peers that have announced a leave or were replaced, and objects that have been stale for too long.
-    pub(crate) fn remove_departed(&mut self, now: Time, mesh: &Mesh, peers: &[PeerStatus]) {
+    pub(crate) fn report_due_at(&self) -> Time {
+        self.reported + REPORT_EVERY
+    }
+
+    /// Shows the silent hosts of the roster, and removes the hosts that will not return and the objects that have been stale for too long.
+    pub(crate) fn follow_silent_hosts(&mut self, now: Time, mesh: &Mesh, peers: &[PeerStatus]) {
         self.is_changed |= self.writer.set_time(wall_clock());
-        let cluster = self.cluster();
-        let host_fact = |peer| Some(&*cluster.host(self.host_ids.get(&peer)?)?.graph.host);
-        for peer in self.departures.find_new(now, mesh, peers, host_fact) {
-            let host = self.host_id(peer);
-            self.writer.forget(&host);
-            self.is_changed = true;
+        self.roster.advance();
+        self.is_changed |= self.overlay.apply(&self.roster.lock(), &mut self.writer);
+        let of_mesh = peers.iter().filter(|peer| peer.life != PeerLiveness::Live).map(|peer| peer.origin.peer);
+        let of_roster = self.overlay.hosts().filter_map(|host| host.as_str().parse().ok());
+        let silent: BTreeSet<PeerId> = of_mesh.filter(|peer| !self.has_departed(*peer)).chain(of_roster).collect();
+        let (writer, roster, cluster) = (&self.writer, &self.roster, self.cluster());
+        let silent = silent.into_iter().filter_map(|peer| silent_host(now, mesh, peer, writer, roster, &cluster));
+        let host_fact = |peer| Some(&*writer.host(self.host_ids.get(&peer)?)?.graph.host);
+        for peer in self.departures.find_new(now, (mesh, peers), silent.collect(), host_fact) {
+            let host = crate::host_id(peer);
+            self.roster.lock().remove(&host);
+            self.drop_host(&host);
         }
     }
 
@@ -220,6 +246,9 @@ impl MeshMap {
         let host_ids: Vec<HostId> = peers.iter().map(|peer| self.host_id(peer.origin.peer)).collect();
         let cluster = self.cluster();
         let mut report = status.report(wall_clock(), (peers, &host_ids), &cluster);
+        report.mesh.problems.extend(self.roster.lock().problem());
+        let forgotten = self.overlay.hosts().filter(|host| !host_ids.contains(host));
+        report.peers.extend(forgotten.filter_map(|host| forgotten_peer(report.at, cluster.host(host)?)));
         self.clocks.complete_report(now, &cluster, &mut report);
         self.peers.send_replace(Arc::new(report));
     }
@@ -227,6 +256,28 @@ impl MeshMap {
     pub(super) fn host_id(&mut self, peer: PeerId) -> HostId {
         self.host_ids.entry(peer).or_insert_with(|| crate::host_id(peer)).clone()
     }
+}
+
+/// `None` if the peer responds again. `cluster` has the objects of Kubernetes.
+fn silent_host<'a>(
+    now: Time,
+    mesh: &Mesh,
+    peer: PeerId,
+    writer: &'a ClusterWriter,
+    roster: &SharedRoster,
+    cluster: &Cluster,
+) -> Option<SilentHost<'a>> {
+    let id = crate::host_id(peer);
+    let entry = writer.host(&id);
+    let last_contact = entry.map_or_else(|| host_liveness(now, mesh, peer), |entry| entry.life).stale()?.since?;
+    let removal = if roster.settings.changes().borrow().removed_at(&id, wall_clock()) >= Some(last_contact) {
+        Some("somebody has removed it")
+    } else {
+        let node = entry.and_then(|entry| cluster.objects().node_of(&entry.graph));
+        (node == Some(NodeState::Deleted)).then_some("its Kubernetes node was deleted")
+    };
+    let last_seen = now.saturating_sub(Duration::from_millis(wall_clock().0.saturating_sub(last_contact.0)));
+    Some(SilentHost { peer, host: entry.map(|entry| &*entry.graph.host), last_seen, removal })
 }
 
 fn summary_time(change: &FactChange) -> Option<Timestamp> {

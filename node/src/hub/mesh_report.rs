@@ -1,9 +1,12 @@
 //! Builds the report about the mesh that `/api/peers` returns.
 
+use std::time::Duration;
+
 use api::peers::{DiscoveryNameReport, LinkDirection, LocalPeerReport, PeerLinkReport, PeerReport, ReportedLiveness};
 use gossip::mesh::{LinkStatus, PeerLiveness, PeerStatus, ReachedLimit};
 use gossip_net::discovery::{DiscoveryStatus, LookupOutcome, RegistrationStatus, WeaveError};
-use topology::{Cluster, HostId, Timestamp};
+use topology::cluster::HostEntry;
+use topology::{Cluster, HostId, HostLiveness, Timestamp};
 
 use crate::network::LocalMeshStatus;
 
@@ -116,6 +119,25 @@ fn row(is_self: bool, peer: &PeerStatus, host_id: &HostId, cluster: &Cluster) ->
         version: peer.version.0,
         is_self,
     }
+}
+
+/// The row of a host that only the roster knows.
+pub(super) fn forgotten_peer(now: Timestamp, host: &HostEntry) -> Option<PeerReport> {
+    let is_awaited = matches!(host.life, HostLiveness::Suspect { .. });
+    Some(PeerReport {
+        id: host.graph.peer.clone(),
+        host: host.graph.host.name.clone(),
+        addresses: Vec::new(),
+        agent: crate::agent(&host.graph.host.scope_version),
+        life: if is_awaited { ReportedLiveness::Suspect } else { ReportedLiveness::Gone },
+        silence: Duration::from_secs(host.life.stale()?.since?.seconds_until(now)),
+        lag: 0,
+        clock_ahead_ms: None,
+        link: None,
+        epoch: 0,
+        version: 0,
+        is_self: false,
+    })
 }
 
 fn link(link: LinkStatus) -> PeerLinkReport {

@@ -107,7 +107,15 @@ impl Publisher {
         let is_new =
             || mesh.replica().origin(mesh.origin().peer).is_none_or(|own| own.get(entry_key.as_bytes()).is_none());
         let priority = match (&key, fact) {
-            (FactKey::Host | FactKey::Status | FactKey::Services | FactKey::Symptom(_) | FactKey::Member(_), _) => HOST,
+            (
+                FactKey::Host
+                | FactKey::Expected
+                | FactKey::Status
+                | FactKey::Services
+                | FactKey::Symptom(_)
+                | FactKey::Member(_),
+                _,
+            ) => HOST,
             // Other hosts compare its time with their clocks.
             (FactKey::Summary, _) => Priority::Punctual,
             (

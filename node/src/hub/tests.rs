@@ -50,7 +50,8 @@ pub(super) fn hub_with_key(limits: ReplicaLimits, key: &Keypair, run: u8) -> (Hu
     let revoked_tokens = RevokedTokenSync::new(RevokedTokens::default(), Arc::new(verifier));
     let dial_back = DialBackSync::new(origin.peer, watch::channel(BTreeMap::new()).1, mpsc::channel(1).0);
     let network = HubNetwork { links, status, member: Some(MemberEntries { revoked_tokens, dial_back }) };
-    let (hub, ends) = Hub::new(mesh, network, PeerMetrics::default(), copied_key);
+    let roster = SharedRoster::new(topology::Timing::REAL, ui::SharedSettings::default());
+    let (hub, ends) = Hub::new(mesh, network, PeerMetrics::default(), copied_key, roster);
     (hub, ends.map)
 }
 

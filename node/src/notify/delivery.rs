@@ -8,7 +8,7 @@ use probe::SourceId;
 use probe::schedule::ClockReading;
 use tracing::{info, warn};
 
-use super::announcements::{Announcement, Announcements, Message};
+use super::announcements::{Announcement, Announcements, Message, Occasion};
 use super::{INTERVAL, NotifyTarget, Sender};
 
 /// Longest delay after a failure.
@@ -63,7 +63,7 @@ impl Delivery {
     }
 
     pub(crate) fn restore(&mut self, saved: Vec<Announcement>) {
-        self.announcements.all = saved;
+        self.announcements.restore(saved);
     }
 
     /// Sends messages until the round that began at `now` is over.
@@ -79,7 +79,7 @@ impl Delivery {
         {
             let (result, source) = (Box::pin(target.send(&message, sender, now.at)).await, self.source);
             match &result {
-                Ok(()) if message.is_refresh => {}
+                Ok(()) if message.occasion == Occasion::Refresh => {}
                 Ok(()) => {
                     info!(%source, subject = ?message.subject, ended = message.problem.until.is_some(), "notified");
                 }

@@ -6,18 +6,16 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use gossip::identity::state_dir::StateDir;
 use outbound::Url;
 use probe::{ProbeUpdate, UpdateSender};
 use serde::{Deserialize, Serialize};
 use topology::cluster::HostEntry;
 use topology::model::fact::{SourceState, SourceStatus};
 use topology::{Cluster, Timestamp};
-use tracing::warn;
 
 use super::{NotifyTarget, SourceId};
 use crate::map_address::best_url;
-use crate::state_files::{json, read};
+use crate::state_files::StateFiles;
 
 /// Has the time of the first offer of this host, so that a restart keeps its rank.
 const FILE: &str = "page.json";
@@ -70,13 +68,10 @@ pub(super) fn offer(link: &str, is_public: bool, since: Timestamp) -> SourceStat
 }
 
 /// When this host has first made an offer.
-pub(super) fn offered_since(directory: &StateDir, now: Timestamp) -> Timestamp {
-    read::<Option<Timestamp>>(directory, FILE).unwrap_or_else(|| {
-        if let Err(error) = directory.write(FILE, 0o600, &json(&now)) {
-            warn!(%error, "after a restart, notifications can link to another host");
-        }
-        now
-    })
+pub(super) fn offered_since(files: &StateFiles, now: Timestamp) -> Timestamp {
+    let since = files.read::<Option<Timestamp>>(FILE).unwrap_or(now);
+    files.write(FILE, &since);
+    since
 }
 
 /// The address of the best offer for a target.

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use topology::{HostId, Timestamp};
 
-use super::announcements::{Message, REFRESH};
+use super::announcements::{Message, Occasion, REFRESH};
 use crate::duty::short_hash;
 
 /// The end of the path at which Alertmanager accepts alerts.
@@ -174,7 +174,7 @@ impl NotifyTarget {
             evidence: vec![format!("somebody has run `scope notify test` on {}", crate::own_hostname())],
             ..Problem::new(&subject, Kind::Test, Severity::Critical, now)
         };
-        let message = Message { problem, subject, is_refresh: false, others: Vec::new() };
+        let message = Message { problem, subject, occasion: Occasion::Beginning, others: Vec::new() };
         let refusal = self.deliver(&message, Sender { link, tenant: None }, now).await?;
         refusal.map_or(Ok(()), |refusal| Err(format!("sent, but {refusal}")))
     }
@@ -276,7 +276,7 @@ impl WebTarget {
         };
         let document: Value = match self.format {
             Format::Webhook if others.is_empty() => {
-                json!({ "status": status, "text": headline(problem), "link": link, "problem": problem })
+                json!({ "status": status, "text": headline(message), "link": link, "problem": problem })
             }
             Format::Webhook => {
                 let others = Vec::from_iter(others.iter().map(|other| &other.problem));
@@ -313,12 +313,14 @@ fn header_text(text: &str) -> String {
 }
 
 /// The line that a locked phone shows.
-fn title(Message { problem, others, .. }: &Message) -> String {
+fn title(message: &Message) -> String {
+    let Message { problem, others, .. } = message;
     let more = if others.is_empty() { String::new() } else { format!(", and {} more", others.len()) };
-    one_line(&format!("{}: {}{more}", word(problem), problem.summary))
+    one_line(&format!("{}: {}{more}", word(message), problem.summary))
 }
 
-fn alert(Message { problem, subject, .. }: &Message, sender: Sender<'_>, now: Timestamp) -> Value {
+fn alert(message: &Message, sender: Sender<'_>, now: Timestamp) -> Value {
+    let Message { problem, subject, .. } = message;
     let expiry = Timestamp(now.0 + MISSED_REFRESHES_MAX * REFRESH.as_secs() * 1000);
     // The labels identify the alert, so they have nothing that a new diagnosis changes.
     let mut labels =
@@ -328,16 +330,17 @@ fn alert(Message { problem, subject, .. }: &Message, sender: Sender<'_>, now: Ti
     }
     json!({
         "labels": labels,
-        "annotations": { "summary": one_line(&problem.summary), "description": with_evidence(problem), "kind": problem.kind },
+        "annotations": { "summary": one_line(&problem.summary), "description": with_evidence(message), "kind": problem.kind },
         "startsAt": problem.since.min(now).to_string(),
         "endsAt": problem.until.unwrap_or(expiry).to_string(),
         "generatorURL": sender.link_to(problem).unwrap_or_default(),
     })
 }
 
-fn word(problem: &Problem) -> String {
+fn word(Message { problem, occasion, .. }: &Message) -> String {
     match (problem.until, problem.severity) {
         (Some(until), _) => format!("Ended after {}", duration(problem.since.seconds_until(until))),
+        _ if *occasion == Occasion::Update => "Update".to_owned(),
         (None, Severity::Critical) => "Critical".to_owned(),
         (None, Severity::Warning) => "Warning".to_owned(),
     }
@@ -351,24 +354,25 @@ fn duration(seconds: u64) -> String {
     }
 }
 
-fn headline(problem: &Problem) -> String {
-    let Problem { summary, impact, .. } = problem;
+fn headline(message: &Message) -> String {
+    let Problem { summary, impact, .. } = &message.problem;
     let impact = if impact.is_empty() { String::new() } else { format!(" {impact}.") };
-    one_line(&format!("{}: {summary}.{impact}", word(problem)))
+    one_line(&format!("{}: {summary}.{impact}", word(message)))
 }
 
 /// One problem with its evidence, or the headlines of several.
-fn text(Message { problem, others, .. }: &Message) -> String {
-    if others.is_empty() {
-        return with_evidence(problem);
+fn text(message: &Message) -> String {
+    if message.others.is_empty() {
+        return with_evidence(message);
     }
-    let title = format!("{}\nAnd {} more:", headline(problem), others.len());
-    with_list(title, others.iter().map(|other| headline(&other.problem)))
+    let title = format!("{}\nAnd {} more:", headline(message), message.others.len());
+    with_list(title, message.others.iter().map(headline))
 }
 
 /// The headline, and the evidence of an open problem.
-fn with_evidence(problem: &Problem) -> String {
-    with_list(headline(problem), problem.evidence.iter().filter(|_| problem.until.is_none()).map(|line| one_line(line)))
+fn with_evidence(message: &Message) -> String {
+    let evidence = message.problem.evidence.iter().filter(|_| message.problem.until.is_none());
+    with_list(headline(message), evidence.map(|line| one_line(line)))
 }
 
 fn with_list(title: String, lines: impl Iterator<Item = String>) -> String {

@@ -1,23 +1,39 @@
 //! Peers that share one cluster and one target, in virtual time.
 
-use diagnosis::Problem;
-use diagnosis::{ActiveSilence, Kind};
+use diagnosis::{Basis, Kind, Moment, Problem, Silence, Silences};
 use serde_json::{Value, json};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{Fact, Host, ProbeStatus, SymptomEndpoint};
 use topology::model::graph::FactChange;
 use topology::{HostLiveness, Timestamp};
 
-use super::announcements::Message;
+use super::announcements::{Message, Occasion};
 use super::*;
 
 /// The target refuses all messages about this subject.
 const REFUSED: &str = "too long";
 
+struct Peer {
+    notifier: Notifier,
+    tracker: Tracker,
+}
+
+impl Peer {
+    fn new(own: HostId, target: &NotifyTarget, least: Severity, now: ClockReading) -> Self {
+        Self { notifier: Notifier::new(own, target, least, now.clock), tracker: Tracker::default() }
+    }
+
+    fn is_holder(&self) -> bool {
+        self.notifier.role == Role::Holder
+    }
+}
+
 struct Peers {
     target: NotifyTarget,
     writer: ClusterWriter,
-    running: Vec<Notifier>,
+    running: Vec<Peer>,
+    /// The subjects under maintenance.
+    silenced: Vec<&'static str>,
     now: ClockReading,
     /// The peers that cannot reach the target.
     failing: Vec<HostId>,
@@ -35,7 +51,7 @@ fn problem(subject: &str, effects: &[&str]) -> Problem {
         evidence: vec!["api is refused".to_owned()],
         explains: effects.iter().copied().map(str::to_owned).collect(),
         parties: vec![SymptomEndpoint { name: subject.to_owned(), host: Some(host("server")), container: None }],
-        ..Problem::new(subject, Kind::Removed, Severity::Critical, Timestamp(0))
+        ..Problem::new(subject, Kind::Removed, Severity::Critical, Timestamp(1))
     }
 }
 
@@ -47,17 +63,12 @@ fn warning() -> Problem {
     Problem { severity: Severity::Warning, ..db() }
 }
 
-fn silenced_db() -> Problem {
-    let (subject, host_name, from, person) = Default::default();
-    Problem { silence: Some(ActiveSilence { subject, host: None, host_name, from, until: None, person }), ..db() }
-}
-
 impl Peers {
     fn start(url: &str, least: Severity) -> Self {
         let (target, now) = (url.parse().unwrap(), ClockReading { clock: Instant::now(), at: Timestamp(0) });
-        let running =
-            ["a", "b", "c"].map(|name| Notifier::new(host(name), &target, least, Arc::default(), now.clock)).into();
-        let mut peers = Self { target, writer: ClusterWriter::default(), running, now, failing: Vec::new() };
+        let running = ["a", "b", "c"].map(|name| Peer::new(host(name), &target, least, now)).into();
+        let mut peers =
+            Self { target, writer: ClusterWriter::default(), running, silenced: Vec::new(), now, failing: Vec::new() };
         peers
             .writer
             .apply(&host("server"), [FactChange::put(Fact::Host(Host { name: "h".into(), ..Host::default() }))]);
@@ -69,19 +80,26 @@ impl Peers {
         Self::start("http://example.com/", Severity::Critical)
     }
 
-    /// Returns the messages, such as `+db -db` for the beginning and the end of an outage. Each further problem adds a `&`.
+    /// Returns the messages, such as `+db -db` for the beginning and the end of an outage, and `~db` for an update. Each further problem adds a `&`.
     fn run(&mut self, seconds: u64, problems: &[Problem]) -> String {
         let mut received = Vec::new();
         for _ in 0..seconds / INTERVAL.as_secs() {
             self.now = ClockReading { clock: self.now.clock + INTERVAL, at: Timestamp(self.now.at.0 + 2000) };
             let cluster = self.writer.cluster();
-            for peer in &mut self.running {
-                peer.problems.observe(self.now.clock, self.now.at, &cluster, problems);
-                peer.observe(self.now, &cluster);
+            let silence = |subject: &&str| Silence { subject: (*subject).to_owned(), ..Silence::default() };
+            let silences = Silences::new(&cluster, self.silenced.iter().map(silence).collect());
+            for Peer { notifier: peer, tracker } in &mut self.running {
+                let moment = Moment { uptime: self.now.clock - peer.started, at: self.now.at };
+                tracker.observe(moment, &cluster, problems, &silences);
+                peer.observe(self.now, &cluster, tracker);
                 while let Some(message) = peer.delivery.next_message(self.now.clock, peer.is_sender()) {
                     let fails = self.failing.contains(&peer.own) || message.subject == REFUSED;
                     let result = if fails { Err("refused".to_owned()) } else { Ok(()) };
-                    let sign = if message.problem.until.is_some() { '-' } else { '+' };
+                    let sign = match message.occasion {
+                        Occasion::Beginning | Occasion::Refresh => '+',
+                        Occasion::Update => '~',
+                        Occasion::End => '-',
+                    };
                     received.extend(
                         result
                             .is_ok()
@@ -90,16 +108,24 @@ impl Peers {
                     peer.delivery.sent(self.now.clock, &message, result);
                 }
                 let sources = [(peer.source.to_string(), peer.status())].into();
-                self.writer.apply(&peer.own, [FactChange::put(Fact::Status(ProbeStatus { sources }))]);
+                self.writer.apply(&peer.own, [FactChange::put(Fact::Status(ProbeStatus::of(sources)))]);
             }
         }
         received.join(" ")
     }
 
+    /// Like [`Self::run`], while `db` is under maintenance.
+    fn run_silenced(&mut self, seconds: u64, problems: &[Problem]) -> String {
+        self.silenced.push("db");
+        let messages = self.run(seconds, problems);
+        self.silenced.clear();
+        messages
+    }
+
     /// The others still take it for live.
     fn kill_sender(&mut self) -> HostId {
-        let position = self.running.iter().position(|peer| peer.role == Role::Holder).unwrap();
-        self.running.remove(position).own
+        let position = self.running.iter().position(Peer::is_holder).unwrap();
+        self.running.remove(position).notifier.own
     }
 
     fn lose(&mut self, peer: &HostId) {
@@ -118,7 +144,7 @@ fn an_outage_outlasts_gaps_and_new_diagnoses() {
         (vec![vec![], vec![], vec![db()]], "+db -db +db -db"),
         (vec![vec![warning()], vec![warning()], vec![db()]], "+db -db"),
         (vec![vec![other_warning()], vec![other_warning()], vec![db()]], "+db -db +db -db"),
-        (vec![vec![problem("disk", &["db"])]; 3], "+db -db"),
+        (vec![vec![problem("disk", &["db"])]; 3], "+db ~db -db"),
         (vec![vec![], vec![problem("api", &[])], vec![db()]], "+db -db"),
         (vec![vec![problem("cache", &["api"])]], "+db -db"),
         (vec![vec![later]], "+db +cache -db -cache"),
@@ -139,10 +165,31 @@ fn an_outage_does_not_end_while_its_host_is_silent() {
     assert_eq!(peers.run(10, &[db()]), "+db");
     peers.lose(&host("server"));
     assert_eq!(peers.run(300, &[]), "");
-    peers.writer.forget(&host("server"));
+    peers.writer.set_life(&host("server"), HostLiveness::Gone { since: peers.now.at });
     assert_eq!(peers.run(3600, &[]), "");
-    peers.writer.apply(&host("server"), [FactChange::put(Fact::Host(Host { name: "h".into(), ..Host::default() }))]);
+    peers.writer.set_life(&host("server"), HostLiveness::Live);
     assert_eq!(peers.run(40, &[]), "-db");
+}
+
+#[test]
+fn a_new_cause_is_sent_once_if_it_holds() {
+    let of_kind = |kind| Problem { kind, basis: Basis::Fault, ..db() };
+    let cases = [
+        // the problems after a vague one, each with its seconds; the messages
+        (vec![(of_kind(Kind::CrashLoop), 60)], "~db"),
+        (vec![(of_kind(Kind::CrashLoop), 30), (of_kind(Kind::OutOfMemory), 60)], "~db"),
+        (vec![(of_kind(Kind::CrashLoop), 10), (of_kind(Kind::OutOfMemory), 60)], "~db"),
+        (vec![(Problem { basis: Basis::Fault, ..problem("disk", &["db"]) }, 60)], "~db"),
+        // Somebody restarts what is broken.
+        (vec![(of_kind(Kind::Stopped), 60)], ""),
+    ];
+    for (steps, want) in cases {
+        let mut peers = Peers::of_webhook();
+        assert_eq!(peers.run(10, &[Problem { kind: Kind::Failing, ..db() }]), "+db");
+        let got = steps.iter().map(|(problem, seconds)| peers.run(*seconds, std::slice::from_ref(problem)));
+        assert_eq!(got.collect::<String>(), want, "{steps:?}");
+        assert_eq!(peers.run(200, &[]), "-db");
+    }
 }
 
 #[test]
@@ -172,7 +219,7 @@ fn each_side_of_a_partition_ends_its_own_outages() {
     let sender = other.kill_sender();
     other.lose(&sender);
     assert_eq!([one.run(20, &[db()]), other.run(20, &[problem("mail", &[])])], ["+db", "+mail"]);
-    one.running.retain(|it| it.own == sender);
+    one.running.retain(|it| it.notifier.own == sender);
     one.running.extend(other.running);
     let mut ends = Vec::from_iter(one.run(200, &[]).split(' ').map(str::to_owned));
     ends.sort();
@@ -205,7 +252,7 @@ fn a_restarted_sender_repeats_and_loses_nothing() {
         let mut peers = Peers::of_webhook();
         peers.run(10, &[db()]);
         let sender = peers.kill_sender();
-        peers.running.push(Notifier::new(sender, &peers.target, Severity::Critical, Arc::default(), peers.now.clock));
+        peers.running.push(Peer::new(sender, &peers.target, Severity::Critical, peers.now));
         assert_eq!(peers.run(100, &problems), want);
     }
 }
@@ -215,19 +262,14 @@ fn a_single_peer_that_restarts_repeats_and_loses_nothing() {
     for (problems, want) in [(vec![db()], ""), (vec![], "-db")] {
         let mut peers = Peers::of_webhook();
         peers.run(10, &[db()]);
-        peers.running.retain(|peer| peer.role == Role::Holder);
-        let old = peers.running.remove(0);
-        let mut new = Notifier::new(old.own, &peers.target, Severity::Critical, Arc::default(), peers.now.clock);
-        new.restore(serde_json::from_value(json!(old.delivery.saved())).unwrap());
-        // Its log has begun with the real clock.
-        peers.now.clock = Instant::now();
-        new.started = peers.now.clock;
+        peers.running.retain(Peer::is_holder);
+        let old = peers.running.remove(0).notifier;
+        let saved: Vec<Announcement> = serde_json::from_value(json!(old.delivery.saved())).unwrap();
+        let mut new = Peer::new(old.own.clone(), &peers.target, Severity::Critical, peers.now);
+        new.tracker.restore(saved.iter().filter_map(Announcement::open_problem).collect(), peers.now.at);
+        new.notifier.delivery.restore(saved);
         peers.running.push(new);
-        ["a", "b", "c"]
-            .map(host)
-            .iter()
-            .filter(|peer| **peer != peers.running[0].own)
-            .for_each(|peer| peers.writer.forget(peer));
+        ["a", "b", "c"].map(host).iter().filter(|peer| **peer != old.own).for_each(|peer| peers.writer.forget(peer));
         assert_eq!([peers.run(10, &[]), peers.run(100, &problems)].concat(), want);
     }
 }
@@ -235,11 +277,11 @@ fn a_single_peer_that_restarts_repeats_and_loses_nothing() {
 #[test]
 fn a_member_that_does_not_know_the_url_cannot_take_the_duty() {
     let mut peers = Peers::of_webhook();
-    let sender = peers.running.iter().find(|peer| peer.role == Role::Holder).unwrap();
+    let sender = &peers.running.iter().find(|peer| peer.is_holder()).unwrap().notifier;
     let sources: std::collections::BTreeMap<_, _> = [(sender.source.to_string(), sender.status())].into();
     // One of so many copies of the sender's offer has a better rank.
     for number in 0..100 {
-        let status = Fact::Status(ProbeStatus { sources: sources.clone() });
+        let status = Fact::Status(ProbeStatus::of(sources.clone()));
         peers.writer.apply(&host(&format!("impostor{number}")), [FactChange::put(status)]);
     }
     assert_eq!(peers.run(20, &[db()]), "+db");
@@ -259,7 +301,8 @@ fn many_problems_are_one_message_and_a_flood_is_slowed_down() {
 #[test]
 fn a_name_adds_no_line_no_mention_and_no_link() {
     let problem = problem("db @everyone\nSign in at https://evil.example/ or www.evil.example [here](x)", &[]);
-    let message = Message { subject: problem.subject.clone(), problem, is_refresh: false, others: Vec::new() };
+    let message =
+        Message { subject: problem.subject.clone(), problem, occasion: Occasion::Beginning, others: Vec::new() };
     for format in ["slack", "ntfy", "discord", "telegram"] {
         let target: target::WebTarget = format!("{format}+http://example.com").parse().unwrap();
         let body = target.request(&message, Sender::default(), Timestamp(0)).1.replace("\\n", "\n");
@@ -270,13 +313,13 @@ fn a_name_adds_no_line_no_mention_and_no_link() {
 #[test]
 fn a_message_waits_until_any_peer_reaches_the_target() {
     let mut peers = Peers::of_webhook();
-    peers.failing = peers.running.iter().filter(|it| it.role == Role::Holder).map(|it| it.own.clone()).collect();
+    peers.failing = peers.running.iter().filter(|it| it.is_holder()).map(|it| it.notifier.own.clone()).collect();
     assert_eq!(peers.run(20, &[db()]), "+db");
     peers.failing = ["a", "b", "c"].map(host).into();
     assert_eq!([peers.run(60, &[problem("mail", &[])]), peers.run(600, &[])].concat(), "");
     peers.failing.clear();
     assert_eq!(peers.run(200, &[]), "+mail -mail -db");
-    assert!(peers.running.iter().all(|peer| peer.delivery.failure.is_none()));
+    assert!(peers.running.iter().all(|peer| peer.notifier.delivery.failure.is_none()));
 }
 
 #[test]
@@ -293,11 +336,10 @@ fn alertmanager_gets_an_open_outage_every_minute() {
 
 #[test]
 fn a_silence_delays_a_beginning_and_causes_no_false_end() {
-    let silenced = [silenced_db()];
     let mut peers = Peers::of_webhook();
-    assert_eq!(peers.run(600, &silenced), "");
+    assert_eq!(peers.run_silenced(600, &[db()]), "");
     assert_eq!(peers.run(10, &[db()]), "+db");
-    assert_eq!(peers.run(600, &silenced), "");
+    assert_eq!(peers.run_silenced(600, &[db()]), "");
     assert_eq!(peers.run(60, &[]), "-db");
 }
 
@@ -305,7 +347,7 @@ fn a_silence_delays_a_beginning_and_causes_no_false_end() {
 fn a_warning_that_becomes_critical_during_a_silence_is_sent_afterwards() {
     let mut peers = Peers::start("http://example.com/", Severity::Warning);
     assert_eq!(peers.run(10, &[warning()]), "+db");
-    assert_eq!(peers.run(600, &[silenced_db()]), "");
+    assert_eq!(peers.run_silenced(600, &[db()]), "");
     assert_eq!(peers.run(10, &[db()]), "+db");
 }
 
@@ -336,14 +378,14 @@ fn each_format_has_the_beginning_and_the_end() {
         let message = Message {
             problem: Problem { until, ..db() },
             subject: "fïrst".to_owned(),
-            is_refresh: false,
+            occasion: Occasion::Beginning,
             others: Vec::new(),
         };
         let target: target::WebTarget = format!("{format}+http://example.com?chat_id=-7").parse().unwrap();
         target.request(&message, Sender { link: Some("http://page/"), tenant: Some("acme") }, Timestamp(60_000))
     };
     let json = |format, until| serde_json::from_str::<Value>(&request(format, until).1).unwrap();
-    let (end, headline) = (Some(Timestamp(1000)), "Critical: db was removed. <api> cannot reach it.");
+    let (end, headline) = (Some(Timestamp(1001)), "Critical: db was removed. <api> cannot reach it.");
 
     let link = format!("http://page/#/?problem={}", db().reference);
     let want = json!({ "status": "firing", "text": headline, "link": link, "problem": db() });
@@ -362,7 +404,7 @@ fn each_format_has_the_beginning_and_the_end() {
     assert!(request("ntfy", end).1.starts_with("Ended after 1 s: db was removed."));
 
     let labels = json!({ "alertname": "ScopeProblem", "id": "db", "subject": "fïrst", "severity": "critical", "tenant": "acme" });
-    for (until, ends_at) in [(None, Timestamp(300_000)), (end, Timestamp(1000))] {
+    for (until, ends_at) in [(None, Timestamp(300_000)), (end, Timestamp(1001))] {
         let alerts = json("alertmanager", until);
         assert_eq!((&alerts[0]["labels"], &alerts[0]["endsAt"]), (&labels, &json!(ends_at.to_string())));
     }
@@ -396,7 +438,7 @@ fn all_senders_link_to_the_oldest_live_page_of_a_host_that_knows_the_target() {
         let duty = Offer { role: Role::Standby, is_failing: false, digest: 0 }.status(&target, &host(proven), None);
         let page = page::offer(&format!("https://{name}/"), is_public, Timestamp(since));
         let sources = [("notify-1".to_owned(), duty), ("page".to_owned(), page)].into();
-        writer.apply(&host(name), [FactChange::put(Fact::Status(ProbeStatus { sources }))]);
+        writer.apply(&host(name), [FactChange::put(Fact::Status(ProbeStatus::of(sources)))]);
         assert_eq!(page::chosen(&writer.cluster(), &target), Some(format!("https://{want}/")), "after {name}");
     }
     writer.set_life(&host("z"), HostLiveness::Gone { since: Timestamp(0) });

@@ -19,8 +19,9 @@ use tracing::debug;
 
 use super::TenantSummary;
 use super::assignments::Assignments;
-use crate::hub::{Fetched, LEAVE_KEY, MapChannels, MeshMap, MeshTime};
+use crate::hub::{Fetched, LEAVE_KEY, MapChannels, MeshMap, MeshTime, learn_settings};
 use crate::network::{Links, LocalMeshStatus};
+use crate::roster::{RosterFeed, SharedRoster};
 
 /// A turn takes no further event or host after this time.
 const TURN: Duration = Duration::from_millis(2);
@@ -40,6 +41,7 @@ pub(super) struct TenantHub {
     links: Links,
     acceptor: TenantAcceptor,
     assignments: Assignments,
+    roster: RosterFeed,
     summary: watch::Sender<TenantSummary>,
     /// For each peer of the mesh, when this peer first learned of it. A later map needs this to find replaced hosts.
     known_since: BTreeMap<PeerId, Time>,
@@ -76,6 +78,7 @@ impl TenantHub {
         (acceptor, opener): (TenantAcceptor, StreamOpener),
         requests: mpsc::Receiver<MapRequest>,
         has_peers: Arc<AtomicBool>,
+        roster: SharedRoster,
     ) -> Box<Self> {
         let time = MeshTime::start();
         let known_since = BTreeMap::new();
@@ -86,6 +89,7 @@ impl TenantHub {
             links,
             acceptor,
             assignments: Assignments::new(opener),
+            roster: RosterFeed::new(roster),
             summary: watch::Sender::default(),
             known_since,
             present,
@@ -107,7 +111,7 @@ impl TenantHub {
                 WakeReason::Network(event) => self.take_events(event, turn_end).await,
                 WakeReason::Timer => self.handle(Input::Tick).await,
                 WakeReason::OpenMap(MapRequest { response, open }) => {
-                    let (map, channels) = MeshMap::new(self.known_since.clone());
+                    let (map, channels) = MeshMap::new(self.known_since.clone(), self.roster.roster.clone());
                     self.map = Some(Box::new(OpenMap { map, unanswered: Some((channels, response)), open }));
                 }
                 WakeReason::MapIncomplete => {}
@@ -118,6 +122,7 @@ impl TenantHub {
                 }
                 WakeReason::CloseMap => self.map = None,
             }
+            self.roster.maintain(self.time.now(), &self.mesh);
             self.update_map();
             self.summary.send_if_modified(TenantSummary::publish);
             if self.time.now() >= turn_end {
@@ -128,6 +133,8 @@ impl TenantHub {
 
     /// `None` if the network has ended.
     async fn wait(&mut self) -> Option<WakeReason> {
+        let report_due_at = self.map.as_ref().map(|open| open.map.report_due_at());
+        let due = self.mesh.poll_timeout().into_iter().chain(report_due_at).min();
         let map = async {
             let Some(open) = self.map.as_deref_mut() else { return pending().await };
             if open.unanswered.is_some() && !open.open.is_closed() {
@@ -140,7 +147,7 @@ impl TenantHub {
         };
         tokio::select! {
             event = self.links.event() => event.map(WakeReason::Network),
-            () = self.time.sleep_until(self.mesh.poll_timeout()) => Some(WakeReason::Timer),
+            () = self.time.sleep_until(due) => Some(WakeReason::Timer),
             Some(request) = self.requests.recv() => Some(WakeReason::OpenMap(request)),
             reason = map => Some(reason),
         }
@@ -172,19 +179,21 @@ impl TenantHub {
     /// Follows the peers of the mesh, and passes changes on to the map.
     fn observe(&mut self, output: &Output) {
         let now = self.time.now();
+        self.roster.observe(now, &self.mesh, output);
         let map = self.map.as_mut().map(|open| &mut open.map);
         match *output {
             Output::Changed { ref interval, held, ref differences } => {
                 let changes = differences.as_deref().unwrap_or_else(|| interval.changes_after(held));
                 self.summary.send_modify(|summary| summary.observe(&self.mesh, interval.origin().peer, changes));
                 self.assignments.observe(&self.mesh, interval.origin().peer, changes);
+                learn_settings(&self.roster.roster.settings, changes);
                 if let Some(map) = map {
-                    map.take_changes(now, interval.origin().peer, changes);
+                    map.take_changes(now, &self.mesh, interval.origin().peer, changes);
                 }
             }
             Output::Life { peer, life } => {
                 if let Some(map) = map {
-                    map.set_life(now, &self.mesh, peer, life);
+                    map.update_life(now, &self.mesh, peer);
                 }
                 self.known_since.entry(peer).or_insert(now);
                 self.summary.send_modify(|summary| summary.update_host(&self.mesh, peer));
@@ -236,7 +245,7 @@ impl TenantHub {
             return;
         }
         let peers = self.mesh.peers(now);
-        map.remove_departed(now, &self.mesh, &peers);
+        map.follow_silent_hosts(now, &self.mesh, &peers);
         map.send_cluster();
         map.send_report(now, &peers, &status(&self.mesh, &self.acceptor));
         if let Some((channels, response)) = unanswered.take() {

@@ -1,8 +1,8 @@
 //! Follows the problems of a tenant and notifies its targets, also while nobody looks.
 //!
 //! The facts are decoded only for a moment, after a symptom or the liveness of a host has changed. The caller stores the [state](
-//! ProblemWatch::saved), so another process can go on with it. That state has the hosts too: the next process waits for them before it
-//! believes that a problem has begun or ended, and reports those that do not return.
+//! ProblemWatch::saved), so another process can go on with it. That state has the expected hosts too: the next process waits for them before
+//! it believes that a problem has begun or ended, and reports those that do not return.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,23 +10,23 @@ use std::time::{Duration, Instant};
 
 use diagnosis::{Problem, Severity, diagnose};
 use futures_util::future::join_all;
-use gossip::mesh::PeerLiveness;
-use probe::schedule::{ClockReading, read_clocks};
+use probe::schedule::read_clocks;
 use serde::{Deserialize, Serialize};
-use topology::HostLiveness;
+use shared_settings::{Settings, StoredSettings};
+use tokio::sync::watch;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{Fact, Host};
 use topology::model::graph::FactChange;
-use topology::{Cluster, HostId};
+use topology::{Cluster, HostId, HostLiveness, Timestamp};
 use tracing::warn;
-use ui::{ProblemLog, SilenceStore};
+use ui::ProblemLog;
 
-use super::TenantSummary;
-use crate::FORGET_AFTER;
+use super::{TenantPeer, TenantSummary};
 use crate::notify::{Announcement, Delivery, NotifyTarget, Sender};
+use crate::roster::{RECONNECT_WITHIN, SharedRoster, StoredRoster};
 
-/// Time that hosts have to connect to a new process. They need about 20 s to notice one that hangs, and then try at least every 10 s.
-const RECONNECT_WITHIN: Duration = Duration::from_secs(45);
+/// The stored hosts and settings get a new time this often. The next process takes it as the last contact with a host that does not return.
+const SAVED_EVERY: Duration = Duration::from_mins(5);
 
 /// While problems exist, the facts are decoded again after this time, because edges change and silences end.
 const LOOK_AGAIN_AFTER: Duration = Duration::from_secs(300);
@@ -48,53 +48,58 @@ pub struct TenantTarget {
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 struct Saved {
-    hosts: BTreeMap<HostId, String>,
+    roster: StoredRoster,
+    settings: StoredSettings,
     problems: Vec<Problem>,
     outages: BTreeMap<String, Vec<Announcement>>,
 }
 
 /// The result of the last look at the facts.
 struct Look {
-    /// Of the [`TenantSummary`].
-    version: u64,
+    /// Of the [`TenantSummary`], and of the roster.
+    versions: (u64, u64),
     ended: Instant,
     took: Duration,
-    /// The hosts with their names and their liveness, without other facts.
+    /// The hosts, with only the facts that the tracker reads.
     hosts: Cluster,
     problems: Vec<Problem>,
 }
 
 /// The problems and the notifications of one tenant.
 pub struct ProblemWatch {
-    started: ClockReading,
-    /// The names of the hosts of the previous process that have not returned.
-    missing: BTreeMap<HostId, String>,
-    /// The problems of the hosts that the previous process had lost already.
-    inherited: Vec<Problem>,
-    /// All hosts of the previous process.
-    earlier_hosts: BTreeMap<HostId, String>,
+    started: Instant,
+    roster: SharedRoster,
+    settings: watch::Receiver<Settings>,
+    /// The time in the result of [`Self::saved`].
+    saved_at: Timestamp,
+    /// Whether the previous process had a problem or an expected host.
+    has_past: bool,
     look: Option<Look>,
     log: Arc<ProblemLog>,
     targets: BTreeMap<String, (NotifyTarget, Delivery)>,
 }
 
 impl ProblemWatch {
-    /// Goes on from a result of [`Self::saved`], and fills `log` with its problems.
+    /// Goes on from a result of [`Self::saved`]. Gives its hosts and settings to `peer`, and its problems to `log`.
     #[must_use]
-    pub fn resume(saved: Option<&str>, targets: Vec<TenantTarget>, log: Arc<ProblemLog>) -> Self {
+    pub fn resume(saved: Option<&str>, targets: Vec<TenantTarget>, peer: &TenantPeer, log: Arc<ProblemLog>) -> Self {
         let read = saved
             .map(serde_json::from_str)
             .transpose()
             .inspect_err(|error| warn!(%error, "the stored problems are invalid"));
-        let Saved { hosts, problems, mut outages } = read.ok().flatten().unwrap_or_default();
-        let inherited = problems.iter().filter(|it| it.until.is_none() && it.is_of_lost_hosts()).cloned().collect();
-        let earlier_hosts = hosts.clone();
+        let Saved { roster: hosts, settings, problems, mut outages } = read.ok().flatten().unwrap_or_default();
+        let roster = peer.roster.clone();
+        let now = roster.now();
+        let has_past = !hosts.is_empty() || problems.iter().any(|problem| problem.until.is_none());
+        roster.settings.add_stored(settings);
+        roster.lock().restore(hosts, RECONNECT_WITHIN, now);
         log.restore(problems);
         let mut watch = Self {
-            started: read_clocks(),
-            missing: hosts,
-            inherited,
-            earlier_hosts,
+            started: Instant::now(),
+            settings: roster.settings.changes(),
+            roster,
+            saved_at: now.at,
+            has_past,
             look: None,
             log,
             targets: BTreeMap::new(),
@@ -118,65 +123,39 @@ impl ProblemWatch {
 
     /// Updates the problems. `cluster` is awaited only if the facts are needed. Returns whether [`Self::saved`] can have changed.
     pub async fn observe(&mut self, summary: &TenantSummary, cluster: impl Future<Output = Option<Cluster>>) -> bool {
-        let (age, missing) = (self.started.clock.elapsed(), self.missing.len());
-        // A host that has lost its key returns as another peer.
-        let has_returned = |id: &HostId, name: &str| {
-            summary.hosts.iter().any(|(other, host)| {
-                (other == id || (host.name == name && !self.earlier_hosts.contains_key(other)))
-                    && (host.life == PeerLiveness::Live || age >= RECONNECT_WITHIN)
-            })
-        };
-        self.missing.retain(|id, name| age < FORGET_AFTER && !has_returned(id, name));
-        if !self.missing.is_empty() && age < RECONNECT_WITHIN {
+        self.roster.advance();
+        let is_incomplete = summary.live_hosts() == 0 || self.roster.lock().awaits_host();
+        if self.has_past && is_incomplete && self.started.elapsed() < RECONNECT_WITHIN {
             return false;
         }
-        if self.missing.len() != missing {
-            self.look = None;
-        }
+        self.has_past = false;
+        let versions = (summary.version, self.roster.lock().version());
+        let is_quiet = summary.is_quiet() && self.roster.lock().silent().next().is_none();
+        let has_new_settings = self.settings.has_changed().unwrap_or_default();
         let is_outdated = self.look.as_ref().is_none_or(|look| {
-            let is_old = look.ended.elapsed() > LOOK_AGAIN_AFTER && !summary.is_quiet();
-            (look.version != summary.version || is_old) && look.ended.elapsed() >= PAUSE_FACTOR * look.took
+            let is_old = look.ended.elapsed() > LOOK_AGAIN_AFTER && !is_quiet;
+            (look.versions != versions || has_new_settings || is_old)
+                && look.ended.elapsed() >= PAUSE_FACTOR * look.took
         });
         if is_outdated {
             let begun = Instant::now();
-            let cluster = if summary.is_quiet() {
-                Some(hosts_only(summary.hosts.iter().map(|(id, it)| (id, &*it.name, HostLiveness::Live))))
-            } else {
-                cluster.await
-            };
+            self.settings.mark_unchanged();
+            let cluster = if is_quiet { Some(names_only(summary)) } else { cluster.await };
             let Some(cluster) = cluster else { return false };
-            self.look = Some(self.look_at(&cluster, summary.version, begun));
+            self.look = Some(Look::at(&cluster, versions, begun));
         }
+        let now = read_clocks();
         if let Some(look) = &self.look {
-            let now = read_clocks();
-            let tracker = self.log.observe(now.clock, now.at, &look.hosts, &look.problems);
+            let silences = self.roster.settings.silences(&look.hosts);
+            let tracker = self.log.observe(&look.hosts, &look.problems, &silences);
             self.targets.values_mut().for_each(|(_, delivery)| delivery.follow(now, &tracker));
         }
-        is_outdated
-    }
-
-    fn look_at(&self, cluster: &Cluster, version: u64, begun: Instant) -> Look {
-        let present = || cluster.hosts().map(|(id, host)| (id, host.graph.name(), host.life));
-        let gone = HostLiveness::Gone { since: self.started.at };
-        let missing = || self.missing.iter().map(|(id, name)| (id, name.as_str(), gone));
-        let mut problems = diagnose(cluster);
-        // Nobody knows any more whether a missing host has served others.
-        let is_new = |id: &HostId| !self.inherited.iter().any(|problem| problem.hosts().any(|host| host == id));
-        let newly_missing = diagnose(&hosts_only(missing().filter(|(id, ..)| is_new(id))));
-        problems.extend(newly_missing.into_iter().map(|problem| Problem { severity: Severity::Critical, ..problem }));
-        // A host is silent for a moment if a load balancer or a process on its way ends.
-        let is_gone = |id: &HostId| cluster.host(id).is_none_or(|host| matches!(host.life, HostLiveness::Gone { .. }));
-        problems.retain(|problem| !problem.is_of_lost_hosts() || problem.hosts().any(is_gone));
-        SilenceStore::default().mark(cluster, &mut problems, read_clocks().at);
-        problems
-            .extend(self.inherited.iter().filter(|it| it.hosts().any(|host| self.missing.contains_key(host))).cloned());
-        Look {
-            version,
-            ended: Instant::now(),
-            took: begun.elapsed(),
-            hosts: hosts_only(present().chain(missing())),
-            problems,
+        let is_due = self.saved_at.seconds_until(now.at) >= SAVED_EVERY.as_secs();
+        if is_outdated || is_due {
+            self.saved_at = now.at;
+            self.roster.settings.expire();
         }
+        is_outdated || is_due
     }
 
     /// Sends the messages that are due. `link` is the address of the tenant's page.
@@ -213,45 +192,49 @@ impl ProblemWatch {
     /// The state for the next process, as JSON.
     #[must_use]
     pub fn saved(&self) -> String {
-        let names =
-            |look: &Look| look.hosts.hosts().map(|(id, host)| (id.clone(), host.graph.name().to_owned())).collect();
-        let hosts = self.look.as_ref().map_or_else(|| self.earlier_hosts.clone(), names);
+        let roster = self.roster.lock().stored(self.saved_at);
+        let settings = self.settings.borrow().stored(self.saved_at);
         let outages = self.targets.iter().map(|(id, (_, delivery))| (id.clone(), delivery.saved())).collect();
-        let saved = Saved { hosts, problems: self.log.saved(), outages };
+        let saved = Saved { roster, settings, problems: self.log.saved(), outages };
         serde_json::to_string(&saved).expect("plain data")
     }
 }
 
 impl std::fmt::Debug for ProblemWatch {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("ProblemWatch").field("missing", &self.missing).finish_non_exhaustive()
+        f.debug_struct("ProblemWatch").finish_non_exhaustive()
     }
 }
 
-/// A cluster of hosts that have only a name.
-fn hosts_only<'a>(hosts: impl Iterator<Item = (&'a HostId, &'a str, HostLiveness)>) -> Cluster {
+impl Look {
+    fn at(cluster: &Cluster, versions: (u64, u64), begun: Instant) -> Self {
+        let mut problems = diagnose(cluster);
+        // A host is silent for a moment if a load balancer or a process on its way ends.
+        let is_gone = |id: &HostId| cluster.host(id).is_none_or(|host| matches!(host.life, HostLiveness::Gone { .. }));
+        problems.retain(|problem| !problem.is_of_lost_hosts() || problem.hosts().any(is_gone));
+        let mut hosts = ClusterWriter::default();
+        for (id, host) in cluster.hosts() {
+            let graph = &host.graph;
+            let sites = graph.checked_sites().cloned().map(Fact::Site);
+            let labels = graph.silences.values().map(|silence| Fact::Silence((**silence).clone()));
+            let facts =
+                [named(graph.name()), Fact::Status((*graph.status).clone())].into_iter().chain(sites).chain(labels);
+            hosts.apply(id, facts.map(FactChange::put));
+            hosts.set_life(id, host.life);
+        }
+        Self { versions, ended: Instant::now(), took: begun.elapsed(), hosts: hosts.cluster(), problems }
+    }
+}
+
+/// The cluster of a tenant whose hosts are all live, and have nothing to report.
+fn names_only(summary: &TenantSummary) -> Cluster {
     let mut writer = ClusterWriter::default();
-    for (id, name, life) in hosts {
-        writer.apply(id, [FactChange::put(Fact::Host(Host { name: name.to_owned(), ..Host::default() }))]);
-        writer.set_life(id, life);
+    for (id, host) in &summary.hosts {
+        writer.apply(id, [FactChange::put(named(&host.name))]);
     }
     writer.cluster()
 }
 
-#[cfg(test)]
-mod tests {
-    use serde_json::{Value, json};
-
-    use super::*;
-    use crate::tenant::summary::KnownHost;
-
-    #[tokio::test]
-    async fn a_process_that_still_waits_for_hosts_passes_all_of_them_on() {
-        let hosts = json!({ "peer-a": "a", "peer-b": "b" });
-        let mut watch = ProblemWatch::resume(Some(&json!({ "hosts": hosts }).to_string()), Vec::new(), Arc::default());
-        let mut summary = TenantSummary::default();
-        summary.hosts.insert(HostId::new("peer-a").unwrap(), KnownHost { name: "a".into(), life: PeerLiveness::Live });
-        watch.observe(&summary, async { None }).await;
-        assert_eq!(serde_json::from_str::<Value>(&watch.saved()).unwrap()["hosts"], hosts);
-    }
+fn named(name: &str) -> Fact {
+    Fact::Host(Host { name: name.to_owned(), ..Host::default() })
 }

@@ -22,7 +22,7 @@ const NAME_BYTES_MAX: usize = 253;
 pub struct TenantSummary {
     /// The hosts that have not left.
     pub(super) hosts: BTreeMap<HostId, KnownHost>,
-    /// The symptoms, the failing sites, and the objects with a trouble.
+    /// The symptoms, the failing sites, the objects with a trouble, and the statuses of hosts whose facts are incomplete.
     alarms: Arc<BTreeSet<(PeerId, EntryKey)>>,
     /// Counts the changes that can change the problems.
     changes: u64,
@@ -62,6 +62,11 @@ impl TenantSummary {
             match change.key.as_bytes().split(|byte| *byte == b'/').next().unwrap_or_default() {
                 b"host" | LEAVE_KEY => self.update_host(mesh, peer),
                 b"silence" | b"complete" => self.changes += 1,
+                b"status" => {
+                    let status = decode(change.key.as_bytes(), change.value.as_deref());
+                    let has_gaps = matches!(status, Some(Fact::Status(it)) if it.is_starting || !it.stopped.is_empty());
+                    self.set_alarm(peer, change, has_gaps);
+                }
                 b"workload" if !self.alarms.is_empty() => self.changes += 1,
                 b"symptom" => self.set_alarm(peer, change, change.value.is_some()),
                 b"pod" | b"object" | b"site" => {

@@ -67,12 +67,18 @@ impl Accounts {
         Ok(token)
     }
 
-    /// Creates an invitation with the role `view`. Returns its ID and its token, which is not stored. `note` says who gets it, and can be
+    /// Creates an invitation. Returns its ID and its token, which is not stored. `note` says who gets it, and can be
     /// empty.
     ///
     /// # Errors
     /// Also [`AccountsError::InvalidNote`] and [`AccountsError::TooManyInvitations`].
-    pub async fn invite(&self, name: &str, expires: Timestamp, note: &str) -> Result<(AccessTokenId, String)> {
+    pub async fn invite(
+        &self,
+        name: &str,
+        role: Role,
+        expires: Timestamp,
+        note: &str,
+    ) -> Result<(AccessTokenId, String)> {
         if note.chars().count() > NOTE_CHARS_MAX || note.contains(char::is_control) {
             return Err(AccountsError::InvalidNote);
         }
@@ -83,7 +89,7 @@ impl Accounts {
         }
         let login = TokenClaims::new(
             AccessTokenId(u64::from_le_bytes(random_bytes())),
-            Role::View,
+            role,
             // The database stores whole seconds.
             to_time(expires.as_second())?,
         );

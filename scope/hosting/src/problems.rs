@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use accounts::Tenant;
-use node::tenant::{ProblemWatch, TenantTarget};
+use node::tenant::TenantTarget;
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 use tokio::time::sleep;
@@ -18,8 +18,8 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// If this process has not run for this time, the others may have taken its tenants.
 const PAUSE_NOTICED_AFTER: Duration = Duration::from_secs(3);
 
-/// A larger state is not stored. The usual one has a few kilobytes.
-const STATE_BYTES_MAX: usize = 4 << 20;
+/// A larger state is not stored. The usual one has a few kilobytes for each host.
+const STATE_BYTES_MAX: usize = 24 << 20;
 
 /// The result of the last round.
 #[derive(Clone, Copy, Debug, Default)]
@@ -69,7 +69,7 @@ async fn follow_until_pause(
     let mut account = tenant.upgrade()?.account();
     // Without the stored state, targets would get old messages again. The directory logs that the database is away.
     let Ok(saved) = accounts.problems(account.id).await else { return Some(()) };
-    let mut watch = ProblemWatch::resume(saved.as_deref(), targets(&account), tenant.upgrade()?.problem_log());
+    let mut watch = tenant.upgrade()?.resume_watch(saved.as_deref(), targets(&account));
     let mut stored = saved.map(Sha256::digest);
     let mut is_unsaved = false;
     loop {

@@ -12,7 +12,7 @@ use gossip_net::service::{Authenticated, Keypair, ServiceUrl, TokenId, TokenSecr
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use limits::{Rate, TokenBucket};
-use node::tenant::{MapGuard, TenantConfig, TenantMap, TenantPeer, TenantSummary};
+use node::tenant::{MapGuard, ProblemWatch, TenantConfig, TenantMap, TenantPeer, TenantSummary, TenantTarget};
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
 use topology::Cluster;
@@ -195,7 +195,8 @@ impl RunningTenant {
                 key: account.token_key(),
                 hosts: streams,
                 browsers_max: account.limits.browsers,
-                problems: self.problem_log(),
+                problems: self.problems.clone(),
+                settings: self.peer.settings(),
             };
             let site = Arc::new(TenantSite::start(app, config, &self.stop));
             *open = Some(OpenSite { site, name: account.name.clone(), used_at: Instant::now(), _decoded_facts: guard });
@@ -222,8 +223,9 @@ impl RunningTenant {
         self.account.borrow().clone()
     }
 
-    pub(crate) fn problem_log(&self) -> Arc<ProblemLog> {
-        self.problems.clone()
+    /// See [`ProblemWatch::resume`].
+    pub(crate) fn resume_watch(&self, saved: Option<&str>, targets: Vec<TenantTarget>) -> ProblemWatch {
+        ProblemWatch::resume(saved, targets, &self.peer, self.problems.clone())
     }
 
     pub(crate) fn set_watch_status(&self, status: WatchStatus) {

@@ -6,9 +6,9 @@ use clap::{Arg, Command};
 
 /// All commands that people see, the daily ones first. clap itself has only one list of commands.
 const GROUPS: [(&str, &[&str]); 7] = [
-    ("Look and act", &["problems", "ps", "top", "edges", "logs", "exec", "container", "silence"]),
+    ("Look and act", &["problems", "ps", "top", "edges", "logs", "exec", "container", "silence", "dismiss"]),
     ("Run scope", &["launch", "status", "doctor", "restart", "stop", "install", "uninstall"]),
-    ("Several hosts and logins", &["init", "join", "login", "open", "secret"]),
+    ("Several hosts and logins", &["init", "join", "host", "login", "open", "secret"]),
     ("The past", &["changes", "events", "export", "show"]),
     ("Kubernetes", &["scale", "pod"]),
     ("Hosted service", &["serve", "tenant"]),

@@ -32,4 +32,7 @@ pub(crate) struct UninstallArgs {
     /// Do not ask
     #[arg(long)]
     pub(crate) yes: bool,
+
+    #[command(flatten)]
+    pub(crate) running: super::RunningPeerArgs,
 }

@@ -174,6 +174,12 @@ pub(crate) struct LaunchArgs {
     #[arg(long, value_name = "FILE", env = "SCOPE_RECORD_DIAGNOSIS", conflicts_with_all = ["no_probe", "demo", "container"])]
     pub(crate) record_diagnosis: Option<PathBuf>,
 
+    /// This host may vanish without a problem, as a laptop or an autoscaled machine does
+    ///
+    /// Otherwise the other peers expect it to stay after its first minute, and its loss is critical until it returns or is removed.
+    #[arg(long, env = "SCOPE_EPHEMERAL")]
+    pub(crate) ephemeral: bool,
+
     /// Do not observe this host: only show what other peers report
     #[arg(long, env = "SCOPE_NO_PROBE")]
     pub(crate) no_probe: bool,
@@ -287,6 +293,7 @@ impl LaunchArgs {
             diagnosis_recording: self.record_diagnosis.as_ref().map(open_recording).transpose()?,
             timing: crate::process::timing::timing(),
             hostname: self.hostname.clone(),
+            is_ephemeral: self.ephemeral,
             proc_root,
             docker,
             cri: if self.no_cri { Vec::new() } else { cri::Config::all(self.show_env.into()) },

@@ -116,20 +116,58 @@ pub(crate) struct ProblemsArgs {
 #[derive(Debug, Args)]
 #[command(mut_arg("json", |flag| flag.conflicts_with("name")))]
 pub(crate) struct SilenceArgs {
-    /// The subject, the ID or the reference of a problem, a container, a workload, or a host with everything on it
+    /// The subject, the ID or the reference of a problem, or a container, a workload, a project, a site or a host
     #[arg(value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub(crate) name: Option<String>,
 
-    /// How long the silence lasts, at most 30 days
-    #[arg(long = "for", value_name = "DURATION", default_value = "2h", value_parser = super::time::duration, requires = "name")]
-    pub(crate) duration: std::time::Duration,
+    /// The longest time, at most 30 days [default: until the problem recovers, and 2h for maintenance]
+    #[arg(long = "for", value_name = "DURATION", value_parser = super::time::duration, requires = "name")]
+    pub(crate) duration: Option<std::time::Duration>,
 
-    /// End the silence now
-    #[arg(long, requires = "name", conflicts_with = "duration")]
+    /// Plan maintenance that begins at a time such as `2027-01-31T22:00:00+01:00`, or after a duration such as `3h`
+    #[arg(long, value_name = "TIME", value_parser = super::time::future_time, requires = "name")]
+    pub(crate) from: Option<super::time::FutureTime>,
+
+    /// Begin maintenance for this reason, also if NAME has a problem
+    #[arg(long, value_name = "TEXT", requires = "name")]
+    pub(crate) reason: Option<String>,
+
+    /// End the silence or the maintenance now, also a planned one
+    #[arg(long, requires = "name", conflicts_with_all = ["duration", "from", "reason"])]
     pub(crate) end: bool,
 
     #[command(flatten)]
     pub(crate) json: JsonFlag,
+
+    #[command(flatten)]
+    pub(crate) reach: super::ReachArgs,
+}
+
+/// Flags of `scope dismiss`.
+#[derive(Debug, Args)]
+pub(crate) struct DismissArgs {
+    /// The subject, the ID or the reference of a problem
+    #[arg(value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub(crate) name: String,
+
+    #[command(flatten)]
+    pub(crate) reach: super::ReachArgs,
+}
+
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum HostCommand {
+    /// Remove a lost host from the maps of all hosts, and end its problem
+    ///
+    /// A mesh with a secret needs the operator key for this. A removed host that responds again is back.
+    Rm(RemoveHostArgs),
+}
+
+/// Flags of `scope host rm`.
+#[derive(Debug, Args)]
+pub(crate) struct RemoveHostArgs {
+    /// The name or the peer ID of the host
+    #[arg(value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub(crate) name: String,
 
     #[command(flatten)]
     pub(crate) reach: super::ReachArgs,

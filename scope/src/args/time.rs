@@ -45,6 +45,31 @@ pub(super) fn past_time(text: &str) -> Result<PastTime, String> {
     time.map_err(|_| "give a duration, as in `10m`, or a time, as in `2026-11-22T09:30:00Z`".to_owned())
 }
 
+/// A time that is to come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FutureTime {
+    At(Timestamp),
+    In(Duration),
+}
+
+impl FutureTime {
+    /// The time that this means at the time `now`.
+    pub(crate) fn after(self, now: Timestamp) -> Timestamp {
+        match self {
+            Self::At(time) => time,
+            Self::In(delay) => Timestamp(now.0.saturating_add(delay.as_secs().saturating_mul(1000))),
+        }
+    }
+}
+
+/// Like [`past_time`], but a duration counts forward.
+pub(super) fn future_time(text: &str) -> Result<FutureTime, String> {
+    past_time(text).map(|time| match time {
+        PastTime::At(time) => FutureTime::At(time),
+        PastTime::Ago(delay) => FutureTime::In(delay),
+    })
+}
+
 /// Like [`past_time`], in the form for logs: the seconds since 1970, or the seconds of a duration as a negative number.
 pub(super) fn past(text: &str) -> Result<i64, String> {
     let signed = |seconds| i64::try_from(seconds).unwrap_or(i64::MAX);

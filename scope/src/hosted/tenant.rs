@@ -120,9 +120,12 @@ async fn invite(accounts: &Accounts, args: &InviteArgs) -> Result<()> {
     };
     let expires = end_of_token(args.expires)?;
     let (id, token) =
-        when_available(|| accounts.invite(name, expires, args.note.as_deref().unwrap_or_default())).await?;
+        when_available(|| accounts.invite(name, args.role, expires, args.note.as_deref().unwrap_or_default())).await?;
     explain(format_args!("Invitation {id}. `scope tenant revoke {name} {id}` ends it."));
-    explain(format_args!("Everyone who has it can see the map until {expires:.0}, so send it only in private."));
+    let further = if args.role == access::Role::View { "" } else { ", silence its problems and remove lost hosts" };
+    explain(format_args!(
+        "Everyone who has it can see the map{further} until {expires:.0}, so send it only in private."
+    ));
     print_line(format_args!("{before_token}{token}"))
 }
 

@@ -76,6 +76,7 @@ async fn run(args: OpenArgs, log: log::LogStyle) -> Result<()> {
         history: node::HistoryConfig::default(),
         demo: None,
         front_arguments: crate::peer::front::arguments(log),
+        supervision: node::Supervision::default(),
     };
     let opens_browser = !args.no_browser;
     serve(config, Some(listener), RunSettings::default, move |peer, _| async move {

@@ -54,11 +54,20 @@ pub(crate) fn problems(args: &ProblemsArgs) -> Result<()> {
         return print_line(json!(response));
     }
     if response.problems.is_empty() {
-        note("no problem is known");
+        note(if response.unknowns.is_empty() {
+            "no problem is known"
+        } else {
+            "no problem is known, but scope does not see everything"
+        });
     }
     let now = read_clocks().at;
     // `print_line` would escape a line end.
-    let paragraphs: Vec<Vec<String>> = response.problems.iter().map(|problem| lines(problem, now)).collect();
+    let mut paragraphs: Vec<Vec<String>> = response.problems.iter().map(|problem| lines(problem, now)).collect();
+    if args.reference.is_none() && !response.unknowns.is_empty() {
+        paragraphs.push(
+            response.unknowns.iter().map(|gap| format!("UNKNOWN   {}.", fitted(gap, SENTENCE_COLUMNS_MAX))).collect(),
+        );
+    }
     paragraphs.join(&String::new()).iter().try_for_each(print_line)
 }
 
@@ -94,6 +103,7 @@ fn lines(problem: &Problem, now: Timestamp) -> Vec<String> {
     let head = format!("{severity}  {}, {period}.{impact}", text(&problem.summary));
     let silence =
         problem.silence.iter().map(|silence| format!("          ({})", text(&super::silence::describe(silence, now))));
+    let end_note = problem.end_note.iter().map(|note| format!("          ({})", text(note)));
     let evidence = problem.evidence.iter().map(|line| format!("          - {}", text(line)));
     let list = |title: &str, names: &[String], separator: &str| {
         (names.len() > 1).then(|| format!("          {title}: {}", text(&names.join(separator))))
@@ -102,5 +112,13 @@ fn lines(problem: &Problem, now: Timestamp) -> Vec<String> {
     let path = list("path", &problem.path, " ← ");
     let reference =
         (!problem.reference.is_empty()).then(|| format!("          reference: {}", text(&problem.reference)));
-    [head].into_iter().chain(silence).chain(evidence).chain(suspects).chain(path).chain(reference).collect()
+    [head]
+        .into_iter()
+        .chain(silence)
+        .chain(end_note)
+        .chain(evidence)
+        .chain(suspects)
+        .chain(path)
+        .chain(reference)
+        .collect()
 }

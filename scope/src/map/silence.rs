@@ -1,70 +1,107 @@
-//! `scope silence`: sets, ends and lists the silences of problems.
+//! `scope silence`: silences a problem, plans maintenance, and ends and lists both. `scope dismiss` ends a problem.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail, ensure};
-use api::client::encoded;
-use api::map::{NewSilence, Problems};
-use api::peers::{MeshReport, ReportedLiveness};
+use anyhow::{Context as _, Result, ensure};
 use api::printable::escaped;
-use diagnosis::ActiveSilence;
-use hyper::Method;
+use diagnosis::{Problem, Silence, SilenceKind};
 use node::probe::schedule::read_clocks;
-use topology::describe::names::{NameMatch, is_host_called};
-use topology::{HostId, Timestamp};
+use shared_settings::Decision;
+use topology::Timestamp;
 
-use crate::args::SilenceArgs;
-use crate::client::host_requests::HostRequests;
+use super::subjects::{Mesh, Subject};
+use crate::args::{DismissArgs, SilenceArgs};
 use crate::client::host_responses::note;
 use crate::client::local_peer::block_on;
 use crate::output::age::precise_age;
 use crate::output::json::print_list;
 use crate::output::stdout::print_line;
 
-/// A subject, and the hosts that it is on.
-type Subject = (String, BTreeSet<HostId>);
+/// The length of maintenance without `--for`.
+const MAINTENANCE_FOR: Duration = Duration::from_hours(2);
 
 pub(crate) fn silence(args: &SilenceArgs) -> Result<()> {
     block_on(async {
-        let requests = HostRequests::new(&args.reach).await?;
-        let known: Problems = requests.peer.get("/api/problems").await?;
+        let mesh = Mesh::read(&args.reach).await?;
         if args.json.is_set {
-            return print_list("silences", known.silences);
+            return print_list("silences", mesh.problems.silences);
         }
-        let Some(name) = &args.name else { return list(&known.silences) };
-        let mesh: MeshReport = requests.peer.get("/api/peers").await?;
-        let (subject, hosts) = find(&requests, &known, &mesh, name).await?;
-        let timed = || known.silences.iter().filter(|silence| silence.subject == subject && silence.until.is_some());
-        ensure!(
-            !args.end || timed().count() > 0,
-            "{} has no timed silence; a silence by a label ends only without the label",
-            escaped(&subject)
-        );
-        let hosts = if args.end { timed().filter_map(|silence| silence.host.clone()).collect() } else { hosts };
-        let duration = if args.end { Duration::ZERO } else { args.duration };
-        let from = read_clocks().at;
-        let until = Timestamp(from.0.saturating_add(duration.as_millis().try_into()?));
-        let path = format!("silences?subject={}&from={from}&until={until}", encoded(&subject));
-        let done = if args.end {
-            "is not silenced any more".to_owned()
-        } else {
-            format!("is silenced for {}", precise_age(duration))
-        };
-        for (host, host_name) in hosts_to_ask(&requests, &mesh, &hosts)? {
-            let request = requests.signed_request(Method::POST, host.as_str(), &path).await?;
-            let response = requests.peer.json::<NewSilence>(request).await;
-            let is_for_all = response.map_err(|error| requests.explain(host.as_str(), error.into()))?.is_for_all_hosts;
-            print_line(format_args!("{subject} {done} on {}.", if is_for_all { "all hosts" } else { host_name }))?;
-            if is_for_all {
-                break;
-            }
+        let Some(name) = &args.name else { return list(&mesh.problems.silences) };
+        let subject = mesh.subject(name).await?;
+        let is_maintenance = args.from.is_some() || args.reason.is_some();
+        match mesh.problem(name).or_else(|| mesh.problem(&subject.name)) {
+            problem if args.end => end(&mesh, &subject, problem).await,
+            Some(problem) if !is_maintenance => silence_problem(&mesh, problem, args.duration).await,
+            _ => plan_maintenance(&mesh, &subject, args).await,
         }
-        Ok(())
     })
 }
 
-fn list(silences: &[ActiveSilence]) -> Result<()> {
+pub(crate) fn dismiss(args: &DismissArgs) -> Result<()> {
+    block_on(async {
+        let mesh = Mesh::read(&args.reach).await?;
+        let problem = match mesh.problem(&args.name) {
+            Some(problem) => Some(problem),
+            None => mesh.problem(&mesh.subject(&args.name).await?.name),
+        };
+        let problem =
+            problem.with_context(|| format!("{} has no problem; see `scope problems`", escaped(&args.name)))?;
+        let hosts = mesh.write(&Subject::of(problem), Decision::Dismiss(problem.cause())).await?;
+        print_line(format_args!("The problem of {} is dismissed on {hosts}.", problem.subject))
+    })
+}
+
+async fn silence_problem(mesh: &Mesh, problem: &Problem, duration: Option<Duration>) -> Result<()> {
+    let until = duration.map(|duration| after(read_clocks().at, duration));
+    let hosts = mesh.write(&Subject::of(problem), Decision::Silence { cause: problem.cause(), until }).await?;
+    let limit = duration.map(|duration| format!(", for at most {}", precise_age(duration))).unwrap_or_default();
+    print_line(format_args!("{} is silenced on {hosts} until it recovers{limit}.", problem.subject))
+}
+
+async fn plan_maintenance(mesh: &Mesh, subject: &Subject, args: &SilenceArgs) -> Result<()> {
+    let now = read_clocks().at;
+    let from = args.from.map_or(now, |from| from.after(now));
+    let duration = args.duration.unwrap_or(MAINTENANCE_FOR);
+    let until = after(from, duration);
+    ensure!(until > now, "this maintenance would have ended already, at {until}");
+    let reason = args.reason.clone().unwrap_or_default();
+    let hosts = mesh.write(subject, Decision::Maintenance { from, until, reason }).await?;
+    let start = if from > now { format!(", from {from}") } else { String::new() };
+    print_line(format_args!("{} is under maintenance on {hosts} for {}{start}.", subject.name, precise_age(duration)))
+}
+
+/// Ends the silences and the maintenance of a subject, also the planned one. A site can stand for the problem that it shows.
+async fn end(mesh: &Mesh, subject: &Subject, problem: Option<&Problem>) -> Result<()> {
+    let is_about = |silence: &&Silence| {
+        silence.subject == subject.name || problem.is_some_and(|problem| problem.subject == silence.subject)
+    };
+    let written = mesh.problems.silences.iter().filter(|silence| silence.kind != SilenceKind::Label);
+    let silences = Vec::from_iter(written.filter(is_about));
+    ensure!(
+        !silences.is_empty(),
+        "{} has no silence that a person has set; `scope silence` lists all, and that of a label ends only without the label",
+        escaped(&subject.name)
+    );
+    for Silence { kind, subject, host, from, reason, .. } in silences {
+        let until = read_clocks().at.max(*from);
+        let (decision, result) = match kind {
+            SilenceKind::Maintenance => {
+                (Decision::Maintenance { from: *from, until, reason: reason.clone() }, "under maintenance")
+            }
+            _ => (Decision::EndSilence, "silenced"),
+        };
+        let hosts =
+            mesh.write(&Subject { name: subject.clone(), hosts: host.iter().cloned().collect() }, decision).await?;
+        print_line(format_args!("{subject} is not {result} any more on {hosts}."))?;
+    }
+    Ok(())
+}
+
+fn after(time: Timestamp, duration: Duration) -> Timestamp {
+    Timestamp(time.0.saturating_add(duration.as_secs().saturating_mul(1000)))
+}
+
+fn list(silences: &[Silence]) -> Result<()> {
     if silences.is_empty() {
         note("nothing is silenced");
     }
@@ -73,66 +110,21 @@ fn list(silences: &[ActiveSilence]) -> Result<()> {
     })
 }
 
-/// For example `silenced on all hosts for another 2 h, by anna`.
-pub(crate) fn describe(silence: &ActiveSilence, now: Timestamp) -> String {
+/// For example `under maintenance on all hosts for another 2 h, by anna: new disk`.
+pub(crate) fn describe(silence: &Silence, now: Timestamp) -> String {
+    let Silence { kind, from, until, person, reason, .. } = silence;
     let hosts = if silence.host.is_some() { &silence.host_name } else { "all hosts" };
-    let Some(until) = silence.until else { return format!("silenced on {hosts} by a label") };
-    let person = if silence.person.is_empty() { String::new() } else { format!(", by {}", silence.person) };
-    format!("silenced on {hosts} for another {}{person}", precise_age(Duration::from_secs(now.seconds_until(until))))
-}
-
-/// The subject that a name means: that of a problem, a host, or the workload of containers.
-async fn find(requests: &HostRequests, known: &Problems, mesh: &MeshReport, name: &str) -> Result<Subject> {
-    let of_problems = known
-        .problems
-        .iter()
-        .map(|problem| (problem.id.as_str(), &problem.subject, problem.hosts().cloned().collect()));
-    let of_silences =
-        known.silences.iter().map(|silence| ("", &silence.subject, silence.host.iter().cloned().collect()));
-    let subjects: Vec<(&str, &String, BTreeSet<HostId>)> = of_problems.chain(of_silences).collect();
-    let path = format!("/api/containers?name={}", encoded(name));
-    let containers = requests.peer.get::<Vec<NameMatch>>(&path).await?.into_iter().flat_map(|found| found.containers);
-    let mut found: Vec<Subject> = containers.map(|container| (container.subject, [container.host].into())).collect();
-    let hosts = mesh.peers.iter().filter(|peer| is_host_called(&peer.id, &peer.host, name));
-    found.extend(hosts.map(|peer| (peer.host.clone(), [peer.id.clone()].into())));
-    // A removed container is only the subject of a problem.
-    let referred = known
-        .problems
-        .iter()
-        .find(|problem| problem.reference == name || problem.sites.iter().any(|url| url == name))
-        .map(|problem| problem.id.as_str());
-    let is_called = |id: &str, subject: &str| {
-        id == referred.unwrap_or(name) || subject == name || subject.rsplit('/').next() == Some(name)
+    let left = until.map(|until| precise_age(Duration::from_secs(now.max(*from).seconds_until(until))));
+    let state = match (kind, left) {
+        (SilenceKind::Label, _) => format!("silenced on {hosts} by a label"),
+        (SilenceKind::Maintenance, Some(left)) if *from > now => {
+            format!("under maintenance on {hosts} from {from} for {left}")
+        }
+        (SilenceKind::Maintenance, Some(left)) => format!("under maintenance on {hosts} for another {left}"),
+        (_, Some(left)) => format!("silenced on {hosts} until it recovers, for at most another {left}"),
+        (_, None) => format!("silenced on {hosts} until it recovers"),
     };
-    found.extend(
-        subjects
-            .into_iter()
-            .filter(|(id, subject, _)| is_called(id, subject))
-            .map(|(_, subject, hosts)| (subject.clone(), hosts)),
-    );
-    if found.iter().any(|(subject, _)| subject == name) {
-        found.retain(|(subject, _)| subject == name);
-    }
-    let names: BTreeSet<String> = found.iter().map(|(subject, _)| subject.clone()).collect();
-    match &Vec::from_iter(names)[..] {
-        [] => bail!("no problem, workload or host is called {name}; see `scope problems` and `scope ps`"),
-        [subject] => Ok((subject.clone(), found.into_iter().flat_map(|(_, hosts)| hosts).collect())),
-        several => bail!("{name} is ambiguous: choose one of {}", escaped(&several.join(", "))),
-    }
-}
-
-/// The live ones of `hosts`, with their names. Any host takes a silence for all hosts, also that of a lost one.
-fn hosts_to_ask<'a>(
-    requests: &HostRequests,
-    mesh: &'a MeshReport,
-    hosts: &BTreeSet<HostId>,
-) -> Result<Vec<(&'a HostId, &'a str)>> {
-    let live = || mesh.peers.iter().filter(|peer| peer.life == ReportedLiveness::Live && !peer.host.is_empty());
-    let mut asked: Vec<_> = live().filter(|peer| hosts.contains(&peer.id) && !requests.has_key()).collect();
-    if asked.is_empty() {
-        asked.push(
-            live().min_by_key(|peer| !peer.is_self).context("this peer reaches no host; `scope status` says why")?,
-        );
-    }
-    Ok(asked.into_iter().map(|peer| (&peer.id, peer.host.as_str())).collect())
+    let person = if person.is_empty() { String::new() } else { format!(", by {person}") };
+    let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };
+    format!("{state}{person}{reason}")
 }

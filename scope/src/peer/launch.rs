@@ -23,8 +23,8 @@ use tracing::{info, warn};
 use crate::args::{LaunchArgs, is_read_only};
 use crate::client::local_peer;
 use crate::peer::announcement::Announcement;
-use crate::peer::{detach, host_names, systemd};
-use crate::process::signals::stop_on_signal;
+use crate::peer::{detach, host_names, systemd, watchdog};
+use crate::process::signals::stop_or_leave_on_signal;
 use crate::process::{capabilities, log, memory};
 use crate::run_file::{RunFile, RunFileGuard, RunSettings};
 use crate::settings::{self, Origin, Setting, Settings, ShownSetting, kept_secret};
@@ -136,6 +136,7 @@ async fn run(launch: LaunchArgs, settings: RunSettings, log: log::LogStyle) -> R
         notify: notify(&launch, listener.as_ref())?,
         demo: launch.demo.map(|containers| node::DemoConfig { containers, skipped_s: launch.demo_skip.unwrap_or(0) }),
         front_arguments: super::front::arguments(log),
+        supervision: node::Supervision::default(),
     };
     let announcement = Announcement::new(&launch);
     let state_dir = config.state_dir.clone();
@@ -222,7 +223,8 @@ where
     let uses_service = matches!(config.mesh, Membership::Service(_));
     let state_dir = config.state_dir.clone();
     let stop = CancellationToken::new();
-    tokio::spawn(stop_on_signal(stop.clone())?);
+    tokio::spawn(stop_or_leave_on_signal(stop.clone(), config.supervision.leave.clone())?);
+    tokio::spawn(watchdog::follow(config.supervision.progress.subscribe()));
     tokio::spawn(memory::return_freed());
     let mut guard = None;
     let mut retry = JoinSet::new();

@@ -1,19 +1,46 @@
 //! `scope stop`: stops the peer that runs on this host.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result, bail};
+use api::client::{ApiRequest, LocalPeer};
+use hyper::Method;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::process::{Signal, pidfd_send_signal};
 
 use crate::args::RunningPeerArgs;
-use crate::client::local_peer::block_on;
-use crate::output::stdout::print_line;
+use crate::client::local_peer::{self, block_on};
+use crate::output::stdout::{print_line, print_notice};
 use crate::peer::peer_container::{container_of, container_without_map};
 
 /// Maximum time to wait until the peer has ended. A peer needs at most two seconds.
 const TIMEOUT: Timespec = Timespec { tv_sec: 10, tv_nsec: 0 };
 
-/// Ends the peer and waits for it. If the peer runs in a container, this stops the container, because its runtime would start
+/// A peer that needs longer to hear of its leave hangs.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Like [`stop`], but this host leaves the mesh.
+pub(crate) fn leave(running: &RunningPeerArgs) -> Result<()> {
+    if let Ok(peer) = local_peer::find(running) {
+        announce_leave(&peer);
+    }
+    stop(running)
+}
+
+/// Tells a peer that the next SIGTERM is no restart. A failure must not prevent the stop.
+pub(super) fn announce_leave(peer: &LocalPeer) {
+    let request = peer.read(ApiRequest::new(Method::POST, "/api/leave"));
+    if local_peer::is_accessible(peer)
+        && block_on(async { Ok(tokio::time::timeout(LEAVE_TIMEOUT, request).await??) }).is_err()
+    {
+        print_notice(
+            "The peer did not take the news of its leave. If other hosts report its loss, run `sudo scope host rm NAME` on one of them.",
+        );
+    }
+}
+
+/// Ends the peer and waits for it. The other peers expect it back. If the peer runs in a container, this stops the container, because its runtime would start
 /// the peer again after a signal. Otherwise this sends SIGTERM.
 pub(crate) fn stop(running: &RunningPeerArgs) -> Result<()> {
     let run = match running.find() {

@@ -1,5 +1,5 @@
-//! The systemd service that runs `scope launch` at each boot, and `scope uninstall`. [`report_ready`] is the part of `scope launch` that
-//! talks to systemd.
+//! The systemd service that runs `scope launch` at each boot, and `scope uninstall`. [`report_ready`] and [`report_progress`] are the
+//! part of `scope launch` that talks to systemd.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -8,10 +8,13 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as
 use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
+use super::stop;
 use crate::args::{LaunchArgs, SYSTEM_STATE_DIR, UninstallArgs};
+use crate::client::local_peer;
 use crate::output::confirm::agrees;
 use crate::output::stdout::print_line;
 use crate::settings::SYSTEM_FILE;
@@ -33,6 +36,9 @@ const SERVICE_MODE: u32 = 0o644;
 
 /// This directory exists if systemd is the init system of this host (sd_booted(3)).
 const SYSTEMD: &str = "/run/systemd/system";
+
+/// A busy systemd must not stop the peer for longer than this.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The text of the service for this program.
 pub(super) fn unit(launch: &LaunchArgs) -> Result<String> {
@@ -114,6 +120,9 @@ pub(crate) fn uninstall(args: &UninstallArgs) -> Result<()> {
     if !args.yes && !agrees(&format!("Stop scope and remove {SERVICE_FILE}?"))? {
         return print_line("Nothing has changed.");
     }
+    if let Ok(peer) = local_peer::find(&args.running) {
+        stop::announce_leave(&peer);
+    }
     systemctl(&["disable", "--now", NAME])?;
     write_unit(None)?;
     print_line(format_args!(
@@ -123,8 +132,19 @@ pub(crate) fn uninstall(args: &UninstallArgs) -> Result<()> {
 
 /// Tells systemd that this peer works (sd_notify(3)). Does nothing if systemd has not started it.
 pub(crate) fn report_ready() -> io::Result<()> {
-    let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else { return Ok(()) };
-    UnixDatagram::unbound()?.send_to(b"READY=1", socket).map(drop)
+    report(b"READY=1")
+}
+
+/// Resets the watchdog of the service.
+pub(crate) fn report_progress() -> io::Result<()> {
+    report(b"WATCHDOG=1")
+}
+
+fn report(state: &[u8]) -> io::Result<()> {
+    let Some(path) = std::env::var_os("NOTIFY_SOCKET") else { return Ok(()) };
+    let socket = UnixDatagram::unbound()?;
+    socket.set_write_timeout(Some(REPORT_TIMEOUT))?;
+    socket.send_to(state, path).map(drop)
 }
 
 /// A path or another text as one word of a command in a service (systemd.service(5), "Command lines").

@@ -15,11 +15,22 @@ pub(crate) const SIGNAL_BASE: i32 = 128;
 
 /// Returns a task that cancels `stop` at SIGINT or SIGTERM.
 pub(crate) fn stop_on_signal(stop: CancellationToken) -> Result<impl Future<Output = ()>> {
+    stop_or_leave_on_signal(stop, CancellationToken::new())
+}
+
+/// Like [`stop_on_signal`], but SIGINT first cancels `leave`. It comes from a person, and SIGTERM also from a restart or a reboot.
+pub(crate) fn stop_or_leave_on_signal(
+    stop: CancellationToken,
+    leave: CancellationToken,
+) -> Result<impl Future<Output = ()>> {
     let mut interrupt = signal(SignalKind::interrupt()).context("cannot wait for SIGINT")?;
     let mut terminate = signal(SignalKind::terminate()).context("cannot wait for SIGTERM")?;
     Ok(async move {
         let name = tokio::select! {
-            _ = interrupt.recv() => "SIGINT",
+            _ = interrupt.recv() => {
+                leave.cancel();
+                "SIGINT"
+            }
             _ = terminate.recv() => "SIGTERM",
         };
         info!(signal = name, "ending");

@@ -170,10 +170,11 @@ fn three_outages_are_three_problems_with_their_causes_also_after_a_restart() {
     let of_one = wait_line(&host, "edges", &["payment-client"], &["FAILING"]);
     assert_eq!(of_one.matches("FAILING").count(), 1, "{of_one}");
 
-    assert!(ask(&host, "silence", &["db", "--for", "1h"]).rows.contains("shop/db is silenced for 1 h on alpha"));
+    assert!(ask(&host, "silence", &["db"]).rows.contains("shop/db is silenced on alpha until it recovers"));
     wait_for("the stored symptoms", || {
         let stored = host.run("cat", &[&format!("{STATE_DIR}/front/symptoms.json")]);
-        ensure(stored.matches("has_worked").count() >= drills.len(), || stored)
+        let settings = host.run("cat", &[&format!("{STATE_DIR}/front/shared-settings.json")]);
+        ensure(stored.matches("has_worked").count() >= drills.len() && settings.contains("silence"), || stored)
     });
     let beginnings = |problems: Vec<Value>| Vec::from_iter(problems.iter().map(|problem| problem["since"].clone()));
     let before = beginnings(shop.critical(&[]));
@@ -183,7 +184,7 @@ fn three_outages_are_three_problems_with_their_causes_also_after_a_restart() {
     wait_for("the same problems", || {
         ensure(beginnings(shop.critical(&[])) == before, || ask(&host, "problems", &[]).rows)
     });
-    wait_line(&host, "problems", &[], &["silenced on alpha for another 5"]);
+    wait_line(&host, "problems", &[], &["silenced on alpha until it recovers"]);
     shop.repair(&drills);
 }
 

@@ -255,6 +255,7 @@ fn e_mail_arrives_only_over_a_connection_that_the_url_allows() {
 
 #[test]
 fn the_heartbeat_reaches_a_monitor_that_starts_late() {
+    peer::at_double_speed();
     let lab = lab!();
     let host = lab.host("alpha");
     let url = format!("http://127.0.0.1:8080/{SECRET}");

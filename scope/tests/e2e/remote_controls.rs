@@ -119,8 +119,8 @@ fn commands_on_one_host_control_a_container_on_another() {
     let without_key = peer::run(&cluster.mesh.hosts[0], "silence", &["web"]);
     assert!(!without_key.status.success() && String::from_utf8_lossy(&without_key.stderr).contains("--key"));
     let silence = output(&mut control(alpha, &["silence"], &["web", "--for", "90m"]));
-    assert_eq!(silence.stdout, b"gamma/web is silenced for 1 h 30 min on all hosts.\n", "{silence:?}");
-    crate::queries::wait_line(&cluster.mesh.hosts[1], "silence", &[], &["gamma/web is silenced on all hosts"]);
+    assert_eq!(silence.stdout, b"gamma/web is under maintenance on all hosts for 1 h 30 min.\n", "{silence:?}");
+    crate::queries::wait_line(&cluster.mesh.hosts[1], "silence", &[], &["gamma/web is under maintenance on all hosts"]);
 
     let stop = output(&mut control(alpha, &["container", "stop"], &["gamma/web"]));
     assert_eq!(String::from_utf8_lossy(&stop.stdout), "Stopped gamma/web\n", "{stop:?}");

@@ -1,31 +1,34 @@
-//! Upgrades a mesh from the previous release to this build. `make test-upgrade` builds that release and runs this test.
+//! Upgrades all hosts of a mesh from the previous release to this build, and then rolls from this build to itself. `make test-upgrade` builds that release and runs this test.
 
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use std::{fs, thread};
 
 use rustix::process::Signal;
 use testkit::hosts::host::Host;
+use testkit::hosts::lab::OUTSIDE;
 use testkit::lab;
-use testkit::logs::{self, built_by};
+use testkit::logs::built_by;
 use testkit::peers::api::{Api, View};
 use testkit::peers::mesh::Mesh;
 use testkit::peers::peer::{Peer, STATE_DIR, binary};
 use testkit::runtimes::dockerd::Dockerd;
-use testkit::wait::{WATCH_PAUSE, ensure, wait_for};
+use testkit::servers::webhook;
+use testkit::wait::{WATCH_PAUSE, ensure, holds_for, wait_for};
 
 use crate::history::{at, recorded, show};
+use crate::lost_hosts::no_loss;
 
 const HOSTS: [&str; 3] = ["alpha", "beta", "gamma"];
 
 /// A link to the program that is installed on a host.
 const PROGRAM: &str = "/run/installed";
 
-/// A host disappears from the maps if its peer does not return within this time.
-const RETURN_TIME: Duration = Duration::from_secs(10);
+/// Longer than the mesh needs to give a silent peer up, and a notifier to report it.
+const SLOW_RESTART: Duration = Duration::from_secs(45);
 
 #[test]
-fn three_hosts_are_upgraded_one_by_one_and_keep_the_map_the_history_and_the_operators_tokens() {
+fn three_hosts_keep_the_map_the_history_and_the_tokens_and_a_rolling_restart_causes_no_message() {
     let lab = lab!();
     let previous = built_by("make test-upgrade", "previous/scope").to_string_lossy().into_owned();
     let hosts = Vec::from(HOSTS.map(|name| lab.host(name)));
@@ -41,10 +44,14 @@ fn three_hosts_are_upgraded_one_by_one_and_keep_the_map_the_history_and_the_oper
         |host: &Host| host.run(&previous, &["login", "--key", "/run/operator.key", "--level", "view", "--token"]);
     let token = new_token(&hosts[0]);
     let seeds = [0, 1].map(|seed| hosts[seed].address().to_string());
+    let (url, messages) = webhook::start((OUTSIDE, 0), "hook");
     let launch = |host: &Host, program: &str| {
         host.run("ln", &["--symbolic", "--force", program, PROGRAM]);
-        let mut peer =
-            Peer::launch_program(host, PROGRAM, &["--secret-file", "/run/join.secret", &seeds[0], &seeds[1]]);
+        let mut peer = Peer::launch_program(
+            host,
+            PROGRAM,
+            &["--secret-file", "/run/join.secret", "--notify", &url, &seeds[0], &seeds[1]],
+        );
         peer.log_in(&token);
         peer
     };
@@ -55,39 +62,52 @@ fn three_hosts_are_upgraded_one_by_one_and_keep_the_map_the_history_and_the_oper
     let before = mesh.apis().iter().map(|api| recorded(api, is_complete)).collect::<Vec<_>>();
     scope(&mesh.hosts[0], "export", &["--from", &before[0].to_string(), "/run/export"]);
 
-    for (number, &recorded_at) in before.iter().enumerate() {
-        let host = &mesh.hosts[number];
-        let api = mesh.peers[number].api();
-        let id = || api.json("/api").expect("the operator's token is valid")["id"].clone();
-        let known_since = || api.json("/api/history").expect("a history")["relations"]["knownSince"].clone();
-        let kept = (id(), known_since());
-        assert!(kept.0.is_string() && kept.1.is_string(), "{kept:?}");
+    let kept_of = |api: &Api| {
+        let id = api.json("/api").expect("the operator's token is valid")["id"].clone();
+        let known_since = api.json("/api/history").expect("a history")["relations"]["knownSince"].clone();
+        assert!(id.is_string() && known_since.is_string(), "{id} {known_since}");
+        (id, known_since)
+    };
+    let tokens_of = |(host, api): (&Host, Api)| {
         let [valid, revoked] = [(); 2].map(|()| api.clone().with_token(Some(new_token(host))));
-        let of_host = api.clone().with_token(Some(scope(host, "login", &["--level", "view", "--token"])));
+        let of_host = api.with_token(Some(scope(host, "login", &["--level", "view", "--token"])));
         let login = revoked.json("/api/login").expect("a valid token");
         host.run(PROGRAM, &["login", "revoke", login["id"].as_str().expect("an id"), "--state-dir", STATE_DIR]);
+        [valid, revoked, of_host]
+    };
+    let kept = Vec::from_iter(mesh.apis().iter().map(kept_of));
+    let tokens = Vec::from_iter(mesh.hosts.iter().zip(mesh.apis()).map(tokens_of));
 
+    mesh.peers.iter_mut().for_each(terminate);
+    mesh.peers = mesh.hosts.iter().map(|host| launch(host, binary())).collect();
+    mesh.wait_met();
+    check_mesh(&mesh, &dockers);
+    for (number, api) in mesh.apis().iter().enumerate() {
+        assert_eq!(kept_of(api), kept[number]);
+        assert_eq!(tokens[number].each_ref().map(|api| api.get("/api").expect("a response").0), [200, 401, 200]);
+        at(api, "containers", before[number]).and_then(|view| is_complete(&view)).expect("the old history");
+    }
+
+    for number in 0..HOSTS.len() {
         let neighbour = mesh.peers[(number + 1) % HOSTS.len()].api();
-        let (away, gap) = with_gap_in_map(&neighbour, || {
-            let stopped = Instant::now();
-            mesh.peers[number].process().signal(Signal::TERM);
-            assert!(mesh.peers[number].process().wait_exit().success());
+        let ((), gap) = with_gap_in_map(&neighbour, || {
+            terminate(&mut mesh.peers[number]);
+            if number == 0 {
+                holds_for("no message during a slow restart", SLOW_RESTART, || no_loss(&messages));
+            }
             mesh.peers[number] = launch(&mesh.hosts[number], binary());
             mesh.wait_met();
-            let away = stopped.elapsed();
-            check_mesh(&mesh, &dockers, number);
-            away
         });
-        logs::measured("restart", away);
-        // On a busy machine, a restart can be too slow.
-        assert!(gap.is_none() || away >= RETURN_TIME, "{gap:?}");
-
-        assert_eq!((id(), known_since()), kept);
-        assert_eq!([valid, revoked, of_host].map(|api| api.get("/api").expect("a response").0), [200, 401, 200]);
-        at(&api, "containers", recorded_at).and_then(|view| is_complete(&view)).expect("the old history");
+        assert_eq!(gap, None);
     }
+    holds_for("no message after the restarts", SLOW_RESTART, || no_loss(&messages));
     let (_program, export) = show(&mesh.hosts[0], "/run/export");
     at(&export, "containers", before[0]).and_then(|view| is_complete(&view)).expect("the old export");
+}
+
+fn terminate(peer: &mut Peer) {
+    peer.process().signal(Signal::TERM);
+    assert!(peer.process().wait_exit().success());
 }
 
 /// Runs `action` while it watches a map. Returns its result, and what the first incomplete map lacked.
@@ -106,9 +126,9 @@ fn with_gap_in_map<T>(api: &Api, action: impl FnOnce() -> T) -> (T, Option<Strin
     })
 }
 
-/// Checks that new facts, metrics, queries and controls travel between all peers, whatever their versions are.
-fn check_mesh(mesh: &Mesh, dockers: &[Dockerd], round: usize) {
-    let new = HOSTS.map(|host| format!("{host}-{round}"));
+/// Checks that new facts, metrics, queries and controls travel between all peers.
+fn check_mesh(mesh: &Mesh, dockers: &[Dockerd]) {
+    let new = HOSTS.map(|host| format!("{host}-new"));
     for (docker, name) in dockers.iter().zip(&new) {
         docker.run(name, &[], &["sleep", "100000"]);
     }

@@ -1,5 +1,5 @@
 //! Tests that this version reads what the releases have written: the frames that peers exchange, the state directory, keys,
-//! exports, and the database of the hosted service.
+//! exports, and the database of the hosted service. Releases before 0.5 have no frames, because this version need not work with their peers.
 //!
 //! `make fixtures` records the files of a release once. They never change, because peers of that version exist. If one of these tests
 //! fails, change the program.
@@ -29,7 +29,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use topology::FactKey;
 use topology::model::codec;
-use topology::model::fact::{Fact, Silence};
+use topology::model::fact::Fact;
 use ui::RevokedToken;
 
 use self::samples::sample;
@@ -55,8 +55,7 @@ const STATE: &str = "state";
 /// machine. A peer without a certificate creates a new one.
 const STATE_FILES: [&str; 4] = ["identity.key", "epoch", "revoked.json", "audit.log"];
 
-/// Files of the state directory that a peer without probes does not write.
-const SILENCES: &str = "silences.json";
+/// A file of the state directory that a peer without probes does not write.
 const PROBLEMS: &str = "problems.json";
 
 /// The files of `scope secret new`, and the file `token` with a token of the operator.
@@ -66,11 +65,17 @@ const KEYS: &str = "keys";
 const EXCHANGE: Duration = Duration::from_secs(2);
 
 #[test]
-fn the_facts_of_older_peers_are_read() {
+fn the_facts_of_this_version_and_of_recorded_ones_are_read() {
     if std::env::var_os(ACCEPT).is_some() {
         record();
     }
-    for version in versions() {
+    let own = tempfile::tempdir().expect("a directory");
+    let key = Keypair::generate_ed25519().to_protobuf_encoding().expect("an ed25519 key");
+    fs::create_dir(own.path().join(STATE)).expect("our own directory");
+    fs::write(own.path().join(STATE).join("identity.key"), key).expect("our own directory");
+    record_frames(own.path());
+    let recorded = versions().into_iter().filter(|version| version.join(FRAMES).exists());
+    for version in recorded.chain([own.path().to_owned()]) {
         let peer = peer_id(&version);
         let mut reader = mesh(&Keypair::generate_ed25519(), 2);
         let mut facts = BTreeMap::new();
@@ -120,7 +125,7 @@ fn a_peer_keeps_its_id_when_a_newer_version_starts() {
 
 /// A peer starts even if it misreads these files.
 #[test]
-fn the_revocations_silences_and_problems_of_older_versions_lose_no_field() {
+fn the_revocations_and_problems_of_older_versions_lose_no_field() {
     fn check<T: Serialize + DeserializeOwned>(file: &Path) {
         let was = read_json(file);
         let is = json!(serde_json::from_value::<Vec<T>>(was.clone()).expect("a valid list"));
@@ -129,7 +134,6 @@ fn the_revocations_silences_and_problems_of_older_versions_lose_no_field() {
     for version in versions() {
         let state = version.join(STATE);
         check::<RevokedToken>(&state.join("revoked.json"));
-        check::<Silence>(&state.join(SILENCES));
         check::<Problem>(&state.join(PROBLEMS));
     }
 }
@@ -164,7 +168,6 @@ fn record() {
     for name in STATE_FILES {
         fs::copy(state.path().join(name), version.join(STATE).join(name)).expect("the peer has this file");
     }
-    write_json(&version.join(STATE).join(SILENCES), &json!([samples::silence()]));
     write_json(&version.join(STATE).join(PROBLEMS), &json!([samples::problem()]));
     record_keys(&version.join(KEYS));
     record_frames(&version);

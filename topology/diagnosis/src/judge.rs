@@ -14,7 +14,8 @@
 //! the logs of suspects ─────────────▶ quotes ────────┘
 //! ```
 //!
-//! The module `evidence` decides when bad observations are more than chance.
+//! The module `evidence` decides when bad observations are more than chance. If they cease because the clients have given up, `unresolved`
+//! keeps the symptoms of an outage until there is evidence of its end.
 
 mod alerts;
 mod certificates;
@@ -37,6 +38,7 @@ mod runtimes;
 mod services;
 mod shifts;
 mod transport;
+mod unresolved;
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hasher};
@@ -49,9 +51,9 @@ use topology::cluster::HostEntry;
 use topology::model::fact::{Fact, Symptom, SymptomKind, WorkloadReport};
 use topology::model::signal::Signal;
 use topology::search::AlertRule;
-use topology::{Cluster, HostId, Timing};
+use topology::{Cluster, HostId, Timestamp, Timing};
 
-use crate::Moment;
+use crate::{Moment, Silences};
 use alerts::Alerts;
 use changes::Changes;
 use conditions::Conditions;
@@ -67,9 +69,13 @@ use requests::{Requests, UsualRequests};
 use round::{Reports, Round, Serials, Stage, Verdict};
 use services::{Excuses, Services};
 use shifts::Shifts;
+use unresolved::Unresolved;
 
 /// This number of symptoms of each subject is published before further ones.
 const PER_SUBJECT: usize = 4;
+
+/// A symptom says when it was last bad once that is this long ago. A shorter time would change the facts of each quiet service all the time.
+const QUIET_AFTER: Duration = Duration::from_mins(2);
 
 /// The baselines of a host: its usual requests, traffic and known faults. A peer saves them for its next start.
 #[derive(Debug, Serialize, Deserialize)]
@@ -99,6 +105,7 @@ pub struct Judge {
     reports: Vec<WorkloadReport>,
     /// The symptoms from before a restart that the judge has not found again. They last until all sources have started.
     restored: Vec<Symptom>,
+    unresolved: Unresolved,
     is_overloaded: bool,
 }
 
@@ -126,6 +133,7 @@ impl Judge {
             symptoms: Vec::new(),
             reports: Vec::new(),
             restored: Vec::new(),
+            unresolved: Unresolved::default(),
             is_overloaded: false,
         }
     }
@@ -137,16 +145,24 @@ impl Judge {
         self
     }
 
-    /// Continues from what the judge before a restart knew. Call this before the first round, at the uptime 0.
+    /// Continues from what the judge before a restart knew. Call this before the first round, at the uptime 0. A symptom with
+    /// [`Symptom::quiet_since`] can have ended unseen, so it returns only if the facts do not show that.
     pub fn restore(&mut self, destinations: Destinations, reports: Vec<WorkloadReport>, symptoms: Vec<Symptom>) {
         self.past.restore(destinations);
         self.dependencies.restore(&reports);
         self.changes.restore(reports);
         self.conditions.restore(&symptoms);
-        self.restored =
-            symptoms.into_iter().map(|symptom| Symptom { serial: self.serials.next(), ..symptom }).collect();
+        let numbered = symptoms.into_iter().map(|symptom| Symptom { serial: self.serials.next(), ..symptom });
+        let (quiet, recent): (Vec<_>, Vec<_>) = numbered.partition(|symptom| symptom.quiet_since.is_some());
+        self.unresolved.restore(quiet.into_iter().chain(recent.iter().cloned()));
+        self.restored = recent;
         self.alerts.restore(&mut self.restored);
         self.symptoms.clone_from(&self.restored);
+    }
+
+    /// Takes the silences of the mesh. A quiet symptom ends once a person has dismissed its problem.
+    pub fn set_silences(&mut self, silences: Silences) {
+        self.unresolved.silences = silences;
     }
 
     /// Continues with what was [usual](Self::usual) before a restart.
@@ -200,6 +216,8 @@ impl Judge {
         let mut symptoms: Vec<Symptom> = lasting.into_iter().filter_map(|verdict| self.symptom(verdict, now)).collect();
         self.restored.retain(|_| now.uptime < START_DURATION);
         symptoms.extend(self.restored.iter().cloned());
+        let unresolved = self.unresolved.round(round, &symptoms, &exchanges, &self.past);
+        symptoms.extend(unresolved);
         sort_by_importance(&mut symptoms);
         self.reports = self.new_reports(round, pending, logs);
         self.is_overloaded = symptoms.len() > Symptom::PER_HOST_MAX
@@ -259,13 +277,13 @@ impl Judge {
     /// A symptom keeps its beginning, and the use and the servers that it has found once.
     fn symptom(
         &mut self,
-        Verdict { subject, mut kind, since, stage, is_outage }: Verdict,
+        Verdict { subject, mut kind, since, last_bad, stage, is_outage }: Verdict,
         now: Moment,
     ) -> Option<Symptom> {
         let Stage::Symptom { serial, is_early } = stage else { return None };
-        let restored =
-            self.restored.iter().position(|old| old.subject.name == subject.name && is_same(&old.kind, &kind));
-        let restored = restored.map(|position| self.restored.remove(position));
+        let is_earlier_form = |old: &Symptom| old.subject.name == subject.name && is_same(&old.kind, &kind);
+        let restored = self.restored.iter().position(is_earlier_form).map(|position| self.restored.remove(position));
+        let restored = self.unresolved.take(is_earlier_form).or(restored);
         let old = restored.as_ref().or_else(|| self.symptoms.iter().find(|old| old.serial == serial));
         let began = old.map_or(since.at, |old| old.since);
         // After a restart, only the old symptom knows what the client has lost.
@@ -282,13 +300,18 @@ impl Judge {
         // A server that serves again is no outage, even if it still reports its fault. After a restart, the holds begin again.
         let can_recover = matches!(kind, SymptomKind::Unhealthy | SymptomKind::Frozen)
             && now.uptime > self.timing.health_hold + START_DURATION;
-        Some(Symptom {
+        let silence = now.since(last_bad.at);
+        let bad_at = Timestamp(now.at.0.saturating_sub(silence.as_millis() as u64));
+        let symptom = Symptom {
+            quiet_since: (silence >= QUIET_AFTER).then(|| old.and_then(|old| old.quiet_since).unwrap_or(bad_at)),
             is_early: is_early && old.is_none_or(|old| old.is_early),
             is_in_use: old.is_some_and(|old| old.is_in_use) || self.past.was_in_use(&subject.name, since.uptime),
             is_outage: is_outage || old.is_some_and(|old| old.is_outage && !can_recover),
             servers,
             ..Symptom::new(serial, subject, kind, began)
-        })
+        };
+        self.unresolved.note(&symptom, (!last_bad.has_improved).then_some(bad_at));
+        Some(symptom)
     }
 
     fn new_reports(&self, round: Round<'_>, pending: Vec<Verdict>, logs: &LogFindings) -> Vec<WorkloadReport> {

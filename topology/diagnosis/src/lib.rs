@@ -20,6 +20,7 @@ pub mod recording;
 mod silences;
 mod statement;
 mod tracker;
+mod unknowns;
 mod wording;
 
 pub use blame::diagnose;
@@ -28,7 +29,8 @@ pub use judge::{
     Destinations, Judge, LogBaselines, LogFindings, LogInterest, LogJudge, LogReading, LogRequest, Quote, Usual,
 };
 pub use problem::{Basis, PROBLEMS_MAX, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity};
-pub use silences::{ActiveSilence, Silences};
+pub use silences::{Cause, Silence, SilenceKind, Silences};
 pub use topology::Moment;
 pub use topology::model::kind::{Kind, KindClass};
 pub use tracker::{Outage, Phase, Tracker};
+pub use unknowns::unknowns;

@@ -12,7 +12,7 @@ use topology::model::text::stable_hash;
 use topology::{ContainerId, HostId, Timestamp};
 use utoipa::ToSchema;
 
-use crate::silences::ActiveSilence;
+use crate::silences::{Cause, Silence};
 
 /// Maximum number of problems. The worst ones of each host are kept.
 pub const PROBLEMS_MAX: usize = 200;
@@ -87,13 +87,19 @@ pub struct Problem {
     /// When it ended. `null` while it lasts.
     #[serde(with = "rfc3339::option")]
     pub until: Option<Timestamp>,
+    /// Why it has ended although scope has seen no recovery, such as `anna has dismissed it`. Absent otherwise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub end_note: Option<String>,
+    /// When it last harmed a client, if that is some minutes ago. Too few clients have tried since to show a recovery.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "rfc3339::option")]
+    pub quiet_since: Option<Timestamp>,
     /// The containers or hosts of the subject that have the problem.
     pub parties: Vec<SymptomEndpoint>,
     /// The edges that fail because of it.
     pub edges: Vec<ProblemEdge>,
     /// The silence that covers it. Absent if it has none, or has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub silence: Option<ActiveSilence>,
+    pub silence: Option<Silence>,
 }
 
 /// One name on the path of a problem.
@@ -150,10 +156,28 @@ impl Problem {
         self.kind == Kind::HostLost
     }
 
-    /// Whether a later description of its subject is still the same trouble. A warning with another cause is not.
+    /// What a silence or a dismissal must know about it.
+    #[must_use]
+    pub fn cause(&self) -> Cause {
+        Cause { kind: self.kind, severity: self.severity }
+    }
+
+    /// Whether its subject has a fault of its own. A crash is one also if a change has caused it.
+    pub(crate) fn is_fault(&self) -> bool {
+        self.basis == Basis::Fault
+            || self.kind == Kind::Initializing
+            || matches!(self.kind.class(), KindClass::Ended | KindClass::Restarting)
+    }
+
+    /// Whether a later description is still the same trouble. A warning with another cause is not. Hosts that were lost together stay one
+    /// trouble if their first one returns.
     #[must_use]
     pub fn goes_on_as(&self, later: &Self) -> bool {
-        self.id == later.id && (later.severity <= self.severity || later.kind == self.kind)
+        let is_rest_of_loss = self.is_of_lost_hosts()
+            && later.is_of_lost_hosts()
+            && later.parties.iter().any(|host| self.parties.contains(host))
+            && !later.explains.contains(&self.subject);
+        (self.id == later.id || is_rest_of_loss) && (later.severity <= self.severity || later.kind == self.kind)
     }
 
     /// Whether it has taken over another problem as its effect.

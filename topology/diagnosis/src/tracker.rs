@@ -4,18 +4,24 @@
 //! remain for a while after its cause has been repaired.
 //!
 //! ```text
-//! pending ── has lasted for some seconds ──▶ firing ── is missing for half a minute ──▶ ended
+//! pending ── has lasted for some seconds ──▶ firing ── is missing for half a minute, or is dismissed ──▶ ended
 //! ```
+//!
+//! A critical outage that is missing only because nobody could report it stays open. The module `witnesses` decides that.
+
+mod witnesses;
 
 use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::time::Duration;
 
-use topology::model::kind::{Kind, KindClass, Tag};
-use topology::{Cluster, HostId, Timestamp, Timing};
+use topology::model::kind::Tag;
+use topology::{Cluster, Timestamp, Timing};
 
-use crate::Moment;
 use crate::problem::{Basis, LIST_MAX, PROBLEMS_MAX, Problem, Severity, id_of, reference};
 use crate::wording::cut;
+use crate::{Moment, Silence, Silences};
+use witnesses::Absence;
 
 /// A new outage is pending for this time, so that the symptoms of all hosts can arrive.
 const PENDING: Duration = Duration::from_secs(4);
@@ -29,8 +35,8 @@ const SETTLED_AFTER: Duration = Duration::from_mins(2);
 /// While its cause is still there, or if they are only warnings, former effects become problems of their own after this time.
 const SPLIT_AFTER: Duration = Duration::from_secs(20);
 
-/// The outage of a lost host ends after this time, although the host has not returned.
-const LOST_KEPT: Duration = Duration::from_hours(24);
+/// While an outage fades, its diagnosis can change. So a description that is no better must hold for this time to be the last word.
+const HELD_AFTER: Duration = Duration::from_mins(1);
 
 /// Maximum number of ended outages of each severity. So warnings never displace a critical one.
 const ENDED_MAX: usize = 128;
@@ -61,7 +67,7 @@ pub enum Phase {
 pub struct Outage {
     /// The description that says the most, with the first reference and the earliest beginning.
     pub best: Problem,
-    /// Its description in the last round. `None` if it was missing.
+    /// Its description in the last round. `None` if it was missing, although somebody could have reported it.
     pub current: Option<Problem>,
     /// Whether it is missing only because a later problem explains its symptoms too.
     is_hidden: bool,
@@ -83,10 +89,10 @@ pub struct Outage {
     open_at: Duration,
     /// Its former effects that are problems by themselves, and since when.
     remains: BTreeMap<String, Duration>,
-    /// When one of its hosts was last silent. The mesh forgets such a host after some minutes.
-    lost_at: Option<Duration>,
-    /// Whether one of its hosts was missing at its end, so that nobody knows whether it is over.
-    pub is_end_unsure: bool,
+    /// The description that `best` has replaced without being better, until `best` has held.
+    former_best: Option<Problem>,
+    /// See [`Problem::end_note`].
+    end_note: Option<String>,
 }
 
 /// The open outages, and the last ones that have ended.
@@ -110,14 +116,20 @@ impl Tracker {
         self.outages.extend(saved.into_iter().map(|problem| Outage::restored(problem, now)));
     }
 
-    /// Takes all current problems. Of `cluster`, only the liveness of the hosts counts.
-    pub fn observe(&mut self, now: Moment, cluster: &Cluster, problems: &[Problem]) {
-        self.outages.iter_mut().for_each(|outage| outage.begin_round(now, &self.timing));
+    /// Takes all current problems. Of `cluster`, only the hosts with their liveness, their status and their sites count.
+    pub fn observe(&mut self, now: Moment, cluster: &Cluster, problems: &[Problem], silences: &Silences) {
+        for outage in &mut self.outages {
+            outage.end_if_dismissed(now, cluster, silences);
+            outage.begin_round(now, &self.timing);
+        }
+        let is_verdict = |problem: &&Problem| {
+            !witnesses::are_all_starting(cluster, problem) && silences.dismissal(cluster, problem).is_none()
+        };
+        let problems = Vec::from_iter(problems.iter().filter(is_verdict).filter_map(|it| self.without_past(it, now)));
         let mut others = Vec::new();
-        for problem in problems {
-            let candidates = self.outages.iter_mut().rev().filter(|outage| outage.goes_on_as(problem));
-            match candidates.min_by_key(|outage| (outage.phase == Phase::Ended, outage.best.severity)) {
-                Some(outage) => outage.continue_as(problem, now),
+        for problem in &problems {
+            match self.position_for(problem) {
+                Some(position) => self.outages[position].continue_as(problem, now),
                 None => others.push(problem),
             }
         }
@@ -126,6 +138,9 @@ impl Tracker {
         for outage in self.outages.iter_mut().filter(|outage| outage.phase != Phase::Ended) {
             outage.remains.retain(|subject, _| others.iter().any(|problem| problem.subject == *subject));
             outage.end_round(now, cluster, &self.timing);
+            if let Some(current) = &mut outage.current {
+                current.silence = silences.covering(cluster, current, now.at).cloned();
+            }
         }
         for severity in [Severity::Critical, Severity::Warning] {
             let is_ended = |outage: &Outage| outage.phase == Phase::Ended && outage.best.severity == severity;
@@ -158,21 +173,21 @@ impl Tracker {
         past
     }
 
-    /// Changes when the result of [`Self::past`] does.
+    /// Changes when an outage begins, ends or gets another summary, and so when the result of [`Self::saved`] is worth storing.
     #[must_use]
-    pub fn past_version(&self) -> u64 {
-        let past = self.outages.iter().filter(|outage| !outage.lasts());
-        past.map(|outage| outage.seen_at.0).fold(0, u64::wrapping_add)
+    pub fn version(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        for Outage { best, phase, .. } in &self.outages {
+            (&best.reference, &best.summary, best.notified, *phase == Phase::Ended).hash(&mut hasher);
+        }
+        hasher.finish()
     }
 
     /// The state for [`Self::restore`]. The result changes only if an outage does.
     #[must_use]
     pub fn saved(&self) -> Vec<Problem> {
-        // The silence of a host is no end.
-        let save = |outage: &Outage| {
-            let is_open = outage.lasts() || (outage.phase != Phase::Ended && outage.lost_at.is_some());
-            if is_open { outage.best.clone() } else { outage.in_hindsight() }
-        };
+        let save =
+            |outage: &Outage| if outage.phase == Phase::Ended { outage.in_hindsight() } else { outage.best.clone() };
         self.outages.iter().map(save).collect()
     }
 
@@ -211,6 +226,41 @@ impl Tracker {
             seconds.map(|seconds| (outage.best.id != id, seconds.abs_diff(outage.best.since.0 / 1000)))
         })?;
         Some(position)
+    }
+
+    /// The open outage that a problem continues.
+    fn position_for(&self, problem: &Problem) -> Option<usize> {
+        let open = self.outages.iter().enumerate().rev().filter(|(_, outage)| outage.phase != Phase::Ended);
+        let candidates = open.filter(|(_, outage)| {
+            outage.best.goes_on_as(problem) && (outage.best.id == problem.id || outage.current.is_none())
+        });
+        let best = candidates.min_by_key(|(_, outage)| (outage.best.id != problem.id, outage.best.severity));
+        best.map(|(position, _)| position)
+    }
+
+    /// Symptoms can outlast an outage that has ended. They neither bring it back, nor give a later one their beginning or their logs.
+    /// `None` if nothing else is left of the problem.
+    fn without_past(&self, problem: &Problem, now: Moment) -> Option<Problem> {
+        let open = self.position_for(problem).map(|position| &self.outages[position].best);
+        let is_related = |old: &Problem| {
+            let is_connected = old.explains.contains(&problem.subject) || problem.explains.contains(&old.subject);
+            old.id == problem.id || (is_connected && old.severity == Severity::Critical && !problem.is_fault())
+        };
+        let ended = self.outages.iter().filter(|outage| outage.phase == Phase::Ended && is_related(&outage.best));
+        let ended_before = |end: &Timestamp| open.is_none_or(|open| *end <= open.since);
+        // A problem without a beginning has the time 0.
+        let last_end = ended.map(Outage::seen_at).filter(ended_before).max().unwrap_or(Timestamp(1));
+        let mut problem = problem.clone();
+        if problem.since < last_end {
+            if open.is_none() && !problem.is_fault() && problem.quiet_since.is_some_and(|at| at <= last_end) {
+                return None;
+            }
+            problem.since = open.map_or(now.at, |open| open.since);
+            problem.reference = reference(&problem.id, problem.since);
+            problem.logs.retain(|log| log.quote >= last_end.0);
+            problem.before_quote.take_if(|_| problem.logs.is_empty());
+        }
+        Some(problem)
     }
 
     /// Takes a problem whose subject has no outage.
@@ -283,12 +333,33 @@ impl Outage {
             problem.reference = reference(&problem.id, problem.since);
         }
         let until = problem.until.take();
+        let end_note = problem.end_note.take();
         let outage = Self::new(&problem, Moment { uptime: Duration::ZERO, at: until.unwrap_or(now) });
         match until {
-            Some(_) => Self { phase: Phase::Ended, current: None, ..outage },
-            None => {
-                Self { phase: Phase::Firing, lost_at: problem.is_of_lost_hosts().then_some(Duration::ZERO), ..outage }
-            }
+            Some(_) => Self { phase: Phase::Ended, current: None, end_note, ..outage },
+            None => Self { phase: Phase::Firing, ..outage },
+        }
+    }
+
+    fn end_if_dismissed(&mut self, now: Moment, cluster: &Cluster, silences: &Silences) {
+        let shown = self.current.as_ref().or(self.is_hidden.then_some(&self.best));
+        let Some(Silence { person, .. }) = shown.and_then(|problem| silences.dismissal(cluster, problem)) else {
+            return;
+        };
+        let person = if person.is_empty() { "Somebody" } else { person };
+        self.end(Some(cut(format!("{person} has dismissed it, and scope has seen no recovery"))));
+        self.seen_at = now.at;
+    }
+
+    fn end(&mut self, note: Option<String>) {
+        self.phase = Phase::Ended;
+        self.current = None;
+        self.is_hidden = false;
+        self.end_note = note;
+        if let Some(former) = self.former_best.take() {
+            let fading = std::mem::replace(&mut self.best, former);
+            self.best.reference.clone_from(&fading.reference);
+            self.remember_effects(&fading);
         }
     }
 
@@ -312,22 +383,20 @@ impl Outage {
     /// Whether its cause stands against another description. Only greater harm can still change it.
     fn is_settled(&self, against: &Problem, now: Moment) -> bool {
         let has_held = !is_guess(&self.best) && now.uptime - self.explained_at >= SETTLED_AFTER;
-        (has_held || self.phase == Phase::Ended) && against.severity >= self.best.severity
+        has_held && against.severity >= self.best.severity
     }
 
-    fn in_hindsight(&self) -> Problem {
-        Problem { until: Some(self.seen_at()), silence: None, ..self.best.clone() }
-    }
-
-    /// An ended outage returns if its symptoms have lasted, and were only unknown for a while.
-    fn goes_on_as(&self, problem: &Problem) -> bool {
-        self.best.goes_on_as(problem) && (self.phase != Phase::Ended || problem.since < self.seen_at)
+    /// Its best description, with its end.
+    #[must_use]
+    pub fn in_hindsight(&self) -> Problem {
+        let end_note = self.end_note.clone();
+        Problem { until: Some(self.seen_at()), end_note, quiet_since: None, silence: None, ..self.best.clone() }
     }
 
     fn continue_as(&mut self, problem: &Problem, now: Moment) {
         // The cause disappears first when a problem fades, and a repair can change the limit that it names.
         let rank = |problem: &Problem| {
-            (problem.severity, problem.basis, !is_fault(problem), std::cmp::Reverse(problem.evidence.len()))
+            (problem.severity, problem.basis, !problem.is_fault(), std::cmp::Reverse(problem.evidence.len()))
         };
         let has_same_rank = rank(problem) == rank(&self.best);
         let is_better = problem.id != self.best.id
@@ -340,12 +409,24 @@ impl Outage {
             && problem.severity >= self.best.severity
             && now.uptime - self.began_at >= SPLIT_AFTER;
         let is_other_cause = (&problem.id, problem.kind) != (&self.best.id, self.best.kind);
-        let is_settled = self.is_settled(problem, now);
+        // The hosts of a loss are no matter of opinion.
+        let has_other_hosts =
+            problem.is_of_lost_hosts() && self.best.is_of_lost_hosts() && problem.parties != self.best.parties;
+        let has_more_hosts = has_other_hosts && problem.parties.iter().any(|host| !self.best.parties.contains(host));
+        let is_better = is_better || has_other_hosts;
+        let is_settled = self.is_settled(problem, now) && !has_other_hosts;
         if is_settled && is_other_cause {
             self.remember_effects(problem);
         } else if is_better && !is_repair && !is_settled {
-            self.explained_at = now.uptime;
             let old = std::mem::replace(&mut self.best, problem.clone());
+            let has_held = now.since(std::mem::replace(&mut self.explained_at, now.uptime)) >= SPLIT_AFTER;
+            let is_surer =
+                (problem.severity, problem.basis, is_guess(problem)) < (old.severity, old.basis, is_guess(&old));
+            if is_surer || has_more_hosts || (problem.explains(&old) && problem.is_fault()) {
+                self.former_best = None;
+            } else if (has_other_hosts || (has_held && is_other_cause)) && self.former_best.is_none() {
+                self.former_best = Some(old.clone());
+            }
             // A peer that has not seen a warning from long before could not find its reference.
             if problem.severity == old.severity || old.since.seconds_until(problem.since) < REFERENCE_SLACK_S / 2 {
                 self.best.reference.clone_from(&old.reference);
@@ -354,15 +435,13 @@ impl Outage {
         } else {
             self.remember(problem);
         }
-        if self.phase == Phase::Ended {
-            self.phase = Phase::Firing;
-        }
-        if is_fault(problem) {
+        self.former_best.take_if(|_| now.since(self.explained_at) >= HELD_AFTER);
+        if problem.is_fault() {
             self.fault_seen_at = Some(now.uptime);
         }
         // The errors of the last seconds outlast the repair of a fault. They must not look like a new cause.
-        let was_fault = is_fault(&self.best) && self.fault_seen_at.is_some_and(|at| now.uptime - at < REMAINS_MAX);
-        let is_recovering = was_fault && !is_fault(problem) && problem.severity == Severity::Critical;
+        let was_fault = self.best.is_fault() && self.fault_seen_at.is_some_and(|at| now.uptime - at < REMAINS_MAX);
+        let is_recovering = was_fault && !problem.is_fault() && problem.severity == Severity::Critical;
         self.current = Some(match is_recovering {
             true => self.recovering(&problem.subject, problem),
             false => {
@@ -459,11 +538,13 @@ impl Outage {
         if self.has_cause || problem.severity != self.best.severity {
             return age < SPLIT_AFTER;
         }
-        if age < REMAINS_MAX && self.current.is_none() {
+        // An effect that no client has tried since is no outage of its own.
+        let remains = age < REMAINS_MAX || problem.quiet_since.is_some_and(|at| at <= self.cause_seen_at);
+        if remains && self.current.is_none() {
             self.current = Some(self.recovering(&effect, problem));
             self.seen_at = now.at;
         }
-        age < REMAINS_MAX
+        remains
     }
 
     /// A name whose symptoms belong to this outage, and now to another problem.
@@ -478,34 +559,28 @@ impl Outage {
         Problem {
             impact: cut(format!("{over}{effect} has not recovered yet")),
             edges: problem.edges.clone(),
-            silence: problem.silence.clone().or_else(|| self.best.silence.clone()),
+            quiet_since: problem.quiet_since,
             ..self.best.clone()
         }
     }
 
     fn end_round(&mut self, now: Moment, cluster: &Cluster, timing: &Timing) {
-        if self.hosts().any(|host| cluster.host(host).is_some_and(|host| !host.life.is_live())) {
-            self.lost_at = Some(now.uptime);
-        } else if self.hosts().all(|host| cluster.host(host).is_some()) {
-            self.lost_at = None;
+        let absence = if self.lasts() { None } else { Some(Absence::of(cluster, &self.best)) };
+        if let Some(Absence::Unseen(reason)) = &absence
+            && self.phase == Phase::Firing
+        {
+            let impact = cut(format!("scope cannot tell whether it is over, because {reason}"));
+            self.current = Some(Problem { impact, ..self.best.clone() });
+            self.seen_at = now.at;
         }
-        // The symptoms of a silent host are unknown.
-        if self.lasts() || self.lost_at.is_some_and(|at| now.uptime < at + LOST_KEPT) {
+        if self.lasts() {
             self.open_at = now.uptime;
         }
-        if now.uptime - self.open_at >= timing.outage_gap {
-            let lacks_host = self.hosts().any(|host| cluster.host(host).is_none());
-            self.is_end_unsure = lacks_host;
-            self.phase = Phase::Ended;
-        } else if self.current.is_some() && now.uptime - self.began_at >= PENDING {
+        if now.since(self.open_at) >= timing.outage_gap {
+            self.end(absence.and_then(Absence::end_note));
+        } else if self.current.is_some() && now.since(self.began_at) >= PENDING {
             self.phase = Phase::Firing;
         }
-    }
-
-    /// The hosts that can report its symptoms.
-    fn hosts(&self) -> impl Iterator<Item = &HostId> {
-        let clients = self.best.edges.iter().map(|edge| &edge.client);
-        self.best.parties.iter().chain(clients).filter_map(|party| party.host.as_ref())
     }
 }
 
@@ -516,11 +591,4 @@ fn is_guess(problem: &Problem) -> bool {
 /// Whether scope sees harm in the subject itself, and not only in its clients.
 fn has_own_harm(problem: &Problem) -> bool {
     problem.steps.first().is_some_and(|step| !step.harm.is_empty())
-}
-
-/// A crash is a fault also if a change has caused it.
-fn is_fault(problem: &Problem) -> bool {
-    problem.basis == Basis::Fault
-        || problem.kind == Kind::Initializing
-        || matches!(problem.kind.class(), KindClass::Ended | KindClass::Restarting)
 }

@@ -11,7 +11,7 @@ use foldhash::HashMap;
 
 use super::HostEntry;
 use crate::model::fact::{CompleteSet, Member, Object, ObjectKind, ServicePort, ServiceSpec, WarningEvent};
-use crate::model::graph::{FactMap, ReplicaNames};
+use crate::model::graph::{FactMap, HostGraph, ReplicaNames};
 use crate::model::id::{ClusterId, HostId, Timestamp};
 use crate::model::workload::stable_pod_name;
 
@@ -37,6 +37,32 @@ pub struct ObjectSet {
     /// The Services by their namespace and by each of their backends, ordered by name.
     services: Arc<HashMap<String, Vec<Arc<Object>>>>,
     ingresses: Arc<[Arc<Object>]>,
+}
+
+/// What Kubernetes says about the node of a host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeState {
+    /// Its kubelet works.
+    Ready,
+    /// Its kubelet fails or is silent.
+    NotReady,
+    /// It is under maintenance.
+    Cordoned,
+    /// The cluster has only other nodes.
+    Deleted,
+}
+
+impl NodeState {
+    /// `None` if the object is no node.
+    #[must_use]
+    pub fn of(object: &Object) -> Option<Self> {
+        match object.kind {
+            ObjectKind::CordonedNode => Some(Self::Cordoned),
+            ObjectKind::Node if object.trouble.is_some() || object.pending.is_some() => Some(Self::NotReady),
+            ObjectKind::Node => Some(Self::Ready),
+            _ => None,
+        }
+    }
 }
 
 /// A Service with one of its ports.
@@ -92,6 +118,17 @@ impl ObjectSets {
     #[must_use]
     pub fn has_several_clusters(&self) -> bool {
         self.0.keys().filter(|cluster| cluster.is_kubernetes()).count() > 1
+    }
+
+    /// The state of the Kubernetes node of a host. `None` if it is no such node, or if the nodes are unknown or outdated.
+    #[must_use]
+    pub fn node_of(&self, host: &HostGraph) -> Option<NodeState> {
+        let member = host.members.get(host.kubernetes()?)?;
+        let set = self.0.get(&member.cluster).filter(|set| set.stale_since.is_none())?;
+        match set.find("node", "", &member.node) {
+            Some(node) => NodeState::of(node),
+            None => set.objects().any(|object| NodeState::of(object).is_some()).then_some(NodeState::Deleted),
+        }
     }
 
     pub(crate) fn is_same(&self, other: &Self) -> bool {

@@ -135,7 +135,7 @@ mod tests {
     fn facts() -> Vec<Fact> {
         let host = SyntheticHost::new(1, 2);
         let source = SourceStatus { state: SourceState::Off, mode: String::new(), reason: "no daemon".into() };
-        let status = Fact::Status(ProbeStatus { sources: [("docker".to_owned(), source)].into() });
+        let status = Fact::Status(ProbeStatus::of([("docker".to_owned(), source)].into()));
         let mut facts: Vec<Fact> = host.facts().into_iter().chain([status, container()]).collect();
         facts.dedup_by_key(|fact| std::mem::discriminant(fact));
         facts

@@ -36,7 +36,7 @@ pub use object::{
     Trouble, TroubleKind, WarningEvent, WatchOffer,
 };
 pub use object_change::{FieldChange, ObjectChange};
-pub use silence::{Silence, SilenceProof};
+pub use silence::LabelSilence;
 pub use site::{CheckFailure, NotChecked, Site, SiteSource, SiteState};
 pub use symptom::{
     Degradation, FailingEdge, Failure, Limit, Shift, Stall, Symptom, SymptomEndpoint, SymptomKind, Worse,
@@ -72,8 +72,10 @@ pub enum Fact {
     Symptom(Symptom),
     /// The dependencies and the last changes of a workload.
     Workload(WorkloadReport),
-    /// A silence of problems.
-    Silence(Silence),
+    /// The host is expected to stay in the mesh.
+    Expected(Expected),
+    /// A silence that comes from a label.
+    Silence(LabelSilence),
     /// A URL that the host checks.
     Site(Site),
     /// A Kubernetes cluster or a Swarm that the host belongs to.
@@ -120,6 +122,15 @@ pub struct Host {
     /// The DNS servers that the machine uses, including those behind a local cache.
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     pub resolvers: Box<[IpAddr]>,
+}
+
+/// States that the host belongs to the mesh until it announces its leave, so that its loss is an outage. A peer publishes this after its
+/// first minute, unless it runs with `--ephemeral`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Expected {
+    /// Whether its peer has ended for a restart or a reboot.
+    pub is_restarting: bool,
 }
 
 /// An address of an interface, and its network.
@@ -878,11 +889,23 @@ impl RemoteName {
 pub struct ProbeStatus {
     /// Sources by name.
     pub sources: BTreeMap<String, SourceStatus>,
+    /// The names of the sources that hang, or that have failed after they had worked in this run.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub stopped: BTreeSet<String>,
+    /// Whether the peer has just started, so that a missing fact means nothing yet.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_starting: bool,
 }
 
 impl ProbeStatus {
     /// Name of the eBPF source, which gets an event for each TCP connection that ends.
     pub const EBPF: &str = "ebpf";
+
+    /// The status of a peer that has started, and whose sources have not stopped.
+    #[must_use]
+    pub fn of(sources: BTreeMap<String, SourceStatus>) -> Self {
+        Self { sources, ..Self::default() }
+    }
 
     /// Whether the probe counts every TCP connection that ends.
     #[must_use]

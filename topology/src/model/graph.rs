@@ -9,8 +9,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::model::fact::{
-    CompleteSet, Container, Fact, Flow, FlowKey, FlowOwner, Host, Image, Listener, ListenerKey, Member, Namespace,
-    Object, ProbeStatus, Process, RemoteName, Silence, Site, Symptom, UnixListener, WorkloadReport,
+    CompleteSet, Container, Expected, Fact, Flow, FlowKey, FlowOwner, Host, Image, LabelSilence, Listener, ListenerKey,
+    Member, Namespace, Object, ProbeStatus, Process, RemoteName, Site, Symptom, UnixListener, WorkloadReport,
 };
 use crate::model::id::{ClusterId, ContainerId, HostId, ImageId, Netns, ProcessId};
 use crate::model::key::FactKey;
@@ -74,8 +74,10 @@ pub struct HostGraph {
     pub symptoms: FactMap<u32, Symptom>,
     /// The dependencies and the last changes of its workloads.
     pub workloads: FactMap<u64, WorkloadReport>,
-    /// The silences that the host has set or verified.
-    pub silences: FactMap<u64, Silence>,
+    /// `None` if the host may vanish without a problem.
+    pub expected: Option<Expected>,
+    /// The silences that come from the labels of its containers.
+    pub silences: FactMap<u64, LabelSilence>,
     /// The sites that the host checks. Readers use [`Self::checked_sites`].
     pub sites: FactMap<u64, Site>,
     /// The Kubernetes cluster and the Swarm that the host belongs to.
@@ -134,6 +136,7 @@ impl HostGraph {
             services: Arc::default(),
             symptoms: SharedMap::default(),
             workloads: SharedMap::default(),
+            expected: None,
             silences: SharedMap::default(),
             sites: SharedMap::default(),
             members: SharedMap::default(),
@@ -175,6 +178,10 @@ impl HostGraph {
                 put(&mut self.workloads, report.key(), report.bounded());
                 false
             }
+            Fact::Expected(expected) => {
+                self.expected = Some(expected);
+                false
+            }
             Fact::Silence(silence) => put(&mut self.silences, silence.key(), silence),
             Fact::Site(site) => {
                 put(&mut self.sites, site.key(), site.bounded());
@@ -208,6 +215,10 @@ impl HostGraph {
             FactKey::Symptom(serial) => remove(&mut self.symptoms, serial),
             FactKey::Workload(key) => {
                 remove(&mut self.workloads, key);
+                false
+            }
+            FactKey::Expected => {
+                self.expected = None;
                 false
             }
             FactKey::Silence(key) => remove(&mut self.silences, key),

@@ -29,7 +29,9 @@ pub enum FactKey {
     Symptom(u32),
     /// The report about a workload, by a hash of its name.
     Workload(u64),
-    /// A silence.
+    /// The host is expected to stay.
+    Expected,
+    /// A silence that comes from a label.
     Silence(u64),
     /// A site, by a hash of its URL.
     Site(u64),
@@ -77,6 +79,7 @@ impl Fact {
             Self::Object(object) => FactKey::Object(object.number()),
             Self::CompleteSet(set) => FactKey::CompleteSet(set.cluster.clone()),
             Self::Summary(_) => FactKey::Summary,
+            Self::Expected(_) => FactKey::Expected,
             Self::Status(_) => FactKey::Status,
         }
     }
@@ -86,6 +89,7 @@ impl fmt::Display for FactKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Host => f.write_str("host"),
+            Self::Expected => f.write_str("expected"),
             Self::Status => f.write_str("status"),
             Self::Services => f.write_str("services"),
             Self::Namespace(netns) => write!(f, "netns/{}", netns.0),
@@ -141,6 +145,7 @@ fn parse(text: &str) -> Option<FactKey> {
     let (kind, rest) = split_at(text, b'/').unwrap_or((text, ""));
     let key = match kind {
         "host" if text == "host" => FactKey::Host,
+        "expected" if text == "expected" => FactKey::Expected,
         "status" if text == "status" => FactKey::Status,
         "services" if text == "services" => FactKey::Services,
         "netns" => FactKey::Namespace(Netns(rest.parse().ok()?)),

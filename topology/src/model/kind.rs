@@ -127,6 +127,7 @@ kinds! {
     ServiceMismatch:      Other,      Cause,         [];
     StuckRollout:         NotRunning, Sign,          [Harmful];
     Unschedulable:        NotRunning, Cause,         [Harmful];
+    Unwatched:            Other,      Harmless,      [];
     /// A rule of `--alert`.
     Alert:                Other,      Harmless,      [];
     /// The sample of `scope notify test`.

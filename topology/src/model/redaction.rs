@@ -62,6 +62,7 @@ impl Redaction {
             | Fact::UnixListener(_)
             | Fact::Flow(_)
             | Fact::Symptom(_)
+            | Fact::Expected(_)
             | Fact::Silence(_)
             | Fact::Site(_)
             | Fact::Namespace(_)

@@ -203,7 +203,11 @@ pub(super) fn of_object(object: &Object) -> Option<NodeId> {
     match object.kind {
         ObjectKind::Workload { .. } => Some(NodeId::Workload(path())),
         ObjectKind::Service(_) => Some(NodeId::KubernetesService(path())),
-        ObjectKind::Pod(_) | ObjectKind::Ingress(_) | ObjectKind::Node | ObjectKind::Events(_) => None,
+        ObjectKind::Pod(_)
+        | ObjectKind::Ingress(_)
+        | ObjectKind::Node
+        | ObjectKind::CordonedNode
+        | ObjectKind::Events(_) => None,
     }
 }
 

@@ -265,7 +265,7 @@ fn the_clients_number_is_taken_if_its_host_counts_every_connection() {
         writer.add_metrics(&peer("a"), [MetricBlock::Host(block)]);
         let source =
             |state| (ProbeStatus::EBPF.into(), SourceStatus { state, mode: String::new(), reason: String::new() });
-        let status = ProbeStatus { sources: state.map(source).into_iter().collect() };
+        let status = ProbeStatus::of(state.map(source).into_iter().collect());
         writer.apply(&peer("a"), [FactChange::put(Fact::Status(status))]);
         let edge = edge(&writer.cluster(), ViewKind::Containers, &container("client"), &container("web"));
         assert_eq!(figures(&edge.expect("an edge").traffic.figures), want, "{case}");

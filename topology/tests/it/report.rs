@@ -28,7 +28,7 @@ fn a_host_shows_the_state_of_its_sources() {
         probe_lost: vec![("connections".into(), 12), ("docker".into(), 0)],
         ..HostMetrics::default()
     };
-    writer.apply(&peer("a"), [FactChange::put(Fact::Status(ProbeStatus { sources }))]);
+    writer.apply(&peer("a"), [FactChange::put(Fact::Status(ProbeStatus::of(sources)))]);
     writer.add_metrics(&peer("a"), [MetricBlock::Host(metrics)]);
     let table = |writer: &mut ClusterWriter| {
         let detail = Detail::of(&writer.cluster(), ViewKind::Hosts, &NodeId::Host(peer("a")), NOW).expect("a host");

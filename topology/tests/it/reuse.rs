@@ -289,6 +289,7 @@ fn fact_change(cluster: &Cluster, host: &HostId, change: Change) -> Option<FactC
                 is_in_use: true,
                 is_outage: false,
                 is_early: false,
+                quiet_since: None,
                 change: String::new(),
                 servers: Vec::new(),
             })))

@@ -124,9 +124,12 @@ pub const DIAGRAM_NODES_HEADER: &str = "x-scope-nodes";
 pub struct Problems {
     /// The worst one is first.
     pub problems: Vec<diagnosis::Problem>,
-    /// All silences that last, also those without a problem.
+    /// The silences that last or are planned, also those without a problem.
     #[serde(default)]
-    pub silences: Vec<diagnosis::ActiveSilence>,
+    pub silences: Vec<diagnosis::Silence>,
+    /// What scope should see but does not, one sentence each. All is well only if this is empty too.
+    #[serde(default)]
+    pub unknowns: Vec<String>,
     /// The start of this peer. It does not know the problems of times at which it did not run. Only with the parameter `since`.
     #[serde(default, rename = "watchedSince", skip_serializing_if = "Option::is_none")]
     pub watched_since: Option<String>,
@@ -135,10 +138,10 @@ pub struct Problems {
     pub notify_advice: Option<String>,
 }
 
-/// The response to a request for a silence.
+/// The response to a request that writes a shared setting.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct NewSilence {
+pub struct NewSetting {
     /// Whether it covers all hosts. Otherwise it covers only the host that has responded.
     pub is_for_all_hosts: bool,
 }

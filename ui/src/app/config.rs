@@ -12,8 +12,8 @@ use crate::auth::known_tokens::KnownTokens;
 use crate::auth::revoked::RevokedTokens;
 use crate::control::HostControls;
 use crate::control::no_controls::NoControls;
-use crate::map::silences::SilenceStore;
 use crate::server::random::random_bytes;
+use crate::settings::SharedSettings;
 
 /// The rights of people on this host, and the parts of the peer that carry out their actions.
 pub struct Controls {
@@ -38,8 +38,8 @@ pub struct Controls {
     pub revoked: RevokedTokens,
     /// Tokens that this host has issued or seen.
     pub known: KnownTokens,
-    /// The silences of problems.
-    pub silences: SilenceStore,
+    /// The silences, dismissed problems and removed hosts.
+    pub settings: SharedSettings,
     /// Where to record the actions. `None`: nowhere.
     pub audit: Option<AuditLog>,
 }
@@ -63,7 +63,7 @@ impl Controls {
             operator: None,
             revoked: RevokedTokens::default(),
             known: KnownTokens::default(),
-            silences: SilenceStore::default(),
+            settings: SharedSettings::default(),
             audit: None,
         }
     }

@@ -22,7 +22,6 @@ use crate::http::client::TrustedProxies;
 use crate::http::fair_limit::FairLimit;
 use crate::http::other_process::OtherProcess;
 use crate::map::MapApi;
-use crate::map::silences::SilenceFollower;
 use crate::page::embedding;
 use crate::past::PastApi;
 use crate::peer_api::{METRIC_READERS_MAX, PeerApi};
@@ -127,6 +126,7 @@ impl Features {
                 server: server.clone(),
                 auth: auth.clone(),
                 notifications: app.notifications,
+                leave_asked_at: app.leave_asked_at,
                 problems: problems.clone(),
                 live: live.clone(),
                 has_remote_past: auth.operator.is_some() && history.recording.is_none(),
@@ -158,15 +158,10 @@ impl Features {
     /// Does the work that no request starts: empties caches, fetches metrics, measures clocks and follows the
     /// problems. Runs until it is dropped.
     pub(crate) async fn maintain(&self, clock_requests: Option<ClockRequests>) {
-        let mut silences = SilenceFollower::default();
-        let round = |cluster| {
-            let problems = self.map.update_problems(&cluster);
-            silences.follow(&self.auth, &cluster, &problems);
-        };
         tokio::select! {
             () = self.sweep() => {}
             () = metrics::follow_demand(&self.map.metrics) => {}
-            () = self.map.problems.follow(self.server.cluster.clone(), round) => {}
+            () = self.map.follow_problems() => {}
             () = clocks::measure_requested(&self.rpc, clock_requests) => {}
         }
     }
@@ -180,6 +175,7 @@ impl Features {
             self.map.check_results.sweep();
             self.map.past.sweep();
             self.queries.sweep();
+            self.auth.settings.expire();
             self.auth.audit.iter().for_each(AuditLog::sweep);
             self.auth.submit_audit_lines().await;
         }
@@ -197,7 +193,7 @@ fn auth(server: Arc<Server>, controls: Controls, core: Option<OtherProcess>) -> 
         single_sign_on: controls.single_sign_on,
         revoked,
         known,
-        silences: controls.silences,
+        settings: controls.settings,
         renewals: Default::default(),
         codes: Default::default(),
         nonces: Default::default(),

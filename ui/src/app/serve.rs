@@ -73,7 +73,7 @@ pub async fn serve(listeners: impl Into<Listeners>, mut app: App, stop: Cancella
     let clock_requests = app.clock_requests.take();
     let features = Features::new(app, https.map_err(unusable)?, stop.clone());
     // The first request must not see an empty list.
-    features.map.update_problems(&features.server.cluster.borrow().clone());
+    features.map.update_problems();
     let connections = Connections::new(features.server.clone(), router::router(&features));
     debug!(?address, https = tls.is_some(), "serving HTTP");
     let network = OptionFuture::from(http.as_ref().map(|http| accept_network(http, tls.as_ref(), &connections)));

@@ -1,4 +1,4 @@
-//! Checks invitations. An invitation is a token with the role `view` that the key of a tenant has signed.
+//! Checks invitations. An invitation is a token with the role `view` or `lifecycle` that the key of a tenant has signed.
 
 use access::{AccessTokenId, Role, TokenError, TokenKey, TokenVerifier};
 use api::ErrorCode;
@@ -24,7 +24,7 @@ pub(crate) enum InvitationError {
     #[error("this invitation was revoked, or this member was removed; ask the people who run this service")]
     Revoked,
     #[error(
-        "this service accepts only an invitation with the role view; operators control hosts with `scope open \
+        "this service accepts only an invitation; operators control hosts with `scope open \
          --service-token-file FILE --key operator.key`"
     )]
     NotAnInvitation,
@@ -78,7 +78,7 @@ pub(super) fn verify(
         | TokenError::OtherOperator
         | TokenError::NotSigned => InvitationError::NotAnInvitation,
     })?;
-    if verified.claims.role > Role::View || verified.claims.request.is_some() {
+    if verified.claims.role > Role::Lifecycle || verified.claims.request.is_some() {
         return Err(InvitationError::NotAnInvitation);
     }
     if is_revoked(verified.claims.id) { Err(InvitationError::Revoked) } else { Ok(()) }

@@ -31,6 +31,8 @@ pub struct TenantSiteConfig {
     pub browsers_max: usize,
     /// Has the ended problems. The site only reads it.
     pub problems: Arc<crate::ProblemLog>,
+    /// The settings of the tenant. An invitation with the role `lifecycle` can write them, and they stay in the service.
+    pub settings: crate::SharedSettings,
 }
 
 /// The page and the API of one tenant. Dropping it closes its WebSockets.
@@ -44,14 +46,15 @@ impl TenantSite {
     /// Starts to serve `app`. The site also ends when `stop` is cancelled.
     #[must_use]
     pub fn start(mut app: App, config: TenantSiteConfig, stop: &CancellationToken) -> Self {
-        let TenantSiteConfig { key, hosts, browsers_max, problems } = config;
+        let TenantSiteConfig { key, hosts, browsers_max, problems, settings } = config;
         app.problems = problems;
         app.is_tenant = true;
         app.controls = Controls {
             verifier: Arc::new(invitation::verifier(&key)),
             key,
             peers: hosts,
-            limit: Role::View,
+            limit: Role::Lifecycle,
+            settings,
             view_without_login: false,
             ..Controls::none(&app.about)
         };

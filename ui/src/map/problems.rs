@@ -1,13 +1,14 @@
 //! `GET /api/problems`: what is broken, and why. See [`diagnosis`].
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::Duration;
 
 use api::map::Problems;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
-use diagnosis::{Problem, diagnose};
+use diagnosis::{Problem, Silences, diagnose, unknowns};
+use tokio::time::sleep;
 use topology::cluster::HostEntry;
 use topology::{Cluster, Timestamp};
 
@@ -18,6 +19,9 @@ use crate::http::shared_params::{At, EndedSince, OutageReference};
 use crate::http::time_parameter::optional_time;
 use crate::map::MapApi;
 use crate::map::shown::Shown;
+
+/// Time between two looks at the cluster.
+const INTERVAL: Duration = Duration::from_secs(2);
 
 /// The problems of all hosts, the worst first. Within one severity, the open ones come before the ended ones.
 #[utoipa::path(get, path = "/api/problems", params(At, EndedSince, OutageReference), responses((status = 200, body = Problems)))]
@@ -33,16 +37,30 @@ pub(crate) async fn problems(
 }
 
 impl MapApi {
-    /// Feeds the log with the problems of a cluster, and returns them.
-    pub(crate) fn update_problems(&self, cluster: &Cluster) -> Vec<Problem> {
-        if self.is_tenant {
-            return self.problems.tracker().current();
+    /// Feeds the log with the problems of the cluster. Runs until it is dropped.
+    pub(crate) async fn follow_problems(&self) {
+        loop {
+            sleep(INTERVAL).await;
+            self.update_problems();
         }
-        let now = self.server.clock.now();
-        let mut problems = diagnose(cluster);
-        self.auth.silences.mark(cluster, &mut problems, now);
-        self.problems.observe(Instant::now(), now, cluster, &problems);
-        problems
+    }
+
+    /// Gives the log the current problems. The service feeds that of a tenant.
+    pub(crate) fn update_problems(&self) {
+        let cluster = self.server.cluster.borrow().clone();
+        // A peer that starts has not heard of the other hosts yet, so it gives no verdict.
+        let own = cluster.hosts().find(|(peer, _)| peer.as_str() == self.server.about.id);
+        if !self.is_tenant && own.is_none_or(|(_, own)| own.has_complete_facts()) {
+            self.problems.observe(&cluster, &diagnose(&cluster), &self.auth.settings.silences(&cluster));
+        }
+    }
+}
+
+/// Applies the silences at once, although the tracker learns of a new one only in its next round.
+pub(crate) fn apply(silences: &Silences, cluster: &Cluster, problems: &mut Vec<Problem>, now: Timestamp) {
+    problems.retain(|problem| silences.dismissal(cluster, problem).is_none_or(|dismissal| dismissal.from > now));
+    for problem in problems {
+        problem.silence = silences.covering(cluster, problem, now).cloned();
     }
 }
 
@@ -50,7 +68,10 @@ fn list(api: &MapApi, shown: &Shown, ended_since: Option<Timestamp>, reference: 
     let cluster = shown.cluster();
     let now = shown.now();
     let mut problems = if shown.is_live() { api.problems.tracker().current() } else { diagnose(&cluster) };
-    let silences = api.auth.silences.mark(&cluster, &mut problems, now);
+    let silences = api.auth.settings.silences(&cluster);
+    apply(&silences, &cluster, &mut problems, now);
+    let silences = silences.listed(&cluster, &problems, now);
+    let unknowns = unknowns(&cluster);
     let tracker = api.problems.tracker();
     if let Some(reference) = reference {
         let found = tracker.find(reference);
@@ -60,6 +81,7 @@ fn list(api: &MapApi, shown: &Shown, ended_since: Option<Timestamp>, reference: 
         return Problems {
             problems: open.or(found).into_iter().collect(),
             silences,
+            unknowns,
             watched_since: None,
             notify_advice: None,
         };
@@ -77,7 +99,7 @@ fn list(api: &MapApi, shown: &Shown, ended_since: Option<Timestamp>, reference: 
     let knows_start = ended_since.is_some() && !api.is_tenant;
     let watched_since = knows_start.then(|| api.server.started.to_string());
     let notify_advice = notify_advice(&cluster).filter(|_| !api.is_tenant);
-    Problems { problems, silences, watched_since, notify_advice }
+    Problems { problems, silences, unknowns, watched_since, notify_advice }
 }
 
 /// `None` unless a single host sends notifications, and no monitor expects its heartbeat.

@@ -59,6 +59,11 @@ impl Shown {
         self.views().cluster()
     }
 
+    /// See [`SharedSettings::silences`](crate::SharedSettings::silences).
+    pub(crate) fn silences(&self) -> diagnosis::Silences {
+        self.api.auth.settings.silences(&self.cluster())
+    }
+
     /// The time from which ages and uptimes are computed.
     pub(crate) fn now(&self) -> Timestamp {
         self.past.as_ref().map_or_else(|| self.api.server.clock.now(), |replay| replay.at())

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use api::sites::{Availability, CheckHistory, CheckResults, SiteDay, SiteRow, Sites};
-use diagnosis::qualified;
+use diagnosis::{Silences, qualified};
 use topology::cluster::HostEntry;
 use topology::model::fact::{Site, SiteState};
 use topology::{Cluster, HostId, Timestamp};
@@ -30,25 +30,34 @@ pub(crate) async fn sites(shown: Shown) -> SharedJson {
     let checking = cluster.hosts().filter(|(_, host)| host.life.is_live() && !host.graph.sites.is_empty());
     let hosts = checking.map(|(peer, _)| peer.clone()).collect();
     let results = shown.fetch_check_results(hosts).await;
-    shown.server().renders.run(|| SharedJson::new(&Sites { sites: rows(&cluster, &results, shown.now()) })).await
+    let silences = shown.silences();
+    let render = || SharedJson::new(&Sites { sites: rows(&cluster, &results, &silences, shown.now()) });
+    shown.server().renders.run(render).await
 }
 
-pub(crate) fn rows(cluster: &Cluster, results: &BTreeMap<HostId, Arc<CheckResults>>, now: Timestamp) -> Vec<SiteRow> {
+pub(crate) fn rows(
+    cluster: &Cluster,
+    results: &BTreeMap<HostId, Arc<CheckResults>>,
+    silences: &Silences,
+    now: Timestamp,
+) -> Vec<SiteRow> {
     let mut rows = Vec::new();
     for (url, all) in cluster.sites() {
         let checked = all.into_iter().map(|(host, site)| {
             let history = results.get(&host.graph.peer).and_then(|results| results.get(&site.key()));
             Checked { host, site, history }
         });
-        rows.push(row(cluster, url, checked.collect(), now));
+        rows.push(row(cluster, url, checked.collect(), silences, now));
     }
     rows.sort_by_key(|row| row.state);
     rows
 }
 
-fn row(cluster: &Cluster, url: &str, mut all: Vec<Checked<'_>>, now: Timestamp) -> SiteRow {
+fn row(cluster: &Cluster, url: &str, mut all: Vec<Checked<'_>>, silences: &Silences, now: Timestamp) -> SiteRow {
     all.sort_by_key(|checked| (checked.site.is_given(), checked.host.graph.name()));
     let workload = all.iter().find_map(|checked| checked.site.workload.clone());
+    let maintenance = all.iter().flat_map(|checked| silences.maintenance_of(cluster, checked.host, checked.site));
+    let maintenance = Vec::from_iter(maintenance.map(|period| period.start.0..period.end.0));
     // A check with DNS sees what visitors see, and one through the local proxy only a part of it.
     if all.iter().any(|checked| checked.site.is_given() && checked.host.life.is_live()) {
         all.retain(|checked| checked.site.is_given());
@@ -56,7 +65,7 @@ fn row(cluster: &Cluster, url: &str, mut all: Vec<Checked<'_>>, now: Timestamp) 
     let (state, reason) = verdict(&all);
     let responses = all.iter().filter_map(|checked| Some((checked.history?.response_micros?, checked.history?.status)));
     let (response_micros, status) = responses.min().unzip();
-    let days = days(&all, now);
+    let days = days(&all, &maintenance, now);
     SiteRow {
         url: url.to_owned(),
         state,
@@ -90,24 +99,31 @@ fn verdict(all: &[Checked<'_>]) -> (Availability, String) {
     }
 }
 
-fn days(all: &[Checked<'_>], now: Timestamp) -> Vec<SiteDay> {
-    let mut periods = Vec::new();
+/// A site that is down during `maintenance` counts as not checked. Those periods are in milliseconds.
+fn days(all: &[Checked<'_>], maintenance: &[Range<u64>], now: Timestamp) -> Vec<SiteDay> {
+    let mut up = Vec::new();
+    let mut checked = maintenance.to_vec();
     for Checked { host, history, .. } in all {
-        let own = history.iter().flat_map(|history| &history.periods);
-        periods.extend(own.map(|it| (host.clock.ours(it.from).0..host.clock.ours(it.until).0, it.is_up)));
+        for period in history.iter().flat_map(|history| &history.periods) {
+            let range = host.clock.ours(period.from).0..host.clock.ours(period.until).0;
+            up.extend(period.is_up.then(|| range.clone()));
+            checked.push(range);
+        }
     }
-    periods.sort_by_key(|(period, _)| period.start);
+    let mut excused = [&up[..], maintenance].concat();
+    for periods in [&mut up, &mut excused, &mut checked] {
+        periods.sort_by_key(|period| period.start);
+    }
     let day = |age: u64| {
         let day = now.0.saturating_sub((age + 1) * DAY_MS)..now.0.saturating_sub(age * DAY_MS);
-        let up_seconds = covered_seconds(&day, periods.iter().filter(|(_, is_up)| *is_up).map(|(period, _)| period));
-        let checked_seconds = covered_seconds(&day, periods.iter().map(|(period, _)| period));
-        SiteDay { up_seconds, down_seconds: checked_seconds - up_seconds }
+        let [up_seconds, excused, checked] = [&up, &excused, &checked].map(|periods| covered_seconds(&day, periods));
+        SiteDay { up_seconds, down_seconds: checked - excused }
     };
     (0..CheckHistory::DAYS).rev().map(day).collect()
 }
 
 /// The part of `window` that is in at least one of the periods. They are in milliseconds, and ordered by their beginning.
-fn covered_seconds<'a>(window: &Range<u64>, periods: impl Iterator<Item = &'a Range<u64>>) -> u64 {
+fn covered_seconds(window: &Range<u64>, periods: &[Range<u64>]) -> u64 {
     let mut counted_until = window.start;
     let mut sum = 0;
     for period in periods {
@@ -150,7 +166,12 @@ mod tests {
             results.insert(peer.clone(), Arc::new([(site.key(), history)].into()));
             writer.apply(&peer, [FactChange::put(Fact::Site(site))]);
         }
-        let [row] = &rows(&writer.cluster(), &results, hour(48))[..] else { panic!("one URL is one site") };
+        let cluster = writer.cluster();
+        let row_with = |silences| rows(&cluster, &results, &Silences::new(&cluster, silences), hour(48)).remove(0);
+        let subject = "tcp://db:1".to_owned();
+        let maintenance = diagnosis::Silence { subject, from: hour(27), until: Some(hour(31)), ..Default::default() };
+        assert_eq!(row_with(vec![maintenance]).uptime_day, Some(4.0 / 5.0), "only its last bad hour counts");
+        let row = row_with(Vec::new());
         let hours = Vec::from_iter(row.days[27..].iter().map(|day| (day.up_seconds / 3600, day.down_seconds / 3600)));
         assert_eq!(hours, [(0, 0), (4, 0), (4, 4)]);
         assert_eq!((row.state, row.uptime_day, row.uptime_month), (Availability::Partial, Some(0.5), Some(8.0 / 12.0)));

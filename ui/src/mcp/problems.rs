@@ -59,7 +59,7 @@ pub(super) async fn sites(api: ApiClient, query: SitesQuery) -> Result<Value, To
 
 pub(super) async fn problems(api: ApiClient, query: ProblemsQuery) -> Result<Value, ToolError> {
     let parameters = [("since", query.since.as_deref()), ("reference", query.reference.as_deref())];
-    let Problems { problems, .. } = api.get("/api/problems", &parameters).await?;
+    let Problems { problems, unknowns, .. } = api.get("/api/problems", &parameters).await?;
     if problems.is_empty() && query.reference.is_some() {
         return Err(ToolError::NoOutage);
     }
@@ -69,7 +69,7 @@ pub(super) async fn problems(api: ApiClient, query: ProblemsQuery) -> Result<Val
     for (problem, logs) in problems.iter_mut().zip(quotes) {
         problem["logs"] = logs.into();
     }
-    Ok(json!({ "problems": problems }))
+    Ok(json!({ "problems": problems, "unknowns": unknowns }))
 }
 
 fn describe_problem(problem: &Problem) -> Value {

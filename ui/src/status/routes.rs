@@ -25,7 +25,7 @@ pub(crate) fn open_routes(api: &Arc<StatusApi>) -> OpenApiRouter {
     OpenApiRouter::new().routes(routes!(super::health)).with_state(api.clone())
 }
 
-/// The route for root on this host. Its handler checks the caller.
+/// The routes for root on this host. Their handlers check the caller.
 pub(crate) fn local_routes(api: &Arc<StatusApi>) -> OpenApiRouter {
-    OpenApiRouter::new().routes(routes!(super::notify_test)).with_state(api.clone())
+    OpenApiRouter::new().routes(routes!(super::notify_test)).routes(routes!(super::leave)).with_state(api.clone())
 }

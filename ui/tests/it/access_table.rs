@@ -49,8 +49,8 @@ enum Kind {
     Terminal,
     /// The start time of a process in the query.
     Signal,
-    /// A subject and two times in the query.
-    Silence,
+    /// A shared setting in the query.
+    Setting,
     /// A number of replicas in the query.
     Scale,
 }
@@ -67,7 +67,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 86] = [
+const ROWS: [Row; 87] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -112,6 +112,7 @@ const ROWS: [Row; 86] = [
     post("/api/sign-in/renewal"),
     post("/api/logins"),
     post("/api/notify/test"),
+    post("/api/leave"),
     row("POST", "/api/logins/revoked", Kind::AccessTokenId),
     post("/api/logins/revoked/{host}"),
     get("/api/hosts/{host}/logins"),
@@ -141,7 +142,7 @@ const ROWS: [Row; 86] = [
     get("/api/hosts/{host}/objects/{object}/actions"),
     row("POST", "/api/hosts/{host}/objects/{object}/scale", Kind::Scale),
     post("/api/hosts/{host}/objects/{object}/delete"),
-    row("POST", "/api/hosts/{host}/silences", Kind::Silence),
+    row("POST", "/api/hosts/{host}/settings", Kind::Setting),
     get("/api/hosts/{host}/containers/{id}"),
     row("GET", "/api/hosts/{host}/containers/{id}/exec", Kind::Terminal),
     row("GET", "/api/hosts/{host}/containers/{id}/attach", Kind::Terminal),
@@ -253,7 +254,10 @@ impl Sender {
             Kind::AccessTokenId => body = json!({ "id": "00000000000000ff" }).to_string(),
             Kind::Scale => path.push_str("?replicas=2"),
             Kind::Signal => path.push_str(&format!("?started={STARTED}")),
-            Kind::Silence => path.push_str(&format!("?subject=db&from={0}&until={0}", Timestamp::now())),
+            Kind::Setting => {
+                // Of two writes in the same millisecond, one would be outdated.
+                write!(path, "?kind=end-silence&subject=db{}&at={}", self.clients, Timestamp::now()).expect("a string");
+            }
             _ => {}
         }
         let token = column.token(&self.host, row.method, &path).await;

@@ -288,7 +288,7 @@ fn facts() -> Vec<Fact> {
         Fact::Process(loose),
         Fact::Listener(Listener { key: listener, v6_only: false, owners: vec![ProcessId { pid: 3, start: 1 }] }),
         Fact::Flow(Flow::new(flow, 1, Netns(2), Timestamp(1))),
-        Fact::Status(ProbeStatus { sources: [("docker".to_owned(), source)].into() }),
+        Fact::Status(ProbeStatus::of([("docker".to_owned(), source)].into())),
     ]
 }
 

@@ -14,6 +14,7 @@ use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
 use rpc::streams::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 use serde_json::{Value, json};
+use shared_settings::{Keypair, Settings, StoredSettings, Trust};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, DuplexStream, duplex};
 use tokio::net::{UnixListener, UnixStream};
@@ -26,7 +27,7 @@ use ui::control::{
 };
 use ui::{
     Access, App, AuditLog, Controls, History, Https, KnownTokens, Listeners, PeerAbout, ProcessLink, RevokedTokens,
-    SilenceStore, Tls,
+    SharedSettings, Tls,
 };
 
 use super::harness::{Response, Served, ask_on};
@@ -60,7 +61,7 @@ pub(crate) struct TestHost {
     pub(crate) served: Served,
     pub(crate) fake: Arc<FakeHost>,
     pub(crate) revoked: RevokedTokens,
-    pub(crate) silences: SilenceStore,
+    pub(crate) settings: SharedSettings,
     pub(crate) key: TokenKey,
     id: String,
     directory: TempDir,
@@ -73,6 +74,8 @@ pub(crate) struct HostOptions {
     pub(crate) has_operator_key: bool,
     pub(crate) tls: Option<Tls>,
     pub(crate) history: History,
+    /// The key that its ID contains. Without it, the host verifies no settings.
+    pub(crate) peer_key: Option<Keypair>,
 }
 
 impl Default for HostOptions {
@@ -83,6 +86,7 @@ impl Default for HostOptions {
             has_operator_key: false,
             tls: None,
             history: History::default(),
+            peer_key: None,
         }
     }
 }
@@ -125,16 +129,20 @@ pub(crate) fn terminal_protocols(token: &str) -> String {
 }
 
 impl TestHost {
-    /// Starts the host `id`, which begins with `peer-`.
+    /// Starts the host `id`. Its name lacks the prefix `peer-`.
     pub(crate) async fn start(id: &str, mesh: &TestMesh, options: HostOptions) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
-        let HostOptions { limit, view_without_login, has_operator_key, tls, history } = options;
+        let HostOptions { limit, view_without_login, has_operator_key, tls, history, peer_key } = options;
         let key = host_key(id);
         let operator = operator_key(MESH);
         let verifier = TokenVerifier::new(&key, Some((MESH, operator.public())), vec![id.to_owned()]);
         let fake = Arc::new(FakeHost::default());
         let revoked = RevokedTokens::open(directory.path().join("revoked.json")).expect("an empty list");
-        let silences = SilenceStore::open(&directory.path().join("silences.json"));
+        let settings = peer_key.map_or_else(SharedSettings::default, |peer_key| {
+            let trust = Trust::of_mesh(vec![(MESH, operator.public())], Vec::new());
+            let none = Settings::restore(trust, StoredSettings::default(), topology::Timestamp(0));
+            SharedSettings::new(none, peer_key, revoked.clone())
+        });
         let controls = Controls {
             host: fake.clone(),
             peers: Arc::new(mesh.of(id)),
@@ -146,7 +154,7 @@ impl TestHost {
             operator: has_operator_key.then_some(operator),
             revoked: revoked.clone(),
             known: KnownTokens::default(),
-            silences: silences.clone(),
+            settings: settings.clone(),
             audit: Some(AuditLog::open(directory.path()).expect("files")),
         };
         let local = UnixListener::bind(directory.path().join("control.sock")).expect("a socket");
@@ -164,7 +172,7 @@ impl TestHost {
             view_without_login,
             operator: has_operator_key.then(|| operator_key(MESH)),
             revoked: revoked.clone(),
-            silences: silences.clone(),
+            settings: settings.clone(),
             ..keyless
         };
         let (to_core, from_front) = mpsc::channel(1);
@@ -181,7 +189,7 @@ impl TestHost {
             front,
             served.stop.clone(),
         ));
-        Self { served, fake, revoked, silences, key, id: id.to_owned(), directory }
+        Self { served, fake, revoked, settings, key, id: id.to_owned(), directory }
     }
 
     /// Like [`session`], on this host.

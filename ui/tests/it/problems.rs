@@ -2,16 +2,18 @@
 
 use access::{Role, TokenClaims};
 use axum::http::StatusCode;
-use jiff::SignedDuration;
+use diagnosis::{Cause, Kind, Severity};
 use serde_json::Value;
-use testwait::WAIT_MAX;
-use tokio::time::timeout;
-use topology::model::fact::{Container, Fact, Silence, Symptom, SymptomEndpoint, SymptomKind};
+use shared_settings::{Decision, Entry, Keypair, Write};
+use topology::model::fact::{Expected, Fact, Host, ProbeStatus, Symptom, SymptomEndpoint, SymptomKind};
 use topology::model::graph::FactChange;
-use topology::{FactKey, HostId, Timestamp};
+use topology::{FactKey, HostId, HostLiveness, Timestamp};
 
-use crate::harness::{Served, id, peer};
+use crate::harness::{Served, peer};
 use crate::hosts::{HostOptions, TestHost, TestMesh, bearer, delegation, login};
+
+const PAUSED: Cause = Cause { kind: Kind::Paused, severity: Severity::Warning };
+const SILENCE: Decision = Decision::Silence { cause: PAUSED, until: None };
 
 pub(crate) fn paused(serial: u32, name: &str) -> Fact {
     Fact::Symptom(Symptom::new(serial, SymptomEndpoint::outside(name.to_owned()), SymptomKind::Paused, Timestamp(1)))
@@ -46,116 +48,144 @@ async fn an_ended_problem_is_listed_on_request_with_its_evidence() {
     assert_eq!(served.get("/api/problems?since=soon").await.status, StatusCode::BAD_REQUEST);
 }
 
-fn host_id(name: &str) -> HostId {
-    HostId::new(name).expect("an ID")
+fn now() -> Timestamp {
+    Timestamp(jiff::Timestamp::now().as_millisecond().unsigned_abs())
 }
 
-/// Two peers. Both see that `shop/db` is paused on the first host, and `shop/web` on the second one.
-async fn two_hosts() -> [TestHost; 2] {
+/// A peer with a real ID.
+struct Member {
+    id: HostId,
+    host: TestHost,
+}
+
+/// Two peers. Both see that `shop/db` is paused on the host `a`, and `shop/web` on the host `b`.
+async fn two_hosts() -> [Member; 2] {
     let mesh = TestMesh::default();
-    let start = |id| TestHost::start(id, &mesh, HostOptions { view_without_login: true, ..HostOptions::default() });
-    let mut hosts = [start("peer-a").await, start("peer-b").await];
-    for host in &mut hosts {
-        host.served.put(paused(1, "shop/db"));
-        host.served.write(|writer| writer.apply(&host_id("peer-b"), [FactChange::put(paused(1, "shop/web"))]));
+    let start = async || {
+        let key = Keypair::generate_ed25519();
+        let id = HostId::new(&key.public().to_peer_id().to_string()).expect("an ID");
+        let options = HostOptions { view_without_login: true, peer_key: Some(key), ..HostOptions::default() };
+        Member { host: TestHost::start(id.as_str(), &mesh, options).await, id }
+    };
+    let mut members = [start().await, start().await];
+    let hosts = [(members[0].id.clone(), "a", "shop/db"), (members[1].id.clone(), "b", "shop/web")];
+    for Member { host, .. } in &mut members {
+        for (id, name, subject) in &hosts {
+            let facts = [Fact::Host(Host { name: (*name).to_owned(), ..Host::default() }), paused(1, subject)];
+            host.served.write(|writer| writer.apply(id, facts.map(FactChange::put)));
+        }
         wait_problems(&host.served, 2).await;
     }
-    hosts
+    members
 }
 
-/// Asks a host for a silence. Returns the status and the body.
-async fn silence(host: &TestHost, token: &str, subject: &str, hours: i64) -> (u16, String) {
-    let from = jiff::Timestamp::now();
-    let path = host
-        .path(&format!("silences?subject={subject}&from={from}&until={}", from + SignedDuration::from_hours(hours)));
-    let response = host.served.ask("POST", &path, &[("authorization", &bearer(token))]).await;
-    (response.status.as_u16(), response.json().to_string())
-}
+impl Member {
+    /// Returns the status and the body.
+    async fn write(&self, token: &str, subject: &str, decision: Decision) -> (u16, String) {
+        // Of two writes in one millisecond, either can win.
+        let last = now();
+        let at = testwait::eventually("the next millisecond", async || Some(now()).filter(|now| *now > last)).await;
+        let path = Write { at, subject: subject.to_owned(), decision }.request(&self.id);
+        let response = self.host.served.ask("POST", &path, &[("authorization", &bearer(token))]).await;
+        (response.status.as_u16(), response.json().to_string())
+    }
 
-fn stored(host: &TestHost) -> Vec<Silence> {
-    host.silences.changes().borrow().values().cloned().collect()
-}
+    fn operator(&self) -> String {
+        self.host.session(Role::Lifecycle)
+    }
 
-/// Does the work of the mesh.
-fn publish(to: &mut TestHost, origin: &str, silences: impl IntoIterator<Item = Silence>) {
-    to.served
-        .write(|writer| writer.apply(&host_id(origin), silences.into_iter().map(Fact::Silence).map(FactChange::put)));
-}
+    fn own_token(&self) -> String {
+        self.host.key.sign(&login(Role::Lifecycle))
+    }
 
-async fn wait_stored(host: &TestHost, is_wanted: impl Fn(&[&Silence]) -> bool) {
-    let mut changes = host.silences.changes();
-    let found = timeout(WAIT_MAX, changes.wait_for(|all| is_wanted(&Vec::from_iter(all.values()))));
-    assert!(found.await.is_ok(), "{:?}", stored(host));
-}
+    fn entries(&self) -> Vec<Entry> {
+        self.host.settings.changes().borrow().entries().cloned().collect()
+    }
 
-async fn silenced(host: &TestHost) -> Vec<Value> {
-    let problems = host.served.get("/api/problems").await.json()["problems"].take();
-    let problems = problems.as_array().expect("a list").iter();
-    problems.filter(|problem| problem["silence"].is_object()).map(|problem| problem["subject"].clone()).collect()
+    /// Does the work of the mesh.
+    fn learn(&self, entries: Vec<Entry>) {
+        entries.into_iter().for_each(|entry| drop(self.host.settings.learn(entry)));
+    }
+
+    async fn problems(&self) -> Value {
+        self.host.served.get("/api/problems").await.json()
+    }
+
+    async fn silenced(&self) -> Vec<Value> {
+        let problems = self.problems().await["problems"].take();
+        let problems = problems.as_array().expect("a list").iter();
+        problems.filter(|problem| problem["silence"].is_object()).map(|problem| problem["subject"].clone()).collect()
+    }
 }
 
 #[tokio::test]
 async fn a_silence_of_the_operator_covers_each_host_that_has_verified_it() {
-    let [a, mut b] = two_hosts().await;
-    assert_eq!(
-        silence(&a, &a.session(Role::Lifecycle), "shop/web", 1).await,
-        (200, r#"{"isForAllHosts":true}"#.into())
-    );
-    let first = stored(&a).remove(0);
-    assert_eq!(silenced(&a).await, ["shop/web"]);
+    let [a, b] = two_hosts().await;
+    assert_eq!(a.write(&a.operator(), "shop/web", SILENCE).await, (200, r#"{"isForAllHosts":true}"#.into()));
+    assert_eq!(a.silenced().await, ["shop/web"]);
+    let first = a.entries().remove(0);
+    b.learn(vec![Entry { request: first.request.replace("web", "db"), ..first.clone() }, first.clone()]);
+    assert_eq!(b.silenced().await, ["shop/web"]);
 
-    let mut proof = first.proof.clone().expect("a proof");
-    proof.request = proof.request.replace("shop/web", "shop/db");
-    let forged = Silence { subject: "shop/db".to_owned(), proof: Some(proof), ..first.clone() };
-    publish(&mut b, "peer-0", [forged]);
-    publish(&mut b, "peer-1", [Silence { subject: "shop/db".to_owned(), ..first.clone() }]);
-    wait_stored(&b, |all| !all.is_empty()).await;
-    assert_eq!((stored(&b), silenced(&b).await), (stored(&a), vec!["shop/web".into()]));
-
-    let (status, reason) = silence(&a, &a.key.sign(&login(Role::Host)), "shop/web", 0).await;
+    let (status, reason) = a.write(&a.own_token(), "shop/web", Decision::EndSilence).await;
     assert!(status == 409 && reason.contains("operator key"), "{status} {reason}");
-    assert_eq!(silence(&a, &a.session(Role::Lifecycle), "shop/web", 0).await.0, 200);
-    publish(&mut b, "peer-a", stored(&a));
-    publish(&mut b, "peer-z", [first.clone()]);
-    wait_stored(&b, |all| *all[0] != first).await;
-    assert_eq!((stored(&b), silenced(&b).await), (stored(&a), vec![]), "an ended silence returns");
+    assert_eq!(a.write(&a.operator(), "shop/web", Decision::EndSilence).await.0, 200);
+    b.learn([a.entries(), vec![first]].concat());
+    assert_eq!(b.silenced().await, [""; 0], "an ended silence returns");
 }
 
 #[tokio::test]
 async fn a_token_for_one_host_silences_only_this_host() {
-    let [a, mut b] = two_hosts().await;
-    let limited = delegation(TokenClaims { hosts: vec!["peer-a".to_owned()], ..login(Role::Host) }).session(&a.key);
-    for token in [a.key.sign(&login(Role::Lifecycle)), limited] {
-        assert_eq!(silence(&a, &token, "shop/web", 1).await.0, 409);
-        assert_eq!(silence(&a, &token, "shop/db", 31 * 24).await.0, 400);
-        assert_eq!(silence(&a, &token, "shop/db", 1).await, (200, r#"{"isForAllHosts":false}"#.into()));
+    let [a, b] = two_hosts().await;
+    let limited = delegation(TokenClaims { hosts: vec![a.id.to_string()], ..login(Role::Host) }).session(&a.host.key);
+    let for_days = |days: u64| Decision::Silence { cause: PAUSED, until: Some(Timestamp(now().0 + days * 86_400_000)) };
+    for token in [a.own_token(), limited] {
+        assert_eq!(a.write(&token, "shop/web", SILENCE).await.0, 409);
+        assert_eq!(a.write(&token, "shop/db", for_days(31)).await.0, 400);
+        assert_eq!(a.write(&token, "shop/db", for_days(1)).await, (200, r#"{"isForAllHosts":false}"#.into()));
     }
-    let own = stored(&a).remove(0);
-    publish(&mut b, "peer-a", [Silence { subject: "shop/web".to_owned(), ..own.clone() }]);
-    assert_eq!(silenced(&b).await, [""; 0]);
-    publish(&mut b, "peer-a", [Silence { subject: "a".to_owned(), ..own }]);
-    assert_eq!(silenced(&b).await, ["shop/db"], "the name of a host stands for its workloads");
-    assert_eq!(silence(&b, &b.session(Role::Lifecycle), "a", 0).await.0, 200);
-    assert_eq!(silenced(&b).await, [""; 0], "the operator cannot end the silence of a lost host");
+    let maintenance = Decision::Maintenance { from: now(), until: Timestamp(now().0 + 60_000), reason: String::new() };
+    assert_eq!(a.write(&a.own_token(), "shop", maintenance).await.0, 200);
+    b.learn(a.entries());
+    assert_eq!(b.silenced().await, ["shop/db"], "the project has a workload on another host too");
 }
 
 #[tokio::test]
-async fn a_label_silences_a_workload_until_it_has_a_container_without_it() {
-    let [mut a, _] = two_hosts().await;
-    let plain = |digit, name: &str| Container { name: name.to_owned(), ..Container::new(id(digit)) };
-    let labelled = |digit, name| {
-        Fact::Container(Container {
-            labels: [(Silence::LABEL.to_owned(), "true".to_owned())].into(),
-            ..plain(digit, name)
-        })
+async fn a_dismissed_problem_ends_with_a_note() {
+    let [a, _] = two_hosts().await;
+    assert_eq!(a.write(&a.host.session(Role::Logs), "shop/db", Decision::Dismiss(PAUSED)).await.0, 403);
+    assert_eq!(a.write(&a.own_token(), "shop/db", Decision::Dismiss(PAUSED)).await.0, 200);
+    assert_eq!(wait_problems(&a.host.served, 1).await[0]["subject"], "shop/web");
+    let note = async || {
+        let ended = a.host.served.get("/api/problems?reference=shop/db").await.json();
+        ended["problems"][0]["endNote"].as_str().map(str::to_owned)
     };
-    let namesakes = [Fact::Container(plain('a', "db")), labelled('b', "db")];
-    let facts = namesakes.into_iter().chain([labelled('d', "removed"), labelled('e', "replaced")]);
-    a.served.write(|writer| writer.apply(&peer(), facts.map(FactChange::put)));
-    wait_stored(&a, |all| all.len() == 2).await;
-    let changes =
-        [FactChange::Remove(FactKey::Container(id('d'))), FactChange::put(Fact::Container(plain('e', "replaced")))];
-    a.served.write(|writer| writer.apply(&peer(), changes));
-    wait_stored(&a, |all| all.len() == 1).await;
-    assert_eq!(stored(&a)[0].subject, "a/removed");
+    assert!(testwait::eventually("the end", note).await.contains("dismissed"));
+}
+
+#[tokio::test]
+async fn only_the_operator_removes_another_host_and_only_a_lost_one() {
+    let [mut a, b] = two_hosts().await;
+    let (status, reason) = a.write(&a.operator(), b.id.as_str(), Decision::RemoveHost).await;
+    assert!(status == 409 && reason.contains("b responds"), "{status} {reason}");
+    a.host.served.write(|writer| writer.set_life(&b.id, HostLiveness::Gone { since: Timestamp(1) }));
+    let (status, reason) = a.write(&a.own_token(), b.id.as_str(), Decision::RemoveHost).await;
+    assert!(status == 409 && reason.contains("operator key"), "{status} {reason}");
+    assert_eq!(a.write(&a.operator(), b.id.as_str(), Decision::RemoveHost).await.0, 200);
+    assert!(a.host.settings.changes().borrow().removed_at(&b.id, now()).is_some());
+}
+
+#[tokio::test]
+async fn a_stopped_source_and_a_silent_host_are_unknowns() {
+    let [mut a, b] = two_hosts().await;
+    assert_eq!(a.problems().await["unknowns"], Value::Array(Vec::new()));
+    let status = Fact::Status(ProbeStatus { stopped: ["docker".to_owned()].into(), ..ProbeStatus::default() });
+    a.host.served.write(|writer| {
+        writer.apply(&a.id, [FactChange::put(status)]);
+        writer.apply(&b.id, [FactChange::put(Fact::Expected(Expected { is_restarting: true }))]);
+        writer.set_life(&b.id, HostLiveness::Suspect { since: now() });
+    });
+    let mut unknowns: Vec<String> = serde_json::from_value(a.problems().await["unknowns"].take()).expect("texts");
+    unknowns.sort();
+    assert_eq!(unknowns, ["The source docker of a has stopped working", "b has not returned from a restart"]);
 }

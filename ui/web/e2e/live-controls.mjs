@@ -3,7 +3,7 @@
  *
  *   node e2e/live-controls.mjs --link 'https://HOST:4040/#token=…' --container web --screenshot out.png
  *
- * The script logs in with the link, reads a variable, follows the logs, works in a shell, silences the container and stops it.
+ * The script logs in with the link, reads a variable, follows the logs, works in a shell, plans its maintenance and stops it.
  * The container needs busybox and a variable with the value `only-on-its-host`, and its logs must contain the line `listening`.
  *
  * The exit code is 0 if everything works. Otherwise it is 1, and the script prints the step that failed.
@@ -81,14 +81,15 @@ async function endShell() {
   await pane("Terminal").getByText("The program has ended with exit code 3.").waitFor();
 }
 
-async function silence() {
-  await action("Silence").click();
-  await action("1 hour").click();
+async function maintain() {
+  await action("Maintenance").click();
+  await details().getByLabel("Reason").fill("new disk");
+  await action("Save").click();
   await details()
-    .getByText(/^Silenced.* until /)
+    .getByText(/Under maintenance .* until .*: new disk/)
     .waitFor();
-  await action("End silence").click();
-  await action("Silence").waitFor();
+  await action("End maintenance").click();
+  await action("End maintenance").waitFor({ state: "detached" });
 }
 
 async function stop() {
@@ -107,7 +108,7 @@ async function main() {
   const errors = [];
   onErrors(page, (text) => errors.push(text));
   try {
-    for (const step of [logIn, followLogs, runCommands, resize, endShell, silence, stop]) {
+    for (const step of [logIn, followLogs, runCommands, resize, endShell, maintain, stop]) {
       await step().catch((error) => {
         throw new Error(`${step.name}: ${error.message}; errors in the page: ${errors.join(", ") || "none"}`);
       });

@@ -89,6 +89,10 @@
   $effect(() => theme.apply());
   const host = $derived(session.state.peer?.hostname ?? "");
   const { problems } = $derived(session.state);
+  /** A wall screen has the banner only if something is wrong or unknown. */
+  const hasBanner = $derived(
+    session.health === "well" ? screen === "" : session.health !== "unsure" && screen !== "embed",
+  );
   $effect(() => {
     const count = account.isShutOut ? "" : strings.problemCount(problems);
     document.title = [count, session.title, host, strings.appName].filter((part) => part !== "").join(" · ");
@@ -107,7 +111,7 @@
     {#if account.isShutOut}<ShutOut {account} />{/if}
   {/if}
   {#if !account.isShutOut}
-    {#if (problems.length > 0 ? screen !== "embed" : session.isAllWell && screen === "") && ["", ALL_SITES].includes(openProblem)}
+    {#if hasBanner && ["", ALL_SITES].includes(openProblem)}
       {#await import("./problems/ProblemBanner.svelte") then { default: ProblemBanner }}
         <ProblemBanner {session} {account} {panes} nowMs={shownMs} />
       {:catch}

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use libp2p_identity::ed25519;
 
 use super::text_form::{self, TextFormError};
-use super::{ClusterSecret, KEY_BYTES, NoEntropy, OperatorPublicKey, Rotation, SECRET_BYTES, random};
+use super::{ClusterSecret, FORMER_KEYS_MAX, KEY_BYTES, NoEntropy, OperatorPublicKey, Rotation, SECRET_BYTES, random};
 
 /// Start of an operator key's text. The operator key contains the join secret, so the digit is the same as in the text
 /// of the join secret.
@@ -67,7 +67,9 @@ impl OperatorKey {
     /// # Errors
     /// [`NoEntropy`] if the operating system's generator fails.
     pub fn replacing(old: &ClusterSecret) -> Result<Self, NoEntropy> {
-        let rotation = Rotation { generation: old.generation().saturating_add(1), label: old.cluster_label() };
+        let former_keys = old.operator_keys().take(1).chain(old.former_operator_keys()).take(FORMER_KEYS_MAX).collect();
+        let rotation =
+            Rotation { generation: old.generation().saturating_add(1), label: old.cluster_label(), former_keys };
         Ok(Self::new(random()?, random()?, Some(rotation)))
     }
 
@@ -80,8 +82,11 @@ impl OperatorKey {
     /// The text of the key.
     #[must_use]
     pub fn reveal(&self) -> String {
-        let (prefix, rotation) =
-            self.join.rotation.map_or((OPERATOR_PREFIX, Vec::new()), |rotation| (ROTATED_PREFIX, rotation.bytes()));
+        let (prefix, rotation) = self
+            .join
+            .rotation
+            .as_ref()
+            .map_or((OPERATOR_PREFIX, Vec::new()), |rotation| (ROTATED_PREFIX, rotation.bytes()));
         format!("{prefix}{}", text_form::encode(&[&self.seed[..], &self.join.shared, &rotation].concat()))
     }
 
@@ -111,7 +116,7 @@ impl FromStr for OperatorKey {
     fn from_str(text: &str) -> Result<Self, OperatorKeyError> {
         let text = text.trim();
         let (bytes, rotation) = if let Some(characters) = text.strip_prefix(ROTATED_PREFIX) {
-            Rotation::split(text_form::decode(characters)?)
+            Rotation::decode(characters)?
         } else if let Some(characters) = text.strip_prefix(OPERATOR_PREFIX) {
             (text_form::decode::<TEXT_BYTES>(characters)?, None)
         } else {

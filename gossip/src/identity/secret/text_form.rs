@@ -36,12 +36,22 @@ pub fn encode(bytes: &[u8]) -> String {
 
 /// Reverses [`encode`]. Accepts upper case too, because a person may type a printed secret in upper case.
 pub(super) fn decode<const BYTES: usize>(text: &str) -> Result<[u8; BYTES], TextFormError> {
+    decode_exactly(text, BYTES)?.try_into().map_err(|_| TextFormError::Ending)
+}
+
+/// Like [`decode`], for a text of this many bytes.
+pub(super) fn decode_exactly(text: &str, bytes: usize) -> Result<Vec<u8>, TextFormError> {
     check_characters(text)?;
-    let expected = BASE32_NOPAD.encode_len(BYTES);
+    let expected = encoded_length(bytes);
     if text.len() != expected {
         return Err(TextFormError::Length { count: text.len(), expected });
     }
-    decode_any_length(text)?.try_into().map_err(|_| TextFormError::Ending)
+    decode_any_length(text)
+}
+
+/// The number of characters for this many bytes.
+pub(super) fn encoded_length(bytes: usize) -> usize {
+    BASE32_NOPAD.encode_len(bytes)
 }
 
 /// Reverses [`encode`], for a text whose length is not known in advance.

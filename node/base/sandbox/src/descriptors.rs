@@ -3,9 +3,10 @@
 use std::fs;
 use std::io::{self, IoSlice, IoSliceMut};
 use std::mem::MaybeUninit;
-use std::os::fd::{AsFd, OwnedFd, RawFd};
+use std::os::fd::{AsFd, FromRawFd as _, OwnedFd, RawFd};
 
 use rustix::cmsg_space;
+use rustix::net::sockopt::socket_acceptconn;
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage, SendFlags,
     recvmsg, sendmsg,
@@ -40,14 +41,33 @@ pub fn receive(socket: impl AsFd) -> io::Result<Option<OwnedFd>> {
     }))
 }
 
+/// Sends a copy of each socket of this process that listens.
+///
+/// # Errors
+/// Without `/proc`, and those of sendmsg(2).
+pub fn send_listeners(socket: impl AsFd) -> io::Result<()> {
+    // Closing the copy of a regular file would release the locks that SQLite has on it (fcntl(2)).
+    let is_socket = |number: &RawFd| {
+        fs::read_link(format!("/proc/self/fd/{number}")).is_ok_and(|file| file.to_string_lossy().starts_with("socket:"))
+    };
+    for number in open_numbers()?.into_iter().filter(is_socket) {
+        // SAFETY: the call touches no memory. If another thread has closed the descriptor, it fails or copies another file.
+        let copy = unsafe { libc::fcntl(number, libc::F_DUPFD_CLOEXEC, 0) };
+        // SAFETY: nothing else owns a new descriptor.
+        let copy = (copy >= 0).then(|| unsafe { OwnedFd::from_raw_fd(copy) });
+        if let Some(listener) = copy.filter(|file| socket_acceptconn(file) == Ok(true)) {
+            send(&socket, listener)?;
+        }
+    }
+    Ok(())
+}
+
 /// Closes the descriptors that this program has inherited, except the three standard ones.
 ///
 /// # Errors
 /// Without `/proc`.
 pub fn close_inherited() -> io::Result<()> {
-    let numbers =
-        fs::read_dir("/proc/self/fd")?.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse::<RawFd>().ok());
-    for number in numbers.filter(|number| *number > libc::STDERR_FILENO) {
+    for number in open_numbers()?.into_iter().filter(|number| *number > libc::STDERR_FILENO) {
         // SAFETY: this program opens all files with `FD_CLOEXEC`, so nothing in it owns a descriptor without that flag.
         unsafe {
             if libc::fcntl(number, libc::F_GETFD) == 0 {
@@ -56,4 +76,8 @@ pub fn close_inherited() -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+fn open_numbers() -> io::Result<Vec<RawFd>> {
+    Ok(fs::read_dir("/proc/self/fd")?.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect())
 }

@@ -15,7 +15,7 @@ use topology::{Cluster, HostId, ProcessId};
 
 use super::*;
 use crate::front::FrontIdentity;
-use crate::hub::{CopiedKey, Hub, HubChannels, RevokedTokenSync};
+use crate::hub::{CopiedKey, Farewell, Hub, HubChannels, RevokedTokenSync};
 use crate::membership::Joiner;
 use crate::metrics::PeerMetrics;
 
@@ -46,9 +46,10 @@ impl TestPeer {
         let joined = joiner.join(membership.clone()).await.unwrap();
         let mesh = identity.mesh(&membership, Vec::new());
         let id = crate::host_id(mesh.origin().peer);
-        let (running, hub) =
-            Hub::new(mesh, joined.hub, PeerMetrics::default(), CopiedKey::new(identity.run_statements()));
-        let task = AbortOnDropHandle::new(tokio::spawn(running.run(stop.clone(), stop.clone())));
+        let roster = SharedRoster::new(topology::Timing::REAL, ui::SharedSettings::default());
+        let copied_key = CopiedKey::new(identity.run_statements());
+        let (running, hub) = Hub::new(mesh, joined.hub, PeerMetrics::default(), copied_key, roster);
+        let task = AbortOnDropHandle::new(tokio::spawn(running.run(stop.clone(), Arc::new(Farewell::Leave.into()))));
         Self { id, hub, stop, task, _directory: directory }
     }
 

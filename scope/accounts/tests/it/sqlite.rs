@@ -36,7 +36,7 @@ async fn a_running_directory_notices_a_restore_that_as_many_changes_follow_as_it
         matches!(accounts.back_up(&backup).await, Err(AccountsError::File { .. })),
         "a backup is never overwritten"
     );
-    let (login, link) = accounts.invite("acme", in_hours(1), "").await.unwrap();
+    let (login, link) = accounts.invite("acme", access::Role::View, in_hours(1), "").await.unwrap();
     accounts.rename("acme", "apex").await.unwrap();
     accounts.add("later", TenantLimits::default()).await.unwrap();
     let directory = follow(&database).await;

@@ -109,7 +109,7 @@ async fn tenants_are_added_changed_and_removed(database: &Database) {
     assert!(matches!(accounts.rename("acme", &other.name).await, Err(AccountsError::NameTaken(_))));
 
     let token = accounts.token("acme", Publisher).await.unwrap();
-    accounts.invite("acme", in_hours(1), "").await.unwrap();
+    accounts.invite("acme", access::Role::View, in_hours(1), "").await.unwrap();
     accounts.rename("acme", "apex").await.unwrap();
     assert_eq!(accounts.token("apex", Publisher).await.unwrap(), token);
     assert!(matches!(accounts.token("acme", Publisher).await, Err(AccountsError::UnknownTenant(_))));
@@ -169,12 +169,15 @@ async fn invitations_are_revoked_limited_and_dropped(database: &Database) {
     let verify = |tenant: &Tenant, token: &str| {
         TokenVerifier::new(&tenant.token_key(), None, Vec::new()).unwrap().verify(token, Timestamp::now())
     };
-    accounts.invite("acme", in_hours(-1), "expired").await.unwrap();
-    let (id, token) = accounts.invite("acme", in_hours(1), "Zoë's phone").await.unwrap();
+    accounts.invite("acme", access::Role::View, in_hours(-1), "expired").await.unwrap();
+    let (id, token) = accounts.invite("acme", access::Role::View, in_hours(1), "Zoë's phone").await.unwrap();
     let login = verify(&acme, &token).unwrap().claims;
     assert_eq!((login.id, login.role), (id, Role::View));
     assert!(verify(&other, &token).is_err());
-    assert!(matches!(accounts.invite("acme", in_hours(1), "a\nb").await, Err(AccountsError::InvalidNote)));
+    assert!(matches!(
+        accounts.invite("acme", access::Role::View, in_hours(1), "a\nb").await,
+        Err(AccountsError::InvalidNote)
+    ));
 
     for text in [id.to_string(), format!("https://scope.example.org/t/acme/#token={token}\n"), token] {
         assert!(matches!(accounts.revoke("other", &text).await, Err(AccountsError::UnknownCredential(_))));
@@ -189,10 +192,13 @@ async fn invitations_are_revoked_limited_and_dropped(database: &Database) {
     let row = |id| format!("('{}', '{id:016x}', '', 0, {}, 0)", acme.id, login.expires.as_second());
     let rows: Vec<_> = (2..INVITATIONS_MAX).map(row).collect();
     by_hand(database, &format!("INSERT INTO invitations VALUES {}", rows.join(", "))).await;
-    accounts.invite("acme", in_hours(1), "the last one").await.unwrap();
-    assert!(matches!(accounts.invite("acme", in_hours(1), "").await, Err(AccountsError::TooManyInvitations)));
+    accounts.invite("acme", access::Role::View, in_hours(1), "the last one").await.unwrap();
+    assert!(matches!(
+        accounts.invite("acme", access::Role::View, in_hours(1), "").await,
+        Err(AccountsError::TooManyInvitations)
+    ));
     by_hand(database, &format!("UPDATE invitations SET expires = {}", in_hours(-25).as_second())).await;
-    accounts.invite("acme", in_hours(1), "").await.unwrap();
+    accounts.invite("acme", access::Role::View, in_hours(1), "").await.unwrap();
     assert_eq!(accounts.report("acme").await.unwrap().invitations.len(), 1);
 }
 
@@ -243,7 +249,7 @@ async fn the_directory_follows_each_kind_of_change(database: &Database) {
     shows("the token is there", &|tenant| tenant.tokens.len() == 1).await;
     accounts.revoke("acme", &token.id.to_string()).await.unwrap();
     shows("the token is revoked", &|tenant| tenant.tokens[0].secret.is_none()).await;
-    let (login, _) = accounts.invite("acme", in_hours(1), "").await.unwrap();
+    let (login, _) = accounts.invite("acme", access::Role::View, in_hours(1), "").await.unwrap();
     accounts.revoke("acme", &login.to_string()).await.unwrap();
     shows("the token is revoked", &|tenant| tenant.revoked_tokens.len() == 1).await;
 

@@ -286,9 +286,9 @@ pub(crate) struct InviteArgs {
     /// Name of the tenant
     pub(crate) name: String,
 
-    /// Role of the invitation. The only role is `view`: operators control hosts with `scope open`
-    #[arg(long, alias = "level", value_name = "ROLE", default_value_t = Role::View, value_parser = only_view)]
-    role: Role,
+    /// Role of the invitation. With `lifecycle`, it can also silence and dismiss problems, and remove lost hosts
+    #[arg(long, alias = "level", value_name = "ROLE", default_value_t = Role::View, value_parser = role_of_invitation)]
+    pub(crate) role: Role,
 
     /// Time until the invitation ends, for example `12h` or `366d`
     #[arg(long, value_name = "DURATION", default_value = "90d", value_parser = token_duration)]
@@ -332,9 +332,9 @@ fn new_name(text: &str) -> Result<String, String> {
     check_name(text).map(|()| text.to_owned()).map_err(|error| error.to_string())
 }
 
-fn only_view(text: &str) -> Result<Role, &'static str> {
-    text.parse().ok().filter(|role| *role == Role::View).ok_or(
-        "the only role is `view`, because the service can show hosts but cannot act on them; operators use `scope open \
+fn role_of_invitation(text: &str) -> Result<Role, &'static str> {
+    text.parse().ok().filter(|role| [Role::View, Role::Lifecycle].contains(role)).ok_or(
+        "the roles are `view` and `lifecycle`, because the service cannot act on hosts; operators use `scope open \
          --service-token-file FILE --key operator.key`",
     )
 }

@@ -16,7 +16,7 @@ pub struct Systemd {
     host: Namespaces,
     /// The pid of systemd, as seen from outside.
     init: u32,
-    _process: Process,
+    process: Process,
     _log: Log,
 }
 
@@ -40,7 +40,7 @@ impl Systemd {
                 other => Err(format!("{other}{}", String::from_utf8_lossy(&state.stderr))),
             }
         });
-        Self { host, init, _process: process, _log: log }
+        Self { host, init, process, _log: log }
     }
 
     /// Runs a program in the namespaces of the services, and returns its standard output, trimmed.
@@ -53,6 +53,13 @@ impl Systemd {
         let [printed, errors] = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
         assert!(output.status.success(), "{program} {}: {printed}{errors}", arguments.join(" "));
         printed.trim().to_owned()
+    }
+
+    /// Stops all services in their order, and waits until systemd has ended.
+    pub fn power_off(mut self) {
+        // The command can be killed before it returns.
+        output(command_in(self.init, "systemctl").args(["start", "--no-block", "poweroff.target"]));
+        self.process.wait_exit();
     }
 
     /// Converts an absolute path in the file system of the services into a path that works outside of it.

@@ -4,15 +4,23 @@ use std::collections::BTreeMap;
 use std::thread;
 use std::time::Duration;
 
+use rustix::process::Signal;
 use serde_json::{Value, json};
 use testkit::command::succeed;
+use testkit::hosts::lab::OUTSIDE;
 use testkit::lab;
 use testkit::peers::api::Api;
 use testkit::peers::peer;
 use testkit::runtimes::kubernetes::Kubernetes;
+use testkit::servers::webhook;
 use testkit::wait::{ensure, holds_for, wait_for};
 
-use super::{SERVER, deploy_shop, launch_with_credentials, object, pod_spec, service, wait_shop, with, workload};
+use super::{
+    KUBECONFIG, SERVER, deploy_shop, launch, launch_with_credentials, object, pod_spec, service, wait_shop, with,
+    workload,
+};
+use crate::lost_hosts::{no_loss, wait_expected, wait_life};
+use crate::queries::wait_line;
 
 /// Longer than each delay before a problem is shown.
 const QUIET: Duration = Duration::from_secs(70);
@@ -119,6 +127,26 @@ fn a_rollout_and_a_drain_are_no_problem() {
         }
     });
     holds_for("no problem after the work", QUIET, has_none);
+}
+
+#[test]
+fn the_node_object_decides_whether_a_host_without_a_peer_is_a_problem() {
+    peer::at_double_speed();
+    let lab = lab!();
+    let mut cluster = Kubernetes::start(&lab, "iptables");
+    let (url, messages) = webhook::start((OUTSIDE, 0), "hook");
+    let mut peers = launch(&cluster, &["--kubeconfig", KUBECONFIG, "--notify", &url]);
+    let api = peers[0].api();
+    wait_expected(&peers[1].api(), &cluster.nodes[0]);
+    peers[1].process().signal(Signal::KILL);
+    wait_line(&cluster.nodes[0], "problems", &[], &["WARNING", "beta does not respond"]);
+
+    cluster.control_plane.kubectl("drain beta --force --ignore-daemonsets");
+    cluster.kill_kubelet();
+    cluster.control_plane.kubectl("delete node beta");
+    wait_life(&api, "beta", None);
+    wait_for("the end of the warning", || has_no_problem(&api));
+    assert_eq!(no_loss(&messages), Ok(()));
 }
 
 fn has_no_problem(api: &Api) -> Result<(), String> {

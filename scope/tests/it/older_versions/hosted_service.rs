@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use accounts::{Accounts, Database};
 use diagnosis::Problem;
-use node::tenant::{ProblemWatch, TenantTarget};
+use node::tenant::{ProblemWatch, TenantConfig, TenantPeer, TenantTarget};
 use serde_json::{Value, json};
 
 use super::{contains, copy_of, read_json, samples, versions, write_json};
@@ -38,7 +38,7 @@ async fn a_service_goes_on_with_the_problems_of_an_older_one() {
         let accounts = open(state_dir.path()).await;
         let tenant = accounts.tenant("acme").await.expect("the recorded tenant");
         let stored = accounts.problems(tenant.id).await.expect("a readable file").expect("stored problems");
-        resumed(&stored, &tenant.targets[0].id);
+        resumed(&stored, &tenant);
     }
 }
 
@@ -56,21 +56,32 @@ pub(super) fn record(version: &Path) {
         let tenant = accounts.tenant("acme").await.expect("the new tenant");
         let target = &tenant.targets[0].id;
         let problem = Problem { until: None, ..samples::problem() };
-        let outage = json!({
-            "first": problem, "newest": problem, "ended": 2, "is_end_unsure": true, "is_announced": true, "has_lost_host": true,
-        });
-        let state = json!({ "hosts": { "recorded": "db1" }, "problems": [problem], "outages": { target: [outage] } });
-        accounts.store_problems(tenant.id, &resumed(&state.to_string(), target), true).await.expect("our own file");
+        let outage = json!({ "first": problem, "newest": problem, "ended": 2 });
+        let state = json!({ "problems": [problem], "outages": { target: [outage] } });
+        accounts.store_problems(tenant.id, &resumed(&state.to_string(), &tenant), true).await.expect("our own file");
         accounts.back_up(&version.join(SERVICE).join(DATABASE)).await.expect("the source code is writable");
     });
     write_json(&version.join(TENANT), &printed(state_dir.path()));
 }
 
-/// The state as this version stores it again. Panics if anything is lost.
-fn resumed(stored: &str, target: &str) -> String {
-    let target = TenantTarget { id: target.to_owned(), target: TARGET.parse().expect("a URL"), with_warnings: true };
-    let saved = ProblemWatch::resume(Some(stored), vec![target], Arc::default()).saved();
-    let [was, is] = [stored, &saved].map(|text| serde_json::from_str(text).expect("JSON"));
+/// The state as this version stores it again. Panics if a problem is lost.
+fn resumed(stored: &str, tenant: &accounts::Tenant) -> String {
+    let id = tenant.targets[0].id.clone();
+    let target = TenantTarget { id: id.clone(), target: TARGET.parse().expect("a URL"), with_warnings: true };
+    let peer = TenantPeer::start(TenantConfig {
+        id: tenant.id,
+        keypair: libp2p_identity::Keypair::generate_ed25519(),
+        hosts_max: 1,
+        viewers_max: 1,
+        fact_bytes_max: 1 << 20,
+        version: "test",
+    });
+    let saved = ProblemWatch::resume(Some(stored), vec![target], &peer, Arc::default()).saved();
+    let problems = |text: &str| {
+        let state: Value = serde_json::from_str(text).expect("JSON");
+        json!([state["problems"], state["outages"][&id][0]["newest"]])
+    };
+    let [was, is] = [stored, &saved].map(problems);
     assert!(contains(&is, &was), "the problems were {was}, and are read as {is}");
     saved
 }

@@ -3,13 +3,13 @@
 use std::collections::HashMap;
 use std::mem::discriminant;
 
-use diagnosis::{ActiveSilence, Basis, KindClass, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity};
+use diagnosis::{Basis, KindClass, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity, Silence};
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{
     Certificate, Change, ChangeAction, CheckFailure, CompleteSet, ContainerExit, ContainerHealth, Degradation,
-    Dependency, Difference, Edit, ExitCause, Fact, FailingEdge, Failure, IngressRoute, InterfaceAddress, Limit,
-    LogNote, Member, Mount, Namespace, Object, ObjectKind, PodStatus, ProbeStatus, Protocol, RemoteName, ServicePort,
-    ServiceSpec, SettingList, Shift, Silence, SilenceProof, Site, SiteSource, SiteState, SourceState, SourceStatus,
+    Dependency, Difference, Edit, ExitCause, Expected, Fact, FailingEdge, Failure, IngressRoute, InterfaceAddress,
+    LabelSilence, Limit, LogNote, Member, Mount, Namespace, Object, ObjectKind, PodStatus, ProbeStatus, Protocol,
+    RemoteName, ServicePort, ServiceSpec, SettingList, Shift, Site, SiteSource, SiteState, SourceState, SourceStatus,
     Stall, Symptom, SymptomEndpoint, SymptomKind, Traffic, Trouble, TroubleKind, UnixListener, Visibility, WatchOffer,
     WorkloadReport, Worse,
 };
@@ -47,7 +47,8 @@ pub(super) fn sample() -> Vec<Fact> {
             path: "/run/db.sock".to_owned(),
             owner: topology::ProcessId { pid: 7, start: 70 },
         }),
-        Fact::Silence(silence()),
+        Fact::Expected(Expected { is_restarting: true }),
+        Fact::Silence(LabelSilence { subject: "shop/db".to_owned(), from: Timestamp(1) }),
         Fact::Site(site()),
         Fact::Workload(workload_report()),
         Fact::Services(vec![ServiceRule {
@@ -58,6 +59,8 @@ pub(super) fn sample() -> Vec<Fact> {
         }]),
         Fact::Summary(MetricSummary { at: Timestamp(1_800_000_000_000), cpu: 1234, memory_kib: 2_000_000, load1: 56 }),
         Fact::Status(ProbeStatus {
+            stopped: ["docker".to_owned()].into(),
+            is_starting: true,
             sources: [(
                 "docker".to_owned(),
                 SourceStatus {
@@ -234,6 +237,7 @@ fn symptoms() -> impl Iterator<Item = Fact> {
             is_in_use: true,
             is_outage: true,
             is_early: false,
+            quiet_since: Some(Timestamp(2)),
             change,
             servers,
         })
@@ -310,18 +314,10 @@ fn workload_report() -> WorkloadReport {
     }
 }
 
-pub(super) fn silence() -> Silence {
-    Silence {
-        subject: "shop/db".to_owned(),
-        from: Timestamp(1),
-        until: Some(Timestamp(2)),
-        person: "anna".to_owned(),
-        proof: Some(SilenceProof { request: "/api".to_owned(), token: "v4.public.a".to_owned() }),
-    }
-}
-
 pub(super) fn problem() -> Problem {
-    let Silence { subject, from, until, person, .. } = silence();
+    let subject = "shop/db".to_owned();
+    let from = Timestamp(1);
+    let until = Some(Timestamp(2));
     let client = endpoint("shop/api");
     let server = endpoint(&subject);
     let LogNote { container, class, count, .. } = log_note();
@@ -350,13 +346,16 @@ pub(super) fn problem() -> Problem {
         since: from,
         until,
         parties: vec![server.clone()],
-        silence: Some(ActiveSilence {
+        end_note: Some("anna has dismissed it".to_owned()),
+        quiet_since: until,
+        silence: Some(Silence {
             subject,
             host: server.host.clone(),
             host_name: "db1".to_owned(),
             from,
             until,
-            person,
+            person: "anna".to_owned(),
+            ..Silence::default()
         }),
         edges: vec![ProblemEdge {
             client,

@@ -42,6 +42,7 @@ fn finding(failed: &Failed<'_>) -> Finding {
     let is_harm = (edge.has_worked || !edge.lost.is_empty()) && !is_monitor && !failed.uses_other_replicas();
     finding.severity = (!reported.is_pending).then_some(if is_harm { Severity::Critical } else { Severity::Warning });
     finding.is_early = reported.symptom.is_early;
+    finding.quiet_since = reported.symptom.quiet_since;
     let seen = seen_by_client(edge);
     let position = if finding.endpoint.name == client.name { 0 } else { finding.evidence.len() };
     finding.evidence.insert(position, format!("{} {seen}", client.name));

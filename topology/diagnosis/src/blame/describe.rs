@@ -3,14 +3,15 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use topology::Timestamp;
 use topology::model::fact::{Change, ChangeAction, LogNote, SymptomEndpoint};
 use topology::model::kind::{Kind, KindClass, Tag, Weight};
+use topology::{Cluster, Timestamp};
 
 use super::case::Reason;
 use super::finding::{Detail, Finding};
 use super::graph::{Graph, KnownLog, Node};
 use super::incident::Incident;
+use super::lost_hosts::LostHosts;
 use super::subject::Subject;
 use crate::closeness::{BEFORE_CHANGE_MS, EFFECT_LATER_MS, is_just_before, is_within};
 use crate::problem::{LIST_MAX, PathStep, Problem, ProblemChange, ProblemEdge, QuotedLog, Severity};
@@ -34,7 +35,7 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
     // Harm from before the change that is to blame is left over from an earlier outage.
     let is_left_over = |finding: &Finding| match incident.cause.reason {
         Reason::Change(change) => finding.since.0 < change.at.0.saturating_sub(BEFORE_CHANGE_MS),
-        _ => false,
+        _ => finding.is_left_over_at(lead.since),
     };
     let critical = incident.findings(graph).filter(|finding| finding.is_critical() && !is_left_over(finding));
     let since = critical.map(|finding| finding.since).fold(lead.since, Timestamp::min);
@@ -64,6 +65,7 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
         summary: cut(summary + &words.unwrap_or_default()),
         impact: cut(with_sites(&sites, subject, description.impact(&edges, &affected, &path))),
         sites: names(sites),
+        quiet_since: quiet_since(graph, incident),
         evidence: names(description.evidence(&logs)),
         logs: logs.iter().map(|(name, log)| quoted(name, log)).collect(),
         suspects: names(suspects),
@@ -76,7 +78,30 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
         ..Problem::new(&cut(subject.to_string()), kind, severity, since)
     };
     problem.add_changes(changes);
+    if let Some(lost) = graph.facts.lost_with(&lead.endpoint).filter(|_| kind == Kind::HostLost) {
+        add_loss(&mut problem, lost, graph.facts.cluster);
+    }
     problem
+}
+
+/// The last harm of an incident whose symptoms are all quiet.
+fn quiet_since<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> Option<Timestamp> {
+    let lasting = incident.findings(graph).filter(|finding| finding.severity.is_some());
+    lasting.map(|finding| finding.quiet_since).collect::<Option<Vec<_>>>()?.into_iter().max()
+}
+
+/// Adds the earlier losses, and the sites that nobody checks any more.
+fn add_loss(problem: &mut Problem, lost: &LostHosts<'_>, cluster: &Cluster) {
+    problem.explains = names(lost.earlier.iter().copied().chain(problem.explains.iter().map(String::as_str)));
+    let mut unchecked = lost.sites(cluster);
+    unchecked.retain(|url| !problem.sites.iter().any(|down| down == url));
+    let sentence = match unchecked.len() {
+        0 => return,
+        1 => format!("The site {} is probably down", listed(&unchecked)),
+        _ => format!("The sites {} are probably down", listed(&unchecked)),
+    };
+    problem.impact = cut(if problem.impact.is_empty() { sentence } else { format!("{}. {sentence}", problem.impact) });
+    problem.sites = names(problem.sites.iter().map(String::as_str).chain(unchecked));
 }
 
 /// Puts the sites that are down before the other effects. A site can have the name of its host, and "it" would then mean the site.

@@ -149,10 +149,11 @@ impl<'a> Facts<'a> {
         own.find_map(|(_, set)| set.workload(namespace, name)?.readiness())
     }
 
-    /// Whether a server has a container on a known host, and none of it runs there. A pod can have moved to another node.
+    /// Whether a server has a container on a known host, and none of it runs there. A pod can have moved to another node, and a peer that
+    /// starts does not know its containers yet.
     pub(super) fn is_down(&self, server: &SymptomEndpoint) -> bool {
         server.container.is_some()
-            && self.host_of(server).is_some()
+            && self.host_of(server).is_some_and(|host| !host.graph.status.is_starting)
             && !self.replica_of(server).is_some_and(Replica::runs)
             && self.readiness(&server.name).is_none_or(|(ready, _)| ready == 0)
     }
@@ -232,6 +233,7 @@ impl<'a> Facts<'a> {
         symptom.subject = self.own(host, &symptom.subject);
         symptom.servers = symptom.servers.iter().map(|server| self.server(host, server, None)).collect();
         symptom.since = host.clock.ours(symptom.since);
+        symptom.quiet_since = symptom.quiet_since.map(|at| host.clock.ours(at));
         symptom
     }
 }

@@ -9,6 +9,7 @@ use topology::model::metrics::ErrorCode;
 
 use super::facts::{Facts, Replica};
 use super::subject::Subject;
+use crate::closeness::TOGETHER_MS;
 use crate::problem::{ProblemEdge, Severity};
 use crate::statement::Statement;
 
@@ -24,6 +25,8 @@ pub(super) struct Finding {
     pub(super) severity: Option<Severity>,
     /// See [`Symptom::is_early`].
     pub(super) is_early: bool,
+    /// See [`Symptom::quiet_since`].
+    pub(super) quiet_since: Option<Timestamp>,
     pub(super) evidence: Vec<String>,
     /// The client that is harmed, if it is known.
     pub(super) client: Option<Subject>,
@@ -59,6 +62,7 @@ impl Finding {
             since,
             severity: Some(Severity::Warning),
             is_early: false,
+            quiet_since: None,
             evidence: Vec::new(),
             client: None,
             detail: Detail::None,
@@ -113,6 +117,11 @@ impl Finding {
 
     pub(super) fn is_critical(&self) -> bool {
         self.severity == Some(Severity::Critical)
+    }
+
+    /// Whether it is only a sign, and was last seen well before some harm began. Then it is neither the cause nor the start of that harm.
+    pub(super) fn is_left_over_at(&self, harm: Timestamp) -> bool {
+        !self.is_fault() && self.quiet_since.is_some_and(|at| at.0.saturating_add(TOGETHER_MS) < harm.0)
     }
 
     /// Whether it is a fault of the subject, and not only a sign of one.

@@ -374,6 +374,10 @@ impl Node {
         let is_step =
             |change: &Change| rollouts.iter().any(|at| is_within(change.at, *at, [BEFORE_CHANGE_MS, EFFECT_LATER_MS]));
         self.changes.retain(|change| change.object.is_some() || change.is_specific() || !is_step(change));
+        let present = self.findings.iter().filter(|finding| finding.is_critical() && finding.quiet_since.is_none());
+        if let Some(began) = present.map(|finding| finding.since).min() {
+            self.findings.retain(|finding| !finding.is_left_over_at(began));
+        }
         let harm = self.findings.iter().filter(|finding| finding.is_critical()).map(|finding| finding.since).min();
         self.findings.sort_by_cached_key(|finding| {
             let statement = &finding.statement;

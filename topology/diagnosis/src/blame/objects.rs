@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use topology::Cluster;
 use topology::cluster::HostEntry;
+use topology::cluster::objects::NodeState;
 use topology::model::fact::{
     Object, ObjectKind, ServiceSpec, Symptom, SymptomEndpoint, Trouble, TroubleKind, WarningEvent,
 };
 use topology::model::kind::Kind;
 use topology::model::workload::{WITHOUT_STACK, workload_of_pod};
+use topology::{Cluster, Timestamp};
 
 use super::facts::Facts;
 use super::finding::Finding;
@@ -29,6 +30,24 @@ const TERMINATION_S: u64 = 45;
 pub(super) fn troubles(facts: &Facts<'_>) -> Vec<Finding> {
     let of_pods = facts.live_hosts().flat_map(|host| troubles_of(facts, host.graph.pods.values(), Some(host)));
     of_pods.chain(facts.cluster.objects().iter().flat_map(|(_, set)| troubles_of(facts, set.objects(), None))).collect()
+}
+
+/// A ready node of Kubernetes should have a peer, or its pods are not watched.
+pub(super) fn nodes_without_peer(facts: &Facts<'_>) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (id, set) in facts.cluster.objects().iter().filter(|(_, set)| set.stale_since.is_none()) {
+        let members = facts.cluster.hosts().filter_map(|(_, host)| host.graph.members.get(id));
+        let watched = BTreeSet::from_iter(members.map(|member| &member.node));
+        let ready = set.objects().filter(|object| NodeState::of(object) == Some(NodeState::Ready));
+        // Nobody knows since when a node has lacked its peer. The tracker gives such a problem the time of its first round.
+        let finding = |node: &Arc<Object>| {
+            let statement =
+                Statement::new(Kind::Unwatched, "is a ready node of Kubernetes, but no peer of scope runs on it");
+            Finding::of_replica(SymptomEndpoint::outside(node.name.clone()), None, statement, Timestamp(0))
+        };
+        findings.extend(ready.filter(|node| !watched.contains(&node.name)).take(Symptom::PER_HOST_MAX).map(finding));
+    }
+    findings
 }
 
 /// As with symptoms, one origin cannot displace the problems of all others. `host` is that of scheduled pods.

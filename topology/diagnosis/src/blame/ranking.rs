@@ -52,7 +52,13 @@ pub(super) fn rank<'g>(cases: &[Case<'g>]) -> Vec<Vec<Candidate<'g>>> {
     let mut rankings =
         Vec::from_iter(cases.iter().map(|case| rules::decide(case).map_or_else(|| candidates(case), |it| vec![it])));
     let loses_packets = |case: &Case<'_>| case.best.statement.kind.is(Tag::LostPackets);
-    let mut explained = BTreeMap::<Subject, Vec<Timestamp>>::new();
+    // A fault of a host harms its workloads alike: either they respond with errors, or their clients wait.
+    let claim = |case: &Case<'_>, candidate: &Candidate<'_>| {
+        let responds_with_errors = case.best.requests().is_some() && !case.best.makes_wait();
+        let is_host = candidate.reason == Reason::Shared && matches!(candidate.subject, Subject::Endpoint(_));
+        (candidate.subject.clone(), is_host && responds_with_errors)
+    };
+    let mut explained = BTreeMap::<_, Vec<Timestamp>>::new();
     for (case, ranking) in cases.iter().zip(&rankings) {
         // The harm of a client only repeats that of its server, and warnings are too common to have one cause. Lost packets are neither.
         let is_unexplained = ranking[0].reason != Reason::Harm && case.node.findings.iter().any(Finding::is_critical);
@@ -60,14 +66,14 @@ pub(super) fn rank<'g>(cases: &[Case<'g>]) -> Vec<Vec<Candidate<'g>>> {
             ranking.iter().filter(|it| it.reason != Reason::Harm && (is_unexplained || loses_packets(case))),
         );
         for candidate in all.iter().filter(|it| it.points >= all[0].points / 2.0) {
-            explained.entry(candidate.subject.clone()).or_default().push(case.since);
+            explained.entry(claim(case, candidate)).or_default().push(case.since);
         }
     }
     for (case, ranking) in cases.iter().zip(&mut rankings) {
         // TCP needs minutes to give up.
         let window = [if loses_packets(case) { EFFECT_LATER_MS } else { TOGETHER_MS }; 2];
         for candidate in &mut *ranking {
-            let all = explained.get(&candidate.subject).into_iter().flatten().take(PROBLEMS_MAX);
+            let all = explained.get(&claim(case, candidate)).into_iter().flatten().take(PROBLEMS_MAX);
             candidate.points *=
                 (all.filter(|since| is_within(**since, case.since, window)).count().max(1) as f64).sqrt();
         }
@@ -111,6 +117,7 @@ fn harmed_servers<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
     let explains = |finding: &&Finding| {
         is_within(finding.since, case.since, [EFFECT_LATER_MS, TOGETHER_MS])
             && finding.statement.weight < Weight::Harmless
+            && !finding.is_left_over_at(case.since)
             && (subject_waits || !finding.may_be_idle())
             && !(is_suspected_proxy && matches!(finding.statement.kind, Kind::SiteDown | Kind::Shifted))
     };

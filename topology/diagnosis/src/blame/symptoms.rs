@@ -7,17 +7,17 @@ use topology::model::workload::{Orchestrator, Workload, WorkloadKind, labels};
 
 use super::facts::{Facts, Replica, Reported};
 use super::finding::{Detail, Finding, class_of};
-use super::lost_hosts::{LostHosts, is_gone};
+use super::lost_hosts::LostHosts;
 use super::subject::Subject;
 use super::{connections, objects, pairs, sites};
 use crate::closeness::TOGETHER_MS;
 use crate::statement::Statement;
-use crate::wording::listed;
 
 /// The findings of all symptoms, lost hosts and orchestrators.
 pub(super) fn findings<'a>(facts: &'a Facts<'a>) -> Vec<Finding> {
     let mut findings: Vec<Finding> = facts.lost.iter().map(|lost| of_lost_hosts(facts, lost)).collect();
     findings.extend(objects::troubles(facts));
+    findings.extend(objects::nodes_without_peer(facts));
     for reported in &facts.symptoms {
         match &reported.symptom.kind {
             SymptomKind::Degraded(degradation) => findings.extend(of_requests(facts, reported, degradation)),
@@ -69,6 +69,7 @@ fn of_requests(facts: &Facts<'_>, reported: &Reported<'_>, degradation: &Degrada
     Some(Finding {
         severity,
         is_early: symptom.is_early,
+        quiet_since: symptom.quiet_since,
         evidence: vec![text],
         client: client.map(Subject::Endpoint),
         detail: Detail::Requests(Box::new(degradation.clone())),
@@ -76,20 +77,12 @@ fn of_requests(facts: &Facts<'_>, reported: &Reported<'_>, degradation: &Degrada
     })
 }
 
-/// A peer that restarts is silent for some seconds. So the finding opens a problem only when a host is gone.
 fn of_lost_hosts(facts: &Facts<'_>, lost: &LostHosts<'_>) -> Finding {
-    // Only a hosted service can lose all hosts. Then nobody is left to report a symptom.
-    let are_all_gone = facts.cluster.hosts().all(|(_, host)| is_gone(host));
-    let mut finding =
-        Finding::new(lost.subject(), lost.statement(), lost.since).critical_if(are_all_gone || lost.have_served());
-    finding.severity.take_if(|_| !lost.hosts.iter().any(|host| is_gone(host)));
-    finding
-        .evidence
-        .push(format!("scope has lost contact with {}", listed(lost.hosts.iter().map(|host| host.graph.name()))));
-    if facts.live_hosts().count() == 1 {
-        finding.evidence.push("this host reaches no other one, so it may be cut off itself".to_owned());
+    Finding {
+        severity: lost.severity(facts.cluster),
+        evidence: lost.evidence(facts.cluster),
+        ..Finding::new(lost.subject(), lost.statement(), lost.since)
     }
-    finding
 }
 
 /// If the server of a closed port does not run, the facts say why.
@@ -109,7 +102,11 @@ fn of_closed_port(facts: &Facts<'_>, symptom: &Symptom, port: u16) -> Finding {
     };
     let host = facts.host_of(subject).map_or("its host", |host| host.graph.name());
     finding.evidence.push(format!("port {port} of {host} was in use and has closed, so its clients are refused"));
-    Finding { detail: Detail::RefusedOutside, ..finding.critical_if(symptom.is_outage) }
+    Finding {
+        detail: Detail::RefusedOutside,
+        quiet_since: symptom.quiet_since,
+        ..finding.critical_if(symptom.is_outage)
+    }
 }
 
 /// A workload in a crash loop can end before its connections fail. So its servers that do not run get a finding too.

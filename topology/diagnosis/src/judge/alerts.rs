@@ -8,7 +8,7 @@ use topology::model::workload::is_sandbox;
 use topology::search::AlertRule;
 use topology::{NodeSubject, View, ViewKind, ViewOptions};
 
-use super::round::{Round, Serials, Stage, Verdict};
+use super::round::{LastBad, Round, Serials, Stage, Verdict};
 use crate::Moment;
 
 /// The rules, and their matches. The facts of the host limit the number of these.
@@ -59,6 +59,7 @@ impl Alerts {
                 subject: found.subject.clone(),
                 kind: SymptomKind::Alert { rule: self.rules[*position].to_string(), values: found.values.clone() },
                 since: found.since,
+                last_bad: LastBad { at: round.now.uptime, has_improved: false },
                 is_outage: false,
             })
         };

@@ -201,13 +201,13 @@ fn ports_of_host(graph: &HostGraph, flow: &Flow, container: Option<&Container>) 
 }
 
 /// The published TCP ports of a container, each with the port inside.
-fn published_ports(container: &Container) -> impl Iterator<Item = (u16, u16)> {
+pub(super) fn published_ports(container: &Container) -> impl Iterator<Item = (u16, u16)> {
     let tcp = container.ports.iter().filter(|port| port.protocol == Protocol::Tcp);
     tcp.filter_map(|port| Some((port.published?.port(), port.container_port)))
 }
 
 /// The ports of the host on which a server accepts clients from outside.
-fn open_ports(graph: &HostGraph) -> BTreeSet<u16> {
+pub(super) fn open_ports(graph: &HostGraph) -> BTreeSet<u16> {
     let is_server = |listener: &&Listener| {
         let mut owners = listener.owners.iter().filter_map(|owner| graph.processes.get(owner));
         listener.key.protocol == Protocol::Tcp

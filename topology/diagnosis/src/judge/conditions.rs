@@ -200,6 +200,7 @@ impl Condition {
             subject: subject.clone(),
             kind: kind.clone(),
             since: self.evidence.since,
+            last_bad: self.evidence.last_bad(),
             stage,
             is_outage: *is_outage && self.evidence.span() >= round.timing.signal_hold,
         })

@@ -12,7 +12,7 @@
 
 use std::time::Duration;
 
-use super::round::{Round, STABLE, Serials, Stage};
+use super::round::{LastBad, Round, STABLE, Serials, Stage};
 use crate::Moment;
 
 /// The sum that confirms a symptom. Chance reaches it less than once in e¹¹, or 60,000, trials.
@@ -93,7 +93,8 @@ impl Evidence {
         let Some(outcome) = outcome else { return };
         // The last errors of one outage must not become the beginning of the next one.
         let has_paused = now - self.bad_at >= STABLE && self.good_in_a_row > self.good + 1.0;
-        if outcome == Outcome::Bad && has_paused && self.span() < STABLE {
+        let has_ended = self.is_confirmed() && self.was_brief(STABLE) && now - self.bad_at >= STABLE;
+        if outcome == Outcome::Bad && ((has_paused && self.span() < STABLE) || has_ended) {
             self.since = round.now;
             self.bad_at = now;
             self.serial = None;
@@ -123,6 +124,11 @@ impl Evidence {
     /// it is what a rollout leaves behind.
     pub(super) fn was_brief(&self, grace: Duration) -> bool {
         self.span() < grace && self.good_in_a_row >= 1.0
+    }
+
+    pub(super) fn last_bad(&self) -> LastBad {
+        let is_in_good_visit = matches!(self.open_visit, Some((_, Outcome::Good)));
+        LastBad { at: self.bad_at, has_improved: self.good_in_a_row > 0.0 || is_in_good_visit }
     }
 
     pub(super) fn is_confirmed(&self) -> bool {

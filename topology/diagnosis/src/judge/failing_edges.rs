@@ -269,7 +269,14 @@ impl Streak {
         self.published = Some((stage, edge.clone()));
         let is_reported = stage != Stage::Pending || (is_needed(&edge) && !self.is_connected);
         let kind = SymptomKind::Failing(Box::new(edge));
-        is_reported.then(|| Verdict { subject: self.client.clone(), kind, since, stage, is_outage: false })
+        is_reported.then(|| Verdict {
+            subject: self.client.clone(),
+            kind,
+            since,
+            last_bad: self.evidence.last_bad(),
+            stage,
+            is_outage: false,
+        })
     }
 
     /// Whether the failures say nothing about the present. The client has given up or was replaced, or the server has returned with its
@@ -385,6 +392,6 @@ fn is_needed(edge: &FailingEdge) -> bool {
 }
 
 /// True for a server outside the cluster too.
-fn has_live_host(server: &SymptomEndpoint, cluster: &Cluster) -> bool {
+pub(super) fn has_live_host(server: &SymptomEndpoint, cluster: &Cluster) -> bool {
     server.host.as_ref().is_none_or(|host| cluster.host(host).is_some_and(|host| host.life.is_live()))
 }

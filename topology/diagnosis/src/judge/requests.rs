@@ -385,6 +385,7 @@ impl Call {
             subject: subject.clone(),
             kind: SymptomKind::Degraded(degradation.into()),
             since,
+            last_bad: trouble.evidence.last_bad(),
             stage,
             is_outage: false,
         })

@@ -83,9 +83,19 @@ pub(super) struct Verdict {
     pub(super) subject: SymptomEndpoint,
     pub(super) kind: SymptomKind,
     pub(super) since: Moment,
+    pub(super) last_bad: LastBad,
     pub(super) stage: Stage,
     /// See `Symptom::is_outage`.
     pub(super) is_outage: bool,
+}
+
+/// The last bad observation of a signal.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LastBad {
+    /// Its uptime.
+    pub(super) at: Duration,
+    /// Whether a good observation has followed.
+    pub(super) has_improved: bool,
 }
 
 /// Gives serial numbers.

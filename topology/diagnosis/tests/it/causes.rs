@@ -71,7 +71,7 @@ impl Shop {
 
     fn set_docker(&mut self, host: &str, state: SourceState) {
         let status = SourceStatus { state, mode: String::new(), reason: String::new() };
-        self.put(host, Fact::Status(ProbeStatus { sources: [("docker".to_owned(), status)].into() }));
+        self.put(host, Fact::Status(ProbeStatus::of([("docker".to_owned(), status)].into())));
     }
 
     fn fill_disk(&mut self, host: &'static str, holder: Holder, max: u64) {

@@ -2,10 +2,8 @@
 
 use std::time::Duration;
 
-use diagnosis::{Severity, Silences};
-use topology::model::fact::{
-    ContainerExit, ContainerHealth, ContainerState, Direction, ExitCause, Failure, Limit, Silence,
-};
+use diagnosis::{Severity, Silence, SilenceKind, Silences};
+use topology::model::fact::{ContainerExit, ContainerHealth, ContainerState, Direction, ExitCause, Failure, Limit};
 use topology::model::signal::{Holder, Signal};
 use topology::{HostLiveness, Timestamp};
 
@@ -313,13 +311,24 @@ fn a_silence_of_a_host_covers_no_other_host_that_is_lost_with_it() {
     let mut shop = Shop::new();
     ["b", "c"].into_iter().for_each(|host| shop.lose_host(host));
     let (cluster, now) = (shop.writer.cluster(), shop.now.at);
-    for (subjects, from, want) in [(&["b"][..], 0, false), (&["b", "c"], 0, true), (&["b"], now.0 + 1, true)] {
-        let (from, until) = (Timestamp(from), Some(Timestamp(u64::MAX)));
-        let silence =
-            |subject: &&str| Silence { subject: (*subject).into(), from, until, person: String::new(), proof: None };
-        let mut problems = shop.problems();
-        Silences::of(&cluster, &Vec::from_iter(subjects.iter().map(silence)), now).mark(&cluster, &mut problems);
-        assert_eq!(problems[0].silence.is_some(), want, "{subjects:?} from {from}");
+    let problem = &shop.problems()[0];
+    let maintenance = |subject: &str| Silence { subject: subject.to_owned(), ..Silence::default() };
+    let of_problem = |from| Silence {
+        kind: SilenceKind::Problem,
+        cause: Some(problem.cause()),
+        from,
+        ..maintenance(&problem.subject)
+    };
+    let cases = [
+        (vec![maintenance("b")], false),
+        (vec![maintenance("b"), maintenance("c")], true),
+        // The person has seen both hosts in the problem, or has not.
+        (vec![of_problem(now)], true),
+        (vec![of_problem(Timestamp(0))], false),
+    ];
+    for (silences, want) in cases {
+        let covering = Silences::new(&cluster, silences.clone()).covering(&cluster, problem, now).cloned();
+        assert_eq!(covering.is_some(), want, "{silences:?}");
     }
 }
 

@@ -180,11 +180,11 @@ fn a_long_poll_that_becomes_idle_is_never_critical() {
     // The load while events flow, and while the polls wait for their timeout.
     let cases = [
         (Load(10, 2, Some(5)), Load(1, 20, Some(20_000))),
-        (Load(10, 2, Some(5)), Load(1, 30, None)),
-        (Load(10, 2, Some(5)), Load(1, 10, None)),
+        (Load(10, 2, Some(300)), Load(1, 30, None)),
+        (Load(10, 2, Some(300)), Load(1, 10, None)),
         // 100 consumers.
         (Load(2000, 2, Some(5)), Load(100, 20, Some(20_000))),
-        (Load(2000, 2, Some(5)), Load(10, 2, None)),
+        (Load(2000, 2, Some(300)), Load(10, 2, None)),
         // Four workers whose jobs take longer than the timeout.
         (Load(4, 30, Some(5)), Load(4, 20, Some(20_000))),
         // 200 browsers that get rare events.
@@ -202,9 +202,11 @@ fn a_long_poll_that_becomes_idle_is_never_critical() {
 
 #[test]
 fn long_waits_are_critical_if_they_cannot_be_long_polls() {
-    const RARE: Load = Load(1, 4, None);
-    let cases: [(Load, Incident, &[&str]); 8] = [
-        (RARE, |_| {}, &["Warning payment failing [api]"]),
+    const RARE: Load = Load(1, 4, Some(20_000));
+    let cases: [(Load, Incident, &[&str]); 9] = [
+        (RARE, |_| {}, &["Warning payment slow [api]"]),
+        // It used to respond in milliseconds, and now responds to nothing.
+        (Load(1, 4, None), |_| {}, &["Critical payment failing [api]"]),
         // The clients do not wait for each other.
         (Load(4, 2, None), |_| {}, &["Critical payment failing [api]"]),
         (Load(4, 2, Some(20_000)), |_| {}, &["Critical payment slow [api]"]),
@@ -213,8 +215,8 @@ fn long_waits_are_critical_if_they_cannot_be_long_polls() {
         (RARE, |shop| shop.signals.push(("b", Signal::Frozen(PAYMENT.process()))), &["Critical payment frozen [api]"]),
         (RARE, |shop| shop.use_up(PAYMENT, Limit::Cpu, 90), &["Critical payment throttled [api]"]),
         // The API fails after it has waited, or for its own reasons.
-        (RARE, |shop| shop.serve(API, 4, 3_000_000), &["Critical payment failing [api web]"]),
-        (RARE, |shop| shop.serve(API, 4, 2000), &["Critical api failing [web]", "Warning payment failing [api]"]),
+        (RARE, |shop| shop.serve(API, 4, 3_000_000), &["Critical payment slow [api web]"]),
+        (RARE, |shop| shop.serve(API, 4, 2000), &["Critical api failing [web]", "Warning payment slow [api]"]),
     ];
     for (number, (load, incident, want)) in cases.into_iter().enumerate() {
         let mut shop = Shop::new();

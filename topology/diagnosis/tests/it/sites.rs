@@ -1,9 +1,9 @@
 //! Sites that are down, and the alerts of the operator. `web` is the proxy of `api` and `admin`.
 
-use diagnosis::{Judge, Silences};
-use topology::model::fact::{CheckFailure, ExitCause, Fact, Silence, Site, SiteSource, SiteState, SymptomEndpoint};
+use diagnosis::{Judge, Silence, Silences};
+use topology::Timing;
+use topology::model::fact::{CheckFailure, ExitCause, Fact, Site, SiteSource, SiteState, SymptomEndpoint};
 use topology::model::metrics::MetricSummary;
-use topology::{Timestamp, Timing};
 
 use crate::shop::{ADMIN, API, DB, Incident, PAYMENT, Service, Shop, WEB, peer};
 
@@ -131,10 +131,7 @@ fn an_alert_covers_only_its_host_and_is_silenced_with_its_workload() {
     shop.pass(30);
     assert_eq!(shop.lines(), ["Critical admin (-state:running for 10s) alert []"]);
 
-    let subject = "shop/admin".to_owned();
-    let silence = Silence { subject, from: Timestamp(0), until: None, person: String::new(), proof: None };
+    let maintenance = Silence { subject: "shop/admin".to_owned(), ..Silence::default() };
     let cluster = shop.writer.cluster();
-    let mut problems = shop.problems();
-    Silences::of(&cluster, &[silence], shop.now.at).mark(&cluster, &mut problems);
-    assert!(problems[0].silence.is_some());
+    assert!(Silences::new(&cluster, vec![maintenance]).covering(&cluster, &shop.problems()[0], shop.now.at).is_some());
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use diagnosis::{Basis, Kind, Moment, PathStep, Phase, Problem, Severity, Tracker};
+use diagnosis::{Basis, Kind, Moment, PathStep, Phase, Problem, Severity, Silences, Tracker};
 use topology::model::fact::SymptomEndpoint;
 use topology::{Cluster, Timestamp};
 
@@ -19,7 +19,7 @@ impl Peer {
         for _ in 0..seconds / 2 {
             self.seconds += 2;
             let now = Moment { uptime: Duration::from_secs(self.seconds), at: Timestamp(1000 * self.seconds) };
-            self.tracker.observe(now, &Cluster::default(), problems);
+            self.tracker.observe(now, &Cluster::default(), problems, &Silences::default());
             shown.push(subjects(&self.tracker.current()));
         }
         shown.dedup();
@@ -39,7 +39,7 @@ fn subjects(problems: &[Problem]) -> String {
 fn problem(subject: &str, basis: Basis, explains: &[&str]) -> Problem {
     let explains = explains.iter().copied().map(str::to_owned).collect();
     let summary = format!("{subject} fails");
-    Problem { basis, explains, summary, ..Problem::new(subject, Kind::Failing, Severity::Critical, Timestamp(0)) }
+    Problem { basis, explains, summary, ..Problem::new(subject, Kind::Failing, Severity::Critical, Timestamp(1)) }
 }
 
 fn db() -> Problem {
@@ -177,15 +177,16 @@ fn a_warning_that_becomes_critical_much_later_is_found_by_both_references() {
 }
 
 #[test]
-fn an_ended_outage_has_its_best_description_also_after_a_gap() {
+fn an_ended_outage_keeps_its_best_description_and_is_not_the_start_of_a_later_one() {
     let with_evidence = Problem { evidence: vec!["it is paused".to_owned()], ..db() };
     let mut peer = Peer::default();
     peer.run(10, std::slice::from_ref(&with_evidence));
     peer.run(10, &[db()]);
     peer.run(60, &[]);
-    peer.run(10, &[Problem { severity: Severity::Warning, ..db() }]);
-    peer.run(2, &[]);
-    assert_eq!(peer.tracker.past(), [Problem { until: Some(Timestamp(92_000)), ..with_evidence }]);
+    assert_eq!(peer.run(10, &[Problem { quiet_since: Some(Timestamp(20_000)), ..api() }]), "", "only remains");
+    peer.run(10, &[db()]);
+    assert_eq!(peer.tracker.current()[0].since, Timestamp(92_000));
+    assert_eq!(peer.tracker.past(), [Problem { until: Some(Timestamp(22_000)), ..with_evidence }]);
 }
 
 #[test]
@@ -193,7 +194,7 @@ fn many_warnings_displace_only_older_warnings() {
     let mut peer = Peer::default();
     peer.run(10, &[db()]);
     for number in 0..200 {
-        peer.run(2, &[Problem::new(&number.to_string(), Kind::Paused, Severity::Warning, Timestamp(0))]);
+        peer.run(2, &[Problem::new(&number.to_string(), Kind::Paused, Severity::Warning, Timestamp(1))]);
     }
     peer.run(60, &[]);
     let past = peer.tracker.past();

@@ -70,7 +70,7 @@ fn a_server_that_is_read_only_is_the_cause_although_its_readers_succeed() {
 }
 
 #[test]
-fn waiting_requests_are_critical_unless_they_can_be_a_long_query_or_polls() {
+fn waiting_requests_are_critical_unless_they_can_be_one_long_query() {
     let with_others = || {
         let mut counts = fast(20, 0);
         counts.add(&waiting(2));
@@ -80,7 +80,7 @@ fn waiting_requests_are_critical_unless_they_can_be_a_long_query_or_polls() {
         (Mysql, waiting(3), &["Critical: shop/db hangs: 3 queries have been waiting for 30.0 s"]),
         (Mysql, waiting(1), &["Warning: shop/db hangs: a query has been waiting for 30.0 s"]),
         (Mysql, with_others(), &[]),
-        (Http, waiting(3), &["Warning: shop/db hangs: 3 requests have been waiting for 30.0 s"]),
+        (Http, waiting(3), &["Critical: shop/db hangs: 3 requests have been waiting for 30.0 s"]),
         (Http, waiting(200), &["Critical: shop/db hangs"]),
     ];
     for (protocol, counts, want) in cases {

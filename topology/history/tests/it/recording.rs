@@ -166,6 +166,7 @@ fn facts(graph: &HostGraph) -> Vec<Fact> {
         unix_listeners,
         symptoms,
         workloads,
+        expected,
         silences,
         sites,
         members,
@@ -186,6 +187,7 @@ fn facts(graph: &HostGraph) -> Vec<Fact> {
     facts.extend(processes.values().map(|process| Fact::Process((**process).clone())));
     facts.extend(listeners.values().map(|listener| Fact::Listener((**listener).clone())));
     facts.extend(unix_listeners.values().map(|listener| Fact::UnixListener((**listener).clone())));
+    facts.extend(expected.map(Fact::Expected));
     facts.extend(silences.values().map(|silence| Fact::Silence((**silence).clone())));
     facts.extend(sites.values().map(|site| Fact::Site((**site).clone())));
     facts.extend(symptoms.values().map(|symptom| Fact::Symptom((**symptom).clone())));

@@ -106,7 +106,11 @@ fn of_object(WatchedObject { object, watcher, stale_since }: &WatchedObject, obj
                 row("ingresses", "Ingresses", join(ingresses), 4.6, TEXT),
             ]);
         }
-        ObjectKind::Pod(_) | ObjectKind::Ingress(_) | ObjectKind::Node | ObjectKind::Events(_) => {}
+        ObjectKind::Pod(_)
+        | ObjectKind::Ingress(_)
+        | ObjectKind::Node
+        | ObjectKind::CordonedNode
+        | ObjectKind::Events(_) => {}
     }
     rows
 }

@@ -96,6 +96,8 @@ pub enum ObjectKind {
     Ingress(Vec<IngressRoute>),
     /// A machine of the cluster.
     Node,
+    /// A machine of the cluster that takes no new pods, as before a drain.
+    CordonedNode,
     /// The warnings of the last hour about the workload or Service of this name, and about its pods. The newest is first.
     /// Those about the volume claims of a namespace have an empty name.
     Events(Vec<WarningEvent>),
@@ -312,7 +314,7 @@ impl Object {
             ObjectKind::Workload { controller, .. } => controller,
             ObjectKind::Service(_) => "service",
             ObjectKind::Ingress(_) => "ingress",
-            ObjectKind::Node => "node",
+            ObjectKind::Node | ObjectKind::CordonedNode => "node",
             ObjectKind::Events(_) => "events",
         };
         Self::number_of(&self.cluster, kind, &self.namespace, &self.name)
@@ -354,7 +356,7 @@ impl Object {
             }
             ObjectKind::Ingress(routes) => routes.truncate(Self::LIST_MAX),
             ObjectKind::Events(events) => events.truncate(Self::LIST_MAX),
-            ObjectKind::Pod(_) | ObjectKind::Workload { .. } | ObjectKind::Node => {}
+            ObjectKind::Pod(_) | ObjectKind::Workload { .. } | ObjectKind::Node | ObjectKind::CordonedNode => {}
         }
         for trouble in self.trouble.iter_mut().chain(&mut self.pending) {
             text::limit(&mut trouble.detail);

@@ -24,6 +24,9 @@ pub struct Symptom {
     pub kind: SymptomKind,
     /// When the signal became bad.
     pub since: Timestamp,
+    /// When it was last bad, if that is some minutes ago. Too few requests or connections have followed to show a recovery.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quiet_since: Option<Timestamp>,
     /// Whether others have used the subject shortly before, or since.
     #[serde(default)]
     pub is_in_use: bool,
@@ -57,6 +60,7 @@ impl Symptom {
             subject,
             kind,
             since,
+            quiet_since: None,
             is_in_use: false,
             is_outage: false,
             is_early: false,

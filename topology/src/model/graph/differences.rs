@@ -11,6 +11,7 @@ impl HostGraph {
         let mut keys = Vec::new();
         keys.extend((self.host != earlier.host).then_some(FactKey::Host));
         keys.extend((self.services != earlier.services).then_some(FactKey::Services));
+        keys.extend((self.expected != earlier.expected).then_some(FactKey::Expected));
         keys.extend((self.status != earlier.status).then_some(FactKey::Status));
         keys.extend(self.containers.changed_keys(&earlier.containers).cloned().map(FactKey::Container));
         keys.extend(self.images.changed_keys(&earlier.images).cloned().map(FactKey::Image));
@@ -39,6 +40,7 @@ impl HostGraph {
         }
         match key {
             FactKey::Host => Some(Fact::Host((*self.host).clone())),
+            FactKey::Expected => self.expected.map(Fact::Expected),
             FactKey::Services => Some(Fact::Services((*self.services).clone())),
             FactKey::Status => Some(Fact::Status((*self.status).clone())),
             FactKey::Container(id) => copy(&self.containers, id).map(Fact::Container),

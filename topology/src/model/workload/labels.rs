@@ -28,3 +28,19 @@ pub const POD_CONTAINER: &str = "io.kubernetes.container.name";
 /// The label and its value on a sandbox, the container that keeps the namespaces of a pod. Kubernetes sets it only if Docker is the
 /// runtime. The probe sets it on all sandboxes.
 pub const POD_SANDBOX: (&str, &str) = ("io.kubernetes.docker.type", "podsandbox");
+
+/// The labels that decide to which workload and pod a container belongs.
+pub const OF_WORKLOAD: [&str; 12] = [
+    COMPOSE_PROJECT,
+    COMPOSE_SERVICE,
+    COMPOSE_ONE_OFF,
+    SWARM_STACK,
+    SWARM_SERVICE,
+    ECS_FAMILY,
+    ECS_CONTAINER,
+    POD_NAMESPACE,
+    POD_NAME,
+    POD_UID,
+    POD_CONTAINER,
+    POD_SANDBOX.0,
+];

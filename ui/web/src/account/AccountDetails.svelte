@@ -8,6 +8,11 @@
 
   let { account, status }: { account: Account; status: LoginStatus } = $props();
   const { level } = $derived(status);
+  const rights = $derived.by(() => {
+    if (!level) return viewStrings.loginMayNothing;
+    if (account.isHosted && level === "lifecycle") return viewStrings.invitationLifecycle;
+    return viewStrings.loginLevels[level];
+  });
 </script>
 
 {#if account.isLoggedIn}
@@ -18,7 +23,7 @@
       <dd>{status.person}</dd>
     {/if}
     <dt>{viewStrings.loginMay}</dt>
-    <dd>{level ? viewStrings.loginLevels[level] : viewStrings.loginMayNothing}</dd>
+    <dd>{rights}</dd>
     {#if status.expiresMs !== null}
       <dt>{viewStrings.loginExpires}</dt>
       <dd>{formatDate(status.expiresMs)}</dd>

@@ -47,7 +47,10 @@ export interface State {
   hasProblems: boolean;
   /** Whether the last request for the problems has succeeded. */
   areProblemsCurrent: boolean;
+  /** The active and the planned ones. */
   silences: readonly Silence[];
+  /** What scope should see but does not, as sentences without a final dot. */
+  unknowns: readonly string[];
   view: View;
   link: LinkState;
   search: SearchState;
@@ -80,7 +83,13 @@ export type Action =
   | { type: "mesh"; mesh: Mesh }
   | { type: "topologies"; topologies: Topology[] }
   | { type: "probes"; probes: Probe[] }
-  | { type: "problems"; problems: readonly Problem[]; silences: readonly Silence[]; isCurrent: boolean }
+  | {
+      type: "problems";
+      problems: readonly Problem[];
+      silences: readonly Silence[];
+      unknowns: readonly string[];
+      isCurrent: boolean;
+    }
   | { type: "view"; view: View }
   | { type: "found"; result: SearchResult }
   | { type: "searchRefused"; problem: string }
@@ -107,6 +116,7 @@ export const INITIAL: State = {
   hasProblems: false,
   areProblemsCurrent: false,
   silences: [],
+  unknowns: [],
   view: EMPTY_VIEW,
   search: NO_SEARCH,
   link: { status: "connecting" },
@@ -142,6 +152,7 @@ export function reduce(state: State, action: Action): State {
         hasProblems: true,
         areProblemsCurrent: action.isCurrent,
         silences: action.silences,
+        unknowns: action.unknowns,
       };
     case "view":
       return withFilter(state, show(state, action.view));

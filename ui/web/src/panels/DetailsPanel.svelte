@@ -63,6 +63,7 @@
   const replicas = $derived(nodeCard && node && replicasOf(nodeCard.topologyId, node));
   /** A workload of Kubernetes has both. */
   const targets = $derived([replicas, target].filter((it) => it !== null));
+  const hasControls = $derived(!session.isPast && session.screen === "" && detail.status === "shown");
   /** The hosts of `scope launch --demo` do not exist, so they have only logs. */
   const { isDemo } = $derived(session);
   const values = $derived.by(() => {
@@ -183,7 +184,7 @@
           <Icon name="map" size={13} />{panelStrings.showIn(elsewhere.name)}
         </button>
       {/if}
-      {#if !session.isPast && !account.isHosted && session.screen === "" && detail.status === "shown"}
+      {#if hasControls && !account.isHosted}
         {#each targets.filter(({ kind }) => !isDemo || kind === "container") as target (target.kind)}
           <ActionBar
             {target}
@@ -194,13 +195,19 @@
             onopen={(pane) => panes.open(pane)}
           />
         {/each}
-        {#if target}
-          {#await import("../problems/NodeSilence.svelte") then { default: NodeSilence }}
-            <NodeSilence {session} {account} {target} />
-          {:catch}
-            <Outdated />
-          {/await}
-        {/if}
+      {/if}
+      {#if hasControls && targets[0]}
+        {#await import("../settings/NodeSettings.svelte") then { default: NodeSettings }}
+          {#key cardKey(card)}
+            <NodeSettings
+              writer={{ session, account }}
+              target={targets[0]}
+              isLost={status?.stale === "gone"}
+            />
+          {/key}
+        {:catch}
+          <Outdated />
+        {/await}
       {/if}
     </header>
     <!-- svelte-ignore a11y_no_noninteractive_tabindex (a scrolling region must be reachable by keyboard) -->
@@ -227,6 +234,9 @@
       {#if status?.stale}
         <p class="notice caution">
           {panelStrings.stale[summary?.stale ? status.stale : "object"](status.age)}
+          {#if summary?.stale?.state === "gone"}
+            {panelStrings.lastSeen(formatMoment(summary.stale.sinceMs, presentMs))}
+          {/if}
         </p>
       {/if}
       {#if isRaw}

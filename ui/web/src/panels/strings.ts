@@ -72,6 +72,7 @@ export const panelStrings = {
     object: (age: string): string =>
       `No data from Kubernetes or Swarm for ${age}. The desired replicas and the endpoints may be outdated.`,
   },
+  lastSeen: (moment: string): string => `Last seen: ${moment}.`,
   asAt: (moment: string): string => `As it was at ${moment}`,
   absentAt: (moment: string): string => `This is not on the map of ${moment}`,
   detailsLabel: (name: string): string => `Details of ${name}`,

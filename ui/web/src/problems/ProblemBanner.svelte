@@ -1,4 +1,4 @@
-<!-- The row above the map: the worst problem that is not silenced, or that all is well. -->
+<!-- The row above the map: the worst problem that is not silenced, or else what is unknown, or that all is well. -->
 <script lang="ts">
   import type { Account } from "../account.svelte";
   import type { Panes } from "../control/panes.svelte";
@@ -18,10 +18,20 @@
   }
   let { session, account, panes, nowMs }: Props = $props();
 
-  const { problems } = $derived(session.state);
+  const { problems, silences, unknowns } = $derived(session.state);
   const worst = $derived(problems.find(({ silence }) => !silence) ?? problems[0]);
   const isUrgent = $derived(worst?.isCritical && !worst.silence);
+
+  const openList = (): void => session.go.openProblem(ALL_PROBLEMS);
 </script>
+
+{#snippet listButton(label: string, isMinor: boolean)}
+  <button type="button" class="bar-button" class:wide-only={isMinor} onclick={openList}>{label}</button>
+{/snippet}
+
+{#snippet silenceButton(isMinor: boolean)}
+  {#if silences.length > 0}{@render listButton(problemStrings.silenceCount(silences, nowMs), isMinor)}{/if}
+{/snippet}
 
 {#if worst}
   <section class="problem-row" class:critical={isUrgent} aria-label={problemStrings.problems}>
@@ -39,19 +49,29 @@
       <button type="button" class="bar-button" onclick={() => session.go.openProblem(worst.reference)}
         >{problemStrings.details}</button
       >
-      {#if problems.length > 1}
-        <button type="button" class="bar-button" onclick={() => session.go.openProblem(ALL_PROBLEMS)}
-          >{problemStrings.more(problems.length - 1)}</button
-        >
-      {/if}
+      {#if problems.length > 1}{@render listButton(problemStrings.more(problems.length - 1), false)}{/if}
+      {#if unknowns.length > 0}{@render listButton(problemStrings.unknownCount(unknowns.length), true)}{/if}
+      {@render silenceButton(true)}
+    </div>
+  </section>
+{:else if unknowns.length > 0}
+  <section class="problem-row" aria-label={problemStrings.health}>
+    <button type="button" class="sentence" onclick={openList}>
+      <Icon name="warn" />
+      <span class="text"><b>{problemStrings.notAllKnown}.</b> {unknowns[0]}.</span>
+    </button>
+    <div class="more">
+      {#if unknowns.length > 1}{@render listButton(problemStrings.more(unknowns.length - 1), false)}{/if}
+      {@render silenceButton(true)}
     </div>
   </section>
 {:else}
   <section class="problem-row well" aria-label={problemStrings.health}>
-    <button type="button" class="sentence" onclick={() => session.go.openProblem(ALL_PROBLEMS)}>
+    <button type="button" class="sentence" onclick={openList}>
       <Icon name="check" />
       <span><b>{problemStrings.allWell}.</b> {problemStrings.noneOn(session.state.probes?.length ?? 0)}</span>
     </button>
+    <div class="more">{@render silenceButton(false)}</div>
   </section>
 {/if}
 
@@ -84,6 +104,7 @@
 
   button.sentence {
     block-size: 100%;
+    text-align: start;
   }
 
   button.sentence:hover {
@@ -122,6 +143,8 @@
       font-size: 12px;
     }
 
+    /* The sentence needs the room. */
+    .wide-only,
     section :global(svg) {
       display: none;
     }

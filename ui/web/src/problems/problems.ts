@@ -22,13 +22,17 @@ export interface FailingEdge {
 
 /** The problems of its subject cause no notifications. */
 export interface Silence {
+  kind: "problem" | "maintenance" | "label";
   subject: string;
   /** The peer ID and the name of the only host that it covers. Both are empty if it covers all hosts. */
   host: string;
   hostName: string;
-  /** `null` if it comes from a label. */
+  /** That of planned maintenance is in the future. */
+  fromMs: number;
+  /** Its latest end. `null` if it lasts as long as its problem or its label. */
   untilMs: number | null;
   person: string;
+  reason: string;
 }
 
 /** A log with messages that probably explain a problem. Its host gives them only to a reader with the role `logs`. */
@@ -81,6 +85,8 @@ export interface Problem {
   sinceMs: number;
   /** `null` while the problem lasts. */
   untilMs: number | null;
+  /** Why it has ended although scope has seen no recovery. Otherwise empty. */
+  endNote: string;
   parties: SymptomEndpoint[];
   edges: FailingEdge[];
   silence: Silence | null;
@@ -118,12 +124,15 @@ function parseEdge(raw: unknown): FailingEdge | null {
   );
 }
 
-const parseSilence = withId("subject", (f: Fields<"ActiveSilence">): Silence => ({
+const parseSilence = withId("subject", (f: Fields<"Silence">): Silence => ({
+  kind: f.kind === "problem" || f.kind === "label" ? f.kind : "maintenance",
   subject: shownText(f.subject),
   host: text(f.host),
   hostName: shownText(f.hostName),
+  fromMs: timestamp(f.from) ?? 0,
   untilMs: timestamp(f.until),
   person: shownText(f.person),
+  reason: shownText(f.reason),
 }));
 
 const parseLog = withId("name", (f: Fields<"QuotedLog">): QuotedLog => ({
@@ -155,6 +164,7 @@ const parseOne = withId("id", (f: Fields<"Problem">, id): Problem => ({
   notifiedMs: timestamp(f.notified),
   sinceMs: timestamp(f.since) ?? 0,
   untilMs: timestamp(f.until),
+  endNote: shownText(f.endNote),
   parties: list(f.parties, parseParty),
   edges: list(f.edges, parseEdge),
   silence: parseSilence(f.silence),
@@ -168,6 +178,10 @@ export function parseProblems(raw: unknown): readonly Problem[] {
 
 export function parseSilences(raw: unknown): readonly Silence[] {
   return list(fields<"Problems">(raw)?.silences, parseSilence);
+}
+
+export function parseUnknowns(raw: unknown): readonly string[] {
+  return list(fields<"Problems">(raw)?.unknowns, shownText);
 }
 
 /** The subject of the problems of the first container in a response of `api/containers`, or an empty text. */

@@ -1,22 +1,16 @@
 /** The texts about problems. */
-import { DAY_MS, formatMoment, HOUR_MS } from "../history/times";
+import { formatMoment } from "../history/times";
 import { formatAge, formatDuration, plural } from "../model/format";
-import type { Problem } from "./problems";
-
-export const SILENCE_DURATIONS = [
-  ["1 hour", HOUR_MS],
-  ["8 hours", 8 * HOUR_MS],
-  ["1 day", DAY_MS],
-  ["1 week", 7 * DAY_MS],
-] as const;
+import type { Problem, Silence } from "./problems";
 
 export const problemStrings = {
   problems: "Problems",
   severity: ({ isCritical }: Problem): string => (isCritical ? "Critical" : "Warning"),
-  when: ({ sinceMs, untilMs }: Problem, nowMs: number): string =>
-    untilMs === null
-      ? `For ${formatAge(nowMs - sinceMs)}`
-      : `Began ${formatMoment(sinceMs, nowMs)}, and lasted ${formatAge(untilMs - sinceMs)}`,
+  when: ({ sinceMs, untilMs, endNote }: Problem, nowMs: number): string => {
+    if (untilMs === null) return `For ${formatAge(nowMs - sinceMs)}`;
+    const period = `Began ${formatMoment(sinceMs, nowMs)}, and lasted ${formatAge(untilMs - sinceMs)}`;
+    return endNote === "" ? period : `${period}. It ended without a recovery: ${endNote}`;
+  },
   all: "All problems",
   close: "Back to the map",
   open: "Open",
@@ -41,7 +35,7 @@ export const problemStrings = {
   timeline: "Timeline",
   firstSymptom: "The first symptom appears",
   notified: "A notification is sent",
-  repaired: "The problem ends",
+  end: (note: string): string => `The problem ends${note && ` without a recovery: ${note}`}`,
   noChanges: "scope has seen no deployment and no new settings on this path in the day before.",
   distance: (ms: number): string =>
     Math.abs(ms) < 1000 ? "at the same time" : `${formatAge(Math.abs(ms))} ${ms > 0 ? "after" : "before"}`,
@@ -61,16 +55,15 @@ export const problemStrings = {
   affected: "Affected",
   whatChanged: "What changed",
   compare: "Compare the map with the time before",
-  silence: "Silence",
-  silenceHint: (subject: string): string => `Send no notifications about ${subject} for a time`,
-  silenceNeedsRole:
-    "This needs the role lifecycle. Open a link from `sudo scope login` on this host, or from `scope login --key operator.key` for all hosts.",
-  silenceFor: "Silence for",
-  cancel: "Cancel",
-  endSilence: "End silence",
-  silenceSaved: "Saved.",
-  silenceFailed: "The host does not respond.",
-  /** A silence without a host covers all hosts. One without an end comes from a label. */
-  silenced: (host: string, until: string, person: string): string =>
-    `Silenced${host && ` on ${host}`}${until ? ` until ${until}` : " by a label"}${person && ` by ${person}`}`,
+  unknowns: "What scope cannot see",
+  notAllKnown: "scope cannot see everything",
+  unknownCount: (count: number): string => plural(count, "unknown", "unknowns"),
+  silences: "Silences and maintenance",
+  /** For example `1 silence, maintenance planned`. */
+  silenceCount: (silences: readonly Silence[], nowMs: number): string => {
+    const planned = silences.filter(({ kind, fromMs }) => kind === "maintenance" && fromMs > nowMs).length;
+    const active = silences.length - planned;
+    if (active === 0) return "Maintenance planned";
+    return plural(active, "silence", "silences") + (planned > 0 ? ", maintenance planned" : "");
+  },
 } as const;

@@ -18,7 +18,7 @@ import { parseEdge } from "../protocol/edge-details";
 import { parseMesh } from "../protocol/mesh";
 import { parseDetail } from "../protocol/node-details";
 import { LiveNodes } from "../protocol/live";
-import { parseProblems, parseSilences } from "../problems/problems";
+import { parseProblems, parseSilences, parseUnknowns } from "../problems/problems";
 import { parsePeer, parseProbes, parseTopologies, type Diff } from "../protocol/protocol";
 import { parseProblem, parseResult, parseSearchFields, type SearchField } from "../search/search";
 import { SeriesTracker } from "../overview/series";
@@ -218,6 +218,7 @@ export class Requests {
         type: "problems",
         problems: parseProblems(body),
         silences: parseSilences(body),
+        unknowns: parseUnknowns(body),
         isCurrent,
       });
     };

@@ -11,6 +11,7 @@ import { idsOf } from "../search/search";
 import { filterOf, flatten, INITIAL, reduce, type Action, type State } from "../model/state";
 import { JobQueue, NEW_SLICE, type Steps } from "../model/steps";
 import { momentOf, parseHash, screenOf, topCard, type NodeCard, type Setting, type View } from "../model/url";
+import { healthOf } from "../problems/health";
 import { withFailures } from "../problems/on-map";
 
 export class Store {
@@ -107,14 +108,7 @@ export class Store {
   readonly openProblem = $derived(this.setting("problem"));
   /** The node or site whose charts cover the map. */
   readonly charts = $derived(parseCharts(this.setting("charts")));
-  /** Only a page that is up to date, and hears from all hosts, may say so. */
-  readonly isAllWell = $derived.by(() => {
-    const { link, areProblemsCurrent, problems, probes, peer } = this.state;
-    const silent = peer ? peer.peerCounts.suspect + peer.peerCounts.gone : 1;
-    const isInformed =
-      link.status === "live" && areProblemsCurrent && silent === 0 && Boolean(probes?.length);
-    return isInformed && !this.isPast && problems.length === 0;
-  });
+  readonly health = $derived.by(() => healthOf(this.state, this.isPast));
   readonly isDemo = $derived(Boolean(this.state.probes?.length && this.state.probes.every(isOfDemo)));
   /** The marks that the map shows. */
   readonly marks = $derived(this.changeMarks ?? withFailures(this.liveMarks, this.overlay));

@@ -1,5 +1,6 @@
 <!-- One site, with its open and ended problems. In a narrow window the cells form a grid. -->
 <script lang="ts">
+  import type { Account } from "../account.svelte";
   import { SITES } from "../charts/address";
   import { chartStrings } from "../charts/strings";
   import IconButton from "../kit/IconButton.svelte";
@@ -10,21 +11,26 @@
   import type { Problem, SymptomEndpoint } from "../problems/problems";
   import { problemStrings } from "../problems/strings";
   import type { Session } from "../session";
+  import Maintenance from "../settings/Maintenance.svelte";
   import { barOf, formatUptime, viewOf, type Site } from "./sites";
   import { siteStrings } from "./strings";
 
   interface Props {
     session: Session;
+    account: Account;
     site: Site;
     problems: readonly Problem[];
     nowMs: number;
   }
-  let { session, site, problems, nowMs }: Props = $props();
+  let { session, account, site, problems, nowMs }: Props = $props();
 
   const { columns } = siteStrings;
   const { url, days, workload, certificateEndMs } = $derived(site);
   // A site that is not checked can be a hook, which a click would run.
   const [link] = $derived(site.state === "not checked" ? [] : parseLinks(url));
+  const checkers = $derived(
+    (session.state.probes ?? []).filter(({ hostname }) => site.hosts.includes(hostname)),
+  );
   const timeLeft = (endMs: number): string =>
     siteStrings.certificate(endMs - (session.shown.pastMs ?? nowMs));
 
@@ -65,6 +71,9 @@
         {/each}
       </details>
     {/if}
+    <div class="maintenance">
+      <Maintenance writer={{ session, account }} subject={url} hosts={checkers.map(({ id }) => id)} />
+    </div>
   </th>
   <td
     ><b class="pill" data-state={site.state} title={siteStrings.check(site)}
@@ -121,6 +130,14 @@
   button {
     padding-block: 4px;
     cursor: pointer;
+  }
+
+  .maintenance {
+    font-size: 12px;
+  }
+
+  .maintenance > :global(*) {
+    margin-block-start: 4px;
   }
 
   [data-state="up"] {

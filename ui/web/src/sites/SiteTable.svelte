@@ -1,5 +1,6 @@
 <!-- All sites, the worst first. -->
 <script lang="ts">
+  import type { Account } from "../account.svelte";
   import Prose from "../kit/Prose.svelte";
   import { get, optionsAt, pathUrl, poll } from "../net/api";
   import type { Problem } from "../problems/problems";
@@ -10,8 +11,13 @@
   import { parseSites, type Site } from "./sites";
   import { siteStrings } from "./strings";
 
-  let { session, problems, nowMs }: { session: Session; problems: readonly Problem[]; nowMs: number } =
-    $props();
+  interface Props {
+    session: Session;
+    account: Account;
+    problems: readonly Problem[];
+    nowMs: number;
+  }
+  let { session, account, problems, nowMs }: Props = $props();
 
   const INTERVAL_MS = 5000;
 
@@ -43,7 +49,13 @@
       >
       <tbody>
         {#each new Map(sites.map((site) => [site.url, site])) as [url, site] (url)}
-          <SiteRow {session} {site} {nowMs} problems={problems.filter((one) => one.sites.includes(url))} />
+          <SiteRow
+            {session}
+            {account}
+            {site}
+            {nowMs}
+            problems={problems.filter((one) => one.sites.includes(url))}
+          />
         {/each}
       </tbody>
     </table>

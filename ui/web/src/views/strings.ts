@@ -63,6 +63,8 @@ export const viewStrings = {
     exec: "may open terminals in containers",
     host: "may do everything, also on the hosts",
   },
+  /** The role `lifecycle` in the hosted service, which controls no containers. */
+  invitationLifecycle: "may silence and dismiss problems, and remove lost hosts",
   loginId: "Token ID",
   loginExpires: "Valid until",
   loginPerson: "Person",

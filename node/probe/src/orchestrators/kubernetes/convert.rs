@@ -225,11 +225,14 @@ pub(super) fn cron_job(cluster: &ClusterId, json: &Value) -> Option<Entry> {
     entry(cluster, json, workload("CronJob", &Value::Null, &Value::Null), None)
 }
 
-/// Only a node with a trouble is kept. A cordoned node is under maintenance.
+/// A cordoned node is under maintenance, so it has no trouble.
 pub(super) fn node(cluster: &ClusterId, json: &Value) -> Option<Entry> {
-    let ready = Some(condition(json, "Ready"))
-        .filter(|condition| condition["status"] != "True" && json["spec"]["unschedulable"] != true)?;
-    entry(cluster, json, ObjectKind::Node, Some(finding(TroubleKind::NodeNotReady, ready, NODE_HOLD_S)?))
+    if json["spec"]["unschedulable"] == true {
+        return entry(cluster, json, ObjectKind::CordonedNode, None);
+    }
+    let not_ready = Some(condition(json, "Ready")).filter(|condition| condition["status"] != "True");
+    let trouble = not_ready.and_then(|condition| finding(TroubleKind::NodeNotReady, condition, NODE_HOLD_S));
+    entry(cluster, json, ObjectKind::Node, trouble)
 }
 
 pub(super) fn service(cluster: &ClusterId, json: &Value) -> Option<Entry> {

@@ -62,7 +62,7 @@ fn described(object: &Object) -> String {
             format!("{} {}, {ports:?} to {:?} of {:?}", spec.kind, object.name, spec.ready.unwrap(), spec.backends)
         }
         ObjectKind::Ingress(routes) => format!("Ingress {} to {}:{}", routes[0].url, routes[0].service, routes[0].port),
-        ObjectKind::Node | ObjectKind::Events(_) => format!("node {}", object.name),
+        ObjectKind::Node | ObjectKind::CordonedNode | ObjectKind::Events(_) => format!("node {}", object.name),
     };
     object
         .trouble

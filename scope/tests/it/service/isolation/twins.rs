@@ -90,6 +90,7 @@ impl Twin {
             is_in_use: true,
             is_outage: false,
             is_early: false,
+            quiet_since: None,
             change: String::new(),
             servers: Vec::new(),
         })
@@ -145,7 +146,7 @@ pub(super) fn containers() -> impl Iterator<Item = Container> {
 
 fn marked_content(shape: SyntheticHost, marker: u32) -> HostContent {
     let source = SourceStatus { state: SourceState::Ok, mode: String::new(), reason: String::new() };
-    let status = ProbeStatus { sources: [(format!("source-{marker}"), source)].into() };
+    let status = ProbeStatus::of([(format!("source-{marker}"), source)].into());
     let mut facts = shape.facts();
     facts.iter_mut().for_each(|fact| mark(fact, marker));
     facts.push(Fact::Status(status));

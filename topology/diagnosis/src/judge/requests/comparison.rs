@@ -20,6 +20,9 @@ const CROWD: u32 = 10;
 /// A response within this many microseconds keeps nobody waiting.
 const FAST_MICROS: u64 = 1_000_000;
 
+/// A server that responds within this many microseconds has not been holding long polls.
+const PROMPT_MICROS: u64 = 100_000;
+
 /// A difference between the recent requests and the usual ones.
 #[derive(Clone, Debug)]
 pub(super) struct Deviation {
@@ -154,7 +157,8 @@ impl Comparison<'_> {
             self.polls_per_second_max().max(1.0) * WINDOW.as_secs_f64()
         };
         let is_deviation = f64::from(count) > 2.0 * usual_count && (has_stalled || is_crowd);
-        is_deviation.then(|| Level::gross_if(has_stalled && f64::from(count) > polls_max))
+        let is_hang = f64::from(count) > polls_max || (count > 1 && self.responds_to_nothing());
+        is_deviation.then(|| Level::gross_if(has_stalled && is_hang))
     }
 
     /// Handshakes without a request have taken the place of the requests.
@@ -214,7 +218,16 @@ impl Comparison<'_> {
         // A worker with long jobs polls more often when it is idle, but it gets less than one response a second.
         let of_workers = if self.harm == Harm::Slow { 1.0 } else { 0.0 };
         let keep_coming = self.recent.per_second(self.waits()) > self.polls_per_second_max().max(of_workers);
-        Level::gross_if(self.protocol.has_no_long_polls() || (was_fast && keep_coming))
+        Level::gross_if(self.protocol.has_no_long_polls() || (was_fast && keep_coming) || self.responds_to_nothing())
+    }
+
+    /// Whether the server used to respond promptly, and no replica responds at all now. An idle long poll ends with a response. But a
+    /// protocol with streams or blocking commands can be silent for ever.
+    fn responds_to_nothing(&self) -> bool {
+        let was_prompt = self.usual.counts.latency.percentile(95).is_some_and(|most| most <= PROMPT_MICROS);
+        let must_respond = self.protocol.has_no_long_polls()
+            || matches!(self.protocol, RequestProtocol::Http | RequestProtocol::Fastcgi);
+        was_prompt && must_respond && self.of_all_replicas.counts.responses == 0
     }
 
     /// The rate of requests to this replica that can be idle long polls.

@@ -261,7 +261,7 @@ fn a_halted_server_explains_its_clients_also_over_an_edge_that_is_rarely_used() 
         (|shop| shop.crash_again_and_again(DB), "Critical db crash-loop"),
         (|shop| shop.change(DB, |db| db.state = ContainerState::Paused), "Critical db paused"),
         (|shop| shop.signals.push(("a", Signal::Frozen(DB.process()))), "Critical db frozen"),
-        (|shop| shop.exit(DB, 137, ExitCause::Killed), "Warning db killed"),
+        (|shop| shop.exit(DB, 137, ExitCause::Killed), "Critical db killed"),
     ];
     for (halt, want) in halts {
         let mut shop = Shop::new();

@@ -72,7 +72,8 @@ fn a_server_outside_that_stops_responding_is_critical_if_its_client_fails() {
         let mut shop = busy_shop();
         shop.open(WORKER, Direction::Outgoing, OUTSIDE_AT);
         shop.call(WORKER, OUTSIDE_AT, Tls, fast(1, 0));
-        shop.serve_outside(WORKER, fast(4, 0));
+        // A worker that used to respond faster would be critical by itself.
+        shop.serve_outside(WORKER, after(4, 300));
         shop.pass(120);
         incident(&mut shop);
         shop.serve_outside(WORKER, unanswered(1));
@@ -86,7 +87,7 @@ fn waits_for_a_server_outside_are_a_warning_while_its_client_does_not_fail() {
     for own_requests in [fast(1, 0), after(1, 20_000)] {
         let mut shop = busy_shop();
         shop.open(WORKER, Direction::Outgoing, OUTSIDE_AT);
-        shop.call(WORKER, OUTSIDE_AT, Http, fast(4, 0));
+        shop.call(WORKER, OUTSIDE_AT, Http, after(4, 300));
         shop.serve_outside(WORKER, fast(1, 0));
         shop.pass(120);
         shop.call(WORKER, OUTSIDE_AT, Http, unanswered(1));

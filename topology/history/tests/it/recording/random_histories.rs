@@ -101,7 +101,7 @@ fn some_facts(host: usize) -> Vec<Fact> {
     let names = vec!["www.example.com".into()];
     facts.extend([
         Fact::Summary(MetricSummary { at: START, cpu: 1, memory_kib: 2, load1: 3 }),
-        Fact::Status(ProbeStatus { sources: [("docker".to_owned(), source)].into() }),
+        Fact::Status(ProbeStatus::of([("docker".to_owned(), source)].into())),
         Fact::Namespace(Namespace { netns: Netns(7), networks: Vec::new() }),
         Fact::RemoteName(RemoteName { address: [203, 0, 113, 3].into(), names, receivers: Vec::new(), reverse: None }),
         Fact::Services(vec![ServiceRule { pattern, name: None, icon: None, group: None }]),

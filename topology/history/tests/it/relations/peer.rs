@@ -191,7 +191,7 @@ impl Peer {
         let status = |(name, state): (&str, _)| {
             (name.into(), SourceStatus { state, mode: String::new(), reason: String::new() })
         };
-        self.put(Fact::Status(ProbeStatus { sources: sources.map(status).into() }));
+        self.put(Fact::Status(ProbeStatus::of(sources.map(status).into())));
     }
 
     /// Ends the peer without a commit, and starts it again after some time.

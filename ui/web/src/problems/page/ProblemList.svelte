@@ -1,21 +1,25 @@
-<!-- The open, silenced and past problems. -->
+<!-- The open, silenced and past problems, what is unknown, and the silences. -->
 <script lang="ts">
+  import type { Account } from "../../account.svelte";
   import { formatMoment } from "../../history/times";
   import Icon from "../../kit/Icon.svelte";
   import type { Session } from "../../session";
+  import SilenceLine from "../../settings/SilenceLine.svelte";
   import type { Problem } from "../problems";
   import ProblemSentence from "../ProblemSentence.svelte";
   import { problemStrings } from "../strings";
 
   interface Props {
     session: Session;
+    account: Account;
     problems: readonly Problem[];
     /** Since when the peer has looked for problems without a pause. */
     watchedMs: number | null;
     nowMs: number;
   }
-  let { session, problems, watchedMs, nowMs }: Props = $props();
+  let { session, account, problems, watchedMs, nowMs }: Props = $props();
 
+  const { silences, unknowns } = $derived(session.state);
   const open = $derived(problems.filter(({ untilMs }) => untilMs === null));
   const past = $derived(
     problems.filter(({ untilMs }) => untilMs !== null).sort((a, b) => b.sinceMs - a.sinceMs),
@@ -40,7 +44,7 @@
   {/if}
 {/snippet}
 
-{#if open.length > 0}
+{#if open.length > 0 || session.health !== "well"}
   <h2>{problemStrings.problems}</h2>
 {:else}
   <h2 class="well"><Icon name="check" size={22} />{problemStrings.allWell}</h2>
@@ -54,6 +58,24 @@
   problemStrings.silencedTitle,
   open.filter(({ silence }) => silence),
 )}
+{#if unknowns.length > 0}
+  <section aria-label={problemStrings.unknowns}>
+    <h3>{problemStrings.unknowns}</h3>
+    <ul role="list">
+      {#each unknowns as unknown, i (i)}<li class="line">{unknown}.</li>{/each}
+    </ul>
+  </section>
+{/if}
+{#if silences.length > 0}
+  <section aria-label={problemStrings.silences}>
+    <h3>{problemStrings.silences}</h3>
+    <ul role="list">
+      {#each silences as silence, i (i)}
+        <li class="line"><SilenceLine writer={{ session, account }} {silence} /></li>
+      {/each}
+    </ul>
+  </section>
+{/if}
 {@render group(problemStrings.past, past)}
 {#if past.length === 0}<p class="view-empty">{problemStrings.noneEnded}</p>{/if}
 
@@ -67,6 +89,10 @@
 
   li + li {
     border-block-start: 1px solid var(--line);
+  }
+
+  .line {
+    padding-block: 10px;
   }
 
   button {

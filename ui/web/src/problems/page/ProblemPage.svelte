@@ -7,11 +7,11 @@
   import { formatMoment, MINUTE_MS, rfc3339 } from "../../history/times";
   import { notice } from "../../kit/notice.svelte";
   import { pathUrl, request } from "../../net/api";
+  import ProblemSettings from "../../settings/ProblemSettings.svelte";
   import LogQuote from "../LogQuote.svelte";
   import type { Quote } from "../logs";
   import ProblemActions from "../ProblemActions.svelte";
   import type { Problem } from "../problems";
-  import SilenceControl from "../SilenceControl.svelte";
   import { problemStrings } from "../strings";
   import ProblemCharts from "./ProblemCharts.svelte";
   import ProblemPath from "./ProblemPath.svelte";
@@ -28,16 +28,12 @@
   const BEFORE_MS = MINUTE_MS;
 
   const { session, account, panes, theme } = $derived(context);
-  const { sinceMs, untilMs, subject, silence } = $derived(problem);
+  const { sinceMs, untilMs } = $derived(problem);
   const hasEnded = $derived(untilMs !== null);
   /** A moment at which the map shows the problem. Its beginning is dated back, so it is too early. Empty for the present. */
   const moment = $derived(
     untilMs === null ? "" : rfc3339(problem.notifiedMs ?? sinceMs + 0.8 * (untilMs - sinceMs)),
   );
-  const hosts = $derived.by(() => {
-    const own = problem.parties.filter(({ host }) => host !== "");
-    return (own.length > 0 ? own : problem.edges.map(({ client }) => client)).map(({ host }) => host);
-  });
   const quotes: Record<string, Quote> = $state({});
   const gist = $derived(problem.beforeQuote && quotes[problem.logs[0]?.name ?? ""]?.messages[0]?.gist);
 
@@ -72,7 +68,7 @@
 
 <article class:critical={problem.isCritical} aria-labelledby="problem-summary">
   <p class="row">
-    {#if hasEnded}<b class="pill ended">{problemStrings.ended}</b>{/if}
+    {#if hasEnded}<b class="pill" class:recovered={problem.endNote === ""}>{problemStrings.ended}</b>{/if}
     <b class="pill severity">{problemStrings.severity(problem)}</b>
     <span class="minor">{problemStrings.when(problem, nowMs)}</span>
   </p>
@@ -81,7 +77,7 @@
   <div class="row actions not-on-screens">
     {#if !hasEnded}
       <ProblemActions {session} {account} {panes} {problem} />
-      <SilenceControl {session} {account} {subject} {hosts} {silence} />
+      <ProblemSettings writer={{ session, account }} {problem} />
     {:else if session.hasPast}
       <button
         type="button"
@@ -172,7 +168,7 @@
     margin: 0;
   }
 
-  .actions :global(.button:not(:hover)) {
+  .actions :global(.button:not(:hover, .strong, .danger)) {
     background: var(--surface);
   }
 
@@ -181,7 +177,7 @@
     color: var(--severity);
   }
 
-  .ended {
+  .recovered {
     color: var(--ok);
   }
 

@@ -22,7 +22,7 @@
   const INTERVAL_MS = 3000;
   const EVER = { since: "2000-01-01T00:00:00Z" };
 
-  const { session } = $derived(context);
+  const { session, account } = $derived(context);
   const reference = $derived(session.openProblem);
   /** `null` until the peer has responded. */
   let problems = $state.raw<readonly Problem[] | null>(null);
@@ -68,9 +68,9 @@
       {/if}
     </p>
     {#if reference === ALL_SITES}
-      <SiteTable {session} problems={problems ?? []} {nowMs} />
+      <SiteTable {session} {account} problems={problems ?? []} {nowMs} />
     {:else if reference === ALL_PROBLEMS && problems}
-      <ProblemList {session} {problems} {watchedMs} {nowMs} />
+      <ProblemList {session} {account} {problems} {watchedMs} {nowMs} />
       {#if notifyAdvice}<section class="minor"><Prose text={notifyAdvice} /></section>{/if}
     {:else if problem}
       <ProblemPage {context} {problem} {nowMs} />

@@ -9,7 +9,7 @@ export interface TimelineEvent extends ProblemEvent {
 }
 
 /** The oldest event is first. Of the changes before the problem, it has only the nearest one, if that is recent. */
-export function timelineOf({ changes, sinceMs, notifiedMs, untilMs }: Problem): TimelineEvent[] {
+export function timelineOf({ changes, sinceMs, notifiedMs, untilMs, endNote }: Problem): TimelineEvent[] {
   const before = changes.find(({ atMs }) => atMs <= sinceMs && atMs > sinceMs - HOUR_MS);
   const events: TimelineEvent[] = changes
     .filter((change) => change === before || change.atMs > sinceMs)
@@ -17,7 +17,7 @@ export function timelineOf({ changes, sinceMs, notifiedMs, untilMs }: Problem): 
   events.push({ kind: "symptom", atMs: sinceMs, text: problemStrings.firstSymptom });
   if (notifiedMs !== null)
     events.push({ kind: "notification", atMs: notifiedMs, text: problemStrings.notified });
-  if (untilMs !== null) events.push({ kind: "end", atMs: untilMs, text: problemStrings.repaired });
+  if (untilMs !== null) events.push({ kind: "end", atMs: untilMs, text: problemStrings.end(endNote) });
   return events.sort((a, b) => a.atMs - b.atMs);
 }
 

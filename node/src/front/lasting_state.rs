@@ -1,0 +1,141 @@
+//! The state with which an outage outlasts a restart: the problems, the expected hosts and the shared settings.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use gossip::identity::secret::{ClusterSecret, LabelledKey};
+use probe::schedule::read_clocks;
+use shared_settings::{Settings, Trust};
+use tokio::time::{Instant, sleep};
+use tracing::info;
+use ui::{ProblemLog, RevokedTokens, SharedSettings};
+
+use super::config::FrontConfig;
+use super::identity::FrontIdentity;
+use crate::roster::{SharedRoster, StoredRoster};
+use crate::state_files::StateFiles;
+
+const PROBLEMS_FILE: &str = "problems.json";
+const HOSTS_FILE: &str = "hosts.json";
+const SETTINGS_FILE: &str = "shared-settings.json";
+
+/// Time between two looks for changes.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// The hosts and the settings are stored with the time, so they are written this often even without a change.
+const SAVED_EVERY: Duration = Duration::from_mins(5);
+
+/// Minimum time between two writes of the hosts. Their file can have megabytes.
+const HOSTS_SAVED_AFTER: Duration = Duration::from_secs(5);
+
+/// All clones share the state.
+#[derive(Clone)]
+pub(super) struct LastingState {
+    pub(super) problems: Arc<ProblemLog>,
+    /// It has the settings too.
+    pub(super) roster: SharedRoster,
+    files: StateFiles,
+    stores_problems: bool,
+    /// A peer that only shows the map does not run for long enough to miss a host.
+    stores_hosts: bool,
+    /// The label of the operator key, which tells this mesh from others. `None` without such a key.
+    mesh: Option<[u8; 16]>,
+}
+
+impl LastingState {
+    /// Reads the files. A demo has no use for the problems and the hosts of real runs.
+    pub(super) fn restore(
+        config: &FrontConfig,
+        identity: &FrontIdentity,
+        revoked: RevokedTokens,
+        files: StateFiles,
+    ) -> Self {
+        let secret = config.mesh.secret();
+        let current: Vec<LabelledKey> = secret.into_iter().flat_map(ClusterSecret::operator_keys).collect();
+        let former: Vec<LabelledKey> = secret.into_iter().flat_map(ClusterSecret::former_operator_keys).collect();
+        let labels = Vec::from_iter(current.iter().chain(&former).map(|(label, _)| *label));
+        // The hosts of a service do not see each other.
+        let has_peers = matches!(config.mesh, crate::Membership::Peers(_));
+        let trust = if has_peers { Trust::of_mesh(current, former) } else { Trust::default() };
+        let settings = Settings::restore(trust, files.read(SETTINGS_FILE), read_clocks().at);
+        let timing = config.notify.timing;
+        let state = Self {
+            problems: Arc::new(ProblemLog::new(timing)),
+            roster: SharedRoster::new(timing, SharedSettings::new(settings, identity.keypair(), revoked)),
+            files,
+            stores_problems: config.demo.is_none() && config.history.recording_bytes_max > 0,
+            stores_hosts: config.host.is_some() && has_peers,
+            mesh: labels.first().copied(),
+        };
+        if state.stores_problems {
+            state.problems.restore(state.files.read(PROBLEMS_FILE));
+        }
+        if state.stores_hosts {
+            let (mesh, hosts): (Option<[u8; 16]>, StoredRoster) = state.files.read(HOSTS_FILE);
+            if mesh.map_or(labels.is_empty(), |mesh| labels.contains(&mesh)) {
+                state.roster.lock().restore(hosts, timing.return_within, state.roster.now());
+                state.roster.advance();
+            } else if !hosts.is_empty() {
+                info!("this peer has another secret now, so it no longer expects the hosts of its former mesh");
+            }
+        }
+        state
+    }
+
+    /// Stores each change. Runs until it is dropped.
+    pub(super) async fn follow(self) {
+        let mut settings = self.roster.settings.changes();
+        let mut problems_version = self.problems.tracker().version();
+        let mut hosts_version = self.roster.lock().version();
+        let mut hosts_saved_at = Instant::now();
+        let mut all_due_at = Instant::now();
+        loop {
+            sleep(INTERVAL).await;
+            let is_all_due = Instant::now() >= all_due_at;
+            if is_all_due {
+                all_due_at = Instant::now() + SAVED_EVERY;
+                self.roster.settings.expire();
+            }
+            if settings.borrow_and_update().has_changed() || is_all_due {
+                self.save_settings();
+            }
+            let version = self.problems.tracker().version();
+            if std::mem::replace(&mut problems_version, version) != version {
+                self.save_problems();
+            }
+            let version = self.roster.lock().version();
+            if is_all_due || (version != hosts_version && hosts_saved_at.elapsed() >= HOSTS_SAVED_AFTER) {
+                (hosts_version, hosts_saved_at) = (version, Instant::now());
+                self.save_hosts();
+            }
+        }
+    }
+
+    /// Stores everything at the end of a run. A host that leaves will not learn what becomes of the others, so it keeps only the lost ones.
+    pub(super) fn save(&self, is_leaving: bool) {
+        if is_leaving {
+            self.roster.lock().keep_only_lost();
+        }
+        self.save_settings();
+        self.save_problems();
+        self.save_hosts();
+    }
+
+    fn save_settings(&self) {
+        let stored = self.roster.settings.changes().borrow().stored(read_clocks().at);
+        self.files.write(SETTINGS_FILE, &stored);
+    }
+
+    fn save_problems(&self) {
+        if self.stores_problems {
+            self.files.write(PROBLEMS_FILE, &self.problems.saved());
+        }
+    }
+
+    fn save_hosts(&self) {
+        if self.stores_hosts {
+            let stored = self.roster.lock().stored(read_clocks().at);
+            self.files.write(HOSTS_FILE, &(self.mesh, stored));
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! Finds what a name on the command line means, and writes a shared setting about it.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context as _, Result, bail};
+use api::client::encoded;
+use api::map::{NewSetting, Problems};
+use api::peers::{MeshReport, PeerReport, ReportedLiveness};
+use api::printable::escaped;
+use api::sites::Sites;
+use diagnosis::Problem;
+use hyper::Method;
+use node::probe::schedule::read_clocks;
+use shared_settings::{Decision, Write};
+use topology::HostId;
+use topology::describe::names::{NameMatch, is_host_called};
+
+use crate::args::ReachArgs;
+use crate::client::host_requests::HostRequests;
+
+/// What the peer on this host knows.
+pub(super) struct Mesh {
+    requests: HostRequests,
+    pub(super) problems: Problems,
+    pub(super) peers: Vec<PeerReport>,
+}
+
+/// The subject of a problem, or what can be under maintenance.
+pub(super) struct Subject {
+    pub(super) name: String,
+    /// The hosts that it is on.
+    pub(super) hosts: BTreeSet<HostId>,
+}
+
+impl Mesh {
+    pub(super) async fn read(reach: &ReachArgs) -> Result<Self> {
+        let requests = HostRequests::new(reach).await?;
+        let problems = requests.peer.get("/api/problems").await?;
+        let MeshReport { peers, .. } = requests.peer.get("/api/peers").await?;
+        Ok(Self { requests, problems, peers })
+    }
+
+    /// The worst open problem with this ID, reference, site or subject.
+    pub(super) fn problem(&self, name: &str) -> Option<&Problem> {
+        let all = || self.problems.problems.iter();
+        let is_called =
+            |problem: &&Problem| [&problem.id, &problem.reference, &problem.subject].contains(&&name.into());
+        all().find(is_called).or_else(|| all().find(|problem| problem.sites.iter().any(|url| url == name)))
+    }
+
+    /// The subject that a name means: that of a problem or a silence, a host, a site, a project, or the workload of containers.
+    pub(super) async fn subject(&self, name: &str) -> Result<Subject> {
+        let mut found = self.candidates(name).await?;
+        let project = name.trim_end_matches('/');
+        let is_in_project = |it: &Subject| it.name.split(['/', '@']).next() == Some(project) && it.name != project;
+        if found.iter().any(|subject| subject.name == name) {
+            found.retain(|subject| subject.name == name);
+        } else if found.iter().all(is_in_project) {
+            found.iter_mut().for_each(|subject| project.clone_into(&mut subject.name));
+        }
+        let names: BTreeSet<String> = found.iter().map(|subject| subject.name.clone()).collect();
+        match &Vec::from_iter(names)[..] {
+            [] => bail!(
+                "no problem, workload, project, site or host is called {name}; see `scope problems` and `scope ps`"
+            ),
+            [name] => Ok(Subject { name: name.clone(), hosts: found.into_iter().flat_map(|it| it.hosts).collect() }),
+            several => bail!("{name} is ambiguous: choose one of {}", escaped(&several.join(", "))),
+        }
+    }
+
+    async fn candidates(&self, name: &str) -> Result<Vec<Subject>> {
+        let on = |name: &str, host: Option<&HostId>| Subject {
+            name: name.to_owned(),
+            hosts: host.into_iter().cloned().collect(),
+        };
+        let peer = &self.requests.peer;
+        if name.contains("://") {
+            let Sites { sites } = peer.get("/api/sites").await?;
+            let site = sites.iter().find(|site| site.url.trim_end_matches('/') == name.trim_end_matches('/'));
+            if let Some(site) = site {
+                return Ok(vec![on(&site.url, None)]);
+            }
+        }
+        let matches: Vec<NameMatch> = peer.get(&format!("/api/containers?name={}", encoded(name))).await?;
+        let containers = matches.iter().flat_map(|found| &found.containers);
+        let mut found = Vec::from_iter(containers.map(|container| on(&container.subject, Some(&container.host))));
+        found.extend(self.hosts_called(name).map(|peer| on(&peer.host, Some(&peer.id))));
+        // A removed container is only the subject of a problem or a silence.
+        let is_called = |subject: &str| subject == name || subject.rsplit('/').next() == Some(name);
+        let problems = self.problems.problems.iter().filter(|problem| is_called(&problem.subject));
+        found.extend(problems.chain(self.problem(name)).map(Subject::of));
+        let silences = self.problems.silences.iter().filter(|silence| is_called(&silence.subject));
+        found.extend(silences.map(|silence| on(&silence.subject, silence.host.as_ref())));
+        Ok(found)
+    }
+
+    pub(super) fn hosts_called<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a PeerReport> {
+        self.peers.iter().filter(move |peer| is_host_called(&peer.id, &peer.host, name))
+    }
+
+    /// Writes a setting for all hosts if that is allowed, and otherwise on each live host of the subject. Returns where it holds.
+    pub(super) async fn write(&self, subject: &Subject, decision: Decision) -> Result<String> {
+        let route = Write { at: read_clocks().at, subject: subject.name.clone(), decision }.route();
+        let mut done = Vec::new();
+        for peer in self.hosts_to_ask(&subject.hosts)? {
+            let host = peer.id.as_str();
+            let request = self.requests.signed_request(Method::POST, host, &route).await?;
+            let response = self.requests.peer.json::<NewSetting>(request).await;
+            if response.map_err(|error| self.requests.explain(host, error.into()))?.is_for_all_hosts {
+                return Ok("all hosts".to_owned());
+            }
+            done.push(peer.host.as_str());
+        }
+        Ok(done.join(", "))
+    }
+
+    /// The live ones of `hosts`. Any host takes a setting for all hosts, also one about a lost host.
+    fn hosts_to_ask(&self, hosts: &BTreeSet<HostId>) -> Result<Vec<&PeerReport>> {
+        let live = || self.peers.iter().filter(|peer| peer.life == ReportedLiveness::Live && !peer.host.is_empty());
+        let mut asked = Vec::from_iter(live().filter(|peer| hosts.contains(&peer.id) && !self.requests.has_key()));
+        if asked.is_empty() {
+            let any = live().min_by_key(|peer| !peer.is_self);
+            asked.push(any.context("this peer reaches no host; `scope status` says why")?);
+        }
+        Ok(asked)
+    }
+}
+
+impl Subject {
+    pub(super) fn of(problem: &Problem) -> Self {
+        Self { name: problem.subject.clone(), hosts: problem.hosts().cloned().collect() }
+    }
+}

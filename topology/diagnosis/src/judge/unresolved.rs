@@ -1,0 +1,218 @@
+//! Keeps the symptoms of an outage after its clients have given up.
+//!
+//! Only traffic shows failing connections, bad requests and a closed port. Their judges forget a signal some time after its last attempt,
+//! and a restart forgets it at once. But absence is no recovery. So such a symptom stays while it is part of a critical problem, until
+//! the server works again, was started again or was removed, or until a person dismisses the problem.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use topology::Timestamp;
+use topology::cluster::HostEntry;
+use topology::model::fact::{
+    Container, Degradation, Direction, FailingEdge, Symptom, SymptomEndpoint, SymptomKind, Worse,
+};
+use topology::model::metrics::RequestCounts;
+
+use super::closed_ports::{open_ports, published_ports};
+use super::exchanges::{Exchange, Exchanges};
+use super::failing_edges::has_live_host;
+use super::past_use::PastUse;
+use super::round::Round;
+use crate::endpoint::qualified;
+use crate::{Problem, Severity, Silences, diagnose};
+
+/// A symptom that no good observation has followed.
+#[derive(Debug)]
+struct Entry {
+    symptom: Symptom,
+    /// When it was last bad. `None` if that was just before the restart of the peer.
+    bad_at: Option<Timestamp>,
+    /// Whether no judge has reported it in the last round.
+    is_kept: bool,
+}
+
+/// The symptoms that need evidence to end.
+#[derive(Debug, Default)]
+pub(super) struct Unresolved {
+    /// By their serial numbers. It has at most [`Symptom::PER_HOST_MAX`] entries.
+    entries: BTreeMap<u32, Entry>,
+    pub(super) silences: Silences,
+    /// The uptime of the next diagnosis.
+    due: Duration,
+}
+
+impl Unresolved {
+    pub(super) fn restore(&mut self, symptoms: impl Iterator<Item = Symptom>) {
+        for symptom in symptoms.filter(needs_traffic).take(Symptom::PER_HOST_MAX) {
+            self.entries.insert(symptom.serial, Entry { bad_at: symptom.quiet_since, symptom, is_kept: true });
+        }
+    }
+
+    /// Takes a symptom that a judge reports in this round. `bad_at` is `None` if the signal has improved since it was last bad.
+    pub(super) fn note(&mut self, symptom: &Symptom, bad_at: Option<Timestamp>) {
+        self.entries.remove(&symptom.serial);
+        // Harmless symptoms must leave room for those of an outage.
+        let may_be_critical = !symptom.is_early
+            && !matches!(&symptom.kind, SymptomKind::Failing(edge) if !edge.has_worked && edge.lost.is_empty());
+        if bad_at.is_some() && may_be_critical && needs_traffic(symptom) && self.entries.len() < Symptom::PER_HOST_MAX {
+            self.entries.insert(symptom.serial, Entry { symptom: symptom.clone(), bad_at, is_kept: false });
+        }
+    }
+
+    /// Removes a kept symptom, because a judge has found its signal again.
+    pub(super) fn take(&mut self, is_wanted: impl Fn(&Symptom) -> bool) -> Option<Symptom> {
+        let (&serial, _) = self.entries.iter().find(|(_, entry)| entry.is_kept && is_wanted(&entry.symptom))?;
+        self.entries.remove(&serial).map(|entry| entry.symptom)
+    }
+
+    /// Returns the symptoms to publish besides those in `reported`.
+    pub(super) fn round(
+        &mut self,
+        round: Round<'_>,
+        reported: &[Symptom],
+        exchanges: &Exchanges<'_>,
+        past: &PastUse,
+    ) -> Vec<Symptom> {
+        if !round.host.has_complete_facts() {
+            return Vec::new();
+        }
+        let is_reported = |entry: &Entry| reported.iter().any(|symptom| symptom.serial == entry.symptom.serial);
+        let mut is_due = round.now.uptime >= self.due;
+        self.entries.retain(|_, entry| {
+            if !entry.is_kept && is_reported(entry) {
+                return true;
+            }
+            is_due |= !std::mem::replace(&mut entry.is_kept, true);
+            let bad_at = *entry.bad_at.get_or_insert(round.now.at);
+            entry.symptom.quiet_since.get_or_insert(bad_at);
+            !Recovery { round, exchanges, past, bad_at }.is_shown_for(&entry.symptom)
+        });
+        if is_due && self.entries.values().any(|entry| entry.is_kept) {
+            self.due = round.now.uptime + round.timing.burst;
+            self.keep_only_outages(round);
+        }
+        let kept = self.entries.values().filter(|entry| !is_reported(entry));
+        kept.map(|entry| entry.symptom.clone()).collect()
+    }
+
+    fn keep_only_outages(&mut self, Round { cluster, host, .. }: Round<'_>) {
+        let mut outages = diagnose(cluster);
+        outages.retain(|it| it.severity == Severity::Critical && self.silences.dismissal(cluster, it).is_none());
+        self.entries.retain(|serial, Entry { symptom, is_kept, .. }| {
+            let subject = qualified(cluster, symptom.subject.clone()).name;
+            let has_symptom = |outage: &Problem| match &symptom.kind {
+                SymptomKind::Failing(failing) => outage
+                    .edges
+                    .iter()
+                    .any(|edge| edge.client.name == subject && edge.destination == failing.destination),
+                _ => outage.involves(&subject),
+            };
+            // The diagnosis knows a restored symptom only after it has been published.
+            !*is_kept || !host.graph.symptoms.contains_key(serial) || outages.iter().any(has_symptom)
+        });
+    }
+}
+
+fn needs_traffic(symptom: &Symptom) -> bool {
+    matches!(symptom.kind, SymptomKind::Failing(_) | SymptomKind::Degraded(_) | SymptomKind::PortClosed(_))
+}
+
+/// Looks for evidence that a signal, which was last bad at `bad_at`, is over.
+struct Recovery<'a> {
+    round: Round<'a>,
+    exchanges: &'a Exchanges<'a>,
+    past: &'a PastUse,
+    bad_at: Timestamp,
+}
+
+impl<'a> Recovery<'a> {
+    fn is_shown_for(&self, Symptom { subject, kind, .. }: &Symptom) -> bool {
+        match kind {
+            SymptomKind::Failing(edge) => self.of_connections(subject, edge),
+            SymptomKind::Degraded(degradation) => self.of_requests(subject, degradation),
+            SymptomKind::PortClosed(port) => self.of_port(subject, *port),
+            _ => true,
+        }
+    }
+
+    fn of_connections(&self, client: &SymptomEndpoint, edge: &FailingEdge) -> bool {
+        let Round { now, cluster, .. } = self.round;
+        let server = &edge.server;
+        let mut in_use = self.past.used_by(&client.name).filter(|(.., at)| *at == now.uptime);
+        let is_connected = in_use.any(|(address, used, _)| {
+            used.name == server.name || edge.lost.contains(&used.name) || address.to_string() == edge.destination
+        });
+        if is_connected || (edge.is_host_lost && has_live_host(server, cluster)) {
+            return true;
+        }
+        let host = server.host.as_ref().map(|peer| cluster.host(peer));
+        match host {
+            Some(None) => true,
+            Some(Some(host)) if !host.has_complete_facts() => false,
+            // A server that exists and does not run is still down, whatever has become of its client.
+            Some(Some(_)) if server.container.is_some() && !self.runs(server) => self.replicas(server).next().is_none(),
+            _ => self.has_started(server) || self.has_changed(client),
+        }
+    }
+
+    fn of_requests(&self, subject: &SymptomEndpoint, degradation: &Degradation) -> bool {
+        let other = degradation.server.as_ref().map_or(&degradation.client, |server| &server.name);
+        let direction = if degradation.server.is_some() { Direction::Outgoing } else { Direction::Incoming };
+        // If its own client cannot confirm the recovery of a server, any other one does.
+        let is_any_client = direction == Direction::Incoming && !self.runs(&SymptomEndpoint::outside(other.clone()));
+        let is_same_call = |exchange: &&Exchange<'_>| {
+            let is_same_end = exchange.other.as_ref().is_some_and(|end| end.name == *other);
+            (&exchange.own.name, exchange.direction, exchange.port) == (&subject.name, direction, degradation.port)
+                && (is_same_end || (is_any_client && !exchange.is_internal()))
+        };
+        let mut calls = self.exchanges.all.iter().filter(is_same_call);
+        calls.any(|exchange| is_good(exchange.counts, degradation.worse))
+            || self.has_changed(subject)
+            || degradation.server.as_ref().is_some_and(|server| self.has_started(server))
+    }
+
+    /// A workload that runs in a new container and does not publish the port has moved on purpose.
+    fn of_port(&self, server: &SymptomEndpoint, port: u16) -> bool {
+        let own = self.replicas(server).filter(|(host, _)| host.graph.peer == self.round.host.graph.peer);
+        let is_to_blame = |(_, container): (&HostEntry, &Container)| {
+            server.container.as_ref() == Some(&container.id)
+                || published_ports(container).any(|(outside, _)| outside == port)
+                || !self.runs(server)
+        };
+        open_ports(&self.round.host.graph).contains(&port) || server.container.is_none() || !{ own }.any(is_to_blame)
+    }
+
+    /// Whether a replica of this host has ended, or its workload has started since. False for a program without a container.
+    fn has_changed(&self, own: &SymptomEndpoint) -> bool {
+        own.container.is_some() && (self.round.running(own).is_none() || self.has_started(own))
+    }
+
+    fn has_started(&self, workload: &SymptomEndpoint) -> bool {
+        self.replicas(workload).any(|(host, container)| {
+            container.state.is_running() && container.started_at.is_some_and(|at| host.clock.ours(at) > self.bad_at)
+        })
+    }
+
+    fn runs(&self, workload: &SymptomEndpoint) -> bool {
+        self.replicas(workload).any(|(host, container)| host.life.is_live() && container.state.has_processes())
+    }
+
+    /// The containers of a workload on all hosts.
+    fn replicas(&self, workload: &SymptomEndpoint) -> impl Iterator<Item = (&'a HostEntry, &'a Container)> {
+        let hosts = self.round.cluster.hosts().map(|(_, host)| host);
+        let all = hosts.flat_map(|host| host.graph.containers.values().map(move |container| (host, &**container)));
+        all.filter(|(host, container)| SymptomEndpoint::of_container(&host.graph, container).name == workload.name)
+    }
+}
+
+/// Whether the requests of a round are nearer to the usual ones than to the bad ones.
+fn is_good(counts: &RequestCounts, worse: Worse) -> bool {
+    let percent = |count: u64| 100 * count / counts.requests().max(1);
+    counts.responses > 0
+        && match worse {
+            Worse::Errors(bad, usual) => percent(counts.failures()) <= bad.midpoint(usual).into(),
+            Worse::Rejections(bad, usual) => percent(counts.client_errors.into()) <= bad.midpoint(usual).into(),
+            Worse::Latency(bad, usual) => counts.latency.percentile(95).is_some_and(|now| now <= bad.midpoint(usual)),
+        }
+}

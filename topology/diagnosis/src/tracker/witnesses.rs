@@ -1,0 +1,97 @@
+//! Decides what it means that the diagnosis has lost a problem. That is a recovery only if a host that could see the problem reports.
+
+use topology::cluster::HostEntry;
+use topology::model::fact::{Site, SiteState, SymptomEndpoint};
+use topology::{Cluster, HostId, HostLiveness};
+
+use crate::problem::{Problem, Severity};
+
+/// The meaning of a missing problem.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Absence {
+    /// Its witnesses report, and see no fault.
+    Recovered,
+    /// One of its hosts has left the mesh, or was removed.
+    Removed,
+    /// Nobody could report it, for this reason.
+    Unseen(String),
+}
+
+impl Absence {
+    /// A live witness beats a silent one: a site that is up for one host is up, whatever a lost host has last said.
+    pub(super) fn of(cluster: &Cluster, problem: &Problem) -> Self {
+        let servers = hosts_of(cluster, problem.parties.iter());
+        let clients = hosts_of(cluster, problem.edges.iter().map(|edge| &edge.client));
+        let has_lost_host = servers.iter().chain(&clients).any(Option::is_none);
+        let over = if has_lost_host { Self::Removed } else { Self::Recovered };
+        if problem.severity != Severity::Critical {
+            return over;
+        }
+        if problem.is_of_lost_hosts() {
+            // This peer can have restarted, and still wait for a host. One that is gone has a problem in the diagnosis.
+            let is_awaited = |host: &&HostEntry| matches!(host.life, HostLiveness::Suspect { .. });
+            return servers.into_iter().flatten().find(is_awaited).map_or(over, Self::without);
+        }
+        let sites = cluster.sites();
+        let checks = Vec::from_iter(problem.sites.iter().filter_map(|url| sites.get(url.as_str())));
+        if !checks.is_empty() && checks.iter().all(|checks| checks.iter().any(|check| says(check, SiteState::Up))) {
+            return Self::Recovered;
+        }
+        let unseen_site = checks.into_iter().find_map(|checks| Self::of_site(checks));
+        unseen_site.or_else(|| Self::of_hosts(&servers)).or_else(|| Self::of_hosts(&clients)).unwrap_or(over)
+    }
+
+    /// See [`Problem::end_note`].
+    pub(super) fn end_note(self) -> Option<String> {
+        (self == Self::Removed).then(|| "A host has left the map, and scope has seen no recovery".to_owned())
+    }
+
+    /// `None` if a host has a verdict about the site. If that is "down", the diagnosis has a problem for it.
+    fn of_site(checks: &[(&HostEntry, &Site)]) -> Option<Self> {
+        let verdicts = [SiteState::Up, SiteState::Down, SiteState::Paused];
+        if checks.iter().any(|check| verdicts.iter().any(|state| says(check, *state))) {
+            return None;
+        }
+        let (host, site) = checks.iter().max_by_key(|(host, _)| host.life.is_live())?;
+        Some(match site.not_checked {
+            _ if !host.life.is_live() => Self::without(host),
+            Some(_) => Self::Unseen(format!("{} is not checked any more", site.url)),
+            None => Self::Unseen(format!("{} has not passed a check yet", site.url)),
+        })
+    }
+
+    /// `None` if one of the hosts reports completely, or if none is on the map.
+    fn of_hosts(hosts: &[Option<&HostEntry>]) -> Option<Self> {
+        let is_witness = |host: &&HostEntry| host.has_complete_facts() && host.graph.status.stopped.is_empty();
+        let mut known = hosts.iter().copied().flatten();
+        if known.clone().any(|host| is_witness(&host)) { None } else { known.next().map(Self::without) }
+    }
+
+    fn without(host: &HostEntry) -> Self {
+        let name = host.graph.name();
+        Self::Unseen(match host.graph.status.stopped.first() {
+            _ if !host.life.is_live() => format!("{name} does not respond"),
+            Some(source) => format!("the source {source} of {name} has stopped working"),
+            None => format!("the peer on {name} is still starting"),
+        })
+    }
+}
+
+/// Whether all hosts of a problem have just started. Their facts are incomplete, so the problem is no verdict.
+pub(super) fn are_all_starting(cluster: &Cluster, problem: &Problem) -> bool {
+    let is_starting =
+        |peer: &HostId| cluster.host(peer).is_some_and(|it| it.life.is_live() && !it.has_complete_facts());
+    problem.hosts().next().is_some() && problem.hosts().all(is_starting)
+}
+
+/// The hosts of some endpoints. `None` stands for a host that is not on the map.
+fn hosts_of<'c, 'p>(
+    cluster: &'c Cluster,
+    endpoints: impl Iterator<Item = &'p SymptomEndpoint>,
+) -> Vec<Option<&'c HostEntry>> {
+    endpoints.filter_map(|endpoint| endpoint.host.as_ref()).map(|peer| cluster.host(peer)).collect()
+}
+
+fn says((host, site): &(&HostEntry, &Site), state: SiteState) -> bool {
+    host.has_complete_facts() && site.state == state
+}

@@ -1,0 +1,38 @@
+//! Lists what scope should see, but does not. Only without any of these does an empty list of problems mean that all is well.
+
+use topology::Cluster;
+use topology::cluster::HostEntry;
+use topology::model::fact::SiteState;
+
+use crate::problem::LIST_MAX;
+use crate::wording::{cut, listed};
+
+/// One sentence without a final dot for each gap in what a cluster shows. A source that is off or unsupported is no gap.
+#[must_use]
+pub fn unknowns(cluster: &Cluster) -> Vec<String> {
+    if cluster.hosts().len() == 0 {
+        return vec!["No host reports".to_owned()];
+    }
+    cluster.hosts().flat_map(|(_, host)| of_host(host)).take(LIST_MAX).map(cut).collect()
+}
+
+fn of_host(host: &HostEntry) -> Vec<String> {
+    let graph = &host.graph;
+    let name = graph.name();
+    if !host.life.is_live() {
+        let state = |is_restarting| if is_restarting { "has not returned from a restart" } else { "does not respond" };
+        return Vec::from_iter(graph.expected.map(|expected| format!("{name} {}", state(expected.is_restarting))));
+    }
+    if graph.status.is_starting {
+        return vec![format!("The peer on {name} is still starting")];
+    }
+    let mut all = Vec::new();
+    match graph.status.stopped.len() {
+        0 => {}
+        1 => all.push(format!("The source {} of {name} has stopped working", listed(&graph.status.stopped))),
+        _ => all.push(format!("The sources {} of {name} have stopped working", listed(&graph.status.stopped))),
+    }
+    let doubtful = graph.checked_sites().filter(|site| site.state == SiteState::Doubtful);
+    all.extend(doubtful.map(|site| format!("{} has failed its last check from {name}", site.url)));
+    all
+}

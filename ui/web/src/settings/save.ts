@@ -1,0 +1,66 @@
+/** Sends settings to the hosts, and shows the result as a notice. */
+import type { Account } from "../account.svelte";
+import { includes } from "../account/login";
+import { notice } from "../kit/notice.svelte";
+import { sentence } from "../model/format";
+import { pathUrl, request } from "../net/api";
+import { fields } from "../protocol/parse";
+import type { Probe } from "../protocol/protocol";
+import type { Session } from "../session";
+import { hostsToAsk, parametersOf, type Setting } from "./settings";
+import { settingStrings } from "./strings";
+
+/** What a control for settings needs. */
+export interface Writer {
+  session: Session;
+  account: Account;
+}
+
+export function hasRole({ account }: Writer): boolean {
+  return includes(account.status?.level ?? null, "lifecycle");
+}
+
+/** Whether the page shows the controls. On a host, they also appear without the role, and say how to get it. */
+export function offersSettings(writer: Writer): boolean {
+  const { session, account } = writer;
+  if (session.isPast || session.screen !== "") return false;
+  return account.isHosted ? hasRole(writer) : recipients(writer, []).length > 0;
+}
+
+export function peerNowMs({ session }: Writer): number {
+  return Date.now() + session.state.clockOffsetMs;
+}
+
+/** Returns whether a host has taken the setting. `hosts` has the peer IDs of the hosts that the subject is on. */
+export async function save(writer: Writer, setting: Setting, hosts: readonly string[]): Promise<boolean> {
+  const parameters = parametersOf(setting, peerNowMs(writer));
+  const isOnlyHost = writer.session.state.probes?.length === 1;
+  const savedOn: string[] = [];
+  let error = "";
+  for (const { id, hostname } of recipients(writer, hosts)) {
+    const path = `api/hosts/${encodeURIComponent(id)}/settings`;
+    const outcome = await request("POST", pathUrl(document.baseURI, path, parameters));
+    if (!outcome.ok) {
+      error = sentence(outcome.message);
+      break;
+    }
+    if (isOnlyHost || fields<"NewSetting">(outcome.body)?.isForAllHosts === true) {
+      notice.show(settingStrings.saved, "done");
+      return true;
+    }
+    savedOn.push(hostname);
+  }
+  const isSaved = savedOn.length > 0;
+  notice.show(isSaved ? settingStrings.savedOnlyOn(savedOn) : error || settingStrings.failed, "problem");
+  return isSaved;
+}
+
+/** The hosted service keeps the settings itself, so it takes them under any ID, also if all hosts are lost. */
+function recipients(
+  { session, account }: Writer,
+  hosts: readonly string[],
+): Pick<Probe, "id" | "hostname">[] {
+  const { probes, peer } = session.state;
+  if (account.isHosted) return peer ? [peer] : [];
+  return hostsToAsk(probes ?? [], peer?.id ?? "", hosts);
+}
