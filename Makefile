@@ -47,6 +47,8 @@ FUZZ_TARGETS := $(basename $(notdir $(wildcard $(FUZZ)/fuzz_targets/*.rs)))
 FUZZ_SECONDS ?= 5
 # For `make fuzz-facts`: cases per recording.
 FUZZ_CASES ?= 10
+# For `make simulate-outages`. `make test` runs the seeds before these.
+SEEDS ?= 24..200
 # npm writes these files. make compares their times with the times of the sources. If the folder of such a file is deleted, make builds
 # it again.
 MODULES := $(WEB)/node_modules/.package-lock.json
@@ -179,7 +181,7 @@ group-lint: setup-unit lint check-docs check-licences
 group-hosts: other-e2e
 group-page: other-page-e2e
 group-api: test-openapi test-gitea
-group-diagnosis: test-drills incidents fuzz-facts
+group-diagnosis: test-drills incidents fuzz-facts simulate-outages
 group-connections: test-modes
 group-kernels: test-kernels test-other-kernels
 group-fuzz: $(PAGE) fuzz
@@ -277,6 +279,10 @@ fuzz: setup ## fuzz the classifier of packets and the decoders of messages from 
 		$(TARGET)/debug/fuzz-$$target -artifact_prefix=$(FUZZ)/artifacts/$$target- -max_total_time=$(FUZZ_SECONDS) -max_len=4096 \
 			-rss_limit_mb=1024 -print_final_stats=1 -verbosity=0 $(FUZZ)/corpus/$$target; \
 	done
+
+.PHONY: simulate-outages
+simulate-outages: ## run peers for virtual weeks of outages, restarts and partitions, from the seeds in SEEDS
+	SCOPE_SEEDS=$(SEEDS) $(LINTING_CARGO) test --locked --quiet --workspace --lib -- notify::simulation --nocapture
 
 .PHONY: ablate
 ablate: ## turn off each rule of the diagnosis and scale each constant, or those with NAME; takes half an hour
@@ -390,7 +396,7 @@ test-gitea: setup-gitea setup-e2e ## sign in at Gitea, a second real identity pr
 	$(call run-e2e,test(/^single_sign_on::gitea::/))
 
 .PHONY: test-upgrade
-test-upgrade: setup-e2e ## build the previous release, and upgrade three hosts one by one
+test-upgrade: setup-e2e ## build the previous release, upgrade three hosts at once, and restart them one by one
 	@scripts/build-previous.sh
 	$(call run-e2e,test(/^upgrade::/))
 

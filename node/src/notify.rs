@@ -13,6 +13,8 @@ mod delivery;
 mod duty;
 mod heartbeat;
 mod page;
+#[cfg(test)]
+mod simulation;
 mod target;
 #[cfg(test)]
 mod tests;
