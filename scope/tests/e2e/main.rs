@@ -33,6 +33,7 @@ mod launch;
 mod link_local_peers;
 mod logins;
 mod logs;
+mod lost_hosts;
 mod matrix;
 mod mesh;
 mod metrics;
