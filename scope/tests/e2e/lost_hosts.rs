@@ -105,7 +105,7 @@ fn with_systemd_a_reboot_causes_no_message_and_a_power_off_causes_one() {
     let systemd = boot();
     wait_expected(&Api::at(beta.address()), &alpha);
     systemd.power_off();
-    wait_line(&alpha, "problems", &[], &["UNKNOWN", "beta has not returned from a restart"]);
+    wait_line(&alpha, "problems", &[], &["UNKNOWN", "beta was shut down, and is expected back"]);
     holds_for("no message during the reboot", GONE, || no_loss(&messages));
     let systemd = boot();
     wait_life(&watcher.api(), "beta", Some("live"));

@@ -20,7 +20,8 @@ fn of_host(host: &HostEntry) -> Vec<String> {
     let graph = &host.graph;
     let name = graph.name();
     if !host.life.is_live() {
-        let state = |is_restarting| if is_restarting { "has not returned from a restart" } else { "does not respond" };
+        let state =
+            |is_restarting| if is_restarting { "was shut down, and is expected back" } else { "does not respond" };
         return Vec::from_iter(graph.expected.map(|expected| format!("{name} {}", state(expected.is_restarting))));
     }
     if graph.status.is_starting {

@@ -85,7 +85,7 @@ pub struct Trust {
     operator: Option<TokenVerifier>,
     former_operator: Option<TokenVerifier>,
     /// Whether any host may remove another one, because nobody has a key for that.
-    is_open: bool,
+    pub(crate) is_open: bool,
 }
 
 impl Entry {

@@ -106,6 +106,12 @@ impl Settings {
         Ok(self.trust.verify(entry.clone())?.host.is_none())
     }
 
+    /// Whether the mesh has no operator key.
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        self.trust.is_open
+    }
+
     /// Takes an entry from another peer.
     ///
     /// A setting outlives a revocation of its token and a rotation of its key. But the owner of such a token or key can give a new entry an
@@ -178,21 +184,24 @@ impl Settings {
         Ok(())
     }
 
-    /// At a limit, the oldest entry gives way, unless it lasts, is planned, or is newer than `new`.
+    /// At a limit, the oldest entry gives way, unless it lasts, is planned, or is newer than `new`. At the limit of all single hosts, the one
+    /// that ends last gives way otherwise. So invented hosts cannot keep the room for longer than their inventor goes on writing.
     fn make_room_for(&mut self, new: &Verified, now: Timestamp) -> Result<(), SettingsError> {
         type Writers<'a> = &'a dyn Fn(&Option<HostId>) -> bool;
         let count = |is_alike: Writers<'_>| self.registers.keys().filter(|key| is_alike(&key.0)).count();
         let is_of_same_writer = |host: &Option<HostId>| *host == new.host;
         let own_max = if new.host.is_some() { PER_HOST_MAX } else { FOR_ALL_MAX };
+        let is_at_own_limit = count(&is_of_same_writer) >= own_max;
         let (is_alike, max): (Writers<'_>, _) = match new.host {
-            _ if count(&is_of_same_writer) >= own_max => (&is_of_same_writer, own_max),
+            _ if is_at_own_limit => (&is_of_same_writer, own_max),
             Some(_) if count(&Option::is_some) >= OF_HOSTS_MAX => (&Option::is_some, OF_HOSTS_MAX),
             _ => return Ok(()),
         };
         let alike = self.registers.iter().filter(|((host, _), _)| is_alike(host));
-        let spent = alike.map(|(key, register)| (register.val.write.last_time(), key));
-        let oldest = spent.min().filter(|(time, _)| *time <= now.min(new.write.last_time()));
-        let key = oldest.ok_or(SettingsError::Full(max))?.1.clone();
+        let ends = alike.map(|(key, register)| (register.val.write.last_time(), key));
+        let oldest = ends.clone().min().filter(|(time, _)| *time <= now.min(new.write.last_time()));
+        let latest = || ends.max().filter(|(time, _)| !is_at_own_limit && *time > now.max(new.write.last_time()));
+        let key = oldest.or_else(latest).ok_or(SettingsError::Full(max))?.1.clone();
         self.registers.remove(&key);
         Ok(())
     }

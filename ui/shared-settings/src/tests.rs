@@ -162,6 +162,16 @@ fn a_host_that_writes_many_entries_displaces_only_its_own_past_ones() {
     assert_eq!((&results[63], &results[64]), (&Ok(false), &Err(SettingsError::Full(64))));
 }
 
+#[test]
+fn invented_hosts_cannot_fill_the_settings_with_entries_of_the_far_future() {
+    let mut settings = joined(0, day(0));
+    for (writer, number) in (10..42).flat_map(|writer| (0..64).map(move |number| (writer, number))) {
+        settings.learn(by_host(writer, &silence(&number.to_string(), day(99_999))), |_| false, day(1)).unwrap();
+    }
+    assert_eq!(settings.write(by_host(1, &silence("db", day(1))), day(1)), Ok(false));
+    assert_eq!(settings.entries().count(), 2048);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 

@@ -60,7 +60,7 @@ pub(super) fn routes(features: &Features) -> OpenApiRouter {
         .merge(past::routes::host_routes(&features.map.past))
         .merge(queries::routes::host_routes(&features.queries));
     reading_routes(features)
-        .merge(host_api::routes::routes(&features.host_api, of_host))
+        .merge(host_api::routes::routes(&features.host_api, &features.map.problems, of_host))
         .merge(auth::routes::routes(&features.auth))
         .merge(auth::devices::routes(&features.auth, features.status.notifications.clone()))
         .merge(status::routes::local_routes(&features.status))

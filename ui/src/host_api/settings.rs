@@ -14,6 +14,7 @@ use topology::{Cluster, HostId};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use crate::ProblemLog;
 use crate::auth::audit::AuditedAction;
 use crate::auth::{AccessError, Auth, Caller, Identity, credentials, guarded};
 use crate::http::error::{ApiError, bad_parameter};
@@ -26,6 +27,11 @@ enum WriteError {
     Settings(#[from] SettingsError),
     #[error("this needs the operator key, because {0}: add `--key operator.key`, or log in with a link from that key")]
     NeedsOperator(&'static str),
+    #[error(
+        "this needs a mesh with a secret, because {0}: do it on that host, remove a lost one with `sudo scope host rm NAME`, or \
+         secure the mesh with `sudo scope init`"
+    )]
+    NeedsSecret(&'static str),
     #[error("this peer observes no host; ask one that does")]
     NoHost,
     #[error("this host is not on the map")]
@@ -40,8 +46,9 @@ impl From<WriteError> for ApiError {
     }
 }
 
-pub(crate) fn routes(auth: &Arc<Auth>) -> OpenApiRouter {
-    guarded(OpenApiRouter::new().routes(routes!(write)).with_state(auth.clone()), auth, Role::Lifecycle)
+pub(crate) fn routes(auth: &Arc<Auth>, problems: &Arc<ProblemLog>) -> OpenApiRouter {
+    let state = (auth.clone(), problems.clone());
+    guarded(OpenApiRouter::new().routes(routes!(write)).with_state(state), auth, Role::Lifecycle)
 }
 
 /// Silences or dismisses a problem, plans maintenance, or removes a lost host.
@@ -58,7 +65,11 @@ pub(crate) fn routes(auth: &Arc<Auth>) -> OpenApiRouter {
     ("until" = Option<String>, Query, description = "The end, at most 30 days after the beginning. A `silence` without one lasts until its problem recovers."),
     ("reason" = Option<String>, Query, description = "The reason for `maintenance`."),
 ))]
-async fn write(State(auth): State<Arc<Auth>>, caller: Caller, request: Parts) -> Result<Json<NewSetting>, ApiError> {
+async fn write(
+    State((auth, problems)): State<(Arc<Auth>, Arc<ProblemLog>)>,
+    caller: Caller,
+    request: Parts,
+) -> Result<Json<NewSetting>, ApiError> {
     let path = request.uri.path_and_query().map_or("/", |path| path.as_str());
     let (_, write) = Write::parse(path).map_err(|error| ApiError::new(ErrorCode::BadParameter, &error))?;
     if now().seconds_until(write.at) > Settings::CLOCK_SKEW_MAX.as_secs() {
@@ -85,7 +96,7 @@ async fn write(State(auth): State<Arc<Auth>>, caller: Caller, request: Parts) ->
     let cluster = auth.server.cluster.borrow().clone();
     let (name, target) = for_audit_log(&cluster, &write, matches!(reach, Ok(true)));
     let action = AuditedAction::new(&auth, &caller, name, &target)?;
-    let checked = reach.and_then(|is_for_all_hosts| check_effect(&auth, &cluster, &write, is_for_all_hosts));
+    let checked = reach.and_then(|is_for_all_hosts| check_effect(&auth, &problems, &cluster, &write, is_for_all_hosts));
     let is_for_all_hosts = action.record(checked.and_then(|()| Ok(auth.settings.write(entry)?)))?;
     Ok(Json(NewSetting { is_for_all_hosts }))
 }
@@ -122,7 +133,13 @@ fn for_audit_log(cluster: &Cluster, write: &Write, is_for_all_hosts: bool) -> (&
 }
 
 /// Fails if the setting would have no effect.
-fn check_effect(auth: &Auth, cluster: &Cluster, write: &Write, is_for_all_hosts: bool) -> Result<(), WriteError> {
+fn check_effect(
+    auth: &Auth,
+    log: &ProblemLog,
+    cluster: &Cluster,
+    write: &Write,
+    is_for_all_hosts: bool,
+) -> Result<(), WriteError> {
     if write.decision == Decision::RemoveHost {
         let host =
             HostId::new(&write.subject).ok().and_then(|peer| cluster.host(&peer)).ok_or(WriteError::UnknownHost)?;
@@ -141,14 +158,22 @@ fn check_effect(auth: &Auth, cluster: &Cluster, write: &Write, is_for_all_hosts:
         Decision::Maintenance { from, until, .. } => until <= from.max(write.at),
         ref other => *other == Decision::EndSilence,
     };
-    let problems = diagnose(cluster);
+    // Only the log has the outages that nobody can see any more.
+    let problems = [diagnose(cluster), log.tracker().current()].concat();
     let is_elsewhere = |it: &Problem| it.subject == write.subject && it.hosts().all(|host| host.as_str() != own);
-    let covers_all = |silence: &Silence| silence.subject == write.subject && silence.host.is_none();
+    let mut listed = auth.settings.silences(cluster).listed(cluster, &problems, now());
+    listed.retain(|silence| silence.subject == write.subject);
+    let is_of_other_host = |silence: &Silence| silence.host.as_ref().is_some_and(|host| host.as_str() != own);
+    let elsewhere = |reason| match auth.settings.changes().borrow().is_open() {
+        true => WriteError::NeedsSecret(reason),
+        false => WriteError::NeedsOperator(reason),
+    };
     match is_end {
-        true if auth.settings.silences(cluster).listed(cluster, &problems, now()).iter().any(covers_all) => {
-            Err(WriteError::NeedsOperator("the silence covers all hosts"))
+        true if listed.iter().any(|silence| silence.host.is_none()) => Err(elsewhere("the silence covers all hosts")),
+        true if !listed.is_empty() && listed.iter().all(is_of_other_host) => {
+            Err(elsewhere("another host has written the silence"))
         }
-        false if problems.iter().any(is_elsewhere) => Err(WriteError::NeedsOperator("the problem is on another host")),
+        false if problems.iter().any(is_elsewhere) => Err(elsewhere("the problem is on another host")),
         _ => Ok(()),
     }
 }

@@ -12,10 +12,10 @@ use crate::{auth, host_api, page};
 /// The routes of one tenant. It has no route that acts on a host. It responds under any host name, because DNS rebinding does not give a
 /// page the token.
 pub(super) fn of_tenant(features: &Features) -> Router {
-    let refused = ["/api/hosts/{*path}", "/api/logins", "/api/logins/revoked"];
+    let refused = ["/api/hosts/{host}/{*path}", "/api/logins", "/api/logins/revoked"];
     let routes = reading_routes(features)
         .merge(auth::routes::hosted_routes(&features.auth))
-        .merge(host_api::settings::routes(&features.auth));
+        .merge(host_api::settings::routes(&features.auth, &features.map.problems));
     let routes = refused.into_iter().fold(routes, |routes, path| routes.route(path, any(only_shows)));
     measured(with_limits(routes.into()), &features.server)
 }

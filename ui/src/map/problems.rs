@@ -71,7 +71,8 @@ fn list(api: &MapApi, shown: &Shown, ended_since: Option<Timestamp>, reference: 
     let silences = api.auth.settings.silences(&cluster);
     apply(&silences, &cluster, &mut problems, now);
     let silences = silences.listed(&cluster, &problems, now);
-    let unknowns = unknowns(&cluster);
+    let mut unknowns = unknowns(&cluster);
+    unknowns.retain(|unknown| problems.iter().all(|problem| problem.summary != *unknown));
     let tracker = api.problems.tracker();
     if let Some(reference) = reference {
         let found = tracker.find(reference);

@@ -187,5 +187,5 @@ async fn a_stopped_source_and_a_silent_host_are_unknowns() {
     });
     let mut unknowns: Vec<String> = serde_json::from_value(a.problems().await["unknowns"].take()).expect("texts");
     unknowns.sort();
-    assert_eq!(unknowns, ["The source docker of a has stopped working", "b has not returned from a restart"]);
+    assert_eq!(unknowns, ["The source docker of a has stopped working", "b was shut down, and is expected back"]);
 }
