@@ -130,6 +130,7 @@ impl Announcements {
         let least = self.least;
         let is_news = |outage: &Outage| {
             outage.phase == Phase::Firing
+                && !outage.is_after_maintenance
                 && outage.current.as_ref().is_some_and(|problem| problem.severity <= least && problem.silence.is_none())
         };
         let open = || tracker.outages().iter().filter(|outage| outage.phase != Phase::Ended);

@@ -112,7 +112,10 @@ impl Silences {
         let is_listed = |silence: &&Silence| match silence.kind {
             _ if silence.until.is_some_and(|until| until <= now.max(silence.from)) => false,
             SilenceKind::Maintenance | SilenceKind::Label => true,
-            SilenceKind::Problem => problems.iter().any(|problem| silence.is_about(cluster, problem)),
+            SilenceKind::Problem => problems.iter().any(|problem| {
+                silence.is_about(cluster, problem)
+                    || problem.hosts().any(|it| silence.has_loss_of(it, cluster, problem))
+            }),
             SilenceKind::Dismissal => false,
         };
         self.0.iter().filter(is_listed).cloned().collect()
@@ -145,6 +148,7 @@ impl Silences {
             candidates().filter(|silence| silence.host.as_ref().is_none_or(|own| own == host)).find(|silence| {
                 (silence.kind == SilenceKind::Maintenance && silence.subject == name)
                     || silence.is_about(cluster, problem)
+                    || silence.has_loss_of(host, cluster, problem)
             })
         };
         for_all.or_else(|| problem.hosts().map(on_host).reduce(Option::and).flatten())
@@ -174,6 +178,15 @@ impl Silence {
                     || includes(&self.subject, without_rule(&problem.subject))
             }
         }
+    }
+
+    /// Whether the person has seen the loss of this host. A peer that is left alone joins all losses into one problem.
+    fn has_loss_of(&self, host: &HostId, cluster: &Cluster, problem: &Problem) -> bool {
+        let last_contact = cluster.host(host).and_then(|host| host.life.stale()?.since);
+        self.cause == Some(problem.cause())
+            && problem.is_of_lost_hosts()
+            && problem.parties.iter().any(|party| party.name == self.subject)
+            && last_contact.is_some_and(|contact| contact <= self.from)
     }
 
     /// Whether a problem is still the one that the person has seen. A less precise diagnosis, or a stop during the repair, is no other cause.

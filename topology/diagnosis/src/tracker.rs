@@ -20,7 +20,7 @@ use topology::{Cluster, Timestamp, Timing};
 
 use crate::problem::{Basis, LIST_MAX, PROBLEMS_MAX, Problem, Severity, id_of, reference};
 use crate::wording::cut;
-use crate::{Moment, Silence, Silences};
+use crate::{Moment, Silence, SilenceKind, Silences};
 use witnesses::Absence;
 
 /// A new outage is pending for this time, so that the symptoms of all hosts can arrive.
@@ -73,9 +73,15 @@ pub struct Outage {
     is_hidden: bool,
     /// Its stage.
     pub phase: Phase,
+    /// Whether its maintenance has just ended. A repair needs some time to show, so it is no news yet.
+    pub is_after_maintenance: bool,
+    /// When it was last under maintenance.
+    maintained_at: Option<Duration>,
     began_at: Duration,
     /// Since when `best` has had its cause.
     explained_at: Duration,
+    /// Whether that cause was settled before the restart of this peer, which can have lost what it knew about it.
+    was_settled: bool,
     /// The beginning of its first description, which can have been a warning.
     first_since: Timestamp,
     /// Until when it was a problem, and until when this was not only its remains.
@@ -140,7 +146,11 @@ impl Tracker {
             outage.end_round(now, cluster, &self.timing);
             if let Some(current) = &mut outage.current {
                 current.silence = silences.covering(cluster, current, now.at).cloned();
+                let is_maintained = current.silence.as_ref().is_some_and(|it| it.kind == SilenceKind::Maintenance);
+                outage.maintained_at = is_maintained.then_some(now.uptime).or(outage.maintained_at);
             }
+            let shows_repair_within = 2 * self.timing.check_interval;
+            outage.is_after_maintenance = outage.maintained_at.is_some_and(|at| now.since(at) < shows_repair_within);
         }
         for severity in [Severity::Critical, Severity::Warning] {
             let is_ended = |outage: &Outage| outage.phase == Phase::Ended && outage.best.severity == severity;
@@ -337,7 +347,10 @@ impl Outage {
         let outage = Self::new(&problem, Moment { uptime: Duration::ZERO, at: until.unwrap_or(now) });
         match until {
             Some(_) => Self { phase: Phase::Ended, current: None, end_note, ..outage },
-            None => Self { phase: Phase::Firing, ..outage },
+            None => {
+                let was_settled = problem.since.seconds_until(now) >= SETTLED_AFTER.as_secs();
+                Self { phase: Phase::Firing, was_settled, ..outage }
+            }
         }
     }
 
@@ -382,8 +395,8 @@ impl Outage {
 
     /// Whether its cause stands against another description. Only greater harm can still change it.
     fn is_settled(&self, against: &Problem, now: Moment) -> bool {
-        let has_held = !is_guess(&self.best) && now.uptime - self.explained_at >= SETTLED_AFTER;
-        has_held && against.severity >= self.best.severity
+        let has_held = self.was_settled || now.uptime - self.explained_at >= SETTLED_AFTER;
+        has_held && !is_guess(&self.best) && against.severity >= self.best.severity
     }
 
     /// Its best description, with its end.
@@ -420,6 +433,7 @@ impl Outage {
         } else if is_better && !is_repair && !is_settled {
             let old = std::mem::replace(&mut self.best, problem.clone());
             let has_held = now.since(std::mem::replace(&mut self.explained_at, now.uptime)) >= SPLIT_AFTER;
+            self.was_settled = false;
             let is_surer =
                 (problem.severity, problem.basis, is_guess(problem)) < (old.severity, old.basis, is_guess(&old));
             if is_surer || has_more_hosts || (problem.explains(&old) && problem.is_fault()) {
@@ -524,7 +538,10 @@ impl Outage {
         let is_former_effect = self.best.explains(problem) || self.best.id == problem.id;
         // After lost packets, the late responses of any connection look like harm in its server.
         let is_new_harm = has_own_harm(problem) && !self.best.kind.is(Tag::LostPackets);
-        let may_be_about_remains = !self.has_cause && problem.severity >= self.best.severity && !is_new_harm;
+        // After the clients have given up, the edges from an effect to its cause expire. That makes it no outage of its own.
+        let is_quiet = problem.quiet_since.is_some();
+        let may_be_about_remains =
+            (!self.has_cause || is_quiet) && problem.severity >= self.best.severity && !is_new_harm;
         let guessed_for = || self.common_effect(problem).filter(|_| may_be_about_remains);
         let Some(effect) = is_former_effect.then_some(&problem.subject).or_else(guessed_for).cloned() else {
             return false;
@@ -536,7 +553,7 @@ impl Outage {
         }
         let age = now.uptime - *self.remains.entry(problem.subject.clone()).or_insert(now.uptime);
         if self.has_cause || problem.severity != self.best.severity {
-            return age < SPLIT_AFTER;
+            return age < SPLIT_AFTER || (self.has_cause && is_quiet);
         }
         // An effect that no client has tried since is no outage of its own.
         let remains = age < REMAINS_MAX || problem.quiet_since.is_some_and(|at| at <= self.cause_seen_at);

@@ -889,7 +889,7 @@ impl RemoteName {
 pub struct ProbeStatus {
     /// Sources by name.
     pub sources: BTreeMap<String, SourceStatus>,
-    /// The names of the sources that hang, or that have failed after they had worked in this run.
+    /// The names of the sources that hang, or that have failed after they had worked.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub stopped: BTreeSet<String>,
     /// Whether the peer has just started, so that a missing fact means nothing yet.

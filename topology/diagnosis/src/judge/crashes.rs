@@ -52,6 +52,8 @@ pub(super) struct Crashes {
     began_at: Option<Timestamp>,
     /// The services that the judge has seen dead after a crash. They are reported until somebody starts or removes them.
     dead: HashSet<ContainerId>,
+    /// When each workload was last such a service. If it crashes again soon after its repair, it is no less needed.
+    dead_at: HashMap<String, Duration>,
 }
 
 impl Crashes {
@@ -75,6 +77,7 @@ impl Crashes {
         // After a restart, the containers arrive some rounds later.
         self.dead
             .retain(|id| graph.containers.get(id).map_or(now < STABLE, |container| !container.state.has_processes()));
+        self.dead_at.retain(|_, at| now - *at <= RECENT);
         self.kills.retain(|_, (series, _)| now - series.seen_at <= RECENT);
 
         let mut observations = Vec::new();
@@ -140,13 +143,15 @@ impl Crashes {
             matches!(Workload::of(container).kind, WorkloadKind::Orchestrated(by) if by != Orchestrator::Compose);
         let is_service = !is_orchestrated && !is_job(container) && !self.completed.contains(&subject.name);
         let stays_dead = container.state != ContainerState::Restarting;
-        let has_worked_before = container.is_application && exit.cause == ExitCause::FailedStart;
+        let has_worked_before = (container.is_application && exit.cause == ExitCause::FailedStart)
+            || self.dead_at.contains_key(&subject.name);
         let was_needed =
             has_worked(container, exit) || has_worked_before || past.was_in_use(&subject.name, round.now.uptime);
         if is_service && stays_dead && was_needed && Some(exit.at) >= self.began_at {
             self.dead.insert(container.id.clone());
         }
         let is_outage = self.dead.contains(&container.id);
+        self.dead_at.extend(is_outage.then(|| (subject.name.clone(), round.now.uptime)));
         Observation {
             is_outage,
             ..Observation::new(subject, Topic::State("crashed"), SymptomKind::Crashed(exit), round.now)

@@ -1,7 +1,8 @@
 //! Decides what it means that the diagnosis has lost a problem. That is a recovery only if a host that could see the problem reports.
 
 use topology::cluster::HostEntry;
-use topology::model::fact::{Site, SiteState, SymptomEndpoint};
+use topology::model::fact::{Site, SiteState, SourceStatus, SymptomEndpoint};
+use topology::model::kind::KindClass;
 use topology::{Cluster, HostId, HostLiveness};
 
 use crate::problem::{Problem, Severity};
@@ -38,12 +39,15 @@ impl Absence {
             return Self::Recovered;
         }
         let unseen_site = checks.into_iter().find_map(|checks| Self::of_site(checks));
-        unseen_site.or_else(|| Self::of_hosts(&servers)).or_else(|| Self::of_hosts(&clients)).unwrap_or(over)
+        unseen_site
+            .or_else(|| Self::of_hosts(&servers, problem))
+            .or_else(|| Self::of_hosts(&clients, problem))
+            .unwrap_or(over)
     }
 
     /// See [`Problem::end_note`].
     pub(super) fn end_note(self) -> Option<String> {
-        (self == Self::Removed).then(|| "A host has left the map, and scope has seen no recovery".to_owned())
+        (self == Self::Removed).then(|| "Its host has left or was removed, and scope has seen no recovery".to_owned())
     }
 
     /// `None` if a host has a verdict about the site. If that is "down", the diagnosis has a problem for it.
@@ -61,19 +65,35 @@ impl Absence {
     }
 
     /// `None` if one of the hosts reports completely, or if none is on the map.
-    fn of_hosts(hosts: &[Option<&HostEntry>]) -> Option<Self> {
-        let is_witness = |host: &&HostEntry| host.has_complete_facts() && host.graph.status.stopped.is_empty();
-        let mut known = hosts.iter().copied().flatten();
-        if known.clone().any(|host| is_witness(&host)) { None } else { known.next().map(Self::without) }
+    fn of_hosts(hosts: &[Option<&HostEntry>], problem: &Problem) -> Option<Self> {
+        let excuse = |host: &HostEntry| {
+            if !host.has_complete_facts() {
+                return Some(Self::without(host));
+            }
+            let source = host.graph.status.stopped.iter().find(|source| can_show(source, problem))?;
+            Some(Self::Unseen(format!("the source {source} of {} has stopped working", host.graph.name())))
+        };
+        hosts.iter().copied().flatten().map(excuse).reduce(|first, next| next.and(first)).flatten()
     }
 
     fn without(host: &HostEntry) -> Self {
         let name = host.graph.name();
-        Self::Unseen(match host.graph.status.stopped.first() {
-            _ if !host.life.is_live() => format!("{name} does not respond"),
-            Some(source) => format!("the source {source} of {name} has stopped working"),
-            None => format!("the peer on {name} is still starting"),
+        Self::Unseen(match host.life.is_live() {
+            true => format!("the peer on {name} is still starting"),
+            false => format!("{name} does not respond"),
         })
+    }
+}
+
+/// Whether the source with this name can have shown a problem.
+fn can_show(source: &str, problem: &Problem) -> bool {
+    let is_in_container = problem.parties.iter().any(|party| party.container.is_some());
+    match source {
+        "requests" => problem.kind.class() == KindClass::Degraded,
+        "checks" | "certificates" => !problem.sites.is_empty(),
+        "systemd" => !is_in_container,
+        "names" | "settings" => false,
+        _ => is_in_container || !SourceStatus::is_runtime(source),
     }
 }
 

@@ -3,13 +3,16 @@
 use std::time::Duration;
 
 use diagnosis::{Basis, Kind, Moment, PathStep, Phase, Problem, Severity, Silences, Tracker};
-use topology::model::fact::SymptomEndpoint;
-use topology::{Cluster, Timestamp};
+use topology::cluster::ClusterWriter;
+use topology::model::fact::{Fact, Host, ProbeStatus, SymptomEndpoint};
+use topology::model::graph::FactChange;
+use topology::{Cluster, ContainerId, HostId, HostLiveness, Timestamp};
 
 #[derive(Default)]
 struct Peer {
     tracker: Tracker,
     seconds: u64,
+    cluster: Cluster,
 }
 
 impl Peer {
@@ -19,7 +22,7 @@ impl Peer {
         for _ in 0..seconds / 2 {
             self.seconds += 2;
             let now = Moment { uptime: Duration::from_secs(self.seconds), at: Timestamp(1000 * self.seconds) };
-            self.tracker.observe(now, &Cluster::default(), problems, &Silences::default());
+            self.tracker.observe(now, &self.cluster, problems, &Silences::default());
             shown.push(subjects(&self.tracker.current()));
         }
         shown.dedup();
@@ -253,4 +256,33 @@ fn an_outage_lasts_while_a_stall_hides_it_even_if_the_peer_has_stalled_too() {
     assert_eq!((peer.tracker.outages()[0].phase, peer.tracker.past()), (Phase::Firing, vec![]));
     peer.in_hindsight();
     assert_eq!(peer.tracker.find("api").unwrap().until, Some(Timestamp(602_000)));
+}
+
+#[test]
+fn a_missing_outage_ends_only_if_its_host_could_report_it() {
+    let stopped = |source: &str| ProbeStatus { stopped: [source.to_owned()].into(), ..ProbeStatus::default() };
+    let (live, gone) = (HostLiveness::Live, HostLiveness::Gone { since: Timestamp(9000) });
+    let cases = [
+        (live, ProbeStatus::default(), None),
+        (gone, ProbeStatus::default(), Some("a does not respond")),
+        (live, ProbeStatus { is_starting: true, ..ProbeStatus::default() }, Some("the peer on a is still starting")),
+        (live, stopped("docker"), Some("the source docker of a has stopped working")),
+        (live, stopped("systemd"), None),
+        (live, stopped("requests"), None),
+    ];
+    let host = HostId::new("a").unwrap();
+    let container = Some(ContainerId::new("1").unwrap());
+    let party = SymptomEndpoint { name: "db".to_owned(), host: Some(host.clone()), container };
+    for (life, status, want) in cases {
+        let mut peer = Peer::default();
+        peer.run(10, &[Problem { kind: Kind::Crashed, parties: vec![party.clone()], ..db() }]);
+        let mut writer = ClusterWriter::default();
+        let facts = [Fact::Host(Host { name: "a".to_owned(), ..Host::default() }), Fact::Status(status)];
+        writer.apply(&host, facts.map(FactChange::put));
+        writer.set_life(&host, life);
+        peer.cluster = writer.cluster();
+        peer.run(3600, &[]);
+        let want = want.map(|reason| format!("scope cannot tell whether it is over, because {reason}"));
+        assert_eq!(peer.tracker.current().pop().map(|problem| problem.impact), want);
+    }
 }
