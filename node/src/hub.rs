@@ -83,7 +83,7 @@ pub(crate) struct Hub {
     relay: Relay,
     pub(crate) presence: Presence,
     copied_key: CopiedKey,
-    local_facts: LocalFacts,
+    pub(crate) local_facts: LocalFacts,
     publisher: Publisher,
     summaries: SummarySchedule,
     /// `None` if this peer uses a service.
@@ -337,7 +337,7 @@ impl Hub {
             member.revoked_tokens.learn(changes);
             member.dial_back.learn(peer, changes);
         }
-        self.relay.learn(changes);
+        self.relay.learn(&self.mesh, changes);
         self.map.take_changes(self.now(), &self.mesh, peer, changes);
     }
 

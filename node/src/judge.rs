@@ -78,8 +78,10 @@ impl JudgeTask {
             if let Some(recording) = &mut recording {
                 recording.record(now.at, &cluster, &signals, &recorded_logs).await;
             }
+            // Until then, the judge holds back the symptoms of the last run, and a write would lose them.
+            let is_complete = cluster.host(&self.own).is_some_and(HostEntry::has_complete_facts);
             drop(cluster);
-            if let Some(files) = &mut files {
+            if let Some(files) = files.as_mut().filter(|_| is_complete) {
                 files.save(&mut judge, now);
             }
             if has_lost_signals || judge.is_overloaded() {

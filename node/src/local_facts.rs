@@ -48,6 +48,8 @@ pub(crate) struct LocalFacts {
     stalled: BTreeSet<SourceId>,
     /// Sources that have worked in this run.
     worked: BTreeSet<SourceId>,
+    /// In the front: the names of the sources that had stopped working in the last run. A restart does not repair them.
+    pub(crate) stopped_before: BTreeSet<String>,
     costs: BTreeMap<SourceId, u32>,
     losses: BTreeMap<SourceId, u64>,
     /// The metrics that each runtime has measured. They are used for containers that the process probe cannot measure.
@@ -319,6 +321,10 @@ impl LocalFacts {
         status.stopped = self.worked.union(&self.stalled).filter(has_stopped).map(SourceId::to_string).collect();
         status.stopped.extend(self.core_status.stopped.iter().cloned());
         status.sources.extend(self.core_status.sources.clone());
+        let is_still_off = |name: &&String| {
+            status.sources.get(*name).is_some_and(|it| it.state == SourceState::Off && !it.is_unused())
+        };
+        status.stopped.extend(self.stopped_before.iter().filter(is_still_off).cloned());
         status
     }
 
@@ -476,6 +482,19 @@ mod tests {
             (by_docker(&[]), vec![None]), // Docker has removed it, and the process probe has not noticed it yet
             (measured(), vec![]),
         ]);
+    }
+
+    #[test]
+    fn a_source_has_stopped_if_it_fails_after_it_has_worked_also_in_the_last_run() {
+        use SourceState::{Off, Ok};
+        let cases: [(bool, &[SourceState], bool); 4] =
+            [(false, &[Off], false), (false, &[Ok, Off], true), (true, &[Off], true), (true, &[Off, Ok], false)];
+        for (had_stopped, states, want) in cases {
+            let mut local_facts = LocalFacts::default();
+            local_facts.stopped_before.extend(had_stopped.then(|| "docker".to_owned()));
+            states.iter().for_each(|state| local_facts.take(docker(*state)));
+            assert_eq!(local_facts.published_status().stopped.contains("docker"), want, "{had_stopped} {states:?}");
+        }
     }
 
     #[test]

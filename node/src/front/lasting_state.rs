@@ -1,12 +1,15 @@
-//! The state with which an outage outlasts a restart: the problems, the expected hosts and the shared settings.
+//! The state with which an outage outlasts a restart: the problems, the expected hosts, the shared settings and the stopped sources.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use gossip::identity::secret::{ClusterSecret, LabelledKey};
 use probe::schedule::read_clocks;
 use shared_settings::{Settings, Trust};
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
+use topology::{Cluster, HostId};
 use tracing::info;
 use ui::{ProblemLog, RevokedTokens, SharedSettings};
 
@@ -18,6 +21,7 @@ use crate::state_files::StateFiles;
 const PROBLEMS_FILE: &str = "problems.json";
 const HOSTS_FILE: &str = "hosts.json";
 const SETTINGS_FILE: &str = "shared-settings.json";
+const STOPPED_SOURCES_FILE: &str = "stopped-sources.json";
 
 /// Time between two looks for changes.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -34,12 +38,14 @@ pub(super) struct LastingState {
     pub(super) problems: Arc<ProblemLog>,
     /// It has the settings too.
     pub(super) roster: SharedRoster,
+    /// The sources that had stopped working when the last run ended.
+    pub(super) stopped_sources: BTreeSet<String>,
     files: StateFiles,
     stores_problems: bool,
     /// A peer that only shows the map does not run for long enough to miss a host.
     stores_hosts: bool,
-    /// The label of the operator key, which tells this mesh from others. `None` without such a key.
-    mesh: Option<[u8; 16]>,
+    /// Tells this mesh from others. It outlasts a rotation of the secret.
+    mesh: [u8; 16],
 }
 
 impl LastingState {
@@ -53,7 +59,6 @@ impl LastingState {
         let secret = config.mesh.secret();
         let current: Vec<LabelledKey> = secret.into_iter().flat_map(ClusterSecret::operator_keys).collect();
         let former: Vec<LabelledKey> = secret.into_iter().flat_map(ClusterSecret::former_operator_keys).collect();
-        let labels = Vec::from_iter(current.iter().chain(&former).map(|(label, _)| *label));
         // The hosts of a service do not see each other.
         let has_peers = matches!(config.mesh, crate::Membership::Peers(_));
         let trust = if has_peers { Trust::of_mesh(current, former) } else { Trust::default() };
@@ -62,17 +67,18 @@ impl LastingState {
         let state = Self {
             problems: Arc::new(ProblemLog::new(timing)),
             roster: SharedRoster::new(timing, SharedSettings::new(settings, identity.keypair(), revoked)),
+            stopped_sources: files.read(STOPPED_SOURCES_FILE),
             files,
             stores_problems: config.demo.is_none() && config.history.recording_bytes_max > 0,
             stores_hosts: config.host.is_some() && has_peers,
-            mesh: labels.first().copied(),
+            mesh: config.mesh.cluster().0,
         };
         if state.stores_problems {
             state.problems.restore(state.files.read(PROBLEMS_FILE));
         }
         if state.stores_hosts {
-            let (mesh, hosts): (Option<[u8; 16]>, StoredRoster) = state.files.read(HOSTS_FILE);
-            if mesh.map_or(labels.is_empty(), |mesh| labels.contains(&mesh)) {
+            let (mesh, hosts): ([u8; 16], StoredRoster) = state.files.read(HOSTS_FILE);
+            if mesh == state.mesh {
                 state.roster.lock().restore(hosts, timing.return_within, state.roster.now());
                 state.roster.advance();
             } else if !hosts.is_empty() {
@@ -83,7 +89,7 @@ impl LastingState {
     }
 
     /// Stores each change. Runs until it is dropped.
-    pub(super) async fn follow(self) {
+    pub(super) async fn follow(mut self, cluster: watch::Receiver<Cluster>, own: HostId) {
         let mut settings = self.roster.settings.changes();
         let mut problems_version = self.problems.tracker().version();
         let mut hosts_version = self.roster.lock().version();
@@ -107,6 +113,12 @@ impl LastingState {
             if is_all_due || (version != hosts_version && hosts_saved_at.elapsed() >= HOSTS_SAVED_AFTER) {
                 (hosts_version, hosts_saved_at) = (version, Instant::now());
                 self.save_hosts();
+            }
+            let own =
+                cluster.borrow().host(&own).filter(|it| it.has_complete_facts()).map(|it| it.graph.status.clone());
+            if let Some(status) = own.filter(|status| status.stopped != self.stopped_sources) {
+                self.stopped_sources.clone_from(&status.stopped);
+                self.files.write(STOPPED_SOURCES_FILE, &self.stopped_sources);
             }
         }
     }

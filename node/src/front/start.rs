@@ -94,7 +94,7 @@ impl Peer<'_> {
         let mesh = self.start_hub(joined, PeerMetrics::new(&mut registry), &state, farewell);
         let stores = history_thread::stores(config, &self.directory, &self.id);
         self.start_notifications(&mesh, &state.problems);
-        self.tasks.spawn_until_stopped(state.clone().follow());
+        self.tasks.spawn_until_stopped(state.clone().follow(mesh.map.cluster.clone(), self.id.clone()));
 
         let (results, check_results) = watch::channel(Arc::default());
         let judge = config.host.as_ref().map(|host| {
@@ -208,6 +208,7 @@ impl Peer<'_> {
             Hub::new(mesh, joined.hub, metrics, copied_key, state.roster.clone());
         if let Some(host) = &self.config.host {
             hub.presence = Presence::of_host(host.timing, host.is_ephemeral, self.identity.has_run_before());
+            hub.local_facts.stopped_before.clone_from(&state.stopped_sources);
         }
         hub.awaits_first_facts = self.config.host.is_some() && self.identity.has_run_before();
         self.tell_core(hub.flows_to_mark.subscribe(), |marks| ToCore::Marks(marks.take()));

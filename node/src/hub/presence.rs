@@ -6,10 +6,10 @@ use bytes::Bytes;
 use gossip::EntryKey;
 use gossip::mesh::Input;
 use shared_settings::{Decision, Write};
-use topology::Timing;
 use topology::model::codec;
 use topology::model::fact::{Expected, Fact};
 use topology::model::graph::FactChange;
+use topology::{FactKey, Timing};
 use tracing::debug;
 
 use super::relay::setting_entry;
@@ -77,7 +77,10 @@ impl Hub {
                 let fact = Fact::Expected(Expected { is_restarting: true });
                 vec![entry(fact.key().to_string().as_bytes(), codec::encode(&fact).into())]
             }
-            (Farewell::Leave, true) => vec![entry(LEAVE_KEY, Bytes::new()), self.own_removal()],
+            (Farewell::Leave, true) => {
+                let (expected, _) = entry(FactKey::Expected.to_string().as_bytes(), Bytes::new());
+                vec![(expected, None), entry(LEAVE_KEY, Bytes::new()), self.own_removal()]
+            }
             (_, false) => vec![entry(LEAVE_KEY, Bytes::new())],
         };
         if self.mesh.live_peers() < 2 {

@@ -66,11 +66,12 @@ impl Relay {
         self.settings.mark_changed();
     }
 
-    /// Takes the new entries of another peer.
-    pub(super) fn learn(&self, changes: &[EntryChange]) {
+    /// Takes the new entries of another peer. A record of a loss can be outdated, also one about this peer, so the mesh counts more.
+    pub(super) fn learn(&self, mesh: &Mesh, changes: &[EntryChange]) {
         learn_settings(&self.roster.settings, changes);
         for (id, value) in with_prefix(LOST_HOST, changes) {
-            if let (Ok(peer), Ok(record)) = (id.parse(), serde_json::from_slice(value)) {
+            let silent = id.parse().ok().filter(|peer| mesh.life(*peer) != PeerLiveness::Live);
+            if let (Some(peer), Ok(record)) = (silent, serde_json::from_slice(value)) {
                 self.roster.lock().learn_loss(&host_id(peer), record, self.roster.now().at);
             }
         }
@@ -142,7 +143,10 @@ impl Hub {
         changes.extend(self.relay.assign(now, &self.mesh, &live));
         if !changes.is_empty() {
             for change in changes {
-                self.publisher.put_entry(now, &self.mesh, change, Priority::Urgent(1));
+                // The records of many lost hosts must not use up the budget for symptoms.
+                let is_record = change.1.is_some() && !is_setting(&change.0);
+                let priority = if is_record { Priority::Lazy } else { Priority::Urgent(1) };
+                self.publisher.put_entry(now, &self.mesh, change, priority);
             }
             self.publish(now);
         }

@@ -260,3 +260,22 @@ fn revoked_tokens_reach_other_peers_and_are_passed_on() {
     assert_eq!(published.get(change.key.as_bytes()), Some(statement.as_bytes()));
     assert_eq!(cluster.borrow().hosts().count(), 0, "a peer that only revokes tokens is no host of the map");
 }
+
+#[test]
+fn a_peer_learns_the_loss_of_another_host_but_not_its_own() {
+    let (mut hub, _cluster) = hub(ReplicaLimits::default());
+    let (own, other) = (hub.mesh.origin().peer, Origin::from_bytes([9; 32]));
+    let shared = hub.roster.roster.clone();
+    let mut theirs = crate::roster::Roster::default();
+    let gone = topology::HostLiveness::Gone { since: shared.now().at };
+    for peer in [own, other] {
+        theirs.see(&crate::host_id(peer), gone, Some(topology::model::fact::Expected::default()), shared.now());
+    }
+    let changes = Vec::from_iter(theirs.lost().map(|(host, record)| gossip::EntryChange {
+        version: Version(1),
+        key: gossip::EntryKey::new(format!("lost-host/{host}").as_bytes()).expect("a short key"),
+        value: Some(crate::state_files::json(record).into()),
+    }));
+    hub.take_changes(Origin::from_bytes([8; 32]), &changes);
+    assert_eq!([own, other].map(|peer| shared.lock().life(&crate::host_id(peer))), [None, Some(gone)]);
+}

@@ -1,6 +1,7 @@
 //! Connects a [`Roster`] with the clocks and the mesh.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -25,6 +26,12 @@ const READ_EVERY: Duration = Duration::from_secs(3);
 
 /// A live peer without the facts of a host for this time has been started with `--no-probe`.
 const FACTS_WITHIN: Duration = Duration::from_mins(1);
+
+/// A peer that has not run for this time was suspended or stopped.
+const ASLEEP_AFTER: Duration = Duration::from_mins(1);
+
+/// For this time after its sleep, a peer reads what has waited in its sockets. That is no sign of life.
+const WAKES_WITHIN: Duration = Duration::from_secs(15);
 
 /// The roster of a peer or a tenant, with the settings that remove hosts from it. All clones share both.
 #[derive(Clone, Debug)]
@@ -65,11 +72,45 @@ pub(crate) struct RosterFeed {
     next_read: Time,
     /// The live peers of the roster that are no hosts, and since when.
     without_facts: BTreeMap<PeerId, Time>,
+    sleep: Sleep,
+}
+
+/// Notices that this peer has slept. The mesh dates the last contact with a host that has died meanwhile at the end of the sleep, and
+/// so possibly after the removal of that host.
+#[derive(Debug, Default)]
+pub(super) struct Sleep {
+    awake_at: Option<Timestamp>,
+    last: Range<Timestamp>,
+}
+
+impl Sleep {
+    pub(super) fn note_awake(&mut self, now: Timestamp) {
+        let before = self.awake_at.replace(now);
+        if let Some(before) = before.filter(|before| before.seconds_until(now) >= ASLEEP_AFTER.as_secs()) {
+            self.last = before..Timestamp(now.0 + 1000 * WAKES_WITHIN.as_secs());
+        }
+    }
+
+    /// Moves a last contact during the sleep to its beginning.
+    pub(super) fn corrected(&self, mut life: HostLiveness) -> HostLiveness {
+        if let HostLiveness::Suspect { since } | HostLiveness::Gone { since } = &mut life
+            && self.last.contains(since)
+        {
+            *since = self.last.start;
+        }
+        life
+    }
 }
 
 impl RosterFeed {
     pub(crate) fn new(roster: SharedRoster) -> Self {
-        Self { roster, outdated: VecDeque::new(), next_read: Time::ZERO, without_facts: BTreeMap::new() }
+        Self {
+            roster,
+            outdated: VecDeque::new(),
+            next_read: Time::ZERO,
+            without_facts: BTreeMap::new(),
+            sleep: Sleep::default(),
+        }
     }
 
     /// Takes each output of the mesh, before the map does.
@@ -86,6 +127,7 @@ impl RosterFeed {
 
     /// Does the work that is due. Call this about once a second.
     pub(crate) fn maintain(&mut self, now: Time, mesh: &Mesh) {
+        self.sleep.note_awake(read_clocks().at);
         for (peer, _) in self.without_facts.extract_if(.., |_, since| now >= *since + FACTS_WITHIN) {
             self.roster.lock().remove(&host_id(peer));
         }
@@ -115,7 +157,8 @@ impl RosterFeed {
         if mesh.entry(peer, LEAVE_KEY).is_some() || (is_host && expected.is_none()) {
             return self.roster.lock().remove(&host);
         }
-        let life = host_liveness(now, mesh, peer);
+        self.sleep.note_awake(read_clocks().at);
+        let life = self.sleep.corrected(host_liveness(now, mesh, peer));
         self.roster.lock().see(&host, life, expected.filter(|_| is_host), self.roster.now());
         if is_host {
             self.read_facts(mesh, peer);

@@ -126,3 +126,11 @@ fn invented_hosts_fill_the_roster_only_up_to_its_limits() {
     assert!((BYTES_MAX / 2..BYTES_MAX + (1 << 20)).contains(&bytes), "{bytes}");
     assert!(roster.lost().count() == HOSTS_MAX && roster.problem().is_some());
 }
+
+#[test]
+fn a_peer_that_has_slept_dates_its_last_contacts_before_the_sleep() {
+    let mut sleep = shared::Sleep::default();
+    [99, 100, 5000, 5001].into_iter().for_each(|second| sleep.note_awake(at(second)));
+    let gone = |second| HostLiveness::Gone { since: at(second) };
+    assert_eq!([90, 5002, 5020].map(|second| sleep.corrected(gone(second))), [90, 100, 5020].map(gone));
+}

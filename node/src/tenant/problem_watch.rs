@@ -130,7 +130,7 @@ impl ProblemWatch {
         }
         self.has_past = false;
         let versions = (summary.version, self.roster.lock().version());
-        let is_quiet = summary.is_quiet() && self.roster.lock().silent().next().is_none();
+        let is_quiet = summary.is_quiet() && self.roster.lock().silent().next().is_none() && self.open_problems() == 0;
         let has_new_settings = self.settings.has_changed().unwrap_or_default();
         let is_outdated = self.look.as_ref().is_none_or(|look| {
             let is_old = look.ended.elapsed() > LOOK_AGAIN_AFTER && !is_quiet;

@@ -50,6 +50,7 @@ struct Link {
 }
 
 pub(super) struct Peer {
+    id: HostId,
     started_at: Second,
     /// When it has read its sources.
     ready_at: Second,
@@ -89,6 +90,7 @@ impl Peer {
             Notifier::new(machine.id.clone(), &target, Severity::Critical, epoch + Duration::from_secs(now));
         notifier.delivery.restore(announcements);
         machine.peer = Some(Self {
+            id: machine.id.clone(),
             started_at: now,
             ready_at: now + takes,
             epoch,
@@ -180,7 +182,8 @@ impl Peer {
             }
             replace_facts(&mut self.writer, old.as_ref().map(|link| &*link.entries), entries);
             entries.settings.iter().for_each(|entry| drop(self.settings.learn(entry.clone(), |_| false, at)));
-            entries.lost_hosts.iter().for_each(|(host, record)| self.roster.learn_loss(host, record.clone(), at));
+            let others = entries.lost_hosts.iter().filter(|(host, _)| *host != self.id);
+            others.for_each(|(host, record)| self.roster.learn_loss(host, record.clone(), at));
         }
         let life = old.and_then(|link| link.life).filter(|_| !is_new);
         self.links.insert(
@@ -206,7 +209,6 @@ impl Peer {
             self.writer
                 .set_clock(host, ClockOffset { ahead_ms: 1000 * (link.entries.clock_ahead_s - machine.clock_ahead_s) });
         }
-        self.roster.remove(&machine.id);
         self.roster.advance(moment, |host| self.settings.removed_at(host, moment.at));
         let is_dropped =
             |host: &HostId, link: &mut Link| now >= link.heard_at + FORGET_AFTER || self.roster.life(host).is_none();
