@@ -27,6 +27,7 @@ pub(crate) fn host(HostCommand::Rm(args): &HostCommand) -> Result<()> {
         }
         for peer in lost {
             mesh.write(&Subject { name: peer.id.to_string(), hosts: BTreeSet::new() }, Decision::RemoveHost).await?;
+            mesh.wait_until_removed(&peer.id).await?;
             print_line(format_args!("Removed {}. If it responds again, it is back.", peer.host))?;
         }
         Ok(())

@@ -92,7 +92,7 @@ async fn end(mesh: &Mesh, subject: &Subject, problem: Option<&Problem>) -> Resul
         };
         let hosts =
             mesh.write(&Subject { name: subject.clone(), hosts: host.iter().cloned().collect() }, decision).await?;
-        print_line(format_args!("{subject} is not {result} any more on {hosts}."))?;
+        print_line(format_args!("{subject} is no longer {result} on {hosts}."))?;
     }
     Ok(())
 }

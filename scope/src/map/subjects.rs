@@ -1,6 +1,7 @@
 //! Finds what a name on the command line means, and writes a shared setting about it.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use api::client::encoded;
@@ -40,6 +41,18 @@ impl Mesh {
         Ok(Self { requests, problems, peers })
     }
 
+    /// Waits until no open problem is on a removed host, so that the next command shows the result. Gives up after some seconds.
+    pub(super) async fn wait_until_removed(&self, host: &HostId) -> Result<()> {
+        for _ in 0..20 {
+            let Problems { problems, .. } = self.requests.peer.get("/api/problems").await?;
+            if !problems.iter().any(|problem| problem.hosts().any(|other| other == host)) {
+                break;
+            }
+            tokio::time::sleep(Duration::from_millis(500)).await;
+        }
+        Ok(())
+    }
+
     /// The worst open problem with this ID, reference, site or subject.
     pub(super) fn problem(&self, name: &str) -> Option<&Problem> {
         let all = || self.problems.problems.iter();
@@ -76,12 +89,20 @@ impl Mesh {
         let peer = &self.requests.peer;
         if name.contains("://") {
             let Sites { sites } = peer.get("/api/sites").await?;
-            let site = sites.iter().find(|site| site.url.trim_end_matches('/') == name.trim_end_matches('/'));
+            // The URL of a site on the loopback interface ends in the name of its host.
+            let is_called = |url: &str| url.trim_end_matches('/') == name.trim_end_matches('/');
+            let own = self.peers.iter().find(|peer| peer.is_self).map(|peer| format!("#{}", peer.host));
+            let is_own = |url: &str| own.as_ref().and_then(|own| url.strip_suffix(own)).is_some_and(is_called);
+            let site = sites.iter().find(|site| is_called(&site.url) || is_own(&site.url));
             if let Some(site) = site {
-                return Ok(vec![on(&site.url, None)]);
+                // The problem of a site is on the host of its workload, and otherwise on those that check it.
+                let server = site.workload.as_ref().and_then(|workload| workload.host.as_ref());
+                let checkers = self.peers.iter().filter(|peer| server.is_none() && site.hosts.contains(&peer.host));
+                let hosts = checkers.map(|peer| &peer.id).chain(server).cloned().collect();
+                return Ok(vec![Subject { name: site.url.clone(), hosts }]);
             }
         }
-        let matches: Vec<NameMatch> = peer.get(&format!("/api/containers?name={}", encoded(name))).await?;
+        let matches: Vec<NameMatch> = peer.get(&format!("/api/containers?name={}&groups=1", encoded(name))).await?;
         let containers = matches.iter().flat_map(|found| &found.containers);
         let mut found = Vec::from_iter(containers.map(|container| on(&container.subject, Some(&container.host))));
         found.extend(self.hosts_called(name).map(|peer| on(&peer.host, Some(&peer.id))));

@@ -195,7 +195,11 @@ impl Installation {
         self.launch.running.create_state_dir()?;
         let (old_file, old_unit) = (SettingsFile::read(self.file.path.clone())?, systemd::installed_unit());
         let was_service = self.runs_as_service();
+        let moves = self.moves_to_other_mesh()?;
         self.file.write()?;
+        if let Some(peer) = local_peer::find(&self.launch.running).ok().filter(|_| moves) {
+            stop::announce_leave(&peer);
+        }
         if self.running.is_some() && !was_service {
             stop::stop(&self.launch.running)?;
         }
@@ -219,6 +223,14 @@ impl Installation {
         };
         print_line(format_args!("Started scope with the settings in {}. {how}.", self.file.path.display()))?;
         Ok(self.launch)
+    }
+
+    /// Whether the peers or the service of the running peer would wait for its return in vain.
+    fn moves_to_other_mesh(&self) -> Result<bool> {
+        let old = kept_secret::read(&self.launch.running.state_dir()?).map(|secret| secret.cluster_label());
+        let new = self.launch.mesh.secret()?.map(|secret| secret.cluster_label());
+        let had_page = self.running.as_ref().is_some_and(|run| run.http_addr.is_some());
+        Ok(old != new || had_page != self.launch.page().is_some())
     }
 
     /// Returns a sentence about the result.

@@ -38,7 +38,7 @@ struct KillTimer(libc::timer_t);
 unsafe impl Send for KillTimer {}
 
 impl KillTimer {
-    /// A timer that does not run yet.
+    /// Starts the timer, so that it also ends a peer that hangs during its start.
     fn new() -> io::Result<Self> {
         // SAFETY: zeros are a valid `sigevent`.
         let mut event: libc::sigevent = unsafe { MaybeUninit::zeroed().assume_init() };
@@ -47,7 +47,7 @@ impl KillTimer {
         let mut timer = null_mut();
         // SAFETY: both pointers are valid during the call.
         match unsafe { libc::timer_create(libc::CLOCK_MONOTONIC, &raw mut event, &raw mut timer) } {
-            0 => Ok(Self(timer)),
+            0 => Ok(Self(timer)).inspect(Self::reset),
             _ => Err(io::Error::last_os_error()),
         }
     }
