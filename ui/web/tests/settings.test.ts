@@ -2,12 +2,14 @@ import { fireEvent, render, screen, cleanup, waitFor } from "@testing-library/sv
 import { afterEach, expect, test, vi } from "vitest";
 import { notice } from "../src/kit/notice.svelte";
 import { healthOf, type Health } from "../src/problems/health";
+import { evidenceOf } from "../src/problems/page/report";
 import { parseProblems, parseSilences, type Problem, type Silence } from "../src/problems/problems";
 import { problemStrings } from "../src/problems/strings";
 import { parsePeer, parseProbes } from "../src/protocol/protocol";
 import Maintenance from "../src/settings/Maintenance.svelte";
 import ProblemSettings from "../src/settings/ProblemSettings.svelte";
 import type { Writer } from "../src/settings/save";
+import { settingStrings } from "../src/settings/strings";
 import { endOf, hostsToAsk, parametersOf, projectOf } from "../src/settings/settings";
 
 const [EARLIER, NOW, LATER] = ["2027-01-04T11:00:00Z", "2027-01-04T12:00:00Z", "2027-01-04T13:00:00Z"];
@@ -61,10 +63,10 @@ test("all is well only if the page is up to date, and nothing is open or unknown
     problems: [],
     unknowns: [],
     probes: PROBES.slice(0, 2),
-    peer: parsePeer({ id: "a" }),
   };
   const cases: [Partial<Knowledge>, Health][] = [
     [{}, "well"],
+    [{ probes: PROBES }, "well"], // c has left on purpose
     [{ unknowns: ["db1 does not respond"] }, "unknown"],
     [{ unknowns: ["No host reports"], probes: [] }, "unknown"],
     [{ problems: [problem()], unknowns: ["db1 does not respond"] }, "problem"],
@@ -85,7 +87,31 @@ test("the banner counts active silences, and mentions planned maintenance", () =
 
 test("a problem that has ended without a recovery says why", () => {
   const ended = problem({ since: EARLIER, until: NOW, endNote: "anna has dismissed it" });
-  expect(problemStrings.when(ended, NOW_MS)).toMatch(/without a recovery: anna has dismissed it$/);
+  expect(problemStrings.when(ended, NOW_MS)).toMatch(/lasted [^.]+\. anna has dismissed it$/);
+});
+
+test("only an open problem advises to remove its host", () => {
+  const evidence = ["scope has lost contact with db1", "remove it with `scope host rm db1`"];
+  expect(evidenceOf(problem({ evidence }))).toEqual(evidence);
+  expect(evidenceOf(problem({ evidence, until: NOW }))).toEqual(evidence.slice(0, 1));
+});
+
+test("the page advises the operator key only if the mesh has one", () => {
+  for (const hasKey of [true, false]) {
+    expect(settingStrings.savedOnlyOn(["db1"], hasKey).includes("operator.key")).toBe(hasKey);
+    expect(settingStrings.needsRole(hasKey).includes("operator.key")).toBe(hasKey);
+  }
+});
+
+test.each([
+  [["b"], "Saved. It holds on db1.", "done"],
+  [["b", "c"], "Saved, but only on db1.", "problem"],
+])("maintenance on %j is complete only if all these hosts have taken it", async (hosts, text, kind) => {
+  respondWith({ isForAllHosts: false });
+  render(Maintenance, { writer: writer("lifecycle"), subject: "shop/db", hosts });
+  await click("Maintenance");
+  await click("Save");
+  await waitFor(() => expect([notice.text, notice.kind]).toEqual([text, kind]));
 });
 
 test("a silence has an end only if it has a longest time", () => {

@@ -9,6 +9,7 @@
   import { unwatched } from "../unwatched/watch.svelte";
   import { viewStrings } from "../views/strings";
   import Icon from "../kit/Icon.svelte";
+  import Prose from "../kit/Prose.svelte";
   import IconButton from "../kit/IconButton.svelte";
   import { panelStrings } from "./strings";
 
@@ -70,7 +71,7 @@
       <p class="minor" role="status">{panelStrings.peersLoading}</p>
     {:else}
       {#each mesh.problems as problem, i (i)}
-        <p class="notice caution"><Icon name="warn" size={14} /><span>{problem}</span></p>
+        <p class="notice caution"><Icon name="warn" size={14} /><span><Prose text={problem} /></span></p>
       {/each}
       {#each failing.slice(0, FAILING_MAX) as { source, hosts }, i (i)}
         {@const text = viewStrings.sourceProblem(
@@ -79,10 +80,12 @@
           source.reason,
         )}
         <p class="notice caution">
-          <Icon name="warn" size={14} /><span class="truncate">{text} ({viewStrings.list(hosts)})</span>
+          <Icon name="warn" size={14} /><span class="truncate"
+            ><Prose {text} /> ({viewStrings.list(hosts)})</span
+          >
         </p>
       {/each}
-      {#if mesh.open}<p class="minor">{panelStrings.peersOpen}</p>{/if}
+      {#if mesh.open}<p class="minor"><Prose text={panelStrings.peersOpen} /></p>{/if}
       {#if !session.isPast && session.screen === ""}
         <p class="minor">
           {#if unwatched.response.total > 0}{unwatchedStrings.sentence(unwatched.count)}{/if}

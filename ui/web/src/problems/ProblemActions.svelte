@@ -111,6 +111,11 @@
     font-size: 12px;
   }
 
+  /* An empty group would indent the buttons after it. */
+  div:not(.short, :has(button)) {
+    display: none;
+  }
+
   .short {
     flex: none;
     flex-wrap: nowrap;

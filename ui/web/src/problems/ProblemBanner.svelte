@@ -18,6 +18,7 @@
   }
   let { session, account, panes, nowMs }: Props = $props();
 
+  const liveHosts = $derived(session.state.probes?.filter(({ stale }) => !stale).length ?? 0);
   const { problems, silences, unknowns } = $derived(session.state);
   const worst = $derived(problems.find(({ silence }) => !silence) ?? problems[0]);
   const isUrgent = $derived(worst?.isCritical && !worst.silence);
@@ -69,7 +70,7 @@
   <section class="problem-row well" aria-label={problemStrings.health}>
     <button type="button" class="sentence" onclick={openList}>
       <Icon name="check" />
-      <span><b>{problemStrings.allWell}.</b> {problemStrings.noneOn(session.state.probes?.length ?? 0)}</span>
+      <span><b>{problemStrings.allWell}.</b> {problemStrings.noneOn(liveHosts)}</span>
     </button>
     <div class="more">{@render silenceButton(false)}</div>
   </section>

@@ -9,7 +9,7 @@ export const problemStrings = {
   when: ({ sinceMs, untilMs, endNote }: Problem, nowMs: number): string => {
     if (untilMs === null) return `For ${formatAge(nowMs - sinceMs)}`;
     const period = `Began ${formatMoment(sinceMs, nowMs)}, and lasted ${formatAge(untilMs - sinceMs)}`;
-    return endNote === "" ? period : `${period}. It ended without a recovery: ${endNote}`;
+    return endNote === "" ? period : `${period}. ${endNote}`;
   },
   all: "All problems",
   close: "Back to the map",
@@ -35,8 +35,11 @@ export const problemStrings = {
   timeline: "Timeline",
   firstSymptom: "The first symptom appears",
   notified: "A notification is sent",
-  end: (note: string): string => `The problem ends${note && ` without a recovery: ${note}`}`,
-  noChanges: "scope has seen no deployment and no new settings on this path in the day before.",
+  end: (note: string): string => note || "The problem ends",
+  noChanges: ({ kind }: Problem): string =>
+    kind === "host-lost"
+      ? "scope has seen no deployment in the day before."
+      : "scope has seen no deployment and no new settings on this path in the day before.",
   distance: (ms: number): string =>
     Math.abs(ms) < 1000 ? "at the same time" : `${formatAge(Math.abs(ms))} ${ms > 0 ? "after" : "before"}`,
   charts: "Around its beginning",

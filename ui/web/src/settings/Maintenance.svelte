@@ -23,6 +23,7 @@
   let durationMs = $state(2 * HOUR_MS);
   let reason = $state("");
 
+  const covered = $derived(isForProject ? project : subject);
   const silences = $derived(
     writer.session.state.silences.filter(
       (silence) => [subject, project].includes(silence.subject) && ["", ...hosts].includes(silence.host),
@@ -37,7 +38,6 @@
       notice.show(settingStrings.alreadyOver, "problem");
       return false;
     }
-    const covered = isForProject ? project : subject;
     return save(writer, { kind: "maintenance", subject: covered, fromMs, untilMs, reason }, hosts);
   }
 </script>
@@ -46,6 +46,7 @@
 <SettingForm
   {writer}
   label={settingStrings.maintenance}
+  title={settingStrings.maintenanceOf(covered)}
   hint={settingStrings.maintenanceHint}
   submitLabel={settingStrings.save}
   onsave={plan}

@@ -1,7 +1,7 @@
 <!-- A button that needs the role `lifecycle`. Without the role, it says how to get it. -->
 <script lang="ts">
   import { notice } from "../kit/notice.svelte";
-  import { hasRole, offersSettings, type Writer } from "./save";
+  import { hasOperator, hasRole, offersSettings, type Writer } from "./save";
   import { settingStrings } from "./strings";
 
   interface Props {
@@ -14,7 +14,7 @@
 
   function press(): void {
     if (hasRole(writer)) onclick();
-    else notice.show(settingStrings.needsRole, "problem");
+    else notice.show(settingStrings.needsRole(hasOperator(writer)), "problem");
   }
 </script>
 

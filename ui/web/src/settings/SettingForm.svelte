@@ -8,6 +8,7 @@
   interface Props {
     writer: Writer;
     label: string;
+    title?: string;
     hint: string;
     submitLabel?: string;
     /** Returns whether the setting was saved. Otherwise the form stays open. */
@@ -15,7 +16,7 @@
     /** The fields. A form without fields confirms a destructive action. */
     children?: Snippet;
   }
-  let { writer, label, hint, submitLabel = label, onsave, children }: Props = $props();
+  let { writer, label, title, hint, submitLabel = label, onsave, children }: Props = $props();
 
   const hintId = $props.id();
   let isOpen = $state(false);
@@ -50,12 +51,15 @@
     {#if isOpen}
       <!-- svelte-ignore a11y_no_noninteractive_element_interactions (Escape cancels, wherever the focus is in the form) -->
       <form aria-label={label} onsubmit={submit} {onkeydown}>
+        {#if title}<p><b>{title}</b></p>{/if}
         <p id={hintId}>{hint}</p>
         {@render children?.()}
-        <button type="submit" class="button {children ? 'strong' : 'danger'}">{submitLabel}</button>
-        <button type="button" class="button" aria-describedby={hintId} onclick={() => setOpen(false)}>
-          {settingStrings.cancel}
-        </button>
+        <span class="buttons">
+          <button type="submit" class="button {children ? 'strong' : 'danger'}">{submitLabel}</button>
+          <button type="button" class="button" aria-describedby={hintId} onclick={() => setOpen(false)}>
+            {settingStrings.cancel}
+          </button>
+        </span>
       </form>
     {:else}
       <SettingButton {writer} {label} {hint} onclick={() => setOpen(true)} />
@@ -77,6 +81,11 @@
     gap: 6px;
     font-size: 12px;
     overflow-wrap: anywhere;
+  }
+
+  .buttons {
+    display: flex;
+    gap: 6px;
   }
 
   form :global(label) {

@@ -16,8 +16,15 @@ export interface Writer {
   account: Account;
 }
 
+type Recipient = Pick<Probe, "id" | "hostname">;
+
 export function hasRole({ account }: Writer): boolean {
   return includes(account.status?.level ?? null, "lifecycle");
+}
+
+/** An open mesh has no operator key. */
+export function hasOperator({ account }: Writer): boolean {
+  return account.status?.hasOperator === true;
 }
 
 /** Whether the page shows the controls. On a host, they also appear without the role, and say how to get it. */
@@ -35,7 +42,7 @@ export function peerNowMs({ session }: Writer): number {
 export async function save(writer: Writer, setting: Setting, hosts: readonly string[]): Promise<boolean> {
   const parameters = parametersOf(setting, peerNowMs(writer));
   const isOnlyHost = writer.session.state.probes?.length === 1;
-  const savedOn: string[] = [];
+  const savedOn: Recipient[] = [];
   let error = "";
   for (const { id, hostname } of recipients(writer, hosts)) {
     const path = `api/hosts/${encodeURIComponent(id)}/settings`;
@@ -48,18 +55,21 @@ export async function save(writer: Writer, setting: Setting, hosts: readonly str
       notice.show(settingStrings.saved, "done");
       return true;
     }
-    savedOn.push(hostname);
+    savedOn.push({ id, hostname });
   }
-  const isSaved = savedOn.length > 0;
-  notice.show(isSaved ? settingStrings.savedOnlyOn(savedOn) : error || settingStrings.failed, "problem");
-  return isSaved;
+  if (savedOn.length === 0) {
+    notice.show(error || settingStrings.failed, "problem");
+    return false;
+  }
+  const names = savedOn.map(({ hostname }) => hostname);
+  const isComplete = hosts.length > 0 && hosts.every((host) => savedOn.some(({ id }) => id === host));
+  if (isComplete) notice.show(settingStrings.savedOn(names), "done");
+  else notice.show(settingStrings.savedOnlyOn(names, hasOperator(writer)), "problem");
+  return true;
 }
 
 /** The hosted service keeps the settings itself, so it takes them under any ID, also if all hosts are lost. */
-function recipients(
-  { session, account }: Writer,
-  hosts: readonly string[],
-): Pick<Probe, "id" | "hostname">[] {
+function recipients({ session, account }: Writer, hosts: readonly string[]): Recipient[] {
   const { probes, peer } = session.state;
   if (account.isHosted) return peer ? [peer] : [];
   return hostsToAsk(probes ?? [], peer?.id ?? "", hosts);

@@ -1,8 +1,9 @@
 /** The texts about silences, maintenance, dismissed problems and removed hosts. */
-import { DAY_MS, formatMoment, HOUR_MS } from "../history/times";
+import { DAY_MS, formatMoment, HOUR_MS, MINUTE_MS } from "../history/times";
 import type { Silence } from "../problems/problems";
 
 export const DURATIONS = [
+  ["30 minutes", 30 * MINUTE_MS],
   ["1 hour", HOUR_MS],
   ["2 hours", 2 * HOUR_MS],
   ["8 hours", 8 * HOUR_MS],
@@ -11,12 +12,15 @@ export const DURATIONS = [
 ] as const;
 
 export const settingStrings = {
-  needsRole:
-    "This needs the role lifecycle. Open a link from `sudo scope login` on this host, or from `scope login --key operator.key` for all hosts.",
+  needsRole: (hasOperator: boolean): string =>
+    "This needs the role lifecycle. Open a link from `sudo scope login` on this host" +
+    (hasOperator ? ", or from `scope login --key operator.key` for all hosts." : "."),
   cancel: "Cancel",
   saved: "Saved.",
-  savedOnlyOn: (hosts: readonly string[]): string =>
-    `Saved, but only on ${hosts.join(", ")}. For all hosts, open a link from \`scope login --key operator.key\`.`,
+  savedOn: (hosts: readonly string[]): string => `Saved. It holds on ${hosts.join(", ")}.`,
+  savedOnlyOn: (hosts: readonly string[], hasOperator: boolean): string =>
+    `Saved, but only on ${hosts.join(", ")}.` +
+    (hasOperator ? " For all hosts, open a link from `scope login --key operator.key`." : ""),
   failed: "The host does not respond.",
   silence: "Silence",
   silenceHint: "Send no notifications about this problem until it recovers.",
@@ -28,6 +32,7 @@ export const settingStrings = {
   removeHint: (name: string): string =>
     `Remove ${name} from all maps, with its containers and sites? If it responds again, it is back.`,
   maintenance: "Maintenance",
+  maintenanceOf: (subject: string): string => `Maintenance of ${subject}`,
   maintenanceHint: "Maintenance causes no notifications, and does not count against the uptime.",
   covers: "Covers",
   project: (name: string): string => `The whole project ${name}`,

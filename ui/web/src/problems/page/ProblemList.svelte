@@ -5,6 +5,7 @@
   import Icon from "../../kit/Icon.svelte";
   import type { Session } from "../../session";
   import SilenceLine from "../../settings/SilenceLine.svelte";
+  import { settingStrings } from "../../settings/strings";
   import type { Problem } from "../problems";
   import ProblemSentence from "../ProblemSentence.svelte";
   import { problemStrings } from "../strings";
@@ -35,7 +36,13 @@
         {#each members as problem, i (i)}
           <li class:critical={problem.isCritical}>
             <button type="button" onclick={() => session.go.openProblem(problem.reference)}>
-              <Icon name="warn" /><span><ProblemSentence {problem} {nowMs} /></span>
+              <Icon name="warn" />
+              <span>
+                <ProblemSentence {problem} {nowMs} />
+                {#if problem.silence && problem.untilMs === null}
+                  <span class="when">{settingStrings.describe(problem.silence, nowMs)}</span>
+                {/if}
+              </span>
             </button>
           </li>
         {/each}
@@ -58,14 +65,6 @@
   problemStrings.silencedTitle,
   open.filter(({ silence }) => silence),
 )}
-{#if unknowns.length > 0}
-  <section aria-label={problemStrings.unknowns}>
-    <h3>{problemStrings.unknowns}</h3>
-    <ul role="list">
-      {#each unknowns as unknown, i (i)}<li class="line">{unknown}.</li>{/each}
-    </ul>
-  </section>
-{/if}
 {#if silences.length > 0}
   <section aria-label={problemStrings.silences}>
     <h3>{problemStrings.silences}</h3>
@@ -73,6 +72,14 @@
       {#each silences as silence, i (i)}
         <li class="line"><SilenceLine writer={{ session, account }} {silence} /></li>
       {/each}
+    </ul>
+  </section>
+{/if}
+{#if unknowns.length > 0}
+  <section aria-label={problemStrings.unknowns}>
+    <h3>{problemStrings.unknowns}</h3>
+    <ul role="list">
+      {#each unknowns as unknown, i (i)}<li class="line">{unknown}.</li>{/each}
     </ul>
   </section>
 {/if}

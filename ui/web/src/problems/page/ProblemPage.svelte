@@ -6,6 +6,7 @@
   import { parseOverview } from "../../history/overview";
   import { formatMoment, MINUTE_MS, rfc3339 } from "../../history/times";
   import { notice } from "../../kit/notice.svelte";
+  import Prose from "../../kit/Prose.svelte";
   import { pathUrl, request } from "../../net/api";
   import ProblemSettings from "../../settings/ProblemSettings.svelte";
   import LogQuote from "../LogQuote.svelte";
@@ -15,7 +16,7 @@
   import { problemStrings } from "../strings";
   import ProblemCharts from "./ProblemCharts.svelte";
   import ProblemPath from "./ProblemPath.svelte";
-  import { markdownOf, timelineOf } from "./report";
+  import { evidenceOf, markdownOf, timelineOf } from "./report";
 
   interface Props {
     context: CommandContext;
@@ -30,6 +31,8 @@
   const { session, account, panes, theme } = $derived(context);
   const { sinceMs, untilMs } = $derived(problem);
   const hasEnded = $derived(untilMs !== null);
+  const hasRecovered = $derived(hasEnded && problem.endNote === "");
+  const evidence = $derived(evidenceOf(problem));
   /** A moment at which the map shows the problem. Its beginning is dated back, so it is too early. Empty for the present. */
   const moment = $derived(
     untilMs === null ? "" : rfc3339(problem.notifiedMs ?? sinceMs + 0.8 * (untilMs - sinceMs)),
@@ -61,14 +64,14 @@
   {#if all.length > 0}
     <h3>{title}</h3>
     <ul class="lines">
-      {#each all as line, i (i)}<li>{line}</li>{/each}
+      {#each all as line, i (i)}<li><Prose text={line} /></li>{/each}
     </ul>
   {/if}
 {/snippet}
 
 <article class:critical={problem.isCritical} aria-labelledby="problem-summary">
   <p class="row">
-    {#if hasEnded}<b class="pill" class:recovered={problem.endNote === ""}>{problemStrings.ended}</b>{/if}
+    {#if hasEnded}<b class="pill" class:recovered={hasRecovered}>{problemStrings.ended}</b>{/if}
     <b class="pill severity">{problemStrings.severity(problem)}</b>
     <span class="minor">{problemStrings.when(problem, nowMs)}</span>
   </p>
@@ -110,17 +113,14 @@
         {#each problem.changes as { atMs, text }, i (i)}
           <p>{text} <span class="minor">· {problemStrings.distance(atMs - sinceMs)}</span></p>
         {:else}
-          <p>{problemStrings.noChanges}</p>
+          <p>{problemStrings.noChanges(problem)}</p>
         {/each}
         {#if session.hasPast}
           <button type="button" class="button compare" onclick={compare}>{problemStrings.compare}</button>
         {/if}
       </section>
       <section aria-label={problemStrings.evidence}>
-        {@render lines(
-          problemStrings.evidence,
-          problem.evidence.length > 0 ? problem.evidence : [problem.summary],
-        )}
+        {@render lines(problemStrings.evidence, evidence.length > 0 ? evidence : [problem.summary])}
         {@render lines(problemStrings.suspects, problem.suspects.slice(1))}
         {@render lines(problemStrings.affected, [problem.affected.join(", ")].filter(Boolean))}
       </section>
@@ -128,7 +128,7 @@
     <div>
       <section aria-label={problemStrings.timeline}>
         <h3>{problemStrings.timeline}</h3>
-        <ol role="list">
+        <ol role="list" class:with-recovery={hasRecovered}>
           {#each timelineOf(problem) as { atMs, text, kind }, i (i)}
             <li class={kind}><time class="minor">{formatMoment(atMs, nowMs)}</time><span>{text}</span></li>
           {/each}
@@ -234,7 +234,7 @@
     --dot: var(--severity);
   }
 
-  .end {
+  .with-recovery .end {
     --dot: var(--ok);
   }
 </style>

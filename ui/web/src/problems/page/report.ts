@@ -21,6 +21,11 @@ export function timelineOf({ changes, sinceMs, notifiedMs, untilMs, endNote }: P
   return events.sort((a, b) => a.atMs - b.atMs);
 }
 
+/** The advice to remove a lost host applies only while its problem lasts. */
+export function evidenceOf({ evidence, untilMs }: Problem): string[] {
+  return untilMs === null ? evidence : evidence.filter((line) => !line.includes("`scope host rm "));
+}
+
 /** `quotes` has the lines that the reader may see, by the name of their log. Times are in UTC. */
 export function markdownOf(problem: Problem, quotes: Readonly<Record<string, Quote>>, link: string): string {
   const dated = ({ atMs, text }: ProblemEvent): string => `${rfc3339(atMs)}: ${text}`;
@@ -54,7 +59,7 @@ export function markdownOf(problem: Problem, quotes: Readonly<Record<string, Quo
     listed(problemStrings.timeline, timelineOf(problem).map(dated)),
     listed(problemStrings.whatChanged, problem.changes.map(dated)),
     ...logs,
-    listed(problemStrings.evidence, problem.evidence),
+    listed(problemStrings.evidence, evidenceOf(problem)),
     listed(problemStrings.suspects, problem.suspects.slice(1)),
     listed(problemStrings.affected, problem.affected),
     `<${link}>\n`,
