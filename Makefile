@@ -365,6 +365,7 @@ build-incidents: setup-unit $(PAGE)
 .PHONY: incidents
 incidents: build-incidents ## replay the recorded outages of real applications, and check each diagnosis; NAME selects some
 	@$(TARGET)/debug/incidents $(NAME)
+	$(if $(NAME),,@$(TARGET)/debug/incidents day)
 
 .PHONY: record-incidents
 record-incidents: setup-labs $(if $(filter kube,$(LAB)),setup setup-kubernetes) build build-incidents ## run the outages NAME of the lab LAB, and renew their recordings

@@ -1,6 +1,7 @@
 //! Replays recorded outages of real applications in virtual time, and checks each diagnosis. See `README.md`.
 
 mod archive;
+mod day;
 mod expectation;
 mod fuzz;
 mod recording;
@@ -21,6 +22,7 @@ use recording::{Recording, Times};
 
 const USAGE: &str = "usage: incidents [NAME]        replays the recordings whose names contain NAME
        incidents show NAME     prints how their diagnoses develop
+       incidents day [NAME]    lets their outages, or ten selected ones, go on for a day
        incidents verdicts      prints only the verdict of each recording, without variants
        incidents fuzz CASES [NAME]   changes their facts at random, CASES times each, and looks for panics
        incidents cut BEGIN BROKEN MENDED END OUTPUT ROUNDS...   makes a recording from the files of --record-diagnosis; times are in ms";
@@ -35,6 +37,8 @@ fn main() -> Result<ExitCode> {
             Recording::cut(&inputs, time(begin)?..time(end)?, times)?.write(Path::new(output))?;
         }
         ["verdicts"] => score::print_verdicts()?,
+        ["day"] => return day::print(None),
+        ["day", name] => return day::print(Some(name)),
         ["show", name] => score::print_stories(name)?,
         ["fuzz", cases, ref name @ ..] => {
             let panics = fuzz::run(&name.concat(), cases.parse()?)?;

@@ -157,9 +157,12 @@ impl Peer {
     fn restart(&mut self, round: &Round) {
         self.judge = self.judge.restarted();
         self.log_judge = self.log_judge.restarted();
-        self.started_at = round.at;
         if round.is_first {
+            self.started_at = round.at;
             self.published.clear();
+        } else {
+            // The facts are there at once. But a real judge never sees them at the uptime 0, which it gives to all that it restores.
+            self.started_at = Timestamp(round.at.0 - 1);
         }
     }
 
