@@ -338,9 +338,15 @@ fn alertmanager_gets_an_open_outage_every_minute() {
 fn a_silence_delays_a_beginning_and_causes_no_false_end() {
     let mut peers = Peers::of_webhook();
     assert_eq!(peers.run_silenced(600, &[db()]), "");
-    assert_eq!(peers.run(10, &[db()]), "+db");
+    assert_eq!(peers.run(70, &[db()]), "+db");
     assert_eq!(peers.run_silenced(600, &[db()]), "");
     assert_eq!(peers.run(60, &[]), "-db");
+}
+
+#[test]
+fn a_repair_at_the_end_of_maintenance_has_time_to_show() {
+    let mut peers = Peers::of_webhook();
+    assert_eq!([peers.run_silenced(600, &[db()]), peers.run(40, &[db()]), peers.run(600, &[])], [""; 3]);
 }
 
 #[test]

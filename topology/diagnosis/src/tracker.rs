@@ -149,8 +149,8 @@ impl Tracker {
                 let is_maintained = current.silence.as_ref().is_some_and(|it| it.kind == SilenceKind::Maintenance);
                 outage.maintained_at = is_maintained.then_some(now.uptime).or(outage.maintained_at);
             }
-            let shows_repair_within = 2 * self.timing.check_interval;
-            outage.is_after_maintenance = outage.maintained_at.is_some_and(|at| now.since(at) < shows_repair_within);
+            outage.is_after_maintenance =
+                outage.maintained_at.is_some_and(|at| now.since(at) < self.timing.check_interval);
         }
         for severity in [Severity::Critical, Severity::Warning] {
             let is_ended = |outage: &Outage| outage.phase == Phase::Ended && outage.best.severity == severity;

@@ -1,14 +1,15 @@
 //! Keeps the symptoms of an outage after its clients have given up.
 //!
-//! Only traffic shows failing connections, bad requests and a closed port. Their judges forget a signal some time after its last attempt,
-//! and a restart forgets it at once. But absence is no recovery. So such a symptom stays while it is part of a critical problem, until
-//! the server works again, was started again or was removed, or until a person dismisses the problem.
+//! Only traffic shows failing connections, bad requests, a closed port and the failures that a server logs. Their judges forget a signal
+//! some time after its last attempt, and a restart forgets it at once. But absence is no recovery. So such a symptom stays while it is part
+//! of a critical problem, until the server works again, was started again or was removed, or until a person dismisses the problem.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use topology::Timestamp;
 use topology::cluster::HostEntry;
+use topology::cluster::objects::{ObjectSet, UsedService};
 use topology::model::fact::{
     Container, Degradation, Direction, FailingEdge, Symptom, SymptomEndpoint, SymptomKind, Worse,
 };
@@ -115,7 +116,13 @@ impl Unresolved {
 }
 
 fn needs_traffic(symptom: &Symptom) -> bool {
-    matches!(symptom.kind, SymptomKind::Failing(_) | SymptomKind::Degraded(_) | SymptomKind::PortClosed(_))
+    matches!(
+        symptom.kind,
+        SymptomKind::Failing(_)
+            | SymptomKind::Degraded(_)
+            | SymptomKind::PortClosed(_)
+            | SymptomKind::LoggedFailure { .. }
+    )
 }
 
 /// Looks for evidence that a signal, which was last bad at `bad_at`, is over.
@@ -131,7 +138,9 @@ impl<'a> Recovery<'a> {
         match kind {
             SymptomKind::Failing(edge) => self.of_connections(subject, edge),
             SymptomKind::Degraded(degradation) => self.of_requests(subject, degradation),
+            SymptomKind::PortClosed(port) if subject.container.is_none() => !self.is_entrance_without_pods(*port),
             SymptomKind::PortClosed(port) => self.of_port(subject, *port),
+            SymptomKind::LoggedFailure { .. } => self.has_client(subject) || self.has_changed(subject),
             _ => true,
         }
     }
@@ -180,7 +189,23 @@ impl<'a> Recovery<'a> {
                 || published_ports(container).any(|(outside, _)| outside == port)
                 || !self.runs(server)
         };
-        open_ports(&self.round.host.graph).contains(&port) || server.container.is_none() || !{ own }.any(is_to_blame)
+        open_ports(&self.round.host.graph).contains(&port) || !{ own }.any(is_to_blame)
+    }
+
+    /// Whether a port is that of a Kubernetes Service that has no ready pod.
+    fn is_entrance_without_pods(&self, number: u16) -> bool {
+        let Round { cluster, host, .. } = self.round;
+        let objects = host.graph.kubernetes().and_then(|id| cluster.objects().get(id.as_str()));
+        objects.into_iter().flat_map(ObjectSet::ports).any(|UsedService { spec, port, .. }| {
+            let is_balanced = port.port == number && spec.outside_addresses().next().is_some();
+            (is_balanced || port.node_port == Some(number)) && spec.ready == Some(0)
+        })
+    }
+
+    /// With each client, the log of a server is read again, and shows whether it still fails.
+    fn has_client(&self, server: &SymptomEndpoint) -> bool {
+        let mut incoming = self.exchanges.all.iter().filter(|it| it.direction == Direction::Incoming);
+        incoming.any(|exchange| exchange.own.name == server.name && !exchange.is_internal())
     }
 
     /// Whether a replica of this host has ended, or its workload has started since. False for a program without a container.

@@ -307,6 +307,24 @@ fn an_outage_outlasts_a_restart_of_its_peer() {
 }
 
 #[test]
+fn a_silenced_loss_and_maintenance_together_cover_a_peer_that_is_left_alone() {
+    let mut shop = Shop::new();
+    shop.lose_host("b");
+    shop.pass(60);
+    let (cause, from) = (Some(shop.problems()[0].cause()), shop.now.at);
+    let of_b = Silence { kind: SilenceKind::Problem, subject: "b".to_owned(), cause, from, ..Silence::default() };
+    shop.pass(600);
+    shop.lose_host("c");
+    let (cluster, problems) = (shop.writer.cluster(), shop.problems());
+    let of_c = Silence { subject: "c".to_owned(), ..Silence::default() };
+    for (silences, want) in [(vec![of_b.clone()], false), (vec![of_b, of_c], true)] {
+        let silences = Silences::new(&cluster, silences);
+        assert_eq!(silences.covering(&cluster, &problems[0], shop.now.at).is_some(), want);
+        assert_eq!(silences.listed(&cluster, &problems, shop.now.at)[0].subject, "b");
+    }
+}
+
+#[test]
 fn a_silence_of_a_host_covers_no_other_host_that_is_lost_with_it() {
     let mut shop = Shop::new();
     ["b", "c"].into_iter().for_each(|host| shop.lose_host(host));

@@ -286,3 +286,13 @@ fn a_missing_outage_ends_only_if_its_host_could_report_it() {
         assert_eq!(peer.tracker.current().pop().map(|problem| problem.impact), want);
     }
 }
+
+#[test]
+fn a_restart_does_not_unsettle_a_cause() {
+    let stopped = Problem { kind: Kind::Stopped, ..db() };
+    let mut peer = Peer::default();
+    peer.tracker.restore(vec![stopped], Timestamp(600_000));
+    // Only the last run knew that the exit was requested.
+    peer.run(10, &[Problem { kind: Kind::Crashed, ..db() }]);
+    assert_eq!(peer.tracker.saved()[0].kind, Kind::Stopped);
+}

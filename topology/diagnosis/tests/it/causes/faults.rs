@@ -135,6 +135,15 @@ fn a_service_that_stays_dead_is_critical_without_clients() {
         shop.pass(2);
         shop.exit(WORKER, 1, ExitCause::Unknown);
     });
+    check("a second crash soon after the repair", &["Critical worker crashed []"], |shop| {
+        shop.exit(WORKER, 1, ExitCause::Unknown);
+        shop.pass(120);
+        let at = shop.now.at;
+        shop.change(WORKER, |worker| (worker.state, worker.started_at) = (ContainerState::Running, Some(at)));
+        shop.pass(40);
+        let exit = ContainerExit { at: shop.now.at, code: 1, cause: ExitCause::Unknown };
+        shop.change(WORKER, |worker| (worker.state, worker.last_exit) = (ContainerState::Exited(1), Some(exit)));
+    });
     check("it has never worked", &["Warning worker crashed []"], |shop| {
         let at = shop.now.at;
         shop.change(WORKER, |worker| {
