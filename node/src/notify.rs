@@ -227,6 +227,8 @@ impl Notifier {
         if self.role == Role::Standby && is_up_to_date {
             self.delivery.announcements.confirm_all(now.clock);
             self.delivery.failure = None;
+        } else if self.role == Role::Standby {
+            self.delivery.announcements.keep_own();
         }
     }
 

@@ -70,7 +70,7 @@ enum Owner {
     /// This peer, even if it loses the duty: after a partition, the new sender may not know the outage. If this peer ends, a standby that
     /// knows the outage takes over.
     ThisRun,
-    /// This peer, also after a restart, because it has no standby.
+    /// This peer, also after a restart, because no other peer knows the outage.
     ThisPeer,
 }
 
@@ -254,6 +254,13 @@ impl Announcements {
             if announcement.is_current || announcement.owner == Owner::Sender {
                 announcement.owner = if has_standby { Owner::ThisRun } else { Owner::ThisPeer };
             }
+        }
+    }
+
+    /// Notes that the sender knows other outages than this peer, as after a partition. So nobody would take over those that this peer owns.
+    pub(super) fn keep_own(&mut self) {
+        for announcement in self.all.iter_mut().filter(|announcement| announcement.owner == Owner::ThisRun) {
+            announcement.owner = Owner::ThisPeer;
         }
     }
 
