@@ -170,11 +170,12 @@ fn three_outages_are_three_problems_with_their_causes_also_after_a_restart() {
     let of_one = wait_line(&host, "edges", &["payment-client"], &["FAILING"]);
     assert_eq!(of_one.matches("FAILING").count(), 1, "{of_one}");
 
+    assert!(ask(&host, "silence", &["shop", "--from", "3h"]).rows.contains("shop is under maintenance on alpha"));
     assert!(ask(&host, "silence", &["db"]).rows.contains("shop/db is silenced on alpha until it recovers"));
     wait_for("the stored symptoms", || {
         let stored = host.run("cat", &[&format!("{STATE_DIR}/front/symptoms.json")]);
         let settings = host.run("cat", &[&format!("{STATE_DIR}/front/shared-settings.json")]);
-        ensure(stored.matches("has_worked").count() >= drills.len() && settings.contains("silence"), || stored)
+        ensure(stored.matches("has_worked").count() >= drills.len() && settings.contains("kind=silence"), || stored)
     });
     let beginnings = |problems: Vec<Value>| Vec::from_iter(problems.iter().map(|problem| problem["since"].clone()));
     let before = beginnings(shop.critical(&[]));

@@ -120,7 +120,7 @@ fn a_service_keeps_a_lost_host_over_its_restart_until_an_invitation_removes_it()
     peer::at_double_speed();
     let lab = lab!();
     let [machine, alpha] = ["service", "alpha"].map(|name| lab.host(name));
-    let service = Service::on(&machine);
+    let service = Service::on(&machine).with_tls();
     let mut process = service.serve(&machine, &[]);
     let tenant = service.add_tenant("acme", &[]);
     let (url, messages) = webhook::start((OUTSIDE, 0), "hook");

@@ -148,6 +148,8 @@ async fn a_token_for_one_host_silences_only_this_host() {
     assert_eq!(a.write(&a.own_token(), "shop", maintenance).await.0, 200);
     b.learn(a.entries());
     assert_eq!(b.silenced().await, ["shop/db"], "the project has a workload on another host too");
+    let (status, reason) = b.write(&b.own_token(), "shop/db", Decision::EndSilence).await;
+    assert!(status == 409 && reason.contains("another host has written"), "{status} {reason}");
 }
 
 #[tokio::test]

@@ -59,8 +59,8 @@ async fn only_a_valid_invitation_of_the_tenant_is_accepted() {
         ("of an operator", TokenKey::new(&random(), operator).sign(&view_login()), "only an invitation"),
         ("a service token", shop.token.reveal(), "needs an invitation"),
     ];
-    for role in Role::ALL.into_iter().filter(|role| *role > Role::View) {
-        cases.push((role.name(), shop.key.sign(&TokenClaims { role, ..view_login() }), "with the role view"));
+    for role in Role::ALL.into_iter().filter(|role| *role > Role::Lifecycle) {
+        cases.push((role.name(), shop.key.sign(&TokenClaims { role, ..view_login() }), "only an invitation"));
     }
     for (case, login, reason) in cases {
         assert_eq!(is_refused(&service, &login, reason).await, Ok(()), "{case}");

@@ -84,6 +84,7 @@ fn the_objects_of_a_cluster_keep_their_states_and_troubles() {
         "Ingress shop.example.org/cart to web:http",
         r#"NodePort door, [(8081, 8081, Some(21080)), (8082, 8082, Some(21081))] to 2 of ["web"]"#,
         "StatefulSet db, 2 of Some(2)",
+        "node alpha",
         "pod of crashing, CrashLoopBackOff, ready: false",
         "pod of db, Running, ready: true",
         r#"pod of greedy, Evicted, ready: false; evicted: Usage of EmptyDir volume "d" exceeds the limit "1Mi"."#,
