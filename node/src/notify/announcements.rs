@@ -251,7 +251,7 @@ impl Announcements {
     pub(super) fn take_over(&mut self, has_standby: bool) {
         for announcement in self.all.iter_mut().filter(|announcement| announcement.told.is_some()) {
             // A peer that returns when an outage fades has not seen it.
-            if announcement.is_current || announcement.owner == Owner::Sender {
+            if announcement.is_transferable() && (announcement.is_current || announcement.owner == Owner::Sender) {
                 announcement.owner = if has_standby { Owner::ThisRun } else { Owner::ThisPeer };
             }
         }
@@ -266,7 +266,8 @@ impl Announcements {
 
     /// Notes that another peer has taken the duty with the same outages, because this one cannot reach the target.
     pub(super) fn hand_over(&mut self) {
-        self.all.iter_mut().for_each(|announcement| announcement.owner = Owner::Sender);
+        let transferable = self.all.iter_mut().filter(|announcement| announcement.is_transferable());
+        transferable.for_each(|announcement| announcement.owner = Owner::Sender);
     }
 
     /// Continues with the announcements of an earlier run.
@@ -325,6 +326,11 @@ impl Announcement {
     /// Its outage for a tracker that starts again. `None` if it has ended.
     pub(super) fn open_problem(&self) -> Option<Problem> {
         self.ended.is_none().then(|| self.newest.clone())
+    }
+
+    /// Whether another peer can end it. One that has come later knows only its newest ID, and the target knows the first one.
+    fn is_transferable(&self) -> bool {
+        self.owner != Owner::ThisPeer || self.first.id == self.newest.id
     }
 
     fn note_told(&mut self, is_update: bool) {
