@@ -131,6 +131,7 @@ fn a_service_keeps_a_lost_host_over_its_restart_until_an_invitation_removes_it()
     holds_for("its first minute", Timing::REAL.expected_after, || tenant.shows_hosts(&["alpha"]));
     peer.process().signal(Signal::KILL);
     assert_eq!(next_loss(&messages)["status"], "firing");
+    holds_for("one message", Timing::REAL.burst, || no_loss(&messages));
 
     process.process().signal(Signal::TERM);
     process.process().wait_exit();
@@ -155,7 +156,13 @@ fn a_peer_in_a_container_ends_if_its_core_hangs() {
     launch.args(FLAGS).env("container", "test");
     let mut peer = Peer::start(&host, launch);
     peer.api().wait_source("symptoms", &["ok"]);
+    let pid = peer.process().pid().expect("it runs");
     peer.process().signal(Signal::STOP);
+    // `wait_exit` would let it continue.
+    wait_for("its end", || {
+        let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+        ensure(status.is_empty() || status.contains("zombie"), || status)
+    });
     assert!(!peer.process().wait_exit().success());
 }
 

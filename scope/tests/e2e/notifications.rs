@@ -16,7 +16,8 @@ use testkit::process::Process;
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::servers::tls::CertificateAuthority;
 use testkit::servers::webhook;
-use testkit::wait::{WAIT_MAX, ensure, wait_for};
+use testkit::wait::{WAIT_MAX, ensure, holds_for, wait_for};
+use topology::Timing;
 
 const SECRET: &str = "topic-of-anna";
 
@@ -132,6 +133,7 @@ fn a_service_notifies_once_while_nobody_looks_although_its_process_is_killed() {
     });
 
     // The only host of globex dies together with the processes of both tenants.
+    holds_for("its first minute", Timing::REAL.expected_after, || cluster.customers[1].tenant.shows_hosts(&["globex"]));
     let other_owner = wait_for("the other owner", || cluster.owner(&cluster.customers[1].tenant.api));
     [owner, other_owner].into_iter().for_each(|index| cluster.processes[index].process().signal(Signal::KILL));
     cluster.customers[1].peer.process().signal(Signal::KILL);
