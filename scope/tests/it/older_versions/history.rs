@@ -81,7 +81,9 @@ fn check_facts(version: &Path, recording: &Arc<Recording>) {
     let moment = Replay::new(recording.clone()).go_to(DEPLOYED).expect("a readable file");
     let graph = &moment.cluster.host(&own()).expect("the recorded host").graph;
     let facts = read_json(&version.join(FACTS));
-    for (key, was) in facts.as_object().expect("a map of facts").iter().filter(|(key, _)| *key != "summary") {
+    // The silences of 0.4 were facts. They are shared settings now, and no past moment shows them.
+    let is_kept = |key: &str| key != "summary" && !key.starts_with("silence/");
+    for (key, was) in facts.as_object().expect("a map of facts").iter().filter(|(key, _)| is_kept(key)) {
         let is = json!(graph.fact(&key.parse().expect("a known key")));
         assert!(contains(&is, was), "{}: {key} was {was}, and is read as {is}", version.display());
     }
