@@ -1,6 +1,6 @@
 //! Keeps the last changes of each workload and of the host, from the detector, the probes and the other parts of the judge.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use topology::changes::{ChangeDetector, Comparison};
@@ -11,10 +11,10 @@ use topology::model::workload::is_job;
 use topology::{ContainerId, Timestamp};
 
 use super::round::{RECENT, Reports, Round, STABLE};
-use crate::closeness::EFFECT_LATER_MS;
+use crate::closeness::{EFFECT_LATER_MS, TOGETHER_MS, is_within};
 use crate::endpoint;
 
-/// A change is reported for this time, so that it still explains a long outage.
+/// A change is reported for this time, and for as long as a symptom lasts that has begun with it.
 const CHANGE_KEPT: Duration = Duration::from_hours(24);
 
 /// Maximum number of subjects that have only changes of Kubernetes objects.
@@ -28,10 +28,13 @@ pub(super) struct Changes {
     first_start: Option<Timestamp>,
     /// By the name of the subject. The oldest change is first.
     all: BTreeMap<String, (SymptomEndpoint, Vec<Change>)>,
+    /// The times of the changes from before a restart, until the symptoms of all hosts have had time to arrive.
+    restored: BTreeSet<Timestamp>,
 }
 
 impl Changes {
     pub(super) fn restore(&mut self, reports: Vec<WorkloadReport>) {
+        self.restored.extend(reports.iter().flat_map(|report| &report.changes).map(|change| change.at));
         self.all.extend(reports.into_iter().map(|it| (it.subject.name.clone(), (it.subject, it.changes))));
     }
 
@@ -69,9 +72,23 @@ impl Changes {
             }
             self.add_boot(graph);
         }
+        self.forget_old(round);
+    }
+
+    fn forget_old(&mut self, Round { now, cluster, .. }: Round<'_>) {
         let kept = if self.all.len() < WorkloadReport::PER_HOST_MAX / 2 { CHANGE_KEPT } else { RECENT };
+        if now.uptime >= RECENT {
+            self.restored.clear();
+        }
+        let can_explain_symptom = |change: &Change| {
+            self.restored.contains(&change.at)
+                || cluster.hosts().any(|(_, host)| {
+                    let mut beginnings = host.graph.symptoms.values().map(|symptom| host.clock.ours(symptom.since));
+                    beginnings.any(|since| is_within(since, change.at, [TOGETHER_MS, EFFECT_LATER_MS]))
+                })
+        };
         self.all.retain(|_, (_, changes)| {
-            changes.retain(|change| change.at.seconds_until(now.at) < kept.as_secs());
+            changes.retain(|change| change.at.seconds_until(now.at) < kept.as_secs() || can_explain_symptom(change));
             !changes.is_empty()
         });
     }

@@ -178,6 +178,26 @@ fn rejections_are_critical_only_after_a_change_and_in_place_of_successes() {
 }
 
 #[test]
+fn a_deployment_explains_its_outage_for_days_and_is_forgotten_after_the_repair() {
+    let mut shop = Shop::new();
+    shop.serve_outside(ADMIN, fast(8, 0));
+    shop.pass(80);
+    shop.deploy(ADMIN);
+    shop.serve_outside(ADMIN, RequestCounts { client_errors: 7, ..fast(8, 0) });
+    shop.pass(70);
+    shop.signals.clear();
+    shop.now.at.0 += 3 * 86_400_000;
+    shop.restart_peers();
+    shop.pass(1000);
+    assert_eq!(shop.lines(), ["Critical admin rejecting []"]);
+
+    shop.serve_outside(ADMIN, fast(8, 0));
+    shop.pass(60);
+    assert_eq!(shop.lines(), [""; 0]);
+    assert!(shop.judges[ADMIN.0].reports().iter().all(|report| report.changes.is_empty()));
+}
+
+#[test]
 fn an_edit_counts_for_some_minutes_and_again_with_the_next_start() {
     for (seconds, restarts, is_blamed) in [(120, false, true), (1200, false, false), (1200, true, true)] {
         let mut shop = busy_shop();
