@@ -23,9 +23,13 @@ const RESTART_AFTER_MS: u64 = DAY_MS / 4;
 const CLOSE_LOOK_MS: u64 = 12 * 60_000;
 const LONG_ROUND_MS: u64 = 60_000;
 
+/// The probes repeat each signal about a state within this time.
+const SAMPLED_WITHIN_S: u64 = 12;
+
 /// The recordings of `make incidents`. Each is another kind of outage.
-const SELECTED: [&str; 10] = [
+const SELECTED: [&str; 11] = [
     "infra/broker-down",
+    "kube/entrance-target-port",
     "kube/image-missing",
     "mail/certificate",
     "night/db-killed",
@@ -68,13 +72,15 @@ fn stays_one_problem(incident: &Incident) -> Result<Option<Result<(), String>>> 
     Ok((first.len() == 1).then_some(if later.is_empty() { Ok(()) } else { Err(outcome.story) }))
 }
 
-/// The facts stay as they were just before the repair, and so do the signals that need no traffic.
+/// The facts stay as they were just before the repair, and so do the signals that need no traffic. So a crash loop ends if its container
+/// happened to run then.
 fn lengthened(recording: &Recording) -> Recording {
     let Times { broken, mended } = recording.times;
     let lengthen = |rounds: &Vec<Round>| {
         let mut rounds = Vec::from_iter(rounds.iter().filter(|round| round.at < mended).cloned());
         let Some(last) = rounds.last().cloned() else { return rounds };
-        let signals = Vec::from_iter(last.signals.into_iter().filter(is_state));
+        let recent = rounds.iter().filter(|round| round.at.seconds_until(last.at) < SAMPLED_WITHIN_S);
+        let signals = Vec::from_iter(recent.flat_map(|round| &round.signals).filter(|it| is_state(it)).cloned());
         let times = std::iter::successors(Some(last.at.0), |at| {
             let age = at.saturating_sub(mended.0);
             let is_close = age < CLOSE_LOOK_MS || (RESTART_AFTER_MS..RESTART_AFTER_MS + CLOSE_LOOK_MS).contains(&age);
@@ -97,5 +103,8 @@ fn lengthened(recording: &Recording) -> Recording {
 }
 
 fn is_state(signal: &Signal) -> bool {
-    matches!(signal, Signal::Usage { .. } | Signal::Frozen(_) | Signal::Certificate { .. })
+    matches!(
+        signal,
+        Signal::Usage { .. } | Signal::Frozen(_) | Signal::Certificate { .. } | Signal::ShortConnections(_)
+    )
 }

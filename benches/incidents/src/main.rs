@@ -22,7 +22,7 @@ use recording::{Recording, Times};
 
 const USAGE: &str = "usage: incidents [NAME]        replays the recordings whose names contain NAME
        incidents show NAME     prints how their diagnoses develop
-       incidents day [NAME]    lets their outages, or ten selected ones, go on for a day
+       incidents day [NAME]    lets their outages, or some selected ones, go on for a day
        incidents verdicts      prints only the verdict of each recording, without variants
        incidents fuzz CASES [NAME]   changes their facts at random, CASES times each, and looks for panics
        incidents cut BEGIN BROKEN MENDED END OUTPUT ROUNDS...   makes a recording from the files of --record-diagnosis; times are in ms";

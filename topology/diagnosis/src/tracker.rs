@@ -546,8 +546,8 @@ impl Outage {
         let Some(effect) = is_former_effect.then_some(&problem.subject).or_else(guessed_for).cloned() else {
             return false;
         };
-        let is_new_cause =
-            problem.basis == Basis::Fault && (self.has_cause || !is_former_effect && self.is_settled(problem, now));
+        let is_own_fault = problem.basis == Basis::Fault && !(is_former_effect && is_quiet);
+        let is_new_cause = is_own_fault && (self.has_cause || !is_former_effect && self.is_settled(problem, now));
         if problem.since > self.cause_seen_at || is_new_cause {
             return false;
         }

@@ -21,7 +21,7 @@ use topology::model::metrics::{RequestCounts, RequestProtocol};
 use super::changes::Changes;
 use super::evidence::{Evidence, Outcome};
 use super::exchanges::{Exchange, Exchanges};
-use super::round::{INTERVAL, PAST_KEPT, RECENT, Round, STABLE, Serials, Stage, Verdict};
+use super::round::{INTERVAL, LastBad, PAST_KEPT, RECENT, Round, STABLE, Serials, Stage, Verdict};
 use comparison::{Comparison, Deviation, Level};
 use mirrors::Mirrors;
 use usual::{Harm, Period, WINDOW};
@@ -385,7 +385,7 @@ impl Call {
             subject: subject.clone(),
             kind: SymptomKind::Degraded(degradation.into()),
             since,
-            last_bad: trouble.evidence.last_bad(),
+            last_bad: replica.last_bad(trouble),
             stage,
             is_outage: false,
         })
@@ -416,6 +416,13 @@ impl Replica {
             let times = Vec::from_iter(self.recent.iter().map(|(at, _)| *at).filter(|at| *at >= evidence.since.uptime));
             evidence.is_confirmed() && times.windows(2).all(|pair| now - evidence.bad_at > 3 * (pair[1] - pair[0]))
         })
+    }
+
+    /// Requests also stop waiting if their clients give up, so only a response is an improvement.
+    fn last_bad(&self, trouble: &Trouble) -> LastBad {
+        let last_bad = trouble.evidence.last_bad();
+        let has_responded = self.recent.iter().any(|(at, counts)| *at > last_bad.at && counts.responses > 0);
+        LastBad { has_improved: last_bad.has_improved && has_responded, ..last_bad }
     }
 
     fn counts_at(&self, now: Duration) -> Option<&RequestCounts> {

@@ -115,6 +115,7 @@ impl Unresolved {
     }
 }
 
+/// A worker without clients logs its errors by itself, so their end is evidence.
 fn needs_traffic(symptom: &Symptom) -> bool {
     matches!(
         symptom.kind,
@@ -122,7 +123,7 @@ fn needs_traffic(symptom: &Symptom) -> bool {
             | SymptomKind::Degraded(_)
             | SymptomKind::PortClosed(_)
             | SymptomKind::LoggedFailure { .. }
-    )
+    ) || (symptom.kind == SymptomKind::NewErrors && symptom.is_in_use)
 }
 
 /// Looks for evidence that a signal, which was last bad at `bad_at`, is over.
@@ -138,9 +139,11 @@ impl<'a> Recovery<'a> {
         match kind {
             SymptomKind::Failing(edge) => self.of_connections(subject, edge),
             SymptomKind::Degraded(degradation) => self.of_requests(subject, degradation),
-            SymptomKind::PortClosed(port) if subject.container.is_none() => !self.is_entrance_without_pods(*port),
+            SymptomKind::PortClosed(port) if subject.container.is_none() => !self.is_closed_entrance(subject, *port),
             SymptomKind::PortClosed(port) => self.of_port(subject, *port),
-            SymptomKind::LoggedFailure { .. } => self.has_client(subject) || self.has_changed(subject),
+            SymptomKind::LoggedFailure { .. } | SymptomKind::NewErrors => {
+                self.has_client(subject) || self.has_changed(subject)
+            }
             _ => true,
         }
     }
@@ -192,14 +195,24 @@ impl<'a> Recovery<'a> {
         open_ports(&self.round.host.graph).contains(&port) || !{ own }.any(is_to_blame)
     }
 
-    /// Whether a port is that of a Kubernetes Service that has no ready pod.
-    fn is_entrance_without_pods(&self, number: u16) -> bool {
+    /// Whether a port is that of a Kubernetes Service that has no ready pod, or leads to a port on which its pods do not listen.
+    fn is_closed_entrance(&self, workload: &SymptomEndpoint, number: u16) -> bool {
         let Round { cluster, host, .. } = self.round;
         let objects = host.graph.kubernetes().and_then(|id| cluster.objects().get(id.as_str()));
         objects.into_iter().flat_map(ObjectSet::ports).any(|UsedService { spec, port, .. }| {
             let is_balanced = port.port == number && spec.outside_addresses().next().is_some();
-            (is_balanced || port.node_port == Some(number)) && spec.ready == Some(0)
+            let is_closed = || spec.ready == Some(0) || port.target.is_some_and(|it| self.refuses_at(workload, it));
+            (is_balanced || port.node_port == Some(number)) && is_closed()
         })
+    }
+
+    /// Whether a workload runs, and none of its replicas listens on a port.
+    fn refuses_at(&self, workload: &SymptomEndpoint, port: u16) -> bool {
+        let listens = |(host, container): (&HostEntry, &Container)| {
+            let netns = host.graph.netns_of(container);
+            host.graph.listeners.keys().any(|listener| listener.port == port && Some(listener.netns) == netns)
+        };
+        self.runs(workload) && !self.replicas(workload).any(listens)
     }
 
     /// With each client, the log of a server is read again, and shows whether it still fails.

@@ -143,3 +143,19 @@ fn it_lasts_until_the_traffic_returns_or_the_errors_cease() {
         assert_eq!(shop.lines(), NONE);
     }
 }
+
+#[test]
+fn the_errors_of_a_server_cease_with_its_visitors_and_only_the_next_visit_ends_the_outage() {
+    let mut shop = Shop::new();
+    shop.deploy(API);
+    shop.close(API, DB_AT);
+    shop.repeat(5, API, ERROR);
+    shop.close(WEB, API_AT);
+    shop.pass(1200);
+    shop.restart_peers();
+    shop.pass(1200);
+    assert_eq!(shop.problem().subject, "shop/api");
+    shop.serve_outside(API, fast(1, 0));
+    shop.pass(10);
+    assert_eq!(shop.lines(), NONE);
+}

@@ -193,6 +193,15 @@ fn an_ended_outage_keeps_its_best_description_and_is_not_the_start_of_a_later_on
 }
 
 #[test]
+fn a_quiet_effect_that_has_lost_its_link_to_the_cause_is_no_further_outage() {
+    let mut peer = Peer::default();
+    peer.run(600, &[db()]);
+    let effect = Problem { basis: Basis::Fault, quiet_since: Some(Timestamp(20_000)), ..api() };
+    peer.run(600, &[Problem { explains: Vec::new(), ..db() }, effect]);
+    assert_eq!(peer.tracker.outages().len(), 1);
+}
+
+#[test]
 fn many_warnings_displace_only_older_warnings() {
     let mut peer = Peer::default();
     peer.run(10, &[db()]);

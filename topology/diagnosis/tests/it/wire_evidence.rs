@@ -95,6 +95,18 @@ fn waiting_requests_are_critical_unless_they_can_be_one_long_query() {
 }
 
 #[test]
+fn a_server_hangs_until_it_responds_although_its_clients_have_stopped_waiting() {
+    let mut shop = busy_shop(Mysql);
+    shop.call(API, DB_AT, Mysql, waiting(3));
+    shop.pass(70);
+    shop.signals.clear();
+    shop.pass(1200);
+    assert_eq!(outcome(&mut shop), ["Critical: shop/db hangs: 3 queries have been waiting for 30.0 s"]);
+    shop.call(API, DB_AT, Mysql, fast(20, 0));
+    assert_eq!(outcome(&mut shop), [""; 0]);
+}
+
+#[test]
 fn the_long_queries_of_a_batch_job_are_no_problem() {
     let mut shop = busy_shop(Mysql);
     shop.call(API, DB_AT, Mysql, fast(0, 0));
