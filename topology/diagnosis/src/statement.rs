@@ -194,6 +194,10 @@ impl Statement {
             ExitCause::Killed => Self::new(Kind::Killed, format!("was killed on request (exit code {})", exit.code)),
             ExitCause::FailedStart => Self::new(Kind::FailedStart, "has failed to start"),
             ExitCause::StartLimit => Self::new(Kind::StartLimit, format!("crashed with {exit}")),
+            // A stop that has timed out ends like this too, and a peer that has started later has not seen the request.
+            ExitCause::Unknown if exit.code == ContainerExit::KILLED => {
+                Self::new(Kind::Crashed, format!("was killed with {exit}"))
+            }
             ExitCause::Unknown if exit.is_failure() => Self::new(Kind::Crashed, format!("crashed with {exit}")),
             ExitCause::Unknown => {
                 Self { weight: Weight::CauseOrEffect, ..Self::new(Kind::Stopped, format!("stopped with {exit}")) }
