@@ -122,9 +122,11 @@ impl Announcements {
 
     /// Call this after each round of the tracker.
     pub(super) fn follow(&mut self, now: ClockReading, tracker: &Tracker) {
+        // Only a message shows that a failing target works again, and the heartbeat waits for that. So the last one stays.
+        let last_failed = self.all.iter().rfind(|it| it.failures > 0).map(|it| it.first.reference.clone());
         self.all.retain(|announcement| {
             let is_old = announcement.ended.is_some_and(|end| end.seconds_until(now.at) >= ENDED_KEPT.as_secs());
-            announcement.told.is_some() || !is_old
+            announcement.told.is_some() || !is_old || last_failed.as_ref() == Some(&announcement.first.reference)
         });
         // A silence prevents new announcements. One that has begun still ends with a message.
         let least = self.least;

@@ -323,6 +323,23 @@ fn a_message_waits_until_any_peer_reaches_the_target() {
 }
 
 #[test]
+fn a_target_that_has_failed_for_days_gets_the_last_outage_and_so_counts_as_working_again() {
+    let mut peers = Peers::of_webhook();
+    for standby in Vec::from_iter(peers.running.extract_if(.., |peer| !peer.is_holder())) {
+        peers.lose(&standby.notifier.own);
+    }
+    peers.failing.push(peers.running[0].notifier.own.clone());
+    for subject in ["db", "cache"] {
+        peers.run(120, &[problem(subject, &[])]);
+        peers.run(120, &[]);
+    }
+    peers.now.at.0 += 3 * 86_400_000;
+    peers.failing.clear();
+    assert_eq!(peers.run(120, &[]), "+cache -cache");
+    assert_eq!(peers.running[0].notifier.delivery.failure, None);
+}
+
+#[test]
 fn a_warning_is_sent_on_request_and_again_if_it_becomes_critical() {
     let mut peers = Peers::start("http://example.com/", Severity::Warning);
     assert_eq!([peers.run(10, &[warning()]), peers.run(10, &[db()]), peers.run(10, &[warning()])], ["+db", "+db", ""]);
