@@ -6,6 +6,7 @@ use std::sync::Arc;
 use gossip::mesh::{Mesh, PeerLiveness};
 use gossip::{EntryChange, EntryKey, PeerId};
 use topology::HostId;
+use topology::cluster::objects::NodeState;
 use topology::model::codec;
 use topology::model::fact::Fact;
 use topology::model::graph::FactChange;
@@ -24,6 +25,8 @@ pub struct TenantSummary {
     pub(super) hosts: BTreeMap<HostId, KnownHost>,
     /// The symptoms, the failing sites, the objects with a trouble, and the statuses of hosts whose facts are incomplete.
     alarms: Arc<BTreeSet<(PeerId, EntryKey)>>,
+    /// The facts that show whether each ready node of Kubernetes has a peer.
+    nodes: Arc<BTreeMap<(PeerId, EntryKey), NodeFact>>,
     /// Counts the changes that can change the problems.
     changes: u64,
     /// The number of these changes that an open map shows.
@@ -38,6 +41,13 @@ pub(super) struct KnownHost {
     pub(super) life: PeerLiveness,
 }
 
+/// What a fact says about the node with this name.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum NodeFact {
+    IsReady(String),
+    HasPeer(String),
+}
+
 impl TenantSummary {
     /// Number of hosts that report.
     #[must_use]
@@ -47,7 +57,13 @@ impl TenantSummary {
 
     /// Whether the tenant certainly has no problem.
     pub(super) fn is_quiet(&self) -> bool {
-        self.alarms.is_empty() && self.live_hosts() == self.hosts.len()
+        self.alarms.is_empty() && self.live_hosts() == self.hosts.len() && !self.has_node_without_peer()
+    }
+
+    fn has_node_without_peer(&self) -> bool {
+        let facts = BTreeSet::from_iter(self.nodes.values());
+        let lacks_peer = |name: &String| !facts.contains(&NodeFact::HasPeer(name.clone()));
+        facts.iter().any(|fact| matches!(fact, NodeFact::IsReady(name) if lacks_peer(name)))
     }
 
     /// Notes that the map is up to date. Returns whether this is news.
@@ -69,8 +85,10 @@ impl TenantSummary {
                 }
                 b"workload" if !self.alarms.is_empty() => self.changes += 1,
                 b"symptom" => self.set_alarm(peer, change, change.value.is_some()),
-                b"pod" | b"object" | b"site" => {
-                    let is_on = match decode(change.key.as_bytes(), change.value.as_deref()) {
+                b"pod" | b"object" | b"site" | b"member" => {
+                    let fact = decode(change.key.as_bytes(), change.value.as_deref());
+                    self.set_node(peer, change, fact.as_ref().and_then(NodeFact::of));
+                    let is_on = match fact {
                         Some(Fact::Pod(object) | Fact::Object(object)) => object.trouble.is_some(),
                         Some(Fact::Site(site)) => site.is_failing(),
                         _ => false,
@@ -105,6 +123,7 @@ impl TenantSummary {
     pub(super) fn forget(&mut self, mesh: &Mesh, peer: PeerId) {
         self.fact_bytes = mesh.replica().bytes();
         Arc::make_mut(&mut self.alarms).retain(|(of, _)| *of != peer);
+        Arc::make_mut(&mut self.nodes).retain(|(of, _), _| *of != peer);
         self.remove(peer, "host forgotten");
     }
 
@@ -120,6 +139,31 @@ impl TenantSummary {
         let alarm = (peer, change.key.clone());
         let was_on = if is_on { !alarms.insert(alarm) } else { alarms.remove(&alarm) };
         self.changes += u64::from(is_on || was_on);
+    }
+
+    fn set_node(&mut self, peer: PeerId, change: &EntryChange, fact: Option<NodeFact>) {
+        let key = (peer, change.key.clone());
+        if self.nodes.get(&key) == fact.as_ref() {
+            return;
+        }
+        let nodes = Arc::make_mut(&mut self.nodes);
+        match fact {
+            Some(fact) => nodes.insert(key, fact),
+            None => nodes.remove(&key),
+        };
+        self.changes += 1;
+    }
+}
+
+impl NodeFact {
+    fn of(fact: &Fact) -> Option<Self> {
+        match fact {
+            Fact::Object(node) if NodeState::of(node) == Some(NodeState::Ready) => {
+                Some(Self::IsReady(node.name.clone()))
+            }
+            Fact::Member(member) => Some(Self::HasPeer(member.node.clone())),
+            _ => None,
+        }
     }
 }
 

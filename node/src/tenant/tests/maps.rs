@@ -10,8 +10,8 @@ use tempfile::TempDir;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use topology::demo::synthetic::SyntheticHost;
-use topology::model::fact::{Fact, Process};
-use topology::{Cluster, HostId, ProcessId};
+use topology::model::fact::{CompleteSet, Fact, Member, Object, ObjectKind, Process, WatchOffer};
+use topology::{Cluster, ClusterId, HostId, ProcessId};
 
 use super::*;
 use crate::front::FrontIdentity;
@@ -162,6 +162,40 @@ async fn a_tenant_is_empty_after_a_leave_message_but_remembers_a_silent_host() {
     let is_silent = || !map.cluster.borrow().host(&id).unwrap().life.is_live();
     eventually("the host is silent", async || is_silent().then_some(())).await;
     assert_eq!((service.peer.acceptor().links(), service.peer.is_empty()), (0, false));
+}
+
+#[tokio::test]
+async fn a_ready_node_without_a_peer_is_a_warning_although_nothing_else_is_wrong() {
+    let service = Service::start(3).await;
+    let log = Arc::<ui::ProblemLog>::default();
+    let mut watch = ProblemWatch::resume(None, Vec::new(), &service.peer, log.clone());
+    let cluster = ClusterId::new("1a2b3c4d").unwrap();
+    let member = |node: &str| {
+        Fact::Member(Member {
+            cluster: cluster.clone(),
+            node: node.into(),
+            offer: WatchOffer::Watches,
+            stale_since: None,
+        })
+    };
+    let node = |name| Fact::Object(Object::new(&cluster, "", name, ObjectKind::Node));
+    let complete = Fact::CompleteSet(CompleteSet { cluster: cluster.clone(), stale_since: None });
+    let mut wait_for = async |wanted: &[&str]| {
+        let facts = async || Some(service.peer.request_map().await?.0.cluster.borrow().clone());
+        eventually("the tenant has the wanted problems", async || {
+            watch.observe(&service.peer.summary(), facts()).await;
+            log.tracker().current().iter().map(|problem| &problem.subject).eq(wanted).then_some(())
+        })
+        .await;
+    };
+
+    let first = TestPeer::host(&service, 0).await;
+    first.publish(SourceId::Kubernetes, vec![member("one"), node("one"), node("two"), complete]).await;
+    wait_for(&["two"]).await;
+    let second = TestPeer::host(&service, 1).await;
+    second.publish(SourceId::Kubernetes, vec![member("two")]).await;
+    wait_for(&[]).await;
+    assert!(service.peer.summary().is_quiet());
 }
 
 #[tokio::test]
