@@ -28,10 +28,9 @@ pub(crate) fn in_state_dir(state_dir: &Path) -> LocalPeer {
     let person = ["SUDO_USER", "USER", "LOGNAME"]
         .into_iter()
         .find_map(|name| std::env::var(name).ok().filter(|name| !name.is_empty()));
-    LocalPeer {
-        socket: state_dir.join(CONTROL_SOCKET),
-        person: person.or_else(|| Some(format!("uid {}", rustix::process::getuid().as_raw()))),
-    }
+    let uid = rustix::process::getuid();
+    let user = if uid.is_root() { "root".to_owned() } else { format!("uid {}", uid.as_raw()) };
+    LocalPeer { socket: state_dir.join(CONTROL_SOCKET), person: Some(person.unwrap_or(user)) }
 }
 
 /// Whether this user may open the socket of the peer.
