@@ -54,8 +54,9 @@ pub(crate) fn dismiss(args: &DismissArgs) -> Result<()> {
 async fn silence_problem(mesh: &Mesh, problem: &Problem, duration: Option<Duration>) -> Result<()> {
     let until = duration.map(|duration| after(read_clocks().at, duration));
     let hosts = mesh.write(&Subject::of(problem), Decision::Silence { cause: problem.cause(), until }).await?;
+    let place = place(&problem.subject, &hosts);
     let limit = duration.map(|duration| format!(", for at most {}", precise_age(duration))).unwrap_or_default();
-    print_line(format_args!("{} is silenced on {hosts} until it recovers{limit}.", problem.subject))
+    print_line(format_args!("{} is silenced{place} until it recovers{limit}.", problem.subject))
 }
 
 async fn plan_maintenance(mesh: &Mesh, subject: &Subject, args: &SilenceArgs) -> Result<()> {
@@ -67,7 +68,8 @@ async fn plan_maintenance(mesh: &Mesh, subject: &Subject, args: &SilenceArgs) ->
     let reason = args.reason.clone().unwrap_or_default();
     let hosts = mesh.write(subject, Decision::Maintenance { from, until, reason }).await?;
     let start = if from > now { format!(", from {from}") } else { String::new() };
-    print_line(format_args!("{} is under maintenance on {hosts} for {}{start}.", subject.name, precise_age(duration)))
+    let place = place(&subject.name, &hosts);
+    print_line(format_args!("{} is under maintenance{place} for {}{start}.", subject.name, precise_age(duration)))
 }
 
 /// Ends the silences and the maintenance of a subject, also the planned one. A site can stand for the problem that it shows.
@@ -92,9 +94,14 @@ async fn end(mesh: &Mesh, subject: &Subject, problem: Option<&Problem>) -> Resul
         };
         let hosts =
             mesh.write(&Subject { name: subject.clone(), hosts: host.iter().cloned().collect() }, decision).await?;
-        print_line(format_args!("{subject} is no longer {result} on {hosts}."))?;
+        print_line(format_args!("{subject} is no longer {result}{}.", place(subject, &hosts)))?;
     }
     Ok(())
+}
+
+/// For example ` on all hosts`. Empty if the subject is that host.
+fn place(subject: &str, hosts: &str) -> String {
+    if subject == hosts { String::new() } else { format!(" on {hosts}") }
 }
 
 fn after(time: Timestamp, duration: Duration) -> Timestamp {
@@ -114,15 +121,16 @@ fn list(silences: &[Silence]) -> Result<()> {
 pub(crate) fn describe(silence: &Silence, now: Timestamp) -> String {
     let Silence { kind, from, until, person, reason, .. } = silence;
     let hosts = if silence.host.is_some() { &silence.host_name } else { "all hosts" };
+    let place = place(&silence.subject, hosts);
     let left = until.map(|until| precise_age(Duration::from_secs(now.max(*from).seconds_until(until))));
     let state = match (kind, left) {
-        (SilenceKind::Label, _) => format!("silenced on {hosts} by a label"),
+        (SilenceKind::Label, _) => format!("silenced{place} by a label"),
         (SilenceKind::Maintenance, Some(left)) if *from > now => {
-            format!("under maintenance on {hosts} from {from} for {left}")
+            format!("under maintenance{place} from {from} for {left}")
         }
-        (SilenceKind::Maintenance, Some(left)) => format!("under maintenance on {hosts} for another {left}"),
-        (_, Some(left)) => format!("silenced on {hosts} until it recovers, for at most another {left}"),
-        (_, None) => format!("silenced on {hosts} until it recovers"),
+        (SilenceKind::Maintenance, Some(left)) => format!("under maintenance{place} for another {left}"),
+        (_, Some(left)) => format!("silenced{place} until it recovers, for at most another {left}"),
+        (_, None) => format!("silenced{place} until it recovers"),
     };
     let person = if person.is_empty() { String::new() } else { format!(", by {person}") };
     let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };
