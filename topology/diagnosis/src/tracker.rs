@@ -539,7 +539,8 @@ impl Outage {
         // After lost packets, the late responses of any connection look like harm in its server.
         let is_new_harm = has_own_harm(problem) && !self.best.kind.is(Tag::LostPackets);
         // After the clients have given up, the edges from an effect to its cause expire. That makes it no outage of its own.
-        let is_quiet = problem.quiet_since.is_some();
+        let is_quiet =
+            problem.quiet_since.is_some() && self.current.as_ref().is_none_or(|it| it.severity <= problem.severity);
         let may_be_about_remains =
             (!self.has_cause || is_quiet) && problem.severity >= self.best.severity && !is_new_harm;
         let guessed_for = || self.common_effect(problem).filter(|_| may_be_about_remains);

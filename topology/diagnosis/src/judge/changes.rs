@@ -1,5 +1,6 @@
 //! Keeps the last changes of each workload and of the host, from the detector, the probes and the other parts of the judge.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -8,10 +9,10 @@ use topology::model::fact::{Change, ChangeAction, Container, Difference, Symptom
 use topology::model::graph::{FactMap, HostGraph};
 use topology::model::signal::Signal;
 use topology::model::workload::is_job;
-use topology::{ContainerId, Timestamp};
+use topology::{Cluster, ContainerId, Timestamp};
 
 use super::round::{RECENT, Reports, Round, STABLE};
-use crate::closeness::{EFFECT_LATER_MS, TOGETHER_MS, is_within};
+use crate::closeness::{EFFECT_LATER_MS, TOGETHER_MS};
 use crate::endpoint;
 
 /// A change is reported for this time, and for as long as a symptom lasts that has begun with it.
@@ -75,20 +76,21 @@ impl Changes {
         self.forget_old(round);
     }
 
+    /// A crowded table keeps only recent changes.
     fn forget_old(&mut self, Round { now, cluster, .. }: Round<'_>) {
-        let kept = if self.all.len() < WorkloadReport::PER_HOST_MAX / 2 { CHANGE_KEPT } else { RECENT };
         if now.uptime >= RECENT {
             self.restored.clear();
         }
-        let can_explain_symptom = |change: &Change| {
-            self.restored.contains(&change.at)
-                || cluster.hosts().any(|(_, host)| {
-                    let mut beginnings = host.graph.symptoms.values().map(|symptom| host.clock.ours(symptom.since));
-                    beginnings.any(|since| is_within(since, change.at, [TOGETHER_MS, EFFECT_LATER_MS]))
-                })
+        let is_crowded = self.all.len() >= WorkloadReport::PER_HOST_MAX / 2;
+        let kept = if is_crowded { RECENT } else { CHANGE_KEPT };
+        let beginnings = LazyCell::new(|| beginnings_of_symptoms(cluster));
+        let can_explain_symptom = |Change { at, .. }: &Change| {
+            let period = at.0.saturating_sub(TOGETHER_MS)..=at.0.saturating_add(EFFECT_LATER_MS);
+            self.restored.contains(at) || beginnings.range(period).next().is_some()
         };
         self.all.retain(|_, (_, changes)| {
-            changes.retain(|change| change.at.seconds_until(now.at) < kept.as_secs() || can_explain_symptom(change));
+            changes
+                .retain(|it| it.at.seconds_until(now.at) < kept.as_secs() || (!is_crowded && can_explain_symptom(it)));
             !changes.is_empty()
         });
     }
@@ -162,4 +164,10 @@ impl Changes {
             self.note(SymptomEndpoint::of_host(graph), at, ChangeAction::Booted, detail.to_owned());
         }
     }
+}
+
+/// In milliseconds, by the clock of this host.
+fn beginnings_of_symptoms(cluster: &Cluster) -> BTreeSet<u64> {
+    let of_hosts = cluster.hosts().map(|(_, host)| host.graph.symptoms.values().map(|it| host.clock.ours(it.since).0));
+    of_hosts.flatten().collect()
 }

@@ -84,13 +84,13 @@ impl ClosedPorts {
         let works = |it: &UsedService<'_>| {
             it.spec.ready > Some(0) && it.port.protocol == Protocol::Tcp && it.port.target.is_some()
         };
-        for UsedService { object, spec, port } in objects.ports().filter(works) {
+        for service @ UsedService { spec, port, .. } in objects.ports().filter(works) {
             let balancers =
                 spec.outside_addresses().filter_map(|address| Some((port.port, Some(address.parse().ok()?))));
             for key in balancers.chain(port.node_port.map(|number| (number, None))) {
                 if self.0.get(&key).map_or(self.0.len() < PORTS_MAX, |used| used.target == port.target) {
-                    let name = format!("{}/{}", object.namespace, spec.workload().unwrap_or(&object.name));
-                    let server = SymptomEndpoint { name, ..SymptomEndpoint::of_host(&host.graph) };
+                    let server =
+                        SymptomEndpoint { name: workload_behind(service), ..SymptomEndpoint::of_host(&host.graph) };
                     self.0.insert(
                         key,
                         UsedPort { server, needed_at: now.uptime, target: port.target, ..UsedPort::default() },
@@ -170,6 +170,11 @@ impl UsedPort {
             Observation::new(self.server.clone(), Topic::State("port"), SymptomKind::PortClosed(port), since);
         Some(Observation { is_outage: true, ..observation })
     }
+}
+
+/// The subject of the symptoms of an entrance.
+pub(super) fn workload_behind(UsedService { object, spec, .. }: UsedService<'_>) -> String {
+    format!("{}/{}", object.namespace, spec.workload().unwrap_or(&object.name))
 }
 
 fn is_open_and_incoming(flow: &Flow) -> bool {

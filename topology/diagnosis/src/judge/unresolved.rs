@@ -11,11 +11,11 @@ use topology::Timestamp;
 use topology::cluster::HostEntry;
 use topology::cluster::objects::{ObjectSet, UsedService};
 use topology::model::fact::{
-    Container, Degradation, Direction, FailingEdge, Symptom, SymptomEndpoint, SymptomKind, Worse,
+    Container, Degradation, Direction, FailingEdge, Protocol, SourceState, Symptom, SymptomEndpoint, SymptomKind, Worse,
 };
 use topology::model::metrics::RequestCounts;
 
-use super::closed_ports::{open_ports, published_ports};
+use super::closed_ports::{open_ports, published_ports, workload_behind};
 use super::exchanges::{Exchange, Exchanges};
 use super::failing_edges::has_live_host;
 use super::past_use::PastUse;
@@ -141,9 +141,8 @@ impl<'a> Recovery<'a> {
             SymptomKind::Degraded(degradation) => self.of_requests(subject, degradation),
             SymptomKind::PortClosed(port) if subject.container.is_none() => !self.is_closed_entrance(subject, *port),
             SymptomKind::PortClosed(port) => self.of_port(subject, *port),
-            SymptomKind::LoggedFailure { .. } | SymptomKind::NewErrors => {
-                self.has_client(subject) || self.has_changed(subject)
-            }
+            SymptomKind::LoggedFailure { .. } => self.of_logged_failure(subject),
+            SymptomKind::NewErrors => self.of_new_errors(subject),
             _ => true,
         }
     }
@@ -171,8 +170,11 @@ impl<'a> Recovery<'a> {
     fn of_requests(&self, subject: &SymptomEndpoint, degradation: &Degradation) -> bool {
         let other = degradation.server.as_ref().map_or(&degradation.client, |server| &server.name);
         let direction = if degradation.server.is_some() { Direction::Outgoing } else { Direction::Incoming };
-        // If its own client cannot confirm the recovery of a server, any other one does.
-        let is_any_client = direction == Direction::Incoming && !self.runs(&SymptomEndpoint::outside(other.clone()));
+        // Any client shows that a server no longer hangs. For other harm, it does so if the harmed client does not run.
+        let hangs = degradation.waiting.is_some();
+        let is_any_client =
+            direction == Direction::Incoming && (hangs || !self.runs(&SymptomEndpoint::outside(other.clone())));
+        let is_superseded = |server| self.has_started(server) || (hangs && self.has_own_hang(server));
         let is_same_call = |exchange: &&Exchange<'_>| {
             let is_same_end = exchange.other.as_ref().is_some_and(|end| end.name == *other);
             (&exchange.own.name, exchange.direction, exchange.port) == (&subject.name, direction, degradation.port)
@@ -181,7 +183,7 @@ impl<'a> Recovery<'a> {
         let mut calls = self.exchanges.all.iter().filter(is_same_call);
         calls.any(|exchange| is_good(exchange.counts, degradation.worse))
             || self.has_changed(subject)
-            || degradation.server.as_ref().is_some_and(|server| self.has_started(server))
+            || degradation.server.as_ref().is_some_and(is_superseded)
     }
 
     /// A workload that runs in a new container and does not publish the port has moved on purpose.
@@ -199,7 +201,9 @@ impl<'a> Recovery<'a> {
     fn is_closed_entrance(&self, workload: &SymptomEndpoint, number: u16) -> bool {
         let Round { cluster, host, .. } = self.round;
         let objects = host.graph.kubernetes().and_then(|id| cluster.objects().get(id.as_str()));
-        objects.into_iter().flat_map(ObjectSet::ports).any(|UsedService { spec, port, .. }| {
+        let ports = objects.into_iter().flat_map(ObjectSet::ports);
+        let mut own = ports.filter(|it| it.port.protocol == Protocol::Tcp && workload_behind(*it) == workload.name);
+        own.any(|UsedService { spec, port, .. }| {
             let is_balanced = port.port == number && spec.outside_addresses().next().is_some();
             let is_closed = || spec.ready == Some(0) || port.target.is_some_and(|it| self.refuses_at(workload, it));
             (is_balanced || port.node_port == Some(number)) && is_closed()
@@ -209,16 +213,48 @@ impl<'a> Recovery<'a> {
     /// Whether a workload runs, and none of its replicas listens on a port.
     fn refuses_at(&self, workload: &SymptomEndpoint, port: u16) -> bool {
         let listens = |(host, container): (&HostEntry, &Container)| {
-            let netns = host.graph.netns_of(container);
-            host.graph.listeners.keys().any(|listener| listener.port == port && Some(listener.netns) == netns)
+            let is_open = |netns| host.graph.listeners.keys().any(|it| (it.netns, it.port) == (netns, port));
+            container.state.has_processes() && host.graph.netns_of(container).is_none_or(is_open)
         };
         self.runs(workload) && !self.replicas(workload).any(listens)
     }
 
     /// With each client, the log of a server is read again, and shows whether it still fails.
-    fn has_client(&self, server: &SymptomEndpoint) -> bool {
-        let mut incoming = self.exchanges.all.iter().filter(|it| it.direction == Direction::Incoming);
-        incoming.any(|exchange| exchange.own.name == server.name && !exchange.is_internal())
+    fn of_logged_failure(&self, server: &SymptomEndpoint) -> bool {
+        self.visits(server).next().is_some() || self.has_changed(server)
+    }
+
+    /// Needs a visit without a failure, or a start at either end of the shifted traffic.
+    fn of_new_errors(&self, subject: &SymptomEndpoint) -> bool {
+        let Round { now, cluster, host, .. } = self.round;
+        let counts_requests = host.graph.status.sources.get("requests").is_none_or(|it| it.state != SourceState::Off);
+        let has_good_visit = match counts_requests {
+            true => self.visits(subject).any(|counts| counts.responses > 0 && counts.failures() == 0),
+            false => self.past.served_at(&subject.name) == Some(now.uptime),
+        };
+        let is_repaired_shift = |symptom: &Symptom| {
+            let SymptomKind::Shifted { server, .. } = &symptom.kind else { return false };
+            let ends = [&symptom.subject, server];
+            ends.iter().any(|end| end.name == subject.name) && ends.iter().any(|end| self.has_started(end))
+        };
+        let mut symptoms = cluster.hosts().flat_map(|(_, host)| host.graph.symptoms.values());
+        has_good_visit || self.has_changed(subject) || symptoms.any(|symptom| is_repaired_shift(symptom))
+    }
+
+    /// The requests of each client of a server in this round.
+    fn visits(&self, server: &SymptomEndpoint) -> impl Iterator<Item = &RequestCounts> {
+        let incoming = self.exchanges.all.iter().filter(|it| it.direction == Direction::Incoming && !it.is_internal());
+        incoming.filter(|exchange| exchange.own.name == server.name).map(|exchange| exchange.counts)
+    }
+
+    /// Whether the host of a server reports that it hangs. Its symptom can replace that of a client, because it sees all clients.
+    fn has_own_hang(&self, server: &SymptomEndpoint) -> bool {
+        let is_hang = |symptom: &Symptom| {
+            let waits = matches!(&symptom.kind, SymptomKind::Degraded(it) if it.server.is_none() && it.is_severe && it.waiting.is_some());
+            waits && symptom.subject.name == server.name
+        };
+        let host = server.host.as_ref().and_then(|peer| self.round.cluster.host(peer));
+        host.is_some_and(|host| host.has_complete_facts() && host.graph.symptoms.values().any(|it| is_hang(it)))
     }
 
     /// Whether a replica of this host has ended, or its workload has started since. False for a program without a container.

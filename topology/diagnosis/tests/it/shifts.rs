@@ -1,6 +1,6 @@
 //! Traffic that ends, moves or breaks up after a deployment.
 
-use topology::model::fact::{Direction, ExitCause};
+use topology::model::fact::{Direction, ExitCause, Fact, ProbeStatus, SourceState, SourceStatus};
 use topology::model::metrics::RequestProtocol::Http;
 use topology::model::signal::Signal;
 
@@ -145,17 +145,31 @@ fn it_lasts_until_the_traffic_returns_or_the_errors_cease() {
 }
 
 #[test]
-fn the_errors_of_a_server_cease_with_its_visitors_and_only_the_next_visit_ends_the_outage() {
-    let mut shop = Shop::new();
-    shop.deploy(API);
-    shop.close(API, DB_AT);
-    shop.repeat(5, API, ERROR);
-    shop.close(WEB, API_AT);
-    shop.pass(1200);
-    shop.restart_peers();
-    shop.pass(1200);
-    assert_eq!(shop.problem().subject, "shop/api");
-    shop.serve_outside(API, fast(1, 0));
-    shop.pass(10);
-    assert_eq!(shop.lines(), NONE);
+fn errors_that_cease_with_the_visitors_need_a_good_visit_or_a_start_at_either_end() {
+    let ends: [Incident; 3] = [
+        |shop| shop.serve_outside(API, fast(1, 0)),
+        |shop| shop.deploy(DB),
+        |shop| {
+            let off = SourceStatus { state: SourceState::Off, mode: String::new(), reason: String::new() };
+            shop.put(API.0, Fact::Status(ProbeStatus::of([("requests".to_owned(), off)].into())));
+            shop.open(WEB, Direction::Outgoing, API_AT);
+        },
+    ];
+    for end in ends {
+        let mut shop = Shop::new();
+        shop.deploy(API);
+        shop.close(API, DB_AT);
+        shop.repeat(5, API, ERROR);
+        shop.close(WEB, API_AT);
+        shop.pass(1200);
+        shop.restart_peers();
+        shop.pass(1200);
+        shop.serve_outside(API, fast(1, 1));
+        shop.pass(2);
+        shop.signals.clear();
+        assert_eq!(shop.problem().subject, "shop/api");
+        end(&mut shop);
+        shop.pass(10);
+        assert_eq!(shop.lines(), NONE);
+    }
 }

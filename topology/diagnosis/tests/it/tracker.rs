@@ -197,8 +197,11 @@ fn a_quiet_effect_that_has_lost_its_link_to_the_cause_is_no_further_outage() {
     let mut peer = Peer::default();
     peer.run(600, &[db()]);
     let effect = Problem { basis: Basis::Fault, quiet_since: Some(Timestamp(20_000)), ..api() };
-    peer.run(600, &[Problem { explains: Vec::new(), ..db() }, effect]);
+    let cause = Problem { explains: Vec::new(), ..db() };
+    peer.run(600, &[cause.clone(), effect.clone()]);
     assert_eq!(peer.tracker.outages().len(), 1);
+    peer.run(60, &[Problem { severity: Severity::Warning, ..cause }, effect]);
+    assert_eq!(peer.tracker.current()[0].subject, "api", "a warning hides no critical problem");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Causes that the packets and the kernel show: error codes, requests that wait, TLS handshakes, stalls, loss and noisy neighbours.
 
 use RequestProtocol::{Grpc, Http, Mysql, Redis, Tls};
-use topology::model::fact::Stall;
+use topology::model::fact::{Direction, Stall};
 use topology::model::metrics::{ErrorCode, RequestCounts, RequestDetails, RequestProtocol};
 use topology::model::signal::Signal;
 
@@ -95,7 +95,22 @@ fn waiting_requests_are_critical_unless_they_can_be_one_long_query() {
 }
 
 #[test]
-fn a_server_hangs_until_it_responds_although_its_clients_have_stopped_waiting() {
+fn a_server_hangs_until_it_responds_to_any_client_although_the_first_ones_have_stopped_waiting() {
+    let mut shop = busy_shop(Mysql);
+    shop.count(DB, Direction::Incoming, None, Mysql, fast(20, 0));
+    shop.pass(120);
+    shop.call(API, DB_AT, Mysql, waiting(3));
+    shop.count(DB, Direction::Incoming, None, Mysql, waiting(3));
+    shop.pass(70);
+    shop.signals.clear();
+    shop.pass(1200);
+    assert_eq!(outcome(&mut shop), ["Critical: shop/db hangs: 3 queries have been waiting for 30.0 s"]);
+    shop.count(DB, Direction::Incoming, None, Mysql, fast(20, 0));
+    assert_eq!(outcome(&mut shop), [""; 0]);
+}
+
+#[test]
+fn a_hang_that_only_the_client_sees_lasts_until_it_gets_a_response() {
     let mut shop = busy_shop(Mysql);
     shop.call(API, DB_AT, Mysql, waiting(3));
     shop.pass(70);
