@@ -92,6 +92,9 @@ pub(crate) struct Announcement {
     /// Whether the last round had its problem.
     #[serde(skip)]
     is_current: bool,
+    /// Whether it has ended more than [`ENDED_KEPT`] ago.
+    #[serde(skip)]
+    is_old: bool,
     /// Since when an update has been due, or will be.
     #[serde(skip)]
     update_at: Option<Instant>,
@@ -124,9 +127,10 @@ impl Announcements {
     pub(super) fn follow(&mut self, now: ClockReading, tracker: &Tracker) {
         // Only a message shows that a failing target works again, and the heartbeat waits for that. So the last one stays.
         let last_failed = self.all.iter().rfind(|it| it.failures > 0).map(|it| it.first.reference.clone());
-        self.all.retain(|announcement| {
-            let is_old = announcement.ended.is_some_and(|end| end.seconds_until(now.at) >= ENDED_KEPT.as_secs());
-            announcement.told.is_some() || !is_old || last_failed.as_ref() == Some(&announcement.first.reference)
+        self.all.retain_mut(|announcement| {
+            announcement.is_old =
+                announcement.ended.is_some_and(|end| end.seconds_until(now.at) >= ENDED_KEPT.as_secs());
+            announcement.is_worth_sending() || last_failed.as_ref() == Some(&announcement.first.reference)
         });
         // A silence prevents new announcements. One that has begun still ends with a message.
         let least = self.least;
@@ -186,6 +190,7 @@ impl Announcements {
             is_updated: false,
             owner: Owner::Sender,
             is_current: false,
+            is_old: false,
             update_at: None,
             end_noticed_at: None,
             sent_at: None,
@@ -240,6 +245,7 @@ impl Announcements {
             announcement.sent_at = Some(now);
             announcement.failures = 0;
         }
+        self.all.retain(Announcement::is_worth_sending);
     }
 
     /// Notes that the target has not accepted a message.
@@ -330,6 +336,10 @@ impl Announcement {
         self.ended.is_none().then(|| self.newest.clone())
     }
 
+    fn is_worth_sending(&self) -> bool {
+        self.told.is_some() || !self.is_old
+    }
+
     /// Whether another peer can end it. One that has come later knows only its newest ID, and the target knows the first one.
     fn is_transferable(&self) -> bool {
         self.owner != Owner::ThisPeer || self.first.id == self.newest.id
@@ -343,6 +353,7 @@ impl Announcement {
 
     fn continue_as(&mut self, outage: &Outage, now: Instant) {
         self.ended = None;
+        self.is_old = false;
         self.end_noticed_at = None;
         self.is_current = outage.current.is_some();
         let is_silent = outage.current.as_ref().is_none_or(|problem| problem.silence.is_some());

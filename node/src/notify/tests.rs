@@ -337,6 +337,13 @@ fn a_target_that_has_failed_for_days_gets_the_last_outage_and_so_counts_as_worki
     peers.failing.clear();
     assert_eq!(peers.run(120, &[]), "+cache -cache");
     assert_eq!(peers.running[0].notifier.delivery.failure, None);
+
+    // A message that the target will never accept must not make it look broken for ever.
+    peers.run(120, &[problem(REFUSED, &[])]);
+    peers.run(120, &[]);
+    peers.now.at.0 += 3 * 86_400_000;
+    assert_eq!(peers.run(120, &[db()]), "+db");
+    assert_eq!(peers.running[0].notifier.delivery.failure, None);
 }
 
 #[test]
