@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use gossip::mesh::{Mesh, PeerLiveness};
 use gossip::{EntryChange, EntryKey, PeerId};
-use topology::HostId;
 use topology::cluster::objects::NodeState;
 use topology::model::codec;
 use topology::model::fact::Fact;
 use topology::model::graph::FactChange;
+use topology::{ClusterId, HostId};
 use tracing::info;
 
 use crate::host_id;
@@ -41,11 +41,11 @@ pub(super) struct KnownHost {
     pub(super) life: PeerLiveness,
 }
 
-/// What a fact says about the node with this name.
+/// What a fact says about the node of a cluster with this name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum NodeFact {
-    IsReady(String),
-    HasPeer(String),
+    IsReady((ClusterId, String)),
+    HasPeer((ClusterId, String)),
 }
 
 impl TenantSummary {
@@ -62,8 +62,8 @@ impl TenantSummary {
 
     fn has_node_without_peer(&self) -> bool {
         let facts = BTreeSet::from_iter(self.nodes.values());
-        let lacks_peer = |name: &String| !facts.contains(&NodeFact::HasPeer(name.clone()));
-        facts.iter().any(|fact| matches!(fact, NodeFact::IsReady(name) if lacks_peer(name)))
+        let lacks_peer = |node: &(ClusterId, String)| !facts.contains(&NodeFact::HasPeer(node.clone()));
+        facts.iter().any(|fact| matches!(fact, NodeFact::IsReady(node) if lacks_peer(node)))
     }
 
     /// Notes that the map is up to date. Returns whether this is news.
@@ -159,9 +159,9 @@ impl NodeFact {
     fn of(fact: &Fact) -> Option<Self> {
         match fact {
             Fact::Object(node) if NodeState::of(node) == Some(NodeState::Ready) => {
-                Some(Self::IsReady(node.name.clone()))
+                Some(Self::IsReady((node.cluster.clone(), node.name.clone())))
             }
-            Fact::Member(member) => Some(Self::HasPeer(member.node.clone())),
+            Fact::Member(member) => Some(Self::HasPeer((member.cluster.clone(), member.node.clone()))),
             _ => None,
         }
     }
