@@ -65,7 +65,9 @@ impl Rules {
     }
 
     pub(super) fn note_death(&mut self, now: Second, host: usize, machine: &Machine) {
+        let is_removed = self.hosts[host].is_silenced;
         self.hosts[host].begin(now);
+        self.hosts[host].is_silenced = is_removed;
         if machine.is_sender {
             self.note_disturbance();
         }
@@ -92,8 +94,10 @@ impl Rules {
         self.maintenance.push((host, period));
     }
 
+    /// A removal also ends the outage of the workload. If the host returns with its fault, that is a new one.
     pub(super) fn note_removal(&mut self, host: usize) {
         self.hosts[host].is_silenced = true;
+        self.workloads[host].allowed = self.workloads[host].allowed.map(|count| count + 1);
     }
 
     /// Rule 2: apart from one update and the end, a further message needs a partition or the death of a sender.
@@ -136,15 +140,16 @@ impl Rules {
 
     /// Call this after each round.
     pub(super) fn check(&mut self, now: Second, machines: &[Machine], is_target_up: bool) -> Result<(), String> {
-        for (host, machine) in machines.iter().enumerate() {
-            self.follow(host, machine);
+        for host in 0..machines.len() {
+            self.follow(host, machines);
             self.check_pages(now, host, machines)?;
             self.check_beginnings(now, host, machines, is_target_up)?;
         }
         self.check_ends(now, machines, is_target_up)
     }
 
-    fn follow(&mut self, host: usize, machine: &Machine) {
+    fn follow(&mut self, host: usize, machines: &[Machine]) {
+        let machine = &machines[host];
         match (&machine.fault, self.workloads[host].broken_at) {
             (Some((_, since)), None) => self.workloads[host].begin(*since),
             (None, Some(_)) => self.workloads[host].broken_at = None,
@@ -152,7 +157,9 @@ impl Rules {
         }
         if machine.peer.is_some() {
             self.hosts[host].broken_at = None;
-            self.hosts[host].is_silenced = false;
+            // Behind a partition, nobody can know that a removed host is back.
+            self.hosts[host].is_silenced &=
+                machines.iter().any(|other| other.peer.is_some() && !other.reaches(machine));
         }
     }
 
