@@ -47,8 +47,6 @@ peers=("${peers[@]:0:3}")
 options=${secret:+--secret-file /etc/scope/join.secret }${peers[*]}
 
 scope=/usr/local/bin/scope
-# Without systemd, a running peer is stopped first, because its flags may not be in the settings file.
-start="[ -d /run/systemd/system ] || $scope stop 2>/dev/null; $scope install --yes $options"
 
 for host in "$@"; do
     echo "== $host"
@@ -56,5 +54,5 @@ for host in "$@"; do
     [ "$machine" = "$(uname -m)" ] || fail "$host has another processor architecture ($machine): build scope there"
     put "$host" 755 "$scope" <"$SCOPE"
     if [ -n "$secret" ]; then put "$host" 600 /etc/scope/join.secret <"$secret"; fi
-    as_root "$host" "$start" </dev/null
+    as_root "$host" "$scope install --yes $options" </dev/null
 done
