@@ -241,7 +241,7 @@ fn update(monitor: &mut Monitor, place: &str, discovery: &Discovery<'_>, now: Mo
     let target = match target {
         Some(_) if discovery.is_maintenance(monitor.suspected_backends()) => Err(Absence::Stopped),
         Some(target) => Ok(target),
-        None => Err(discovery.absence(place, &monitor.site)),
+        None => Err(discovery.absence(place, monitor)),
     };
     if let Ok(target) = target {
         monitor.site.source = target.source;
@@ -273,7 +273,7 @@ fn update(monitor: &mut Monitor, place: &str, discovery: &Discovery<'_>, now: Mo
         let lasting = monitor.old_routes().iter().filter(|route| discovery.is_lasting(monitor.site.source, route));
         monitor.routes = lasting.cloned().collect();
     }
-    monitor.has_crashed = discovery.has_crashed(&monitor.site);
+    monitor.has_crashed = discovery.has_crashed(monitor);
     monitor.has_lost_route = routes.is_none() && discovery.reaches_another(place, monitor);
     let servers = monitor.site.workload.iter().chain(monitor.routes.iter().map(|route| &route.server));
     monitor.started_at = servers.filter_map(|server| discovery.started_at(server)).max();

@@ -164,12 +164,13 @@ impl<'a> Discovery<'a> {
         self.ingresses.address(place)
     }
 
-    /// Whether a site is from labels, and all containers with these labels have ended, at least one by a crash.
-    pub(crate) fn has_crashed(&self, site: &Site) -> bool {
+    /// Whether a site is from labels, and all containers with these labels have ended: one by a crash, or all during an outage.
+    pub(crate) fn has_crashed(&self, monitor: &Monitor) -> bool {
+        let site = &monitor.site;
         let replicas = site.workload.as_ref().map_or(&[][..], |workload| self.replicas(workload));
         site.source == SiteSource::Label
             && replicas.iter().all(|container| container.state != ContainerState::Running)
-            && replicas.iter().any(|container| has_crashed(container))
+            && (monitor.is_down() || replicas.iter().any(|container| has_crashed(container)))
     }
 
     /// Whether the proxy would now pass the check of a site from labels to another container.
@@ -178,7 +179,8 @@ impl<'a> Discovery<'a> {
         monitor.site.source == SiteSource::Label && monitor.site.workload.as_ref().is_some_and(reaches_another)
     }
 
-    pub(crate) fn absence(&self, place: &str, site: &Site) -> Absence {
+    pub(crate) fn absence(&self, place: &str, monitor: &Monitor) -> Absence {
+        let site = &monitor.site;
         let Some(workload) = &site.workload else { return Absence::Retired };
         if site.source == SiteSource::Ingress {
             return self.ingresses.absence(place, &workload.name);
@@ -194,6 +196,8 @@ impl<'a> Discovery<'a> {
             Some(_) if site.source == SiteSource::Label => Absence::Retired,
             Some(_) if self.has_closed(workload, site) => Absence::Broken,
             None if site.state != SiteState::Paused && replicas.iter().any(|it| has_crashed(it)) => Absence::Broken,
+            // People stop what is broken. That repairs nothing.
+            None if monitor.is_down() && !replicas.is_empty() => Absence::Broken,
             None if replicas.is_empty() && self.is_runtime_down() => Absence::Broken,
             _ => Absence::Stopped,
         }

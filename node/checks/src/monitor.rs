@@ -179,6 +179,11 @@ impl Monitor {
         self.routes.clear();
     }
 
+    /// Whether its last verdict is an outage, also from before a restart.
+    pub(crate) fn is_down(&self) -> bool {
+        self.site.state == SiteState::Down || self.was_down
+    }
+
     /// The routes of its last checks.
     pub(crate) fn old_routes(&self) -> &[Route] {
         self.route.as_ref().map_or(&self.routes, std::slice::from_ref)

@@ -281,6 +281,18 @@ fn a_stopped_site_is_not_called_but_a_crashed_one_is_down() {
 }
 
 #[test]
+fn a_site_that_is_down_stays_so_when_its_container_is_stopped() {
+    for usual in [200, 404] {
+        let mut world = World::usually(usual);
+        world.run(125, 500);
+        let last_exit = Some(ContainerExit { at: world.now.at, code: 0, cause: ExitCause::Requested });
+        world.put(Fact::Container(Container { state: ContainerState::Exited(0), last_exit, ..application("shop") }));
+        world.run(600, 404);
+        assert_eq!(world.state(), Down, "usually {usual}");
+    }
+}
+
+#[test]
 fn a_workload_has_two_minutes_to_start_and_its_outage_begins_with_the_start() {
     let mut world = World::usually(200);
     let start = Timestamp(world.now.at.0 + 1);
