@@ -393,10 +393,13 @@ impl Outage {
         self.current.is_some() || self.is_hidden
     }
 
-    /// Whether its cause stands against another description. Only greater harm can still change it.
+    /// Whether its cause stands against another description. Only greater harm, or a new fault of its subject, can change it.
     fn is_settled(&self, against: &Problem, now: Moment) -> bool {
         let has_held = self.was_settled || now.uptime - self.explained_at >= SETTLED_AFTER;
-        has_held && !is_guess(&self.best) && against.severity >= self.best.severity
+        has_held
+            && !is_guess(&self.best)
+            && against.severity >= self.best.severity
+            && !is_new_fault_of(&self.best, against)
     }
 
     /// Its best description, with its end.
@@ -604,6 +607,13 @@ impl Outage {
 
 fn is_guess(problem: &Problem) -> bool {
     !problem.suspects.is_empty()
+}
+
+/// Whether `new` names the cause that `old` has lacked, or a fault that has taken the place of an equally certain one.
+fn is_new_fault_of(old: &Problem, new: &Problem) -> bool {
+    let is_other_fault = new.id == old.id && new.kind != old.kind && new.is_fault() && !new.kind.is(Tag::Requested);
+    let lacks_cause = !old.is_fault() && old.basis != Basis::Change;
+    is_other_fault && (lacks_cause || (old.is_fault() && old.kind.weight() == new.kind.weight()))
 }
 
 /// Whether scope sees harm in the subject itself, and not only in its clients.

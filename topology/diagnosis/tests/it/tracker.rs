@@ -260,6 +260,17 @@ fn a_later_stall_of_the_machine_does_not_rewrite_an_outage() {
 }
 
 #[test]
+fn a_cause_that_becomes_known_or_changes_after_some_minutes_replaces_the_first_one() {
+    let fault = |kind| Problem { kind, basis: Basis::Fault, ..api() };
+    for first in [api(), fault(Kind::DiskFull)] {
+        let mut peer = Peer::default();
+        peer.run(300, &[first]);
+        peer.run(120, &[fault(Kind::OutOfMemory)]);
+        assert_eq!((&*peer.in_hindsight(), peer.tracker.past()[0].kind), ("api", Kind::OutOfMemory));
+    }
+}
+
+#[test]
 fn an_outage_lasts_while_a_stall_hides_it_even_if_the_peer_has_stalled_too() {
     let mut peer = Peer::default();
     peer.run(300, &[problem("api", Basis::Change, &["web"])]);
