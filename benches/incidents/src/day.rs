@@ -1,4 +1,5 @@
-//! Lets a recorded outage go on for a day. Nobody repairs it, its visitors give up, and all peers restart once.
+//! Lets a recorded outage go on for a day. Nobody repairs it, its visitors give up, and all peers restart once, after a minute
+//! without a round.
 
 use std::process::ExitCode;
 

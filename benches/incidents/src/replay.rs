@@ -54,6 +54,7 @@ struct Peer {
     judge: Judge,
     log_judge: LogJudge,
     started_at: Timestamp,
+    last_round_at: Timestamp,
     logs: Archive,
     cluster: ClusterWriter,
     /// The results of its judge.
@@ -91,6 +92,7 @@ pub(crate) fn run_with_restart(recording: &Recording, variant: Variant, restart_
                 tracker.restore(tracker.saved(), round.at);
             }
         }
+        peer.last_round_at = round.at;
         let now = Moment { uptime: Duration::from_millis(round.at.0 - peer.started_at.0), at: round.at };
         round.apply(&mut peer.cluster);
         let cluster = peer.receive(now.at);
@@ -147,6 +149,7 @@ impl Peer {
             judge,
             log_judge: LogJudge::default(),
             started_at: rounds[0].at,
+            last_round_at: rounds[0].at,
             logs: Archive::of(rounds),
             cluster: ClusterWriter::default(),
             published: BTreeMap::new(),
@@ -155,7 +158,7 @@ impl Peer {
     }
 
     fn restart(&mut self, round: &Round) {
-        self.judge = self.judge.restarted();
+        self.judge = self.judge.restarted(self.last_round_at..round.at);
         self.log_judge = self.log_judge.restarted();
         if round.is_first {
             self.started_at = round.at;

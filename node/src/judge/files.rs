@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use diagnosis::{Judge, Moment};
-use topology::model::fact::{Symptom, SymptomKind, WorkloadReport};
+use topology::model::fact::{Symptom, WorkloadReport};
 use topology::{Timestamp, Timing};
 
 use crate::state_files::StateFiles;
@@ -22,9 +22,6 @@ const REPORTS_EVERY: Duration = Duration::from_mins(1);
 
 /// The file `usual.json` is first written after a minute. The interval then doubles, up to this one.
 const USUAL_EVERY: Duration = Duration::from_mins(15);
-
-/// Older symptoms may have ended while the peer did not run. They count as quiet, so the judge checks them against the facts.
-const SYMPTOMS_AGE_MAX: Duration = Duration::from_secs(45);
 
 pub(super) struct JudgeFiles {
     files: StateFiles,
@@ -44,14 +41,7 @@ impl JudgeFiles {
     pub(super) fn restore(files: StateFiles, timing: Timing, judge: &mut Judge, now: Timestamp) -> Self {
         let (at, symptoms): (Timestamp, Vec<Symptom>) = files.read(SYMPTOMS_FILE);
         let reports: Vec<WorkloadReport> = files.read(REPORTS_FILE);
-        let mut restored = symptoms.clone();
-        if at.0.abs_diff(now.0) / 1000 > SYMPTOMS_AGE_MAX.as_secs() {
-            // The rule of an alert decides anew.
-            for symptom in restored.iter_mut().filter(|symptom| !matches!(symptom.kind, SymptomKind::Alert { .. })) {
-                symptom.quiet_since.get_or_insert(at);
-            }
-        }
-        judge.restore(files.read(DESTINATIONS_FILE), reports.clone(), restored);
+        judge.restore(files.read(DESTINATIONS_FILE), reports.clone(), symptoms.clone(), at..now);
         if let Some(usual) = files.read(USUAL_FILE) {
             judge.restore_usual(usual);
         }
@@ -100,7 +90,7 @@ impl JudgeFiles {
 #[cfg(test)]
 mod tests {
     use topology::HostId;
-    use topology::model::fact::SymptomEndpoint;
+    use topology::model::fact::{SymptomEndpoint, SymptomKind};
 
     use super::*;
 
@@ -114,13 +104,13 @@ mod tests {
         };
         let symptom = Symptom::new(1, SymptomEndpoint::outside("db".to_owned()), SymptomKind::Paused, Timestamp(1));
         let (mut judge, mut files) = start(0);
-        judge.restore(Default::default(), Vec::new(), vec![symptom.clone()]);
+        judge.restore(Default::default(), Vec::new(), vec![symptom.clone()], Default::default());
         files.save(&mut judge, Moment { uptime: Duration::ZERO, at: Timestamp(100_000) });
 
         assert_eq!(start(105_000).0.symptoms(), [symptom]);
         assert_eq!(start(3_600_000).0.symptoms(), []);
 
-        judge.restore(Default::default(), Vec::new(), Vec::new());
+        judge.restore(Default::default(), Vec::new(), Vec::new(), Default::default());
         files.save(&mut judge, Moment { uptime: Judge::INTERVAL, at: Timestamp(102_000) });
         assert_eq!(start(105_000).0.symptoms(), [], "the end of a symptom is written at once");
     }

@@ -43,6 +43,7 @@ mod unresolved;
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hasher};
 use std::mem::discriminant;
+use std::ops::Range;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -77,6 +78,9 @@ const PER_SUBJECT: usize = 4;
 /// A symptom says when it was last bad once that is this long ago. A shorter time would change the facts of each quiet service all the time.
 const QUIET_AFTER: Duration = Duration::from_mins(2);
 
+/// Symptoms may have ended while the peer did not run. After a longer pause than this, the judge checks them against the facts first.
+const SHORT_PAUSE_MAX: Duration = Duration::from_secs(45);
+
 /// The baselines of a host: its usual requests, traffic and known faults. A peer saves them for its next start.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Usual {
@@ -105,6 +109,8 @@ pub struct Judge {
     reports: Vec<WorkloadReport>,
     /// The symptoms from before a restart that the judge has not found again. They last until all sources have started.
     restored: Vec<Symptom>,
+    /// The same after a long pause, in which they can have ended. They are not published, but a symptom that is found again continues them.
+    unconfirmed: Vec<Symptom>,
     unresolved: Unresolved,
     is_overloaded: bool,
 }
@@ -133,6 +139,7 @@ impl Judge {
             symptoms: Vec::new(),
             reports: Vec::new(),
             restored: Vec::new(),
+            unconfirmed: Vec::new(),
             unresolved: Unresolved::default(),
             is_overloaded: false,
         }
@@ -145,17 +152,29 @@ impl Judge {
         self
     }
 
-    /// Continues from what the judge before a restart knew. Call this before the first round, at the uptime 0. A symptom with
-    /// [`Symptom::quiet_since`] can have ended unseen, so it returns only if the facts do not show that.
-    pub fn restore(&mut self, destinations: Destinations, reports: Vec<WorkloadReport>, symptoms: Vec<Symptom>) {
+    /// Continues from what the judge before a restart knew. Call this before the first round, at the uptime 0. `pause` lasts from the
+    /// time at which the symptoms were saved until now. After a long one, a symptom returns only if the facts do not show its end.
+    pub fn restore(
+        &mut self,
+        destinations: Destinations,
+        reports: Vec<WorkloadReport>,
+        mut symptoms: Vec<Symptom>,
+        pause: Range<Timestamp>,
+    ) {
         self.past.restore(destinations);
         self.dependencies.restore(&reports);
         self.changes.restore(reports);
         self.conditions.restore(&symptoms);
-        let numbered = symptoms.into_iter().map(|symptom| Symptom { serial: self.serials.next(), ..symptom });
-        let (quiet, recent): (Vec<_>, Vec<_>) = numbered.partition(|symptom| symptom.quiet_since.is_some());
-        self.unresolved.restore(quiet.into_iter().chain(recent.iter().cloned()));
-        self.restored = recent;
+        let is_long_pause = pause.start.0.abs_diff(pause.end.0) / 1000 > SHORT_PAUSE_MAX.as_secs();
+        for symptom in &mut symptoms {
+            symptom.serial = self.serials.next();
+            // The rule of an alert decides anew.
+            if is_long_pause && !matches!(symptom.kind, SymptomKind::Alert { .. }) {
+                symptom.quiet_since.get_or_insert(pause.start);
+            }
+        }
+        self.unresolved.restore(symptoms.iter().cloned());
+        (self.unconfirmed, self.restored) = symptoms.into_iter().partition(|symptom| symptom.quiet_since.is_some());
         self.alerts.restore(&mut self.restored);
         self.symptoms.clone_from(&self.restored);
     }
@@ -178,11 +197,12 @@ impl Judge {
         Usual { requests: self.requests.usual(), traffic: self.shifts.saved(), excuses: self.services.excuses.clone() }
     }
 
-    /// A judge that knows what this one would have saved before a restart, for replays.
+    /// A judge that knows what this one would have saved before a restart with this `pause`, for replays.
     #[must_use]
-    pub fn restarted(&mut self) -> Self {
+    pub fn restarted(&mut self, pause: Range<Timestamp>) -> Self {
         let mut new = Self::new(self.own.clone(), self.timing).with_alerts(self.alerts.rules.clone());
-        new.restore(self.take_unsaved_destinations().unwrap_or_default(), self.reports.clone(), self.symptoms.clone());
+        let destinations = self.take_unsaved_destinations().unwrap_or_default();
+        new.restore(destinations, self.reports.clone(), self.symptoms.clone(), pause);
         new.restore_usual(self.usual());
         new
     }
@@ -214,7 +234,10 @@ impl Judge {
             verdicts.into_iter().partition(|verdict| verdict.stage != Stage::Pending);
 
         let mut symptoms: Vec<Symptom> = lasting.into_iter().filter_map(|verdict| self.symptom(verdict, now)).collect();
-        self.restored.retain(|_| now.uptime < START_DURATION);
+        if now.uptime >= START_DURATION {
+            self.restored.clear();
+            self.unconfirmed.clear();
+        }
         symptoms.extend(self.restored.iter().cloned());
         let unresolved = self.unresolved.round(round, &symptoms, &exchanges, &self.past);
         symptoms.extend(unresolved);
@@ -282,7 +305,8 @@ impl Judge {
     ) -> Option<Symptom> {
         let Stage::Symptom { serial, is_early } = stage else { return None };
         let is_earlier_form = |old: &Symptom| old.subject.name == subject.name && is_same(&old.kind, &kind);
-        let restored = self.restored.iter().position(is_earlier_form).map(|position| self.restored.remove(position));
+        let take_from = |saved: &mut Vec<Symptom>| saved.iter().position(is_earlier_form).map(|it| saved.remove(it));
+        let restored = take_from(&mut self.restored).or_else(|| take_from(&mut self.unconfirmed));
         let restored = self.unresolved.take(is_earlier_form).or(restored);
         let old = restored.as_ref().or_else(|| self.symptoms.iter().find(|old| old.serial == serial));
         let began = old.map_or(since.at, |old| old.since);

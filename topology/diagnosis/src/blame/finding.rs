@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use topology::Timestamp;
 use topology::model::fact::{ContainerExit, Degradation, SymptomEndpoint, SymptomKind, Worse};
 use topology::model::kind::{Kind, Weight};
 use topology::model::metrics::ErrorCode;
+use topology::{ContainerId, Timestamp};
 
 use super::facts::{Facts, Replica};
 use super::subject::Subject;
@@ -100,6 +100,10 @@ impl Finding {
                 return Self::of_replica(subject, None, statement, since);
             }
             None if symptoms.any(|symptom| symptom.kind == SymptomKind::RuntimeDown) => {
+                Statement::new(Kind::Stopped, "does not run")
+            }
+            // A peer forgets a unit or a program that has stopped.
+            None if server.container.as_ref().is_some_and(ContainerId::is_host_workload) => {
                 Statement::new(Kind::Stopped, "does not run")
             }
             Some(replica) if let Some(boot) = replica.ending_boot() => {

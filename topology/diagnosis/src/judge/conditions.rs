@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use topology::Timing;
+use topology::changes::START_DURATION;
 use topology::model::clock_offset::OFFSET_MAX_MS;
 use topology::model::fact::{Container, ContainerHealth, ContainerState, Limit, Symptom, SymptomEndpoint, SymptomKind};
 use topology::model::graph::HostGraph;
@@ -40,6 +41,8 @@ fn thresholds(limit: Limit) -> (u8, u8) {
 struct Condition {
     observation: Observation,
     evidence: Evidence,
+    /// Whether it was a symptom before the restart of the peer. Then it has lasted long enough.
+    is_continued: bool,
 }
 
 #[derive(Debug, Default)]
@@ -47,6 +50,8 @@ pub(super) struct Conditions {
     conditions: BTreeMap<(SymptomEndpoint, Topic), Condition>,
     /// The time between the last two samples, if the probe has delayed them.
     delayed_interval: Option<Duration>,
+    /// The symptoms from before the restart of the peer, until all sources have started.
+    restored: Vec<Symptom>,
     crashes: Crashes,
     runtimes: Runtimes,
     transport: Transport,
@@ -57,6 +62,7 @@ pub(super) struct Conditions {
 impl Conditions {
     pub(super) fn restore(&mut self, symptoms: &[Symptom]) {
         self.crashes.restore(symptoms);
+        self.restored = symptoms.to_vec();
     }
 
     pub(super) fn round(
@@ -68,6 +74,7 @@ impl Conditions {
     ) -> Vec<Verdict> {
         let now = round.now;
         let graph = &round.host.graph;
+        self.restored.retain(|_| now.uptime < START_DURATION);
         if signals
             .iter()
             .any(|signal| matches!(signal, Signal::Usage { .. } | Signal::Filling { .. } | Signal::Frozen(_)))
@@ -101,14 +108,18 @@ impl Conditions {
 
     pub(super) fn note(&mut self, observation: Observation, round: Round<'_>) {
         let key = observation.key();
-        let mut evidence = match (self.conditions.remove(&key), &observation.topic) {
-            (Some(old), _) => old.evidence,
-            (None, Topic::Limit(..)) => Evidence::new(observation.since, 0.0),
-            (None, _) => Evidence::certain(observation.since),
+        let is_same = |old: &Symptom| old.subject.name == observation.subject.name && old.kind == observation.kind;
+        let (mut evidence, is_continued) = match (self.conditions.remove(&key), &observation.topic) {
+            (Some(old), _) => (old.evidence, old.is_continued),
+            (None, Topic::Limit(..)) if self.restored.iter().any(is_same) => {
+                (Evidence::certain(observation.since), true)
+            }
+            (None, Topic::Limit(..)) => (Evidence::new(observation.since, 0.0), false),
+            (None, _) => (Evidence::certain(observation.since), false),
         };
         evidence.observe(round, Outcome::Bad);
         if self.conditions.len() < CONDITIONS_MAX {
-            self.conditions.insert(key, Condition { observation, evidence });
+            self.conditions.insert(key, Condition { observation, evidence, is_continued });
         }
     }
 
@@ -190,7 +201,7 @@ impl Conditions {
 impl Condition {
     fn verdict(&mut self, round: Round<'_>, serials: &mut Serials) -> Option<Verdict> {
         let Observation { subject, topic, kind, is_outage, .. } = &self.observation;
-        let hold = topic.hold(round.timing);
+        let hold = if self.is_continued { Duration::ZERO } else { topic.hold(round.timing) };
         let stage = match self.evidence.stage(hold, serials)? {
             Stage::Symptom { is_early: true, .. } if matches!(topic, Topic::Limit(..)) => Stage::Pending,
             Stage::Symptom { is_early: true, .. } => return None,

@@ -2,18 +2,19 @@
 //!
 //! Only traffic shows failing connections, bad requests, a closed port and the failures that a server logs. Their judges forget a signal
 //! some time after its last attempt, and a restart forgets it at once. But absence is no recovery. So such a symptom stays while it is part
-//! of a critical problem, until the server works again, was started again or was removed, or until a person dismisses the problem.
+//! of a critical problem, until the server works again or was removed, or until a person dismisses the problem. A restart is no evidence by
+//! itself, unless the server did not run before.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use topology::Timestamp;
 use topology::cluster::HostEntry;
 use topology::cluster::objects::{ObjectSet, UsedService};
 use topology::model::fact::{
     Container, Degradation, Direction, FailingEdge, Protocol, SourceState, Symptom, SymptomEndpoint, SymptomKind, Worse,
 };
 use topology::model::metrics::RequestCounts;
+use topology::{ContainerId, Timestamp};
 
 use super::closed_ports::{open_ports, published_ports, workload_behind};
 use super::exchanges::{Exchange, Exchanges};
@@ -87,7 +88,12 @@ impl Unresolved {
             is_due |= !std::mem::replace(&mut entry.is_kept, true);
             let bad_at = *entry.bad_at.get_or_insert(round.now.at);
             entry.symptom.quiet_since.get_or_insert(bad_at);
-            !Recovery { round, exchanges, past, bad_at }.is_shown_for(&entry.symptom)
+            let recovery = Recovery { round, exchanges, past, bad_at };
+            // A restart before this visit has repaired nothing.
+            if recovery.visits(&entry.symptom.subject).any(|counts| counts.failures() > 0) {
+                entry.bad_at = Some(round.now.at);
+            }
+            !recovery.is_shown_for(&entry.symptom)
         });
         if is_due && self.entries.values().any(|entry| entry.is_kept) {
             self.due = round.now.uptime + round.timing.burst;
@@ -161,9 +167,12 @@ impl<'a> Recovery<'a> {
         match host {
             Some(None) => true,
             Some(Some(host)) if !host.has_complete_facts() => false,
-            // A server that exists and does not run is still down, whatever has become of its client.
-            Some(Some(_)) if server.container.is_some() && !self.runs(server) => self.replicas(server).next().is_none(),
-            _ => self.has_started(server) || self.has_changed(client),
+            Some(Some(_)) if server.container.is_some() && !self.runs(server) => {
+                // A server that exists and does not run is still down, whatever has become of its client.
+                let is_missing = self.replicas(server).next().is_none();
+                is_missing && (!is_host_workload(server) || self.has_moved_on(client))
+            }
+            _ => self.has_started(server) || self.has_moved_on(client),
         }
     }
 
@@ -182,19 +191,20 @@ impl<'a> Recovery<'a> {
         };
         let mut calls = self.exchanges.all.iter().filter(is_same_call);
         calls.any(|exchange| is_good(exchange.counts, degradation.worse))
-            || self.has_changed(subject)
+            || self.has_moved_on(subject)
             || degradation.server.as_ref().is_some_and(is_superseded)
     }
 
     /// A workload that runs in a new container and does not publish the port has moved on purpose.
     fn of_port(&self, server: &SymptomEndpoint, port: u16) -> bool {
-        let own = self.replicas(server).filter(|(host, _)| host.graph.peer == self.round.host.graph.peer);
-        let is_to_blame = |(_, container): (&HostEntry, &Container)| {
+        let is_to_blame = |container: &Container| {
             server.container.as_ref() == Some(&container.id)
                 || published_ports(container).any(|(outside, _)| outside == port)
                 || !self.runs(server)
         };
-        open_ports(&self.round.host.graph).contains(&port) || !{ own }.any(is_to_blame)
+        let is_stopped_service = is_host_workload(server) && !self.runs(server);
+        open_ports(&self.round.host.graph).contains(&port)
+            || !(is_stopped_service || self.local_replicas(server).any(is_to_blame))
     }
 
     /// Whether a port is that of a Kubernetes Service that has no ready pod, or leads to a port on which its pods do not listen.
@@ -221,7 +231,7 @@ impl<'a> Recovery<'a> {
 
     /// With each client, the log of a server is read again, and shows whether it still fails.
     fn of_logged_failure(&self, server: &SymptomEndpoint) -> bool {
-        self.visits(server).next().is_some() || self.has_changed(server)
+        self.visits(server).next().is_some() || self.has_moved_on(server)
     }
 
     /// Needs a visit without a failure, or a start at either end of the shifted traffic.
@@ -238,7 +248,7 @@ impl<'a> Recovery<'a> {
             ends.iter().any(|end| end.name == subject.name) && ends.iter().any(|end| self.has_started(end))
         };
         let mut symptoms = cluster.hosts().flat_map(|(_, host)| host.graph.symptoms.values());
-        has_good_visit || self.has_changed(subject) || symptoms.any(|symptom| is_repaired_shift(symptom))
+        has_good_visit || self.has_moved_on(subject) || symptoms.any(|symptom| is_repaired_shift(symptom))
     }
 
     /// The requests of each client of a server in this round.
@@ -257,19 +267,44 @@ impl<'a> Recovery<'a> {
         host.is_some_and(|host| host.has_complete_facts() && host.graph.symptoms.values().any(|it| is_hang(it)))
     }
 
-    /// Whether a replica of this host has ended, or its workload has started since. False for a program without a container.
-    fn has_changed(&self, own: &SymptomEndpoint) -> bool {
-        own.container.is_some() && (self.round.running(own).is_none() || self.has_started(own))
+    /// Whether a workload of this host was removed, has left the work to other replicas, or works since a restart. False for a program
+    /// without a container.
+    fn has_moved_on(&self, own: &SymptomEndpoint) -> bool {
+        if own.container.is_none() {
+            return false;
+        }
+        let runs_here = self.local_replicas(own).any(|container| container.state.has_processes());
+        let has_ended = self.round.running(own).is_none();
+        match (runs_here, self.has_started(own)) {
+            (true, true) => self.works(own),
+            (true, false) => has_ended,
+            (false, _) => self.runs(own) || (self.local_replicas(own).next().is_none() && !is_host_workload(own)),
+        }
+    }
+
+    /// Whether a workload of this host serves a client without a failure now. One without clients only has to use a server.
+    fn works(&self, own: &SymptomEndpoint) -> bool {
+        let now = self.round.now.uptime;
+        match self.past.served_at(&own.name) {
+            Some(served_at) => served_at == now && self.visits(own).all(|counts| counts.failures() == 0),
+            None if self.visits(own).next().is_some() => self.visits(own).all(|counts| counts.failures() == 0),
+            None => self.past.used_by(&own.name).any(|(.., used_at)| used_at == now),
+        }
     }
 
     fn has_started(&self, workload: &SymptomEndpoint) -> bool {
         self.replicas(workload).any(|(host, container)| {
-            container.state.is_running() && container.started_at.is_some_and(|at| host.clock.ours(at) > self.bad_at)
+            container.state.is_running() && container.started_at.is_some_and(|at| host.clock.ours(at) >= self.bad_at)
         })
     }
 
     fn runs(&self, workload: &SymptomEndpoint) -> bool {
         self.replicas(workload).any(|(host, container)| host.life.is_live() && container.state.has_processes())
+    }
+
+    fn local_replicas(&self, workload: &SymptomEndpoint) -> impl Iterator<Item = &'a Container> {
+        let own = &self.round.host.graph.peer;
+        self.replicas(workload).filter(move |(host, _)| host.graph.peer == *own).map(|(_, container)| container)
     }
 
     /// The containers of a workload on all hosts.
@@ -278,6 +313,11 @@ impl<'a> Recovery<'a> {
         let all = hosts.flat_map(|host| host.graph.containers.values().map(move |container| (host, &**container)));
         all.filter(|(host, container)| SymptomEndpoint::of_container(&host.graph, container).name == workload.name)
     }
+}
+
+/// A peer knows a stopped unit or program only for a day, and not after its own restart. So a missing one need not have been removed.
+fn is_host_workload(workload: &SymptomEndpoint) -> bool {
+    workload.container.as_ref().is_some_and(ContainerId::is_host_workload)
 }
 
 /// Whether the requests of a round are nearer to the usual ones than to the bad ones.

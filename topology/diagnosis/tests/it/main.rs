@@ -4,6 +4,7 @@
 mod broken_workloads;
 mod causes;
 mod closed_ports;
+mod lasting_outages;
 mod outages;
 mod quiet_servers;
 mod reports;

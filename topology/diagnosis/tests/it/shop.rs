@@ -349,8 +349,14 @@ impl Shop {
 
     /// Each judge is replaced by one that knows what the old one has saved.
     pub(crate) fn restart_peers(&mut self) {
-        self.now.uptime = Duration::ZERO;
-        self.judges.values_mut().for_each(|judge| *judge = judge.restarted());
+        self.restart_peers_after(0);
+    }
+
+    /// Like [`Self::restart_peers`], with some seconds in which no peer runs.
+    pub(crate) fn restart_peers_after(&mut self, seconds: u64) {
+        let stopped_at = self.now.at;
+        self.now = Moment { uptime: Duration::ZERO, at: Timestamp(stopped_at.0 + 1000 * seconds) };
+        self.judges.values_mut().for_each(|judge| *judge = judge.restarted(stopped_at..self.now.at));
         self.log_judges.values_mut().for_each(|judge| *judge = judge.restarted());
     }
 }

@@ -105,7 +105,7 @@ fn an_alert_needs_its_whole_duration_and_outlasts_short_gaps_and_a_restart() {
         shop.pass(seconds);
         assert_eq!(shop.problems().len(), want, "at {:?}", shop.now.uptime);
     }
-    let restarted = shop.judges.get_mut("a").unwrap().restarted();
+    let restarted = shop.judges.get_mut("a").unwrap().restarted(shop.now.at..shop.now.at);
     shop.log_judges.clear();
     shop.judges = [("a", restarted)].into();
     shop.now.uptime = std::time::Duration::ZERO;
