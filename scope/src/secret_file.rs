@@ -7,9 +7,9 @@ use std::path::Path;
 use std::str::FromStr;
 
 use anyhow::{Result, ensure};
-use node::probe::secrets::masked;
 use node::secret::{OperatorKey, OperatorPublicKey};
 use node::service::ServiceToken;
+use secrets::masked;
 use tracing::warn;
 
 /// Maximum number of bytes that are read from a file.

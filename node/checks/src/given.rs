@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use probe::secrets::masked;
+use secrets::masked;
 use serde::{Deserialize, Serialize};
 use url::{Position, Url};
 

@@ -18,7 +18,7 @@ use probe::cri::messages::{
     ContainerState as State, ContainerStatus, ContainerStatusRequest, PodSandboxStatusRequest, StopContainerRequest,
 };
 use probe::cri::{Config, RESPONSE_TIMEOUT, RuntimeClient, RuntimeError, RuntimeInfo, RuntimeSpec, parse};
-use probe::secrets::masked;
+use secrets::masked;
 use serde_json::{Value, json};
 use topology::ContainerId;
 use ui::control::{

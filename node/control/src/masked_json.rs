@@ -4,7 +4,7 @@ use std::iter::zip;
 use std::mem::take;
 
 use probe::docker::ShownVariables;
-use probe::secrets::{MASK, masked, masked_value};
+use secrets::{MASK, masked, masked_value};
 use serde_json::Value;
 use ui::control::{ControlError, Environment};
 

@@ -28,7 +28,6 @@ pub mod requests;
 mod runtime_containers;
 pub mod saturation;
 pub mod schedule;
-pub mod secrets;
 pub mod settings;
 pub mod signals;
 pub mod systemd;

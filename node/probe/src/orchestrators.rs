@@ -12,7 +12,7 @@ use topology::model::graph::HostGraph;
 use topology::model::signal::Signal;
 use topology::{ClusterId, Timestamp};
 
-use crate::{SourceId, secrets};
+use crate::SourceId;
 
 /// Maximum number of objects of one kind.
 const OBJECTS_MAX: usize = 8192;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use diagnosis::{LogReading, LogRequest};
 use jiff::Timestamp;
 use logs::{Line, cleaned};
-use probe::secrets::masked;
+use secrets::masked;
 use serde_json::Value;
 use tokio::task::JoinSet;
 use tokio::time::timeout;

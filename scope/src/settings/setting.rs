@@ -174,7 +174,7 @@ impl Setting {
         let value = match self.value() {
             secret if self.is_secret() && !secret.is_empty() => "***".to_owned(),
             path if self.is_path() => secret_file::shown(path.as_ref()),
-            value => node::probe::secrets::masked(&value).into_owned(),
+            value => secrets::masked(&value).into_owned(),
         };
         ShownSetting { variable: self.variable.clone(), value, origin: self.origin }
     }

@@ -10,7 +10,7 @@ use hyper::upgrade::Upgraded;
 use hyper::{Method, Request, Response, StatusCode, Version};
 use hyper_util::rt::TokioIo;
 use probe::docker::{DockerEndpoint, error_message, exchange};
-use probe::secrets::masked;
+use secrets::masked;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::timeout;

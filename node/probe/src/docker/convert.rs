@@ -8,6 +8,7 @@ use bollard::models::{
     ContainerInspectResponse, ContainerState as InspectedState, ContainerSummary, EndpointSettings, HostConfig,
     ImageInspect, MountPoint,
 };
+use secrets::{MASK, masked, masked_value};
 use topology::describe::proxy_urls::PROXY_VARIABLES;
 use topology::model::fact::{
     Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Image, Mount, ResourceLimits, SettingHashes,
@@ -18,7 +19,6 @@ use super::event::id_of;
 use super::{ShownVariables, ports};
 use crate::container_settings::{ReportedLimits, hash, hashes};
 use crate::limits::{first, shortened};
-use crate::secrets::{MASK, masked, masked_value};
 
 /// Longest name of a container, image, host or network, in bytes.
 pub(crate) const NAME_BYTES_MAX: usize = 256;

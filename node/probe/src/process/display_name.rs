@@ -2,10 +2,10 @@
 
 use std::borrow::Cow;
 
+use secrets::masked;
 use topology::model::fact::Process;
 
 use crate::limits::shortened;
-use crate::secrets::masked;
 
 const NAME_BYTES_MAX: usize = Process::NAME_BYTES_MAX;
 

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use secrets::masked_value;
 use serde_json::{Map, Value};
 use topology::model::fact::FieldChange;
 
 use crate::container_settings::hash;
 use crate::docker::convert::cut;
 use crate::orchestrators::text;
-use crate::secrets::masked_value;
 
 /// Maximum length of a path and of a value, in bytes.
 const TEXT_BYTES_MAX: usize = 120;

@@ -13,6 +13,8 @@
 //! The time is linear in the length of the text. A rule reads ahead only in a value that it then masks, in a single word, or
 //! for a limited number of bytes. Command lines of thousands of processes pass through here, so there are no regular
 //! expressions.
+#![forbid(unsafe_code)]
+#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 mod names;
 mod programs;

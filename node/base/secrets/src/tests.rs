@@ -4,7 +4,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-const TABLE: &str = include_str!("../../tests/fixtures/secrets.txt");
+const TABLE: &str = include_str!("../tests/fixtures/secrets.txt");
 
 /// A row of the table: a text, and the same text with masks.
 struct Row {
