@@ -1,6 +1,5 @@
 //! Text for terminals: tables, sizes, ages, prompts, and the escaping of untrusted text.
 
-pub(crate) mod age;
 pub(crate) mod confirm;
 pub(crate) mod json;
 pub(crate) mod shell;

@@ -14,12 +14,12 @@ use history::relations::{Change, End, EndKind, RelationKey};
 use serde_json::json;
 use topology::Timestamp;
 use topology::model::fact::Protocol;
+use topology::model::units::{age, precise_age};
 
 use crate::args::{AskArgs, PastTime};
 use crate::client::local_peer;
 use crate::client::local_peer::block_on;
 use crate::client::target::NAME_COLUMNS_MAX;
-use crate::output::age::{age, precise_age};
 use crate::output::stdout::print_line;
 use crate::output::table::aligned;
 

@@ -14,12 +14,12 @@ use node::probe::schedule::read_clocks;
 use serde_json::json;
 use tokio::time::timeout;
 use topology::Timestamp;
+use topology::model::units::age;
 
 use crate::args::ProblemsArgs;
 use crate::client::host_requests::HostRequests;
 use crate::client::host_responses::note;
 use crate::client::local_peer::block_on;
-use crate::output::age::age;
 use crate::output::stdout::print_line;
 
 /// Maximum width of a sentence.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::Result;
 use api::client::encoded;
 use api::printable::fitted;
-use topology::model::units::size;
+use topology::model::units::{age, size};
 use topology::{NodeId, ViewKind};
 
 use crate::args::{Listed, PsArgs, SortKey};
@@ -13,7 +13,6 @@ use crate::client::local_peer;
 use crate::client::local_peer::block_on;
 use crate::client::nodes::{self, Node};
 use crate::client::target::NAME_COLUMNS_MAX;
-use crate::output::age::age;
 use crate::output::json::print_list;
 use crate::output::stdout::print_line;
 use crate::output::table::aligned;

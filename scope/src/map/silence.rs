@@ -8,12 +8,12 @@ use diagnosis::{Problem, Silence, SilenceKind};
 use node::probe::schedule::read_clocks;
 use shared_settings::Decision;
 use topology::Timestamp;
+use topology::model::units::precise_age;
 
 use super::subjects::{Mesh, Subject};
 use crate::args::{DismissArgs, SilenceArgs};
 use crate::client::host_responses::note;
 use crate::client::local_peer::block_on;
-use crate::output::age::precise_age;
 use crate::output::json::print_list;
 use crate::output::stdout::print_line;
 

@@ -3,10 +3,10 @@
 use std::net::SocketAddr;
 
 use api::peers::{LinkDirection, MeshReport, PeerReport, ReportedLiveness};
+use topology::model::units::age;
 
 use super::{printable_name, printable_text};
 use crate::client::service_connection::ServiceConnection;
-use crate::output::age::age;
 use crate::output::table::indented;
 
 /// Number of characters that are shown of a peer's id. They are taken from its end, because all ids begin with the same
