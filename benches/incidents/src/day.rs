@@ -28,8 +28,9 @@ const LONG_ROUND_MS: u64 = 60_000;
 const SAMPLED_WITHIN_S: u64 = 12;
 
 /// The recordings of `make incidents`. Each is another kind of outage.
-const SELECTED: [&str; 11] = [
+const SELECTED: [&str; 12] = [
     "infra/broker-down",
+    "infra/worker-dies",
     "kube/entrance-target-port",
     "kube/image-missing",
     "mail/certificate",

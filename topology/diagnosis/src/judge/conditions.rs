@@ -111,9 +111,7 @@ impl Conditions {
         let is_same = |old: &Symptom| old.subject.name == observation.subject.name && old.kind == observation.kind;
         let (mut evidence, is_continued) = match (self.conditions.remove(&key), &observation.topic) {
             (Some(old), _) => (old.evidence, old.is_continued),
-            (None, Topic::Limit(..)) if self.restored.iter().any(is_same) => {
-                (Evidence::certain(observation.since), true)
-            }
+            (None, _) if self.restored.iter().any(is_same) => (Evidence::certain(observation.since), true),
             (None, Topic::Limit(..)) => (Evidence::new(observation.since, 0.0), false),
             (None, _) => (Evidence::certain(observation.since), false),
         };

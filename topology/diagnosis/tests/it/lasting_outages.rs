@@ -111,7 +111,7 @@ fn after_a_reboot_an_outage_is_the_same_at_once_and_stays_dismissed() {
             ..Silence::default()
         };
         shop.restart_peers_after(REBOOT);
-        shop.pass(10);
+        shop.pass(2);
         let after = shop.problem();
         assert_eq!((after.severity, after.since), (Severity::Critical, before.since), "{}", before.summary);
         let cluster = shop.writer.cluster();
