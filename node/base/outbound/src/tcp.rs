@@ -38,6 +38,9 @@ pub enum TcpError {
     /// The host did not respond.
     #[error("the connection got no response within {} s", CONNECT_MAX.as_secs())]
     Timeout,
+    /// The caller does not allow this address.
+    #[error("the address {0} is not allowed")]
+    Forbidden(IpAddr),
     /// Another error of the system, as text.
     #[error("{0}")]
     Other(String),
@@ -55,8 +58,20 @@ pub fn ip_address(host: &str) -> Option<IpAddr> {
 /// # Errors
 /// The error of the look-up, or that of the last address.
 pub async fn connect(host: &str, port: u16) -> Result<(TcpStream, SocketAddr), TcpError> {
+    connect_if(host, port, |_| true).await
+}
+
+/// Like [`connect`], but it sends nothing to an address that is not allowed.
+///
+/// # Errors
+/// As with [`connect`].
+pub async fn connect_if(
+    host: &str,
+    port: u16,
+    is_allowed: impl Fn(IpAddr) -> bool,
+) -> Result<(TcpStream, SocketAddr), TcpError> {
     if let Some(ip) = ip_address(host) {
-        return connect_to(SocketAddr::new(ip, port)).await;
+        return connect_to_any(stream::iter([SocketAddr::new(ip, port)]), is_allowed).await;
     }
     let (found, batches) = futures::channel::mpsc::unbounded();
     let lookup = async move {
@@ -73,13 +88,14 @@ pub async fn connect(host: &str, port: u16) -> Result<(TcpStream, SocketAddr), T
     tokio::select! {
         biased;
         Err(error) = lookup => Err(TcpError::Name(error)),
-        result = connect_to_any(addresses) => result,
+        result = connect_to_any(addresses, is_allowed) => result,
     }
 }
 
 /// If all addresses fail, returns the last error. An address without a route fails first, and its error says least.
 async fn connect_to_any(
     mut addresses: impl Stream<Item = SocketAddr> + Unpin,
+    is_allowed: impl Fn(IpAddr) -> bool,
 ) -> Result<(TcpStream, SocketAddr), TcpError> {
     let mut attempts = FuturesUnordered::new();
     let mut next_at = Instant::now();
@@ -87,8 +103,12 @@ async fn connect_to_any(
     loop {
         tokio::select! {
             Some(address) = async { sleep_until(next_at).await; addresses.next().await } => {
-                attempts.push(connect_to(address));
-                next_at = Instant::now() + HEAD_START;
+                if is_allowed(address.ip()) {
+                    attempts.push(connect_to(address));
+                    next_at = Instant::now() + HEAD_START;
+                } else {
+                    last_error = TcpError::Forbidden(address.ip());
+                }
             }
             Some(result) = attempts.next() => match result {
                 Ok(connected) => return Ok(connected),
@@ -130,8 +150,8 @@ mod tests {
         let _queued = TcpStream::connect(silent.local_addr().unwrap()).await.unwrap();
         let working = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addresses = [silent.local_addr(), refusing.local_addr(), working.local_addr()].map(Result::unwrap);
-        let connected = timeout(CONNECT_MAX, connect_to_any(stream::iter(addresses))).await.unwrap();
+        let connected = timeout(CONNECT_MAX, connect_to_any(stream::iter(addresses), |_| true)).await.unwrap();
         assert_eq!(connected.unwrap().1, addresses[2]);
-        assert_eq!(connect_to_any(stream::iter([addresses[1]])).await.unwrap_err(), TcpError::Refused);
+        assert_eq!(connect_to_any(stream::iter([addresses[1]]), |_| true).await.unwrap_err(), TcpError::Refused);
     }
 }
