@@ -13,9 +13,9 @@ mod pod_owners;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use topology::model::fact::{Container, Fact, Limit, ProbeStatus, SourceState, SourceStatus};
+use topology::model::fact::{Container, Fact, ProbeStatus, SourceState, SourceStatus};
 use topology::model::graph::FactChange;
-use topology::model::metrics::{ContainerMetrics, MetricBlock, MetricSummary};
+use topology::model::metrics::{ContainerMetrics, LimitUsage, MetricBlock, MetricSummary};
 use topology::{ContainerId, FactKey};
 
 pub(crate) use clock_steps::uptime;
@@ -102,9 +102,7 @@ impl LocalFacts {
                 self.metrics.push(MetricBlock::Host(block));
             }
             ProbeUpdate::MetricBlock(_, MetricBlock::Limits(rows)) => {
-                // A disk that only one workload uses is listed under its containers.
-                let disks = rows.iter().filter(|row| row.limit == Limit::Space);
-                self.disk_used = disks.map(|row| (10_000.0 * row.used as f64 / row.max as f64) as u32).max();
+                self.disk_used = LimitUsage::fullest_disk(&rows).map(LimitUsage::hundredths_of_percent);
                 self.metrics.push(MetricBlock::Limits(rows));
             }
             ProbeUpdate::MetricBlock(_, block) => self.metrics.push(block),
@@ -398,8 +396,8 @@ fn merge_metrics(first: ContainerMetrics, second: &ContainerMetrics) -> Containe
 mod tests {
     use topology::ProcessId;
     use topology::Timestamp;
-    use topology::model::fact::Process;
-    use topology::model::metrics::{ContainerSample, LimitUsage};
+    use topology::model::fact::{Limit, Process};
+    use topology::model::metrics::ContainerSample;
 
     use super::*;
 

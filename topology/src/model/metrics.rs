@@ -380,6 +380,12 @@ impl MetricHistory {
         self.limits.iter().flat_map(|rows| rows.iter()).filter(move |row| row.container == container)
     }
 
+    /// The file system that [`DiskMetrics::used`] is about.
+    #[must_use]
+    pub fn fullest_disk(&self) -> Option<&LimitUsage> {
+        LimitUsage::fullest_disk(self.limits.as_deref()?)
+    }
+
     /// The requests of a flow, as they were this time before the newest block.
     #[must_use]
     pub fn requests(&self, serial: u32, ago_ms: u64) -> Option<&RequestSample> {

@@ -22,4 +22,16 @@ pub struct LimitUsage {
 impl LimitUsage {
     /// Maximum number of rows of a host. Readers ignore further ones.
     pub const PER_HOST_MAX: usize = 4096;
+
+    /// The fullest file system among the rows of a host. One that only one workload uses is listed under its containers.
+    #[must_use]
+    pub fn fullest_disk(rows: &[Self]) -> Option<&Self> {
+        rows.iter().filter(|row| row.limit == Limit::Space).max_by_key(|row| row.hundredths_of_percent())
+    }
+
+    /// The part of the limit that is used.
+    #[must_use]
+    pub fn hundredths_of_percent(&self) -> u32 {
+        u32::try_from(10_000 * u128::from(self.used) / u128::from(self.max.max(1))).unwrap_or(u32::MAX)
+    }
 }
