@@ -69,6 +69,8 @@ impl FactRandomizer {
             | Fact::Expected(_)
             | Fact::Silence(_)
             | Fact::Site(_)
+            | Fact::Monitoring(_)
+            | Fact::Notifier(_)
             | Fact::Summary(_)
             | Fact::Status(_)) => same,
         }

@@ -17,6 +17,7 @@ use topology::model::fact::{Direction, Fact, SourceState, SourceStatus};
 use topology::model::signal::Signal;
 use topology::search::AlertRule;
 use topology::{Cluster, FactKey, HostId, Timing};
+use tracing::warn;
 use ui::SharedSettings;
 
 use crate::channel::{Observations, ToCore, Wanted};
@@ -35,11 +36,12 @@ pub(crate) struct JudgeTask {
     pub(crate) observations: mpsc::Receiver<Observations>,
     pub(crate) core: mpsc::Sender<ToCore>,
     pub(crate) timing: Timing,
+    /// Those of `--alert`.
     pub(crate) alerts: Vec<AlertRule>,
     pub(crate) faults: watch::Receiver<HostFaults>,
     /// Where the judge keeps what must outlast a restart. `None` if this peer stores nothing about its host.
     pub(crate) files: Option<StateFiles>,
-    /// They have the dismissed problems.
+    /// They have the dismissed problems, and further alerts.
     pub(crate) settings: SharedSettings,
     pub(crate) updates: UpdateSender,
     /// Gets the inputs of each round.
@@ -57,7 +59,11 @@ impl JudgeTask {
     /// Runs until the hub has ended.
     pub(crate) async fn run(mut self) {
         let start = Instant::now();
-        let mut judge = Judge::new(self.own.clone(), self.timing).with_alerts(self.alerts);
+        let mut judge = Judge::new(self.own.clone(), self.timing);
+        let rules = || [&self.alerts[..], &self.settings.watched().alerts_on(&self.own)].concat();
+        let mut settings = self.settings.changes();
+        judge.set_alerts(rules());
+        let mut has_checked_flags = false;
         let mut files = self.files.map(|files| JudgeFiles::restore(files, self.timing, &mut judge, read_clocks().at));
         let mut recording = self.recording.map(|file| RecordingFile::new(self.own.clone(), file));
         let mut published_facts = BTreeMap::new();
@@ -70,6 +76,9 @@ impl JudgeTask {
             let cluster = self.cluster.borrow().clone();
             signals.extend(self.faults.borrow().signals());
             signals.extend(cluster.host(&self.own).and_then(short_connections));
+            if settings.borrow_and_update().has_changed() {
+                judge.set_alerts(rules());
+            }
             judge.set_silences(self.settings.silences(&cluster));
             let logs = judge.round(now, &cluster, &signals, &findings);
             if self.core.send(ToCore::Wanted(Wanted { closed_ports: judge.closed_ports(), logs })).await.is_err() {
@@ -79,7 +88,12 @@ impl JudgeTask {
                 recording.record(now.at, &cluster, &signals, &recorded_logs).await;
             }
             // Until then, the judge holds back the symptoms of the last run, and a write would lose them.
-            let is_complete = cluster.host(&self.own).is_some_and(HostEntry::has_complete_facts);
+            let complete_host = cluster.host(&self.own).filter(|host| host.has_complete_facts());
+            if let Some(host) = complete_host.filter(|_| !has_checked_flags) {
+                has_checked_flags = true;
+                self.alerts.iter().for_each(|rule| warn_if_idle(rule, host));
+            }
+            let is_complete = complete_host.is_some();
             drop(cluster);
             if let Some(files) = files.as_mut().filter(|_| is_complete) {
                 files.save(&mut judge, now);
@@ -112,6 +126,16 @@ impl HostFaults {
     fn signals(self) -> impl Iterator<Item = Signal> {
         let clock = self.has_wrong_clock.then_some(Signal::WrongClock);
         clock.into_iter().chain(self.loses_large_packets.then_some(Signal::LargePacketsLost))
+    }
+}
+
+/// Such a flag does not stop the start, because many hosts can have the same settings.
+fn warn_if_idle(rule: &AlertRule, host: &HostEntry) {
+    if rule.excludes(&host.graph.host) {
+        return warn!(%rule, "this alert cannot fire here, because a flag covers only its own host: use `scope alert add`");
+    }
+    for source in rule.lacking_sources(&host.graph) {
+        warn!(%rule, source, "this alert lacks its values, because their source is off");
     }
 }
 

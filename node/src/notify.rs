@@ -6,7 +6,7 @@
 //! ```
 //!
 //! All peers with a target follow the same outages, but only the peer with the `duty` sends. Each target is a source in the status
-//! of its host. This is the only thing that other peers learn, and it also shows failures to people. Only this file and `delivery` read a clock.
+//! of its host. The other peers choose the sender by it, and a fact shows people the last message. Only this file and `delivery` read a clock.
 
 mod announcements;
 mod delivery;
@@ -19,7 +19,8 @@ mod target;
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use api::status::NotifyResult;
@@ -34,7 +35,7 @@ use serde_with::As;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use topology::Timing;
-use topology::model::fact::SourceStatus;
+use topology::model::fact::{self, Fact, LastMessage, SourceStatus};
 use topology::{Cluster, HostId};
 pub use ui::Notifications;
 use ui::ProblemLog;
@@ -70,6 +71,19 @@ pub struct NotifyConfig {
     pub heartbeat: Option<Webhook>,
     /// When an outage ends.
     pub timing: Timing,
+    /// Begins empty.
+    #[serde(skip)]
+    pub samples: SampleResults,
+}
+
+/// The results of test messages by the IDs of their targets, until the task of each target takes its own. All clones share them.
+#[derive(Clone, Debug, Default)]
+pub struct SampleResults(Arc<Mutex<BTreeMap<u32, LastMessage>>>);
+
+impl SampleResults {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<u32, LastMessage>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 impl NotifyConfig {
@@ -135,9 +149,13 @@ impl Notifications for NotifyConfig {
 
     fn send_samples(&self, cluster: &Cluster) -> BoxFuture<'_, Vec<NotifyResult>> {
         Box::pin(join_all(self.targets.iter().map(|target| {
-            let name = format!("{}, {target}", SourceId::Notify(target.id(self.least_severity())));
+            let id = target.id(self.least_severity());
             let link = self.link_for(target, cluster);
-            async move { NotifyResult { target: name, error: target.send_sample(link.as_deref()).await.err() } }
+            async move {
+                let error = target.send_sample(link.as_deref()).await.err();
+                self.samples.lock().insert(id, LastMessage { at: read_clocks().at, error: error.clone() });
+                NotifyResult { target: format!("{}, {target}", SourceId::Notify(id)), error }
+            }
         })))
     }
 }
@@ -163,11 +181,17 @@ async fn run(
             problems.note_notification(&reference, at);
         }
         files.write(&notifier.file(), &notifier.delivery.announcements.all);
-        let status = notifier.status();
-        if published.as_ref() != Some(&status) {
-            published = Some(status.clone());
-            if updates.send(ProbeUpdate::Status(source, status)).await.is_err() {
-                return;
+        if let Some(sample) = config.samples.lock().remove(&notifier.id) {
+            notifier.delivery.last_message = Some(sample);
+        }
+        let current = (notifier.status(), Fact::Notifier(notifier.fact()));
+        if published.as_ref() != Some(&current) {
+            let (status, fact) = published.insert(current).clone();
+            for update in [ProbeUpdate::Status(source, status), ProbeUpdate::Facts(source, [(fact.key(), fact)].into())]
+            {
+                if updates.send(update).await.is_err() {
+                    return;
+                }
             }
         }
         sleep(INTERVAL).await;
@@ -178,6 +202,7 @@ async fn run(
 struct Notifier {
     own: HostId,
     target: NotifyTarget,
+    id: u32,
     source: SourceId,
     started: Instant,
     role: Role,
@@ -191,6 +216,7 @@ impl Notifier {
         Self {
             own,
             target: target.clone(),
+            id: target.id(least),
             source: SourceId::Notify(target.id(least)),
             started,
             role: Role::Starting,
@@ -238,6 +264,16 @@ impl Notifier {
 
     fn status(&self) -> SourceStatus {
         self.offer().status(&self.target, &self.own, self.delivery.failure.as_deref())
+    }
+
+    fn fact(&self) -> fact::Notifier {
+        let last_message = self.delivery.last_message.clone();
+        fact::Notifier {
+            id: self.id,
+            kind: self.target.kind().to_owned(),
+            is_failing: self.delivery.failure.is_some() || last_message.as_ref().is_some_and(|it| it.error.is_some()),
+            last_message,
+        }
     }
 
     fn offer(&self) -> Offer {

@@ -10,6 +10,7 @@ mod launch;
 mod list;
 mod login;
 mod map;
+mod monitoring;
 pub(crate) mod parse;
 pub(crate) mod provider;
 mod queries;
@@ -38,6 +39,7 @@ pub(crate) use launch::{HTTP_PORT, LaunchArgs, LogFormat};
 pub(crate) use list::{DismissArgs, EdgesArgs, HostCommand, Listed, ProblemsArgs, PsArgs, SilenceArgs, SortKey};
 pub(crate) use login::{LoginArgs, LoginCommand, NewLoginArgs, OpenArgs, RevokeArgs, TOKEN_DURATION};
 pub(crate) use map::MapArgs;
+pub(crate) use monitoring::{AddCheckArgs, AlertCommand, CheckCommand, ListArgs, RemoveCheckArgs, RuleArgs};
 pub(crate) use queries::{AskArgs, ChangesArgs, EventsArgs, ExportArgs};
 pub(crate) use running_peer::{RunningPeerArgs, SYSTEM_STATE_DIR, default_state_dir, is_read_only};
 pub(crate) use time::PastTime;
@@ -136,6 +138,16 @@ pub(crate) enum CliCommand {
     ///
     /// Each problem is one cause, with its evidence and the workloads that it affects. The worst one comes first.
     Problems(ProblemsArgs),
+    /// Add, remove and list the checks of sites
+    ///
+    /// Examples: `sudo scope check add https://example.org`; `scope check ls`.
+    #[command(subcommand)]
+    Check(CheckCommand),
+    /// Add, remove and list alert rules
+    ///
+    /// Examples: `sudo scope alert add 'disk > 85% for 10m'`; `scope alert ls`.
+    #[command(subcommand)]
+    Alert(AlertCommand),
     /// Pause the notifications about a problem, or plan maintenance
     ///
     /// A problem is silenced until it recovers or gets another cause. If NAME has no problem, or with `--from` or `--reason`, this plans

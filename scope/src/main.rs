@@ -79,6 +79,8 @@ fn run(command: CliCommand, settings: Settings) -> Result<ExitCode> {
         CliCommand::Doctor(wanted) => return peer::doctor::doctor(*wanted, &settings.file),
         CliCommand::Login(login) => auth::login::login(&login)?,
         CliCommand::Open(open) => map::open::open(*open)?,
+        CliCommand::Check(command) => map::check::check(&command)?,
+        CliCommand::Alert(command) => map::alert::alert(&command)?,
         CliCommand::Silence(wanted) => map::silence::silence(&wanted)?,
         CliCommand::Dismiss(wanted) => map::silence::dismiss(&wanted)?,
         CliCommand::Host(command) => map::host::host(&command)?,

@@ -1,5 +1,7 @@
 //! The commands that show the current map.
 
+pub(crate) mod alert;
+pub(crate) mod check;
 pub(crate) mod diagram;
 pub(crate) mod edges;
 pub(crate) mod host;
@@ -7,6 +9,5 @@ pub(crate) mod open;
 pub(crate) mod problems;
 pub(crate) mod ps;
 pub(crate) mod silence;
-mod sites;
 mod subjects;
 pub(crate) mod top;

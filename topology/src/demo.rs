@@ -205,6 +205,8 @@ impl DemoHost {
         originals.filter_map(move |container| {
             Some(Fact::Site(Site {
                 url: format!("https://{}", container.service.site?),
+                name: None,
+                found_at: None,
                 source: SiteSource::Label,
                 workload: Some(story::endpoint(self, container)),
                 proxy: None,

@@ -41,7 +41,7 @@ use crate::cluster::Cluster;
 use crate::model::id::Timestamp;
 use crate::view::node::{Node, NodeId};
 use crate::view::{View, ViewKind};
-pub use alert::AlertRule;
+pub use alert::{AlertMatch, AlertRule, AlertSearch};
 pub use completion::{FieldCompletion, completions};
 use evaluation::SearchedView;
 pub use missing_metrics::MissingMetrics;
@@ -73,7 +73,7 @@ pub struct SearchResult {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub incomplete: Option<MissingMetrics>,
-    /// Whether the search can be an alert, because it has a comparison or a state.
+    /// Whether the search can be an alert that covers the nodes of this view.
     #[serde(rename = "isCondition", skip_serializing_if = "std::ops::Not::not")]
     pub is_condition: bool,
 }
@@ -94,7 +94,7 @@ impl Search {
         let matches: BTreeMap<NodeId, Vec<String>> =
             searched.find(&self.0).into_iter().map(|(id, reasons)| (id.clone(), reasons)).collect();
         let incomplete = MissingMetrics::of(&self.0, view.kind(), cluster);
-        let is_condition = alert::is_condition(&self.0);
+        let is_condition = alert::covers(&self.0, view.kind());
         SearchResult { hidden: view.nodes().count() - matches.len(), matches, incomplete, is_condition }
     }
 

@@ -1,7 +1,10 @@
 //! The map, at present or at a past moment: topologies, details, searches, diagrams and live streams.
 
+mod alerts;
 pub(crate) mod diagram;
 mod documents;
+mod notifiers;
+mod origins;
 mod probes;
 pub(crate) mod problem_log;
 pub(crate) mod problems;

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use diagnosis::Silences;
-use shared_settings::{Entry, Keypair, Settings, SettingsError, Signature, StoredSettings};
+use shared_settings::{
+    Entry, Keypair, Scoped, Settings, SettingsError, SharedCheck, Signature, StoredSettings, Watched,
+};
 use tokio::sync::watch;
 use topology::Cluster;
 
@@ -37,6 +39,12 @@ impl SharedSettings {
     pub fn silences(&self, cluster: &Cluster) -> Silences {
         let written = self.settings.borrow().silences();
         Silences::new(cluster, written)
+    }
+
+    /// See [`Settings::watched`].
+    #[must_use]
+    pub fn watched(&self) -> Watched {
+        self.settings.borrow().watched()
     }
 
     /// The entry with which this peer vouches for a request of a person.
@@ -76,8 +84,34 @@ impl SharedSettings {
         result.expect("the closure has run")
     }
 
+    /// Draws the conclusions from a cluster that this peer has watched for some minutes. See [`Settings::note_membership`] and
+    /// [`Settings::forget_absent`].
+    pub fn follow_hosts(&self, cluster: &Cluster) {
+        self.settings.send_if_modified(|settings| {
+            if cluster.hosts().filter(|(_, host)| host.has_complete_facts()).count() > 1 {
+                settings.note_membership();
+            }
+            settings.forget_absent(|host| cluster.host(host).is_some())
+        });
+    }
+
     /// See [`Settings::expire`].
     pub fn expire(&self) {
         self.settings.send_if_modified(|settings| settings.expire(now()));
     }
+}
+
+/// `None` if a live host is willing to run a check.
+pub(crate) fn why_no_host_runs(cluster: &Cluster, check: &Scoped<SharedCheck>) -> Option<String> {
+    let mut reasons = Vec::new();
+    for (_, host) in cluster.hosts().filter(|(_, host)| check.is_for(&host.graph)) {
+        let reason = if host.life.is_live() { check.refusal_of(&host.graph)? } else { "does not respond" };
+        reasons.push(format!("{} {reason}", host.graph.name()));
+    }
+    Some(match (&reasons[..], &check.value.host) {
+        ([], Some(name)) => format!("no host is called {name}"),
+        ([], None) => "no host reports".to_owned(),
+        ([only], _) => only.clone(),
+        ([first, ..], _) => format!("no host takes it: for example, {first}"),
+    })
 }

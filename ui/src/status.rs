@@ -21,6 +21,7 @@ use rpc::documents::HostDocuments;
 use topology::{HostId, Timestamp};
 
 use crate::History;
+use crate::auth::audit::AuditedAction;
 use crate::auth::{AccessError, Auth, Caller, Identity};
 use crate::http::encoding::shared_json::SharedJson;
 use crate::http::error::ApiError;
@@ -58,6 +59,14 @@ pub(crate) struct StatusApi {
     pub(crate) store_metrics: StoreMetrics,
     pub(crate) check_results: Arc<HostDocuments<CheckResults>>,
     pub(crate) embed_origins: Arc<[EmbedOrigin]>,
+}
+
+impl StatusApi {
+    async fn send_samples(&self) -> Vec<NotifyResult> {
+        let Some(notifications) = &self.notifications else { return Vec::new() };
+        let sending = notifications.send_samples(&self.server.cluster.borrow());
+        sending.await
+    }
 }
 
 /// The peer that responds, and the size of its mesh.
@@ -120,11 +129,12 @@ async fn metrics(State(api): State<Arc<StatusApi>>, caller: Caller, request: Par
         let mut problems = api.problems.tracker().current();
         let silences = api.auth.settings.silences(&cluster);
         problems::apply(&silences, &cluster, &mut problems, api.server.clock.now());
+        let settings = sites::SiteSettings { silences, watched: shared_settings::Watched::default() };
         let own_sites = HostId::new(&api.server.about.id).map(|own| {
             sites::rows(
                 &cluster.only(&own),
                 &[(own, api.check_results.own())].into(),
-                &silences,
+                &settings,
                 api.server.clock.now(),
             )
         });
@@ -140,9 +150,17 @@ async fn notify_test(State(api): State<Arc<StatusApi>>, request: Parts) -> Resul
     if Caller::of(&api.auth, &request).await?.identity != Identity::Root {
         return Err(AccessError::OnlyLocal.into());
     }
-    let Some(test) = &api.notifications else { return Ok(Json(Vec::new())) };
-    let sending = test.send_samples(&api.server.cluster.borrow());
-    Ok(Json(sending.await))
+    Ok(Json(api.send_samples().await))
+}
+
+/// Lets a host send a sample notification to each of its URLs.
+#[utoipa::path(post, path = "/api/hosts/{host}/notify/test", responses((status = 200, body = Vec<NotifyResult>)))]
+async fn notify_test_of_host(
+    State(api): State<Arc<StatusApi>>,
+    caller: Caller,
+) -> Result<Json<Vec<NotifyResult>>, ApiError> {
+    let action = AuditedAction::new(&api.auth, &caller, "test notification", "all targets")?;
+    Ok(Json(action.record(Ok::<_, AccessError>(api.send_samples().await))?))
 }
 
 /// Says that this host is about to leave the mesh. If the peer ends within a minute, the others do not wait for its return. Only over the

@@ -46,8 +46,10 @@ fn symptoms() -> impl Iterator<Item = Fact> {
     let certificate = json!({ "name": "shop.test", "port": 443, "not_before": 0, "not_after": 1_800_000_000_000_u64 });
     let certificates =
         [false, true].map(|it| json!({ "certificate_overdue": { "certificate": certificate, "has_expired": it } }));
-    let others =
-        [json!({ "port_closed": 443 }), json!({ "alert": { "rule": "cpu > 90% for 5m", "values": "cpu: 97%" } })];
+    let others = [
+        json!({ "port_closed": 443 }),
+        json!({ "alert": { "rule": "cpu > 90% for 5m", "metric": "CPU usage of", "values": "is 97%" } }),
+    ];
     [&exits[..], &states, &limits, &certificates, &others].concat().into_iter().map(|kind| symptom(1, kind))
 }
 

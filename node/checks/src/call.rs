@@ -1,6 +1,6 @@
 //! Makes one check: a look-up, a connection, a TLS handshake and a `GET` without cookies, credentials or redirects.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -12,15 +12,12 @@ use outbound::dns::{self, NameServer};
 use outbound::tcp::{self, TcpError};
 use outbound::{AGENT, Proxy, ServiceUrl, TlsClient, TlsError, TlsVerifier, Transport};
 use probe::certificates::{self, AnyCertificate};
+use shared_settings::{GivenCheck, is_loopback, is_metadata};
 use tokio::time::{Instant, timeout};
 use topology::model::fact::{Certificate, CheckFailure};
 use url::{Position, Url};
 
-use crate::GivenCheck;
 use crate::discovery::Route;
-
-/// Time limit of all steps together.
-const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A check reads at most this much of a body. A server logs an error if its client reads nothing.
 const BODY_BYTES_MAX: usize = 256 * 1024;
@@ -45,6 +42,18 @@ pub(crate) struct Attempt {
     /// Whether an authority of the system must have signed the certificate. Found sites often have a private one.
     pub(crate) needs_trust: bool,
     pub(crate) text: Option<String>,
+    /// Whether the name in the URL may lead to loopback.
+    pub(crate) may_use_loopback: bool,
+}
+
+/// The look-up before the first check of a given site.
+#[derive(Debug)]
+pub struct LookUp {
+    /// The key of its site.
+    pub(crate) key: String,
+    pub(crate) attempt: Attempt,
+    /// The result.
+    pub(crate) address: Option<SocketAddr>,
 }
 
 /// The result of a [`Call`]. It has nothing of the response but its status.
@@ -84,14 +93,16 @@ impl Call {
     }
 }
 
-impl GivenCheck {
-    /// The first address of its server.
-    pub async fn look_up(&self) -> Option<SocketAddr> {
-        let port = self.url.port_or_known_default()?;
-        match tcp::ip_address(self.host()) {
-            Some(address) => Some(SocketAddr::new(address, port)),
-            None => dns::host(self.host(), port, &[NameServer::System], drop).await.ok()?.addresses.into_iter().min(),
-        }
+impl LookUp {
+    /// Finds the first address of the server that the checks may use.
+    pub async fn run(self) -> Self {
+        let (host, port) = (self.attempt.host(), self.attempt.port());
+        let addresses = match tcp::ip_address(host) {
+            Some(address) => vec![SocketAddr::new(address, port)],
+            None => dns::host(host, port, &[NameServer::System], drop).await.map(|it| it.addresses).unwrap_or_default(),
+        };
+        let address = addresses.into_iter().filter(|address| self.attempt.may_use(address.ip())).min();
+        Self { address, ..self }
     }
 }
 
@@ -112,7 +123,7 @@ impl Outcome {
 impl Attempt {
     async fn run(&self) -> Outcome {
         let mut outcome = Outcome { route: self.route.clone(), ..Outcome::default() };
-        if let Ok(result) = timeout(TIMEOUT, self.steps(&mut outcome)).await {
+        if let Ok(result) = timeout(GivenCheck::TIMEOUT, self.steps(&mut outcome)).await {
             outcome.failure = result.err();
         }
         outcome
@@ -151,11 +162,16 @@ impl Attempt {
                 outcome.failure = Some(CheckFailure::Unreachable);
                 return proxy.tunnel(socket, &server).await.map_err(|_| CheckFailure::Unreachable);
             }
-            None => tcp::connect(self.host(), self.port()).await,
+            None => tcp::connect_if(self.host(), self.port(), |address| self.may_use(address)).await,
         };
         let (socket, address) = connected.map_err(|error| of_tcp(&error))?;
         outcome.address = Some(address);
         Ok(Box::new(socket))
+    }
+
+    /// Whoever owns a name chooses its addresses, so the URL alone does not show where a request goes.
+    fn may_use(&self, address: IpAddr) -> bool {
+        !is_metadata(address) && (self.may_use_loopback || !is_loopback(address))
     }
 
     /// The proxy of the environment, which only HTTPS uses.
@@ -225,6 +241,8 @@ async fn read_until(mut body: Incoming, text: Option<&str>) -> bool {
 fn of_tcp(error: &TcpError) -> CheckFailure {
     match error {
         TcpError::Name(_) => CheckFailure::Dns,
+        TcpError::Forbidden(address) if is_loopback(*address) => CheckFailure::Loopback,
+        TcpError::Forbidden(_) => CheckFailure::Metadata,
         TcpError::Refused => CheckFailure::Refused,
         TcpError::Timeout | TcpError::Other(_) => CheckFailure::Unreachable,
     }

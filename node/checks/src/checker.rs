@@ -4,20 +4,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use api::sites::CheckResults;
+use api::sites::{CheckResults, CheckedPeriod};
 use diagnosis::Moment;
 use probe::connections::CheckConnections;
 use serde::{Deserialize, Serialize};
+use shared_settings::Watched;
 use topology::cluster::HostEntry;
-use topology::model::fact::{Direction, Site, SiteSource, SiteState, SymptomEndpoint, SymptomKind};
+use topology::model::fact::{Direction, SharedChecks, Site, SiteSource, SiteState, SymptomEndpoint, SymptomKind};
 use topology::model::graph::HostGraph;
 use topology::{Cluster, HostId, Timestamp, Timing};
 
-use crate::call::{Call, Outcome};
+use crate::CheckConfig;
+use crate::assignment::{FirstFailures, share_of};
+use crate::call::{Call, LookUp, Outcome};
 use crate::discovery::{Absence, Discovery, HttpPorts, Route, Target};
 use crate::entrances::Entrance;
-use crate::monitor::{Monitor, RARE_INTERVALS, is_rejection};
-use crate::{CheckConfig, GivenCheck};
+use crate::monitor::{LookUpStage, Monitor, RARE_INTERVALS, is_rejection};
 
 /// Maximum number of checks in progress, and of those that begin in one round.
 const CALLS_MAX: usize = 64;
@@ -59,6 +61,7 @@ pub struct Checker {
     /// The names of the workloads whose traffic looked bad in the last facts.
     doubted: BTreeSet<String>,
     is_full: bool,
+    lacks_room_for_shared: bool,
 }
 
 impl Checker {
@@ -69,35 +72,92 @@ impl Checker {
     #[must_use]
     pub fn new(own: HostId, config: &CheckConfig, mut saved: SavedChecks, timing: Timing, now: Timestamp) -> Self {
         for given in &config.given {
-            let new = || Monitor::new(Site::new(given.name(), SiteSource::Given, now));
-            saved.monitors.entry(given.name()).or_insert_with(new).given = Some(given.clone());
+            let new = || Monitor::new(Site::new(given.shown_url(), SiteSource::Given, now));
+            let monitor = saved.monitors.entry(given.shown_url()).or_insert_with(new);
+            monitor.site.source = SiteSource::Given;
+            monitor.give(given, FirstFailures::Count);
         }
-        saved.monitors.retain(|_, it| if it.site.is_given() { it.given.is_some() } else { config.finds_sites });
+        for monitor in saved.monitors.values_mut().filter(|it| it.site.is_given() && it.given.is_none()) {
+            // A check that moves from a flag to the shared settings keeps its uptime. `follow` drops any other one.
+            monitor.site.source = SiteSource::Shared;
+        }
+        saved.monitors.retain(|_, monitor| monitor.site.is_given() || config.finds_sites);
         for (place, monitor) in &mut saved.monitors {
             // Version 0.4 did not store this. It also called paths that nobody had named.
             monitor.is_allowed |= monitor.site.not_checked.is_none() && !place.contains('/');
             monitor.restart(now);
         }
-        let finds_sites = config.finds_sites;
-        Self { own, timing, finds_sites, saved, calls: BTreeMap::new(), doubted: BTreeSet::new(), is_full: false }
+        Self {
+            own,
+            timing,
+            finds_sites: config.finds_sites,
+            saved,
+            calls: BTreeMap::new(),
+            doubted: BTreeSet::new(),
+            is_full: false,
+            lacks_room_for_shared: false,
+        }
     }
 
-    /// Notes the address of a given site before its first check, so that even this check makes no edge.
-    pub fn set_address(&mut self, given: &GivenCheck, address: Option<SocketAddr>) {
-        self.saved.monitors.entry(given.name()).and_modify(|monitor| monitor.address = address);
+    /// Begins the look-ups of new given sites, so that even their first check makes no edge. Pass each result to [`Self::set_address`].
+    pub fn due_look_ups(&mut self) -> Vec<LookUp> {
+        let begin = |(key, monitor): (&String, &mut Monitor)| {
+            let attempt = monitor.given_attempt().filter(|_| monitor.look_up == LookUpStage::Due)?;
+            monitor.look_up = LookUpStage::Running;
+            Some(LookUp { key: key.clone(), attempt, address: None })
+        };
+        self.saved.monitors.iter_mut().filter_map(begin).collect()
     }
 
-    /// Updates the sites from the facts. Returns the connections that checks make to the listeners of this host.
-    pub fn follow(&mut self, cluster: &Cluster, now: Moment) -> CheckConnections {
+    /// Takes the result of a look-up. The next [`Self::follow`] begins the checks of its site.
+    pub fn set_address(&mut self, look_up: &LookUp) {
+        if let Some(monitor) = self.saved.monitors.get_mut(&look_up.key) {
+            monitor.address = look_up.address;
+            monitor.look_up = LookUpStage::Done;
+        }
+    }
+
+    /// The hosts that know the uptime of a shared check from before this host has taken it. Pass their results to [`Self::inherit`].
+    #[must_use]
+    pub fn hosts_with_history(&self, cluster: &Cluster) -> BTreeSet<HostId> {
+        let keys = Vec::from_iter(self.saved.monitors.values().filter(|it| it.lacks_history).map(|it| it.site.key()));
+        let has_one =
+            |host: &HostEntry| keys.iter().any(|key| host.graph.sites.get(key).is_some_and(|it| it.has_worked));
+        let others = cluster.hosts().filter(|(peer, host)| **peer != self.own && host.life.is_live());
+        others.filter(|(_, host)| has_one(host)).map(|(peer, _)| peer.clone()).collect()
+    }
+
+    /// Continues the uptimes of another host.
+    pub fn inherit(&mut self, from: &HostEntry, results: &CheckResults, now: Timestamp) {
+        let with_own_clock = |period: &CheckedPeriod| CheckedPeriod {
+            from: from.clock.ours(period.from),
+            until: from.clock.ours(period.until),
+            ..*period
+        };
+        for monitor in self.saved.monitors.values_mut().filter(|monitor| monitor.lacks_history) {
+            if let Some(history) = results.get(&monitor.site.key()).filter(|history| !history.periods.is_empty()) {
+                monitor.inherit(&Vec::from_iter(history.periods.iter().map(with_own_clock)), now);
+            }
+        }
+    }
+
+    /// Updates the sites from the facts and the shared settings. Returns the connections that checks make to the listeners of this host.
+    pub fn follow(&mut self, cluster: &Cluster, watched: &Watched, now: Moment) -> CheckConnections {
         let Some(host) = cluster.host(&self.own) else { return CheckConnections::default() };
+        // Until then, this host can lack the facts of the others that run its checks.
+        if host.has_complete_facts() {
+            self.take_shared_checks(host, cluster, watched, now.at);
+        }
         let entrances = Entrance::all(&host.graph);
-        for monitor in self.saved.monitors.values_mut().filter(|monitor| monitor.site.is_given()) {
+        for monitor in self.saved.monitors.values_mut().filter(|monitor| monitor.look_up == LookUpStage::Done) {
             locate(monitor, cluster, &host.graph, &entrances);
             monitor.resume(now, &self.timing);
         }
         if self.finds_sites {
             self.saved.ports.follow(host, now.at);
-            let discovery = Discovery::of(cluster, &host.graph, &entrances, &self.saved, now.at, self.timing);
+            let mut choices = watched.sites_on(&self.own);
+            choices.retain(|_, _| host.graph.monitoring.shared_checks != SharedChecks::Refused);
+            let discovery = Discovery::of(cluster, &host.graph, &entrances, &choices, &self.saved, now.at, self.timing);
             self.add_sites(&discovery, now.at);
             let backends = discovery.backends(host);
             for monitor in self.saved.monitors.values_mut() {
@@ -173,7 +233,32 @@ impl Checker {
     /// Whether a limit leaves out some sites.
     #[must_use]
     pub fn is_full(&self) -> bool {
-        self.is_full || self.saved.ports.is_full()
+        self.is_full || self.lacks_room_for_shared || self.saved.ports.is_full()
+    }
+
+    /// Adds the shared checks that this host runs, and drops the others.
+    fn take_shared_checks(&mut self, own: &HostEntry, cluster: &Cluster, watched: &Watched, now: Timestamp) {
+        let mut shares = BTreeMap::new();
+        for check in watched.checks.iter().filter(|check| check.is_for(&own.graph)) {
+            let share = || share_of(own, check, cluster).map(|share| (&check.value.check, share));
+            shares.entry(check.value.check.shown_url()).or_insert_with(share);
+        }
+        let shares = BTreeMap::from_iter(shares.into_iter().filter_map(|(url, share)| Some((url, share?))));
+        let monitors = &mut self.saved.monitors;
+        monitors.retain(|url, monitor| monitor.site.source != SiteSource::Shared || shares.contains_key(url));
+        self.lacks_room_for_shared = false;
+        for (url, (given, first_failures)) in shares {
+            if !monitors.contains_key(&url) && !make_room(monitors) {
+                self.lacks_room_for_shared = true;
+                continue;
+            }
+            let monitor =
+                monitors.entry(url.clone()).or_insert_with(|| Monitor::new(Site::new(url, SiteSource::Shared, now)));
+            if monitor.site.source == SiteSource::Shared {
+                monitor.lacks_history |= monitor.given.is_none();
+                monitor.give(given, first_failures);
+            }
+        }
     }
 
     fn add_sites(&mut self, discovery: &Discovery<'_>, now: Timestamp) {
@@ -187,9 +272,7 @@ impl Checker {
             }
             if monitors.len() >= Site::PER_HOST_MAX {
                 self.is_full = true;
-                // Sites that are only listed must not take the room of one that can be checked.
-                let mut listed = monitors.extract_if(.., |_, monitor| monitor.is_only_listed());
-                if target.routes.is_err() || listed.next().is_none() {
+                if target.routes.is_err() || !make_room(monitors) {
                     continue;
                 }
             }
@@ -235,6 +318,12 @@ impl Checker {
     }
 }
 
+/// Returns whether there is room for a further site. Sites that are only listed must not take the room of one that can be checked.
+fn make_room(monitors: &mut BTreeMap<String, Monitor>) -> bool {
+    monitors.len() < Site::PER_HOST_MAX
+        || monitors.extract_if(.., |_, monitor| monitor.is_only_listed()).next().is_some()
+}
+
 /// Applies a discovery to a found site. Returns whether the site stays.
 fn update(monitor: &mut Monitor, place: &str, discovery: &Discovery<'_>, now: Moment, timing: &Timing) -> bool {
     let target = discovery.targets.get(place).filter(|target| !is_left_over(&monitor.site, target));
@@ -245,6 +334,7 @@ fn update(monitor: &mut Monitor, place: &str, discovery: &Discovery<'_>, now: Mo
     };
     if let Ok(target) = target {
         monitor.site.source = target.source;
+        monitor.site.found_at = Some(target.route.clone()).filter(|route| route != place && place.starts_with(route));
         monitor.site.workload = Some(target.workload.clone());
     }
     let routes = match target.map(|target| &target.routes) {
@@ -292,7 +382,7 @@ fn locate(monitor: &mut Monitor, cluster: &Cluster, own: &HostGraph, entrances: 
     let Some(address) = monitor.address else { return };
     // The same URL means another server on each host.
     if let Some(given) = monitor.given.as_ref().filter(|_| address.ip().is_loopback()) {
-        monitor.site.url = format!("{}#{}", given.name(), own.name());
+        monitor.site.url = format!("{}#{}", given.shown_url(), own.name());
     }
     let hosts = cluster.hosts().map(|(_, host)| &*host.graph);
     let owner = SymptomEndpoint::at_address_of_host(hosts, own, address).and_then(|it| cluster.host(&it.host?));

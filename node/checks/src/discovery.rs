@@ -26,7 +26,7 @@ use topology::{Cluster, ContainerId, Timestamp, Timing};
 use crate::SavedChecks;
 use crate::entrances::Entrance;
 use crate::monitor::Monitor;
-use candidates::{Candidate, Preference};
+use candidates::{Candidate, Choices, Preference, route_of};
 use ingresses::Ingresses;
 use labels::Labels;
 
@@ -44,6 +44,8 @@ const SLEEP_MANAGERS: [&str; 3] = ["sablier", "lazytainer", "zeropod"];
 pub(crate) struct Target {
     /// Its URL, until a check has found the right scheme.
     pub(crate) url: String,
+    /// See [`Site::route`].
+    pub(crate) route: String,
     pub(crate) source: SiteSource,
     pub(crate) workload: SymptomEndpoint,
     /// The ways that may lead to it, because labels name neither the proxy nor its port. There is at least one.
@@ -80,6 +82,7 @@ pub(crate) struct HttpPorts(BTreeMap<String, (Timestamp, Timestamp)>);
 pub(crate) struct Discovery<'a> {
     graph: &'a HostGraph,
     entrances: &'a [Entrance<'a>],
+    choices: &'a Choices,
     now: Timestamp,
     timing: Timing,
     /// By the name of their workload.
@@ -95,6 +98,7 @@ impl<'a> Discovery<'a> {
         cluster: &Cluster,
         graph: &'a HostGraph,
         entrances: &'a [Entrance<'a>],
+        choices: &'a Choices,
         saved: &SavedChecks,
         now: Timestamp,
         timing: Timing,
@@ -103,11 +107,11 @@ impl<'a> Discovery<'a> {
         for container in graph.containers.values().filter(|it| !it.is_system_unit() && !is_one_off(it)) {
             containers.entry(SymptomEndpoint::of_container(graph, container).name).or_default().push(container);
         }
-        let (ingresses, candidates) = Ingresses::of(cluster, graph, saved);
-        let labels = Labels::of(graph, entrances, containers.values().flatten().copied());
+        let (ingresses, candidates) = Ingresses::of(cluster, graph, choices, saved);
+        let labels = Labels::of(graph, entrances, choices, containers.values().flatten().copied());
         let of_labels = labels.targets();
         let targets = candidates::targets(&candidates);
-        let mut discovery = Self { graph, entrances, now, timing, containers, ingresses, labels, targets };
+        let mut discovery = Self { graph, entrances, choices, now, timing, containers, ingresses, labels, targets };
         discovery.add(of_labels);
         discovery.add_listeners(|entrance| certified_urls(graph, entrance));
         discovery.add_listeners(|entrance| saved.ports.url_of(entrance, timing).into_iter().collect());
@@ -182,6 +186,10 @@ impl<'a> Discovery<'a> {
     pub(crate) fn absence(&self, place: &str, monitor: &Monitor) -> Absence {
         let site = &monitor.site;
         let Some(workload) = &site.workload else { return Absence::Retired };
+        let has_new_path = |target: &Target| target.route == site.route() && target.workload.name == workload.name;
+        if self.targets.iter().any(|(other, target)| other != place && has_new_path(target)) {
+            return Absence::Retired;
+        }
         if site.source == SiteSource::Ingress {
             return self.ingresses.absence(place, &workload.name);
         }
@@ -262,9 +270,13 @@ impl<'a> Discovery<'a> {
             }
             let preference = Preference::of_container(container).unless_asleep(self.may_wake(entrance));
             candidates.extend(urls.into_iter().map(|url| Candidate {
-                routes: Ok(vec![Route::to(entrance, url.is_https)]),
+                // A request to loopback needs the role `host`, and a path does not.
+                routes: match self.choices.get(&route_of(&url)) {
+                    Some(_) if !entrance.is_public() => Err(NotChecked::PrivatePort),
+                    _ => Ok(vec![Route::to(entrance, url.is_https)]),
+                },
+                preference: preference.or_chosen(&url, self.choices),
                 url,
-                preference,
                 is_ready: has_started(container),
                 source: SiteSource::Listener,
                 workload: entrance.server.clone(),
@@ -287,7 +299,13 @@ impl<'a> Discovery<'a> {
             let workload = SymptomEndpoint::of_container(self.graph, container);
             if !taken.contains(&workload.name) {
                 let url = workload.name.clone();
-                let target = Target { url, source: SiteSource::Label, workload, routes: Err(NotChecked::NoUrl) };
+                let target = Target {
+                    route: url.clone(),
+                    url,
+                    source: SiteSource::Label,
+                    workload,
+                    routes: Err(NotChecked::NoUrl),
+                };
                 // No place of a URL has a space.
                 self.targets.insert(format!("label of {}", target.url), target);
             }

@@ -2,29 +2,30 @@
 //!
 //! ```text
 //! facts of this host ─▶ discovery ─▶ targets ─┐
+//! shared settings ────▶ assignment ───────────┤
 //!                                   --check ──┴─▶ checker ─▶ calls ─▶ outcomes ─▶ monitor of each site ─▶ facts, histories
 //! ```
 //!
 //! Anybody who builds an image writes its labels. So a label chooses only the name and the path in a request, while the address is always
-//! that of a listener of this host (`entrances`). The facts of other hosts never lead to a request. `discovery/candidates.rs` decides
+//! that of a listener of this host (`entrances`). The facts of other hosts never choose a URL, only who calls it. `discovery/candidates.rs` decides
 //! which path a site may be called at. Only `call` does IO.
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
+mod assignment;
 mod call;
 mod checker;
 mod discovery;
 mod entrances;
-mod given;
 mod monitor;
 #[cfg(test)]
 mod tests;
 
 use serde::{Deserialize, Serialize};
 
-pub use call::{Call, Outcome};
+pub use call::{Call, LookUp, Outcome};
 pub use checker::{Checker, SavedChecks};
-pub use given::{GivenCheck, InvalidCheck};
+pub use shared_settings::GivenCheck;
 
 /// The sites that a peer checks.
 #[derive(Clone, Debug, Serialize, Deserialize)]

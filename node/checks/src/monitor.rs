@@ -16,6 +16,7 @@ use topology::model::text::stable_hash;
 use topology::{Timestamp, Timing};
 
 use crate::GivenCheck;
+use crate::assignment::FirstFailures;
 use crate::call::{Attempt, Outcome};
 use crate::discovery::Route;
 
@@ -65,6 +66,14 @@ pub(crate) struct Monitor {
     backends: BTreeMap<String, Timestamp>,
     #[serde(skip)]
     pub(crate) given: Option<GivenCheck>,
+    #[serde(skip)]
+    first_failures: FirstFailures,
+    /// The first check of a given site waits for its address.
+    #[serde(skip)]
+    pub(crate) look_up: LookUpStage,
+    /// Whether the other host of a shared check may have periods that this one lacks.
+    #[serde(skip)]
+    pub(crate) lacks_history: bool,
     /// The last address of a given site.
     #[serde(skip)]
     pub(crate) address: Option<SocketAddr>,
@@ -83,6 +92,14 @@ pub(crate) struct Monitor {
     /// `None` while it is not checked.
     #[serde(skip)]
     schedule: Option<Schedule>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum LookUpStage {
+    #[default]
+    Due,
+    Running,
+    Done,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -114,6 +131,9 @@ impl Monitor {
             was_down: false,
             backends: BTreeMap::new(),
             given: None,
+            first_failures: FirstFailures::default(),
+            look_up: LookUpStage::default(),
+            lacks_history: false,
             address: None,
             routes: Vec::new(),
             has_crashed: false,
@@ -136,16 +156,52 @@ impl Monitor {
         }
     }
 
+    /// Takes the URL and the options of a given site. After a change, the next check comes at once.
+    pub(crate) fn give(&mut self, given: &GivenCheck, first_failures: FirstFailures) {
+        let begins_to_count = first_failures == FirstFailures::Count && self.first_failures != first_failures;
+        if let Some(schedule) = &mut self.schedule
+            && (self.given.as_ref() != Some(given) || begins_to_count)
+        {
+            schedule.due_at = Duration::ZERO;
+        }
+        if first_failures == FirstFailures::PassOn && !self.site.has_worked {
+            self.set_state(SiteState::Unknown, self.site.since);
+        }
+        self.site.name.clone_from(&given.options().name);
+        self.given = Some(given.clone());
+        self.first_failures = first_failures;
+    }
+
+    /// Adds the periods of another host for the times in which this one has not checked. They are by the clock of this host.
+    pub(crate) fn inherit(&mut self, theirs: &[CheckedPeriod], now: Timestamp) {
+        let own = self.history.periods.clone();
+        let gap_starts = [Timestamp(0)].into_iter().chain(own.iter().map(|period| period.until));
+        let gap_ends = own.iter().map(|period| period.from).chain([now]);
+        let periods = &mut self.history.periods;
+        for (start, end) in gap_starts.zip(gap_ends) {
+            let newest = theirs.iter().rev().take(PERIODS_MAX);
+            let cut = newest.map(|it| CheckedPeriod { from: it.from.max(start), until: it.until.min(end), ..*it });
+            periods.extend(cut.filter(|period| period.from < period.until));
+        }
+        periods.sort_by_key(|period| period.from);
+        periods.drain(..periods.len().saturating_sub(PERIODS_MAX));
+        self.lacks_history = false;
+    }
+
     /// Begins or continues the checks.
     pub(crate) fn resume(&mut self, now: Moment, timing: &Timing) {
         if self.site.state == SiteState::Paused {
             self.suspend(SiteState::Unknown, now.at);
         }
         if self.schedule.is_none() {
-            // The probes at the other end first have to learn that these connections are checks. After that, a given site does not
-            // wait for its turn, because somebody has just added it and wants to see that it works.
-            let is_urgent = self.given.is_some() || self.was_down;
-            let due_at = if is_urgent { now.uptime + timing.burst } else { self.next_turn(now, 1, timing) };
+            // A given site does not wait for its turn, because somebody has just added it and wants to see that it works. But the probes
+            // at both ends first have to learn that these connections are checks, and another host takes longer for that.
+            let due_at = match self.given {
+                Some(_) if self.site.address.is_none() => now.uptime + timing.burst / 10,
+                Some(_) => now.uptime + timing.burst * 2 / 3,
+                None if self.was_down => now.uptime + timing.burst,
+                None => self.next_turn(now, 1, timing),
+            };
             self.schedule = Some(Schedule { due_at, ..Schedule::default() });
         }
     }
@@ -238,14 +294,27 @@ impl Monitor {
         if let Some(schedule) = &mut self.schedule {
             schedule.began = Some(now);
         }
-        if let Some(GivenCheck { url, text, .. }) = self.given.clone() {
-            return vec![Attempt { url, route: self.routes.first().cloned(), needs_trust: true, text }];
+        if let Some(attempt) = self.given_attempt() {
+            return vec![attempt];
         }
         let attempt = |route: &Route| {
             let url = route.url(place).parse().ok()?;
-            Some(Attempt { url, route: Some(route.clone()), needs_trust: false, text: None })
+            Some(Attempt { url, route: Some(route.clone()), needs_trust: false, text: None, may_use_loopback: true })
         };
         if self.has_lost_route { Vec::new() } else { self.routes.iter().filter_map(attempt).collect() }
+    }
+
+    /// `None` for a found site.
+    pub(crate) fn given_attempt(&self) -> Option<Attempt> {
+        let given = self.given.as_ref()?;
+        Some(Attempt {
+            url: given.url().clone(),
+            route: self.routes.first().cloned(),
+            needs_trust: true,
+            text: given.options().text.clone(),
+            // Root of this host has written a flag, and a URL on loopback has needed the role `host`.
+            may_use_loopback: self.site.source == SiteSource::Given || given.is_on_loopback(),
+        })
     }
 
     /// Takes the outcome of the check in progress.
@@ -258,7 +327,7 @@ impl Monitor {
         schedule.continues_period &= schedule.last.is_some_and(|at| at.seconds_until(now.at) <= gap_max.as_secs());
         schedule.last = Some(now.at);
         let grace = self.grace(schedule.failures.map_or(now.at, |(first, _)| first.at), now.at, timing);
-        let failure = self.failure_of(&outcome, now.at, grace);
+        let failure = self.failure_of(&outcome, now.at, grace).or_else(|| self.slowness_of(&outcome));
         self.learn(outcome, failure.is_none(), now.at);
         schedule.due_at = match failure {
             None => self.succeed(&mut schedule, now, timing),
@@ -294,9 +363,16 @@ impl Monitor {
         }
     }
 
+    fn slowness_of(&self, outcome: &Outcome) -> Option<CheckFailure> {
+        let max_time = self.given.as_ref()?.options().max_time?;
+        (outcome.duration? > max_time).then_some(CheckFailure::TooSlow(max_time.as_millis() as u32))
+    }
+
     fn accepts(&self, status: u16, grace: Duration) -> bool {
         match (status, self.usual_status.map(|(usual, _)| usual)) {
-            _ if let Some(expected) = self.given.as_ref().and_then(|given| given.status) => status == expected,
+            _ if let Some(expected) = self.given.as_ref().and_then(|given| given.options().status) => {
+                status == expected
+            }
             (..=399 | 401 | 429, _) | (403, None | Some(401 | 429)) => true,
             (500.., _) => false,
             // This is the proxy, which has dropped the route.
@@ -370,7 +446,11 @@ impl Monitor {
         self.site.failure = Some(failure);
         let backoff = (timing.check_interval / FIRST_RETRY_DIVISOR).saturating_mul(2_u32.saturating_pow(*count - 1));
         let rarely = RARE_INTERVALS * timing.check_interval;
-        let is_known_route = self.site.has_worked || self.given.is_some() || matches!(failure, CheckFailure::Status(_));
+        let is_known_route = match self.given {
+            _ if self.site.has_worked => true,
+            Some(_) => self.first_failures == FirstFailures::Count,
+            None => matches!(failure, CheckFailure::Status(_)),
+        };
         if !is_known_route && !self.site.is_failing() {
             return backoff.clamp(timing.check_interval, rarely);
         }

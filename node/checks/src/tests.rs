@@ -2,10 +2,12 @@
 
 mod harmless;
 mod ingresses;
+mod shared;
 
 use std::time::Duration;
 
 use diagnosis::Moment;
+use shared_settings::Watched;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::SiteState::{Down, Paused, Up};
 use topology::model::fact::{
@@ -25,6 +27,7 @@ const CONFIG: CheckConfig = CheckConfig { given: Vec::new(), finds_sites: true }
 struct World {
     writer: ClusterWriter,
     checker: Checker,
+    watched: Watched,
     now: Moment,
 }
 
@@ -32,7 +35,7 @@ impl World {
     fn empty() -> Self {
         let now = Moment { uptime: Duration::ZERO, at: Timestamp(1_800_000_000_000) };
         let checker = Checker::new(own(), &CONFIG, SavedChecks::default(), Timing::REAL, now.at);
-        let mut world = Self { writer: ClusterWriter::default(), checker, now };
+        let mut world = Self { writer: ClusterWriter::default(), checker, watched: Watched::default(), now };
         let networks = [("eth0", [10, 0, 0, 1]), ("docker0", [172, 17, 0, 1])];
         let networks = networks.map(|(name, address)| InterfaceAddress::new(name, address.into(), 24)).into();
         world.put(Fact::Host(Host { netns: Some(Netns(1)), networks, ..Host::default() }));
@@ -110,7 +113,7 @@ impl World {
         let mut requests = Vec::new();
         for _ in 0..seconds {
             self.now = Moment { uptime: self.now.uptime + Checker::INTERVAL, at: Timestamp(self.now.at.0 + 1000) };
-            self.checker.follow(&self.writer.cluster(), self.now);
+            self.checker.follow(&self.writer.cluster(), &self.watched, self.now);
             for call in self.checker.due(self.now) {
                 let mut outcomes = Vec::new();
                 while let Some(attempt) = call.next_attempt(&outcomes) {
@@ -190,7 +193,8 @@ fn given_sites_do_not_wait_for_their_turn_before_the_first_check() {
     let given = ["https://shop.test/", "https://wiki.test/"].map(|url| url.parse().unwrap()).into();
     let config = CheckConfig { given, finds_sites: false };
     let mut checker = Checker::new(own(), &config, SavedChecks::default(), Timing::REAL, world.now.at);
-    checker.follow(&world.writer.cluster(), world.now);
+    checker.due_look_ups().iter().for_each(|look_up| checker.set_address(look_up));
+    checker.follow(&world.writer.cluster(), &Watched::default(), world.now);
     assert!(checker.due(world.now).is_empty());
     world.now.uptime += Timing::REAL.burst;
     assert_eq!(checker.due(world.now).len(), 2);

@@ -84,7 +84,7 @@ pub enum SourceId {
     Swarm,
     /// The objects of its Swarm, while this peer watches them. It has no status.
     SwarmObjects,
-    /// The target of notifications with this ID. It has only a status.
+    /// The target of notifications with this ID.
     Notify(u32),
     /// The regular calls to an external monitor. It has only a status.
     Heartbeat,

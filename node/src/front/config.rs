@@ -9,6 +9,7 @@ use limits::Strangers;
 use serde::{Deserialize, Serialize};
 use serde_with::{As, DisplayFromStr};
 use topology::Timing;
+use topology::model::fact::{Monitoring, SharedChecks};
 use topology::search::AlertRule;
 use ui::{Access, IssuerUrl, Tls};
 
@@ -72,6 +73,19 @@ impl FrontConfig {
             notify: config.notify.clone(),
             demo: config.demo,
         }
+    }
+
+    /// What the other hosts must know about the checks and the alerts of this one.
+    pub(super) fn monitoring(&self, host: &HostConfig) -> Monitoring {
+        let shared_checks = if !host.checks.finds_sites || self.limit < Role::Lifecycle {
+            SharedChecks::Refused
+        } else if host.is_ephemeral {
+            SharedChecks::Named
+        } else {
+            SharedChecks::All
+        };
+        let alerts = host.alerts.iter().map(ToString::to_string).collect();
+        Monitoring { shared_checks, alerts, ..Monitoring::default() }
     }
 
     /// The page shares the strangers of the mesh, which learns their exceptions.

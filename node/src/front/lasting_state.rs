@@ -10,7 +10,7 @@ use shared_settings::{Settings, Trust};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use topology::{Cluster, HostId};
-use tracing::info;
+use tracing::{info, warn};
 use ui::{ProblemLog, RevokedTokens, SharedSettings};
 
 use super::config::FrontConfig;
@@ -53,6 +53,7 @@ impl LastingState {
     pub(super) fn restore(
         config: &FrontConfig,
         identity: &FrontIdentity,
+        own: &HostId,
         revoked: RevokedTokens,
         files: StateFiles,
     ) -> Self {
@@ -62,7 +63,14 @@ impl LastingState {
         // The hosts of a service do not see each other.
         let has_peers = matches!(config.mesh, crate::Membership::Peers(_));
         let trust = if has_peers { Trust::of_mesh(current, former) } else { Trust::default() };
-        let settings = Settings::restore(trust, files.read(SETTINGS_FILE), read_clocks().at);
+        let mesh = config.mesh.cluster().0;
+        let settings = Settings::restore(trust.on_host(own.clone(), mesh), files.read(SETTINGS_FILE), read_clocks().at);
+        if settings.discarded() > 0 {
+            warn!(
+                count = settings.discarded(),
+                "stored checks and alerts are discarded, because the operator key that has signed them is unknown to this mesh"
+            );
+        }
         let timing = config.notify.timing;
         let state = Self {
             problems: Arc::new(ProblemLog::new(timing)),
@@ -71,7 +79,7 @@ impl LastingState {
             files,
             stores_problems: config.demo.is_none() && config.history.recording_bytes_max > 0,
             stores_hosts: config.host.is_some() && has_peers,
-            mesh: config.mesh.cluster().0,
+            mesh,
         };
         if state.stores_problems {
             state.problems.restore(state.files.read(PROBLEMS_FILE));
@@ -94,13 +102,18 @@ impl LastingState {
         let mut problems_version = self.problems.tracker().version();
         let mut hosts_version = self.roster.lock().version();
         let mut hosts_saved_at = Instant::now();
-        let mut all_due_at = Instant::now();
+        let started = Instant::now();
+        let mut all_due_at = started;
         loop {
             sleep(INTERVAL).await;
             let is_all_due = Instant::now() >= all_due_at;
             if is_all_due {
                 all_due_at = Instant::now() + SAVED_EVERY;
                 self.roster.settings.expire();
+                if started.elapsed() >= SAVED_EVERY {
+                    let cluster = cluster.borrow().clone();
+                    self.roster.settings.follow_hosts(&cluster);
+                }
             }
             if settings.borrow_and_update().has_changed() || is_all_due {
                 self.save_settings();

@@ -16,9 +16,12 @@ use gossip::mesh::Role;
 use probe::UpdateSender;
 use probe::connections::{CheckConnections, UsageQueue};
 use prometheus_client::registry::Registry;
+use rpc::Rpc;
+use rpc::documents::HostDocuments;
 use rpc::streams::{IncomingStream, PeerStreams};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
+use tokio_util::task::TaskTracker;
 use topology::HostId;
 
 use super::config::{FrontConfig, HostConfig};
@@ -86,7 +89,8 @@ impl Peer<'_> {
         let mut registry = Registry::default();
         let about = ui::PeerAbout { id: self.id.to_string(), hostname: config.hostname.clone(), version: VERSION };
         let mut controls = self.controls(&about);
-        let state = LastingState::restore(config, self.identity, controls.revoked.clone(), self.files.clone());
+        let state =
+            LastingState::restore(config, self.identity, &self.id, controls.revoked.clone(), self.files.clone());
         controls.settings = state.roster.settings.clone();
         let mut joined = self.join_mesh(&controls, network).await?;
         let listen = joined.hub.status.listen.clone();
@@ -99,7 +103,7 @@ impl Peer<'_> {
         let (results, check_results) = watch::channel(Arc::default());
         let judge = config.host.as_ref().map(|host| {
             self.start_label_silences(&mesh, &state.problems);
-            self.start_checks(host, &mesh, results);
+            self.start_checks(host, &mesh, &controls.settings, results);
             self.start_judge(host, &mesh, &stores, controls.settings.clone())
         });
         if judge.is_none() {
@@ -260,10 +264,26 @@ impl Peer<'_> {
         self.tasks.spawn_until_stopped(task.run());
     }
 
-    fn start_checks(&mut self, host: &HostConfig, mesh: &MeshChannels, results: watch::Sender<Arc<CheckResults>>) {
+    fn start_checks(
+        &mut self,
+        host: &HostConfig,
+        mesh: &MeshChannels,
+        settings: &ui::SharedSettings,
+        results: watch::Sender<Arc<CheckResults>>,
+    ) {
         let (connections, known_connections) = watch::channel(CheckConnections::default());
         self.tell_core(known_connections, |connections| ToCore::Checks(connections.clone()));
+        let rpc = Rpc {
+            own: self.id.to_string(),
+            cluster: mesh.map.cluster.clone(),
+            streams: mesh.streams.clone(),
+            tasks: TaskTracker::new(),
+            stop: self.tasks.stop(),
+        };
         let task = SiteTask {
+            monitoring: self.config.monitoring(host),
+            settings: settings.changes(),
+            results_of_hosts: Arc::new(HostDocuments::new(Arc::new(rpc), results.subscribe())),
             own: self.id.clone(),
             config: host.checks.clone(),
             timing: host.timing,

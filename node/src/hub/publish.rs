@@ -112,6 +112,8 @@ impl Publisher {
                 | FactKey::Expected
                 | FactKey::Status
                 | FactKey::Services
+                | FactKey::Monitoring
+                | FactKey::Notifier(_)
                 | FactKey::Symptom(_)
                 | FactKey::Member(_),
                 _,

@@ -83,7 +83,7 @@ impl Relay {
         if self.roster_version.replace(version) == Some(version) && !self.settings.has_changed().unwrap_or_default() {
             return Vec::new();
         }
-        let mut wanted = Vec::from_iter(self.settings.borrow_and_update().entries().map(setting_entry));
+        let mut wanted = Vec::from_iter(self.settings.borrow_and_update().relayed().map(setting_entry));
         wanted.extend(self.roster.lock().lost().map(|(host, record)| (key(LOST_HOST, host), json(record).into())));
         let mut old = std::mem::take(&mut self.entries);
         let mut changes = Vec::new();

@@ -6,6 +6,7 @@ use diagnosis::{Severity, Tracker};
 use limits::{Backoff, Rate, TokenBucket};
 use probe::SourceId;
 use probe::schedule::ClockReading;
+use topology::model::fact::LastMessage;
 use tracing::{info, warn};
 
 use super::announcements::{Announcement, Announcements, Message, Occasion};
@@ -31,6 +32,8 @@ pub(crate) struct Delivery {
     first_sent_at: Option<Instant>,
     /// Why the last attempt has failed.
     pub(crate) failure: Option<String>,
+    /// It ignores the messages that only repeat something.
+    pub(super) last_message: Option<LastMessage>,
 }
 
 impl Delivery {
@@ -45,6 +48,7 @@ impl Delivery {
             budget: TokenBucket::default(),
             first_sent_at: None,
             failure: None,
+            last_message: None,
         }
     }
 
@@ -85,6 +89,11 @@ impl Delivery {
                 }
                 Err(reason) if self.failure.as_ref() == Some(reason) => {}
                 Err(reason) => warn!(%source, reason, "cannot send a notification"),
+            }
+            let error = result.clone().err();
+            let is_news = error.is_none() && message.occasion != Occasion::Refresh;
+            if is_news || self.last_message.as_ref().is_none_or(|last| last.error != error) {
+                self.last_message = Some(LastMessage { at: now.at, error });
             }
             self.sent(Instant::now(), &message, result);
         }

@@ -171,7 +171,7 @@ impl NotifyTarget {
             id: format!("{:016x}", now.0),
             summary: "This is a test of scope".to_owned(),
             impact: "Nothing is broken".to_owned(),
-            evidence: vec![format!("somebody has run `scope notify test` on {}", crate::own_hostname())],
+            evidence: vec![format!("somebody has asked {} for a test message", crate::own_hostname())],
             ..Problem::new(&subject, Kind::Test, Severity::Critical, now)
         };
         let message = Message { problem, subject, occasion: Occasion::Beginning, others: Vec::new() };

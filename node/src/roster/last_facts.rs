@@ -13,9 +13,9 @@ use topology::model::workload::labels;
 const BYTES_MAX: usize = 24 << 10;
 
 /// The kinds of the facts that are kept, as the beginnings of their keys. The most important one is first.
-const KINDS: [&[u8]; 4] = [b"host", b"member", b"site", b"container"];
+const KINDS: [&[u8]; 5] = [b"host", b"member", b"notifier", b"site", b"container"];
 
-/// The machine, its Kubernetes node, its sites and its running containers. They stay encoded, because they are seldom needed.
+/// The machine, its Kubernetes node, its targets, its sites and its running containers. They stay encoded, because they are seldom needed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LastFacts(Vec<EncodedFact>);
 

@@ -5,14 +5,15 @@ use std::fmt::Write as _;
 use clap::{Arg, Command};
 
 /// All commands that people see, the daily ones first. clap itself has only one list of commands.
-const GROUPS: [(&str, &[&str]); 7] = [
-    ("Look and act", &["problems", "ps", "top", "edges", "logs", "exec", "container", "silence", "dismiss"]),
+const GROUPS: [(&str, &[&str]); 8] = [
+    ("Look and act", &["problems", "ps", "top", "edges", "logs", "exec", "container"]),
+    ("Checks and alerts", &["check", "alert", "silence", "dismiss", "notify"]),
     ("Run scope", &["launch", "status", "doctor", "restart", "stop", "install", "uninstall"]),
     ("Several hosts and logins", &["init", "join", "host", "login", "open", "secret"]),
     ("The past", &["changes", "events", "export", "show"]),
     ("Kubernetes", &["scale", "pod"]),
     ("Hosted service", &["serve", "tenant"]),
-    ("Other", &["map", "notify", "completions", "version"]),
+    ("Other", &["map", "completions", "version"]),
 ];
 
 const COMMON_FLAGS: [&str; 10] =

@@ -8,9 +8,7 @@ use crate::output::json::JsonFlag;
 
 /// Flags of `scope ps` and `scope top`.
 #[derive(Debug, Args)]
-#[command(
-    override_usage = "scope ps [OPTIONS] [containers|workloads|pods|services|hosts|processes|images|sites] [WORDS]..."
-)]
+#[command(override_usage = "scope ps [OPTIONS] [containers|workloads|pods|services|hosts|processes|images] [WORDS]...")]
 pub(crate) struct PsArgs {
     /// The kind of nodes to list, `containers` if omitted. The other words are a search, such as `nginx port:80`
     ///
@@ -55,9 +53,9 @@ pub(crate) enum Listed {
 }
 
 impl PsArgs {
-    /// The other words, if the first one asks for sites. These are no nodes of a view.
-    pub(crate) fn words_for_sites(&self) -> Option<&[String]> {
-        self.words.split_first().filter(|(first, _)| *first == "sites").map(|(_, others)| others)
+    /// Whether it asks for the sites, which `scope check ls` lists now.
+    pub(crate) fn asks_for_sites(&self) -> bool {
+        self.words.first().is_some_and(|first| first == "sites")
     }
 
     /// The kind of nodes to list, and the words of the search.

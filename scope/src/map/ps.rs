@@ -25,9 +25,7 @@ const COMMAND_COLUMNS_MAX: usize = 120;
 
 /// Prints the nodes that the words find.
 pub(crate) fn ps(args: &PsArgs) -> Result<()> {
-    if let Some(words) = args.words_for_sites() {
-        return super::sites::sites(args, words);
-    }
+    anyhow::ensure!(!args.asks_for_sites(), "`scope check ls` has replaced `scope ps sites`");
     let nodes = find(args)?;
     if args.json.is_set {
         return print_list("nodes", nodes);

@@ -1,9 +1,10 @@
 //! Finds what a name on the command line means, and writes a shared setting about it.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
+use api::alerts::Origin;
 use api::client::encoded;
 use api::map::{NewSetting, Problems};
 use api::peers::{MeshReport, PeerReport, ReportedLiveness};
@@ -12,12 +13,17 @@ use api::sites::Sites;
 use diagnosis::Problem;
 use hyper::Method;
 use node::probe::schedule::read_clocks;
+use serde::de::DeserializeOwned;
 use shared_settings::{Decision, Write};
 use topology::HostId;
 use topology::describe::names::{NameMatch, is_host_called};
 
 use crate::args::ReachArgs;
 use crate::client::host_requests::HostRequests;
+use crate::client::host_responses::note;
+
+/// The result of [`Mesh::write`] for a setting of the operator.
+pub(super) const ALL_HOSTS: &str = "all hosts";
 
 /// What the peer on this host knows.
 pub(super) struct Mesh {
@@ -36,21 +42,39 @@ pub(super) struct Subject {
 impl Mesh {
     pub(super) async fn read(reach: &ReachArgs) -> Result<Self> {
         let requests = HostRequests::new(reach).await?;
+        // A script can have started the peer a moment ago.
+        let has_host = |report: &MeshReport| report.peers.iter().any(|peer| !peer.host.is_empty());
+        let MeshReport { peers, .. } = get_when(&requests, "/api/peers", has_host).await?;
         let problems = requests.peer.get("/api/problems").await?;
-        let MeshReport { peers, .. } = requests.peer.get("/api/peers").await?;
         Ok(Self { requests, problems, peers })
+    }
+
+    /// Reads a document of the peer on this host.
+    pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
+        Ok(self.requests.peer.get(path).await?)
+    }
+
+    /// Like [`Self::get`], but waits some seconds for a document that is ready.
+    pub(super) async fn get_when<T: DeserializeOwned>(&self, path: &str, is_ready: impl Fn(&T) -> bool) -> Result<T> {
+        get_when(&self.requests, path, is_ready).await
+    }
+
+    /// Says how a setting that holds only on some hosts could hold on all, if there are others.
+    pub(super) fn note_reach(&self, hosts: &str) {
+        if hosts == ALL_HOSTS || self.peers.iter().filter(|peer| !peer.host.is_empty()).count() < 2 {
+            return;
+        }
+        note(if self.requests.about.open_mesh {
+            "a setting for all hosts needs a mesh with a secret: see `scope init`"
+        } else {
+            "for all hosts, add --key operator.key"
+        });
     }
 
     /// Waits until no open problem is on a removed host, so that the next command shows the result. Gives up after some seconds.
     pub(super) async fn wait_until_removed(&self, host: &HostId) -> Result<()> {
-        for _ in 0..20 {
-            let Problems { problems, .. } = self.requests.peer.get("/api/problems").await?;
-            if !problems.iter().any(|problem| problem.hosts().any(|other| other == host)) {
-                break;
-            }
-            tokio::time::sleep(Duration::from_millis(500)).await;
-        }
-        Ok(())
+        let is_on_host = |problem: &Problem| problem.hosts().any(|other| other == host);
+        self.get_when("/api/problems", |all: &Problems| !all.problems.iter().any(is_on_host)).await.map(drop)
     }
 
     /// The worst open problem with this ID, reference, site or subject.
@@ -128,7 +152,7 @@ impl Mesh {
             let request = self.requests.signed_request(Method::POST, host, &route).await?;
             let response = self.requests.peer.json::<NewSetting>(request).await;
             if response.map_err(|error| self.requests.explain(host, error.into()))?.is_for_all_hosts {
-                return Ok("all hosts".to_owned());
+                return Ok(ALL_HOSTS.to_owned());
             }
             done.push(peer.host.as_str());
         }
@@ -148,7 +172,29 @@ impl Mesh {
 }
 
 impl Subject {
+    /// A check or an alert, with the hosts that have set it for themselves.
+    pub(super) fn set_by(name: String, origins: &[Origin]) -> Self {
+        let hosts = origins.iter().filter(|origin| !origin.is_flag).filter_map(|origin| origin.host.clone());
+        Self { name, hosts: hosts.collect() }
+    }
+
     pub(super) fn of(problem: &Problem) -> Self {
         Self { name: problem.subject.clone(), hosts: problem.hosts().cloned().collect() }
+    }
+}
+
+/// Reads a document until it is ready, and returns the last one if that takes more than ten seconds.
+async fn get_when<T: DeserializeOwned>(
+    requests: &HostRequests,
+    path: &str,
+    is_ready: impl Fn(&T) -> bool,
+) -> Result<T> {
+    let deadline = Instant::now() + Duration::from_secs(10);
+    loop {
+        let document = requests.peer.get(path).await?;
+        if is_ready(&document) || Instant::now() >= deadline {
+            return Ok(document);
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
     }
 }

@@ -187,6 +187,7 @@ fn notify(launch: &LaunchArgs, listener: Option<&TcpListener>) -> Result<NotifyC
         page: public.or(page.map(PageAddress::Listener)),
         heartbeat: launch.notifications.monitor()?,
         timing: crate::process::timing::timing(),
+        ..NotifyConfig::default()
     })
 }
 

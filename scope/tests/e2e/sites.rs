@@ -5,12 +5,11 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use serde_json::Value;
-use testkit::command::succeed;
 use testkit::hosts::lab::OUTSIDE;
 use testkit::lab;
 use testkit::peers::api::Api;
 use testkit::peers::mesh::Mesh;
-use testkit::peers::peer::{self, Peer};
+use testkit::peers::peer::{self, Peer, STATE_DIR, binary};
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::runtimes::image;
 use testkit::servers::{nginx, webhook};
@@ -51,7 +50,7 @@ fn the_site_in_a_certificate_of_nginx_is_found_and_its_outage_has_a_cause() {
     let peer = Peer::launch(&host, &[]);
     let api = peer.api();
     assert!(wait_site(&api, "https://shop.test", "up")["certificateEnd"].is_string());
-    assert!(succeed(peer::command(&host, "ps").arg("sites")).contains("https://shop.test  up"));
+    assert!(host.run(binary(), &["check", "ls", "--state-dir", STATE_DIR]).contains("https://shop.test  -     up"));
     let metrics = api.get("/metrics").expect("a response").1;
     assert!(metrics.contains(r#"scope_site_up{url="https://shop.test",workload="alpha/nginx"} 1"#), "{metrics}");
     assert!(host.run("cat", &["/run/access.log"]).contains("(site check)"));
@@ -249,5 +248,5 @@ fn an_alert_fires_notifies_and_ends_while_no_page_is_open() {
     docker.docker(&["exec", "cache", "busybox", "rm", "/dev/shm/large"]);
     assert_eq!(next()["status"], "resolved");
     let advice = String::from_utf8(peer::run(&host, "doctor", &[]).stdout).expect("a text");
-    assert!(advice.contains("Nobody would report the death of alpha"), "{advice}");
+    assert!(advice.contains("Only alpha could tell you about a problem"), "{advice}");
 }

@@ -145,11 +145,9 @@ impl Judge {
         }
     }
 
-    /// Also applies these rules. Call this before [`Self::restore`].
-    #[must_use]
-    pub fn with_alerts(mut self, rules: Vec<AlertRule>) -> Self {
-        self.alerts.rules = rules;
-        self
+    /// Replaces the alert rules. Call this before [`Self::restore`] too.
+    pub fn set_alerts(&mut self, rules: Vec<AlertRule>) {
+        self.alerts.set_rules(rules);
     }
 
     /// Continues from what the judge before a restart knew. Call this before the first round, at the uptime 0. `pause` lasts from the
@@ -200,7 +198,8 @@ impl Judge {
     /// A judge that knows what this one would have saved before a restart with this `pause`, for replays.
     #[must_use]
     pub fn restarted(&mut self, pause: Range<Timestamp>) -> Self {
-        let mut new = Self::new(self.own.clone(), self.timing).with_alerts(self.alerts.rules.clone());
+        let mut new = Self::new(self.own.clone(), self.timing);
+        new.set_alerts(self.alerts.rules());
         let destinations = self.take_unsaved_destinations().unwrap_or_default();
         new.restore(destinations, self.reports.clone(), self.symptoms.clone(), pause);
         new.restore_usual(self.usual());

@@ -34,3 +34,4 @@ pub use topology::Moment;
 pub use topology::model::kind::{Kind, KindClass};
 pub use tracker::{Outage, Phase, Tracker};
 pub use unknowns::unknowns;
+pub use wording::listed;

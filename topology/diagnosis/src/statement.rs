@@ -8,6 +8,7 @@ use topology::model::fact::{
 use topology::model::kind::{Kind, Weight};
 use topology::model::metrics::{ErrorCode, RequestProtocol};
 use topology::model::units::{latency, whole_size};
+use topology::search::AlertRule;
 
 /// A sentence about the fault of a subject.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,13 +16,20 @@ pub(crate) struct Statement {
     pub(crate) kind: Kind,
     /// That of its kind, unless the details say more.
     pub(crate) weight: Weight,
+    /// The part of the subject that it is about, such as `Disk / on`. Usually empty.
+    pub(crate) part: String,
     /// A sentence without its subject.
     pub(crate) predicate: String,
 }
 
 impl Statement {
     pub(crate) fn new(kind: Kind, predicate: impl Into<String>) -> Self {
-        Self { kind, weight: kind.weight(), predicate: predicate.into() }
+        Self { kind, weight: kind.weight(), part: String::new(), predicate: predicate.into() }
+    }
+
+    /// The whole sentence.
+    pub(crate) fn about(&self, subject: &str) -> String {
+        format!("{} {subject} {}", self.part, self.predicate).trim_start().to_owned()
     }
 
     /// A symptom as a statement about its own subject. `container` is that of the subject, if it still exists. `None` for the symptoms
@@ -60,9 +68,9 @@ impl Statement {
                 };
                 Self::new(kind, format!("has {certificate}: {name} on port {port}, valid until {not_after}"))
             }
-            SymptomKind::Alert { rule, values } => {
-                let values = if values.is_empty() { String::new() } else { format!(" ({values})") };
-                Self::new(Kind::Alert, format!("matches the alert \"{rule}\"{values}"))
+            SymptomKind::Alert { rule, metric, values } => {
+                let condition = rule.parse().map_or_else(|_| rule.clone(), |rule: AlertRule| rule.in_words());
+                Self { part: metric.clone(), ..Self::new(Kind::Alert, format!("{values} (alert: {condition})")) }
             }
             SymptomKind::Degraded(_)
             | SymptomKind::Failing(_)

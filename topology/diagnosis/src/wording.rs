@@ -9,7 +9,7 @@ pub(crate) fn cut(mut text: String) -> String {
 }
 
 /// `a`, `a and b`, `a, b and c`, or `a, b, c and 2 more`.
-pub(crate) fn listed(names: impl IntoIterator<Item = impl ToString>) -> String {
+pub fn listed(names: impl IntoIterator<Item = impl ToString>) -> String {
     const NAMED_MAX: usize = 3;
     let mut names = names.into_iter();
     let mut parts: Vec<String> = names.by_ref().take(NAMED_MAX).map(|name| name.to_string()).collect();
@@ -24,4 +24,9 @@ pub(crate) fn listed(names: impl IntoIterator<Item = impl ToString>) -> String {
 /// The host or workload in the subject of an alert: `db1` for `db1 (disk > 85% for 10m)`.
 pub(crate) fn without_rule(subject: &str) -> &str {
     subject.split_once(" (").map_or(subject, |(name, _)| name)
+}
+
+/// The other part of the subject of an alert.
+pub(crate) fn rule_in(subject: &str) -> Option<&str> {
+    subject.split_once(" (")?.1.strip_suffix(')')
 }

@@ -135,6 +135,12 @@ impl Measured {
     }
 }
 
+/// Whether the nodes of a view have the metric with this label.
+pub(crate) fn is_shown_in(kind: ViewKind, label: &str) -> bool {
+    let is_in_summary = |metric: &Metric| metric.label == label && matches!(metric.column, Column::Host(_));
+    Measured::in_view(kind).has_metric(label) || (kind == ViewKind::Hosts && METRICS.iter().any(is_in_summary))
+}
+
 /// Samples for one row.
 struct Series {
     newest: Option<MetricSample>,

@@ -9,6 +9,7 @@ mod certificate;
 mod change;
 mod container;
 mod log_note;
+mod monitoring;
 mod object;
 mod object_change;
 mod silence;
@@ -31,6 +32,7 @@ pub use certificate::Certificate;
 pub use change::{Change, ChangeAction, Difference, Edit, SettingList};
 pub use container::{ContainerExit, ExitCause, ResourceLimits, SettingHashes};
 pub use log_note::LogNote;
+pub use monitoring::{LastMessage, Monitoring, Notifier, SharedChecks};
 pub use object::{
     CompleteSet, Dialled, IngressRoute, Member, Object, ObjectKind, PodOwner, PodStatus, ServicePort, ServiceSpec,
     Trouble, TroubleKind, WarningEvent, WatchOffer,
@@ -78,6 +80,10 @@ pub enum Fact {
     Silence(LabelSilence),
     /// A URL that the host checks.
     Site(Site),
+    /// What the peer does about checks and alerts.
+    Monitoring(Monitoring),
+    /// A target to which the host can send notifications.
+    Notifier(Notifier),
     /// A Kubernetes cluster or a Swarm that the host belongs to.
     Member(Member),
     /// A pod of this host, as its API server describes it.

@@ -10,7 +10,8 @@ use std::sync::Arc;
 
 use crate::model::fact::{
     CompleteSet, Container, Expected, Fact, Flow, FlowKey, FlowOwner, Host, Image, LabelSilence, Listener, ListenerKey,
-    Member, Namespace, Object, ProbeStatus, Process, RemoteName, Site, Symptom, UnixListener, WorkloadReport,
+    Member, Monitoring, Namespace, Notifier, Object, ProbeStatus, Process, RemoteName, Site, Symptom, UnixListener,
+    WorkloadReport,
 };
 use crate::model::id::{ClusterId, ContainerId, HostId, ImageId, Netns, ProcessId};
 use crate::model::key::FactKey;
@@ -80,6 +81,10 @@ pub struct HostGraph {
     pub silences: FactMap<u64, LabelSilence>,
     /// The sites that the host checks. Readers use [`Self::checked_sites`].
     pub sites: FactMap<u64, Site>,
+    /// The flags of its peer about checks and alerts.
+    pub monitoring: Arc<Monitoring>,
+    /// The targets of its notifications.
+    pub notifiers: FactMap<u32, Notifier>,
     /// The Kubernetes cluster and the Swarm that the host belongs to.
     pub members: FactMap<ClusterId, Member>,
     /// The pods of the host, as their API server describes them.
@@ -139,6 +144,8 @@ impl HostGraph {
             expected: None,
             silences: SharedMap::default(),
             sites: SharedMap::default(),
+            monitoring: Arc::default(),
+            notifiers: SharedMap::default(),
             members: SharedMap::default(),
             pods: SharedMap::default(),
             objects: SharedMap::default(),
@@ -187,6 +194,14 @@ impl HostGraph {
                 put(&mut self.sites, site.key(), site.bounded());
                 false
             }
+            Fact::Monitoring(monitoring) => {
+                set(&mut self.monitoring, monitoring.bounded());
+                false
+            }
+            Fact::Notifier(notifier) => {
+                put(&mut self.notifiers, notifier.id, notifier.bounded());
+                false
+            }
             Fact::Flow(flow) => self.flows.put(flow),
             Fact::Namespace(namespace) => put(&mut self.namespaces, namespace.netns, namespace),
             Fact::RemoteName(name) => put(&mut self.names, name.address, name.bounded()),
@@ -224,6 +239,14 @@ impl HostGraph {
             FactKey::Silence(key) => remove(&mut self.silences, key),
             FactKey::Site(key) => {
                 remove(&mut self.sites, key);
+                false
+            }
+            FactKey::Monitoring => {
+                self.monitoring = Arc::default();
+                false
+            }
+            FactKey::Notifier(id) => {
+                remove(&mut self.notifiers, id);
                 false
             }
             FactKey::Flow(key) => remove(&mut self.flows, key),

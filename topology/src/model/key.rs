@@ -35,6 +35,10 @@ pub enum FactKey {
     Silence(u64),
     /// A site, by a hash of its URL.
     Site(u64),
+    /// The flags about checks and alerts.
+    Monitoring,
+    /// A target of notifications, by its ID.
+    Notifier(u32),
     /// A network namespace.
     Namespace(Netns),
     /// DNS names of a remote address.
@@ -70,6 +74,8 @@ impl Fact {
             Self::Workload(report) => FactKey::Workload(report.key()),
             Self::Silence(silence) => FactKey::Silence(silence.key()),
             Self::Site(site) => FactKey::Site(site.key()),
+            Self::Monitoring(_) => FactKey::Monitoring,
+            Self::Notifier(notifier) => FactKey::Notifier(notifier.id),
             Self::Flow(flow) => FactKey::Flow(flow.key),
             Self::Namespace(namespace) => FactKey::Namespace(namespace.netns),
             Self::RemoteName(name) => FactKey::RemoteName(name.address),
@@ -98,6 +104,8 @@ impl fmt::Display for FactKey {
             Self::Workload(key) => write!(f, "workload/{key}"),
             Self::Silence(key) => write!(f, "silence/{key}"),
             Self::Site(key) => write!(f, "site/{key}"),
+            Self::Monitoring => f.write_str("monitoring"),
+            Self::Notifier(id) => write!(f, "notifier/{id}"),
             Self::UnixListener(address) => write!(f, "unix/{address}"),
             Self::Container(id) => write!(f, "container/{id}"),
             Self::Image(id) => write!(f, "image/{id}"),
@@ -152,6 +160,8 @@ fn parse(text: &str) -> Option<FactKey> {
         "name" => FactKey::RemoteName(rest.parse().ok()?),
         "symptom" => FactKey::Symptom(rest.parse().ok()?),
         "workload" => FactKey::Workload(rest.parse().ok()?),
+        "monitoring" if text == "monitoring" => FactKey::Monitoring,
+        "notifier" => FactKey::Notifier(rest.parse().ok()?),
         "silence" => FactKey::Silence(rest.parse().ok()?),
         "site" => FactKey::Site(rest.parse().ok()?),
         "member" => FactKey::Member(ClusterId::new(rest).ok()?),

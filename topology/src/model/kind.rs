@@ -128,7 +128,7 @@ kinds! {
     StuckRollout:         NotRunning, Sign,          [Harmful];
     Unschedulable:        NotRunning, Cause,         [Harmful];
     Unwatched:            Other,      Harmless,      [];
-    /// A rule of `--alert`.
+    /// An alert rule.
     Alert:                Other,      Harmless,      [];
     /// The sample of `scope notify test`.
     Test:                 Other,      Harmless,      [];

@@ -65,6 +65,8 @@ impl Redaction {
             | Fact::Expected(_)
             | Fact::Silence(_)
             | Fact::Site(_)
+            | Fact::Monitoring(_)
+            | Fact::Notifier(_)
             | Fact::Namespace(_)
             | Fact::RemoteName(_)
             | Fact::Services(_)

@@ -126,7 +126,7 @@ impl<'a> SearchedView<'a> {
         self.subjects(node).flat_map(move |subject| values::texts(field, node, subject, self.cluster.objects()))
     }
 
-    fn numbers<'b>(&'b self, field: NumberField, node: &'b Node) -> impl Iterator<Item = f64> {
+    pub(super) fn numbers<'b>(&'b self, field: NumberField, node: &'b Node) -> impl Iterator<Item = f64> {
         let listened = (field == NumberField::Port).then(|| self.listened_ports(node)).into_iter().flatten();
         let own = self.subjects(node).flat_map(move |subject| self.numbers_of(field, subject));
         listened.chain(own)

@@ -130,7 +130,7 @@ pub(super) fn is_called(subject: &NodeSubject, name: &str) -> bool {
 }
 
 /// The full name of a host, and its first part.
-fn host_names(host: &Host) -> impl Iterator<Item = &str> {
+pub(super) fn host_names(host: &Host) -> impl Iterator<Item = &str> {
     [host.name.as_str()].into_iter().chain(host.name.split_once('.').map(|(first, _)| first))
 }
 

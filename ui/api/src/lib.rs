@@ -8,6 +8,7 @@
 //! not renamed or removed. A new field needs `#[serde(default)]`, because clients also read the responses of the previous release.
 #![forbid(unsafe_code)]
 
+pub mod alerts;
 pub mod auth;
 pub mod client;
 pub mod control;

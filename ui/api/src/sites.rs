@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use topology::Timestamp;
 use topology::model::fact::SymptomEndpoint;
 use topology::model::rfc3339;
+use topology::{HostId, Timestamp};
 use utoipa::ToSchema;
+
+use crate::alerts::Origin;
 
 /// The response of `/api/sites`.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -22,6 +24,8 @@ pub struct Sites {
 pub struct SiteRow {
     /// The checked URL, such as `https://shop.example.org` or `tcp://db1:5432`.
     pub url: String,
+    /// The name that a person has given to its check.
+    pub name: Option<String>,
     /// Whether it works.
     pub state: Availability,
     /// Why it is not up, or empty.
@@ -43,6 +47,40 @@ pub struct SiteRow {
     pub workload: Option<SymptomEndpoint>,
     /// The names of the hosts that check it, or that have found it.
     pub hosts: Vec<String>,
+    /// Where its check is set. Empty for a site that scope has only found.
+    pub origins: Vec<Origin>,
+    /// The options of its check, if that is a shared setting.
+    pub options: Option<SiteOptions>,
+    /// Set if a host has found it.
+    pub found: Option<FoundSite>,
+}
+
+/// What a shared check expects, and who runs it.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SiteOptions {
+    /// The only status that is right.
+    pub status: Option<u16>,
+    /// A text that the body must contain.
+    pub text: Option<String>,
+    /// The longest response time, in milliseconds.
+    pub max_time_ms: Option<u64>,
+    /// The name of the host that runs it. `null` if the hosts choose two.
+    pub checked_by: Option<String>,
+}
+
+/// What people need to turn a found site off, or to give it a path.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct FoundSite {
+    /// The subject of its settings: the host name and the path at which it was found.
+    pub route: String,
+    /// The peer IDs of the hosts that have found it.
+    pub hosts: Vec<HostId>,
+    /// Whether a person has turned it off.
+    pub is_off: bool,
+    /// The path that a person has given to it.
+    pub path: Option<String>,
 }
 
 /// The state of a site. The worst is first.

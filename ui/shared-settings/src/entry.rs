@@ -1,6 +1,6 @@
 //! A write with its signature, and who may sign what.
 
-use access::{Issuer, Role, TokenClaims, TokenError, TokenKey, TokenVerifier};
+use access::{Issuer, TokenClaims, TokenError, TokenKey, TokenVerifier};
 use data_encoding::BASE64URL_NOPAD;
 use libp2p_identity::{Keypair, PeerId, PublicKey};
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ use crate::write::{Decision, InvalidWrite, Write};
 const DOMAIN: &str = "scope shared setting 1";
 
 /// Maximum length of the request and the signature of an entry together. The usual one has less than a kilobyte.
-const ENTRY_BYTES_MAX: usize = 4096;
+const ENTRY_BYTES_MAX: usize = 6144;
 
 /// A [`Write`] as peers exchange and store it. It has no secret.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -57,6 +57,11 @@ pub enum EntryError {
         "this concerns another host, so it needs the operator key: add `--key operator.key`, or log in with a link from that key"
     )]
     NeedsOperator,
+    /// A hosted service has got a check or an alert.
+    #[error(
+        "the hosted service sends no settings to hosts: run `sudo scope check add` or `sudo scope alert add` on a host"
+    )]
+    NeedsHost,
 }
 
 /// An entry whose signature is valid.
@@ -86,6 +91,10 @@ pub struct Trust {
     former_operator: Option<TokenVerifier>,
     /// Whether any host may remove another one, because nobody has a key for that.
     pub(crate) is_open: bool,
+    /// The host of this peer. Nothing displaces its own entries.
+    pub(crate) own: Option<HostId>,
+    /// Tells its mesh from others, also after a rotation of the secret.
+    pub(crate) mesh: [u8; 16],
 }
 
 impl Entry {
@@ -104,7 +113,23 @@ impl Trust {
         // A verifier needs the key of a host, but no token of that key speaks for all hosts.
         let unused = TokenKey::new(&[1; 32], Issuer::Delegate);
         let verifier = |keys| TokenVerifier::new(&unused, keys, Vec::new()).ok();
-        Self { is_open: current.is_empty(), operator: verifier(current), former_operator: verifier(former) }
+        Self {
+            is_open: current.is_empty(),
+            operator: verifier(current),
+            former_operator: verifier(former),
+            ..Self::default()
+        }
+    }
+
+    /// For the peer with this ID, in this mesh.
+    #[must_use]
+    pub fn on_host(self, own: HostId, mesh: [u8; 16]) -> Self {
+        Self { own: Some(own), mesh, ..self }
+    }
+
+    /// The host of an entry about the checks or the alerts of one other host.
+    pub(crate) fn other_owner<'a>(&self, setting: &'a Verified) -> Option<&'a HostId> {
+        setting.host.as_ref().filter(|_| setting.write.is_about_monitoring() && setting.host != self.own)
     }
 
     pub(crate) fn verify(&self, entry: Entry) -> Result<Verified, EntryError> {
@@ -122,6 +147,7 @@ impl Trust {
                 }
                 (Some(asked).filter(|_| !removes_other), person.clone(), Signer::Host)
             }
+            Signature::Service(_) if write.is_about_monitoring() => return Err(EntryError::NeedsHost),
             Signature::Service(person) => (None, person.clone(), Signer::Service),
             _ => return Err(EntryError::Forged),
         };
@@ -146,7 +172,7 @@ impl Trust {
             current => (current?, false),
         };
         let is_bound = verified.nonce_for("POST", request)?.is_some();
-        if !(is_bound && verified.speaks_for_all_hosts() && verified.claims.role >= Role::Lifecycle) {
+        if !(is_bound && verified.speaks_for_all_hosts() && verified.claims.role >= write.role()) {
             return Err(EntryError::NeedsOperator);
         }
         let person = verified.claims.person.clone().unwrap_or_default();

@@ -57,6 +57,24 @@ fn by_login(role: Role, write: &Write) -> Entry {
     Entry { signature: Signature::Operator(login.sign(&proof)), request }
 }
 
+fn check(text: &str, host: Option<&str>, at: Timestamp) -> Write {
+    let check: GivenCheck = text.parse().unwrap();
+    let subject = check.url().to_string();
+    Write { at, subject, decision: Decision::AddCheck(SharedCheck { check, host: host.map(str::to_owned) }) }
+}
+
+fn check_removal(url: &str, at: Timestamp) -> Write {
+    Write { at, subject: url.to_owned(), decision: Decision::RemoveCheck }
+}
+
+fn alert(rule: &str, at: Timestamp) -> Write {
+    Write { at, subject: rule.to_owned(), decision: Decision::AddAlert(rule.parse().unwrap()) }
+}
+
+fn checks(settings: &Settings) -> Vec<(String, Option<HostId>)> {
+    settings.watched().checks.into_iter().map(|check| (check.value.site_url(), check.only_on)).collect()
+}
+
 fn subjects(settings: &Settings) -> Vec<(String, Option<HostId>)> {
     settings.silences().into_iter().map(|silence| (silence.subject, silence.host)).collect()
 }
@@ -69,6 +87,92 @@ fn a_write_survives_its_request() {
         let write = Write { at: Timestamp(day(1).0 + 1), subject: "https://a/?b=c".to_owned(), decision };
         assert_eq!(Write::parse(&write.request(&host(1))), Ok((host(1), write)));
     }
+}
+
+#[test]
+fn a_check_or_an_alert_survives_its_request() {
+    let site = |choice| Write { at: day(1), subject: "a/api".to_owned(), decision: Decision::ChooseSite(choice) };
+    for write in [
+        check("https://a/?b=c&d name=shop status=204 max-time=1.5s text=all good & well", Some("web1"), day(1)),
+        check_removal("https://a", day(1)),
+        alert("disk > 85% for 10m", day(1)),
+        site(None),
+        site(Some(SiteChoice::Off)),
+        site(Some(SiteChoice::Path("/api/health".to_owned()))),
+    ] {
+        assert_eq!(Write::parse(&write.request(&host(1))), Ok((host(1), write)));
+    }
+}
+
+#[test]
+fn a_check_on_loopback_names_its_host_and_needs_the_role_host() {
+    let mut settings = joined(0, day(0));
+    let mut learn =
+        |role, host| settings.learn(by_login(role, &check("http://localhost:2019", host, day(1))), |_| false, day(1));
+    assert_eq!(learn(Role::Host, None), Err(EntryError::Write(InvalidWrite::NeedsHost).into()));
+    assert_eq!(learn(Role::Exec, Some("web1")), Err(EntryError::NeedsOperator.into()));
+    assert_eq!([learn(Role::Host, Some("web1")), learn(Role::Host, Some("web2"))], [Ok(()), Ok(())]);
+    let want = ["web1", "web2"].map(|host| (format!("http://localhost:2019#{host}"), None));
+    assert_eq!(checks(&settings), want);
+}
+
+#[test]
+fn a_captured_host_can_neither_remove_nor_displace_a_check() {
+    let mut settings = Settings::restore(trust(0).on_host(host(1), [0; 16]), StoredSettings::default(), day(0));
+    settings.write(by_login(Role::Lifecycle, &check("https://all", None, day(1))), day(1)).unwrap();
+    settings.write(by_host(1, &check("https://own", None, day(1))), day(1)).unwrap();
+    for url in ["https://all", "https://own"] {
+        settings.learn(by_host(2, &check_removal(url, day(2))), |_| false, day(2)).unwrap();
+    }
+    for (writer, number) in (10..15).flat_map(|writer| (0..500).map(move |number| (writer, number))) {
+        let _ = settings.learn(by_host(writer, &silence(&number.to_string(), day(9999 - number))), |_| false, day(2));
+    }
+    assert_eq!(checks(&settings), [("https://all".to_owned(), None), ("https://own".to_owned(), Some(host(1)))]);
+}
+
+#[test]
+fn a_check_lasts_until_it_is_removed_and_never_returns() {
+    let own = || trust(0).on_host(host(1), [0; 16]);
+    let mut settings = Settings::restore(own(), StoredSettings::default(), day(0));
+    settings.write(by_login(Role::Lifecycle, &check("https://all", None, day(1))), day(1)).unwrap();
+    for url in ["https://kept", "https://removed"] {
+        settings.write(by_host(1, &check(url, None, day(1))), day(1)).unwrap();
+    }
+    settings.write(by_login(Role::Lifecycle, &check_removal("https://removed", day(2))), day(2)).unwrap();
+    settings.expire(day(1000));
+    let kept = ("https://kept".to_owned(), Some(host(1)));
+    assert_eq!(checks(&settings), [("https://all".to_owned(), None), kept.clone()]);
+
+    let mut after_long_absence = Settings::restore(own(), settings.stored(day(1000)), day(1100));
+    assert_eq!(checks(&after_long_absence), checks(&settings));
+    for number in 0..1100 {
+        let silence = silence(&number.to_string(), Timestamp(day(9).0 + number));
+        after_long_absence.learn(by_login(Role::Lifecycle, &silence), |_| false, day(10)).unwrap();
+    }
+    let replayed = by_login(Role::Lifecycle, &check("https://removed", None, day(1)));
+    assert_eq!(after_long_absence.learn(replayed, |_| false, day(1100)), Err(SettingsError::Outdated));
+
+    let in_other_mesh = Settings::restore(Trust::default(), settings.stored(day(1000)), day(1000));
+    assert_eq!((checks(&in_other_mesh), in_other_mesh.discarded()), (vec![kept], 1));
+}
+
+#[test]
+fn the_checks_of_a_single_host_disappear_with_it() {
+    let mut settings = Settings::restore(trust(0).on_host(host(1), [0; 16]), StoredSettings::default(), day(0));
+    let entries = [1, 2, 3].map(|number| by_host(number, &check("https://a", None, day(1))));
+    entries.iter().for_each(|entry| settings.learn(entry.clone(), |_| false, day(1)).unwrap());
+    assert_eq!(Vec::from_iter(settings.relayed()), [&entries[0]]);
+    assert!(settings.forget_absent(|other| *other == host(2)));
+    assert!(settings.entries().count() == 2 && settings.entries().all(|entry| *entry != entries[2]));
+}
+
+#[test]
+fn the_number_of_alerts_is_limited_but_both_sides_of_a_partition_keep_theirs() {
+    let mut settings = joined(0, day(0));
+    let entry = |number| by_host(1, &alert(&format!("load > {number} for 1m"), day(1)));
+    (0..64).for_each(|number| assert_eq!(settings.write(entry(number), day(1)), Ok(false)));
+    assert_eq!(settings.write(entry(64), day(1)), Err(SettingsError::TooMany(64, "alerts")));
+    assert_eq!(settings.learn(entry(64), |_| false, day(1)), Ok(()));
 }
 
 #[test]
@@ -116,9 +220,24 @@ fn a_peer_that_joins_later_accepts_what_an_expired_revoked_or_replaced_key_has_s
 }
 
 #[test]
+fn a_peer_that_has_run_alone_or_in_another_mesh_joins_like_a_new_one() {
+    let mut of_other_mesh = Settings::restore(trust(0).on_host(host(1), [7; 16]), StoredSettings::default(), day(0));
+    of_other_mesh.note_membership();
+    for before in [joined(0, day(0)), of_other_mesh] {
+        let mut settings = Settings::restore(trust(1), before.stored(day(20)), day(20));
+        assert_eq!(
+            settings.learn(by_login(Role::Lifecycle, &alert("load > 1 for 1m", day(1))), |_| true, day(20)),
+            Ok(())
+        );
+    }
+}
+
+#[test]
 fn a_peer_that_was_there_refuses_a_backdated_entry_of_a_revoked_or_replaced_key() {
     for (generation, is_revoked) in [(0, true), (1, false)] {
-        let mut settings = Settings::restore(trust(generation), joined(0, day(0)).stored(day(5)), day(6));
+        let mut member = joined(0, day(0));
+        member.note_membership();
+        let mut settings = Settings::restore(trust(generation), member.stored(day(5)), day(6));
         let backdated = by_login(Role::Lifecycle, &silence("db", day(1)));
         assert_eq!(settings.learn(backdated, |_| is_revoked, day(7)), Err(SettingsError::Revoked));
     }
@@ -149,17 +268,17 @@ fn a_removal_is_kept_until_no_copy_can_bring_its_setting_back() {
 fn a_host_that_writes_many_entries_displaces_only_its_own_past_ones() {
     let mut settings = joined(0, day(0));
     settings.write(by_login(Role::Lifecycle, &silence("db", day(0))), day(0)).unwrap();
-    for number in 0..100 {
+    for number in 0..600 {
         settings.write(by_host(1, &silence(&number.to_string(), Timestamp(day(1).0 + number))), day(2)).unwrap();
     }
-    assert_eq!((settings.entries().count(), &subjects(&settings)[0]), (65, &("db".to_owned(), None)));
+    assert_eq!((settings.entries().count(), &subjects(&settings)[0]), (513, &("db".to_owned(), None)));
 
     let lasting = |number: u64| Write {
         decision: Decision::Silence { cause: CAUSE, until: Some(day(9)) },
         ..silence(&format!("new {number}"), day(3))
     };
-    let results = Vec::from_iter((0..65).map(|number| settings.write(by_host(1, &lasting(number)), day(3))));
-    assert_eq!((&results[63], &results[64]), (&Ok(false), &Err(SettingsError::Full(64))));
+    let results = Vec::from_iter((0..513).map(|number| settings.write(by_host(1, &lasting(number)), day(3))));
+    assert_eq!((&results[511], &results[512]), (&Ok(false), &Err(SettingsError::Full(512))));
 }
 
 #[test]
@@ -177,12 +296,18 @@ proptest! {
 
     #[test]
     fn any_order_and_any_repetition_give_the_same_settings(
-        writes in prop::collection::vec((1..3_u8, 0..2_u8, 1..4_u64, any::<bool>()), 1..8),
+        writes in prop::collection::vec((0..3_u8, 0..4_u8, 1..4_u64, any::<bool>()), 1..8),
         order in prop::collection::vec(any::<prop::sample::Index>(), 16),
     ) {
         let entry = |&(writer, subject, at, is_end): &(u8, u8, u64, bool)| {
-            let write = silence(&subject.to_string(), day(at));
-            by_host(writer, &if is_end { Write { decision: Decision::EndSilence, ..write } } else { write })
+            let url = format!("https://site{subject}");
+            let write = match (subject < 2, is_end) {
+                (true, true) => check_removal(&url, day(at)),
+                (true, false) => check(&url, None, day(at)),
+                (false, true) => Write { decision: Decision::EndSilence, ..silence(&url, day(at)) },
+                (false, false) => silence(&url, day(at)),
+            };
+            if writer == 0 { by_login(Role::Lifecycle, &write) } else { by_host(writer, &write) }
         };
         let entries = Vec::from_iter(writes.iter().map(entry));
         let merged = |entries: Vec<&Entry>| {

@@ -2,11 +2,16 @@
 
 use std::time::Duration;
 
+use access::Role;
 use diagnosis::{Cause, Kind, Severity};
 use serde::{Deserialize, Serialize};
+use topology::describe::proxy_urls::is_plain_path;
 use topology::model::rfc3339;
 use topology::model::text::TEXT_BYTES_MAX;
+use topology::search::{AlertRule, SearchError};
 use topology::{HostId, Timestamp};
+
+use crate::{CheckOptions, GivenCheck, InvalidCheck, SharedCheck, SiteChoice};
 
 /// Longest maintenance, and longest silence with an end.
 pub const DURATION_MAX: Duration = Duration::from_hours(30 * 24);
@@ -19,7 +24,7 @@ const PLANNED_MAX: Duration = Duration::from_hours(90 * 24);
 pub struct Write {
     /// When the person has decided. Of two writes of one setting, the later one wins.
     pub at: Timestamp,
-    /// The subject of a problem, the name of what is under maintenance, or the peer ID of a removed host.
+    /// The subject of a problem, the name of what is under maintenance, or what the decision says.
     pub subject: String,
     /// What was decided.
     pub decision: Decision,
@@ -48,8 +53,18 @@ pub enum Decision {
     },
     /// The present problem of the subject ends.
     Dismiss(Cause),
-    /// The host does not belong to the mesh any more, unless it has responded since.
+    /// The host with this peer ID does not belong to the mesh any more, unless it has responded since.
     RemoveHost,
+    /// Adds a check, or replaces the one with the same URL. The subject is that URL.
+    AddCheck(SharedCheck),
+    /// Removes the check with this [URL in the table](SharedCheck::site_url).
+    RemoveCheck,
+    /// Decides about the found site with this [route](topology::model::fact::Site::route). `None` leaves that to its labels again.
+    ChooseSite(Option<SiteChoice>),
+    /// Adds an alert. The subject is its text.
+    AddAlert(AlertRule),
+    /// Removes the alert with this text.
+    RemoveAlert,
 }
 
 /// The setting that a write concerns.
@@ -59,6 +74,9 @@ pub(crate) enum Key {
     Maintenance(String, Timestamp),
     Dismissal(String),
     RemovedHost(String),
+    Check(String),
+    Site(String),
+    Alert(String),
 }
 
 /// Why a request is no [`Write`].
@@ -82,10 +100,22 @@ pub enum InvalidWrite {
     /// It would begin too late.
     #[error("maintenance can be planned at most 90 days ahead")]
     TooLate,
+    /// The URL or an option of a check is wrong.
+    #[error(transparent)]
+    Check(#[from] InvalidCheck),
+    /// A check on loopback names no host.
+    #[error("a URL on loopback means another server on each host, so its check must name the host that runs it")]
+    NeedsHost,
+    /// The path of a found site is wrong.
+    #[error("the path must begin with /, and have neither a query nor special characters, such as /health")]
+    SitePath,
+    /// The rule of an alert is wrong.
+    #[error("the alert has an error at character {}: {}", .0.position, .0.problem)]
+    Alert(SearchError),
 }
 
 /// The parameters of the request. An unknown one could restrict the write, so it is an error.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Query {
     kind: QueryKind,
@@ -99,33 +129,39 @@ struct Query {
     #[serde(default, with = "rfc3339::option")]
     until: Option<Timestamp>,
     reason: Option<String>,
+    name: Option<String>,
+    status: Option<u16>,
+    text: Option<String>,
+    #[serde(rename = "maxTimeMs")]
+    max_time_ms: Option<u64>,
+    #[serde(rename = "checkedBy")]
+    checked_by: Option<String>,
+    path: Option<String>,
 }
 
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum QueryKind {
+    #[default]
     Silence,
     EndSilence,
     Maintenance,
     Dismiss,
     RemoveHost,
+    AddCheck,
+    RemoveCheck,
+    SiteOff,
+    SitePath,
+    ResetSite,
+    AddAlert,
+    RemoveAlert,
 }
 
 impl Write {
     /// The end of the path of its request, after `/api/hosts/{host}/`.
     #[must_use]
     pub fn route(&self) -> String {
-        let (kind, cause, from, until, reason) = match self.decision.clone() {
-            Decision::Silence { cause, until } => (QueryKind::Silence, Some(cause), None, until, None),
-            Decision::EndSilence => (QueryKind::EndSilence, None, None, None, None),
-            Decision::Maintenance { from, until, reason } => {
-                (QueryKind::Maintenance, None, Some(from), Some(until), Some(reason))
-            }
-            Decision::Dismiss(cause) => (QueryKind::Dismiss, Some(cause), None, None, None),
-            Decision::RemoveHost => (QueryKind::RemoveHost, None, None, None, None),
-        };
-        let (cause, severity) = cause.map(|cause| (cause.kind, cause.severity)).unzip();
-        let query = Query { kind, subject: self.subject.clone(), at: self.at, cause, severity, from, until, reason };
+        let query = Query { subject: self.subject.clone(), at: self.at, ..Query::of(self.decision.clone()) };
         format!("settings?{}", serde_urlencoded::to_string(query).expect("plain data"))
     }
 
@@ -151,19 +187,45 @@ impl Write {
         Ok((host, Self { at: query.at, subject: query.subject, decision }))
     }
 
+    /// The role that it needs. Servers on loopback often trust each client, so a check of one can do as much as a user of the host.
+    #[must_use]
+    pub fn role(&self) -> Role {
+        match &self.decision {
+            Decision::AddCheck(shared) if shared.check.is_on_loopback() => Role::Host,
+            _ => Role::Lifecycle,
+        }
+    }
+
+    /// Whether it is about checks or alerts, which hosts carry out.
+    #[must_use]
+    pub fn is_about_monitoring(&self) -> bool {
+        matches!(self.key(), Key::Check(_) | Key::Site(_) | Key::Alert(_))
+    }
+
     pub(crate) fn key(&self) -> Key {
         let subject = self.subject.clone();
-        match self.decision {
+        match &self.decision {
             Decision::Silence { .. } | Decision::EndSilence => Key::Silence(subject),
-            Decision::Maintenance { from, .. } => Key::Maintenance(subject, from),
+            Decision::Maintenance { from, .. } => Key::Maintenance(subject, *from),
             Decision::Dismiss(_) => Key::Dismissal(subject),
             Decision::RemoveHost => Key::RemovedHost(subject),
+            Decision::AddCheck(shared) => Key::Check(shared.site_url()),
+            Decision::RemoveCheck => Key::Check(subject),
+            Decision::ChooseSite(_) => Key::Site(subject),
+            Decision::AddAlert(rule) => Key::Alert(rule.to_string()),
+            Decision::RemoveAlert => Key::Alert(subject),
         }
+    }
+
+    /// Whether it lasts until somebody removes it.
+    pub(crate) fn is_permanent(&self) -> bool {
+        matches!(self.decision, Decision::AddCheck(_) | Decision::ChooseSite(Some(_)) | Decision::AddAlert(_))
     }
 
     /// The last time that it names.
     pub(crate) fn last_time(&self) -> Timestamp {
         match self.decision {
+            _ if self.is_permanent() => Timestamp(u64::MAX),
             Decision::Silence { until: Some(until), .. } => until.max(self.at),
             Decision::Maintenance { from, until, .. } => until.max(from).max(self.at),
             _ => self.at,
@@ -172,10 +234,54 @@ impl Write {
 }
 
 impl Query {
+    /// It lacks the subject and the time.
+    fn of(decision: Decision) -> Self {
+        let with_kind = |kind| Self { kind, ..Self::default() };
+        let with_cause =
+            |kind, cause: Cause| Self { cause: Some(cause.kind), severity: Some(cause.severity), ..with_kind(kind) };
+        match decision {
+            Decision::Silence { cause, until } => Self { until, ..with_cause(QueryKind::Silence, cause) },
+            Decision::EndSilence => with_kind(QueryKind::EndSilence),
+            Decision::Maintenance { from, until, reason } => {
+                Self { from: Some(from), until: Some(until), reason: Some(reason), ..with_kind(QueryKind::Maintenance) }
+            }
+            Decision::Dismiss(cause) => with_cause(QueryKind::Dismiss, cause),
+            Decision::RemoveHost => with_kind(QueryKind::RemoveHost),
+            Decision::AddCheck(SharedCheck { check, host }) => {
+                let CheckOptions { name, status, text, max_time } = check.options().clone();
+                let max_time_ms = max_time.map(|time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
+                Self { name, status, text, max_time_ms, checked_by: host, ..with_kind(QueryKind::AddCheck) }
+            }
+            Decision::RemoveCheck => with_kind(QueryKind::RemoveCheck),
+            Decision::ChooseSite(Some(SiteChoice::Off)) => with_kind(QueryKind::SiteOff),
+            Decision::ChooseSite(Some(SiteChoice::Path(path))) => {
+                Self { path: Some(path), ..with_kind(QueryKind::SitePath) }
+            }
+            Decision::ChooseSite(None) => with_kind(QueryKind::ResetSite),
+            Decision::AddAlert(_) => with_kind(QueryKind::AddAlert),
+            Decision::RemoveAlert => with_kind(QueryKind::RemoveAlert),
+        }
+    }
+
+    fn check(&self) -> Result<SharedCheck, InvalidWrite> {
+        let options = CheckOptions {
+            name: self.name.clone(),
+            status: self.status,
+            text: self.text.clone(),
+            max_time: self.max_time_ms.map(Duration::from_millis),
+        };
+        let check = GivenCheck::new(&self.subject, options)?;
+        match &self.checked_by {
+            None if check.is_on_loopback() => Err(InvalidWrite::NeedsHost),
+            Some(host) if !(1..=TEXT_BYTES_MAX).contains(&host.len()) => Err(InvalidWrite::Length("name of the host")),
+            host => Ok(SharedCheck { check, host: host.clone() }),
+        }
+    }
+
     fn decision(&self) -> Result<Decision, InvalidWrite> {
         let cause = || {
             let kind = self.cause.ok_or(InvalidWrite::Missing("cause"))?;
-            Ok(Cause { kind, severity: self.severity.ok_or(InvalidWrite::Missing("severity"))? })
+            Ok::<_, InvalidWrite>(Cause { kind, severity: self.severity.ok_or(InvalidWrite::Missing("severity"))? })
         };
         let start = self.from.unwrap_or(self.at);
         if self.until.is_some_and(|until| start.seconds_until(until) > DURATION_MAX.as_secs()) {
@@ -196,6 +302,16 @@ impl Query {
             }
             QueryKind::Dismiss => Decision::Dismiss(cause()?),
             QueryKind::RemoveHost => Decision::RemoveHost,
+            QueryKind::AddCheck => Decision::AddCheck(self.check()?),
+            QueryKind::RemoveCheck => Decision::RemoveCheck,
+            QueryKind::SiteOff => Decision::ChooseSite(Some(SiteChoice::Off)),
+            QueryKind::SitePath => {
+                let path = self.path.clone().filter(|path| is_plain_path(path)).ok_or(InvalidWrite::SitePath)?;
+                Decision::ChooseSite(Some(SiteChoice::Path(path)))
+            }
+            QueryKind::ResetSite => Decision::ChooseSite(None),
+            QueryKind::AddAlert => Decision::AddAlert(self.subject.parse().map_err(InvalidWrite::Alert)?),
+            QueryKind::RemoveAlert => Decision::RemoveAlert,
         })
     }
 }

@@ -59,8 +59,10 @@ pub(super) fn routes(features: &Features) -> OpenApiRouter {
     let of_host = peer_api::routes::host_routes(&features.peer_api)
         .merge(past::routes::host_routes(&features.map.past))
         .merge(queries::routes::host_routes(&features.queries));
+    let acting = host_api::settings::routes(&features.auth, &features.map.problems)
+        .merge(status::routes::host_routes(&features.status));
     reading_routes(features)
-        .merge(host_api::routes::routes(&features.host_api, &features.map.problems, of_host))
+        .merge(host_api::routes::routes(&features.host_api, of_host, acting))
         .merge(auth::routes::routes(&features.auth))
         .merge(auth::devices::routes(&features.auth, features.status.notifications.clone()))
         .merge(status::routes::local_routes(&features.status))

@@ -44,7 +44,20 @@ const READS: [&str; 4] = ["environment", "export", "inspect", "logs"];
 pub(super) const DEVICE_ACTION: &str = "log in device";
 
 /// The actions that the front carries out itself, and the owner of their rate limit in the core.
-const OF_FRONT: [&str; 6] = ["dismiss", "export", "refuse", "remove host", "silence", DEVICE_ACTION];
+const OF_FRONT: [&str; 12] = [
+    "add alert",
+    "add check",
+    "change site",
+    "dismiss",
+    "export",
+    "refuse",
+    "remove alert",
+    "remove check",
+    "remove host",
+    "silence",
+    "test notification",
+    DEVICE_ACTION,
+];
 const FRONT_ACCOUNT: &str = "front";
 
 /// The action of a revocation. Its name is part of the format of the log.

@@ -9,20 +9,19 @@ use axum::response::Response;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::{HostApi, forward, logs, objects, remote_past, settings, terminal, tokens};
-use crate::ProblemLog;
+use super::{HostApi, forward, logs, objects, remote_past, terminal, tokens};
 use crate::auth::core_calls::leave_to_core;
 use crate::auth::guarded;
 use crate::http::error::ApiError;
 use crate::server::response_limit::limited;
 
-/// The routes below `/api/hosts/{host}`. `reading` are those of other features; they need the role `view`. The peer of the host responds.
-/// The responses are not compressed, because compression would delay the lines of logs.
-pub(crate) fn routes(api: &Arc<HostApi>, problems: &Arc<ProblemLog>, reading: OpenApiRouter) -> OpenApiRouter {
+/// The routes below `/api/hosts/{host}`. The peer of the host responds. `reading` and `acting` are those of other features: the first need
+/// the role `view`, and the others have their own guards. The responses are not compressed, because compression would delay the lines of logs.
+pub(crate) fn routes(api: &Arc<HostApi>, reading: OpenApiRouter, acting: OpenApiRouter) -> OpenApiRouter {
     core_routes(api)
         .route_layer(from_fn_with_state(api.clone(), leave_own_host_to_core))
         .merge(guarded(limited(reading, &api.server), &api.auth, Role::View))
-        .merge(settings::routes(&api.auth, problems))
+        .merge(acting)
         .route_layer(from_fn_with_state(api.clone(), forward::forward_to_host))
         .merge(OpenApiRouter::new().routes(routes!(tokens::pass_revocation)).with_state(api.clone()))
         .route_layer(map_response(async |response| forward::isolated(response)))

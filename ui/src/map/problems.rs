@@ -9,7 +9,6 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use diagnosis::{Problem, Silences, diagnose, unknowns};
 use tokio::time::sleep;
-use topology::cluster::HostEntry;
 use topology::{Cluster, Timestamp};
 
 use crate::http::encoding::shared_json::SharedJson;
@@ -17,8 +16,8 @@ use crate::http::error::ApiError;
 use crate::http::params::Params;
 use crate::http::shared_params::{At, EndedSince, OutageReference};
 use crate::http::time_parameter::optional_time;
-use crate::map::MapApi;
 use crate::map::shown::Shown;
+use crate::map::{MapApi, notifiers, sites};
 
 /// Time between two looks at the cluster.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -72,6 +71,7 @@ fn list(api: &MapApi, shown: &Shown, ended_since: Option<Timestamp>, reference: 
     apply(&silences, &cluster, &mut problems, now);
     let silences = silences.listed(&cluster, &problems, now);
     let mut unknowns = unknowns(&cluster);
+    unknowns.extend(sites::unknowns(&cluster, &shown.watched()));
     unknowns.retain(|unknown| problems.iter().all(|problem| problem.summary != *unknown));
     let tracker = api.problems.tracker();
     if let Some(reference) = reference {
@@ -99,17 +99,6 @@ fn list(api: &MapApi, shown: &Shown, ended_since: Option<Timestamp>, reference: 
     // A tenant is also watched while its page does not run.
     let knows_start = ended_since.is_some() && !api.is_tenant;
     let watched_since = knows_start.then(|| api.server.started.to_string());
-    let notify_advice = notify_advice(&cluster).filter(|_| !api.is_tenant);
+    let notify_advice = notifiers::single_sender_advice(&cluster).filter(|_| !api.is_tenant);
     Problems { problems, silences, unknowns, watched_since, notify_advice }
-}
-
-/// `None` unless a single host sends notifications, and no monitor expects its heartbeat.
-fn notify_advice(cluster: &Cluster) -> Option<String> {
-    let has_source = |host: &HostEntry, prefix| host.graph.status.sources.keys().any(|name| name.starts_with(prefix));
-    let mut senders = cluster.hosts().map(|(_, host)| host).filter(|host| has_source(host, "notify-"));
-    let name = senders.next().filter(|host| senders.next().is_none() && !has_source(host, "heartbeat"))?.graph.name();
-    Some(format!(
-        "Nobody would report the death of {name}, because only this host has --notify. \
-         Give a second host the same URL, or give {name} a --heartbeat."
-    ))
 }

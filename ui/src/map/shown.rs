@@ -9,6 +9,7 @@ use api::sites::CheckResults;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use rpc::metrics;
+use shared_settings::Watched;
 use topology::cluster::aggregates::FetchedAddresses;
 use topology::search::Search;
 use topology::{Cluster, HostId, NodeId, Timestamp, ViewKind};
@@ -62,6 +63,11 @@ impl Shown {
     /// See [`SharedSettings::silences`](crate::SharedSettings::silences).
     pub(crate) fn silences(&self) -> diagnosis::Silences {
         self.api.auth.settings.silences(&self.cluster())
+    }
+
+    /// The shared checks and alerts. They are not recorded, so the past has none.
+    pub(crate) fn watched(&self) -> Watched {
+        if self.is_live() { self.api.auth.settings.watched() } else { Watched::default() }
     }
 
     /// The time from which ages and uptimes are computed.

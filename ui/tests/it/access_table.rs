@@ -67,7 +67,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 87] = [
+const ROWS: [Row; 89] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -121,6 +121,8 @@ const ROWS: [Row; 87] = [
     get("/api/hosts/{host}/summed-addresses"),
     get("/api/hosts/{host}/checks"),
     get("/api/sites"),
+    get("/api/alerts"),
+    post("/api/hosts/{host}/notify/test"),
     get("/api/hosts/{host}/history/metrics"),
     get("/api/hosts/{host}/history/trends"),
     get("/api/hosts/{host}/history/answer"),

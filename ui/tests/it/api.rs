@@ -20,9 +20,10 @@ const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 async fn every_route_responds() {
     let served = Served::start().await;
     let web = format!("/api/topology/containers/{}%3B%3Ccontainer%3E", id('b'));
-    let cases: [(&str, &str, u16, &str); 36] = [
+    let cases: [(&str, &str, u16, &str); 37] = [
         ("GET", "/api", 200, JSON),
         ("GET", "/api/sites", 200, JSON),
+        ("GET", "/api/alerts", 200, JSON),
         ("GET", "/api/topology", 200, JSON),
         ("HEAD", "/api/topology", 200, JSON),
         ("GET", "/api/topology/hosts", 200, JSON),

@@ -1,11 +1,13 @@
-//! Open, ended and silenced problems in `/api/problems`.
+//! Open, ended and silenced problems in `/api/problems`, and the other shared settings.
 
 use access::{Role, TokenClaims};
 use axum::http::StatusCode;
 use diagnosis::{Cause, Kind, Severity};
 use serde_json::Value;
-use shared_settings::{Decision, Entry, Keypair, Write};
-use topology::model::fact::{Expected, Fact, Host, ProbeStatus, Symptom, SymptomEndpoint, SymptomKind};
+use shared_settings::{Decision, Entry, Keypair, SharedCheck, Write};
+use topology::model::fact::{
+    Expected, Fact, Host, Monitoring, ProbeStatus, SharedChecks, Symptom, SymptomEndpoint, SymptomKind,
+};
 use topology::model::graph::FactChange;
 use topology::{FactKey, HostId, HostLiveness, Timestamp};
 
@@ -150,6 +152,50 @@ async fn a_token_for_one_host_silences_only_this_host() {
     assert_eq!(b.silenced().await, ["shop/db"], "the project has a workload on another host too");
     let (status, reason) = b.write(&b.own_token(), "shop/db", Decision::EndSilence).await;
     assert!(status == 409 && reason.contains("another host has written"), "{status} {reason}");
+}
+
+#[tokio::test]
+async fn a_check_that_would_not_run_or_would_replace_another_is_refused() {
+    let [mut a, _] = two_hosts().await;
+    let add = async |a: &Member, token: String, url: &str, host: Option<&str>| {
+        let check = SharedCheck { check: url.parse().expect("a URL"), host: host.map(str::to_owned) };
+        a.write(&token, url, Decision::AddCheck(check)).await
+    };
+    let (status, reason) = add(&a, a.operator(), "https://shop/", None).await;
+    assert!(status == 409 && reason.contains("--no-checks"), "{status} {reason}");
+    let willing = Fact::Monitoring(Monitoring { shared_checks: SharedChecks::All, ..Monitoring::default() });
+    a.host.served.write(|writer| writer.apply(&a.id, [FactChange::put(willing)]));
+    assert_eq!(add(&a, a.operator(), "https://shop/?token=aaaa-1111", None).await.0, 200);
+
+    let cases = [
+        (a.host.session(Role::Logs), "https://other/", None, "lifecycle"),
+        (a.operator(), "http://127.0.0.1/", Some("a"), "host"),
+        (a.operator(), "https://shop/?token=bbbb-2222", None, "another token"),
+        (a.own_token(), "https://shop/?token=aaaa-1111", None, "set for all hosts"),
+        (a.own_token(), "https://other/", Some("b"), "another host"),
+        (a.operator(), "https://other/", Some("c"), "no host is called c"),
+    ];
+    for (token, url, host, want) in cases {
+        let (status, reason) = add(&a, token, url, host).await;
+        assert!((400..500).contains(&status) && reason.contains(want), "{url}: {status} {reason}");
+    }
+    assert_eq!(a.entries().len(), 1);
+    let unknowns = a.problems().await["unknowns"].to_string();
+    assert!(unknowns.contains("No host runs the check of https://shop") && !unknowns.contains("aaaa"), "{unknowns}");
+}
+
+#[tokio::test]
+async fn the_list_of_alerts_names_the_hosts_that_lack_a_rule() {
+    const RULE: &str = "disk > 85% for 10m";
+    let [mut a, _] = two_hosts().await;
+    assert_eq!(a.write(&a.operator(), RULE, Decision::AddAlert(RULE.parse().expect("a rule"))).await.0, 200);
+    let applied = Monitoring { shared_alerts: [Monitoring::alert_id(RULE)].into(), ..Monitoring::default() };
+    for host in [&a.id, &peer()] {
+        a.host.served.write(|writer| writer.apply(host, [FactChange::put(Fact::Monitoring(applied.clone()))]));
+    }
+    let alerts = a.host.served.get("/api/alerts").await.json();
+    assert!(alerts["rules"][0]["notes"].to_string().contains("It has not reached b yet"), "{alerts}");
+    assert!(alerts["advice"].to_string().contains("Nobody would be told"), "{alerts}");
 }
 
 #[tokio::test]

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use shared_settings::SiteChoice;
 use topology::describe::proxy_urls::{ProxyUrl, is_plain_path};
 use topology::model::fact::{Container, NotChecked, Site, SiteSource, SymptomEndpoint};
 
@@ -20,7 +21,12 @@ pub(super) enum Preference<'a> {
     Invalid,
     /// A check would wake it, or keep it awake.
     Sleeps,
+    /// A person has turned its check off. Unlike with a label, it stays in the list, where people turn it on again.
+    TurnedOff,
 }
+
+/// The choices of people, by the routes of their sites.
+pub(crate) type Choices = BTreeMap<String, SiteChoice>;
 
 /// One route of one workload.
 #[derive(Debug)]
@@ -68,12 +74,22 @@ impl<'a> Preference<'a> {
         if may_sleep && self != Self::Off { Self::Sleeps } else { self }
     }
 
+    /// The same after the choice of a person about a URL.
+    pub(super) fn or_chosen(self, url: &ProxyUrl, choices: &'a Choices) -> Self {
+        match choices.get(&route_of(url)) {
+            _ if self == Self::Off => self,
+            Some(SiteChoice::Off) => Self::TurnedOff,
+            Some(SiteChoice::Path(path)) => Self::of_label(Some(path)),
+            None => self,
+        }
+    }
+
     /// Whether the workload may get a request for this path because of another one. Any visitor asks for `/`.
     pub(super) fn allows(self, path: &str) -> bool {
         match self {
             Self::Default => path.is_empty(),
             Self::Path(own) => path.is_empty() || path == own,
-            Self::Off | Self::Invalid | Self::Sleeps => false,
+            Self::Off | Self::Invalid | Self::Sleeps | Self::TurnedOff => false,
         }
     }
 }
@@ -102,6 +118,7 @@ impl Candidate<'_> {
             Preference::Path(path) if self.url.may_match(path) => Ok(()),
             Preference::Path(_) => Err(NotChecked::PathOutsideRoute),
             Preference::Sleeps => Err(NotChecked::Sleeps),
+            Preference::TurnedOff => Err(NotChecked::TurnedOff),
             Preference::Off | Preference::Invalid => Err(NotChecked::InvalidLabel),
         }
     }
@@ -117,6 +134,17 @@ impl Candidate<'_> {
             Ok([first, ..]) => first.url(place),
             _ => format!("{}://{place}", if self.url.is_https { "https" } else { "http" }),
         };
-        Target { url, source: self.source, workload: self.workload.clone(), routes: routes.map(<[_]>::to_vec) }
+        Target {
+            url,
+            route: route_of(&self.url),
+            source: self.source,
+            workload: self.workload.clone(),
+            routes: routes.map(<[_]>::to_vec),
+        }
     }
+}
+
+/// See [`Site::route`].
+pub(super) fn route_of(url: &ProxyUrl) -> String {
+    [url.authority.as_str(), &url.path].concat()
 }

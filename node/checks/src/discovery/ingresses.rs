@@ -14,7 +14,7 @@ use topology::model::fact::{
 use topology::model::graph::HostGraph;
 use topology::model::workload::workload_of_pod;
 
-use super::candidates::{Candidate, Preference};
+use super::candidates::{Candidate, Choices, Preference};
 use super::{Absence, Route};
 use crate::SavedChecks;
 
@@ -39,7 +39,12 @@ struct Services<'a> {
 }
 
 impl Ingresses {
-    pub(super) fn of<'a>(cluster: &Cluster, graph: &'a HostGraph, saved: &SavedChecks) -> (Self, Vec<Candidate<'a>>) {
+    pub(super) fn of<'a>(
+        cluster: &Cluster,
+        graph: &'a HostGraph,
+        choices: &'a Choices,
+        saved: &SavedChecks,
+    ) -> (Self, Vec<Candidate<'a>>) {
         let mut found = Self { is_watcher: !graph.complete_sets.is_empty(), ..Self::default() };
         let mut services = Services::default();
         let mut routes = Vec::new();
@@ -59,7 +64,7 @@ impl Ingresses {
             }
         }
         let mut all = Vec::from_iter(routes.into_iter().filter_map(|(ingress, route)| {
-            let candidate = services.candidate(cluster, ingress, route)?;
+            let candidate = services.candidate(cluster, ingress, route, choices)?;
             Some((candidate.place()?, candidate, ingress, route))
         }));
         all.sort_by_cached_key(|(place, candidate, _, route)| {
@@ -116,7 +121,13 @@ impl<'a> Services<'a> {
     }
 
     /// `None` for a route without a host name.
-    fn candidate(&self, cluster: &Cluster, ingress: &Object, route: &'a IngressRoute) -> Option<Candidate<'a>> {
+    fn candidate(
+        &self,
+        cluster: &Cluster,
+        ingress: &Object,
+        route: &'a IngressRoute,
+        choices: &'a Choices,
+    ) -> Option<Candidate<'a>> {
         let (name, path) = route.url.split_at(route.url.find('/').unwrap_or(route.url.len()));
         let mut url = ProxyUrl::new(false, name, path)?;
         if route.is_limited {
@@ -126,8 +137,8 @@ impl<'a> Services<'a> {
         // The interceptor of KEDA starts a workload for its first request.
         let may_sleep = backend.is_some_and(|workload| workload.name.contains("keda"));
         Some(Candidate {
+            preference: Preference::of_label(route.check.as_ref()).unless_asleep(may_sleep).or_chosen(&url, choices),
             url,
-            preference: Preference::of_label(route.check.as_ref()).unless_asleep(may_sleep),
             is_ready: backend.is_some(),
             source: SiteSource::Ingress,
             workload: backend.cloned().unwrap_or_else(|| endpoint(cluster, ingress, &route.service)),

@@ -10,7 +10,7 @@ use topology::model::fact::{Container, ContainerState, NotChecked, SiteSource, S
 use topology::model::graph::HostGraph;
 use topology::model::workload::programs::program_name;
 
-use super::candidates::{self, Candidate, Preference};
+use super::candidates::{self, Candidate, Choices, Preference};
 use super::{Route, Target, has_started, speaks_for_itself};
 use crate::entrances::Entrance;
 
@@ -34,6 +34,7 @@ impl<'a> Labels<'a> {
     pub(super) fn of(
         graph: &HostGraph,
         entrances: &[Entrance<'_>],
+        choices: &'a Choices,
         containers: impl Iterator<Item = &'a Container>,
     ) -> Self {
         let mut containers = Vec::from_iter(containers);
@@ -49,8 +50,8 @@ impl<'a> Labels<'a> {
                     labels.proxies.extend(proxies);
                     labels.by_host.entry(host).or_default().push(Candidate {
                         routes: routes_through(&listeners, &url),
+                        preference: Preference::of_container(container).or_chosen(&url, choices),
                         url,
-                        preference: Preference::of_container(container),
                         is_ready: has_started(container),
                         source: SiteSource::Label,
                         workload: SymptomEndpoint::of_container(graph, container),

@@ -8,10 +8,10 @@ use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{
     Certificate, Change, ChangeAction, CheckFailure, CompleteSet, ContainerExit, ContainerHealth, Degradation,
     Dependency, Difference, Edit, ExitCause, Expected, Fact, FailingEdge, Failure, IngressRoute, InterfaceAddress,
-    LabelSilence, Limit, LogNote, Member, Mount, Namespace, Object, ObjectKind, PodStatus, ProbeStatus, Protocol,
-    RemoteName, ServicePort, ServiceSpec, SettingList, Shift, Site, SiteSource, SiteState, SourceState, SourceStatus,
-    Stall, Symptom, SymptomEndpoint, SymptomKind, Traffic, Trouble, TroubleKind, UnixListener, Visibility, WatchOffer,
-    WorkloadReport, Worse,
+    LabelSilence, LastMessage, Limit, LogNote, Member, Monitoring, Mount, Namespace, Notifier, Object, ObjectKind,
+    PodStatus, ProbeStatus, Protocol, RemoteName, ServicePort, ServiceSpec, SettingList, SharedChecks, Shift, Site,
+    SiteSource, SiteState, SourceState, SourceStatus, Stall, Symptom, SymptomEndpoint, SymptomKind, Traffic, Trouble,
+    TroubleKind, UnixListener, Visibility, WatchOffer, WorkloadReport, Worse,
 };
 use topology::model::kind::Kind;
 use topology::model::metrics::{ErrorCode, MetricSummary, RequestProtocol};
@@ -50,6 +50,17 @@ pub(super) fn sample() -> Vec<Fact> {
         Fact::Expected(Expected { is_restarting: true }),
         Fact::Silence(LabelSilence { subject: "shop/db".to_owned(), from: Timestamp(1) }),
         Fact::Site(site()),
+        Fact::Monitoring(Monitoring {
+            shared_checks: SharedChecks::All,
+            alerts: vec!["disk > 85% for 10m".to_owned()],
+            shared_alerts: [7].into(),
+        }),
+        Fact::Notifier(Notifier {
+            id: 7,
+            kind: "ntfy".to_owned(),
+            is_failing: true,
+            last_message: Some(LastMessage { at: Timestamp(1), error: Some("status 500".to_owned()) }),
+        }),
         Fact::Workload(workload_report()),
         Fact::Services(vec![ServiceRule {
             pattern: RulePattern::Suffix("example.org".to_owned()),
@@ -221,7 +232,11 @@ fn symptoms() -> impl Iterator<Item = Fact> {
         shifted(Shift::Moved(22)),
         shifted(Shift::Short),
         SymptomKind::NewErrors,
-        SymptomKind::Alert { rule: "cpu > 50% for 1m".to_owned(), values: "cpu: 70%".to_owned() },
+        SymptomKind::Alert {
+            rule: "cpu > 50% for 1m".to_owned(),
+            metric: "CPU usage on".to_owned(),
+            values: "is 70%".to_owned(),
+        },
         SymptomKind::LoggedFailure { has_replaced_work: true },
         SymptomKind::LockWait { has_idle_transaction: true },
     ];

@@ -221,7 +221,7 @@ impl<'g> Description<'g> {
             }
             _ => String::new(),
         };
-        format!("{} {predicate}{end}", own.endpoint.name)
+        own.statement.about(&own.endpoint.name) + &end
     }
 
     /// The logs of the subject and of the suspects that have something to say.

@@ -77,7 +77,7 @@ impl Finding {
         since: Timestamp,
     ) -> Self {
         let name = replica.map_or_else(|| subject.name.clone(), Replica::name);
-        Self { evidence: vec![format!("{name} {}", statement.predicate)], ..Self::new(subject, statement, since) }
+        Self { evidence: vec![statement.about(&name)], ..Self::new(subject, statement, since) }
     }
 
     /// A warning about a server that does not run.

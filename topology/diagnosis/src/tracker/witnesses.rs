@@ -1,11 +1,12 @@
 //! Decides what it means that the diagnosis has lost a problem. That is a recovery only if a host that could see the problem reports.
 
 use topology::cluster::HostEntry;
-use topology::model::fact::{Site, SiteState, SourceStatus, SymptomEndpoint};
-use topology::model::kind::KindClass;
+use topology::model::fact::{NotChecked, Site, SiteSource, SiteState, SourceStatus, SymptomEndpoint};
+use topology::model::kind::{Kind, KindClass};
 use topology::{Cluster, HostId, HostLiveness};
 
 use crate::problem::{Problem, Severity};
+use crate::wording::rule_in;
 
 /// The meaning of a missing problem.
 #[derive(Debug, PartialEq, Eq)]
@@ -14,6 +15,10 @@ pub(super) enum Absence {
     Recovered,
     /// One of its hosts has left the mesh, or was removed.
     Removed,
+    /// Only checks have shown it, and somebody has removed them or turned them off.
+    Unchecked,
+    /// It is an alert, and somebody has removed its rule.
+    RuleRemoved,
     /// Nobody could report it, for this reason.
     Unseen(String),
 }
@@ -33,13 +38,29 @@ impl Absence {
             let is_awaited = |host: &&HostEntry| matches!(host.life, HostLiveness::Suspect { .. });
             return servers.into_iter().flatten().find(is_awaited).map_or(over, Self::without);
         }
-        let sites = cluster.sites();
+        let mut sites = cluster.sites();
+        // A host that was lost before the outage is no witness of it. Others have taken its shared checks, or these were removed.
+        sites.retain(|_, checks| {
+            checks.retain(|(host, site)| site.source != SiteSource::Shared || host.life.is_live() || site.is_failing());
+            !checks.is_empty()
+        });
         let checks = Vec::from_iter(problem.sites.iter().filter_map(|url| sites.get(url.as_str())));
         if !checks.is_empty() && checks.iter().all(|checks| checks.iter().any(|check| says(check, SiteState::Up))) {
             return Self::Recovered;
         }
-        let unseen_site = checks.into_iter().find_map(|checks| Self::of_site(checks));
-        unseen_site
+        let is_off = |(_, site): &(&HostEntry, &Site)| site.not_checked == Some(NotChecked::TurnedOff);
+        let is_unchecked = problem.kind == Kind::SiteDown && checks.iter().copied().flatten().all(is_off);
+        let is_removed = |rule| !servers.iter().flatten().any(|host| host.graph.monitoring.has_alert(rule));
+        let over = match over {
+            Self::Recovered if is_unchecked => Self::Unchecked,
+            Self::Recovered if problem.kind == Kind::Alert && rule_in(&problem.subject).is_some_and(is_removed) => {
+                Self::RuleRemoved
+            }
+            over => over,
+        };
+        let mut checked = checks.into_iter().filter(|checks| !checks.iter().all(is_off));
+        checked
+            .find_map(|checks| Self::of_site(checks))
             .or_else(|| Self::of_hosts(&servers, problem))
             .or_else(|| Self::of_hosts(&clients, problem))
             .unwrap_or(over)
@@ -47,7 +68,13 @@ impl Absence {
 
     /// See [`Problem::end_note`].
     pub(super) fn end_note(self) -> Option<String> {
-        (self == Self::Removed).then(|| "Its host has left or was removed, and scope has seen no recovery".to_owned())
+        let removed = match self {
+            Self::Removed => "Its host has left or was removed",
+            Self::Unchecked => "Its check was removed",
+            Self::RuleRemoved => "Its alert was removed",
+            Self::Recovered | Self::Unseen(_) => return None,
+        };
+        Some(format!("{removed}, and scope has seen no recovery"))
     }
 
     /// `None` if a host has a verdict about the site. If that is "down", the diagnosis has a problem for it.

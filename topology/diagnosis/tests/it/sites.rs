@@ -1,7 +1,6 @@
 //! Sites that are down, and the alerts of the operator. `web` is the proxy of `api` and `admin`.
 
-use diagnosis::{Judge, Silence, Silences};
-use topology::Timing;
+use diagnosis::{Silence, Silences};
 use topology::model::fact::{CheckFailure, ExitCause, Fact, Site, SiteSource, SiteState, SymptomEndpoint};
 use topology::model::metrics::MetricSummary;
 
@@ -30,7 +29,7 @@ impl Shop {
 
     pub(crate) fn with_alert(rule: &str) -> Self {
         let mut shop = Self::new();
-        shop.judges.insert("a", Judge::new(peer("a"), Timing::REAL).with_alerts(vec![rule.parse().unwrap()]));
+        shop.judges.get_mut("a").unwrap().set_alerts(vec![rule.parse().unwrap()]);
         shop
     }
 
@@ -110,7 +109,19 @@ fn an_alert_needs_its_whole_duration_and_outlasts_short_gaps_and_a_restart() {
     shop.judges = [("a", restarted)].into();
     shop.now.uptime = std::time::Duration::ZERO;
     shop.pass(90);
-    assert_eq!(shop.problem().summary, "a matches the alert \"cpu > 80% for 2m\" (cpu: 90%)");
+    assert_eq!(shop.problem().summary, "CPU usage on a is 90% (alert: above 80% for 2 min)");
+
+    shop.judges.get_mut("a").unwrap().set_alerts(Vec::new());
+    shop.pass(2);
+    assert_eq!(shop.problems(), []);
+}
+
+#[test]
+fn an_alert_follows_an_edge_to_another_host() {
+    let mut shop = Shop::with_alert("state:running talks-to:payment for 10s");
+    shop.pass(30);
+    let want = "shop/api has the state running (alert: state:running talks-to:payment for 10s)";
+    assert_eq!(shop.problem().summary, want);
 }
 
 #[test]

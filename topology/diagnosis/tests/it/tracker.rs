@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use diagnosis::{Basis, Kind, Moment, PathStep, Phase, Problem, Severity, Silences, Tracker};
 use topology::cluster::ClusterWriter;
-use topology::model::fact::{Fact, Host, ProbeStatus, SymptomEndpoint};
+use topology::model::fact::{Fact, Host, Monitoring, ProbeStatus, Site, SiteSource, SiteState, SymptomEndpoint};
 use topology::model::graph::FactChange;
 use topology::{Cluster, ContainerId, HostId, HostLiveness, Timestamp};
 
@@ -318,4 +318,27 @@ fn a_restart_does_not_unsettle_a_cause() {
     // Only the last run knew that the exit was requested.
     peer.run(10, &[Problem { kind: Kind::Crashed, ..db() }]);
     assert_eq!(peer.tracker.saved()[0].kind, Kind::Stopped);
+}
+
+#[test]
+fn a_removed_check_or_alert_is_no_recovery() {
+    const RULE: &str = "disk > 85% for 10m";
+    let [own, lost] = ["own", "lost"].map(|name| HostId::new(name).unwrap());
+    let parties = vec![SymptomEndpoint { name: "own".to_owned(), host: Some(own.clone()), container: None }];
+    let alert = Problem { kind: Kind::Alert, parties, ..problem(&format!("own ({RULE})"), Basis::Fault, &[]) };
+    let site = Site { state: SiteState::Up, ..Site::new("https://shop".to_owned(), SiteSource::Shared, Timestamp(0)) };
+    let down = Problem { kind: Kind::SiteDown, sites: vec![site.url.clone()], ..db() };
+    let cases = [(&alert, Some(RULE), None), (&alert, None, Some("Its alert")), (&down, None, Some("Its check"))];
+    for (problem, remaining_rule, removed) in cases {
+        let shared_alerts = remaining_rule.into_iter().map(Monitoring::alert_id).collect();
+        let mut writer = ClusterWriter::default();
+        writer.apply(&own, [FactChange::put(Fact::Monitoring(Monitoring { shared_alerts, ..Monitoring::default() }))]);
+        writer.apply(&lost, [FactChange::put(Fact::Site(site.clone()))]);
+        writer.set_life(&lost, HostLiveness::Gone { since: Timestamp(0) });
+        let mut peer = Peer { cluster: writer.cluster(), ..Peer::default() };
+        peer.run(60, std::slice::from_ref(problem));
+        peer.run(600, &[]);
+        let want = removed.map(|what| format!("{what} was removed, and scope has seen no recovery"));
+        assert_eq!(peer.tracker.past().pop().map(|problem| problem.end_note), Some(want));
+    }
 }

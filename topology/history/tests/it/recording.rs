@@ -169,6 +169,8 @@ fn facts(graph: &HostGraph) -> Vec<Fact> {
         expected,
         silences,
         sites,
+        monitoring,
+        notifiers,
         members,
         pods,
         objects,
@@ -187,6 +189,8 @@ fn facts(graph: &HostGraph) -> Vec<Fact> {
     facts.extend(processes.values().map(|process| Fact::Process((**process).clone())));
     facts.extend(listeners.values().map(|listener| Fact::Listener((**listener).clone())));
     facts.extend(unix_listeners.values().map(|listener| Fact::UnixListener((**listener).clone())));
+    facts.push(Fact::Monitoring((**monitoring).clone()));
+    facts.extend(notifiers.values().map(|notifier| Fact::Notifier((**notifier).clone())));
     facts.extend(expected.map(Fact::Expected));
     facts.extend(silences.values().map(|silence| Fact::Silence((**silence).clone())));
     facts.extend(sites.values().map(|site| Fact::Site((**site).clone())));

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{Certificate, SymptomEndpoint};
 use crate::model::id::Timestamp;
 use crate::model::text::{self, stable_hash};
+use crate::model::units::latency;
 
 /// A URL, with the verdict of its recent checks. It has no response times, so it does not change while the site is up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,6 +16,12 @@ pub struct Site {
     /// The checked URL, such as `https://shop.example.org` or `tcp://db1:5432`. The root of a server has no final slash.
     /// With [`NotChecked::NoUrl`], it is the name of the workload.
     pub url: String,
+    /// The name that a person has given to its check.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// See [`Self::route`]. `None` unless the checks call another path than that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub found_at: Option<String>,
     /// How the host knows the URL.
     pub source: SiteSource,
     /// The workload that serves it, if this is known.
@@ -23,7 +30,7 @@ pub struct Site {
     /// The reverse proxy that the checks call. `None` if they call the workload itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxy: Option<SymptomEndpoint>,
-    /// The address of a [given](SiteSource::Given) site, if a host of the mesh has it. That host draws no edge for the checks.
+    /// The address of a [given](Self::is_given) site, if a host of the mesh has it. That host draws no edge for the checks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<SocketAddr>,
     /// The verdict.
@@ -49,6 +56,8 @@ pub struct Site {
 pub enum SiteSource {
     /// From `--check`. Its checks take the way of any other client, beginning with DNS.
     Given,
+    /// From the shared settings. It is checked like a given one.
+    Shared,
     /// From the labels of a container.
     Label,
     /// From an Ingress of Kubernetes.
@@ -90,6 +99,7 @@ pub enum NotChecked {
     PrivatePort,
     NoIngressAddress,
     UnknownController,
+    TurnedOff,
     /// A reason that this version does not know.
     #[serde(other)]
     Other,
@@ -113,6 +123,12 @@ pub enum CheckFailure {
     MissingText,
     /// No request was sent, because the proxy would pass it to another container.
     NoRoute,
+    /// The response took longer than this many milliseconds.
+    TooSlow(u32),
+    /// No request was sent, because the name leads to a loopback address that the check may not use.
+    Loopback,
+    /// No request was sent, because the name leads to the metadata service of a cloud.
+    Metadata,
 }
 
 impl Site {
@@ -127,6 +143,8 @@ impl Site {
     pub fn new(url: String, source: SiteSource, since: Timestamp) -> Self {
         Self {
             url,
+            name: None,
+            found_at: None,
             source,
             workload: None,
             proxy: None,
@@ -146,10 +164,16 @@ impl Site {
         stable_hash(&self.url[..self.url.floor_char_boundary(text::TEXT_BYTES_MAX)]) ^ u64::from(self.is_given())
     }
 
-    /// Whether it comes from `--check`.
+    /// Whether a person has named its URL, with `--check` or in the shared settings.
     #[must_use]
     pub fn is_given(&self) -> bool {
-        self.source == SiteSource::Given
+        matches!(self.source, SiteSource::Given | SiteSource::Shared)
+    }
+
+    /// The host name and the path at which a site was found, such as `shop.example.org/api`. The settings of a found site have this subject.
+    #[must_use]
+    pub fn route(&self) -> &str {
+        self.found_at.as_deref().unwrap_or_else(|| self.url.split_once("://").map_or(&self.url, |(_, place)| place))
     }
 
     /// Whether its last checks have failed.
@@ -161,13 +185,13 @@ impl Site {
     /// Why it is not checked, and how to change this.
     #[must_use]
     pub fn why_not_checked(&self) -> Option<String> {
-        const ADD: &str = "Add its URL with --check";
+        const ADD: &str = "To check it through DNS, add its URL";
         let kind = if self.source == SiteSource::Ingress { "annotation" } else { "label" };
         let label = format!("the {kind} {}", Self::LABEL);
         Some(match self.not_checked? {
             NotChecked::LimitedRoute => {
                 format!(
-                    "its route takes only some requests, and can be a hook. If one of its paths is safe to call, name it with {label}=/PATH"
+                    "its route takes only some requests, and can be a hook. If one of its paths is safe to call, give it this path, or set {label}=/PATH"
                 )
             }
             NotChecked::InvalidLabel => {
@@ -193,6 +217,7 @@ impl Site {
             NotChecked::UnknownController => {
                 format!("the address in the status of the Ingress is not that of exactly one Service. {ADD}")
             }
+            NotChecked::TurnedOff => "somebody has turned its check off".to_owned(),
             NotChecked::Other => "the reason is unknown to this version".to_owned(),
         })
     }
@@ -210,6 +235,7 @@ impl Site {
     /// Limits the texts of a site from another host.
     pub(crate) fn bounded(mut self) -> Self {
         text::limit(&mut self.url);
+        self.name.iter_mut().chain(&mut self.found_at).for_each(text::limit);
         self.workload.iter_mut().chain(&mut self.proxy).for_each(|endpoint| text::limit(&mut endpoint.name));
         self.certificate.iter_mut().for_each(|certificate| text::limit(&mut certificate.name));
         self
@@ -220,7 +246,7 @@ impl CheckFailure {
     /// Whether the check has sent its request, so that a server behind the proxy can be the reason.
     #[must_use]
     pub fn is_of_request(self) -> bool {
-        self >= Self::Closed
+        (Self::Closed..Self::Loopback).contains(&self)
     }
 }
 
@@ -240,6 +266,9 @@ impl fmt::Display for CheckFailure {
             Self::Status(status) => return write!(f, "status {status}"),
             Self::MissingText => "the response lacks the expected text",
             Self::NoRoute => "its container does not run",
+            Self::TooSlow(ms) => return write!(f, "the response takes longer than {}", latency(1000 * u64::from(*ms))),
+            Self::Loopback => "the name leads to loopback, which only a URL with localhost or such an address may use",
+            Self::Metadata => "the name leads to the metadata service of a cloud, which scope does not call",
         })
     }
 }

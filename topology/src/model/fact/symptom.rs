@@ -97,7 +97,7 @@ impl Symptom {
                 texts.push(&mut other.name);
             }
             SymptomKind::CertificateOverdue { certificate, .. } => texts.push(&mut certificate.name),
-            SymptomKind::Alert { rule, values } => texts.extend([rule, values]),
+            SymptomKind::Alert { rule, metric, values } => texts.extend([rule, metric, values]),
             _ => {}
         }
         texts.into_iter().for_each(text::limit);
@@ -202,7 +202,10 @@ pub enum SymptomKind {
     Alert {
         /// The text of the rule.
         rule: String,
-        /// The values with which it began to fire, such as `disk: 91%`.
+        /// The words before the name of the subject, such as `Disk / on`. Empty for a state.
+        #[serde(default)]
+        metric: String,
+        /// The words after it, with the value at which the alert began to fire, such as `is 91% full`.
         values: String,
     },
 }

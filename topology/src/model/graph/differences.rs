@@ -22,6 +22,8 @@ impl HostGraph {
         keys.extend(self.workloads.changed_keys(&earlier.workloads).copied().map(FactKey::Workload));
         keys.extend(self.silences.changed_keys(&earlier.silences).copied().map(FactKey::Silence));
         keys.extend(self.sites.changed_keys(&earlier.sites).copied().map(FactKey::Site));
+        keys.extend((self.monitoring != earlier.monitoring).then_some(FactKey::Monitoring));
+        keys.extend(self.notifiers.changed_keys(&earlier.notifiers).copied().map(FactKey::Notifier));
         keys.extend(self.namespaces.changed_keys(&earlier.namespaces).copied().map(FactKey::Namespace));
         keys.extend(self.names.changed_keys(&earlier.names).copied().map(FactKey::RemoteName));
         keys.extend(self.members.changed_keys(&earlier.members).cloned().map(FactKey::Member));
@@ -52,6 +54,8 @@ impl HostGraph {
             FactKey::Workload(key) => copy(&self.workloads, key).map(Fact::Workload),
             FactKey::Silence(key) => copy(&self.silences, key).map(Fact::Silence),
             FactKey::Site(key) => copy(&self.sites, key).map(Fact::Site),
+            FactKey::Monitoring => Some(Fact::Monitoring((*self.monitoring).clone())),
+            FactKey::Notifier(id) => copy(&self.notifiers, id).map(Fact::Notifier),
             FactKey::Namespace(netns) => copy(&self.namespaces, netns).map(Fact::Namespace),
             FactKey::RemoteName(address) => copy(&self.names, address).map(Fact::RemoteName),
             FactKey::Flow(key) => self.flows.get(key).cloned().map(Fact::Flow),
