@@ -14,7 +14,7 @@
   import TopBar from "./views/TopBar.svelte";
   import { closePanel } from "./panels/close";
   import { panelWidth } from "./panels/width";
-  import { ALL_SITES } from "./problems/problems";
+  import { ALL_ALERTS, ALL_SITES } from "./problems/problems";
   import Footer from "./views/Footer.svelte";
   import RefusedMap from "./map-pane/RefusedMap.svelte";
   import ShutOut from "./account/ShutOut.svelte";
@@ -111,7 +111,7 @@
     {#if account.isShutOut}<ShutOut {account} />{/if}
   {/if}
   {#if !account.isShutOut}
-    {#if hasBanner && ["", ALL_SITES].includes(openProblem)}
+    {#if hasBanner && ["", ALL_SITES, ALL_ALERTS].includes(openProblem)}
       {#await import("./problems/ProblemBanner.svelte") then { default: ProblemBanner }}
         <ProblemBanner {session} {account} {panes} nowMs={shownMs} />
       {:catch}

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { alertCommand, parseProblem, parseResult, parseSearchFields, suggest } from "../src/search/search";
+import { parseProblem, parseResult, parseSearchFields, suggest } from "../src/search/search";
 
 const FIELDS = parseSearchFields([
   { name: "image", example: "image:nginx", description: "image", values: ["nginx:1.27", "redis:7"] },
@@ -60,11 +60,4 @@ test("an error is shown only if it is not at the end of the search", () => {
   expect(problem("port:http", 6)).toBe("wrong");
   expect(problem("cpu > ", 7)).toBe("");
   expect(problem("größe 🐳 host:", 14)).toBe("");
-});
-
-test("the command for an alert is quoted for a shell", () => {
-  expect(alertCommand(`"it's $(id)" cpu > 5 `)).toBe(
-    `sudo scope install --alert '"it'\\''s $(id)" cpu > 5 for 5m'`,
-  );
-  expect(alertCommand("-web\u0003cpu > 5")).toBe("sudo scope install --alert='-web cpu > 5 for 5m'");
 });

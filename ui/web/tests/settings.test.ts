@@ -105,7 +105,11 @@ test("the page advises the operator key only if the mesh has one", () => {
 
 test.each([
   [["b"], "Saved. It holds on db1.", "done"],
-  [["b", "c"], "Saved, but only on db1.", "problem"],
+  [
+    ["b", "c"],
+    "Saved, but only on db1. For all hosts, the mesh needs a secret: see `scope init`.",
+    "problem",
+  ],
 ])("maintenance on %j is complete only if all these hosts have taken it", async (hosts, text, kind) => {
   respondWith({ isForAllHosts: false });
   render(Maintenance, { writer: writer("lifecycle"), subject: "shop/db", hosts });

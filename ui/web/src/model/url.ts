@@ -38,7 +38,7 @@ const SETTINGS = [
   "charts", // the node or site whose charts cover the map
   "inside", // the host or container that fills the resources view
   "logs", // the open logs
-  "problem", // the reference of the problem that covers the map, `all` or `sites`
+  "problem", // the reference of the problem that covers the map, `all`, `sites` or `alerts`
   "range", // the period of charts and sparklines
   "screen", // one of `SCREENS`
   "theme", // the theme of a screen

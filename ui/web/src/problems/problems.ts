@@ -98,6 +98,8 @@ export const NO_PROBLEMS: readonly Problem[] = [];
 export const ALL_PROBLEMS = "all";
 /** In the same place, this opens the table of sites. */
 export const ALL_SITES = "sites";
+/** And this the list of alerts. */
+export const ALL_ALERTS = "alerts";
 
 export const parseParty = withId("name", (f: Fields<"SymptomEndpoint">): SymptomEndpoint => ({
   name: shownText(f.name),

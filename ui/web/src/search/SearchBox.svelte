@@ -1,4 +1,5 @@
 <script lang="ts">
+  import type { Account } from "../account.svelte";
   import { isComposing } from "../commands/keyboard.svelte";
   import { strings } from "../strings";
   import { QUERY_CHARS_MAX } from "../model/url";
@@ -9,8 +10,9 @@
 
   interface Props {
     session: Session;
+    account: Account;
   }
-  let { session }: Props = $props();
+  let { session, account }: Props = $props();
 
   let input = $state<HTMLInputElement>();
   let hints = $state<{ press(event: KeyboardEvent): boolean }>();
@@ -41,7 +43,7 @@
     else session.go.setQuery("");
   }
 
-  /** The hints stay open while their copy button has the focus. */
+  /** The hints stay open while their button has the focus. */
   function followFocus(focused: EventTarget | null): void {
     isOpen = focused instanceof Element && focused.closest("#search, .hints") !== null;
   }
@@ -76,7 +78,7 @@
     {onkeydown}
   />
   {#if isOpen}
-    <SearchHints bind:this={hints} {session} bind:active ondone={() => (isOpen = false)} />
+    <SearchHints bind:this={hints} {session} {account} bind:active ondone={() => (isOpen = false)} />
   {/if}
   {#if session.found}
     <SearchResult {session} found={session.state.view.onlyFound ? session.nodes.size : session.found.size} />

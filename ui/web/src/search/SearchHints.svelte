@@ -1,19 +1,21 @@
 <script lang="ts">
+  import type { Account } from "../account.svelte";
   import { sentence } from "../model/format";
-  import { alertCommand, suggest, type SearchField } from "./search";
+  import { suggest, type SearchField } from "./search";
   import type { Session } from "../session";
   import { viewStrings } from "../views/strings";
-  import CopyButton from "../kit/CopyButton.svelte";
+  import Outdated from "../kit/Outdated.svelte";
   import Prose from "../kit/Prose.svelte";
 
   interface Props {
     session: Session;
+    account: Account;
     /** Id of the chosen hint for `aria-activedescendant`. Empty if none is chosen. */
     active: string;
     /** Called when the user has chosen a node. */
     ondone: () => void;
   }
-  let { session, active = $bindable(), ondone }: Props = $props();
+  let { session, account, active = $bindable(), ondone }: Props = $props();
 
   /** Maximum number of found nodes in the list. */
   const NODES_MAX = 6;
@@ -131,12 +133,11 @@
     {@render group(viewStrings.searchNodes, found)}
   </div>
   {#if result?.isCondition && result.query.trim() === query.trim()}
-    {@const command = alertCommand(query)}
-    <p class="alert">
-      <code>{command}</code>
-      <CopyButton text={command} what={viewStrings.searchAlertCommand} />
-      <span class="minor">{viewStrings.searchAlert}</span>
-    </p>
+    {#await import("../alerts/AddAlertButton.svelte") then { default: AddAlertButton }}
+      <AddAlertButton writer={{ session, account }} {query} {ondone} />
+    {:catch}
+      <Outdated />
+    {/await}
   {/if}
 </div>
 
@@ -151,23 +152,13 @@
     font-size: 12px;
   }
 
-  .hints:not(:has(li, p)) {
+  .hints:not(:has(li, :global(p))) {
     display: none;
   }
 
   p {
     padding: 6px 8px;
     color: var(--warn);
-  }
-
-  .alert {
-    display: grid;
-    grid-template-columns: 1fr auto;
-    align-items: center;
-    border-radius: var(--radius-s);
-    background: var(--surface-2);
-    color: var(--text);
-    overflow-wrap: anywhere;
   }
 
   ul + ul {

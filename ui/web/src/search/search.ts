@@ -77,13 +77,6 @@ export function parseResult(raw: unknown, query: string): SearchResult {
   };
 }
 
-/** The shell command that makes a search an alert. A link can set the search, so control characters are removed. */
-export function alertCommand(query: string): string {
-  const quoted = query.replace(/\p{C}/gu, " ").trim().replaceAll("'", "'\\''");
-  // As a separate word, a rule that begins with a minus would be read as a flag.
-  return `sudo scope install --alert${quoted.startsWith("-") ? "=" : " "}'${quoted} for 5m'`;
-}
-
 /** The problem of a refused search. Empty if the search is only incomplete, because then the user is still typing. */
 export function parseProblem(raw: unknown, query: string): string {
   const f = fields<"Error">(raw);

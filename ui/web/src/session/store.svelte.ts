@@ -104,7 +104,7 @@ export class Store {
   liveMarks = $state.raw<ChangeMarks | null>(null);
   /** What the problems add to the map. */
   readonly overlay = $derived(this.model.overlay);
-  /** The reference of the problem that covers the map, `ALL_PROBLEMS` or `ALL_SITES`. Empty if there is none. */
+  /** The reference of the problem that covers the map, or the name of a list, such as `ALL_PROBLEMS`. Empty if there is none. */
   readonly openProblem = $derived(this.setting("problem"));
   /** The node or site whose charts cover the map. */
   readonly charts = $derived(parseCharts(this.setting("charts")));

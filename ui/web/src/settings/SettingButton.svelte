@@ -1,8 +1,6 @@
 <!-- A button that needs the role `lifecycle`. Without the role, it says how to get it. -->
 <script lang="ts">
-  import { notice } from "../kit/notice.svelte";
-  import { hasOperator, hasRole, offersSettings, type Writer } from "./save";
-  import { settingStrings } from "./strings";
+  import { checkRole, hasRole, offersSettings, type Writer } from "./save";
 
   interface Props {
     writer: Writer;
@@ -13,8 +11,7 @@
   let { writer, label, hint, onclick }: Props = $props();
 
   function press(): void {
-    if (hasRole(writer)) onclick();
-    else notice.show(settingStrings.needsRole(hasOperator(writer)), "problem");
+    if (checkRole(writer)) onclick();
   }
 </script>
 

@@ -11,12 +11,14 @@
     title?: string;
     hint: string;
     submitLabel?: string;
+    /** Lets the fields get their first values. */
+    onopen?: () => unknown;
     /** Returns whether the setting was saved. Otherwise the form stays open. */
     onsave: () => Promise<boolean>;
     /** The fields. A form without fields confirms a destructive action. */
     children?: Snippet;
   }
-  let { writer, label, title, hint, submitLabel = label, onsave, children }: Props = $props();
+  let { writer, label, title, hint, submitLabel = label, onopen, onsave, children }: Props = $props();
 
   const hintId = $props.id();
   let isOpen = $state(false);
@@ -25,6 +27,7 @@
 
   /** In a confirmation, the cancel button gets the focus. So nothing is removed if somebody holds the enter key down. */
   async function setOpen(open: boolean): Promise<void> {
+    if (open) onopen?.();
     isOpen = open;
     await tick();
     group?.querySelector<HTMLElement>("input, select, [type=button]")?.focus();

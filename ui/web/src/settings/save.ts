@@ -23,7 +23,7 @@ export function hasRole({ account }: Writer): boolean {
 }
 
 /** An open mesh has no operator key. */
-export function hasOperator({ account }: Writer): boolean {
+function hasOperator({ account }: Writer): boolean {
   return account.status?.hasOperator === true;
 }
 
@@ -32,6 +32,17 @@ export function offersSettings(writer: Writer): boolean {
   const { session, account } = writer;
   if (session.isPast || session.screen !== "") return false;
   return account.isHosted ? hasRole(writer) : recipients(writer, []).length > 0;
+}
+
+/** Whether the page can change checks and alerts. The hosted service sends no settings to hosts. */
+export function offersMonitoring(writer: Writer): boolean {
+  return !writer.account.isHosted && offersSettings(writer);
+}
+
+/** Returns whether the login has the role for settings, and otherwise says how to get it. */
+export function checkRole(writer: Writer): boolean {
+  if (!hasRole(writer)) notice.show(settingStrings.needsRole(hasOperator(writer)), "problem");
+  return hasRole(writer);
 }
 
 export function peerNowMs({ session }: Writer): number {

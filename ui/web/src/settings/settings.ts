@@ -1,4 +1,4 @@
-/** The settings that the mesh shares: silences, maintenance, dismissed problems and removed hosts. */
+/** The settings that the mesh shares: checks, alerts, silences, maintenance, dismissed problems and removed hosts. */
 import { rfc3339 } from "../history/times";
 import type { Options } from "../net/api";
 import type { Problem, Silence } from "../problems/problems";
@@ -8,11 +8,24 @@ import { isOfDemo } from "../protocol/sources";
 /** Tells a problem from a later one with the same subject. */
 type Cause = Pick<Problem, "kind" | "isCritical">;
 
+/** The optional parts of a check. Empty texts and `null` are left out. */
+export interface CheckOptions {
+  name: string;
+  status: number | null;
+  text: string;
+  maxTimeMs: number | null;
+  /** The name of the host that runs it. */
+  checkedBy: string;
+}
+
 /** One decision of a person. Its times are by the peer's clock. */
 export type Setting = { subject: string } & (
   | { kind: "silence"; cause: Cause; longestMs: number | null }
   | { kind: "dismiss"; cause: Cause }
   | { kind: "maintenance"; fromMs: number; untilMs: number; reason: string }
+  | { kind: "add-check"; options: CheckOptions }
+  | { kind: "site-path"; path: string }
+  | { kind: "remove-check" | "site-off" | "reset-site" | "add-alert" | "remove-alert" }
   | { kind: "end-silence" | "remove-host" }
 );
 
@@ -30,6 +43,12 @@ export function parametersOf(setting: Setting, nowMs: number): Options {
       const { fromMs, untilMs, reason } = setting;
       return { ...common, from: rfc3339(fromMs), until: rfc3339(untilMs), reason };
     }
+    case "add-check": {
+      const given = Object.entries(setting.options).filter(([, value]) => value !== null && value !== "");
+      return { ...common, ...Object.fromEntries(given.map(([name, value]) => [name, String(value)])) };
+    }
+    case "site-path":
+      return { ...common, path: setting.path };
     default:
       return common;
   }

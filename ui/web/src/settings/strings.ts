@@ -20,7 +20,9 @@ export const settingStrings = {
   savedOn: (hosts: readonly string[]): string => `Saved. It holds on ${hosts.join(", ")}.`,
   savedOnlyOn: (hosts: readonly string[], hasOperator: boolean): string =>
     `Saved, but only on ${hosts.join(", ")}.` +
-    (hasOperator ? " For all hosts, open a link from `scope login --key operator.key`." : ""),
+    (hasOperator
+      ? " For all hosts, open a link from `scope login --key operator.key`."
+      : " For all hosts, the mesh needs a secret: see `scope init`."),
   failed: "The host does not respond.",
   silence: "Silence",
   silenceHint: "Send no notifications about this problem until it recovers.",

@@ -12,6 +12,9 @@
   import { problemStrings } from "../problems/strings";
   import type { Session } from "../session";
   import Maintenance from "../settings/Maintenance.svelte";
+  import { describeOrigins } from "../settings/origins";
+  import { offersMonitoring } from "../settings/save";
+  import SiteSettings from "./SiteSettings.svelte";
   import { barOf, formatUptime, viewOf, type Site } from "./sites";
   import { siteStrings } from "./strings";
 
@@ -21,10 +24,12 @@
     site: Site;
     problems: readonly Problem[];
     nowMs: number;
+    onsaved: () => void;
   }
-  let { session, account, site, problems, nowMs }: Props = $props();
+  let { session, account, site, problems, nowMs, onsaved }: Props = $props();
 
   const { columns } = siteStrings;
+  const writer = $derived({ session, account });
   const { url, days, workload, certificateEndMs } = $derived(site);
   // A site that is not checked can be a hook, which a click would run.
   const [link] = $derived(site.state === "not checked" ? [] : parseLinks(url));
@@ -49,6 +54,7 @@
 
 <tr>
   <th scope="row">
+    {#if site.name}<p><b>{site.name}</b></p>{/if}
     {#if link}<Links
         links={[{ ...link, text: link.href.replace(/^https:\/\/|\/$/g, "") }]}
       />{:else}{url}{/if}
@@ -61,6 +67,9 @@
       />
     {/if}
     <p class="minor">{site.reason}</p>
+    {#if site.origins.length > 0}
+      <p class="minor">{describeOrigins(site.origins)} {siteStrings.checkedBy(site)}</p>
+    {/if}
     {#if problems.length > 0}
       <details class="minor">
         <summary>{siteStrings.problems(problems.length)}</summary>
@@ -71,8 +80,9 @@
         {/each}
       </details>
     {/if}
-    <div class="maintenance">
-      <Maintenance writer={{ session, account }} subject={url} hosts={checkers.map(({ id }) => id)} />
+    <div class="settings">
+      {#if offersMonitoring(writer)}<SiteSettings {writer} {site} {onsaved} />{/if}
+      <Maintenance {writer} subject={url} hosts={checkers.map(({ id }) => id)} />
     </div>
   </th>
   <td
@@ -132,12 +142,12 @@
     cursor: pointer;
   }
 
-  .maintenance {
-    font-size: 12px;
-  }
-
-  .maintenance > :global(*) {
+  .settings {
+    display: flex;
+    flex-wrap: wrap;
+    gap: 4px;
     margin-block-start: 4px;
+    font-size: 12px;
   }
 
   [data-state="up"] {

@@ -7,6 +7,8 @@
   import { problemStrings } from "../problems/strings";
   import type { Session } from "../session";
   import { viewStrings } from "../views/strings";
+  import { offersMonitoring } from "../settings/save";
+  import CheckForm from "./CheckForm.svelte";
   import SiteRow from "./SiteRow.svelte";
   import { parseSites, type Site } from "./sites";
   import { siteStrings } from "./strings";
@@ -19,13 +21,19 @@
   }
   let { session, account, problems, nowMs }: Props = $props();
 
-  const INTERVAL_MS = 5000;
+  const INTERVAL_MS = 2000;
 
   /** `null` until the peer has responded. */
   let sites = $state.raw<readonly Site[] | null>(null);
   let hasFailed = $state(false);
+  /** Each change loads the sites at once. */
+  let changes = $state(0);
+
+  const writer = $derived({ session, account });
+  const onsaved = (): number => (changes += 1);
 
   $effect(() => {
+    void changes;
     const url = pathUrl(document.baseURI, "api/sites", optionsAt({}, session.moment));
     return poll(INTERVAL_MS, async (signal) => {
       const response = await get(url, signal);
@@ -37,6 +45,7 @@
 </script>
 
 <h2>{viewStrings.sites}</h2>
+{#if offersMonitoring(writer)}<div class="add"><CheckForm {writer} {onsaved} /></div>{/if}
 {#if hasFailed}<p class="footnote" role="alert">{siteStrings.failed}</p>{/if}
 {#if sites?.length}
   <p class="minor">{siteStrings.legend}</p>
@@ -54,6 +63,7 @@
             {account}
             {site}
             {nowMs}
+            {onsaved}
             problems={problems.filter((one) => one.sites.includes(url))}
           />
         {/each}
@@ -65,6 +75,10 @@
 {/if}
 
 <style>
+  .add {
+    margin-block: 8px;
+  }
+
   @media (width < 1000px) {
     thead {
       display: none;

@@ -5,13 +5,17 @@ import { parseParty, type SymptomEndpoint } from "../problems/problems";
 import {
   fields,
   list,
+  nonEmptyText,
   quantity,
   shownText,
+  text,
   timestamp,
   wholeNumber,
   withId,
   type Fields,
 } from "../protocol/parse";
+import { parseOrigins } from "../settings/origins";
+import type { CheckOptions } from "../settings/settings";
 
 const STATES = ["down", "partial", "unknown", "up", "not checked", "paused"] as const;
 const DAY_SECONDS = 86_400;
@@ -64,6 +68,24 @@ const parseSite = withId("url", (f: Fields<"SiteRow">) => ({
   certificateEndMs: timestamp(f.certificateEnd),
   workload: parseParty(f.workload),
   hosts: list(f.hosts, shownText),
+  name: shownText(f.name),
+  origins: parseOrigins(f.origins),
+  options: parseOptions(f.options, text(f.name)),
+  found: parseFound(f.found),
+}));
+
+function parseOptions(raw: unknown, name: string): CheckOptions | null {
+  const f = fields<"SiteOptions">(raw);
+  if (!f) return null;
+  const [status, maxTimeMs] = [quantity(f.status), quantity(f.maxTimeMs)];
+  return { name, status, text: text(f.text), maxTimeMs, checkedBy: text(f.checkedBy) };
+}
+
+const parseFound = withId("route", (f: Fields<"FoundSite">, route: string) => ({
+  route,
+  hosts: list(f.hosts, nonEmptyText),
+  isOff: f.isOff === true,
+  path: text(f.path),
 }));
 
 function parseDay(raw: unknown): { upSeconds: number; downSeconds: number } {

@@ -6,7 +6,7 @@
   import { openPopover } from "../kit/open-popover";
   import Outdated from "../kit/Outdated.svelte";
   import Popover from "../kit/Popover.svelte";
-  import { ALL_SITES } from "../problems/problems";
+  import { ALL_ALERTS, ALL_SITES } from "../problems/problems";
   import { copyLink } from "../share/copy-link";
   import { strings } from "../strings";
   import AccountDetails from "../account/AccountDetails.svelte";
@@ -65,6 +65,7 @@
         {@render item("phone", viewStrings.device.item, () => openPopover("device"))}
       {/if}
       {@render item("table", viewStrings.sites, () => session.go.openProblem(ALL_SITES))}
+      {@render item("bell", viewStrings.alerts, () => session.go.openProblem(ALL_ALERTS))}
       {@render item("link", viewStrings.copyLink, copyLink)}
       {@render item("download", viewStrings.shareItem, () => openPopover("share"))}
     {/if}

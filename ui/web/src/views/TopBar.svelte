@@ -43,7 +43,7 @@
     {/each}
   </nav>
   {#if !account.isShutOut}
-    <SearchBox {session} />
+    <SearchBox {session} account={context.account} />
     <ViewMenu {context} />
     {#if session.hasChanges}
       <button

@@ -149,9 +149,7 @@ export const viewStrings = {
   searchHints: "Hints for the search",
   searchContinue: "Ways to continue the search",
   searchNodes: "Results",
-  searchAlert:
-    "To make this an alert, run this command. It applies to the host where you run it, and replaces the alerts there.",
-  searchAlertCommand: "the command",
+  alerts: "Alerts",
   sites: "Sites",
   summaries: (hosts: number, ageSeconds: number): string =>
     `Metrics of ${plural(hosts, "host", "hosts")} are up to ${formatAge(ageSeconds * 1000)} old`,

@@ -1,5 +1,6 @@
-<!-- Covers the map with the problem in the address, the list of all problems, or the table of sites. -->
+<!-- Covers the map with the problem in the address, or with the list of all problems, sites or alerts. -->
 <script lang="ts">
+  import AlertList from "../../alerts/AlertList.svelte";
   import type { CommandContext } from "../../commands/command";
   import Icon from "../../kit/Icon.svelte";
   import Prose from "../../kit/Prose.svelte";
@@ -7,7 +8,7 @@
   import { fields, shownText, timestamp } from "../../protocol/parse";
   import SiteTable from "../../sites/SiteTable.svelte";
   import { viewStrings } from "../../views/strings";
-  import { ALL_PROBLEMS, ALL_SITES, parseProblems, type Problem } from "../problems";
+  import { ALL_ALERTS, ALL_PROBLEMS, ALL_SITES, parseProblems, type Problem } from "../problems";
   import { problemStrings } from "../strings";
   import ProblemList from "./ProblemList.svelte";
   import ProblemPage from "./ProblemPage.svelte";
@@ -20,6 +21,11 @@
   let { context, nowMs }: Props = $props();
 
   const INTERVAL_MS = 3000;
+  const LISTS = [
+    [ALL_SITES, viewStrings.sites],
+    [ALL_ALERTS, viewStrings.alerts],
+    [ALL_PROBLEMS, problemStrings.all],
+  ] as const;
   const EVER = { since: "2000-01-01T00:00:00Z" };
 
   const { session, account } = $derived(context);
@@ -35,6 +41,7 @@
   );
 
   $effect(() => {
+    if (reference === ALL_ALERTS) return;
     const isList = reference === ALL_PROBLEMS || reference === ALL_SITES;
     const url = pathUrl(document.baseURI, "api/problems", isList ? EVER : { reference });
     let etag = "";
@@ -56,19 +63,14 @@
       <button type="button" class="bar-button" onclick={() => session.go.openProblem("")}>
         <Icon name="back" size={14} />{problemStrings.close}
       </button>
-      {#if reference !== ALL_SITES}
-        <button type="button" class="bar-button" onclick={() => session.go.openProblem(ALL_SITES)}>
-          {viewStrings.sites}
-        </button>
-      {/if}
-      {#if reference !== ALL_PROBLEMS}
-        <button type="button" class="bar-button" onclick={() => session.go.openProblem(ALL_PROBLEMS)}>
-          {problemStrings.all}
-        </button>
-      {/if}
+      {#each LISTS.filter(([list]) => list !== reference) as [list, label] (list)}
+        <button type="button" class="bar-button" onclick={() => session.go.openProblem(list)}>{label}</button>
+      {/each}
     </p>
     {#if reference === ALL_SITES}
       <SiteTable {session} {account} problems={problems ?? []} {nowMs} />
+    {:else if reference === ALL_ALERTS}
+      <AlertList writer={{ session, account }} {nowMs} />
     {:else if reference === ALL_PROBLEMS && problems}
       <ProblemList {session} {account} {problems} {watchedMs} {nowMs} />
       {#if notifyAdvice}<section class="minor"><Prose text={notifyAdvice} /></section>{/if}
