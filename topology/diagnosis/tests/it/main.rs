@@ -1,6 +1,7 @@
 //! Scenarios in virtual time. The recordings of real applications are in `benches/incidents`.
 #![expect(clippy::unwrap_used, reason = "helpers of tests")]
 
+mod alerts;
 mod broken_workloads;
 mod causes;
 mod closed_ports;
