@@ -61,6 +61,7 @@ mod service;
 mod service_failover;
 mod service_problems;
 mod settings;
+mod shared_monitoring;
 mod shop;
 mod single_sign_on;
 mod sites;
