@@ -11,6 +11,7 @@ existingSecret: ""
 controls: false
 
 # URLs that each node calls once a minute, such as "https://example.org/health status=200". Ingresses are checked without this.
+# `scope check add` and `scope alert add` set the same without a rollout.
 checks: []
 
 # Rules for each node and its containers, such as "disk > 85% for 10m".
