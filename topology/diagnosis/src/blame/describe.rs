@@ -63,7 +63,7 @@ pub(super) fn problem<'g>(graph: &'g Graph<'g>, incident: &'g Incident<'g>) -> P
         basis: incident.cause.reason.basis(),
         before_quote: log.map(|_| cut(summary.clone())),
         summary: cut(summary + &words.unwrap_or_default()),
-        impact: cut(with_sites(&sites, subject, description.impact(&edges, &affected, &path))),
+        impact: cut(with_sites(graph.facts.cluster, &sites, subject, description.impact(&edges, &affected, &path))),
         sites: names(sites),
         quiet_since: quiet_since(graph, incident),
         evidence: names(description.evidence(&logs)),
@@ -105,11 +105,17 @@ fn add_loss(problem: &mut Problem, lost: &LostHosts<'_>, cluster: &Cluster) {
 }
 
 /// Puts the sites that are down before the other effects. A site can have the name of its host, and "it" would then mean the site.
-fn with_sites(sites: &BTreeSet<&str>, subject: &Subject, impact: String) -> String {
+fn with_sites(cluster: &Cluster, sites: &BTreeSet<&str>, subject: &Subject, impact: String) -> String {
+    let with_name = |url: &&str| {
+        let mut all = cluster.hosts().flat_map(|(_, host)| host.graph.checked_sites());
+        let name = all.find_map(|site| site.name.as_ref().filter(|_| site.url == *url));
+        name.map_or_else(|| (*url).to_owned(), |name| format!("{name} ({url})"))
+    };
+    let named = listed(sites.iter().map(with_name));
     let down = match sites.len() {
         0 => return impact,
-        1 => format!("The site {} is down", listed(sites)),
-        _ => format!("The sites {} are down", listed(sites)),
+        1 => format!("The site {named} is down"),
+        _ => format!("The sites {named} are down"),
     };
     match impact.strip_suffix(" it") {
         Some(rest) => format!("{down}. {rest} {subject}"),

@@ -27,6 +27,8 @@ pub(super) struct Finding {
     pub(super) is_early: bool,
     /// See [`Symptom::quiet_since`].
     pub(super) quiet_since: Option<Timestamp>,
+    /// Whether the host of the endpoint has only run a check, and is no suspect.
+    pub(super) is_host_a_witness: bool,
     pub(super) evidence: Vec<String>,
     /// The client that is harmed, if it is known.
     pub(super) client: Option<Subject>,
@@ -63,6 +65,7 @@ impl Finding {
             severity: Some(Severity::Warning),
             is_early: false,
             quiet_since: None,
+            is_host_a_witness: false,
             evidence: Vec::new(),
             client: None,
             detail: Detail::None,

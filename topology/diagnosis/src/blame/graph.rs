@@ -326,7 +326,7 @@ impl<'a> Graph<'a> {
                 .filter(|host| self.node(host).findings.iter().any(Finding::is_fault))
         };
         let mut placements = Vec::new();
-        for (name, node) in &self.nodes {
+        for (name, node) in self.nodes.iter().filter(|(_, node)| !node.best().is_some_and(|it| it.is_host_a_witness)) {
             let replicas = node.findings.iter().map(|finding| &finding.endpoint).chain(&node.endpoint);
             placements
                 .extend(replicas.filter_map(faulty_host).filter(|host| host != name).map(|host| (name.clone(), host)));

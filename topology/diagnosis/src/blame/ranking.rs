@@ -306,7 +306,7 @@ fn shared_parts<'g>(case: &Case<'g>) -> Vec<Candidate<'g>> {
     let clients =
         case.node.findings.iter().flat_map(|it| &it.client).filter_map(|it| case.graph.node(it).endpoint.as_ref());
     let host_of = |endpoint| facts.host_of(endpoint).map(|host| host.graph.name().to_owned());
-    let own_host = host_of(&case.best.endpoint);
+    let own_host = host_of(&case.best.endpoint).filter(|_| !case.best.is_host_a_witness);
     let logged = case.node.log(case.since).map(|log| log.note.class);
     let mut parts = BTreeSet::new();
     if case.best.edge().is_some_and(|edge| matches!(edge.failure, Failure::LookupError | Failure::LookupTimedOut)) {

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use topology::cluster::HostEntry;
-use topology::model::fact::{Site, SiteSource, SiteState, SymptomEndpoint};
+use topology::model::fact::{CheckFailure, Site, SiteSource, SiteState, SymptomEndpoint};
 use topology::model::kind::Kind;
 
 use super::facts::Facts;
@@ -79,6 +79,10 @@ fn of_given(facts: &Facts<'_>, down: Checked<'_>, found: Option<Checked<'_>>) ->
         let workload = Some(SymptomEndpoint::outside(down.site.url.clone()));
         return of_server(facts, down, &Site { workload, ..down.site.clone() });
     }
+    if matches!(down.site.failure?, CheckFailure::Dns | CheckFailure::Loopback | CheckFailure::Metadata) {
+        // The same holds if the name leads nowhere. No request has reached the workload.
+        return of_server(facts, down, &Site { workload: None, proxy: None, ..down.site.clone() });
+    }
     let known = match found {
         Some(found) if found.is(SiteState::Doubtful) => return None,
         Some(found) if !found.is(SiteState::Up) && !found.is(SiteState::Unknown) => found.site,
@@ -93,6 +97,10 @@ fn of_server(facts: &Facts<'_>, Checked { host, site }: Checked<'_>, known: &Sit
     let since = host.clock.ours(site.since);
     let workload = known.workload.clone().filter(|_| failure.is_of_request());
     let server = located(facts, host, &workload.unwrap_or_else(|| known.front()));
+    // A check that has never passed is probably wrong, and a response from outside shows that the host reaches the server.
+    let is_outside = known.workload.is_none() && known.proxy.is_none() && site.address.is_none();
+    let has_responded = matches!(failure, CheckFailure::Status(_) | CheckFailure::MissingText);
+    let is_host_a_witness = server.name == site.url || (is_outside && has_responded);
     let mut finding = match facts.lost_with(&server) {
         Some(lost) => Finding::new(lost.subject(), lost.statement(), since),
         None if facts.is_down(&server) => Finding::of_absence(facts, &server, since),
@@ -104,7 +112,7 @@ fn of_server(facts: &Facts<'_>, Checked { host, site }: Checked<'_>, known: &Sit
     finding.evidence.push(format!("the checks of {} from {} fail: {failure}", site.url, host.graph.name()));
     // Nobody has promised that a listener has a page at its root.
     let is_critical = site.has_worked || site.source != SiteSource::Listener;
-    Some(Finding { detail: Detail::Site(site.url.clone()), ..finding.critical_if(is_critical) })
+    Some(Finding { detail: Detail::Site(site.url.clone()), is_host_a_witness, ..finding.critical_if(is_critical) })
 }
 
 /// A proxy is a suspect if most of its workloads fail their checks, or if only it has just changed. This opens no problem.

@@ -1,8 +1,9 @@
 //! Sites that are down, and the alerts of the operator. `web` is the proxy of `api` and `admin`.
 
 use diagnosis::{Silence, Silences};
-use topology::model::fact::{CheckFailure, ExitCause, Fact, Site, SiteSource, SiteState, SymptomEndpoint};
+use topology::model::fact::{CheckFailure, ExitCause, Fact, Limit, Site, SiteSource, SiteState, SymptomEndpoint};
 use topology::model::metrics::MetricSummary;
+use topology::model::signal::{Holder, Signal};
 
 use crate::shop::{ADMIN, API, DB, Incident, PAYMENT, Service, Shop, WEB, peer};
 
@@ -79,6 +80,38 @@ fn a_check_that_has_never_passed_hides_no_outage() {
     shop.put("b", Fact::Site(Site { has_worked: false, ..wrong }));
     shop.find(API, BAD_GATEWAY);
     assert_eq!(shop.lines(), ["Critical https://api.test site-down []", "Critical api site-down [web]"]);
+}
+
+#[test]
+fn a_name_that_leads_nowhere_is_no_fault_of_its_workload() {
+    let mut shop = Shop::new();
+    let workload = Some(SymptomEndpoint { name: "shop/api".to_owned(), host: Some(peer("a")), container: None });
+    let site = shop.site("api", SiteSource::Given, Some(CheckFailure::Dns));
+    shop.put("b", Fact::Site(Site { workload, name: Some("Orders".to_owned()), ..site }));
+    let problem = shop.problem();
+    assert_eq!((&*problem.subject, &*problem.impact), ("api.test", "The site Orders (https://api.test) is down"));
+}
+
+#[test]
+fn several_mistyped_checks_are_no_fault_of_the_host_that_runs_them() {
+    let mut shop = Shop::new();
+    for name in ["one", "two", "three", "four"] {
+        let wrong = shop.site(name, SiteSource::Shared, Some(CheckFailure::Dns));
+        shop.put("c", Fact::Site(Site { has_worked: false, ..wrong }));
+    }
+    let summaries = Vec::from_iter(shop.problems().into_iter().map(|problem| problem.summary));
+    assert!(summaries.len() == 4 && summaries.iter().all(|it| it.contains("never passed")), "{summaries:?}");
+}
+
+#[test]
+fn a_full_disk_of_the_checking_host_does_not_explain_a_response_from_outside() {
+    let mut shop = Shop::new();
+    let full =
+        Signal::Usage { holder: Holder::Host, limit: Limit::Space, object: "/".to_owned(), percent: 100, max: 64 };
+    shop.signals.push(("c", full));
+    shop.pass(60);
+    shop.check_from("c", BAD_GATEWAY);
+    assert_eq!(shop.lines(), ["Critical api.test site-down []", "Warning c disk-full []"]);
 }
 
 #[test]
