@@ -151,7 +151,9 @@ impl Attempt {
             drop(timeout(DISCARD_MAX, read_until(body, None)).await);
             return Ok(());
         };
-        if read_until(body, Some(text)).await { Ok(()) } else { Err(CheckFailure::MissingText) }
+        let has_text = read_until(body, Some(text)).await;
+        outcome.duration = Some(began.elapsed());
+        if has_text { Ok(()) } else { Err(CheckFailure::MissingText) }
     }
 
     async fn connect(&self, outcome: &mut Outcome) -> Result<Box<dyn Transport>, CheckFailure> {

@@ -45,7 +45,7 @@ pub struct CheckOptions {
     pub status: Option<u16>,
     /// A text that the body must contain.
     pub text: Option<String>,
-    /// The longest time until the head of the response, or until the connection of a TCP check.
+    /// The longest time until the head of the response and its expected text, or until the connection of a TCP check.
     pub max_time: Option<Duration>,
 }
 
@@ -182,6 +182,10 @@ pub fn is_metadata(address: IpAddr) -> bool {
     match address.to_canonical() {
         IpAddr::V4(address) if address.is_link_local() => true,
         IpAddr::V6(address) if address.is_unicast_link_local() => true,
+        // The prefix of NAT64, from RFC 6052.
+        IpAddr::V6(address) if address.segments().starts_with(&[0x64, 0xff9b, 0, 0, 0, 0]) => {
+            is_metadata(Ipv4Addr::from_bits(address.to_bits() as u32).into())
+        }
         address => METADATA_ADDRESSES.contains(&address),
     }
 }
@@ -193,7 +197,15 @@ fn parse_url(text: &str) -> Result<Url, InvalidCheck> {
     if text.contains(char::is_whitespace) {
         return Err(InvalidCheck::Space);
     }
-    let url = Url::parse(text)?;
+    let mut url = Url::parse(text)?;
+    url.set_fragment(None);
+    if url.scheme() == "tcp" {
+        // The parser normalises only the schemes that it knows.
+        url.set_host(Some(&Host::parse(url.host_str().unwrap_or_default())?.to_string()))?;
+        if url.path() == "/" {
+            url.set_path("");
+        }
+    }
     if !url.username().is_empty() || url.password().is_some() {
         return Err(InvalidCheck::Credentials);
     }
@@ -205,7 +217,7 @@ fn parse_url(text: &str) -> Result<Url, InvalidCheck> {
     }
 }
 
-/// The address in a URL, or else its name in lower case. The parser of URLs leaves the host of `tcp://` as it is written.
+/// The address in a URL, or else its name in lower case.
 fn server_of(url: &Url) -> Result<IpAddr, String> {
     match Host::parse(url.host_str().unwrap_or_default()) {
         Ok(Host::Ipv4(address)) => Ok(address.into()),
@@ -230,6 +242,7 @@ mod tests {
             ("https://Shop.example:443/", Ok("https://shop.example")),
             ("http://a/b?token=made-up-secret", Ok("http://a/b?token=***")),
             ("tcp://[::1]:5432 max-time=1s", Ok("tcp://[::1]:5432")),
+            ("tcp://München.Test:80/", Ok("tcp://xn--mnchen-3ya.test:80")),
             ("shop.example", Err(InvalidCheck::Scheme)),
             ("http://a,http://b", Err(InvalidCheck::Order)),
             ("http://a text=ok max-time=1s", Err(InvalidCheck::Order)),
@@ -243,6 +256,12 @@ mod tests {
         for (text, want) in cases {
             assert_eq!(text.parse().map(|check: GivenCheck| check.shown_url()), want.map(str::to_owned), "{text}");
         }
+    }
+
+    #[test]
+    fn what_no_server_sees_makes_no_other_check() {
+        let url = |text: &str| text.parse::<GivenCheck>().unwrap().url;
+        assert_eq!([url("http://a/b#c"), url("tcp://A:1/")], [url("http://a/b"), url("tcp://a:1")]);
     }
 
     #[test]
@@ -264,8 +283,14 @@ mod tests {
             for host in ["127.1", "0x7f000001", "0.0.0.0", "[::]", "[::ffff:127.0.0.1]", "LocalHost.", "a.localhost"] {
                 assert!(parse(host).unwrap().is_on_loopback(), "{scheme} {host}");
             }
-            let services =
-                ["169.254.169.254", "2852039166", "[::ffff:a9fe:a9fe]", "[fd00:ec2::254]", "Metadata.google.internal."];
+            let services = [
+                "169.254.169.254",
+                "2852039166",
+                "[::ffff:a9fe:a9fe]",
+                "[64:ff9b::a9fe:a9fe]",
+                "[fd00:ec2::254]",
+                "Metadata.google.internal.",
+            ];
             for host in services {
                 assert_eq!(parse(host), Err(InvalidCheck::Metadata), "{scheme} {host}");
             }
