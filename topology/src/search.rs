@@ -73,7 +73,7 @@ pub struct SearchResult {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub incomplete: Option<MissingMetrics>,
-    /// Whether the search can be an alert that covers the nodes of this view.
+    /// Whether the search can be an alert that covers the nodes of this view. In the view of containers, one about hosts counts too.
     #[serde(rename = "isCondition", skip_serializing_if = "std::ops::Not::not")]
     pub is_condition: bool,
 }
@@ -94,7 +94,10 @@ impl Search {
         let matches: BTreeMap<NodeId, Vec<String>> =
             searched.find(&self.0).into_iter().map(|(id, reasons)| (id.clone(), reasons)).collect();
         let incomplete = MissingMetrics::of(&self.0, view.kind(), cluster);
-        let is_condition = alert::covers(&self.0, view.kind());
+        // `disk > 85%` finds no container, and whoever types it there means the hosts.
+        let means_hosts = view.kind() == ViewKind::Containers && matches.is_empty();
+        let is_condition =
+            alert::covers(&self.0, view.kind()) || (means_hosts && alert::covers(&self.0, ViewKind::Hosts));
         SearchResult { hidden: view.nodes().count() - matches.len(), matches, incomplete, is_condition }
     }
 

@@ -37,7 +37,11 @@ async fn remove(args: &RuleArgs) -> Result<()> {
     let text = args.rule.trim();
     let mesh = Mesh::read(&args.reach).await?;
     let Alerts { rules, .. } = mesh.get("/api/alerts").await?;
-    let origins = rules.iter().find(|row| row.rule == text).map_or(&[][..], |row| &row.origins);
+    let wanted = text.parse::<AlertRule>().ok();
+    let is_same =
+        |row: &&AlertRow| row.rule.parse().is_ok_and(|rule| wanted.as_ref().is_some_and(|it| it.is_same(&rule)));
+    let row = rules.iter().find(|row| row.rule == text).or_else(|| rules.iter().find(is_same));
+    let (text, origins) = row.map_or((text, &[][..]), |row| (&row.rule, &row.origins));
     let hosts = mesh.write(&Subject::set_by(text.to_owned(), origins), Decision::RemoveAlert).await?;
     print_line(format_args!("Removed the alert on {hosts}."))
 }

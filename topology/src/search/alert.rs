@@ -43,6 +43,12 @@ impl AlertRule {
         &self.views
     }
 
+    /// Whether both differ at most in their spelling, such as `disk>85 for 60s` and `disk > 85% for 1m`.
+    #[must_use]
+    pub fn is_same(&self, other: &Self) -> bool {
+        self.duration == other.duration && self.search.0.is_same(&other.search.0)
+    }
+
     /// Whether it looks at the other ends of edges, which can be on other hosts.
     #[must_use]
     pub fn follows_edges(&self) -> bool {
@@ -108,6 +114,9 @@ impl FromStr for AlertRule {
             return Err(error(at, "an alert has one line, without control characters"));
         }
         let (query, duration) = text.rsplit_once(" for ").unwrap_or((text, ""));
+        if let Some((search, _)) = query.rsplit_once(" for ").filter(|(_, end)| parse_duration(end.trim()).is_some()) {
+            return Err(error(search.len() + 1, "an alert has only one duration"));
+        }
         let search = Search::parse(query)?;
         if !is_condition(&search.0) {
             return Err(error(0, "an alert needs a comparison or a state, such as disk > 85% or health:unhealthy"));
@@ -221,6 +230,7 @@ mod tests {
             ("web memory > 90 for 5m", Err(5)),
             ("disk > 85% for ever", Err(16)),
             ("disk > full for 10m", Err(8)),
+            ("disk > 85% for 10m for 5m", Err(12)),
             ("dsk > 85% for 10m", Err(5)),
             ("nginx port:80 for 10m", Err(1)),
             ("nginx or cpu > 50% for 10m", Err(1)),
@@ -262,6 +272,15 @@ mod tests {
                 (got, _) => panic!("{search}: {got:?}"),
             }
         }
+    }
+
+    #[test]
+    fn another_spelling_is_the_same_rule() {
+        let usual = rule("host:db disk > 85% for 1m");
+        assert!(usual.is_same(&rule("HOST:db  and disk>85 for 60s")));
+        let others =
+            ["host:db disk >= 85%", "host:db disk > 86%", "host:db cpu > 85%", "-host:db disk > 85%", "disk > 85%"];
+        assert!(!others.iter().any(|other| usual.is_same(&rule(&format!("{other} for 1m")))));
     }
 
     #[test]

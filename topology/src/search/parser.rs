@@ -50,6 +50,33 @@ pub(super) enum Term {
     },
 }
 
+impl Term {
+    /// Whether both differ at most in their spelling.
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::All(own), Self::All(other)) | (Self::Any(own), Self::Any(other)) => {
+                own.len() == other.len() && own.iter().zip(other).all(|(own, other)| own.is_same(other))
+            }
+            (Self::Not(own), Self::Not(other)) => own.is_same(other),
+            (Self::Text { fields, pattern }, Self::Text { fields: other_fields, pattern: other }) => {
+                fields == other_fields && pattern == other
+            }
+            (Self::Name(own), Self::Name(other)) => own == other,
+            (
+                Self::Number { field, comparison, limit, .. },
+                Self::Number { field: other_field, comparison: other, limit: other_limit, .. },
+            ) => {
+                let agree_on = |value: &f64| comparison(value, limit) == other(value, other_limit);
+                field == other_field && [limit.next_down(), *limit, limit.next_up()].iter().all(agree_on)
+            }
+            (Self::Neighbour { end, other: own, .. }, Self::Neighbour { end: other_end, other, .. }) => {
+                end == other_end && own.is_same(other)
+            }
+            _ => false,
+        }
+    }
+}
+
 pub(super) fn parse(text: &str) -> Result<Term, SearchError> {
     let mut parser = Parser { text, at: 0, open: 0, terms: 0 };
     if text.len() > TEXT_BYTES_MAX {
@@ -253,10 +280,9 @@ impl<'a> Parser<'a> {
             return self.error(self.at, format!("a text is missing here, for example {example}"));
         }
         if word.starts_with(['<', '>']) {
-            return self.error(
-                self.at,
-                "the word before this is no field with a number, such as cpu or disk: write other texts in quotes",
-            );
+            let numbers = FIELDS.iter().filter(|field| matches!(field.kind, FieldKind::Number(_)));
+            let names = Vec::from_iter(numbers.map(|field| field.name)).join(", ");
+            return self.error(self.at, format!("write this text in quotes, or compare one of these fields: {names}"));
         }
         self.advance(word.len());
         Ok(Pattern::word(word))

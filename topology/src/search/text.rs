@@ -18,7 +18,7 @@ pub(super) enum Matching {
 }
 
 /// The text to find.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Pattern {
     /// In lower case.
     text: String,

@@ -295,7 +295,8 @@ fn an_error_names_the_place_and_the_way_out() {
         (
             "image > 5",
             7,
-            "the word before this is no field with a number, such as cpu or disk: write other texts in quotes",
+            "write this text in quotes, or compare one of these fields: port, new, age, restarts, cpu, memory, \
+            network-in, network-out, disk, disk-read, disk-written, requests, errors, latency, load, files",
         ),
         (&long, 1001, "a search has at most 1000 bytes"),
         (&many, 61, "a search has at most 30 terms"),

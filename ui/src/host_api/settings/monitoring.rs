@@ -4,6 +4,7 @@ use shared_settings::{Decision, Scoped, SharedCheck, SiteChoice, Watched, Write}
 use topology::Cluster;
 use topology::cluster::HostEntry;
 use topology::model::fact::{NotChecked, SharedChecks, Site, SiteSource};
+use topology::search::AlertRule;
 
 use super::WriteError;
 use crate::auth::Auth;
@@ -29,10 +30,7 @@ impl Change<'_> {
                 self.remove(self.watched.checks.iter().filter(|it| it.value.site_url() == *subject), "check", has_flag)
             }
             Decision::ChooseSite(choice) => self.choose_site(subject, choice.as_ref()),
-            Decision::AddAlert(rule) if self.only_on.is_some_and(|own| rule.excludes(&own.graph.host)) => {
-                Err(WriteError::elsewhere(self.auth, "the alert is about another host"))
-            }
-            Decision::AddAlert(rule) => self.replace(self.watched.alerts.iter().filter(|it| it.value == *rule)),
+            Decision::AddAlert(rule) => self.add_alert(rule),
             Decision::RemoveAlert => {
                 let has_flag = |host: &HostEntry| host.graph.monitoring.alerts.contains(subject);
                 self.remove(self.watched.alerts.iter().filter(|it| it.value.to_string() == *subject), "alert", has_flag)
@@ -59,6 +57,25 @@ impl Change<'_> {
         match why_no_host_runs(self.cluster, &scoped) {
             Some(reason) => Err(WriteError::NoEffect(format!("the check would not run: {reason}"))),
             None => Ok(()),
+        }
+    }
+
+    /// A rule for all hosts can be about one that joins later.
+    fn add_alert(&self, rule: &AlertRule) -> Result<(), WriteError> {
+        let excludes = |host: &HostEntry| rule.excludes(&host.graph.host);
+        if self.only_on.is_some_and(excludes) {
+            return Err(match self.cluster.hosts().all(|(_, host)| excludes(host)) {
+                true => WriteError::NoEffect("this alert could never fire, because `host:` matches no host".to_owned()),
+                false => WriteError::elsewhere(self.auth, "the alert is about another host"),
+            });
+        }
+        let shared =
+            self.watched.alerts.iter().filter(|it| self.only_on.is_none_or(|own| it.concerns(&own.graph.peer)));
+        let of_flags =
+            self.only_on.iter().flat_map(|own| &own.graph.monitoring.alerts).filter_map(|it| it.parse().ok());
+        match shared.map(|it| it.value.clone()).chain(of_flags).find(|old| old != rule && old.is_same(rule)) {
+            Some(old) => Err(WriteError::NoEffect(format!("this alert exists as `{old}`"))),
+            None => self.replace(self.watched.alerts.iter().filter(|it| it.value == *rule)),
         }
     }
 

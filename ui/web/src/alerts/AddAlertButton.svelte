@@ -12,16 +12,21 @@
   }
   let { writer, query, ondone }: Props = $props();
 
+  /** People also type a whole rule into the search. */
+  const hasDuration = $derived(/ for \d\S*$/.test(query.trim()));
+  const rule = $derived(hasDuration ? query.trim() : `${query.trim()} for 5m`);
+  const label = $derived(hasDuration ? alertStrings.add : alertStrings.fromSearch);
+
   async function add(): Promise<void> {
     const { session } = writer;
-    if (!(await save(writer, { kind: "add-alert", subject: `${query.trim()} for 5m` }, []))) return;
+    if (!(await save(writer, { kind: "add-alert", subject: rule }, []))) return;
     session.go.openProblem(ALL_ALERTS);
     ondone();
   }
 </script>
 
 {#if offersMonitoring(writer)}
-  <p><SettingButton {writer} label={alertStrings.fromSearch} hint={alertStrings.addHint} onclick={add} /></p>
+  <p><SettingButton {writer} {label} hint={alertStrings.addHint} onclick={add} /></p>
 {/if}
 
 <style>
