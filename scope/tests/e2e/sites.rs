@@ -103,7 +103,7 @@ fn a_site_of_caddy_is_found_with_and_without_a_label_and_makes_no_edge() {
 
     docker.docker(&["exec", "app", "busybox", "rm", "/tmp/index.html"]);
     wait_outage(&api, "alpha/app fails the check of https://shop.test (status 404)");
-    docker.docker(&["stop", "app"]);
+    docker.docker(&["rm", "--force", "app"]);
     wait_site(&api, "https://shop.test", "paused");
 }
 
