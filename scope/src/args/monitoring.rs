@@ -38,7 +38,7 @@ pub(crate) struct AddCheckArgs {
     #[arg(long, value_name = "NUMBER")]
     pub(crate) status: Option<u16>,
 
-    /// A text that the first 256 KB of the response must contain
+    /// A text that the first 256 KB of the response must contain, in UTF-8
     #[arg(long)]
     pub(crate) text: Option<String>,
 
@@ -46,7 +46,7 @@ pub(crate) struct AddCheckArgs {
     #[arg(long, value_name = "DURATION", value_parser = response_time)]
     pub(crate) max_time: Option<Duration>,
 
-    /// The host that runs it. A URL on loopback needs this [default: two hosts]
+    /// The host that runs it. In a mesh, a URL on loopback needs this [default: two hosts]
     #[arg(long, value_name = "NAME")]
     pub(crate) host: Option<String>,
 

@@ -44,7 +44,11 @@ async fn add(args: &AddCheckArgs) -> Result<()> {
         let hosts = choose(&mesh, found, None).await?;
         return print_line(format_args!("{} is turned on again on {hosts}.", found.route));
     }
-    let host = args.host.as_deref().map(|name| full_host_name(&mesh, name)).transpose()?;
+    let host = match (&args.host, &mesh.peers[..]) {
+        (Some(name), _) => Some(full_host_name(&mesh, name)?),
+        (None, [only]) if check.is_on_loopback() => Some(only.host.clone()),
+        (None, _) => None,
+    };
     ensure!(
         host.is_some() || !check.is_on_loopback(),
         "a URL on loopback means another server on each host: add --host NAME"
@@ -118,7 +122,7 @@ async fn choose(mesh: &Mesh, site: &FoundSite, choice: Option<SiteChoice>) -> Re
 /// The sites with this URL, or else those with this name or route, or with this URL on loopback.
 fn matching<'a>(sites: &'a [SiteRow], wanted: &str) -> Vec<&'a SiteRow> {
     let normal = wanted.parse().map_or_else(|_| wanted.to_owned(), |check: GivenCheck| check.shown_url());
-    let url = if wanted.contains('#') { wanted } else { &normal };
+    let url = if sites.iter().any(|site| site.url == wanted) { wanted } else { &normal };
     let place = url.split_once("://").map_or(url, |(_, place)| place);
     let is_meant = |site: &&SiteRow| {
         site.name.as_deref() == Some(wanted)

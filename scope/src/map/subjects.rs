@@ -111,32 +111,42 @@ impl Mesh {
             hosts: host.into_iter().cloned().collect(),
         };
         let peer = &self.requests.peer;
-        if name.contains("://") {
-            let Sites { sites } = peer.get("/api/sites").await?;
-            // The URL of a site on the loopback interface ends in the name of its host.
-            let is_called = |url: &str| url.trim_end_matches('/') == name.trim_end_matches('/');
-            let own = self.peers.iter().find(|peer| peer.is_self).map(|peer| format!("#{}", peer.host));
-            let is_own = |url: &str| own.as_ref().and_then(|own| url.strip_suffix(own)).is_some_and(is_called);
-            let site = sites.iter().find(|site| is_called(&site.url) || is_own(&site.url));
-            if let Some(site) = site {
-                // The problem of a site is on the host of its workload, and otherwise on those that check it.
-                let server = site.workload.as_ref().and_then(|workload| workload.host.as_ref());
-                let checkers = self.peers.iter().filter(|peer| server.is_none() && site.hosts.contains(&peer.host));
-                let hosts = checkers.map(|peer| &peer.id).chain(server).cloned().collect();
-                return Ok(vec![Subject { name: site.url.clone(), hosts }]);
-            }
+        let site = self.site(name).await?;
+        if name.contains("://") && site.is_some() {
+            return Ok(Vec::from_iter(site));
         }
         let matches: Vec<NameMatch> = peer.get(&format!("/api/containers?name={}&groups=1", encoded(name))).await?;
         let containers = matches.iter().flat_map(|found| &found.containers);
         let mut found = Vec::from_iter(containers.map(|container| on(&container.subject, Some(&container.host))));
         found.extend(self.hosts_called(name).map(|peer| on(&peer.host, Some(&peer.id))));
         // A removed container is only the subject of a problem or a silence.
-        let is_called = |subject: &str| subject == name || subject.rsplit('/').next() == Some(name);
+        let as_rule = format!(" ({name})");
+        let is_called =
+            |subject: &str| subject == name || subject.rsplit('/').next() == Some(name) || subject.ends_with(&as_rule);
         let problems = self.problems.problems.iter().filter(|problem| is_called(&problem.subject));
         found.extend(problems.chain(self.problem(name)).map(Subject::of));
         let silences = self.problems.silences.iter().filter(|silence| is_called(&silence.subject));
         found.extend(silences.map(|silence| on(&silence.subject, silence.host.as_ref())));
-        Ok(found)
+        Ok(if found.is_empty() { Vec::from_iter(site) } else { found })
+    }
+
+    /// The site with this name or this URL. Notifications leave out the scheme.
+    async fn site(&self, name: &str) -> Result<Option<Subject>> {
+        let Sites { sites } = self.get("/api/sites").await?;
+        let is_called = |url: &str| {
+            let place = url.split_once("://").map_or(url, |(_, place)| place);
+            [url, place].iter().any(|text| text.trim_end_matches('/') == name.trim_end_matches('/'))
+        };
+        // The URL of a site on the loopback interface ends in the name of its host.
+        let own = self.peers.iter().find(|peer| peer.is_self).map(|peer| format!("#{}", peer.host));
+        let is_own = |url: &str| own.as_ref().and_then(|own| url.strip_suffix(own)).is_some_and(is_called);
+        let site = sites.iter().find(|it| it.name.as_deref() == Some(name) || is_called(&it.url) || is_own(&it.url));
+        Ok(site.map(|site| {
+            // The problem of a site is on the host of its workload, and otherwise on those that check it.
+            let server = site.workload.as_ref().and_then(|workload| workload.host.as_ref());
+            let checkers = self.peers.iter().filter(|peer| server.is_none() && site.hosts.contains(&peer.host));
+            Subject { name: site.url.clone(), hosts: checkers.map(|peer| &peer.id).chain(server).cloned().collect() }
+        }))
     }
 
     pub(super) fn hosts_called<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a PeerReport> {
@@ -163,6 +173,8 @@ impl Mesh {
     fn hosts_to_ask(&self, hosts: &BTreeSet<HostId>) -> Result<Vec<&PeerReport>> {
         let live = || self.peers.iter().filter(|peer| peer.life == ReportedLiveness::Live && !peer.host.is_empty());
         let mut asked = Vec::from_iter(live().filter(|peer| hosts.contains(&peer.id) && !self.requests.has_key()));
+        // Other hosts are more likely to refuse, and then nothing should have changed.
+        asked.sort_by_key(|peer| peer.is_self);
         if asked.is_empty() {
             let any = live().min_by_key(|peer| !peer.is_self);
             asked.push(any.context("this peer reaches no host; `scope status` says why")?);

@@ -132,7 +132,7 @@ fn a_single_host_takes_checks_and_alerts_without_a_restart_and_refuses_bad_ones(
     let refused: [(&[&str], &str); 7] = [
         (&["check", "add", "ftp://shop.test"], "tcp://"),
         (&["check", "add", "http://169.254.169.254/latest"], "metadata"),
-        (&["check", "add", "http://127.0.0.1"], "--host"),
+        (&["alert", "add", "cpu>99 for 60m"], "exists as"),
         (&["check", "add", "http://shop.test", "--host", "omega"], "no host is called omega"),
         (&["alert", "add", "disk > 100% for 1m"], "never fire"),
         (&["alert", "rm", "disk > 1% for 1m"], "no such"),
@@ -145,13 +145,15 @@ fn a_single_host_takes_checks_and_alerts_without_a_restart_and_refuses_bad_ones(
     }
     wait_entries(&host, &[of_flag]);
 
-    assert!(run(&["check", "add", "http://127.0.0.1", "--host", "alpha", "--name", "shop"]).status.success());
+    assert!(run(&["check", "add", "http://127.0.0.1", "--name", "shop"]).status.success());
     assert_eq!(wait_site(&peer.api(), "http://127.0.0.1#alpha", "up")["name"], "shop");
     assert!(run(&["alert", "add", "errors > 1% for 1m"]).status.success());
     wait_for("the lacking source", || {
         let listed = String::from_utf8_lossy(&run(&["alert", "ls"]).stdout).into_owned();
         ensure(listed.contains("requests") && listed.contains("alpha"), || listed)
     });
+    let planned = run(&["silence", "shop", "--reason", "new disk"]);
+    assert!(String::from_utf8_lossy(&planned.stdout).starts_with("http://127.0.0.1#alpha is under"), "{planned:?}");
     assert!(run(&["check", "rm", "shop"]).status.success());
     wait_entries(&host, &[of_flag, "errors > 1% for 1m"]);
 }

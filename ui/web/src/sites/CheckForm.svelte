@@ -1,5 +1,6 @@
 <!-- Adds a check, or replaces one. -->
 <script lang="ts">
+  import { notice } from "../kit/notice.svelte";
   import { writersOf } from "../settings/origins";
   import { save, type Writer } from "../settings/save";
   import SettingForm from "../settings/SettingForm.svelte";
@@ -12,9 +13,11 @@
     writer: Writer;
     /** The site that the form begins with. */
     site?: Site;
+    /** The sites whose checks a new one must not replace. */
+    others?: readonly Site[];
     onsaved: () => void;
   }
-  let { writer, site, onsaved }: Props = $props();
+  let { writer, site, others = [], onsaved }: Props = $props();
 
   const { form } = siteStrings;
   const NO_OPTIONS: CheckOptions = { name: "", status: null, text: "", maxTimeMs: null, checkedBy: "" };
@@ -32,6 +35,10 @@
   }
 
   async function add(): Promise<boolean> {
+    if (others.some((other) => other.options && other.url === url.trim().replace(/\/$/, ""))) {
+      notice.show(siteStrings.exists, "problem");
+      return false;
+    }
     const own = writer.session.state.peer;
     const namedHosts = own?.hostname === options.checkedBy ? [own.id] : [];
     const hosts = site?.options ? writersOf(site.origins) : namedHosts;

@@ -45,7 +45,9 @@
 </script>
 
 <h2>{viewStrings.sites}</h2>
-{#if offersMonitoring(writer)}<div class="add"><CheckForm {writer} {onsaved} /></div>{/if}
+{#if offersMonitoring(writer)}<div class="add">
+    <CheckForm {writer} others={sites ?? []} {onsaved} />
+  </div>{/if}
 {#if hasFailed}<p class="footnote" role="alert">{siteStrings.failed}</p>{/if}
 {#if sites?.length}
   <p class="minor">{siteStrings.legend}</p>

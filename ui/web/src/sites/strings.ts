@@ -38,6 +38,7 @@ export const siteStrings = {
   checkedBy: ({ hosts }: Site): string => (hosts.length > 0 ? `Checked by ${hosts.join(", ")}.` : ""),
   add: "Add check",
   addHint: "scope calls this URL once a minute. Everybody who sees the map sees it.",
+  exists: "This URL has a check already. Edit it in the table.",
   edit: "Edit",
   form: {
     url: "URL",
