@@ -59,7 +59,7 @@ fn units_are_workloads_and_each_of_their_failures_is_one_problem() {
         let changes = systemd.run("scope", &["changes"]);
         ensure(changes.lines().any(|line| line.contains("queue") && line.contains("exit code 137")), || changes)
     });
-    wait_problems(&api, &["critical: alpha/nginx crashed"]);
+    wait_problems(&api, &["critical: alpha/nginx was killed with exit code 137"]);
     systemd.run("sh", &["-c", "echo 'lisen 80;' >/etc/nginx/conf.d/typo.conf && ! systemctl start nginx"]);
     wait_problems(&api, &["critical: alpha/nginx has failed to start"]);
     wait_for("the line from the journal, and the edit", || {
