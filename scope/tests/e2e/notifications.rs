@@ -252,7 +252,7 @@ fn e_mail_arrives_only_over_a_connection_that_the_url_allows() {
         let message = format!("ada@example.org ops+{number}@example.org\n[scope] Critical: This is a test of scope\n");
         assert_eq!(inbox.text().contains(&message), want.starts_with("sent"), "{url}: {}", inbox.text());
     }
-    assert!(inbox.text().contains("Nothing is broken") && inbox.text().contains("- somebody has run"));
+    assert!(inbox.text().contains("Nothing is broken") && inbox.text().contains("- somebody has asked"));
 }
 
 #[test]
