@@ -2,7 +2,7 @@ import { fireEvent, render, screen } from "@testing-library/svelte";
 import { afterEach, expect, test, vi } from "vitest";
 import ActionBar from "../src/control/ActionBar.svelte";
 import { Jobs } from "../src/control/jobs.svelte";
-import { endsOf } from "../src/model/change-marks";
+import { endsOf } from "../src/protocol/ids";
 import { targetOf } from "../src/control/control";
 import { parseEdge } from "../src/protocol/edge-details";
 import { fold, MapNodes } from "../src/overview/folding";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { edgeKey } from "../src/layout/geometry";
+import { edgeKey } from "../src/protocol/ids";
 import { parseEdge, RELATIONS_MAX } from "../src/protocol/edge-details";
 import { parseEdgeColumns, traffic, type EdgeStats } from "../src/protocol/edges";
 import { INITIAL, reduce, type State } from "../src/model/state";

@@ -1,5 +1,5 @@
 /** Builds nodes for tests. Each test only specifies the fields that it needs. */
-import { edgeKey } from "../src/layout/geometry";
+import { edgeKey } from "../src/protocol/ids";
 import type { ChangeMark, ChangeMarks } from "../src/model/change-marks";
 import { Graph } from "../src/model/graph";
 import { parseNode, type NodeSummary } from "../src/protocol/protocol";

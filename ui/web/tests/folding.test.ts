@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { titleOf } from "../src/layout/boxes";
-import { edgeKey } from "../src/layout/geometry";
-import { foldMarks } from "../src/model/change-marks";
+import { titleOf } from "../src/overview/box-names";
+import { edgeKey } from "../src/protocol/ids";
+import { foldMarks } from "../src/overview/fold-marks";
 import { fold, foldStats, MapNodes, type Folding, newOnMap, NOTHING_SHOWN } from "../src/overview/folding";
 import { groupingChoices, groupOf } from "../src/overview/grouping";
 import type { NodeSummary } from "../src/protocol/protocol";

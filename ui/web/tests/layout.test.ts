@@ -1,6 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { arrange, ASPECT } from "../src/layout/arrange";
-import { boxTitled, FREE, LEFT, RIGHT, type Area } from "../src/layout/boxes";
+import type { Area } from "../src/layout/boxes";
+import { boxTitled, FREE, LEFT, RIGHT } from "../src/overview/box-names";
 import {
   cellAt,
   contains,

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { edgeKey } from "../src/layout/geometry";
+import { edgeKey } from "../src/protocol/ids";
 import { NO_EDGE_STATS } from "../src/protocol/edges";
 import { LiveNodes } from "../src/protocol/live";
 import type { Diff } from "../src/protocol/protocol";

@@ -4,7 +4,6 @@ import { boundsOf, directCurve, sample } from "../src/layout/curve";
 import {
   cellAt,
   contains,
-  edgeKey,
   FOOT,
   NODE_RADIUS,
   overlap,
@@ -13,6 +12,7 @@ import {
   type LayoutNode,
   type Point,
 } from "../src/layout/geometry";
+import { edgeKey } from "../src/protocol/ids";
 import { LayoutService } from "../src/layout/messages";
 import { commonEdges } from "../src/overview/common-edges";
 import { fold, MapNodes } from "../src/overview/folding";

@@ -6,7 +6,7 @@ import type { NodeSummary } from "../src/protocol/protocol";
 import { IN_TROUBLE, matching } from "../src/search/search";
 import { INITIAL } from "../src/model/state";
 import { EMPTY_VIEW, type View } from "../src/model/url";
-import { edgeKey } from "../src/layout/geometry";
+import { edgeKey } from "../src/protocol/ids";
 import type { EdgeStats } from "../src/protocol/edges";
 import { byId, chain, finish, node } from "./fixtures";
 

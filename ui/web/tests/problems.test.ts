@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { problemSpansOf } from "../src/history/axis";
-import { endsOf } from "../src/model/change-marks";
+import { endsOf } from "../src/protocol/ids";
 import { groupOf } from "../src/overview/grouping";
 import { NO_PROBLEMS, parseProblems } from "../src/problems/problems";
 import type { NodeSummary } from "../src/protocol/protocol";

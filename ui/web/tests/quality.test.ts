@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { cluster } from "../e2e/synthetic.mjs";
-import { LEFT } from "../src/layout/boxes";
+import { LEFT } from "../src/overview/box-names";
 import { LayoutService } from "../src/layout/messages";
 import { DEFAULT_GROUPING } from "../src/overview/grouping";
 import { parseNode } from "../src/protocol/protocol";

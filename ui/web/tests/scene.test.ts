@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { fit, reveal, toMap, toScreen, zoomAt, type Camera, type Viewport } from "../src/scene/camera";
 import { directCurve, distanceTo, endDirection, loopCurve, sample } from "../src/layout/curve";
-import { edgeKey, FOOT, NODE_RADIUS } from "../src/layout/geometry";
+import { FOOT, NODE_RADIUS } from "../src/layout/geometry";
+import { edgeKey } from "../src/protocol/ids";
 import type { LayoutReply } from "../src/layout/messages";
 import { glyphOf } from "../src/appearance/glyphs";
 import { weightOfStyle } from "../src/appearance/edge-style";

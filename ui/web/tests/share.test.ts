@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { edgeKey } from "../src/layout/geometry";
+import { edgeKey } from "../src/protocol/ids";
 import { parseStats } from "../src/protocol/edges";
 import { parseLoginLink, withoutLogin } from "../src/account/login";
 import type { NodeSummary } from "../src/protocol/protocol";

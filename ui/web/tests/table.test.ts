@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { edgeKey } from "../src/layout/geometry";
+import { edgeKey } from "../src/protocol/ids";
 import { nodeTraffic } from "../src/model/node-traffic";
 import type { NodeSummary } from "../src/protocol/protocol";
 import { formatHash, parseHash } from "../src/model/url";

@@ -1,5 +1,5 @@
 /** Finds the nodes and edges of the map that rows are about. */
-import { edgeKey } from "../layout/geometry";
+import { edgeKey } from "../protocol/ids";
 import type { ChangeMark, ChangeMarks } from "../model/change-marks";
 import type { NodeSummary } from "../protocol/protocol";
 import type { Card } from "../model/url";

@@ -1,6 +1,7 @@
 /** What can be done with a node: its target on a host, and the actions. */
 import { rowOf, stateOf, workloadOf } from "../model/collections";
-import { CONTAINER, HOST, PANE_ACTIONS, type PaneAction } from "./pane";
+import { PANE_ACTIONS, type PaneAction } from "./pane";
+import { CONTAINER, HOST } from "../protocol/ids";
 import { list, quantity, shownText, text, withId, type Fields } from "../protocol/parse";
 import type { NodeDetail } from "../protocol/node-details";
 import type { NodeSummary } from "../protocol/protocol";

@@ -1,13 +1,7 @@
 /** The panes in which logs and terminals open, and their addresses. */
 import type { Target } from "./control";
 import type { NodeCard } from "../model/url";
-
-/** Endings of node ids. */
-export const HOST = ";<host>";
-export const CONTAINER = ";<container>";
-
-/** The beginning of the ID of a systemd unit or a program. */
-export const HOST_WORKLOAD = "unit-";
+import { HOST, CONTAINER } from "../protocol/ids";
 
 /** Actions that open a pane. */
 export const PANE_ACTIONS = ["logs", "exec", "attach", "inspect", "shell"] as const;

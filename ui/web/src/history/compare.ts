@@ -1,6 +1,6 @@
 /** Compares two moments. The result is one map with the nodes and edges of both, and a mark on each difference. */
-import { edgeKey } from "../layout/geometry";
-import { endsOf, type ChangeMarks } from "../model/change-marks";
+import { edgeKey, endsOf } from "../protocol/ids";
+import type { ChangeMarks } from "../model/change-marks";
 import type { StatsByEdge } from "../protocol/edges";
 import { groupOf } from "../overview/grouping";
 import type { NodeSummary } from "../protocol/protocol";

@@ -3,7 +3,7 @@
  * Times that the user passes meanwhile are skipped.
  */
 import { untrack } from "svelte";
-import { edgeKey } from "../layout/geometry";
+import { edgeKey } from "../protocol/ids";
 import { sentence } from "../model/format";
 import { fields } from "../protocol/parse";
 import { INITIAL } from "../model/state";

@@ -1,12 +1,10 @@
 <!-- A tooltip of several lines. Screen readers skip it, so the element that it describes needs a label of its own. -->
 <script lang="ts">
-  import type { Point } from "../layout/geometry";
-
   interface Props {
     /** The first line is the title. */
     lines: readonly string[];
     /** A position in the window. The tooltip is below it if there is room, and otherwise above it. */
-    at: Point;
+    at: { x: number; y: number };
   }
   let { lines, at }: Props = $props();
 

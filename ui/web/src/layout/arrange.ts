@@ -6,7 +6,8 @@
  * Clients outside the cluster are at the left. Servers outside are below the box of their clients, or else at the right.
  */
 import { blockOf, bordered, gridOf, joined, withSingles, type Block } from "./blocks";
-import { AREA_GAP, FREE, LEFT, RIGHT, titleOf, type Area } from "./boxes";
+import { AREA_GAP, type Area } from "./boxes";
+import { FREE, LEFT, RIGHT, titleOf } from "../overview/box-names";
 import { splitGraph } from "./communities";
 import { coordinates, isotonic } from "./coordinates";
 import {

@@ -143,11 +143,6 @@ export function predecessors(count: number, edges: readonly (readonly [number, n
   );
 }
 
-/** A unique key for an edge. The two ids are separated by NUL, a character that ids never contain. */
-export function edgeKey(from: string, to: string): string {
-  return `${from}\u0000${to}`;
-}
-
 /** Returns `list[index]`. Throws if there is no such element. */
 export function at<T>(list: ArrayLike<T>, index: number): T {
   const value = list[index];

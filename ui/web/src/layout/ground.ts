@@ -2,7 +2,8 @@
  * Stores which parts of the map are taken, and finds free places. Nodes are in a hash grid, so checking a place takes the same
  * time on small and large maps.
  */
-import { AREA_GAP, framed, titleOf, type Area } from "./boxes";
+import { AREA_GAP, framed, type Area } from "./boxes";
+import { titleOf } from "../overview/box-names";
 import {
   cellAt,
   contains,

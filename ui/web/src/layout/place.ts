@@ -5,7 +5,8 @@
  */
 import { ASPECT, arrange, arrangeNodes } from "./arrange";
 import { movedTo, type Block } from "./blocks";
-import { AREA_GAP, FREE, LEFT, RIGHT, titleOf, type Area } from "./boxes";
+import { AREA_GAP, type Area } from "./boxes";
+import { FREE, LEFT, RIGHT, titleOf } from "../overview/box-names";
 import {
   at,
   cellAt,

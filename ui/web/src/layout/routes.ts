@@ -3,7 +3,8 @@
  * nothing is in the way. Other edges go along the lines of a grid, like streets in a town: see `street-map.ts`. Edges with the
  * same client or the same server share a street, so they seem to be one line that has branches. Other edges go beside it.
  */
-import { LEFT, RIGHT, type Area } from "./boxes";
+import type { Area } from "./boxes";
+import { LEFT, RIGHT } from "../overview/box-names";
 import {
   boundsOf,
   directCurve,

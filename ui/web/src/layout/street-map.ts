@@ -2,7 +2,8 @@
  * The places where edges can go: a grid of points over the whole map. It stores what is at each point, and which edges already
  * pass it.
  */
-import { LEFT, RIGHT, titleOf, titleBar, type Area } from "./boxes";
+import { titleBar, type Area } from "./boxes";
+import { LEFT, RIGHT, titleOf } from "../overview/box-names";
 import {
   at,
   cellAt,

@@ -1,5 +1,6 @@
 <script lang="ts">
-  import { foldMarks, type ChangeMarks } from "../model/change-marks";
+  import type { ChangeMarks } from "../model/change-marks";
+  import { foldMarks } from "../overview/fold-marks";
   import { changeLayer } from "../paint/change-layer";
   import type { MapView } from "../scene/map";
   import type { Session } from "../session";

@@ -1,6 +1,7 @@
 <script lang="ts">
   import { strings } from "../strings";
-  import { edgeKey, type Point } from "../layout/geometry";
+  import type { Point } from "../layout/geometry";
+  import { edgeKey } from "../protocol/ids";
   import { loadLogos } from "../logos/logos.svelte";
   import { partOf, roomOf } from "../overview/overview";
   import { layoutOf } from "../model/url";

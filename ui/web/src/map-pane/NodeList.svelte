@@ -1,6 +1,7 @@
 <script lang="ts">
   import { untrack } from "svelte";
-  import { edgeKey, type Point } from "../layout/geometry";
+  import type { Point } from "../layout/geometry";
+  import { edgeKey } from "../protocol/ids";
   import type { ChangeMark } from "../model/change-marks";
   import { CARD } from "../overview/folding";
   import { listedNodes, type Graph } from "../model/graph";

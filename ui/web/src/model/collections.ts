@@ -1,9 +1,6 @@
 /** Pods, workloads and Kubernetes Services. The peer calls these nodes collections, because they contain replicas. */
 import type { NodeSummary, Parent } from "../protocol/protocol";
 
-/** The views of collections, in the order of their tabs. */
-export const COLLECTION_VIEWS = ["pods", "workloads", "services"];
-
 /** Metadata rows that only programs need. They address the controls of an object. */
 export const HIDDEN_ROWS: ReadonlySet<string> = new Set(["object_id", "object_peer"]);
 

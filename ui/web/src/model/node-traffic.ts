@@ -1,5 +1,5 @@
 /** The traffic of each node: the sum over all its edges. */
-import { edgeKey } from "../layout/geometry";
+import { edgeKey } from "../protocol/ids";
 import type { EdgeStats, StatsByEdge } from "../protocol/edges";
 import type { Graph } from "./graph";
 

@@ -3,8 +3,8 @@
  * hub. They would hide the structure of the application. So they do not affect the layout, and the map draws them only while they fail
  * or are highlighted. A badge at the hub counts them.
  */
-import { FREE } from "../layout/boxes";
-import { edgeKey } from "../layout/geometry";
+import { FREE } from "./box-names";
+import { edgeKey } from "../protocol/ids";
 import type { StatsByEdge } from "../protocol/edges";
 import { isOutside, type Folding } from "./folding";
 import type { Graph, Neighbours } from "../model/graph";

@@ -2,8 +2,8 @@
  * Reduces the nodes of a topology to those on the map. Replicas, and similar nodes with the same neighbours, become one node, a stack.
  * So five workers that all use redis are `worker ×5`. The nodes of a folded group become one node too, a card: see `overview.ts`.
  */
-import { boxTitled, FREE, LEFT, RIGHT, titleOf } from "../layout/boxes";
-import { edgeKey } from "../layout/geometry";
+import { boxTitled, FREE, LEFT, RIGHT, titleOf } from "./box-names";
+import { edgeKey } from "../protocol/ids";
 import { stateOf, workloadOf } from "../model/collections";
 import { sumOfStats, type EdgeStats, type StatsByEdge } from "../protocol/edges";
 import type { Graph } from "../model/graph";

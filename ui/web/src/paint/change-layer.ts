@@ -2,7 +2,8 @@
  * Draws what is new, gone, changed or missing. Each mark has its own colour, shape and symbol, so that colour-blind people can
  * distinguish them. The page loads this file when it has the first marks.
  */
-import { edgeKey, overlap, type Bounds, type Point } from "../layout/geometry";
+import { overlap, type Bounds, type Point } from "../layout/geometry";
+import { edgeKey } from "../protocol/ids";
 import { AFFECTED, type ChangeMark, type ChangeMarks } from "../model/change-marks";
 import type { SceneNode } from "../scene/elements";
 import type { ChangeLayer, Frame } from "./frame";

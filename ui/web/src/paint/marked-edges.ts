@@ -1,7 +1,8 @@
 /** The curves of the edges that have a mark. The layout does not know a missing edge, so this file finds a curve for it. */
 import { boundsOf, directCurve, loopCurve, sample } from "../layout/curve";
 import { FOOT, NODE_RADIUS, type Point } from "../layout/geometry";
-import { endsOf, type ChangeMark, type ChangeMarks } from "../model/change-marks";
+import type { ChangeMark, ChangeMarks } from "../model/change-marks";
+import { endsOf } from "../protocol/ids";
 import type { SceneEdge, SceneNode } from "../scene/elements";
 import type { Scene } from "../scene/scene";
 

@@ -1,6 +1,6 @@
 <script lang="ts">
   import type { Snippet } from "svelte";
-  import { HOST } from "../control/pane";
+  import { HOST } from "../protocol/ids";
   import ChartRange from "../history/ChartRange.svelte";
   import type { Chart } from "../history/charts";
   import { hasStoredMetrics, HIDDEN_ROWS } from "../model/collections";

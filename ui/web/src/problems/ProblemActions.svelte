@@ -2,7 +2,7 @@
 <script lang="ts">
   import type { Account } from "../account.svelte";
   import { jobs } from "../control/jobs.svelte";
-  import { CONTAINER } from "../control/pane";
+  import { CONTAINER } from "../protocol/ids";
   import type { Panes } from "../control/panes.svelte";
   import { rfc3339 } from "../history/times";
   import { notice } from "../kit/notice.svelte";

@@ -1,7 +1,7 @@
 /** Finds the pods, workloads and Kubernetes Services that stand for the parties of a problem. */
 import { rowOf, stateOf, workloadOf } from "../model/collections";
 import { groupOf } from "../overview/grouping";
-import { HOST } from "../control/pane";
+import { HOST } from "../protocol/ids";
 import type { SymptomEndpoint } from "./problems";
 import type { NodeSummary } from "../protocol/protocol";
 

@@ -1,8 +1,7 @@
 /** Selects the problems for the details of a node. */
-import { COLLECTION_VIEWS } from "../model/collections";
-import { CONTAINER, HOST } from "../control/pane";
+import { CONTAINER, HOST } from "../protocol/ids";
 import type { SymptomEndpoint, Problem } from "./problems";
-import type { NodeSummary } from "../protocol/protocol";
+import { COLLECTION_VIEWS, type NodeSummary } from "../protocol/protocol";
 import { CollectionIndex } from "./collection-index";
 import { partyOf } from "./on-map";
 

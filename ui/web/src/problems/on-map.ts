@@ -2,13 +2,12 @@
  * Puts problems on the map. A view has no node for a server that was stopped on request or removed, and no edge for connections that fail. This file
  * adds them, so the layout places them like all others.
  */
-import { edgeKey } from "../layout/geometry";
 import { AFFECTED, type ChangeMarks } from "../model/change-marks";
-import { COLLECTION_VIEWS, workloadOf } from "../model/collections";
+import { workloadOf } from "../model/collections";
 import { groupOf } from "../overview/grouping";
-import { CONTAINER, HOST, HOST_WORKLOAD } from "../control/pane";
+import { CONTAINER, HOST, HOST_WORKLOAD, edgeKey } from "../protocol/ids";
 import type { FailingEdge, SymptomEndpoint, Problem } from "./problems";
-import { parseNode, type NodeSummary, type Probe } from "../protocol/protocol";
+import { parseNode, COLLECTION_VIEWS, type NodeSummary, type Probe } from "../protocol/protocol";
 import { CollectionIndex, mayHaveFailed, WITHOUT_STACK } from "./collection-index";
 
 type Nodes = ReadonlyMap<string, NodeSummary>;

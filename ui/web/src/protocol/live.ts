@@ -1,5 +1,5 @@
 /** Turns the messages of `GET api/live` into diffs. docs/reference/api.md describes the messages. */
-import { edgeKey } from "../layout/geometry";
+import { edgeKey } from "./ids";
 import { NO_EDGE_STATS, parseEdgeColumns, type EdgeStats, type StatsByEdge } from "./edges";
 import { fields, list, number, record, shownText, text, wholeNumber, withId, type Fields } from "./parse";
 import {

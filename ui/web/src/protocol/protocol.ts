@@ -4,7 +4,6 @@
  * Parsers never throw, because the peer may be older or newer than the page. Unknown fields are ignored, missing lists are
  * empty, and entries without an id are dropped.
  */
-import { COLLECTION_VIEWS } from "../model/collections";
 import type { StatsByEdge } from "./edges";
 import { parsePeerCounts, type PeerCounts } from "./peer-counts";
 import {
@@ -278,6 +277,9 @@ function parseTopology(raw: unknown): Topology | null {
     filteredCount: number(stats.filtered_nodes),
   };
 }
+
+/** The views of collections, in the order of their tabs. */
+export const COLLECTION_VIEWS = ["pods", "workloads", "services"];
 
 /** Parses `GET api/topology`. The result is in the order of the navigation bar. */
 export function parseTopologies(raw: unknown): Topology[] {

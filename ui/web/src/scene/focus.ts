@@ -1,5 +1,5 @@
 /** Decides which nodes and edges stand out, from what the user points at, has selected and searches for. */
-import { edgeKey } from "../layout/geometry";
+import { edgeKey } from "../protocol/ids";
 import type { Graph } from "../model/graph";
 
 /** What the user is looking at. */

@@ -4,7 +4,8 @@
  */
 import { ASPECT } from "../layout/arrange";
 import { LayoutClient } from "../layout/client";
-import { edgeKey, NODE_RADIUS, type Point } from "../layout/geometry";
+import { NODE_RADIUS, type Point } from "../layout/geometry";
+import { edgeKey } from "../protocol/ids";
 import type { LayoutReply, LayoutRequest } from "../layout/messages";
 import type { CommonEdges } from "../overview/common-edges";
 import type { StatsByEdge } from "../protocol/edges";

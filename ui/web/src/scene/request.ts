@@ -1,5 +1,5 @@
 /** Describes the nodes of the map to the layout. */
-import { LEFT } from "../layout/boxes";
+import { LEFT } from "../overview/box-names";
 import { NODE_RADIUS, type LayoutNode } from "../layout/geometry";
 import { stateOf } from "../model/collections";
 import type { Folding } from "../overview/folding";

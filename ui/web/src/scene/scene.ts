@@ -2,12 +2,11 @@
  * The nodes and edges on the map with their current positions, animations and highlighting. It does not draw: the folder `paint`
  * selects what is visible, and draws it.
  */
-import { titleOf } from "../layout/boxes";
+import { titleOf } from "../overview/box-names";
 import { boundsOf, directCurve, distanceTo, loopCurve } from "../layout/curve";
 import {
   cellAt,
   contains,
-  edgeKey,
   halfWidthOf,
   NODE_RADIUS,
   union,
@@ -15,6 +14,7 @@ import {
   type LayoutNode,
   type Point,
 } from "../layout/geometry";
+import { edgeKey } from "../protocol/ids";
 import type { LayoutReply } from "../layout/messages";
 import { NO_COMMON_EDGES } from "../overview/common-edges";
 import { NOTHING_SHOWN, type Folding } from "../overview/folding";

@@ -1,5 +1,5 @@
 /** The nodes and edges of a view as rows for a spreadsheet, and as JSON. */
-import { edgeKey } from "../layout/geometry";
+import { edgeKey } from "../protocol/ids";
 import type { EdgeStats, StatsByEdge } from "../protocol/edges";
 import type { NodeSummary } from "../protocol/protocol";
 import { shareStrings } from "./strings";

@@ -1,5 +1,5 @@
 /** The sites that the peers check, as `GET api/sites` sends them. Their texts come from other hosts. */
-import { CONTAINER, HOST } from "../control/pane";
+import { CONTAINER, HOST } from "../protocol/ids";
 import type { View } from "../model/url";
 import { parseParty, type SymptomEndpoint } from "../problems/problems";
 import {

@@ -1,5 +1,5 @@
 /** Loads the stored metrics that show how a problem began. */
-import { CONTAINER, HOST } from "../../control/pane";
+import { CONTAINER, HOST } from "../../protocol/ids";
 import type { Span } from "../../history/axis";
 import { loadCharts, type Chart } from "../../history/charts";
 import { rfc3339, SECOND_MS } from "../../history/times";
