@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
-import { formatCharts, parseCharts } from "../src/charts/address";
 import { columnsOf, loneIndexes, sharedSpan, type Series } from "../src/charts/series";
-import { EMPTY_VIEW, formatHash, parseHash } from "../src/model/url";
+import { EMPTY_VIEW, formatHash, parseHash, formatCharts, parseCharts } from "../src/model/url";
 import { sampleAt, sparkline } from "../src/panels/sparkline";
 
 const gapMs = 15_000;

@@ -2,7 +2,8 @@ import { expect, test, vi } from "vitest";
 import { barsOf, frameAround, frameShowing, spanOf, ticksOf, timeAt } from "../src/history/axis";
 import { parseCharts } from "../src/history/charts";
 import { compare } from "../src/history/compare";
-import { MomentReader, type Moment } from "../src/history/moment";
+import { MomentReader } from "../src/history/moment";
+import type { Moment } from "../src/model/past";
 import { parseOverview } from "../src/history/overview";
 import { ABSENT_MIN, Reservations } from "../src/history/reservations";
 import {

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { EMPTY_MODEL, nextModel, type MapModel } from "../src/model/map-model";
+import { EMPTY_MODEL, nextModel, matching, type MapModel } from "../src/model/map-model";
 import { entered } from "../src/overview/overview";
 import { parseProblems } from "../src/problems/problems";
 import type { NodeSummary } from "../src/protocol/protocol";
-import { IN_TROUBLE, matching } from "../src/search/search";
+import { IN_TROUBLE } from "../src/search/search";
 import { INITIAL } from "../src/model/state";
 import { EMPTY_VIEW, type View } from "../src/model/url";
 import { edgeKey } from "../src/protocol/ids";

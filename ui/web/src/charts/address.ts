@@ -1,6 +1,5 @@
-/** The page of charts and its period, as the address stores them. */
+/** The periods of charts, and their names in the address. */
 import { DAY_MS, HOUR_MS } from "../history/times";
-import type { NodeCard } from "../model/url";
 import { RECENT_MS } from "../panels/sparkline";
 
 /** Takes the place of a topology for the charts of a site, whose id is its URL. */
@@ -36,14 +35,4 @@ export const SHORT_RANGES: Ranges = [
 
 export function rangeOf(ranges: Ranges, value: string): Range {
   return ranges.find((range) => range.value === value) ?? ranges[0];
-}
-
-export function formatCharts({ topologyId, id }: NodeCard): string {
-  return `${topologyId}~${id.replace(/[%~,]/g, (char) => `%${char.charCodeAt(0).toString(16)}`)}`;
-}
-
-/** Reverses {@link formatCharts}. A link of 0.3 is a list such as `hosts~load1~a,hosts~load1~b`, and opens its first node. */
-export function parseCharts(text: string): NodeCard | null {
-  const [, topologyId, id] = /^([^~,]+)~(?:[^~,]+~)?([^~,]+)/.exec(text) ?? [];
-  return topologyId && id ? { topologyId, id: id.replace(/%(25|7e|2c)/g, decodeURIComponent) } : null;
 }

@@ -2,7 +2,8 @@
 <script lang="ts">
   import MarkIcon from "../changes/MarkIcon.svelte";
   import Icon from "../kit/Icon.svelte";
-  import { MARKS, type Difference } from "./compare";
+  import { MARKS } from "./compare";
+  import type { Difference } from "../model/past";
   import { historyStrings } from "./strings";
 
   interface Props {

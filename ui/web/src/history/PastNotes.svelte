@@ -3,13 +3,13 @@
   import type { Session } from "../session";
   import Icon from "../kit/Icon.svelte";
   import DifferenceList from "./DifferenceList.svelte";
-  import type { Past } from "./past.svelte";
   import { historyStrings } from "./strings";
   import { formatMoment } from "./times";
+  import type { PastState } from "../model/past";
 
   interface Props {
     session: Session;
-    past: Past;
+    past: PastState;
     /** Width in pixels that a panel covers at the right. */
     covered: number;
     nowMs: number;

@@ -1,36 +1,13 @@
 /** Compares two moments. The result is one map with the nodes and edges of both, and a mark on each difference. */
 import { edgeKey, endsOf } from "../protocol/ids";
 import type { ChangeMarks } from "../model/change-marks";
-import type { StatsByEdge } from "../protocol/edges";
 import { groupOf } from "../overview/grouping";
 import type { NodeSummary } from "../protocol/protocol";
 import { each, type Steps } from "../model/steps";
 import { differencesOf, identityOf } from "./differences";
-import type { Moment } from "./moment";
-
-export type Mark = "new" | "gone" | "changed";
+import type { Moment, Mark, Difference, Comparison } from "../model/past";
 
 export const MARKS: readonly Mark[] = ["new", "gone", "changed"];
-
-/** A node or an edge that differs. */
-export interface Difference {
-  mark: Mark;
-  of: { id: string } | { source: string; target: string };
-  label: string;
-  /** The host of a node. Empty for hosts and edges. */
-  host: string;
-  /** What has changed, for example `Image: api:1.4 → api:1.5`. */
-  notes: readonly string[];
-}
-
-export interface Comparison {
-  /** The nodes of the later moment, and those that are gone. They have the edges of both moments. */
-  nodes: ReadonlyMap<string, NodeSummary>;
-  edgeStats: StatsByEdge;
-  marks: ChangeMarks;
-  /** In the order of {@link MARKS}. Nodes are before edges. */
-  differences: readonly Difference[];
-}
 
 type Nodes = Moment["nodes"];
 

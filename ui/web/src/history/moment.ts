@@ -1,27 +1,8 @@
 /** Turns the responses of `GET api/history/map` into whole maps. docs/reference/api.md describes the responses. */
-import type { StatsByEdge } from "../protocol/edges";
 import { LiveNodes } from "../protocol/live";
 import { fields, list, shownText, text, withId, type Fields } from "../protocol/parse";
-import type { NodeSummary } from "../protocol/protocol";
 import { each, type Steps } from "../model/steps";
-
-export interface UnknownHost {
-  id: string;
-  name: string;
-}
-
-/** The map at one time. */
-export interface Moment {
-  /** The time as the peer has written it. */
-  time: string;
-  atMs: number;
-  /** Whether the peer recorded at this time. */
-  isRecorded: boolean;
-  /** Hosts of which the history has no data at this time. */
-  unknownHosts: readonly UnknownHost[];
-  nodes: ReadonlyMap<string, NodeSummary>;
-  edgeStats: StatsByEdge;
-}
+import type { UnknownHost, Moment } from "../model/past";
 
 const parseUnknownHost = withId("id", (f: Fields<"UnknownHost">, id): UnknownHost => ({
   id,

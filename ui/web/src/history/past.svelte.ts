@@ -10,8 +10,9 @@ import { INITIAL } from "../model/state";
 import type { Card, View } from "../model/url";
 import { get, messageOf, pathUrl, type ApiResponse, type Options } from "../net/api";
 import type { Session } from "../session";
-import { compare, type Comparison } from "./compare";
-import { MomentReader, type Moment } from "./moment";
+import { compare } from "./compare";
+import { MomentReader } from "./moment";
+import type { Moment, Comparison, PastState } from "../model/past";
 import { historyStrings } from "./strings";
 
 export type Markers = Pick<View, "at" | "compare">;
@@ -49,12 +50,10 @@ interface Cursor {
   lacksMetrics: boolean;
 }
 
-export class Past {
+export class Past implements PastState {
   /** Where the markers are. While one of them moves, this is ahead of the address. */
   markers = $state.raw(LIVE);
-  /** The moments on the map, the earlier one first. Empty while the page is live. */
   moments = $state.raw<readonly Moment[]>([]);
-  /** `null` unless the map shows two moments, and both are recorded. */
   comparison = $state.raw<Comparison | null>(null);
   /** Why the map could not be loaded. Empty if it was. */
   problem = $state("");
@@ -71,7 +70,6 @@ export class Past {
 
   constructor(private readonly session: Session) {}
 
-  /** Why the map is empty, if the reason is not that nothing ran. */
   get absence(): { title: string; text: string } | null {
     if (this.problem !== "") return { title: historyStrings.failedTitle, text: this.problem };
     const isUnrecorded = this.moments.at(-1)?.isRecorded === false;
@@ -80,7 +78,6 @@ export class Past {
       : null;
   }
 
-  /** The earlier moment of a comparison, if the user has opened the details of something that is gone. */
   get momentOfGoneCard(): string | undefined {
     const { nodes, edges } = this.comparison?.marks ?? {};
     const isGone = (card: Card): boolean =>

@@ -9,11 +9,12 @@ import { metricChoices, type MetricChoice } from "../metrics/metrics";
 import { cardsOf, planOf, select, UNFOLDED, type Plan } from "../overview/overview";
 import { NO_PROBLEMS, type Problem } from "../problems/problems";
 import type { NodeSummary } from "../protocol/protocol";
-import { matching } from "../search/search";
 import { withSeries, type Series } from "../overview/series";
 import { filterOf, INITIAL, type State } from "./state";
 import type { Steps } from "./steps";
 import { layoutOf } from "./url";
+import { IN_TROUBLE, type SearchResult } from "../search/search";
+import { alertOf } from "./status";
 
 type Nodes = ReadonlyMap<string, NodeSummary>;
 
@@ -181,4 +182,14 @@ function* refold(model: MapModel): Steps {
 /** A comparison already shows what is gone. */
 function problemsOnMap({ problems, loaded, view }: State): readonly Problem[] {
   return loaded && view.compare === "" ? problems : NO_PROBLEMS;
+}
+
+/** The nodes that match. The page marks the subjects of problems itself, so the peer does not know that these are in trouble. */
+export function matching(
+  nodes: ReadonlyMap<string, NodeSummary>,
+  { query, matches }: SearchResult,
+): ReadonlyMap<string, NodeSummary> {
+  return new Map(
+    [...nodes].filter(([id, node]) => matches.has(id) || (query === IN_TROUBLE && alertOf(node))),
+  );
 }

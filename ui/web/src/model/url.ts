@@ -282,6 +282,16 @@ export function cardKey(card: Card): string {
   return [card.topologyId, ...ids].join("\u0000");
 }
 
+export function formatCharts({ topologyId, id }: NodeCard): string {
+  return `${topologyId}~${id.replace(/[%~,]/g, (char) => `%${char.charCodeAt(0).toString(16)}`)}`;
+}
+
+/** Reverses {@link formatCharts}. A link of 0.3 is a list such as `hosts~load1~a,hosts~load1~b`, and opens its first node. */
+export function parseCharts(text: string): NodeCard | null {
+  const [, topologyId, id] = /^([^~,]+)~(?:[^~,]+~)?([^~,]+)/.exec(text) ?? [];
+  return topologyId && id ? { topologyId, id: id.replace(/%(25|7e|2c)/g, decodeURIComponent) } : null;
+}
+
 /** A time without a zone is ignored, because it would be another moment in another browser. */
 function parseMoment(raw: string | null): string {
   return raw && /^[\d-]{10}T[\d:.]+(Z|[+-][\d:]{5})$/.test(raw) && Date.parse(raw) > 0 ? raw : "";

@@ -1,7 +1,8 @@
 <script lang="ts">
   import type { Account } from "../account.svelte";
   import { sentence } from "../model/format";
-  import { suggest, type SearchField } from "./search";
+  import type { SearchField } from "./search";
+  import { suggest } from "./suggestions";
   import type { Session } from "../session";
   import { viewStrings } from "../views/strings";
   import Outdated from "../kit/Outdated.svelte";

@@ -1,5 +1,4 @@
 /** Changes what the user looks at. The URL contains the whole view, so each change goes through the URL. */
-import { formatCharts } from "../charts/address";
 import type { Options } from "../net/api";
 import { isFramed, screenToken } from "../net/token";
 import type { Grouping } from "../overview/grouping";
@@ -16,6 +15,7 @@ import {
   sameCard,
   topCard,
   UNFOLDED_MAX,
+  formatCharts,
   type Card,
   type LineMode,
   type Mode,

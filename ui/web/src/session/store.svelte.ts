@@ -1,6 +1,4 @@
 /** The state of the page, and what follows from it. It sends no requests and does not change the URL. */
-import type { Past } from "../history/past.svelte";
-import { parseCharts } from "../charts/address";
 import { isFramed } from "../net/token";
 import { isOfDemo } from "../protocol/sources";
 import type { ChangeMarks } from "../model/change-marks";
@@ -10,9 +8,19 @@ import type { Diff, Topology } from "../protocol/protocol";
 import { idsOf } from "../search/search";
 import { filterOf, flatten, INITIAL, reduce, type Action, type State } from "../model/state";
 import { JobQueue, NEW_SLICE, type Steps } from "../model/steps";
-import { momentOf, parseHash, screenOf, topCard, type NodeCard, type Setting, type View } from "../model/url";
+import {
+  momentOf,
+  parseHash,
+  screenOf,
+  topCard,
+  parseCharts,
+  type NodeCard,
+  type Setting,
+  type View,
+} from "../model/url";
 import { healthOf } from "../problems/health";
 import { withFailures } from "../problems/on-map";
+import type { PastState } from "../model/past";
 
 export class Store {
   state = $state.raw<State>(INITIAL);
@@ -119,8 +127,8 @@ export class Store {
   /** The past moment for which the page sends its requests. Empty while the page is live. */
   readonly moment = $derived(momentOf(this.state.view));
   readonly isPast = $derived(this.moment !== "");
-  /** Loads the maps of the past. The time strip sets it, so it is `null` if the peer has no history. */
-  past = $state.raw<Past | null>(null);
+  /** The maps of the past. The time strip sets it, so it is `null` if the peer has no history. */
+  past = $state.raw<PastState | null>(null);
   /** The moment of the open details. Those of something that is gone in a comparison are from the earlier moment. */
   readonly cardMoment = $derived(this.past?.momentOfGoneCard ?? this.moment);
   find(topologyId: string): Topology | undefined {
