@@ -39,7 +39,7 @@ function svgOf(list: NodeSummary[], legend: string[] = []): string {
   };
   const placed = list.map(({ id }) => ({ id, box: "", width: 100 }));
   finish(scene.place(placed, [], reply, nodes, graphOf(nodes)));
-  const picture = pictureOf(scene, PALETTES.dark, "caption", legend);
+  const picture = pictureOf({ scene, changeLayer: null }, PALETTES.dark, "caption", legend);
   return picture ? toSvg(picture, measure) : "";
 }
 

@@ -1,8 +1,6 @@
 /** Small drawings inside the shapes that show the kind of a node. Coordinates are from -1 to 1. */
 import { serviceGlyph } from "./service-glyphs";
-import type { Shape } from "./shapes";
-
-export type Strokes = readonly (readonly [number, number])[][];
+import type { Shape, Strokes } from "./shapes";
 
 const CONTAINER: Strokes = [
   [

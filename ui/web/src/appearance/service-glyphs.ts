@@ -1,5 +1,5 @@
 /** Glyphs for nodes outside the cluster, by the icon name from the peer. A cloud without such a glyph shows an arrow. */
-import type { Strokes } from "./glyphs";
+import type { Strokes } from "./shapes";
 
 type Stroke = Strokes[number];
 

@@ -5,6 +5,9 @@ export type PathSink = Pick<
   "moveTo" | "lineTo" | "quadraticCurveTo" | "bezierCurveTo" | "arc" | "ellipse" | "closePath"
 >;
 
+/** A small drawing. Each stroke is a list of points. */
+export type Strokes = readonly (readonly [number, number])[][];
+
 export type Shape =
   | "circle"
   | "square"

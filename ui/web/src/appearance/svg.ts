@@ -1,6 +1,6 @@
 /** Converts the shapes of the map to SVG path data, for icons in the rest of the page, and for the saved map. */
-import { traceGlyph, type Strokes } from "./glyphs";
-import { trace, traceInner, type PathSink, type Shape } from "./shapes";
+import { traceGlyph } from "./glyphs";
+import { trace, traceInner, type PathSink, type Shape, type Strokes } from "./shapes";
 
 export class SvgPath implements PathSink {
   data = "";

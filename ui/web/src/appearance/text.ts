@@ -1,5 +1,4 @@
 /** Fonts of the map, and the widths of texts. */
-import type { Canvas2D } from "../paint/frame";
 
 const FONT = 'system-ui, -apple-system, "Segoe UI", Roboto, "Helvetica Neue", Arial, sans-serif';
 
@@ -15,6 +14,9 @@ const fontOf = (weight: number, size: number): string =>
 export const labelFont = (size: number): string => fontOf(550, size);
 export const minorFont = (size: number): string => fontOf(400, size * 0.9);
 
+/** The part of a canvas that measures texts. */
+type TextContext = Pick<CanvasRenderingContext2D, "font" | "measureText">;
+
 interface Measured {
   text: string;
   /** In pixels. */
@@ -26,12 +28,12 @@ interface Measured {
 /** By font and text. Measuring and cutting are slow, and each frame needs the same texts. */
 const known = new Map<string, Map<string, Measured>>();
 
-function measure(ctx: Canvas2D, font: string, text: string): Measured {
+function measure(ctx: TextContext, font: string, text: string): Measured {
   ctx.font = font;
   return { text, width: ctx.measureText(text).width, cuts: [] };
 }
 
-function measureOnce(ctx: Canvas2D, font: string, text: string): Measured {
+function measureOnce(ctx: TextContext, font: string, text: string): Measured {
   let texts = known.get(font);
   if (!texts || texts.size > TEXTS_MAX) known.set(font, (texts = new Map<string, Measured>()));
   let measured = texts.get(text);
@@ -40,12 +42,12 @@ function measureOnce(ctx: Canvas2D, font: string, text: string): Measured {
 }
 
 /** The width of a text in pixels. May change the font of `ctx`. */
-export function textWidth(ctx: Canvas2D, font: string, text: string): number {
+export function textWidth(ctx: TextContext, font: string, text: string): number {
   return measureOnce(ctx, font, text).width;
 }
 
 /** Cuts the middle of a text, so that it fits into `width`. The ends of names differ most. */
-export function fitText(ctx: Canvas2D, font: string, text: string, width: number): string {
+export function fitText(ctx: TextContext, font: string, text: string, width: number): string {
   const whole = measureOnce(ctx, font, text);
   if (whole.width <= width) return text;
   const cutTo = (length: number): Measured => (whole.cuts[length] ??= measure(ctx, font, cut(text, length)));

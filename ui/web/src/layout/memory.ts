@@ -1,16 +1,6 @@
 /** Stores the last layouts in the browser, so that a reload keeps all positions. */
 import { recall, remember } from "../storage";
-import type { Area } from "./boxes";
-import type { LayoutReply, LayoutRequest, Removed } from "./messages";
-import type { Place } from "./place";
-
-export interface StoredLayout {
-  key: string;
-  /** By the ids of the nodes. */
-  places: [string, Place][];
-  areas: readonly Area[];
-  removed: Removed;
-}
+import type { LayoutReply, LayoutRequest, StoredLayout } from "./messages";
 
 /** Other distances or fields need another number. */
 const ENTRY = "layouts-2";

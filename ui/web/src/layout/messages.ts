@@ -1,7 +1,6 @@
 /** The messages between the page and the layout worker, and the worker's logic. */
 import type { Area } from "./boxes";
 import { indexGraph, StepCounter, type LayoutNode, type Point } from "./geometry";
-import type { StoredLayout } from "./memory";
 import { EMPTY_LAYOUT, hasSurvivor, moved, place, tidy, type Layout, type Place } from "./place";
 import { rate, rateAgain, type Rating } from "./quality";
 import { routeEdges, routeKey, type Routes } from "./routes";
@@ -22,6 +21,14 @@ export interface LayoutRequest {
   aspect: number;
   /** The layout from before a reload. It counts only if the worker has none. */
   stored?: StoredLayout | undefined;
+}
+
+export interface StoredLayout {
+  key: string;
+  /** By the ids of the nodes. */
+  places: [string, Place][];
+  areas: readonly Area[];
+  removed: Removed;
 }
 
 /** The last nodes and borders that were removed. They get their places again if they come back. */

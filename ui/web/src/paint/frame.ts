@@ -48,6 +48,8 @@ export interface Frame extends DrawList {
   ratio: number;
   palette: Palette;
   scene: Scene;
+  /** Draws the marks of `scene.changes`. `null` if the map has none. */
+  changeLayer: ChangeLayer | null;
   zoom: number;
   /** Converts a position on the map to CSS pixels. */
   onScreen: (point: Point) => Point;

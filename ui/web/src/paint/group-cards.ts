@@ -1,9 +1,9 @@
 /** Draws the card of a folded group: its name, its size, and its troubles. It fills the place of a node and its label. */
-import { CARD_BOTTOM, NODE_RADIUS, type Bounds } from "../layout/geometry";
+import type { Bounds } from "../layout/geometry";
 import { formatMetricShort } from "../model/format";
 import { alertText } from "../model/status";
 import { viewStrings } from "../views/strings";
-import type { SceneNode } from "../scene/elements";
+import { boundsOfCard, type SceneNode } from "../scene/elements";
 import type { Frame } from "./frame";
 import { fitText, labelFont, minorFont, TEXT_PX_MIN, textWidth } from "../appearance/text";
 
@@ -11,11 +11,6 @@ import { fitText, labelFont, minorFont, TEXT_PX_MIN, textWidth } from "../appear
 const CORNER_RADIUS = 9;
 const TITLE_PX = 15;
 const NOTE_PX = 13;
-
-/** The area of a card in map units. */
-export function boundsOfCard({ x, y, halfWidth }: SceneNode): Bounds {
-  return { left: x - halfWidth, right: x + halfWidth, top: y - NODE_RADIUS, bottom: y + CARD_BOTTOM };
-}
 
 /** Adds the outline of a card to the path, `gap` pixels outside of it. Returns the area of the card on the screen. */
 export function traceCard({ ctx, zoom, onScreen }: Frame, item: SceneNode, gap = 0): Bounds {

@@ -20,7 +20,7 @@ export function paint(frame: Frame, sprites: Sprites): void {
   drawAreas(frame);
   drawLines(frame);
   drawHighlightedLines(frame);
-  frame.scene.changes?.drawEdges(frame);
+  frame.changeLayer?.drawEdges(frame);
   if (frame.detail === "dots") drawDots(frame);
   else drawNodes(frame, sprites);
   const cards = drawCards(frame);
@@ -29,7 +29,7 @@ export function paint(frame: Frame, sprites: Sprites): void {
   const labels = layoutLabels(frame, taken);
   drawLabels(frame, labels);
   drawMarks(frame);
-  frame.scene.changes?.drawSymbols(frame, [...taken, ...labels]);
+  frame.changeLayer?.drawSymbols(frame, [...taken, ...labels]);
 }
 
 /** Draws nodes as small squares. They are grouped by colour, because changing the colour of a canvas is slow. */

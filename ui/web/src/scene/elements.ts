@@ -1,5 +1,5 @@
 /** The things on the map: nodes, boxes and edges. */
-import type { Bounds, Point } from "../layout/geometry";
+import { CARD_BOTTOM, NODE_RADIUS, type Bounds, type Point } from "../layout/geometry";
 import type { FillLevel } from "../metrics/metrics";
 import type { EdgeStats } from "../protocol/edges";
 import type { NodeSummary } from "../protocol/protocol";
@@ -59,4 +59,9 @@ export interface SceneEdge {
   style: EdgeStyle;
   curve: Float64Array;
   box: Bounds;
+}
+
+/** The area of a card in map units. */
+export function boundsOfCard({ x, y, halfWidth }: SceneNode): Bounds {
+  return { left: x - halfWidth, right: x + halfWidth, top: y - NODE_RADIUS, bottom: y + CARD_BOTTOM };
 }

@@ -84,6 +84,8 @@ export class MapView {
   readonly viewpoint: Viewpoint;
   /** If set, it adds absent nodes to each request, so that their places stay free. `last` is the previous request. */
   reserve: ((request: LayoutRequest, last: LayoutRequest | null) => LayoutRequest) | null = null;
+  /** Draws the marks of changes. Use {@link setChanges} to change it. */
+  changeLayer: ChangeLayer | null = null;
   private lastRequest: LayoutRequest | null = null;
   private readonly ctx: CanvasRenderingContext2D;
   private readonly sprites = new Sprites();
@@ -193,6 +195,7 @@ export class MapView {
 
   /** Changes the marks of nodes and edges. Nothing moves. */
   setChanges(changes: ChangeLayer | null): void {
+    this.changeLayer = changes;
     this.scene.setChanges(changes);
     this.draw();
   }
@@ -345,11 +348,14 @@ export class MapView {
     this.frame = 0;
     const flying = this.viewpoint.tick(nowMs);
     const busy = this.scene.tick(nowMs);
-    const { ctx, ratio, palette, scene } = this;
+    const { ctx, ratio, palette, scene, changeLayer } = this;
     const { camera, viewport } = this.viewpoint;
     const onScreen = (point: Point): Point => toScreen(camera, viewport, point);
     const drawList = buildDrawList(scene, camera, viewport);
-    paint({ ...drawList, ctx, ratio, palette, scene, zoom: camera.zoom, onScreen }, this.sprites);
+    paint(
+      { ...drawList, ctx, ratio, palette, scene, changeLayer, zoom: camera.zoom, onScreen },
+      this.sprites,
+    );
     if (flying || busy) this.draw();
   }
 }

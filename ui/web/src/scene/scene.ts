@@ -26,11 +26,10 @@ import { NO_EDGE_STATS, type StatsByEdge } from "../protocol/edges";
 import { each, NEW_SLICE, type Steps } from "../model/steps";
 import type { LineMode } from "../model/url";
 import { PLAIN_STYLE, styleOf } from "../appearance/edge-style";
-import type { SceneArea, SceneEdge, SceneNode } from "./elements";
+import { boundsOfCard, type SceneArea, type SceneEdge, type SceneNode } from "./elements";
 import { emphasisOf, NO_EMPHASIS, NO_FOCUS, type Emphasis, type Focus } from "./focus";
-import type { ChangeLayer } from "../paint/frame";
-import { boundsOfCard } from "../paint/group-cards";
 import { outlineOf } from "../appearance/shapes";
+import type { ChangeMarks } from "../model/change-marks";
 
 const APPEAR_MS = 260;
 const FADE_MS = 500;
@@ -60,7 +59,7 @@ export class Scene {
   hoverEdge: SceneEdge | null = null;
   selectedEdge: SceneEdge | null = null;
   reducedMotion = false;
-  changes: ChangeLayer | null = null;
+  changes: ChangeMarks | null = null;
   /** The fill levels of the nodes, by their ids. `null` if the map shows no metric. */
   metric: ReadonlyMap<string, FillLevel> | null = null;
   /** Nodes that get a mark when they are placed, because they are new. */
@@ -253,7 +252,7 @@ export class Scene {
     }
   }
 
-  setChanges(changes: ChangeLayer | null): void {
+  setChanges(changes: ChangeMarks | null): void {
     this.changes = changes;
     this.setFocus(this.focus);
   }

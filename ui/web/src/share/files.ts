@@ -89,7 +89,7 @@ function picture({ session, map, theme }: Source): Picture {
   );
   const fill = fillOf(session.mapNodes.values(), session.shownMetricId);
   const legend = fill ? legendOf(fill) : [];
-  const whole = map && pictureOf(map.scene, theme.palette, caption, legend);
+  const whole = map && pictureOf(map, theme.palette, caption, legend);
   if (!whole) throw new Error(shareStrings.noNodes);
   return whole;
 }

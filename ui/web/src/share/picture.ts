@@ -2,7 +2,7 @@
 import type { Point } from "../layout/geometry";
 import { toScreen } from "../scene/camera";
 import { buildDrawList, type DrawList } from "../paint/draw-list";
-import type { Canvas2D } from "../paint/frame";
+import type { Canvas2D, ChangeLayer } from "../paint/frame";
 import { Sprites } from "../paint/nodes";
 import { paint } from "../paint/paint";
 import type { Palette } from "../appearance/palette";
@@ -32,6 +32,7 @@ export interface Size {
 
 export interface Picture extends Size {
   scene: Scene;
+  changeLayer: ChangeLayer | null;
   palette: Palette;
   /** One line that says what the picture shows. */
   caption: string;
@@ -43,7 +44,7 @@ export interface Picture extends Size {
 
 /** `null` if the map has no nodes. `entries` are those of the legend. */
 export function pictureOf(
-  scene: Scene,
+  { scene, changeLayer }: Pick<Picture, "scene" | "changeLayer">,
   palette: Palette,
   caption: string,
   entries: readonly string[] = [],
@@ -56,6 +57,7 @@ export function pictureOf(
   const below = CAPTION_HEIGHT + legend.length * LINE_HEIGHT;
   return {
     scene,
+    changeLayer,
     palette,
     caption,
     legend,
@@ -99,7 +101,7 @@ export function toPng(picture: Picture): Promise<Blob> {
 }
 
 function paintPicture(
-  { scene, palette, caption, legend, centre, width, height }: Picture,
+  { scene, changeLayer, palette, caption, legend, centre, width, height }: Picture,
   ctx: Canvas2D,
   ratio: number,
 ): void {
@@ -107,7 +109,7 @@ function paintPicture(
   const viewport = { width, height, covered: 0 };
   const onScreen = (point: Point): Point => toScreen(camera, viewport, point);
   const drawList = inFullDetail(buildDrawList(scene, camera, viewport));
-  paint({ ...drawList, ctx, ratio, palette, scene, zoom: camera.zoom, onScreen }, new Sprites());
+  paint({ ...drawList, ctx, ratio, palette, scene, changeLayer, zoom: camera.zoom, onScreen }, new Sprites());
 
   const font = minorFont(14);
   const lines = [...legend, caption].map((line) => fitText(ctx, font, line, width - MARGIN));
