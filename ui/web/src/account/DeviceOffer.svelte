@@ -7,7 +7,7 @@
   import { sentence } from "../model/format";
   import { pathUrl, request } from "../net/api";
   import { fields, text, wholeNumber } from "../protocol/parse";
-  import { linkTo } from "../share/links";
+  import { linkTo } from "../net/view-link";
   import { EMPTY_VIEW } from "../model/url";
   import { viewStrings } from "../views/strings";
   import { isLocal } from "./login";

@@ -2,6 +2,7 @@
  * Receives the keys of the page. The code of the commands and of the help is loaded later, so this holds the keys back
  * until that code has arrived.
  */
+import { isComposing } from "../kit/composition";
 
 export interface KeyHandler {
   press(event: KeyboardEvent): void;
@@ -48,12 +49,4 @@ export class Keyboard {
 /** Whether the key was pressed in a field, or in logs or a terminal. */
 export function isTyped({ target }: KeyboardEvent): boolean {
   return target instanceof Element && target.closest("input, textarea, select, #panes") !== null;
-}
-
-/**
- * Whether the key belongs to an input method, as for Japanese, where Enter accepts a word and Escape discards it. Safari ends the
- * composition before it reports the key, so only the key code shows this.
- */
-export function isComposing(event: KeyboardEvent): boolean {
-  return event.isComposing || event.keyCode === 229;
 }

@@ -3,7 +3,7 @@
   import { untrack } from "svelte";
   import type { Account } from "../account.svelte";
   import { visible } from "../model/format";
-  import { containerOf } from "../problems/logs";
+  import { containerOf } from "./container-target";
   import type { Session } from "../session";
   import type { Pane } from "./pane";
   import type { Panes } from "./panes.svelte";

@@ -1,6 +1,5 @@
 /** What can be done with a node: its target on a host, and the actions. */
 import { rowOf, stateOf, workloadOf } from "../model/collections";
-import { PANE_ACTIONS, type PaneAction } from "./pane";
 import { CONTAINER, HOST } from "../protocol/ids";
 import { list, quantity, shownText, text, withId, type Fields } from "../protocol/parse";
 import type { NodeDetail } from "../protocol/node-details";
@@ -89,6 +88,10 @@ export function isComplete(change: Change, before: Run, now: Run): boolean {
   if (change !== "restart") return now.state !== before.state;
   return now.uptimeSeconds !== null && now.uptimeSeconds < (before.uptimeSeconds ?? 0);
 }
+
+/** Actions that open a pane. */
+export const PANE_ACTIONS = ["logs", "exec", "attach", "inspect", "shell"] as const;
+export type PaneAction = (typeof PANE_ACTIONS)[number];
 
 /** Actions that change something. */
 export const CHANGES = [

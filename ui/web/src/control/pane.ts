@@ -1,11 +1,7 @@
 /** The panes in which logs and terminals open, and their addresses. */
-import type { Target } from "./control";
+import { PANE_ACTIONS, type Target, type PaneAction } from "./control";
 import type { NodeCard } from "../model/url";
 import { HOST, CONTAINER } from "../protocol/ids";
-
-/** Actions that open a pane. */
-export const PANE_ACTIONS = ["logs", "exec", "attach", "inspect", "shell"] as const;
-export type PaneAction = (typeof PANE_ACTIONS)[number];
 
 /** A pane with logs, a terminal, or the raw description of a container. */
 export interface Pane {

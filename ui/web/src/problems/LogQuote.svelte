@@ -7,7 +7,8 @@
   import Prose from "../kit/Prose.svelte";
   import { sentence } from "../model/format";
   import type { Session } from "../session";
-  import { containerOf, readQuote, type Quote } from "./logs";
+  import { readQuote, type Quote } from "./logs";
+  import { containerOf } from "../control/container-target";
   import type { Problem, QuotedLog } from "./problems";
   import { problemStrings } from "./strings";
 

@@ -9,7 +9,8 @@
   import { sentence } from "../model/format";
   import Prose from "../kit/Prose.svelte";
   import { parseActions, type Action, type Target } from "../control/control";
-  import { containerOf, readQuote } from "./logs";
+  import { readQuote } from "./logs";
+  import { containerOf } from "../control/container-target";
   import type { Problem } from "./problems";
   import { problemStrings } from "./strings";
   import { get, poll } from "../net/api";

@@ -1,10 +1,7 @@
 /** The way from a problem to the logs that explain it. */
-import type { Account } from "../account.svelte";
-import type { Target } from "../control/control";
 import { pathUrl, request } from "../net/api";
 import { list, shownText, text, withId, type Fields } from "../protocol/parse";
-import type { Session } from "../session";
-import type { QuotedLog, SymptomEndpoint } from "./problems";
+import type { QuotedLog } from "./problems";
 
 export interface QuotedMessage {
   /** That of its line in the log. */
@@ -37,13 +34,4 @@ export async function readQuote({ host, container, quote }: QuotedLog): Promise<
   return outcome.ok
     ? { messages: list(outcome.body, parseMessage), refusal: "" }
     : { messages: [], refusal: outcome.message };
-}
-
-/** The container of a subject, if the page can control it. */
-export function containerOf(subject: SymptomEndpoint, session: Session, account: Account): Target | null {
-  const { host, container: id, name } = subject;
-  const probe = session.state.probes?.find((probe) => probe.id === host);
-  if (!probe || probe.stale || session.isPast || account.isHosted) return null;
-  const run = { state: "", uptimeSeconds: null };
-  return { kind: "container", host, hostName: probe.hostname, id, name, run };
 }

@@ -1,6 +1,6 @@
 <script lang="ts">
   import type { Account } from "../account.svelte";
-  import { isComposing } from "../commands/keyboard.svelte";
+  import { isComposing } from "../kit/composition";
   import { strings } from "../strings";
   import { QUERY_CHARS_MAX } from "../model/url";
   import type { Session } from "../session";

@@ -7,8 +7,9 @@
   import { authorization, currentToken } from "../net/token";
   import { fields, text } from "../protocol/parse";
   import { copyLink } from "./copy-link";
-  import { isPossible, saveAs, titleOf, type Format } from "./formats";
-  import { linkTo } from "./links";
+  import { isPossible, titleOf, type Format } from "./formats";
+  import { saveAs } from "./save-as";
+  import { linkTo } from "../net/view-link";
   import ReadOnlyLink from "./ReadOnlyLink.svelte";
   import ScreenLinks from "./ScreenLinks.svelte";
   import { shareStrings } from "./strings";

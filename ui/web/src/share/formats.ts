@@ -1,8 +1,5 @@
 /** The files that the page can save. The menu lists them, and `files.ts` creates them. */
 import type { Mode } from "../model/url";
-import { strings } from "../strings";
-import type { Source } from "./files";
-import { notice } from "../kit/notice.svelte";
 
 export const FORMATS = {
   svg: { subject: "the map", type: "SVG" },
@@ -23,12 +20,4 @@ export function isPossible(format: Format, mode: Mode): boolean {
 
 export function titleOf(format: Format): string {
   return `Save ${FORMATS[format].subject} as ${FORMATS[format].type}`;
-}
-
-/** Loads the code that creates files, and saves one. */
-export function saveAs(format: Format, source: Source): void {
-  import("./files").then(
-    ({ save }) => save(format, source),
-    () => notice.show(strings.scriptFailed, "problem"),
-  );
 }

@@ -1,7 +1,8 @@
 /** Addresses that show a view to others, on a wall screen or in a frame. They contain no token above the role `view`. */
-import { levelOfToken, parseLoginLink, withToken } from "../account/login";
-import { formatHash, type Screen, type View } from "../model/url";
+import { levelOfToken, parseLoginLink } from "../account/login";
+import type { Screen, View } from "../model/url";
 import { escapeXml } from "./xml";
+import { linkTo } from "../net/view-link";
 
 export type Pasted =
   | { kind: "added"; token: string }
@@ -15,15 +16,6 @@ export function parsePasted(text: string): Pasted {
   if ("code" in link) return { kind: levelOfToken(link.code) ? "strong" : "code" };
   const level = levelOfToken(link.token);
   return level === "view" ? { kind: "added", token: link.token } : { kind: level ? "strong" : "unreadable" };
-}
-
-/** The address of a view with a token. The spot is left out, because the other screen has another size. */
-export function linkTo(page: string, view: View, token: string): string {
-  const url = new URL(page);
-  // The address can contain the password of a reverse proxy.
-  url.username = url.password = url.search = "";
-  url.hash = withToken(formatHash({ ...view, spot: "" }), token);
-  return url.href;
 }
 
 /** Open details and panels would cover the map. */

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { isComposing } from "../../commands/keyboard.svelte";
+  import { isComposing } from "../../kit/composition";
   import { paneStrings } from "../strings";
   import IconButton from "../../kit/IconButton.svelte";
   import type { Found } from "./line-view";

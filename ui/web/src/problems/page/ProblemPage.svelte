@@ -1,6 +1,6 @@
 <!-- Everything about one problem, also after its end. -->
 <script lang="ts">
-  import { linkTo } from "../../share/links";
+  import { linkTo } from "../../net/view-link";
   import { copyText } from "../../clipboard";
   import type { CommandContext } from "../../commands/command";
   import { parseOverview } from "../../history/overview";
