@@ -1,8 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { edgeKey } from "../src/protocol/ids";
 import { NO_EDGE_STATS } from "../src/protocol/edges";
-import { LiveNodes } from "../src/protocol/live";
-import type { Diff } from "../src/protocol/protocol";
+import { LiveNodes, type Diff } from "../src/protocol/live";
 import { detailUrl, liveUrl } from "../src/net/api";
 import { LiveStream, SILENCE_MAX_MS } from "../src/net/live";
 import { QUICK_ATTEMPTS, retryDelayMs } from "../src/net/retry";

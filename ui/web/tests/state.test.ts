@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { NO_EDGE_STATS } from "../src/protocol/edges";
-import type { Diff } from "../src/protocol/protocol";
+import type { Diff } from "../src/protocol/live";
 import { parseTopologies } from "../src/protocol/protocol";
 import { defaultTopology, INITIAL, NODES_MAX, reduce, type State } from "../src/model/state";
 import { EMPTY_VIEW } from "../src/model/url";

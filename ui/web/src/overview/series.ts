@@ -3,7 +3,8 @@
  * form a series, which is one steady node on the map. The page recognises a series when the first of them has ended.
  */
 import { groupOf, isOfService } from "./grouping";
-import type { Diff, NodeSummary } from "../protocol/protocol";
+import type { NodeSummary } from "../protocol/protocol";
+import type { Diff } from "../protocol/live";
 
 /** A node that stays longer than this belongs to no series. */
 const SHORT_MS = 20_000;

@@ -5,7 +5,6 @@ import { fields, list, number, record, shownText, text, wholeNumber, withId, typ
 import {
   metadataRow,
   parseNode,
-  type Diff,
   type Label,
   type MetadataRow,
   type Metric,
@@ -84,6 +83,19 @@ function* parseNodes(message: Fields<"StreamMessage">, receivedMs: number): Step
     nodes.set(wholeNumber(entry.key), node);
   });
   return nodes;
+}
+
+export interface Diff {
+  /** Whether `nodes` contains the whole topology and replaces all nodes. */
+  reset: boolean;
+  /** New and changed nodes. */
+  nodes: NodeSummary[];
+  /** Ids of removed nodes. */
+  remove: string[];
+  /** Statistics of all edges, also of those that have not changed. */
+  edgeStats: StatsByEdge;
+  /** The past moment to which the nodes belong. The live stream has none. */
+  pastMs?: number;
 }
 
 /** The nodes of one stream, by the keys that its messages use. */

@@ -4,7 +4,6 @@
  * Parsers never throw, because the peer may be older or newer than the page. Unknown fields are ignored, missing lists are
  * empty, and entries without an id are dropped.
  */
-import type { StatsByEdge } from "./edges";
 import { parsePeerCounts, type PeerCounts } from "./peer-counts";
 import {
   fields,
@@ -105,19 +104,6 @@ export interface NodeSummary {
    * clock. For a node of the past, it is the moment for which the peer sent it, by the peer's clock.
    */
   receivedMs: number;
-}
-
-export interface Diff {
-  /** Whether `nodes` contains the whole topology and replaces all nodes. */
-  reset: boolean;
-  /** New and changed nodes. */
-  nodes: NodeSummary[];
-  /** Ids of removed nodes. */
-  remove: string[];
-  /** Statistics of all edges, also of those that have not changed. */
-  edgeStats: StatsByEdge;
-  /** The past moment to which the nodes belong. The live stream has none. */
-  pastMs?: number;
 }
 
 export interface OptionGroup {
