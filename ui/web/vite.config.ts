@@ -19,7 +19,7 @@ type Replacement = [from: string, to: string, count: number];
 
 /** Code of xterm.js that writes inline styles, and code that does the same without them. */
 const XTERM_STYLES: readonly Replacement[] = [
-  // See control/terminal/style-element.ts.
+  // See features/control/terminal/style-element.ts.
   ['createElement("style")', 'createElement("terminal-style")', 3],
   ['t.setAttribute("style",`${t.getAttribute("style")||""}${e};`)', "t.style.cssText+=`${e};`", 1],
 ];

@@ -21,7 +21,7 @@ const row = (text) => changes().getByRole("row").filter({ hasText: text });
 const tab = (name) => changes().getByRole("tab", { name });
 const marked = (label, mark) => node(label).and(page.locator(`[data-mark="${mark}"]`));
 
-/** A colour of `appearance/palette.ts`. */
+/** A colour of `map/appearance/palette.ts`. */
 const GREEN = "087b52";
 
 /** Waits until the canvas has pixels of a colour, or until it has none. */

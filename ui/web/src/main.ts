@@ -1,11 +1,11 @@
 import { mount } from "svelte";
-import App from "./App.svelte";
-import "./app.css";
-import "./kit/kit.css";
-import { parsePaneHash } from "./control/pane";
-import { isRenewalReturn, RENEWAL_CHANNEL } from "./net/sign-in";
-import { isFramed } from "./net/token";
-import { strings } from "./strings";
+import App from "./app/App.svelte";
+import "./app/app.css";
+import "./core/kit/kit.css";
+import { parsePaneHash } from "./features/control/pane";
+import { isRenewalReturn, RENEWAL_CHANNEL } from "./core/net/sign-in";
+import { isFramed } from "./core/net/token";
+import { strings } from "./core/strings";
 
 const target = document.getElementById("app");
 if (!target) throw new Error("index.html has no #app element");
@@ -16,7 +16,7 @@ if (isRenewalReturn()) {
   target.className = "view-empty";
   target.textContent = strings.renewalWindow;
 } else if (link) {
-  void import("./control/PaneWindow.svelte").then(({ default: PaneWindow }) =>
+  void import("./features/control/PaneWindow.svelte").then(({ default: PaneWindow }) =>
     mount(PaneWindow, { target, props: { link } }),
   );
 } else {

@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { Account } from "../src/account.svelte";
-import { edgeUrl, get, searchUrl } from "../src/net/api";
-import { currentToken, setToken } from "../src/net/token";
+import { Account } from "../src/features/account/account.svelte";
+import { edgeUrl, get, searchUrl } from "../src/core/net/api";
+import { currentToken, setToken } from "../src/core/net/token";
 
 const PAGE = "http://peer/tools/#/containers";
 const SIGNAL = new AbortController().signal;

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { fold, MapNodes, NOTHING_SHOWN } from "../src/overview/folding";
-import { Arrivals, EDGE_WAIT_MS } from "../src/scene/arrivals";
+import { fold, MapNodes, NOTHING_SHOWN } from "../src/core/overview/folding";
+import { Arrivals, EDGE_WAIT_MS } from "../src/map/view/arrivals";
 import { byId, finish, node, graphOf } from "./fixtures";
 
 beforeEach(() => void vi.useFakeTimers());

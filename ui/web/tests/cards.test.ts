@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { fit, toScreen } from "../src/scene/camera";
-import { fitBeside } from "../src/scene/cards";
+import { fit, toScreen } from "../src/map/scene/camera";
+import { fitBeside } from "../src/map/view/cards";
 
 const viewport = { width: 1440, height: 740, covered: 0 };
 const bounds = { left: 0, top: 0, right: 2000, bottom: 1000 };

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { parseChanges } from "../src/changes/responses";
-import { notesOf } from "../src/changes/notes";
-import { cardOf, marksOf } from "../src/changes/on-map";
-import { choiceOf, queryUrl } from "../src/changes/queries";
-import { keyed } from "../src/changes/rows";
+import { parseChanges } from "../src/features/changes/responses";
+import { notesOf } from "../src/features/changes/notes";
+import { cardOf, marksOf } from "../src/features/changes/on-map";
+import { choiceOf, queryUrl } from "../src/features/changes/queries";
+import { keyed } from "../src/features/changes/rows";
 import { byId, chain, marksOf as marksFrom, node } from "./fixtures";
 
 const SINCE_MS = Date.parse("2026-01-01T10:00:00Z");

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { columnsOf, loneIndexes, sharedSpan, type Series } from "../src/charts/series";
-import { EMPTY_VIEW, formatHash, parseHash, formatCharts, parseCharts } from "../src/model/url";
-import { sampleAt, sparkline } from "../src/panels/sparkline";
+import { columnsOf, loneIndexes, sharedSpan, type Series } from "../src/features/charts/series";
+import { EMPTY_VIEW, formatHash, parseHash, formatCharts, parseCharts } from "../src/core/model/url";
+import { sampleAt, sparkline } from "../src/features/charts/sparkline";
 
 const gapMs = 15_000;
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import css from "../src/app.css?raw";
-import { HIGH_CONTRAST_PALETTES, PALETTES, type ThemeName } from "../src/appearance/palette";
+import css from "../src/app/app.css?raw";
+import { HIGH_CONTRAST_PALETTES, PALETTES, type ThemeName } from "../src/map/appearance/palette";
 import { contrast, distance, VISIONS } from "./colour-science";
 
 /** Four times the difference that is just noticeable. */

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { Account } from "../src/account.svelte";
-import { allCommands } from "../src/commands/all";
-import type { Command } from "../src/commands/command";
-import { Keyboard } from "../src/commands/keyboard.svelte";
-import { commandOfKey, keyLabel } from "../src/commands/keys";
-import { Panes } from "../src/control/panes.svelte";
-import { Session } from "../src/session";
-import { Theme } from "../src/theme.svelte";
+import { Account } from "../src/features/account/account.svelte";
+import { allCommands } from "../src/app/shortcuts/all";
+import type { Command } from "../src/features/commands/command";
+import { Keyboard } from "../src/app/shortcuts/keyboard.svelte";
+import { commandOfKey, keyLabel } from "../src/app/shortcuts/keys";
+import { Panes } from "../src/features/control/panes.svelte";
+import { Session } from "../src/core/session/session";
+import { Theme } from "../src/map/appearance/theme.svelte";
 
 function command(title: string, more: Partial<Command> = {}): Command {
   return { title, keys: [], run: () => undefined, ...more };

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { actionStrings } from "../src/control/action-strings";
+import { actionStrings } from "../src/features/control/action-strings";
 import {
   isComplete,
   parseActions,
@@ -7,9 +7,9 @@ import {
   type Change,
   type Run,
   type Target,
-} from "../src/control/control";
-import { httpsAddress } from "../src/account/login";
-import { changeUrl } from "../src/net/control";
+} from "../src/core/model/control";
+import { httpsAddress } from "../src/core/net/login";
+import { changeUrl } from "../src/core/net/control";
 import { node } from "./fixtures";
 
 const HOSTS = [{ id: "peer;<host>", label: "db1", topologyId: "hosts" }];

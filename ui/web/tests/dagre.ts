@@ -1,6 +1,6 @@
 /** Lays out a map with dagre, the layout library of Weave Scope, for comparison. */
 import { graphlib, layout } from "@dagrejs/dagre";
-import { CELL_HEIGHT, GAP_X, LAYER_GAP, type Point } from "../src/layout/geometry";
+import { CELL_HEIGHT, GAP_X, LAYER_GAP, type Point } from "../src/map/layout/geometry";
 import { crossings, type MapLayout } from "./map-quality";
 
 /** The crossings in dagre's layout of the same nodes and edges. Dagre gets no boxes, and its map may have any shape. */

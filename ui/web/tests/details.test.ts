@@ -1,8 +1,8 @@
 import { fireEvent, render, screen, within } from "@testing-library/svelte";
 import { expect, test, vi } from "vitest";
-import { parseDetail, type NodeDetail } from "../src/protocol/node-details";
-import NodeDetails from "../src/panels/NodeDetails.svelte";
-import StateLine from "../src/panels/StateLine.svelte";
+import { parseDetail, type NodeDetail } from "../src/core/protocol/node-details";
+import NodeDetails from "../src/features/panels/NodeDetails.svelte";
+import StateLine from "../src/features/panels/StateLine.svelte";
 
 const NOW = Date.parse("2026-11-22T10:00:00Z");
 

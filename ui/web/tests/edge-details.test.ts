@@ -1,7 +1,7 @@
 import { fireEvent, render, screen, within } from "@testing-library/svelte";
 import { expect, test, vi } from "vitest";
-import { parseEdge } from "../src/protocol/edge-details";
-import EdgeDetails from "../src/panels/EdgeDetails.svelte";
+import { parseEdge } from "../src/core/protocol/edge-details";
+import EdgeDetails from "../src/features/panels/EdgeDetails.svelte";
 
 const NOW = Date.parse("2026-11-22T10:00:00Z");
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { figureLabel } from "../src/appearance/edge-label";
-import { parseStats, sumOfStats, type EdgeStats } from "../src/protocol/edges";
+import { figureLabel } from "../src/map/appearance/edge-label";
+import { parseStats, sumOfStats, type EdgeStats } from "../src/core/protocol/edges";
 
 test("an arrow shows the figure of its edges that matters most", () => {
   const cases: [Partial<EdgeStats>[], string][] = [

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { edgeKey } from "../src/protocol/ids";
-import { parseEdge, RELATIONS_MAX } from "../src/protocol/edge-details";
-import { parseEdgeColumns, traffic, type EdgeStats } from "../src/protocol/edges";
-import { INITIAL, reduce, type State } from "../src/model/state";
-import { EMPTY_VIEW } from "../src/model/url";
+import { edgeKey } from "../src/core/protocol/ids";
+import { parseEdge, RELATIONS_MAX } from "../src/core/protocol/edge-details";
+import { parseEdgeColumns, traffic, type EdgeStats } from "../src/core/protocol/edges";
+import { INITIAL, reduce, type State } from "../src/core/model/state";
+import { EMPTY_VIEW } from "../src/core/model/url";
 import {
   isFading,
   isFailing,
@@ -14,7 +14,7 @@ import {
   weightOf,
   WEIGHTS,
   widthOf,
-} from "../src/appearance/edge-style";
+} from "../src/map/appearance/edge-style";
 import { finish } from "./fixtures";
 import { byId, chain } from "./fixtures";
 

@@ -1,6 +1,6 @@
 import { render, screen } from "@testing-library/svelte";
 import { afterEach, expect, test, vi } from "vitest";
-import Environment from "../src/panels/Environment.svelte";
+import Environment from "../src/features/panels/Environment.svelte";
 
 afterEach(() => vi.unstubAllGlobals());
 

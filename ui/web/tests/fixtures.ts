@@ -1,9 +1,9 @@
 /** Builds nodes for tests. Each test only specifies the fields that it needs. */
-import { edgeKey } from "../src/protocol/ids";
-import type { ChangeMark, ChangeMarks } from "../src/model/change-marks";
-import { Graph } from "../src/model/graph";
-import { parseNode, type NodeSummary } from "../src/protocol/protocol";
-import type { Steps } from "../src/model/steps";
+import { edgeKey } from "../src/core/protocol/ids";
+import type { ChangeMark, ChangeMarks } from "../src/core/model/change-marks";
+import { Graph } from "../src/core/model/graph";
+import { parseNode, type NodeSummary } from "../src/core/protocol/protocol";
+import type { Steps } from "../src/core/steps";
 
 export function node(id: string, fields: Record<string, unknown> = {}): NodeSummary {
   const parsed = parseNode({ id, label: id, ...fields });

@@ -1,10 +1,17 @@
 import { expect, test } from "vitest";
-import { titleOf } from "../src/overview/box-names";
-import { edgeKey } from "../src/protocol/ids";
-import { foldMarks } from "../src/overview/fold-marks";
-import { fold, foldStats, MapNodes, type Folding, newOnMap, NOTHING_SHOWN } from "../src/overview/folding";
-import { groupingChoices, groupOf } from "../src/overview/grouping";
-import type { NodeSummary } from "../src/protocol/protocol";
+import { titleOf } from "../src/core/overview/box-names";
+import { edgeKey } from "../src/core/protocol/ids";
+import { foldMarks } from "../src/core/overview/fold-marks";
+import {
+  fold,
+  foldStats,
+  MapNodes,
+  type Folding,
+  newOnMap,
+  NOTHING_SHOWN,
+} from "../src/core/overview/folding";
+import { groupingChoices, groupOf } from "../src/core/model/grouping";
+import type { NodeSummary } from "../src/core/protocol/protocol";
 import { byId, marksOf, node, finish, graphOf } from "./fixtures";
 
 /**

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import * as format from "../src/model/format";
+import * as format from "../src/core/format";
 
 test("values are formatted by their type", () => {
   const now = Date.parse("2026-11-22T10:00:00Z");

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { HeldOrder } from "../src/table/held-order";
+import { HeldOrder } from "../src/features/table/held-order";
 
 test("rows keep their places while somebody points at them", () => {
   const order = new HeldOrder();

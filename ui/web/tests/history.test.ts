@@ -1,11 +1,11 @@
 import { expect, test, vi } from "vitest";
-import { barsOf, frameAround, frameShowing, spanOf, ticksOf, timeAt } from "../src/history/axis";
-import { parseCharts } from "../src/history/charts";
-import { compare } from "../src/history/compare";
-import { MomentReader } from "../src/history/moment";
-import type { Moment } from "../src/model/past";
-import { parseOverview } from "../src/history/overview";
-import { ABSENT_MIN, Reservations } from "../src/history/reservations";
+import { barsOf, frameAround, frameShowing, spanOf, ticksOf, timeAt } from "../src/features/history/axis";
+import { parseCharts } from "../src/features/charts/stored-metrics";
+import { compare } from "../src/features/history/compare";
+import { MomentReader } from "../src/features/history/moment";
+import type { Moment } from "../src/core/model/past";
+import { parseOverview } from "../src/features/history/overview";
+import { ABSENT_MIN, Reservations } from "../src/features/history/reservations";
 import {
   DAY_MS,
   formatMoment,
@@ -14,13 +14,13 @@ import {
   MINUTE_MS,
   parseTypedTime,
   rfc3339,
-} from "../src/history/times";
-import { LayoutService, type LayoutRequest } from "../src/layout/messages";
-import { statusOf } from "../src/model/status";
-import { parseNode } from "../src/protocol/protocol";
-import type { Steps } from "../src/model/steps";
-import { formatHash, momentOf, parseHash } from "../src/model/url";
-import { sparkline } from "../src/panels/sparkline";
+} from "../src/core/times";
+import { LayoutService, type LayoutRequest } from "../src/map/layout/messages";
+import { statusOf } from "../src/core/model/status";
+import { parseNode } from "../src/core/protocol/protocol";
+import type { Steps } from "../src/core/steps";
+import { formatHash, momentOf, parseHash } from "../src/core/model/url";
+import { sparkline } from "../src/features/charts/sparkline";
 
 /** A time on the browser's clock in December 2026. */
 const local = (day: number, hours: number, minutes = 0, seconds = 0): number =>

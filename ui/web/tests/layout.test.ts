@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
-import { arrange, ASPECT } from "../src/layout/arrange";
-import type { Area } from "../src/layout/boxes";
-import { boxTitled, FREE, LEFT, RIGHT } from "../src/overview/box-names";
+import { arrange, ASPECT } from "../src/map/layout/arrange";
+import type { Area } from "../src/map/layout/boxes";
+import { boxTitled, FREE, LEFT, RIGHT } from "../src/core/overview/box-names";
 import {
   cellAt,
   contains,
@@ -13,11 +13,11 @@ import {
   type IndexGraph,
   type LayoutNode,
   type Point,
-} from "../src/layout/geometry";
-import { isotonic } from "../src/layout/coordinates";
-import { storedLayout, storeLayout } from "../src/layout/memory";
-import { LayoutService, type LayoutRequest } from "../src/layout/messages";
-import { EMPTY_LAYOUT, moved, place, REMEMBERED_MAX, tidy, type Layout } from "../src/layout/place";
+} from "../src/map/layout/geometry";
+import { isotonic } from "../src/map/layout/coordinates";
+import { storedLayout, storeLayout } from "../src/map/layout/memory";
+import { LayoutService, type LayoutRequest } from "../src/map/layout/messages";
+import { EMPTY_LAYOUT, moved, place, REMEMBERED_MAX, tidy, type Layout } from "../src/map/layout/place";
 import { seededRandom } from "./fixtures";
 
 type Edge = [string, string];

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { edgeKey } from "../src/protocol/ids";
-import { NO_EDGE_STATS } from "../src/protocol/edges";
-import { LiveNodes, type Diff } from "../src/protocol/live";
-import { detailUrl, liveUrl } from "../src/net/api";
-import { LiveStream, SILENCE_MAX_MS } from "../src/net/live";
-import { QUICK_ATTEMPTS, retryDelayMs } from "../src/net/retry";
+import { edgeKey } from "../src/core/protocol/ids";
+import { NO_EDGE_STATS } from "../src/core/protocol/edges";
+import { LiveNodes, type Diff } from "../src/core/protocol/live";
+import { detailUrl, liveUrl } from "../src/core/net/api";
+import { LiveStream, SILENCE_MAX_MS } from "../src/core/net/live";
+import { QUICK_ATTEMPTS, retryDelayMs } from "../src/core/net/retry";
 import { finish } from "./fixtures";
 
 class FakeSocket {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { findLogo, LOGOS } from "../src/logos/logo-table";
+import { findLogo, LOGOS } from "../src/map/logos/logo-table";
 import { node } from "./fixtures";
 
 const container = (label: string) => ({

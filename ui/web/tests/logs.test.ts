@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { parseAnsi } from "../src/control/logs/ansi";
-import { FrameReader, type Channel } from "../src/control/logs/frames";
-import { LINE_CHARS_MAX, LineReader, type LogLine } from "../src/control/logs/lines";
-import { Resume } from "../src/control/logs/resume";
-import { parseStructured } from "../src/control/logs/structured";
+import { parseAnsi } from "../src/features/control/logs/ansi";
+import { FrameReader, type Channel } from "../src/features/control/logs/frames";
+import { LINE_CHARS_MAX, LineReader, type LogLine } from "../src/features/control/logs/lines";
+import { Resume } from "../src/features/control/logs/resume";
+import { parseStructured } from "../src/features/control/logs/structured";
 
 const AT = "2026-12-21T10:00:00.000000001Z";
 

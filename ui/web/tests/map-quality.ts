@@ -1,6 +1,6 @@
 /** Measures how readable a map is. */
-import type { Area } from "../src/layout/boxes";
-import { boundsOf, directCurve, sample } from "../src/layout/curve";
+import type { Area } from "../src/map/layout/boxes";
+import { boundsOf, directCurve, sample } from "../src/map/layout/curve";
 import {
   cellAt,
   contains,
@@ -11,15 +11,15 @@ import {
   type Bounds,
   type LayoutNode,
   type Point,
-} from "../src/layout/geometry";
-import { edgeKey } from "../src/protocol/ids";
-import { LayoutService } from "../src/layout/messages";
-import { commonEdges } from "../src/overview/common-edges";
-import { fold, MapNodes } from "../src/overview/folding";
-import { DEFAULT_GROUPING } from "../src/overview/grouping";
-import type { NodeSummary } from "../src/protocol/protocol";
-import { aspectOf, fit, type Viewport } from "../src/scene/camera";
-import { layoutNodes } from "../src/scene/request";
+} from "../src/map/layout/geometry";
+import { edgeKey } from "../src/core/protocol/ids";
+import { LayoutService } from "../src/map/layout/messages";
+import { commonEdges } from "../src/core/overview/common-edges";
+import { fold, MapNodes } from "../src/core/overview/folding";
+import { DEFAULT_GROUPING } from "../src/core/model/grouping";
+import type { NodeSummary } from "../src/core/protocol/protocol";
+import { aspectOf, fit, type Viewport } from "../src/map/scene/camera";
+import { layoutNodes } from "../src/map/view/request";
 import { finish, graphOf } from "./fixtures";
 
 /** The map on a screen of 1280 × 800 pixels. */

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { clockOffset } from "../src/protocol/clock";
-import { parseMesh, shortId, versionOf } from "../src/protocol/mesh";
-import { NO_PEERS, parsePeerCounts } from "../src/protocol/peer-counts";
-import { INITIAL, reduce } from "../src/model/state";
-import { parsePeer } from "../src/protocol/protocol";
+import { clockOffset } from "../src/core/protocol/clock";
+import { parseMesh, shortId, versionOf } from "../src/core/protocol/mesh";
+import { NO_PEERS, parsePeerCounts } from "../src/core/protocol/peer-counts";
+import { INITIAL, reduce } from "../src/core/model/state";
+import { parsePeer } from "../src/core/protocol/protocol";
 
 const NOW = Date.parse("2026-11-22T09:30:00Z");
 

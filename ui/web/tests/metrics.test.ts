@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { valueTicks } from "../src/metrics/round";
-import { fillOf, valueAt } from "../src/metrics/scale";
-import { formatMetric } from "../src/model/format";
-import { metricChoices } from "../src/metrics/metrics";
-import { columnsOf } from "../src/table/columns";
+import { valueTicks } from "../src/map/metrics/round";
+import { fillOf, valueAt } from "../src/map/metrics/scale";
+import { formatMetric } from "../src/core/format";
+import { metricChoices } from "../src/core/model/metrics";
+import { columnsOf } from "../src/features/table/columns";
 import { node } from "./fixtures";
 
 const KB = 1024;

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import { EMPTY_MODEL, nextModel, matching, type MapModel } from "../src/model/map-model";
-import { entered } from "../src/overview/overview";
-import { parseProblems } from "../src/problems/problems";
-import type { NodeSummary } from "../src/protocol/protocol";
-import { IN_TROUBLE } from "../src/search/search";
-import { INITIAL } from "../src/model/state";
-import { EMPTY_VIEW, type View } from "../src/model/url";
-import { edgeKey } from "../src/protocol/ids";
-import type { EdgeStats } from "../src/protocol/edges";
+import { EMPTY_MODEL, nextModel, matching, type MapModel } from "../src/core/overview/map-model";
+import { entered } from "../src/core/overview/overview";
+import { parseProblems } from "../src/core/protocol/problems";
+import type { NodeSummary } from "../src/core/protocol/protocol";
+import { IN_TROUBLE } from "../src/core/protocol/search";
+import { INITIAL } from "../src/core/model/state";
+import { EMPTY_VIEW, type View } from "../src/core/model/url";
+import { edgeKey } from "../src/core/protocol/ids";
+import type { EdgeStats } from "../src/core/protocol/edges";
 import { byId, chain, finish, node } from "./fixtures";
 
 /** `shop/api>shop/db` is a container of the project `shop` with an edge. A name without a project is outside the cluster. */

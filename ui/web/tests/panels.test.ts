@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { parseNode, type Metric } from "../src/protocol/protocol";
-import { groupProblems, disabledSources, sourceProblems } from "../src/protocol/sources";
-import { recentSamples, sparkline } from "../src/panels/sparkline";
-import { clickSort, NAME, sortRows } from "../src/table/sort";
-import { defaultSort } from "../src/panels/table";
+import { parseNode, type Metric } from "../src/core/protocol/protocol";
+import { groupProblems, disabledSources, sourceProblems } from "../src/core/protocol/sources";
+import { recentSamples, sparkline } from "../src/features/charts/sparkline";
+import { clickSort, NAME, sortRows } from "../src/features/table/sort";
+import { defaultSort } from "../src/features/panels/table";
 
 function metric(samples: [number, number][]): Metric {
   const rows = samples.map(([seconds, value]) => ({ date: new Date(seconds * 1000).toISOString(), value }));

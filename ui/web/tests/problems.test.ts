@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { problemSpansOf } from "../src/history/axis";
-import { endsOf } from "../src/protocol/ids";
-import { groupOf } from "../src/overview/grouping";
-import { NO_PROBLEMS, parseProblems } from "../src/problems/problems";
-import type { NodeSummary } from "../src/protocol/protocol";
-import { alertOf, alertText } from "../src/model/status";
-import { problemsOf } from "../src/problems/of-node";
-import { overlayOf, withOverlay } from "../src/problems/on-map";
+import { problemSpansOf } from "../src/features/history/axis";
+import { endsOf } from "../src/core/protocol/ids";
+import { groupOf } from "../src/core/model/grouping";
+import { NO_PROBLEMS, parseProblems } from "../src/core/protocol/problems";
+import type { NodeSummary } from "../src/core/protocol/protocol";
+import { alertOf, alertText } from "../src/core/model/status";
+import { problemsOf } from "../src/features/problems/of-node";
+import { overlayOf, withOverlay } from "../src/core/overview/problem-overlay";
 import { byId, node } from "./fixtures";
 
 /** The container `ID` is a replica of `shop/SERVICE` on the host `h`. Its service is its ID without the number. */

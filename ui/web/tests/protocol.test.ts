@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { parseDetail } from "../src/protocol/node-details";
-import { parseNode, parsePeer, parseProbes, parseTopologies } from "../src/protocol/protocol";
+import { parseDetail } from "../src/core/protocol/node-details";
+import { parseNode, parsePeer, parseProbes, parseTopologies } from "../src/core/protocol/protocol";
 
 test("invalid fields of a node are ignored", () => {
   const cases: [string, unknown, object | null][] = [

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { cluster } from "../e2e/synthetic.mjs";
-import { LEFT } from "../src/overview/box-names";
-import { LayoutService } from "../src/layout/messages";
-import { DEFAULT_GROUPING } from "../src/overview/grouping";
-import { parseNode } from "../src/protocol/protocol";
+import { LEFT } from "../src/core/overview/box-names";
+import { LayoutService } from "../src/map/layout/messages";
+import { DEFAULT_GROUPING } from "../src/core/model/grouping";
+import { parseNode } from "../src/core/protocol/protocol";
 import { dagreCrossings } from "./dagre";
 import { byId } from "./fixtures";
 import { mapOf, qualityOf, type Quality } from "./map-quality";

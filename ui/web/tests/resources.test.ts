@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { parseDetail } from "../src/protocol/node-details";
-import { BOX_PX_MIN, boxesOf, withoutOutside } from "../src/resources/boxes";
-import { Matches } from "../src/resources/matches";
-import { FirstOrder } from "../src/resources/order";
-import { amountOf, linesOf } from "../src/resources/texts";
-import { excessOf, usageOf, type Resource, type Usage } from "../src/resources/usage";
+import { parseDetail } from "../src/core/protocol/node-details";
+import { BOX_PX_MIN, boxesOf, withoutOutside } from "../src/features/resources/boxes";
+import { Matches } from "../src/features/resources/matches";
+import { FirstOrder } from "../src/features/resources/order";
+import { amountOf, linesOf } from "../src/features/resources/texts";
+import { excessOf, usageOf, type Resource, type Usage } from "../src/features/resources/usage";
 
 /** A value for both resources: percent of all CPUs, and bytes of 100. */
 type Value = number | null;

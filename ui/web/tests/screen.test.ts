@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { HOSTS_MAX, largestHosts } from "../src/metrics/screen";
+import { HOSTS_MAX, largestHosts } from "../src/map/metrics/screen";
 import { finish, node } from "./fixtures";
 
 test("the hosts with the most nodes are the largest ones", () => {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { parseProblem, parseResult, parseSearchFields } from "../src/search/search";
-import { suggest } from "../src/search/suggestions";
+import { parseProblem, parseResult, parseSearchFields } from "../src/core/protocol/search";
+import { suggest } from "../src/features/search/suggestions";
 
 const FIELDS = parseSearchFields([
   { name: "image", example: "image:nginx", description: "image", values: ["nginx:1.27", "redis:7"] },

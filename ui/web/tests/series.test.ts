@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { fold } from "../src/overview/folding";
-import { SeriesTracker, withSeries } from "../src/overview/series";
+import { fold } from "../src/core/overview/folding";
+import { SeriesTracker, withSeries } from "../src/core/overview/series";
 import { byId, node, finish, graphOf } from "./fixtures";
 
 /**

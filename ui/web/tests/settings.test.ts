@@ -1,16 +1,16 @@
 import { fireEvent, render, screen, cleanup, waitFor } from "@testing-library/svelte";
 import { afterEach, expect, test, vi } from "vitest";
-import { notice } from "../src/kit/notice.svelte";
-import { healthOf, type Health } from "../src/problems/health";
-import { evidenceOf } from "../src/problems/page/report";
-import { parseProblems, parseSilences, type Problem, type Silence } from "../src/problems/problems";
-import { problemStrings } from "../src/problems/strings";
-import { parsePeer, parseProbes } from "../src/protocol/protocol";
-import Maintenance from "../src/settings/Maintenance.svelte";
-import ProblemSettings from "../src/settings/ProblemSettings.svelte";
-import type { Writer } from "../src/settings/save";
-import { settingStrings } from "../src/settings/strings";
-import { endOf, hostsToAsk, parametersOf, projectOf } from "../src/settings/settings";
+import { notice } from "../src/core/kit/notice.svelte";
+import { healthOf, type Health } from "../src/core/model/health";
+import { evidenceOf } from "../src/features/problem-page/report";
+import { parseProblems, parseSilences, type Problem, type Silence } from "../src/core/protocol/problems";
+import { problemStrings } from "../src/features/problems/strings";
+import { parsePeer, parseProbes } from "../src/core/protocol/protocol";
+import Maintenance from "../src/features/settings/Maintenance.svelte";
+import ProblemSettings from "../src/features/settings/ProblemSettings.svelte";
+import type { Writer } from "../src/features/settings/save";
+import { settingStrings } from "../src/features/settings/strings";
+import { endOf, hostsToAsk, parametersOf, projectOf } from "../src/features/settings/settings";
 
 const [EARLIER, NOW, LATER] = ["2027-01-04T11:00:00Z", "2027-01-04T12:00:00Z", "2027-01-04T13:00:00Z"];
 const NOW_MS = Date.parse(NOW);

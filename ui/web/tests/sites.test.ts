@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { barOf, formatUptime, parseSites, viewOf } from "../src/sites/sites";
+import { barOf, formatUptime, parseSites, viewOf } from "../src/features/sites/sites";
 
 test("an uptime is never rounded up", () => {
   expect([1, 1 - 1e-12, 0.57, 0].map(formatUptime)).toEqual(["100 %", "99.99 %", "57 %", "0 %"]);

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { NO_EDGE_STATS } from "../src/protocol/edges";
-import type { Diff } from "../src/protocol/live";
-import { parseTopologies } from "../src/protocol/protocol";
-import { defaultTopology, INITIAL, NODES_MAX, reduce, type State } from "../src/model/state";
-import { EMPTY_VIEW } from "../src/model/url";
+import { NO_EDGE_STATS } from "../src/core/protocol/edges";
+import type { Diff } from "../src/core/protocol/live";
+import { parseTopologies } from "../src/core/protocol/protocol";
+import { defaultTopology, INITIAL, NODES_MAX, reduce, type State } from "../src/core/model/state";
+import { EMPTY_VIEW } from "../src/core/model/url";
 import { byId, chain, node } from "./fixtures";
 
 const VIEW = { ...EMPTY_VIEW, topologyId: "containers" };

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { statusOf } from "../src/model/status";
+import { statusOf } from "../src/core/model/status";
 import { node } from "./fixtures";
 
 test("containers that do not run show their state", () => {

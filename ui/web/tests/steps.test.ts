@@ -1,8 +1,8 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { EMPTY_MODEL, nextModel, type MapModel } from "../src/model/map-model";
-import type { NodeSummary } from "../src/protocol/protocol";
-import { reduce } from "../src/model/state";
-import { JobQueue, type Steps } from "../src/model/steps";
+import { EMPTY_MODEL, nextModel, type MapModel } from "../src/core/overview/map-model";
+import type { NodeSummary } from "../src/core/protocol/protocol";
+import { reduce } from "../src/core/model/state";
+import { JobQueue, type Steps } from "../src/core/steps";
 import { chain, finish } from "./fixtures";
 
 afterEach(() => vi.restoreAllMocks());

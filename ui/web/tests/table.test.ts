@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { edgeKey } from "../src/protocol/ids";
-import { nodeTraffic } from "../src/model/node-traffic";
-import type { NodeSummary } from "../src/protocol/protocol";
-import { formatHash, parseHash } from "../src/model/url";
-import { columnsOf, textOf, type Context } from "../src/table/columns";
-import { toCsv } from "../src/table/csv";
-import { formatOrder, orderOf, sorted } from "../src/table/order";
+import { edgeKey } from "../src/core/protocol/ids";
+import { nodeTraffic } from "../src/core/model/node-traffic";
+import type { NodeSummary } from "../src/core/protocol/protocol";
+import { formatHash, parseHash } from "../src/core/model/url";
+import { columnsOf, textOf, type Context } from "../src/features/table/columns";
+import { toCsv } from "../src/features/table/csv";
+import { formatOrder, orderOf, sorted } from "../src/features/table/order";
 import { byId, node, graphOf } from "./fixtures";
 
 const metric = (id: string, value: number, priority = 1) => ({

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { LineInput } from "../src/control/terminal/line-input";
-import { acknowledge, decodeMessage, resize, stdin } from "../src/control/terminal/messages";
+import { LineInput } from "../src/features/control/terminal/line-input";
+import { acknowledge, decodeMessage, resize, stdin } from "../src/features/control/terminal/messages";
 
 const bytes = (text: string): Uint8Array<ArrayBuffer> => new TextEncoder().encode(text);
 

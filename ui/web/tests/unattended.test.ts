@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { keepAwake, RECOVER_INTERVAL_MS, reloadWhenAccepted } from "../src/screens/unattended";
+import { keepAwake, RECOVER_INTERVAL_MS, reloadWhenAccepted } from "../src/features/screens/unattended";
 
 afterEach(() => {
   vi.useRealTimers();

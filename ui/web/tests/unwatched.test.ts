@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
-import { parseUnwatched } from "../src/unwatched/machines";
-import { UnwatchedMachines } from "../src/unwatched/watch.svelte";
+import { parseUnwatched } from "../src/features/unwatched/machines";
+import { UnwatchedMachines } from "../src/features/unwatched/watch.svelte";
 
 /** The machines in a new tab of the browser. The peer knows five, and lists two. */
 function openTab(): UnwatchedMachines {

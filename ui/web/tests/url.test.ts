@@ -9,7 +9,7 @@ import {
   QUERY_CHARS_MAX,
   topCard,
   type View,
-} from "../src/model/url";
+} from "../src/core/model/url";
 
 test("parsing a hash returns the original view", () => {
   const cases: View[] = [

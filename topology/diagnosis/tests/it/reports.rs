@@ -115,7 +115,7 @@ fn a_further_replica_is_a_change_only_if_it_takes_the_place_of_another_one() {
 
 #[test]
 fn the_page_knows_the_same_monitors() {
-    assert!(include_str!("../../../../ui/web/src/overview/common-edges.ts").contains(&format!("/{MONITORS}/")));
+    assert!(include_str!("../../../../ui/web/src/core/overview/common-edges.ts").contains(&format!("/{MONITORS}/")));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Which metrics have trends. `ui/web/src/charts/layout.ts` arranges them in charts.
+//! Which metrics have trends. `ui/web/src/features/chart-page/layout.ts` arranges them in charts.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,0 +1,41 @@
+/** Parses `GET api/history`: how far the history reaches, and how much has changed when. */
+import { fields, list, number, shownText, timestamp, wholeNumber } from "../../core/protocol/parse";
+import type { Span } from "./axis";
+import { MINUTE_MS } from "../../core/times";
+
+export interface Overview {
+  /** The period with data. It ends with the time of the response, or with the end of a file. */
+  reach: Span;
+  bytes: number;
+  bytesMax: number;
+  /** Why the peer cannot write one of the files of its history. Empty if it can. */
+  problem: string;
+  activity: { fromMs: number; stepMs: number; changes: number[] };
+  /** The periods in which the peer did not record. */
+  gaps: Span[];
+}
+
+/** Returns `null` if the response has no time. */
+export function parseOverview(raw: unknown, isFile: boolean): Overview | null {
+  const f = fields<"Overview">(raw);
+  const toMs = timestamp(f?.[isFile ? "to" : "now"]);
+  if (!f || toMs === null) return null;
+  const activity = fields<"Activity">(f.activity) ?? {};
+  return {
+    reach: { fromMs: Math.min(toMs, timestamp(f.from) ?? toMs), toMs },
+    bytes: wholeNumber(f.bytes),
+    bytesMax: wholeNumber(f.bytesMax),
+    problem: shownText(f.problem ?? f.relations?.problem),
+    activity: {
+      fromMs: timestamp(activity.from) ?? 0,
+      stepMs: Math.max(MINUTE_MS, number(activity.stepSeconds) * 1000),
+      changes: list(activity.changes, wholeNumber),
+    },
+    gaps: list(f.gaps, parseSpan),
+  };
+}
+
+export function parseSpan(raw: unknown): Span | null {
+  const [fromMs, toMs] = [timestamp(fields<"Period">(raw)?.from), timestamp(fields<"Period">(raw)?.to)];
+  return fromMs !== null && toMs !== null && fromMs < toMs ? { fromMs, toMs } : null;
+}

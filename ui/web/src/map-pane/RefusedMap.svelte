@@ -1,9 +1,0 @@
-<!-- Says why a peer may respond without sending the map. -->
-<script lang="ts">
-  import Prose from "../kit/Prose.svelte";
-  import { viewStrings } from "../views/strings";
-
-  let { isHosted }: { isHosted: boolean } = $props();
-</script>
-
-<Prose text={isHosted ? viewStrings.refusedHostedMap : viewStrings.refusedMap} />
