@@ -25,7 +25,7 @@ import {
   type LayoutNode,
   type Point,
 } from "./geometry";
-import { Ground } from "./ground";
+import { SpatialIndex } from "./spatial-index";
 
 export interface Place extends Point {
   /** Name and box of the node: see {@link LayoutNode}. */
@@ -105,7 +105,7 @@ function placeOf({ name, box }: LayoutNode, { x, y }: Point): Place {
 
 class Placement {
   private readonly places = new Map<string, Place>();
-  private readonly ground: Ground;
+  private readonly spatialIndex: SpatialIndex;
   private readonly out: number[][];
   private readonly incoming: number[][];
 
@@ -117,19 +117,21 @@ class Placement {
   ) {
     this.out = successors(graph.nodes.length, graph.edges);
     this.incoming = predecessors(graph.nodes.length, graph.edges);
-    this.ground = new Ground(counter);
+    this.spatialIndex = new SpatialIndex(counter);
     const kept = graph.nodes.filter(({ id }) => before.shown.has(id));
     const boxes = new Set(kept.map(({ box }) => box));
-    this.ground.areas.push(...before.areas.filter(({ box }) => boxes.has(box)).map((area) => ({ ...area })));
+    this.spatialIndex.areas.push(
+      ...before.areas.filter(({ box }) => boxes.has(box)).map((area) => ({ ...area })),
+    );
     for (const node of kept) {
       const old = before.at.get(node.id);
       if (old && old.box === node.box) this.put(node, old);
     }
   }
 
-  /** Places a node at the free place nearest to `wanted`: see {@link Ground.nearest}. Returns whether this was possible. */
+  /** Places a node at the free place nearest to `wanted`: see {@link SpatialIndex.nearest}. Returns whether this was possible. */
   putNear(node: LayoutNode, wanted: Point, way = 0): boolean {
-    const point = this.ground.nearest(node, wanted, way);
+    const point = this.spatialIndex.nearest(node, wanted, way);
     if (point) this.put(node, point);
     return point !== null;
   }
@@ -176,7 +178,7 @@ class Placement {
     for (const members of rest.values()) {
       const block = arrangeNodes(this.graph, members, this.aspect, this.counter);
       const moved = movedTo(block, this.cornerFor(block));
-      this.ground.areas.push(...moved.areas);
+      this.spatialIndex.areas.push(...moved.areas);
       moved.members.forEach((vertex, i) => this.put(at(this.graph.nodes, vertex), at(moved.points, i)));
     }
   }
@@ -184,11 +186,11 @@ class Placement {
   result(): Layout {
     const shown = new Set(this.graph.nodes.map(({ id }) => id));
     const gone = [...this.before.at].filter(([id]) => !shown.has(id)).slice(-REMEMBERED_MAX);
-    const boxes = new Set(this.ground.areas.map(({ box }) => box));
+    const boxes = new Set(this.spatialIndex.areas.map(({ box }) => box));
     const emptied = [...this.before.emptied, ...this.before.areas].filter(({ box }) => !boxes.has(box));
     return {
       at: new Map([...gone, ...this.places]),
-      areas: this.ground.areas,
+      areas: this.spatialIndex.areas,
       emptied: emptied.slice(-EMPTIED_MAX),
       shown,
     };
@@ -196,19 +198,19 @@ class Placement {
 
   private put(node: LayoutNode, point: Point): void {
     this.places.set(node.id, placeOf(node, point));
-    this.ground.add(node, point);
+    this.spatialIndex.add(node, point);
   }
 
   /** Whether a node fits at its old place. Restores the border there if necessary. */
   private reopen(node: LayoutNode, old: Point): boolean {
-    if (this.ground.fits(node, old)) return true;
+    if (this.spatialIndex.fits(node, old)) return true;
     const cell = cellAt(old, node.width);
-    if (this.ground.areaNear(node.box, cell)) return false;
+    if (this.spatialIndex.areaNear(node.box, cell)) return false;
     const removed = [...this.before.areas, ...this.before.emptied].find(
       ({ box, bounds }) => box === node.box && contains(bounds, cell),
     );
-    if (!removed || !this.ground.isFree(removed.bounds, 0)) return false;
-    this.ground.areas.push({ ...removed });
+    if (!removed || !this.spatialIndex.isFree(removed.bounds, 0)) return false;
+    this.spatialIndex.areas.push({ ...removed });
     return true;
   }
 
@@ -238,7 +240,7 @@ class Placement {
     const count = Math.floor((bottom - top - HEAD - FOOT) / ROW_GAP) + 1;
     const point = Array.from({ length: count }, (_, i) => ({ x, y: top + HEAD + i * ROW_GAP }))
       .sort((a, b) => Math.abs(a.y - middle) - Math.abs(b.y - middle))
-      .find((one) => this.ground.fits(node, one));
+      .find((one) => this.spatialIndex.fits(node, one));
     if (point) this.put(node, point);
     return point !== undefined;
   }
@@ -269,7 +271,7 @@ class Placement {
   private nearBox(vertex: number): { point: Point; way: number } | null {
     const { box, width } = at(this.graph.nodes, vertex);
     if (titleOf(box) !== "") {
-      const area = this.ground.areas.findLast((one) => one.box === box);
+      const area = this.spatialIndex.areas.findLast((one) => one.box === box);
       if (!area) return null;
       const inner = { x: area.bounds.left + GAP_X + width / 2, y: area.bounds.bottom - GAP_X / 2 - FOOT };
       return { point: inner, way: 0 };
@@ -277,7 +279,7 @@ class Placement {
     // New nodes that are connected to each other are laid out together.
     if (box === FREE && this.newNeighbours(vertex).length > 0) return null;
     // A server below a box does not belong to the column at the side.
-    const rightEdge = union(this.ground.areas.map(({ bounds }) => bounds)).right;
+    const rightEdge = union(this.spatialIndex.areas.map(({ bounds }) => bounds)).right;
     const others = this.cells(box).filter(
       ({ left }) => box !== RIGHT || this.aspect < 1 || left >= rightEdge,
     );
@@ -316,13 +318,13 @@ class Placement {
   }
 
   private bounds(): Bounds {
-    return union([...this.cells(), ...this.ground.areas.map(({ bounds }) => bounds)]);
+    return union([...this.cells(), ...this.spatialIndex.areas.map(({ bounds }) => bounds)]);
   }
 
   /** The free place for a block that makes the map grow least: beside or below a border or the whole map. */
   private cornerFor({ width, height }: Block): Point {
     const map = this.bounds();
-    const corners = [...this.ground.areas.map(({ bounds }) => bounds), map].flatMap((bounds) => [
+    const corners = [...this.spatialIndex.areas.map(({ bounds }) => bounds), map].flatMap((bounds) => [
       { x: bounds.right + AREA_GAP, y: bounds.top },
       { x: bounds.left, y: bounds.bottom + AREA_GAP },
     ]);
@@ -332,7 +334,7 @@ class Placement {
       const bounds = { left: corner.x, top: corner.y, right: corner.x + width, bottom: corner.y + height };
       const grown = union([map, bounds]);
       const extent = Math.max((grown.right - grown.left) / this.aspect, grown.bottom - grown.top);
-      if (extent >= least || !this.ground.isFree(bounds)) continue;
+      if (extent >= least || !this.spatialIndex.isFree(bounds)) continue;
       least = extent;
       best = corner;
     }

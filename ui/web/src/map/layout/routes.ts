@@ -1,7 +1,7 @@
 /**
  * Finds the way of each edge around the nodes and boxes that do not belong to it. An edge inside a box is a direct curve if
- * nothing is in the way. Other edges go along the lines of a grid, like streets in a town: see `street-map.ts`. Edges with the
- * same client or the same server share a street, so they seem to be one line that has branches. Other edges go beside it.
+ * nothing is in the way. Other edges go along the lines of the routing grid: see `routing-grid.ts`. Edges with the
+ * same client or the same server share a grid line, so they seem to be one line that has branches. Other edges go beside it.
  */
 import type { Area } from "./boxes";
 import { LEFT, RIGHT } from "../../core/overview/box-names";
@@ -28,7 +28,7 @@ import {
   type StepCounter,
 } from "./geometry";
 import { Search, type Gate } from "./search";
-import { STEP, StreetMap } from "./street-map";
+import { STEP, RoutingGrid } from "./routing-grid";
 
 /** Maximum number of edges that are routed. Larger maps have direct edges. They are only hairlines there. */
 const ROUTES_MAX = 3000;
@@ -78,27 +78,27 @@ export function routeEdges(
   counter: StepCounter,
 ): Routes | null {
   const routes = new Map<string, Route>();
-  const map = graph.edges.length > ROUTES_MAX ? null : StreetMap.of(graph, points, areas);
-  if (!map) return routes;
-  const isLarge = map.size > LARGE_POINTS;
+  const grid = graph.edges.length > ROUTES_MAX ? null : RoutingGrid.of(graph, points, areas);
+  if (!grid) return routes;
+  const isLarge = grid.size > LARGE_POINTS;
   if (isLarge && !known) return null;
   const take = (ends: Ends, route: Route | undefined): boolean => {
-    const isClear = route !== undefined && occupy(map, ends, route);
+    const isClear = route !== undefined && occupy(grid, ends, route);
     if (isClear) routes.set(ends.key, route);
     return isClear;
   };
   // An edge up to a thing at the side would end in its label.
   const isInOneBox = ({ from, to, start, end, toSide }: Ends): boolean =>
-    map.homes[from] === map.homes[to] && (toSide === null || end.y >= start.y);
+    grid.homes[from] === grid.homes[to] && (toSide === null || end.y >= start.y);
   const rest = [graph.edges, isLarge ? [] : hidden.slice(0, ROUTES_MAX)]
     .flatMap((edges) => shortestFirst({ ...graph, edges }, points))
     .filter((ends) => !take(ends, known?.get(ends.key)))
     .filter((ends) => !isInOneBox(ends) || !take(ends, routeAlong(directCurve(ends.start, ends.end))));
-  const search = new Search(map, Math.min(GREED_MAX, 1 + GREED_PER_EDGE * graph.edges.length), counter);
+  const search = new Search(grid, Math.min(GREED_MAX, 1 + GREED_PER_EDGE * graph.edges.length), counter);
   for (const ends of rest) {
-    const street = streetRoute(map, search, ends);
-    const isSmooth = street && isInOneBox(ends) && take(ends, smoothed(street, ends));
-    if (!isSmooth) take(ends, street);
+    const alongGrid = gridRoute(grid, search, ends);
+    const isSmooth = alongGrid && isInOneBox(ends) && take(ends, smoothed(alongGrid, ends));
+    if (!isSmooth) take(ends, alongGrid);
   }
   return routes;
 }
@@ -139,12 +139,12 @@ interface Ends {
   toSide: Side | null;
 }
 
-/** Stores a route in the map if it passes nothing that it must avoid. Returns whether it did. */
-function occupy(map: StreetMap, { from, to }: Ends, { way }: Route): boolean {
-  map.select(from, to);
-  const passed = way.map((position) => map.nearest(position));
-  const isClear = passed.every((point) => map.isOpen(point));
-  if (isClear) passed.forEach((point) => map.use(point));
+/** Stores a route in the grid if it passes nothing that it must avoid. Returns whether it did. */
+function occupy(grid: RoutingGrid, { from, to }: Ends, { way }: Route): boolean {
+  grid.select(from, to);
+  const passed = way.map((position) => grid.nearest(position));
+  const isClear = passed.every((point) => grid.isOpen(point));
+  if (isClear) passed.forEach((point) => grid.use(point));
   return isClear;
 }
 
@@ -162,16 +162,16 @@ function smoothed({ way }: Route, { start, end }: Ends): Route | undefined {
 }
 
 /** The cheapest route along the grid, if the search finds one. */
-function streetRoute(map: StreetMap, search: Search, ends: Ends): Route | undefined {
-  map.select(ends.from, ends.to);
-  const starts = gatesOf(map, ends.start, ends.fromSide, true);
-  const goals = gatesOf(map, ends.end, ends.toSide, false);
-  const passed = search.find(starts, goals, map.nearest(ends.end));
+function gridRoute(grid: RoutingGrid, search: Search, ends: Ends): Route | undefined {
+  grid.select(ends.from, ends.to);
+  const starts = gatesOf(grid, ends.start, ends.fromSide, true);
+  const goals = gatesOf(grid, ends.end, ends.toSide, false);
+  const passed = search.find(starts, goals, grid.nearest(ends.end));
   const start = starts.find(({ point }) => point === passed[0])?.port;
   const end = goals.find(({ point }) => point === passed.at(-1))?.port;
   if (!start || !end) return undefined;
-  const way = passed.map((point) => map.positionOf(point));
-  const path = passed.map((point) => map.positionOf(point));
+  const way = passed.map((point) => grid.positionOf(point));
+  const path = passed.map((point) => grid.positionOf(point));
   align(path, start);
   align(path.reverse(), end);
   return { curve: roundedCurve(start, cornersOf([start.point, ...path.reverse(), end.point]), end), way };
@@ -181,7 +181,7 @@ const SIDES: readonly Side[] = ["right", "bottom", "left", "top"];
 
 /** The ports of a node that the selected edge can use. */
 function gatesOf(
-  map: StreetMap,
+  grid: RoutingGrid,
   node: Anchor,
   facing: Side | null,
   isStart: boolean,
@@ -190,8 +190,8 @@ function gatesOf(
     const port = portOf(node, side, isStart);
     const usual = isStart ? COST.leave[side] : COST.enter[side];
     const cost = facing === null ? usual : side === facing ? 0 : COST.outside;
-    return { port, point: map.nearest(port.point), axis: i % 2, cost };
-  }).filter(({ point }) => map.isOpen(point));
+    return { port, point: grid.nearest(port.point), axis: i % 2, cost };
+  }).filter(({ point }) => grid.isOpen(point));
 }
 
 /** Moves the first straight part of a path, so that it begins exactly at a port and not only near it. */

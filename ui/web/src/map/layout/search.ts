@@ -1,6 +1,6 @@
-/** Finds the cheapest way on a street map, with the A* search. */
+/** Finds the cheapest way on the routing grid, with the A* search. */
 import { at, type StepCounter } from "./geometry";
-import { STEP_COST, type StreetMap } from "./street-map";
+import { STEP_COST, type RoutingGrid } from "./routing-grid";
 
 /** A point of the grid where a way can begin or end, and the cost of using it. */
 export interface Gate {
@@ -36,15 +36,15 @@ export class Search {
 
   /** `greed` is the weight of the remaining distance. Above 1, the search is faster but may miss the cheapest way. */
   constructor(
-    private readonly map: StreetMap,
+    private readonly grid: RoutingGrid,
     private readonly greed: number,
     private readonly counter: StepCounter,
   ) {
-    this.costs = new Int32Array(2 * map.size).fill(UNREACHED);
-    this.before = new Int32Array(2 * map.size);
+    this.costs = new Int32Array(2 * grid.size).fill(UNREACHED);
+    this.before = new Int32Array(2 * grid.size);
   }
 
-  /** The points of a way for the selected edge of the map. `goals` are around `target`. Empty if no way is found. */
+  /** The points of a way for the selected edge of the grid. `goals` are around `target`. Empty if no way is found. */
   find(starts: readonly Gate[], goals: readonly Gate[], target: number): number[] {
     this.reset(target);
     for (const { point, axis, cost } of starts) this.reach(2 * point + axis, cost, -1);
@@ -65,8 +65,8 @@ export class Search {
     for (const state of this.reached) this.costs[state] = UNREACHED;
     this.reached = [];
     this.buckets = [];
-    this.column = target % this.map.columns;
-    this.row = Math.floor(target / this.map.columns);
+    this.column = target % this.grid.columns;
+    this.row = Math.floor(target / this.grid.columns);
   }
 
   private visit(state: number, cost: number): void {
@@ -74,11 +74,11 @@ export class Search {
     this.costs[state] = VISITED;
     for (let direction = 0; direction < 4; direction++) {
       const axis = direction & 1;
-      const point = (state >> 1) + (axis ? this.map.columns : 1) * (direction < 2 ? 1 : -1);
+      const point = (state >> 1) + (axis ? this.grid.columns : 1) * (direction < 2 ? 1 : -1);
       const known = this.costs[2 * point + axis] ?? VISITED;
       const turned = axis === (state & 1) ? cost : cost + BEND_COST;
-      if (known <= turned || !this.map.isOpen(point)) continue;
-      const total = turned + this.map.costOf(point);
+      if (known <= turned || !this.grid.isOpen(point)) continue;
+      const total = turned + this.grid.costOf(point);
       if (total < known) this.reach(2 * point + axis, total, state);
     }
   }
@@ -96,7 +96,7 @@ export class Search {
   }
 
   private enqueue(entry: number, cost: number, point: number): void {
-    const { columns } = this.map;
+    const { columns } = this.grid;
     const rest = Math.abs((point % columns) - this.column) + Math.abs(((point / columns) | 0) - this.row);
     const bucket = (cost / STEP_COST + this.greed * rest) | 0;
     (this.buckets[bucket] ??= []).push(entry);

@@ -1,6 +1,6 @@
 /**
- * Stores which parts of the map are taken, and finds free places. Nodes are in a hash grid, so checking a place takes the same
- * time on small and large maps.
+ * A spatial index that stores which parts of the map are taken, and finds free places. Nodes are in a hash grid, so checking a
+ * place takes the same time on small and large maps.
  */
 import { AREA_GAP, framed, type Area } from "./boxes";
 import { titleOf } from "../../core/overview/box-names";
@@ -33,7 +33,7 @@ interface Taken {
   box: string;
 }
 
-export class Ground {
+export class SpatialIndex {
   readonly areas: Area[] = [];
   private readonly tiles = new Map<string, Taken[]>();
 

@@ -1,6 +1,6 @@
 /**
- * The places where edges can go: a grid of points over the whole map. It stores what is at each point, and which edges already
- * pass it.
+ * The routing grid: points over the whole map, along which edges are routed. It stores what is at each point, and which edges
+ * already pass it.
  */
 import { titleBar, type Area } from "./boxes";
 import { LEFT, RIGHT, titleOf } from "../../core/overview/box-names";
@@ -48,7 +48,7 @@ const COST = {
   crossing: 300,
 };
 
-export class StreetMap {
+export class RoutingGrid {
   readonly columns: number;
   readonly rows: number;
   /** For each node, the number of its border. 0 if it has none. */
@@ -112,7 +112,7 @@ export class StreetMap {
   }
 
   /** `null` if the map is too large. */
-  static of(graph: IndexGraph, points: readonly Point[], areas: readonly Area[]): StreetMap | null {
+  static of(graph: IndexGraph, points: readonly Point[], areas: readonly Area[]): RoutingGrid | null {
     // The grid ends within the labels of the things at the sides. So no edge makes a detour behind them.
     const cells = graph.nodes.map(({ box, width }, i) =>
       cellAt(at(points, i), box === LEFT || box === RIGHT ? 0 : width),
@@ -123,7 +123,7 @@ export class StreetMap {
     bounds.top -= bounds.top % STEP;
     return columnsOf(bounds) * rowsOf(bounds) > POINTS_MAX
       ? null
-      : new StreetMap(bounds, graph, points, areas);
+      : new RoutingGrid(bounds, graph, points, areas);
   }
 
   get size(): number {
