@@ -1,4 +1,4 @@
-/** What can be done with a node: its target on a host, and the actions. */
+/** The controls of a node: actions such as restart, and their target, which is a container, process, host or Kubernetes object. */
 import { rowOf, stateOf, workloadOf } from "./collections";
 import { CONTAINER, HOST } from "../protocol/ids";
 import { list, quantity, shownText, text, withId, type Fields } from "../protocol/parse";

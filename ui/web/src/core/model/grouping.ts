@@ -1,4 +1,4 @@
-/** By what the nodes of the map are grouped into boxes. */
+/** The ways to group the nodes of the map into boxes, for example by project or by host. */
 import type { NodeSummary } from "../protocol/protocol";
 import { each, type Steps } from "../steps";
 

@@ -1,4 +1,4 @@
-/** Decides what the page says about the cluster as a whole. */
+/** Computes the overall health of the cluster, which decides whether the page says "All is well". */
 import type { State } from "./state";
 
 /**

@@ -1,4 +1,4 @@
-/** Finds the pods, workloads and Kubernetes Services that stand for the parties of a problem. */
+/** Finds the pods, workloads and Kubernetes Services that represent the endpoints of a problem. */
 import { rowOf, stateOf, workloadOf } from "../model/collections";
 import { groupOf } from "../model/grouping";
 import { HOST } from "../protocol/ids";

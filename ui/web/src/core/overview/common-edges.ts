@@ -1,5 +1,5 @@
 /**
- * Finds the edges that nearly everybody has: those to itself, to a DNS server, from a metrics scraper or a health checker, and those of any other
+ * Finds the edges that nearly every node has: those to itself, to a DNS server, from a metrics scraper or a health checker, and those of any other
  * hub. They would hide the structure of the application. So they do not affect the layout, and the map draws them only while they fail
  * or are highlighted. A badge at the hub counts them.
  */

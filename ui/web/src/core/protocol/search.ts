@@ -1,4 +1,4 @@
-/** What the peer says about searches. It evaluates them itself. docs/reference/search.md describes their language. */
+/** Types and parsers for search results and search fields. The peer evaluates searches, and docs/reference/search.md describes their syntax. */
 import { fields, list, number, record, shownText, text, wholeNumber, withId, type Fields } from "./parse";
 
 /** The response of `GET api/search/{t}`. */

@@ -1,4 +1,4 @@
-/** Changes what the user looks at. The URL contains the whole view, so each change goes through the URL. */
+/** Navigation: changes the view, such as the topology, the search or the open details. The URL contains the whole view, so each change goes through the URL. */
 import type { Options } from "../net/api";
 import { isFramed, screenToken } from "../net/token";
 import type { Grouping } from "../model/grouping";

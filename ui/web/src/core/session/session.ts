@@ -1,4 +1,4 @@
-/** What components get: the state to read, and the two ways to change it. */
+/** The session that components get as a prop: the store with the state, the navigation, and the requests to the peer. */
 import { Navigation } from "./navigation";
 import { Requests } from "./requests.svelte";
 import { Store } from "./store.svelte";

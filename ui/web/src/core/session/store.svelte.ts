@@ -1,4 +1,4 @@
-/** The state of the page, and what follows from it. It sends no requests and does not change the URL. */
+/** The reactive store: the state of the page, and the values that are derived from it. It sends no requests and does not change the URL. */
 import { isFramed } from "../net/token";
 import { isOfDemo } from "../protocol/sources";
 import type { ChangeMarks } from "../model/change-marks";

@@ -1,4 +1,4 @@
-/** Who is logged in on this page. Exchanges login links for tokens. */
+/** The login state of this page. Exchanges login links for tokens. */
 import { pathUrl, poll, request, type Outcome } from "../../core/net/api";
 import { beginSignIn, finishSignIn, takeSignInReturn } from "../../core/net/sign-in";
 import {

@@ -1,4 +1,4 @@
-/** Asks the peer one query again and again. */
+/** Polls the peer for the response to one query about changes. */
 import { untrack } from "svelte";
 import { get, messageOf, poll } from "../../core/net/api";
 import { parseChanges, type Report } from "./responses";

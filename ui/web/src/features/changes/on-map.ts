@@ -1,4 +1,4 @@
-/** Finds the nodes and edges of the map that rows are about. */
+/** Finds the nodes and edges on the map that belong to the rows of the panel "Changes". */
 import { edgeKey } from "../../core/protocol/ids";
 import type { ChangeMark, ChangeMarks } from "../../core/model/change-marks";
 import type { NodeSummary } from "../../core/protocol/protocol";

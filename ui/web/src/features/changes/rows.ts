@@ -1,4 +1,4 @@
-/** Groups and judges the rows of the responses. */
+/** Prepares the rows of the panel "Changes": groups them by client, and gives them marks and keys. */
 import type { ChangeMark } from "../../core/model/change-marks";
 import type { Change, End, Relation } from "./responses";
 

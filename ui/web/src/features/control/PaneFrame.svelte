@@ -1,5 +1,5 @@
 <script module lang="ts">
-  /** What all panes have in common. */
+  /** The title bar of a pane with logs, a terminal or a description. */
   export interface Frame {
     title: string;
     /** The name of the host and the command, if the pane has them. */

@@ -1,4 +1,4 @@
-<!-- How much has changed when. Periods that are not recorded are hatched, and those with problems are coloured. Fills its parent. -->
+<!-- A bar chart of the number of changes over time. Periods that are not recorded are hatched, and those with problems are coloured. Fills its parent. -->
 <script lang="ts">
   import { shareOf, type Bar, type ProblemSpan, type Span } from "./axis";
 

@@ -1,4 +1,4 @@
-<!-- Lies over the lower edge of the map. Says what is unknown, and lists the differences between two moments. -->
+<!-- The notes at the bottom of a past map: which hosts or times are not recorded, and the differences between two moments. -->
 <script lang="ts">
   import type { Session } from "../../core/session/session";
   import Icon from "../../core/kit/Icon.svelte";

@@ -1,4 +1,4 @@
-<!-- The lower part of the open strip: how far the history reaches, and the choice of the shown period. -->
+<!-- The lower part of the open time strip. It shows how far back the history reaches, and lets the user choose a period. -->
 <script lang="ts">
   import { sentence } from "../../core/format";
   import Icon from "../../core/kit/Icon.svelte";

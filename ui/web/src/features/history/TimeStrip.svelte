@@ -1,4 +1,4 @@
-<!-- The part of the bottom bar that names a past time. Opened, it lets the user choose another one. -->
+<!-- The time strip in the bottom bar. It shows the time of a past map, and opens to let the user choose another time. -->
 <script lang="ts">
   import { onMount, untrack } from "svelte";
   import { offerCommands } from "../commands/offers.svelte";

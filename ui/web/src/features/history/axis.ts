@@ -1,4 +1,4 @@
-/** The period that the strip shows, and its bars and labels. Positions are shares of the width, from 0 to 1. */
+/** The axis of the time strip: its period, bars and labels. Positions are fractions of the width, from 0 to 1. */
 import type { Problem } from "../../core/protocol/problems";
 import { DAY_MS, formatClock, formatDay, HOUR_MS, MINUTE_MS } from "../../core/times";
 

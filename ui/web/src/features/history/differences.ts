@@ -1,4 +1,4 @@
-/** Decides what counts as a change of one node. Ages and metrics are none. */
+/** Describes how one node differs between two moments. Ages and metrics are ignored. */
 import { HIDDEN_ROWS, stateOf } from "../../core/model/collections";
 import { IMAGE_NAME, IMAGE_TAG } from "../../core/model/image";
 import type { MetadataRow, NodeSummary } from "../../core/protocol/protocol";

@@ -1,4 +1,4 @@
-/** Parses `GET api/history`: how far the history reaches, and how much has changed when. */
+/** Parses `GET api/history`: the recorded period, and the number of changes over time. */
 import { fields, list, number, shownText, timestamp, wholeNumber } from "../../core/protocol/parse";
 import type { Span } from "./axis";
 import { MINUTE_MS } from "../../core/times";

@@ -1,6 +1,6 @@
 /**
- * Moves the two markers through time, and gives the maps of their moments to the session. At most one request for a map is in flight.
- * Times that the user passes meanwhile are skipped.
+ * Loads past maps for the session. The user chooses their times with the one or two markers of the time strip. At most one request
+ * for a map is in flight, and times that a marker passes meanwhile are skipped.
  */
 import { untrack } from "svelte";
 import { edgeKey } from "../../core/protocol/ids";

@@ -1,4 +1,4 @@
-/** The period that the strip shows, and what the peer knows about it. */
+/** The state of the time strip: its period, and the changes and problems in this period. */
 import { untrack } from "svelte";
 import { NO_PROBLEMS, parseProblems } from "../../core/protocol/problems";
 import { get, pathUrl, poll } from "../../core/net/api";

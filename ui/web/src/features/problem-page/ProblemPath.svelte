@@ -1,4 +1,4 @@
-<!-- The way from the cause of a problem to its outermost client. As on the map, an arrow leads from a client to its server. -->
+<!-- The chain of dependencies from the cause of a problem to its outermost client. As on the map, an arrow leads from a client to its server. -->
 <script lang="ts">
   import type { Problem } from "../../core/protocol/problems";
   import { problemStrings } from "../problems/strings";

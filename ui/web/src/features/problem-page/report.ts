@@ -1,4 +1,4 @@
-/** The story of a problem: its timeline, and its text for a post-mortem. */
+/** Builds the timeline of a problem, and its report in Markdown for a post-mortem. */
 import { HOUR_MS, rfc3339 } from "../../core/times";
 import type { Quote } from "../problems/logs";
 import type { Problem, ProblemEvent } from "../../core/protocol/problems";

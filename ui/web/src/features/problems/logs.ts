@@ -1,4 +1,4 @@
-/** The way from a problem to the logs that explain it. */
+/** Fetches the log messages that a problem quotes. */
 import { pathUrl, request } from "../../core/net/api";
 import { list, shownText, text, withId, type Fields } from "../../core/protocol/parse";
 import type { QuotedLog } from "../../core/protocol/problems";

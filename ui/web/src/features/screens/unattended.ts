@@ -1,4 +1,4 @@
-/** What a page needs to run for weeks without a person. Each function returns a function that stops it. */
+/** Keeps an unattended screen running: a wake lock, a reload to recover, and an idle timer. Each function returns a function that stops it. */
 import { pathUrl, request } from "../../core/net/api";
 import { authorization } from "../../core/net/token";
 

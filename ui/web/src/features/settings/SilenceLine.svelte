@@ -1,4 +1,4 @@
-<!-- Describes a silence, with a button that ends it. That of a label ends only without the label. -->
+<!-- Describes a silence, with a button that ends it. A silence that a label has set has no button, because it lasts until the label is removed. -->
 <script lang="ts">
   import type { Silence } from "../../core/protocol/problems";
   import { peerNowMs, save, type Writer } from "./save";

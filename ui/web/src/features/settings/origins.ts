@@ -1,4 +1,4 @@
-/** Where a check or an alert is set. */
+/** The origins of a check or an alert: the places that define it, such as a shared setting or the flag of a host. */
 import { fields, list, shownText, text } from "../../core/protocol/parse";
 
 export interface Origin {

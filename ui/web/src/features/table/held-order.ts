@@ -1,4 +1,4 @@
-/** The order of table rows whose values change all the time. */
+/** Keeps the order of table rows steady while their values change. */
 
 /**
  * Remembers the order of rows. While somebody points at a table, its rows must not change places, because the person would click

@@ -1,4 +1,4 @@
-/** What all functions need that draw a part of one frame. */
+/** The context that all drawing functions get for one frame: the canvas, the scene, the palette and the zoom. */
 import type { Bounds, Point } from "../layout/geometry";
 import type { Logo } from "../logos/logos.svelte";
 import type { ChangeMarks } from "../../core/model/change-marks";

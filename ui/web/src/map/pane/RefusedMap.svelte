@@ -1,4 +1,4 @@
-<!-- Says why a peer may respond without sending the map. -->
+<!-- The message for a peer that responds to requests, but whose live stream cannot be opened. -->
 <script lang="ts">
   import Prose from "../../core/kit/Prose.svelte";
   import { viewStrings } from "../../core/view-strings";

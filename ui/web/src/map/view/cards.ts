@@ -1,4 +1,4 @@
-/** Keeps the whole map clear of the cards that lie on it: the legend of a metric and the breadcrumbs. */
+/** Fits the map into the space that its overlays leave free. These are the legend of a metric and the breadcrumbs. */
 import type { Attachment } from "svelte/attachments";
 import type { Bounds } from "../layout/geometry";
 import { fit, margins, panBy, toScreen, zoomAt, type Camera, type Viewport } from "../scene/camera";
