@@ -9,7 +9,6 @@ mod key;
 mod launch;
 mod list;
 mod login;
-mod map;
 mod monitoring;
 pub(crate) mod parse;
 pub(crate) mod provider;
@@ -38,7 +37,6 @@ pub(crate) use launch::stored_history::ShowArgs;
 pub(crate) use launch::{HTTP_PORT, LaunchArgs, LogFormat};
 pub(crate) use list::{DismissArgs, EdgesArgs, HostCommand, Listed, ProblemsArgs, PsArgs, SilenceArgs, SortKey};
 pub(crate) use login::{LoginArgs, LoginCommand, NewLoginArgs, OpenArgs, RevokeArgs, TOKEN_DURATION};
-pub(crate) use map::MapArgs;
 pub(crate) use monitoring::{AddCheckArgs, AlertCommand, CheckCommand, ListArgs, RemoveCheckArgs, RuleArgs};
 pub(crate) use queries::{AskArgs, ChangesArgs, EventsArgs, ExportArgs};
 pub(crate) use running_peer::{RunningPeerArgs, SYSTEM_STATE_DIR, default_state_dir, is_read_only};
@@ -196,13 +194,6 @@ pub(crate) enum CliCommand {
     ///
     /// Examples: `scope edges`; `scope edges web`.
     Edges(EdgesArgs),
-    /// Print the map as a Mermaid diagram, or compare it with a file
-    ///
-    /// The text changes only if a node, a connection or a port appears or disappears. It stays the same if containers are replaced
-    /// or scaled, and it is the same on each host. So you can keep it in a repository.
-    ///
-    /// Examples: `scope map --output map.mmd`; `scope map --group host`; `scope map project:shop --check docs/shop.mmd`.
-    Map(MapArgs),
     /// List changes of containers, images, ports and connections
     ///
     /// Each host keeps its own history, and this command asks all of them. A connection is new if its two ends have not talked on this

@@ -91,7 +91,6 @@ fn run(command: CliCommand, settings: Settings) -> Result<ExitCode> {
         CliCommand::Ps(wanted) => map::ps::ps(&wanted)?,
         CliCommand::Top(wanted) => map::top::top(wanted)?,
         CliCommand::Edges(wanted) => map::edges::edges(&wanted)?,
-        CliCommand::Map(wanted) => return map::diagram::map(&wanted),
         CliCommand::Changes(wanted) => return past::changes::changes(&wanted),
         CliCommand::Events(wanted) => return past::events::events(&wanted),
         CliCommand::Export(wanted) => return past::export::export(&wanted),

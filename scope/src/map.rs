@@ -2,7 +2,6 @@
 
 pub(crate) mod alert;
 pub(crate) mod check;
-pub(crate) mod diagram;
 pub(crate) mod edges;
 pub(crate) mod host;
 pub(crate) mod open;

@@ -1,4 +1,3 @@
-//! The map as a document: diagrams and the JSON report.
+//! The map as a document.
 
-pub mod diagram;
 pub mod report;

@@ -41,7 +41,6 @@
 //!                  ▼
 //!               View: part per host ─ join ─▶ Node ─▶ ViewDiff
 //!                                              ├─▶ summary, detail (text for people, created on request)
-//!                                              ├─▶ diagram (Mermaid, with stable names)
 //!                                              └─▶ search (the nodes that match a text)
 //! ```
 //!

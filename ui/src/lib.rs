@@ -51,7 +51,6 @@ mod page;
 mod past;
 mod peer_api;
 mod queries;
-mod removed;
 mod server;
 mod settings;
 mod status;

@@ -1,7 +1,6 @@
-//! The map, at present or at a past moment: topologies, details, searches, diagrams and live streams.
+//! The map, at present or at a past moment: topologies, details, searches and live streams.
 
 mod alerts;
-pub(crate) mod diagram;
 mod documents;
 mod notifiers;
 mod origins;

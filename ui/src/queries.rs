@@ -106,10 +106,6 @@ pub(crate) async fn changes(
     let history_query = match query.get("only").map(String::as_str) {
         None => HistoryQuery::Changes { since, until },
         Some("new-outside") => HistoryQuery::NewOutside { since, until },
-        Some("missing") => {
-            let message = "the missing connections were removed; /api/problems lists the connections that fail";
-            return Err(ApiError::new(ErrorCode::Removed, &message));
-        }
         Some(other) => return Err(bad_parameter("only", other, "it is new-outside")),
     };
     respond(&api, client, history_query, &query).await

@@ -22,7 +22,6 @@ use topology::cluster::aggregates::FetchedAddresses;
 use topology::describe::detail::{Detail, EdgeDetail, ViewEdges};
 use topology::describe::summary::Summary;
 use topology::describe::unwatched::Unwatched;
-use topology::export::diagram::{Diagram, Grouping};
 use topology::export::report::report;
 use topology::model::codec::{decode_change, encode};
 use topology::model::fact::Fact;
@@ -230,7 +229,6 @@ fn describe(view: &View, cluster: &Cluster, now: Timestamp) {
     let search = Search::parse("é or port:80 or talks-to:db or cpu > 1%").expect("a valid search");
     serialize(&search.find(view, cluster, now));
     serialize(&completions(view, cluster, now));
-    serialize(&Diagram::of(view, cluster, None, Grouping::Project).ok().map(|diagram| diagram.text()));
 }
 
 fn serialize(value: &impl Serialize) {

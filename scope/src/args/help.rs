@@ -13,7 +13,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ("The past", &["changes", "events", "export", "show"]),
     ("Kubernetes", &["scale", "pod"]),
     ("Hosted service", &["serve", "tenant"]),
-    ("Other", &["map", "completions", "version"]),
+    ("Other", &["completions", "version"]),
 ];
 
 const COMMON_FLAGS: [&str; 10] =

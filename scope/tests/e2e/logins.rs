@@ -26,7 +26,7 @@ fn scope_open_shows_the_time_before_its_start() {
     let before = recorded_host(&mesh.peers[0].api()).to_string();
     let _map = open(&laptop, &mesh.hosts[0]);
     wait_for("a past map", || {
-        let map = peer::run(&laptop, "map", &["--at", &before, "--topology", "hosts"]);
+        let map = peer::run(&laptop, "ps", &["hosts", "--at", &before]);
         ensure(String::from_utf8_lossy(&map.stdout).contains("alpha"), || format!("{map:?}"))
     });
     laptop.run(binary(), &["export", "--redact", "--state-dir", STATE_DIR, "/run/export"]);

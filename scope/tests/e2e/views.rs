@@ -8,11 +8,10 @@ use std::path::Path;
 use testkit::hosts::host::Host;
 use testkit::peers::browser;
 use testkit::peers::closed_mesh::{self, OPERATOR_KEY};
-use testkit::peers::peer::{self, binary};
+use testkit::peers::peer::binary;
 use testkit::process::Process;
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::runtimes::image::traffic;
-use testkit::wait::{ensure, wait_for};
 use testkit::{lab, logs};
 
 /// A browser test serves a page here that shows the map in a frame.
@@ -44,7 +43,6 @@ fn each_view_of_the_page_shows_real_containers() {
     let mesh = closed_mesh::launch_with(&operator, vec![alpha, beta], &["--allow-embed", EMBEDDING_SITE]);
     mesh.wait_met();
     mesh.peers[0].api().wait_view("containers", |view| view.has(&["proxy", "cruncher"]));
-    check_diagrams(&mesh.hosts);
 
     let links = ["view", "logs"].map(|role| login_link(&mesh.hosts[0], role));
     let tests = fs::read_dir(Path::new(browser::SCRIPTS).join("views")).expect("the tests exist");
@@ -81,19 +79,6 @@ fn run(docker: &Dockerd, project: &str, name: &str, options: &[&str], script: &s
     docker.run(name, &[options, &[&project]].concat(), &["sh", "-c", script]);
 }
 
-/// `scope map` prints the same text on both hosts, and this text has the connections of the gallery.
-fn check_diagrams(hosts: &[Host]) {
-    let edges = [
-        r#"n_cruncher_beta -->|"8080"| n_proxy_alpha"#,
-        r#"n_proxy_alpha -->|"80"| n_web_alpha"#,
-        r#"n_web_alpha -->|"5432"| n_db_alpha"#,
-    ];
-    wait_for("equal diagrams with the connections of the gallery", || {
-        let printed = |host| peer::run(host, "map", &["--group", "none"]).stdout;
-        let [one, other] = [&hosts[0], &hosts[1]].map(|host| String::from_utf8_lossy(&printed(host)).into_owned());
-        ensure(one == other && edges.iter().all(|edge| one.contains(edge)), || format!("{one}\n{other}"))
-    });
-}
 
 fn login_link(host: &Host, role: &str) -> String {
     let printed = host.run(binary(), &["login", "--key", OPERATOR_KEY, "--level", role]);

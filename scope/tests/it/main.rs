@@ -11,7 +11,6 @@ mod fake_docker;
 mod fake_peer;
 mod file_limit;
 mod login;
-mod map;
 mod newer_versions;
 mod older_versions;
 mod open;

@@ -4,7 +4,6 @@
 mod aggregates;
 mod demo;
 mod details;
-mod diagram;
 mod drawn;
 mod edges;
 mod fixture;

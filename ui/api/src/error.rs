@@ -31,8 +31,6 @@ pub enum ErrorCode {
     BadParameter,
     /// The search has a mistake.
     BadSearch,
-    /// The diagram would have too many nodes or edges.
-    DiagramTooLarge,
     /// The request has no token. A value that does not begin with `v4.public.` is not a token of scope.
     TokenRequired,
     /// The token or the login link is not valid here, or was valid only once.
@@ -59,8 +57,6 @@ pub enum ErrorCode {
     NotAvailableHere,
     /// The route does not exist.
     NoRoute,
-    /// The route was removed. The message names its replacement.
-    Removed,
     /// The view, node, edge, host, container or process does not exist.
     NotFound,
     /// The route has another method.
@@ -100,7 +96,7 @@ impl ErrorCode {
     #[must_use]
     pub fn status(self) -> StatusCode {
         match self {
-            Self::BadRequest | Self::BadParameter | Self::BadSearch | Self::DiagramTooLarge => StatusCode::BAD_REQUEST,
+            Self::BadRequest | Self::BadParameter | Self::BadSearch => StatusCode::BAD_REQUEST,
             Self::TokenRequired | Self::TokenInvalid | Self::TokenExpired | Self::TokenRevoked => {
                 StatusCode::UNAUTHORIZED
             }
@@ -113,7 +109,6 @@ impl ErrorCode {
             | Self::SignInRefused
             | Self::NotAvailableHere => StatusCode::FORBIDDEN,
             Self::NoRoute | Self::NotFound => StatusCode::NOT_FOUND,
-            Self::Removed => StatusCode::GONE,
             Self::MethodNotAllowed => StatusCode::METHOD_NOT_ALLOWED,
             Self::NotPossible | Self::NoHistory | Self::UpgradeRequired => StatusCode::CONFLICT,
             Self::Misdirected => StatusCode::MISDIRECTED_REQUEST,

@@ -116,8 +116,6 @@ pub struct Nodes<N = BTreeMap<NodeId, Summary>> {
     pub incomplete: Option<String>,
 }
 
-/// The header of a diagram that has the number of its nodes.
-pub const DIAGRAM_NODES_HEADER: &str = "x-scope-nodes";
 
 /// The response of `/api/problems`.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

@@ -77,8 +77,7 @@ pub(crate) fn reading_routes(features: &Features) -> OpenApiRouter {
     }
     let routes = routes
         .merge(queries::routes::routes(&features.queries))
-        .merge(status::routes::routes(&features.status))
-        .merge(removed::routes());
+        .merge(status::routes::routes(&features.status));
     guarded(routes, &features.auth, Role::View)
         .merge(status::routes::open_routes(&features.status))
         .merge(page::routes::routes(features.page_policy()).into())

@@ -90,12 +90,6 @@ pub(crate) struct OutageReference {
     reference: Option<String>,
 }
 
-#[derive(IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(crate) struct Grouped {
-    /// The boxes of the diagram: `project` (the default), `host` or `none`.
-    group: Option<String>,
-}
 
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]

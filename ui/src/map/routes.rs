@@ -7,7 +7,7 @@ use tower_http::compression::CompressionLayer;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouterExt};
 use utoipa_axum::routes;
 
-use super::{MapApi, alerts, diagram, documents, probes, problems, screen, sites, streams, unwatched};
+use super::{MapApi, alerts, documents, probes, problems, screen, sites, streams, unwatched};
 use crate::http::error::missing;
 use crate::server::response_limit::limited;
 
@@ -25,7 +25,6 @@ pub(crate) fn routes(api: &Arc<MapApi>) -> OpenApiRouter {
         .routes(routes!(problems::problems))
         .routes(routes!(sites::sites))
         .routes(routes!(alerts::alerts))
-        .routes(routes!(diagram::mermaid))
         .routes(routes!(screen::screen))
         .routes(routes!(documents::report))
         .route("/api/report", post(missing))

@@ -16,7 +16,6 @@ use tokio::time::Instant;
 use topology::cluster::aggregates::FetchedAddresses;
 use topology::describe::detail::{Detail, EdgeDetail, ViewEdges};
 use topology::describe::summary::Summary;
-use topology::export::diagram::{Diagram, DiagramTooLarge, Grouping};
 use topology::search::{FieldCompletion, Search, SearchResult, completions};
 use topology::view::ViewStats;
 use topology::{Cluster, Node, Timestamp, View, ViewKind, ViewOptions};
@@ -144,21 +143,6 @@ impl ViewCache {
         completions(&kept.view, &cluster, now)
     }
 
-    /// The diagram of the view. With a search, only of the nodes that match.
-    pub(crate) fn diagram(
-        &self,
-        kind: ViewKind,
-        options: ViewOptions,
-        search: Option<&Search>,
-        grouping: Grouping,
-        now: Timestamp,
-    ) -> Result<Diagram, DiagramTooLarge> {
-        let kept = self.slot(kind, options);
-        let mut kept = kept.lock();
-        let cluster = self.follow(&mut kept);
-        let found = search.map(|search| search.find(&kept.view, &cluster, now));
-        Diagram::of(&kept.view, &cluster, found.as_ref(), grouping)
-    }
 
     /// The report of the whole cluster, and the cluster version that it shows.
     pub(crate) fn report(&self, now: Timestamp) -> (u64, SharedJson) {

@@ -2,7 +2,6 @@
 
 use api::ErrorCode;
 use topology::ViewKind;
-use topology::export::diagram::DiagramTooLarge;
 use topology::search::SearchError;
 
 use crate::http::error::ApiError;
@@ -48,11 +47,6 @@ impl From<SearchError> for ApiError {
     }
 }
 
-impl From<DiagramTooLarge> for ApiError {
-    fn from(error: DiagramTooLarge) -> Self {
-        Self::new(ErrorCode::DiagramTooLarge, &error)
-    }
-}
 
 fn known() -> String {
     ViewKind::ALL.map(ViewKind::id).join(", ")

@@ -84,7 +84,6 @@ const ROWS: [Row; 89] = [
     get("/api/search/{t}/fields"),
     get("/api/containers"),
     get("/api/problems"),
-    get("/api/map.mmd"),
     get("/api/screen"),
     get("/api/report"),
     get("/api/unwatched"),
@@ -155,7 +154,6 @@ const ROWS: [Row; 89] = [
     post("/healthz"),
     post("/api/report"),
     get("/api/unknown"),
-    get("/api/policy"),
     post("/api/hosts/{host}/containers/{id}/unknown"),
 ];
 

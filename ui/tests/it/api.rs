@@ -72,22 +72,6 @@ async fn every_route_responds() {
     }
 }
 
-#[tokio::test]
-async fn a_removed_route_names_its_replacement() {
-    let served = Served::start().await;
-    let cases = [
-        ("GET", "/api/policy", "/api/map.mmd"),
-        ("GET", "/api/ports?since=7d", "the details of a node"),
-        ("GET", "/api/unused", "/api/topology/containers"),
-        ("GET", "/api/changes?only=missing", "/api/problems"),
-    ];
-    for (method, path, replacement) in cases {
-        let response = served.ask(method, path, &[]).await;
-        let error = response.json();
-        assert_eq!((response.status, &error["code"]), (StatusCode::GONE, &json!("removed")), "{path}");
-        assert!(error["error"].as_str().is_some_and(|text| text.contains(replacement)), "{path}: {error}");
-    }
-}
 
 #[tokio::test]
 async fn each_error_has_a_code() {

@@ -3,7 +3,6 @@
 mod access_table;
 mod aggregated_addresses;
 mod api;
-mod diagram;
 mod edges;
 mod forwarding;
 mod harness;

@@ -132,7 +132,7 @@ async fn all_routes_of_the_map_show_the_past() {
     let (served, _stores) = recorded().await;
     let [client, web] = ['a', 'b'].map(|digit| format!("{}%3B%3Ccontainer%3E", id(digit)));
     let routes =
-        ["topology?", "search/containers?q=cache&", "search/containers/fields?", "map.mmd?", "report?", "probes?"];
+        ["topology?", "search/containers?q=cache&", "search/containers/fields?", "report?", "probes?"];
     let edges = ["topology/containers/edges?".to_owned(), format!("edge/{client}/{web}?")];
     for route in routes.map(str::to_owned).into_iter().chain(edges) {
         let recorded = served.get(&format!("/api/{route}timestamp={}", at(15))).await;

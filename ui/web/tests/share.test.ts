@@ -9,7 +9,6 @@ import { PALETTES } from "../src/map/appearance/palette";
 import { Scene } from "../src/map/scene/scene";
 import { fileName } from "../src/core/browser/file-name";
 import { frameHtml, parsePasted, screenLink } from "../src/features/share/links";
-import { exceedsMermaid } from "../src/features/share/mermaid";
 import { pictureOf, pngRatio, toSvg } from "../src/features/share/picture";
 import { SvgCanvas } from "../src/features/share/svg-canvas";
 import { connectionRows } from "../src/features/share/view-data";
@@ -100,7 +99,7 @@ test("the table of edges leaves out those to hidden nodes", () => {
 test("a file name has the local time", () => {
   const atMs = new Date(2026, 11, 24, 14, 3, 20).getTime();
   expect(fileName("hosts", "svg", atMs)).toBe("scope-hosts-2026-12-24-140320.svg");
-  expect(fileName("hosts", "mmd")).toBe("scope-hosts.mmd");
+  expect(fileName("hosts", "svg")).toBe("scope-hosts.svg");
 });
 
 test("only a lasting view token is added to a link", () => {
@@ -141,8 +140,3 @@ test("only a screen keeps a token in its address, and only with the role view", 
   expect(screenTokenIn(`#/?token=${view}`)).toBe("");
 });
 
-test("a diagram with more than 500 edges or 50,000 characters is too large for Mermaid", () => {
-  const edges = (count: number): string => `flowchart LR\n${'  a -->|"80"| b\n'.repeat(count)}`;
-  const texts = [edges(500), edges(501), edges(1).padEnd(50_000), edges(1).padEnd(50_001)];
-  expect(texts.map(exceedsMermaid)).toEqual([false, true, false, true]);
-});

@@ -133,13 +133,6 @@ async fn each_route_shows_only_the_own_tenant() {
     }
 }
 
-#[tokio::test]
-async fn a_removed_route_names_its_replacement_for_a_tenant_too() {
-    let (service, [own, _]) = start().await;
-    let response = service.client().send(own.tenant.get("/api/policy")).await;
-    assert_eq!(response.status, 410, "{}", response.body);
-    assert!(response.body.contains("/api/map.mmd"), "{}", response.body);
-}
 
 /// Numbers, such as those of `/metrics`, contain no markers. So strangers must get no data at all.
 #[tokio::test]

@@ -17,7 +17,6 @@ await onRealPage(async (page) => {
   await checkPictures(page);
   await checkTables(page);
   await checkFailure(page);
-  await checkDiagrams(page);
   await checkFilter(page);
 });
 
@@ -106,12 +105,6 @@ async function checkTables(page) {
   assert.match(JSON.stringify(report), /"cruncher"/);
 }
 
-async function checkDiagrams(page) {
-  const mermaid = async () => String(await save(page, "the diagram as Mermaid", /^scope-containers\.mmd$/));
-  const first = await mermaid();
-  assert.match(first, /^flowchart [^]*cruncher/m);
-  assert.equal(await mermaid(), first);
-}
 
 async function checkFailure(page) {
   await page.route("**/api/report", (route) => route.abort());

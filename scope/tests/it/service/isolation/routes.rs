@@ -28,7 +28,6 @@ pub(super) const WITH_MARKERS: [&str; 11] = [
     "/api/topology/{t}/{*id}",
     "/api/edge/{source}/{target}",
     "/api/search/{t}/fields",
-    "/api/map.mmd",
     "/api/report",
     "/api/probes",
     "/api/peers",

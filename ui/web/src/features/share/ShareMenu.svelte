@@ -23,7 +23,6 @@
   const { rows, buttons } = shareStrings;
   const ROWS: readonly { title: string; hint: string; formats: Format[] }[] = [
     { ...rows.picture, formats: ["svg", "png"] },
-    { ...rows.diagram, formats: ["mmd"] },
     { ...rows.tables, formats: ["nodes", "edges"] },
     { ...rows.data, formats: ["view", "report"] },
   ];

@@ -15,7 +15,6 @@ import { nameOf as nameOfPart } from "../../core/overview/overview";
 import { viewStrings } from "../../core/view-strings";
 import { fileName } from "../../core/browser/file-name";
 import type { Format } from "./formats";
-import { exceedsMermaid } from "./mermaid";
 import { notice } from "../../core/kit/notice.svelte";
 import { pictureOf, pngRatio, toPng, toSvg, type Picture } from "./picture";
 import { shareStrings } from "./strings";
@@ -24,8 +23,6 @@ import { byName, connectionRows, nodesAndEdges } from "./view-data";
 /** Names in a PNG with a smaller ratio are less than 9 pixels high. */
 const READABLE_RATIO = 0.7;
 
-/** The groupings that `api/map.mmd` knows. */
-const DIAGRAM_GROUPINGS: readonly string[] = ["project", "host"];
 
 export type Source = Pick<CommandContext, "session" | "map" | "theme">;
 
@@ -55,7 +52,6 @@ const EXPORTS: Readonly<Record<Format, (source: Source) => Export | Promise<Expo
     name: fileName("report", "json", shownMs(session)),
     content: await fetchFile("api/report", optionsAt({}, session.moment)),
   }),
-  mmd: mermaid,
 };
 
 /** Never throws. The notice tells the result. */
@@ -114,18 +110,6 @@ function viewJson(session: Session): string {
   return `${JSON.stringify(view, null, 2)}\n`;
 }
 
-async function mermaid({ session }: Source): Promise<Export> {
-  const { topologyId: topology, grouping, onlyFound, query } = session.shown.view;
-  const parameters = {
-    ...optionsOf(session),
-    topology,
-    group: DIAGRAM_GROUPINGS.includes(grouping) ? grouping : "none",
-    ...(onlyFound ? { q: query } : {}),
-  };
-  const content = await fetchFile("api/map.mmd", optionsAt(parameters, session.moment));
-  const file = { name: fileName(topology, "mmd"), content };
-  return exceedsMermaid(await content.text()) ? { ...file, warning: shareStrings.mermaidTooLarge } : file;
-}
 
 /** The values of all options, also of those that the user has not changed. */
 function optionsOf({ topology, shown }: Session): Options {

@@ -4,7 +4,6 @@ import type { Mode } from "../../core/model/url";
 export const FORMATS = {
   svg: { subject: "the map", type: "SVG" },
   png: { subject: "the map", type: "PNG" },
-  mmd: { subject: "the diagram", type: "Mermaid" },
   nodes: { subject: "the items", type: "CSV" },
   edges: { subject: "the connections", type: "CSV" },
   view: { subject: "this view", type: "JSON" },

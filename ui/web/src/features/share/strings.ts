@@ -8,7 +8,6 @@ export const shareStrings = {
     link: { title: "Link", hint: "Opens this view. Contains no token" },
     readOnly: { title: "Read-only link", hint: "For others" },
     picture: { title: "Picture", hint: "The map, with its folded groups" },
-    diagram: { title: "Diagram", hint: "All groups, as text for a README" },
     tables: { title: "Tables", hint: "CSV for spreadsheets" },
     data: { title: "Data", hint: "JSON for scripts" },
   },
@@ -25,7 +24,6 @@ export const shareStrings = {
   buttons: {
     svg: "SVG",
     png: "PNG",
-    mmd: "Mermaid",
     nodes: "Items",
     edges: "Connections",
     view: "This view",
@@ -40,8 +38,6 @@ export const shareStrings = {
   refused: (status: number): string => `The host responded with status ${status}.`,
   pngReduced:
     "The map is too large for readable names in a PNG. Save it as SVG, or hide items with the search.",
-  mermaidTooLarge:
-    "The diagram is too large for the default limits of Mermaid. Save it as SVG, or hide items with the search.",
   caption: (title: string, filter: string, metric: string, atMs: number): string =>
     [
       title,
