@@ -91,8 +91,6 @@ fn stores_in(directory: &StateDir, prefix: &str, limits: HistoryConfig, own: &Ho
         relations: relations.map(|path| Arc::new(Relations::new(path, relations_bytes_max, own.clone()))),
         recording: recording.map(|path| Arc::new(Recording::new(path, recording_bytes_max, own.clone()))),
         trends: path(TRENDS_FILE, trends_bytes_max).map(|path| Arc::new(Trends::new(path, trends_bytes_max))),
-        export_dir: Some(directory.path().to_owned()),
-        is_file: false,
     }
 }
 

@@ -33,12 +33,11 @@ pub(crate) use hosted::tenant::{
 pub(crate) use install::{InstallArgs, UninstallArgs};
 pub(crate) use launch::control::read_certificate;
 pub(crate) use launch::notify::{NotifyCommand, NotifyTestArgs};
-pub(crate) use launch::stored_history::ShowArgs;
 pub(crate) use launch::{HTTP_PORT, LaunchArgs, LogFormat};
 pub(crate) use list::{DismissArgs, EdgesArgs, HostCommand, Listed, ProblemsArgs, PsArgs, SilenceArgs, SortKey};
 pub(crate) use login::{LoginArgs, LoginCommand, NewLoginArgs, OpenArgs, RevokeArgs, TOKEN_DURATION};
 pub(crate) use monitoring::{AddCheckArgs, AlertCommand, CheckCommand, ListArgs, RemoveCheckArgs, RuleArgs};
-pub(crate) use queries::{AskArgs, ChangesArgs, EventsArgs, ExportArgs};
+pub(crate) use queries::{AskArgs, ChangesArgs, EventsArgs};
 pub(crate) use running_peer::{RunningPeerArgs, SYSTEM_STATE_DIR, default_state_dir, is_read_only};
 pub(crate) use time::PastTime;
 
@@ -207,21 +206,6 @@ pub(crate) enum CliCommand {
     ///
     /// Examples: `scope events -f`; `scope events -f --json | jq .subject.name`.
     Events(EventsArgs),
-    /// Write a period of the history into a file for `scope show`
-    ///
-    /// The file contains all that the map has shown of all hosts, including command lines. Only you can read it. The command prints its
-    /// path.
-    ///
-    /// Examples: `sudo scope export --from 2h incident.sqlite`; `sudo scope export --from 2026-11-22T09:00:00Z --to
-    /// 2026-11-22T10:00:00Z`.
-    Export(ExportArgs),
-    /// Open a file of `scope export` in a browser on this machine
-    ///
-    /// The page shows each moment of the file, and compares two moments. This needs no root, no network and no running peer.
-    /// Ctrl-C ends it.
-    ///
-    /// Example: `scope show incident.sqlite`.
-    Show(ShowArgs),
     /// Print the logs of a container or a workload
     ///
     /// In a terminal, control characters other than colors are escaped.

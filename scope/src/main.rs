@@ -93,8 +93,6 @@ fn run(command: CliCommand, settings: Settings) -> Result<ExitCode> {
         CliCommand::Edges(wanted) => map::edges::edges(&wanted)?,
         CliCommand::Changes(wanted) => return past::changes::changes(&wanted),
         CliCommand::Events(wanted) => return past::events::events(&wanted),
-        CliCommand::Export(wanted) => return past::export::export(&wanted),
-        CliCommand::Show(wanted) => past::show::show(&wanted)?,
         CliCommand::Logs(wanted) => control::logs::logs(&wanted)?,
         CliCommand::Exec(command) => return control::exec::exec(&command).map(ExitCode::from),
         CliCommand::Container(command) => control::container::container(command)?,

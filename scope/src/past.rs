@@ -1,6 +1,4 @@
-//! The commands that query, export and show the history.
+//! The commands that query the history.
 
 pub(crate) mod changes;
 pub(crate) mod events;
-pub(crate) mod export;
-pub(crate) mod show;

@@ -9,7 +9,6 @@
 //! | [`hosted`] | one server for each tenant of the hosted service |
 //! | `app` | connects the features, merges their routes, accepts connections |
 //! | `map`, `past`, `queries`, `host_api`, `peer_api`, `status`, `page`, `mcp` | the features |
-//! | `removed` | the responses to routes of earlier releases |
 //! | `views` | cached views and live views |
 //! | `auth` | tokens, roles and the audit log |
 //! | `server` | what all features share: cluster, clock, limits, shutdown |

@@ -5,7 +5,7 @@
 //!             ┌─ a few replays ────┤
 //!             │                    └─ streams ── /api/history/map
 //! Recording ──┼─ one replay for each playback ── timestamp= on a WebSocket
-//!             └─ queries ─────────────────────── /api/history, …/metrics, …/export
+//!             └─ queries ─────────────────────── /api/history, …/metrics
 //! ```
 //!
 //! A replay contains a whole cluster, and everybody who may see the map can ask for any moment. So there are only a few replays, and
@@ -13,7 +13,6 @@
 //! (`turns`). The live views share no limit with this work.
 
 mod error;
-mod export;
 mod map;
 mod marks;
 mod overview;
@@ -37,7 +36,6 @@ pub(crate) use playback::play;
 pub(crate) use replays::ReplayLease;
 
 use crate::History;
-use crate::auth::Auth;
 use crate::http::client::Client;
 use crate::http::error::{ApiError, bad_parameter};
 use crate::http::fair_limit::FairLimit;
@@ -46,7 +44,6 @@ use crate::http::time_parameter::optional_time;
 use crate::map::problem_log::ProblemLog;
 use crate::server::Server;
 use crate::server::metrics::HttpMetrics;
-use export::Exports;
 use replays::Replays;
 
 /// Maximum number of requests that work with the recording at the same time. This is half of the requests that may render, so requests
@@ -56,7 +53,6 @@ const WORKERS_MAX: usize = 2;
 /// The state of the routes that show the past.
 pub(crate) struct PastApi {
     server: Arc<Server>,
-    auth: Arc<Auth>,
     rpc: Arc<Rpc>,
     history: History,
     problems: Arc<ProblemLog>,
@@ -67,10 +63,10 @@ pub(crate) struct PastApi {
 }
 
 impl PastApi {
-    pub(crate) fn new(auth: &Arc<Auth>, rpc: &Arc<Rpc>, history: History, problems: Arc<ProblemLog>) -> Self {
-        let past = Past::new(&history, auth.server.metrics.clone()).map(Arc::new);
+    pub(crate) fn new(server: &Arc<Server>, rpc: &Arc<Rpc>, history: History, problems: Arc<ProblemLog>) -> Self {
+        let past = Past::new(&history, server.metrics.clone()).map(Arc::new);
         let table_queue = FairQueue::new(1);
-        Self { server: auth.server.clone(), auth: auth.clone(), rpc: rpc.clone(), history, problems, past, table_queue }
+        Self { server: server.clone(), rpc: rpc.clone(), history, problems, past, table_queue }
     }
 
     /// The recording, or the error for requests that need one.
@@ -97,8 +93,6 @@ pub(crate) struct Past {
     queue: FairQueue,
     replays: Arc<Replays>,
     playbacks: FairLimit,
-    /// `None` if there is no directory for temporary files.
-    exports: Option<Exports>,
 }
 
 impl Past {
@@ -109,7 +103,6 @@ impl Past {
             queue: FairQueue::new(WORKERS_MAX),
             replays: Replays::new(recording.clone(), metrics),
             playbacks: FairLimit::new(playback::PLAYBACKS_MAX),
-            exports: history.export_dir.as_deref().map(Exports::new),
             recording,
         })
     }

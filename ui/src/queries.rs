@@ -14,7 +14,6 @@ mod shared_responses;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::ErrorCode;
 use api::queries::{Located, QueryResponse};
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
@@ -66,7 +65,6 @@ impl QueryApi {
     /// Checks that this server can ask hosts.
     fn check_possible(&self) -> Result<(), QueryError> {
         match self.server.hosts {
-            MapHosts::File => Err(QueryError::File),
             MapHosts::OfTenant => Err(QueryError::Hosted),
             MapHosts::Demo if self.server.demo_hosts.is_empty() => Err(QueryError::Demo),
             MapHosts::Demo | MapHosts::Peers => Ok(()),

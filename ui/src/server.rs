@@ -34,7 +34,6 @@ use crate::http::error::RequestError;
 use crate::http::fair_limit::{FairLimit, Permit};
 use crate::http::source::{Relayed, Source};
 use crate::past::stores::History;
-use crate::server::clock::ViewClock;
 use crate::server::connection::HEADERS_DEADLINE;
 use crate::server::host_check::HostNames;
 use crate::server::metrics::HttpMetrics;
@@ -107,8 +106,6 @@ pub(crate) enum MapHosts {
     OfTenant,
     /// Made-up hosts.
     Demo,
-    /// The hosts in an exported file.
-    File,
 }
 
 /// The state that all features share.
@@ -120,8 +117,6 @@ pub(crate) struct Server {
     pub(crate) demo_hosts: BTreeMap<HostId, History>,
     pub(crate) peers: watch::Receiver<Arc<MeshReport>>,
     pub(crate) started: Timestamp,
-    /// The time of `cluster`. It stands still if the server shows a file.
-    pub(crate) clock: ViewClock,
     pub(crate) metrics: Arc<HttpMetrics>,
     pub(crate) renders: RenderLimiter,
     /// Open WebSockets.

@@ -6,7 +6,6 @@ pub(crate) mod store_metrics;
 
 use std::sync::Arc;
 
-use api::past::Period;
 use api::peers::MeshReport;
 use api::sites::CheckResults;
 use api::status::{About, Capabilities, Health, NotifyResult};
@@ -18,7 +17,7 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use futures_util::future::BoxFuture;
 use rpc::documents::HostDocuments;
-use topology::{HostId, Timestamp};
+use topology::HostId;
 
 use crate::History;
 use crate::auth::audit::AuditedAction;
@@ -28,6 +27,7 @@ use crate::http::error::ApiError;
 use crate::map::problem_log::ProblemLog;
 use crate::map::{problems, sites};
 use crate::page::embedding::EmbedOrigin;
+use crate::server::clock;
 use crate::server::host_check::check_name;
 use crate::server::metrics::{CurrentCounts, MEDIA_TYPE, encoded};
 use crate::server::{MapHosts, Server};
@@ -54,8 +54,6 @@ pub(crate) struct StatusApi {
     pub(crate) history: History,
     /// Whether this peer shows the recording of another host, as `scope open` does.
     pub(crate) has_remote_past: bool,
-    /// See [`History::file_period`].
-    pub(crate) file_period: Option<(Timestamp, Timestamp)>,
     pub(crate) store_metrics: StoreMetrics,
     pub(crate) check_results: Arc<HostDocuments<CheckResults>>,
     pub(crate) embed_origins: Arc<[EmbedOrigin]>,
@@ -83,12 +81,11 @@ async fn about(State(api): State<Arc<StatusApi>>) -> Json<About> {
             historic_reports: api.history.recording.is_some() || (api.has_remote_past && peers.mesh.service.is_none()),
             changes: server.hosts == MapHosts::Peers || !server.demo_hosts.is_empty(),
         },
-        time: server.clock.now(),
+        time: clock::now(),
         peers: peers.lives(),
         open_mesh: peers.mesh.open,
         embed_origins: api.embed_origins.iter().map(ToString::to_string).collect(),
         mesh_problems: peers.mesh.problems.len(),
-        file: api.file_period.map(|(from, to)| Period { from, to }),
     })
 }
 
@@ -128,15 +125,10 @@ async fn metrics(State(api): State<Arc<StatusApi>>, caller: Caller, request: Par
     let of_map = || {
         let mut problems = api.problems.tracker().current();
         let silences = api.auth.settings.silences(&cluster);
-        problems::apply(&silences, &cluster, &mut problems, api.server.clock.now());
+        problems::apply(&silences, &cluster, &mut problems, clock::now());
         let settings = sites::SiteSettings { silences, watched: shared_settings::Watched::default() };
         let own_sites = HostId::new(&api.server.about.id).map(|own| {
-            sites::rows(
-                &cluster.only(&own),
-                &[(own, api.check_results.own())].into(),
-                &settings,
-                api.server.clock.now(),
-            )
+            sites::rows(&cluster.only(&own), &[(own, api.check_results.own())].into(), &settings, clock::now())
         });
         encoded(&map_metrics::registry(&cluster, &api.server.about.id, &problems, &own_sites.unwrap_or_default()))
     };

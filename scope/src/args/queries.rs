@@ -1,6 +1,4 @@
-//! The flags of the commands that ask about the past: `scope changes`, `events` and `export`.
-
-use std::path::PathBuf;
+//! The flags of the commands that ask about the past: `scope changes` and `events`.
 
 use clap::Args;
 
@@ -55,35 +53,6 @@ pub(crate) struct EventsArgs {
     /// Print each event as one JSON object on its own line
     #[arg(long)]
     pub(crate) json: bool,
-
-    #[command(flatten)]
-    pub(crate) running: RunningPeerArgs,
-}
-
-/// Flags of `scope export`.
-#[derive(Debug, Args)]
-pub(crate) struct ExportArgs {
-    /// The beginning of the period: a duration before now, such as `2h`, or a time, such as `2026-11-22T09:30:00Z`
-    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = past_time)]
-    pub(crate) from: PastTime,
-
-    /// The end of the period, in the same form [default: now]
-    #[arg(long, value_name = "TIME", value_parser = past_time)]
-    pub(crate) to: Option<PastTime>,
-
-    /// The file to create [default: a name with the time, in the current directory]
-    #[arg(value_name = "FILE")]
-    pub(crate) file: Option<PathBuf>,
-
-    /// Leave out environment variables, arguments and labels
-    ///
-    /// Names of containers, images, programs, users and hosts stay in the file, and so do addresses and the paths of mounts.
-    #[arg(long)]
-    pub(crate) redact: bool,
-
-    /// Replace the file if it exists
-    #[arg(long)]
-    pub(crate) force: bool,
 
     #[command(flatten)]
     pub(crate) running: RunningPeerArgs,

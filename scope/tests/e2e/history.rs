@@ -1,4 +1,4 @@
-//! Tests the map of past moments on real hosts: in the API, on the page, in an exported file, and on a disk that is full or read-only.
+//! Tests the map of past moments on real hosts: in the API, on the page, and on a disk that is full or read-only.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
@@ -87,13 +87,6 @@ fn the_page_shows_a_killed_host_a_replaced_container_and_a_removed_edge_as_they_
     as_before(&at(&api, "containers", before).expect("the past")).expect("the map as it was");
     let hosts = lives(&at(&api, "hosts", between).expect("the past"));
     assert_eq!(hosts["beta"].as_deref(), Some("unknown"), "{hosts:?}");
-
-    let exported = peer::run(&mesh.hosts[0], "export", &["--from", &before.to_string(), "/run/incident.scope"]);
-    assert!(exported.status.success(), "{exported:?}");
-    let (_program, file) = show(&mesh.hosts[0], "/run/incident.scope");
-    as_before(&at(&file, "containers", before).expect("the file")).expect("the map as it was");
-    at(&file, "containers", after).and_then(|view| view.has(&["last-words"])).expect("the end of the killed host");
-    assert_eq!(file.with_token(None).get("/api/topology").map(|(status, _)| status), Ok(401));
 }
 
 #[test]
@@ -285,19 +278,4 @@ fn wait_problem(api: &Api, wanted: Option<&str>) {
         };
         ensure(is_wanted, || history.to_string())
     });
-}
-
-/// Opens a file of a host with `scope show`, outside of all hosts.
-pub(crate) fn show(host: &Host, file: &str) -> (Process, Api) {
-    let copy = logs::directory().join(file.rsplit('/').next().unwrap_or(file));
-    std::fs::copy(host.namespaces().path(file), &copy).expect("the file exists");
-    let (output, writer) = std::io::pipe().expect("a pipe");
-    let mut command = Process::command_outside(binary());
-    command.args(["show", "--no-browser"]).arg(copy).stdin(Stdio::null()).stdout(writer);
-    let program = Process::spawn(command);
-    let link = BufReader::new(output).lines().map_while(Result::ok).find(|line| line.contains("#token="));
-    let link = link.expect("the program prints a link");
-    let (url, token) = link.trim().split_once("#token=").expect("a link with a token");
-    let api = Api::below(url.trim_end_matches('/').to_owned(), std::net::Ipv4Addr::LOCALHOST, None);
-    (program, api.with_token(Some(token.to_owned())))
 }

@@ -24,13 +24,16 @@ fn scope_open_shows_the_time_before_its_start() {
     let laptop = lab.host("laptop");
     let mesh = closed_mesh::launch_with(laptop.namespaces(), vec![lab.host("alpha")], &FEW_SOURCES);
     let before = recorded_host(&mesh.peers[0].api()).to_string();
-    let _map = open(&laptop, &mesh.hosts[0]);
+    let map = open(&laptop, &mesh.hosts[0]);
+    let printed = map.output();
+    let (page, _) = printed.split_whitespace().find_map(|word| word.split_once("#login=")).expect("a link");
+    let token = laptop.run(binary(), &["login", "--token", "--role", "view", "--state-dir", STATE_DIR]);
     wait_for("a past map", || {
-        let map = peer::run(&laptop, "ps", &["hosts", "--at", &before]);
-        ensure(String::from_utf8_lossy(&map.stdout).contains("alpha"), || format!("{map:?}"))
+        let mut curl = laptop.namespaces().command("curl");
+        curl.args(["--silent", "--oauth2-bearer", &token, &format!("{page}api/topology/hosts?timestamp={before}")]);
+        let response = output(&mut curl);
+        ensure(String::from_utf8_lossy(&response.stdout).contains("alpha"), || format!("{response:?}"))
     });
-    laptop.run(binary(), &["export", "--redact", "--state-dir", STATE_DIR, "/run/export"]);
-    assert!(mesh.peers[0].output().contains(r#"audit action="export""#), "{}", mesh.peers[0].output());
 }
 
 #[test]

@@ -112,11 +112,6 @@ fn the_text_of_a_log_reaches_only_readers_with_the_role_and_outlasts_its_contain
         check_viewer(&api, &problem["logs"][0]);
     }
     let [alpha, beta] = &shop.mesh.hosts[..] else { unreachable!() };
-    let file = "/run/incident.scope";
-    printed(peer::command(beta, "export").args(["--from", "1h", file]));
-    assert!(!has_marker(&fs::read(beta.namespaces().path(file)).expect("the export")));
-    let (_program, exported) = show(beta, file);
-    check_viewer(&exported, &problem["logs"][0]);
     let files_with_marker = format!("grep -rl {MARKER} {STATE_DIR} || true");
     assert_eq!(alpha.run("sh", &["-c", &files_with_marker]), "");
     assert_eq!(beta.run("sh", &["-c", &files_with_marker]), format!("{STATE_DIR}/quotes.json"));

@@ -35,7 +35,7 @@ fn private_hosts_need_no_flags_and_a_public_one_reads_nothing_until_it_is_allowe
     assert!(doctor.lines().any(|line| line.contains("way there") && line.contains(COMMAND)), "{doctor}");
     assert_eq!(third.api().members().map(|members| members.len()), Ok(1));
     let forwarded = format!("/api/hosts/{}/access", first.api().wait_member("beta").id);
-    for path in ["/api", "/api/report", "/api/history/export", "/metrics", &forwarded] {
+    for path in ["/api", "/api/report", "/api/history", "/metrics", &forwarded] {
         assert!(!reads(&outsider, &seed, path) && reads(&beta, &seed, path), "{path}");
     }
 

@@ -16,7 +16,7 @@ use testkit::runtimes::dockerd::Dockerd;
 use testkit::servers::webhook;
 use testkit::wait::{WATCH_PAUSE, ensure, holds_for, wait_for};
 
-use crate::history::{at, recorded, show};
+use crate::history::{at, recorded};
 use crate::lost_hosts::no_loss;
 
 const HOSTS: [&str; 3] = ["alpha", "beta", "gamma"];
@@ -60,7 +60,6 @@ fn three_hosts_keep_the_map_the_history_and_the_tokens_and_a_rolling_restart_cau
     dockers[1].run_client("web", &[], &seeds[0], 5432);
     dockers[2].run_client("worker", &[], &seeds[0], 5432);
     let before = mesh.apis().iter().map(|api| recorded(api, is_complete)).collect::<Vec<_>>();
-    scope(&mesh.hosts[0], "export", &["--from", &before[0].to_string(), "/run/export"]);
 
     let kept_of = |api: &Api| {
         let id = api.json("/api").expect("the operator's token is valid")["id"].clone();
@@ -101,8 +100,6 @@ fn three_hosts_keep_the_map_the_history_and_the_tokens_and_a_rolling_restart_cau
         assert_eq!(gap, None);
     }
     holds_for("no message after the restarts", SLOW_RESTART, || no_loss(&messages));
-    let (_program, export) = show(&mesh.hosts[0], "/run/export");
-    at(&export, "containers", before[0]).and_then(|view| is_complete(&view)).expect("the old export");
 }
 
 fn terminate(peer: &mut Peer) {

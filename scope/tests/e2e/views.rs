@@ -79,7 +79,6 @@ fn run(docker: &Dockerd, project: &str, name: &str, options: &[&str], script: &s
     docker.run(name, &[options, &[&project]].concat(), &["sh", "-c", script]);
 }
 
-
 fn login_link(host: &Host, role: &str) -> String {
     let printed = host.run(binary(), &["login", "--key", OPERATOR_KEY, "--level", role]);
     let link = printed.split_whitespace().find(|word| word.starts_with("https://HOST:")).expect("a link");

@@ -6,7 +6,6 @@ mod command;
 mod controls;
 mod demo;
 mod exec;
-mod export;
 mod fake_docker;
 mod fake_peer;
 mod file_limit;

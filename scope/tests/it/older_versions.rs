@@ -1,5 +1,5 @@
 //! Tests that this version reads what the releases have written: the frames that peers exchange, the state directory, keys,
-//! exports, and the database of the hosted service. Releases before 0.5 have no frames, because this version need not work with their peers.
+//! and the database of the hosted service. Releases before 0.5 have no frames, because this version need not work with their peers.
 //!
 //! `make fixtures` records the files of a release once. They never change, because peers of that version exist. If one of these tests
 //! fails, change the program.

@@ -7,7 +7,6 @@
 //! - The file stops growing before the disk is full. It then reuses the space of its oldest rows.
 //! - If the disk is full or read-only, queries still read the file and its log.
 
-mod portable;
 mod schema;
 mod unwritable;
 
@@ -20,7 +19,6 @@ use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ErrorCode, MAIN_DB, OpenFlags, Transaction};
 use tracing::{info, warn};
 
-pub(crate) use portable::{PortableFile, is_portable};
 pub(crate) use schema::Schema;
 
 /// A smaller size limit counts as this one.
@@ -72,8 +70,6 @@ enum Cause {
     Newer { found: usize, known: usize },
     #[error("it is too old for this version of scope")]
     TooOld,
-    #[error("it is not a file from `scope export`")]
-    NotPortable,
     #[error("{0}")]
     Io(#[from] io::Error),
     #[error("{0}")]
@@ -103,23 +99,12 @@ pub(crate) struct Database {
     failure: Option<String>,
     is_disk_nearly_full: bool,
     generation: u64,
-    /// See [`Self::portable`].
-    is_portable: bool,
 }
 
 impl Database {
     pub(crate) fn new(path: PathBuf, bytes_max: u64, schema: &'static Schema) -> Self {
         let bytes_max = bytes_max.max(BYTES_MIN);
-        Self {
-            path,
-            bytes_max,
-            schema,
-            connection: None,
-            failure: None,
-            is_disk_nearly_full: false,
-            generation: 0,
-            is_portable: false,
-        }
+        Self { path, bytes_max, schema, connection: None, failure: None, is_disk_nearly_full: false, generation: 0 }
     }
 
     /// Runs `change` in a transaction, and deletes the oldest rows that exceed the size limit.
@@ -211,7 +196,6 @@ impl Database {
     fn connection(&mut self) -> Result<&mut Connection, Cause> {
         let connection = match self.connection.take() {
             Some(connection) => connection,
-            None if self.is_portable => self.open_portable()?,
             None => match self.open() {
                 Err(Cause::Damaged) => self.set_aside_damaged().map_err(Cause::Io).and_then(|()| self.open())?,
                 Err(Cause::TooOld) => self.set_aside_old().map_err(Cause::Io).and_then(|()| self.open())?,
@@ -265,7 +249,7 @@ impl Database {
 
     fn fail(&mut self, cause: Cause) -> DatabaseError {
         self.connection = None;
-        if matches!(cause, Cause::Damaged) && !self.is_portable {
+        if matches!(cause, Cause::Damaged) {
             // If this fails too, the next transaction finds the damage again.
             let _ = self.set_aside_damaged();
         }

@@ -26,7 +26,6 @@
 mod activity;
 mod batch;
 mod entries;
-mod export;
 mod host_source;
 mod map_changes;
 mod metric_table;
@@ -49,7 +48,6 @@ use parking_lot::{Mutex, MutexGuard};
 use topology::{Cluster, HostId, Timestamp};
 
 pub use activity::{Activity, Direction, STEPS_MAX};
-pub use export::{ExportError, ImportError};
 pub use metrics::{Measured, MetricSeries, POINTS_MAX};
 pub use replay::{Moment, Replay, UnknownHost};
 
@@ -80,7 +78,7 @@ pub struct RecordingStatus {
     pub to: Option<Timestamp>,
     /// Size of the file and its log.
     pub bytes: u64,
-    /// The size limit. For an exported file, this is its size.
+    /// The size limit.
     pub bytes_max: u64,
     /// Why new history is not stored, or only a part of it. A text for people.
     pub problem: Option<String>,
@@ -91,7 +89,7 @@ impl Recording {
     #[must_use]
     pub fn new(path: PathBuf, bytes_max: u64, own: HostId) -> Self {
         let database = Database::new(path, bytes_max, &SCHEMA);
-        Self { store: Mutex::new(Store::new(database, Some(bytes_max))), own }
+        Self { store: Mutex::new(Store::new(database, bytes_max)), own }
     }
 
     /// The host whose metrics are recorded.

@@ -81,8 +81,6 @@ pub enum ErrorCode {
     LimitReached,
     /// The peer or the container runtime cannot do it now.
     Unavailable,
-    /// The disk is too full.
-    NoSpace,
     /// The peer or the container runtime has failed.
     Failed,
     /// A client does not know the code. Peers never send this.
@@ -116,7 +114,6 @@ impl ErrorCode {
             Self::TooManyFailures | Self::RateLimited => StatusCode::TOO_MANY_REQUESTS,
             Self::HostUnreachable => StatusCode::BAD_GATEWAY,
             Self::LimitReached | Self::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
-            Self::NoSpace => StatusCode::INSUFFICIENT_STORAGE,
             Self::Failed | Self::Unknown => StatusCode::INTERNAL_SERVER_ERROR,
         }
     }

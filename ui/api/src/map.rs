@@ -116,7 +116,6 @@ pub struct Nodes<N = BTreeMap<NodeId, Summary>> {
     pub incomplete: Option<String>,
 }
 
-
 /// The response of `/api/problems`.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Problems {

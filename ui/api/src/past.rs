@@ -6,9 +6,6 @@ use topology::model::rfc3339;
 use topology::{MetricSample, Timestamp};
 use utoipa::ToSchema;
 
-/// Header of an export: `true` if it is redacted.
-pub const REDACTED_HEADER: &str = "x-scope-redacted";
-
 /// A period of time.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Period {

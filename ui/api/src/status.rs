@@ -9,7 +9,6 @@ use topology::model::fact::SourceStatus;
 use topology::model::rfc3339;
 use utoipa::ToSchema;
 
-use crate::past::Period;
 use crate::peers::LivenessCounts;
 
 /// The peer that responds.
@@ -37,9 +36,6 @@ pub struct About {
     pub embed_origins: Vec<String>,
     /// The number of problems in `/api/peers`.
     pub mesh_problems: usize,
-    /// The period of the file, if this is `scope show`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub file: Option<Period>,
 }
 
 /// The optional features of a peer.

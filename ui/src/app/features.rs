@@ -63,14 +63,17 @@ impl Features {
 
     pub(crate) fn new(app: App, https: Option<Https>, stop: CancellationToken) -> Self {
         let App { about, cluster, mut registry, access, controls, history, limits, .. } = app;
-        let file_period = history.file_period();
         let store_metrics = StoreMetrics::new(&mut registry);
         let metrics = Arc::new(HttpMetrics::new(registry, &about));
         let tasks = TaskTracker::new();
-        let clock = file_period.map_or(ViewClock::Wall, |(_, end)| ViewClock::stopped(end));
         let views = ViewCache::new(cluster.clone(), metrics.clone(), VIEWS_MAX);
-        let live =
-            Arc::new(LiveViews::new(cluster.clone(), clock, tasks.clone(), metrics.clone(), limits.live_renders));
+        let live = Arc::new(LiveViews::new(
+            cluster.clone(),
+            ViewClock::Wall,
+            tasks.clone(),
+            metrics.clone(),
+            limits.live_renders,
+        ));
         let rpc = Arc::new(Rpc {
             own: about.id.clone(),
             cluster: cluster.clone(),
@@ -81,11 +84,10 @@ impl Features {
         let server = Arc::new(Server {
             about,
             cluster,
-            hosts: if history.is_file { MapHosts::File } else { app.map_hosts },
+            hosts: app.map_hosts,
             demo_hosts: app.demo_past.hosts,
             peers: app.peers,
             started: now(),
-            clock,
             metrics,
             renders: RenderLimiter::new(limits.renders),
             sockets: FairLimit::new(limits.sockets),
@@ -108,7 +110,7 @@ impl Features {
         if server.hosts == MapHosts::Demo {
             problems.restore(app.demo_past.problems);
         }
-        let past = Arc::new(PastApi::new(&auth, &rpc, history.clone(), problems.clone()));
+        let past = Arc::new(PastApi::new(&auth.server, &rpc, history.clone(), problems.clone()));
         let embed_origins = access.embed_origins.into();
         Self {
             sign_in_issuer: app.sign_in_issuer,
@@ -131,7 +133,6 @@ impl Features {
                 live: live.clone(),
                 has_remote_past: auth.operator.is_some() && history.recording.is_none(),
                 history,
-                file_period,
                 store_metrics,
                 check_results: check_results.clone(),
                 embed_origins,

@@ -22,7 +22,7 @@ use crate::http::error::{ApiError, RequestError, missing, quoted};
 use crate::page::{self, CSP};
 use crate::server::host_check::check_host;
 use crate::server::{Server, metrics};
-use crate::{host_api, map, mcp, past, peer_api, queries, removed, status};
+use crate::{host_api, map, mcp, past, peer_api, queries, status};
 
 /// Time limit until a response begins, including the wait for a render permit. A WebSocket counts as served when it opens.
 const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
@@ -75,9 +75,8 @@ pub(crate) fn reading_routes(features: &Features) -> OpenApiRouter {
     if features.status.has_remote_past {
         routes = host_api::routes::with_remote_past(routes, &features.host_api);
     }
-    let routes = routes
-        .merge(queries::routes::routes(&features.queries))
-        .merge(status::routes::routes(&features.status));
+    let routes =
+        routes.merge(queries::routes::routes(&features.queries)).merge(status::routes::routes(&features.status));
     guarded(routes, &features.auth, Role::View)
         .merge(status::routes::open_routes(&features.status))
         .merge(page::routes::routes(features.page_policy()).into())

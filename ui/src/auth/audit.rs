@@ -38,18 +38,17 @@ const READS_BYTES_MAX: u64 = 4 << 20;
 const FAILURES_BYTES_MAX: u64 = 1 << 20;
 
 /// The actions that only read.
-const READS: [&str; 4] = ["environment", "export", "inspect", "logs"];
+const READS: [&str; 3] = ["environment", "inspect", "logs"];
 
 /// Its target is the address of the device.
 pub(super) const DEVICE_ACTION: &str = "log in device";
 
 /// The actions that the front carries out itself, and the owner of their rate limit in the core.
-const OF_FRONT: [&str; 12] = [
+const OF_FRONT: [&str; 11] = [
     "add alert",
     "add check",
     "change site",
     "dismiss",
-    "export",
     "refuse",
     "remove alert",
     "remove check",

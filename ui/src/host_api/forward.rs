@@ -20,7 +20,6 @@ use std::time::Duration;
 
 use access::{AccessTokenId, Authority, Delegation, Role, SignedRequest, TokenClaims, TokenError, TokenForm, TokenKey};
 use api::control::{MULTIPLEXED, Nonce};
-use api::past::REDACTED_HEADER;
 use axum::body::{Body, HttpBody as _};
 use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{MatchedPath, RawPathParams, Request, State};
@@ -230,7 +229,7 @@ pub(super) fn isolated(mut response: Response) -> Response {
 /// protect the browser.
 fn headers_of_data(response: &HeaderMap) -> HeaderMap {
     let mut headers = selected(response, |name, value| {
-        name == RETRY_AFTER || name == REDACTED_HEADER
+        name == RETRY_AFTER
             || (name == CONTENT_TYPE && DATA.iter().any(|data| value == data))
             // Another method would let the browser ask for a password.
             || (name == WWW_AUTHENTICATE && value == "Bearer")

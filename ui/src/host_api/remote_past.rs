@@ -24,6 +24,7 @@ use crate::auth::Caller;
 use crate::http::error::ApiError;
 use crate::http::params::{TIMESTAMP, query_of};
 use crate::http::time_parameter::optional_time;
+use crate::server::clock;
 
 /// Number of hosts whose recordings are compared at a time.
 const COMPARED_HOSTS: usize = 8;
@@ -41,7 +42,7 @@ pub(super) async fn forward_past(
     request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
-    let now = api.server.clock.now();
+    let now = clock::now();
     let is_past = request.uri().path().starts_with("/api/history")
         || optional_time(&query_of(request.uri()), TIMESTAMP, now)?.is_some_and(|time| time < now);
     // The hosts of a hosted service do not know each other.

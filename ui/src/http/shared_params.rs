@@ -90,7 +90,6 @@ pub(crate) struct OutageReference {
     reference: Option<String>,
 }
 
-
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Paced {

@@ -11,6 +11,7 @@ use topology::HostId;
 
 use crate::http::params::Params;
 use crate::map::MapApi;
+use crate::server::clock;
 
 /// Time for which the hosts on a screen are preferred. The page repeats its request every two seconds.
 const ON_SCREEN: Duration = Duration::from_secs(5);
@@ -23,7 +24,7 @@ pub(crate) async fn screen(State(api): State<Arc<MapApi>>, Params(query): Params
     let hosts: Vec<_> = ids.take(HOSTS_MAX).filter_map(|id| HostId::new(id).ok()).collect();
     fetch_for_screen(&api.metrics, &hosts, ON_SCREEN);
     let cluster = api.server.cluster.borrow().clone();
-    let now = api.server.clock.now();
+    let now = clock::now();
     let live = cluster.hosts().filter(|(_, entry)| entry.life.is_live());
     let ages: Vec<_> = live.filter_map(|(_, entry)| entry.summary_age(now)).collect();
     Json(Screen { summary_hosts: ages.len(), summary_age_seconds: ages.into_iter().max().unwrap_or(0) })

@@ -19,6 +19,7 @@ use crate::http::error::ApiError;
 use crate::map::MapApi;
 use crate::past::ReplayLease;
 use crate::past::time::PastTime;
+use crate::server::clock;
 use crate::server::{MapHosts, Server};
 use crate::views::cache::ViewCache;
 
@@ -72,12 +73,12 @@ impl Shown {
 
     /// The time from which ages and uptimes are computed.
     pub(crate) fn now(&self) -> Timestamp {
-        self.past.as_ref().map_or_else(|| self.api.server.clock.now(), |replay| replay.at())
+        self.past.as_ref().map_or_else(clock::now, |replay| replay.at())
     }
 
     /// Whether the hosts are in the state that is shown. Only then are they asked for more.
     pub(crate) fn is_live(&self) -> bool {
-        self.past.is_none() && self.api.server.hosts != MapHosts::File
+        self.past.is_none()
     }
 
     /// The state of the mesh. It is not recorded, so the past has no peers.

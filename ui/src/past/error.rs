@@ -17,29 +17,14 @@ pub(crate) enum PastError {
     Unreadable(String),
     #[error("{0} WebSockets play the past, which is the limit; close one or try again later")]
     TooManyPlaybacks(usize),
-    #[error("this server has no directory for exports; if it shows a file, copy that file")]
-    NoExportDirectory,
-    #[error("another export is in progress; try again later")]
-    ExportInProgress,
-    #[error(
-        "an export needs {needed_mib} MiB of free space in the state directory; free some, or export from another peer"
-    )]
-    NoSpace { needed_mib: u64 },
-    #[error("nothing is recorded in this period; `scope status` says when the history begins")]
-    EmptyPeriod,
-    #[error("cannot export the history: {0}")]
-    ExportFailed(String),
 }
 
 impl From<PastError> for ApiError {
     fn from(error: PastError) -> Self {
         let code = match error {
             PastError::NotStored => ErrorCode::NoHistory,
-            PastError::NoExportDirectory => ErrorCode::NotPossible,
-            PastError::EmptyPeriod => ErrorCode::NotFound,
-            PastError::TooManyPlaybacks(_) | PastError::ExportInProgress => ErrorCode::LimitReached,
-            PastError::NoSpace { .. } => ErrorCode::NoSpace,
-            PastError::Unreadable(_) | PastError::ExportFailed(_) => ErrorCode::Failed,
+            PastError::TooManyPlaybacks(_) => ErrorCode::LimitReached,
+            PastError::Unreadable(_) => ErrorCode::Failed,
         };
         Self::new(code, &error)
     }

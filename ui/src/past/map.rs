@@ -24,6 +24,7 @@ use crate::http::params::Params;
 use crate::http::shared_params::{At, Continued, Filters, OfView};
 use crate::past::PastApi;
 use crate::past::time::PastTime;
+use crate::server::clock;
 use crate::server::metrics::MessageTrigger;
 use crate::views::live::{NumberedMessages, StatePosition, StreamMessage, ViewMessages as _};
 use crate::views::params::{kind_in_query, refuse_search};
@@ -98,7 +99,7 @@ pub(crate) async fn serve(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let past = api.past()?;
-    let request = MapRequest::parse(query, &headers, time, api.server.clock.now())?;
+    let request = MapRequest::parse(query, &headers, time, clock::now())?;
     let lease = past.replays.lease(past.queue.wait(client).await, request.at, request.since);
     let recording = past.recording.clone();
     let (_, (response, replaced)) = lease.run(move |replay| request.respond(&recording, replay)).await?;

@@ -16,6 +16,7 @@ use crate::http::error::{ApiError, bad_parameter};
 use crate::http::params::Params;
 use crate::http::shared_params::Between;
 use crate::past::PastApi;
+use crate::server::clock;
 
 /// The recording counts changes by the minute.
 const DEFAULT_STEP: Duration = Duration::from_secs(60);
@@ -38,7 +39,7 @@ pub(crate) async fn serve(
         return Ok(Json(Overview { relations: Some(state), ..Overview::default() }));
     }
     let past = api.past()?;
-    let now = api.server.clock.now();
+    let now = clock::now();
     let period = Period::parse(&query, now)?;
     let step = query.get("step").map_or(Ok(DEFAULT_STEP), |text| parse_step(text))?;
     let trends = api.history.trends.clone();

@@ -35,7 +35,7 @@ pub(crate) async fn play(
     let permit = past.playbacks.take_until(client, stop.clone()).ok_or(PastError::TooManyPlaybacks(PLAYBACKS_MAX))?;
     let (replay, first) = step(&past, client, Replay::new(past.recording.clone()), from).await?;
     let (clusters, reader) = watch::channel(first);
-    let clock = api.server.clock.playing_from(from);
+    let clock = ViewClock::playing_from(from);
     let playing = stop.clone().run_until_cancelled_owned(async move {
         let _permit = permit;
         let Err(error) = publish(&past, client, replay, clock, &clusters).await;

@@ -7,7 +7,7 @@ use tower_http::compression::CompressionLayer;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::{PastApi, export, map, overview, stored_metrics, trends};
+use super::{PastApi, map, overview, stored_metrics, trends};
 use crate::auth::refuse_peers;
 use crate::server::response_limit::limited;
 
@@ -19,10 +19,7 @@ pub(crate) fn routes(api: &Arc<PastApi>) -> OpenApiRouter {
         .routes(routes!(stored_metrics::of_node))
         .routes(routes!(trends::of_cluster))
         .route_layer(from_fn(refuse_peers));
-    // There is one export at a time, and most of the file is compressed already.
-    let export =
-        OpenApiRouter::new().routes(routes!(export::serve)).route_layer(from_fn(refuse_peers)).with_state(api.clone());
-    limited(reading.with_state(api.clone()), &api.server).route_layer(CompressionLayer::new()).merge(export)
+    limited(reading.with_state(api.clone()), &api.server).route_layer(CompressionLayer::new())
 }
 
 /// The routes that read the metrics of one host.

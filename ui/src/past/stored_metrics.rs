@@ -36,6 +36,7 @@ use crate::past::PastApi;
 use crate::past::stores::History;
 use crate::past::time::PastTime;
 use crate::server::MapHosts;
+use crate::server::clock;
 use crate::views::error::ViewError;
 use crate::views::params::kind;
 
@@ -72,7 +73,7 @@ pub(crate) async fn of_node(
     let (topology, id) = path_parameters(path)?;
     let kind = kind(&topology)?;
     let own = api.past()?.recording.own();
-    let period = Period::parse(&query, api.server.clock.now())?;
+    let period = Period::parse(&query, clock::now())?;
     let node = NodeId::parse(kind, &id).ok_or_else(|| ViewError::NoNode { kind, id: quoted(&id) })?;
     let of_one_host = async |host: &HostId, measured| {
         let found = find_at(&api, client, &node, time.0.unwrap_or(period.to)).await?;
@@ -200,7 +201,7 @@ pub(crate) async fn of_this_host(
     Params(query): Params,
 ) -> Result<Json<StoredMetrics>, ApiError> {
     let own = api.past()?.recording.own().clone();
-    let selection = Selection::parse(&query, api.server.clock.now())?;
+    let selection = Selection::parse(&query, clock::now())?;
     Ok(Json(read(&api, client, own, selection).await?))
 }
 

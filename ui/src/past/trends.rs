@@ -18,6 +18,7 @@ use crate::http::client::Client;
 use crate::http::error::{ApiError, bad_parameter};
 use crate::http::params::Params;
 use crate::server::MapHosts;
+use crate::server::clock;
 
 /// Maximum number of lines of a response. Another host could send any number.
 const LINES_MAX: usize = 128;
@@ -48,7 +49,7 @@ pub(crate) async fn of_cluster(
         _ => query.of_site(&cluster, id).await,
     };
     if let Some(name) = node.and_then(|(kind, node)| subject_of(&cluster, kind, &node)) {
-        trend.marks.extend(marks::of_problems(&api.problems.tracker(), &name, trend.from, api.server.clock.now()));
+        trend.marks.extend(marks::of_problems(&api.problems.tracker(), &name, trend.from, clock::now()));
     }
     Ok(Json(Trend { marks: marks::ordered(trend.marks), ..trend }))
 }
@@ -89,7 +90,7 @@ impl<'a> TrendQuery<'a> {
     }
 
     fn empty(self, problem: Option<String>) -> Trend {
-        let from = self.period.start(self.api.server.clock.now());
+        let from = self.period.start(clock::now());
         Trend { from, step_seconds: self.period.steps().0, lines: Vec::new(), marks: Vec::new(), problem }
     }
 
@@ -153,7 +154,7 @@ impl<'a> TrendQuery<'a> {
         let Self { api, client, period } = self;
         let empty = self.empty(None);
         let History { relations, trends: Some(trends), .. } = history.clone() else { return Ok(empty) };
-        let now = api.server.clock.now();
+        let now = clock::now();
         let workload = u32::try_from(subject.0).ok().filter(|_| subject != TrendSubject::HOST);
         let read = move || {
             let marks =

@@ -10,8 +10,6 @@ use crate::http::error::{ApiError, bad_parameter};
 pub(crate) enum QueryError {
     #[error("the hosted service cannot ask hosts about their history; use `scope open` with the service token")]
     Hosted,
-    #[error("this peer shows a file, so it has no hosts to ask; ask a running peer")]
-    File,
     #[error("the hosts of such a large demo keep no history; try `--demo 50`")]
     Demo,
     #[error("no host has the name or the id {0:?}; `scope ps hosts` lists all")]
@@ -24,7 +22,7 @@ impl From<QueryError> for ApiError {
     fn from(error: QueryError) -> Self {
         let code = match error {
             QueryError::Hosted => ErrorCode::NotAvailableHere,
-            QueryError::File | QueryError::Demo => ErrorCode::NotPossible,
+            QueryError::Demo => ErrorCode::NotPossible,
             QueryError::NoHost(_) => ErrorCode::NotFound,
             QueryError::Busy(_) => ErrorCode::LimitReached,
         };

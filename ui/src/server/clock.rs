@@ -14,31 +14,22 @@ pub(crate) const CLOCK_SKEW_MAX: Duration = Duration::from_secs(14 * 3600);
 pub(crate) enum ViewClock {
     /// The current time.
     Wall,
-    /// A past time. It was `from` at `started`, and stops at `until`.
-    Past { from: Timestamp, started: Instant, until: Timestamp },
+    /// A past time that runs on. It was `from` at `started`.
+    Past { from: Timestamp, started: Instant },
 }
 
 impl ViewClock {
-    /// A clock that always shows `at`.
-    pub(crate) fn stopped(at: Timestamp) -> Self {
-        Self::Past { from: at, started: Instant::now(), until: at }
-    }
-
-    /// A clock that shows `from` now, and stops where this one stops.
-    pub(crate) fn playing_from(self, from: Timestamp) -> Self {
-        let until = match self {
-            Self::Wall => Timestamp(u64::MAX),
-            Self::Past { until, .. } => until,
-        };
-        Self::Past { from, started: Instant::now(), until }
+    /// A clock that shows `from` now.
+    pub(crate) fn playing_from(from: Timestamp) -> Self {
+        Self::Past { from, started: Instant::now() }
     }
 
     pub(crate) fn now(self) -> Timestamp {
         match self {
             Self::Wall => now(),
-            Self::Past { from, started, until } => {
+            Self::Past { from, started } => {
                 let played_ms = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
-                Timestamp(from.0.saturating_add(played_ms)).min(until)
+                Timestamp(from.0.saturating_add(played_ms))
             }
         }
     }

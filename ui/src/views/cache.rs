@@ -143,7 +143,6 @@ impl ViewCache {
         completions(&kept.view, &cluster, now)
     }
 
-
     /// The report of the whole cluster, and the cluster version that it shows.
     pub(crate) fn report(&self, now: Timestamp) -> (u64, SharedJson) {
         let mut report = self.report.lock();

@@ -47,7 +47,6 @@ impl From<SearchError> for ApiError {
     }
 }
 
-
 fn known() -> String {
     ViewKind::ALL.map(ViewKind::id).join(", ")
 }

@@ -67,7 +67,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 89] = [
+const ROWS: [Row; 86] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -93,7 +93,6 @@ const ROWS: [Row; 89] = [
     get("/api/history/map"),
     get("/api/history/metrics/{t}/{id}"),
     get("/api/history/trends"),
-    get("/api/history/export"),
     get("/api/changes"),
     row("GET", "/api/events", Kind::Events),
     get("/api/clock"),

@@ -72,7 +72,6 @@ async fn every_route_responds() {
     }
 }
 
-
 #[tokio::test]
 async fn each_error_has_a_code() {
     let served = Served::start().await;

@@ -1,6 +1,5 @@
 //! The routes of the map with `timestamp`, on a real recording.
 
-mod export;
 mod map;
 mod stored_metrics;
 
@@ -46,11 +45,9 @@ impl Stores {
     }
 
     pub(crate) fn history(&self) -> History {
-        let export_dir = Some(self.directory.path().to_owned());
         History {
             recording: Some(self.recording.clone()),
             relations: Some(self.relations.clone()),
-            export_dir,
             ..History::default()
         }
     }
@@ -131,8 +128,7 @@ async fn timestamp_selects_a_moment_and_is_not_an_option() {
 async fn all_routes_of_the_map_show_the_past() {
     let (served, _stores) = recorded().await;
     let [client, web] = ['a', 'b'].map(|digit| format!("{}%3B%3Ccontainer%3E", id(digit)));
-    let routes =
-        ["topology?", "search/containers?q=cache&", "search/containers/fields?", "report?", "probes?"];
+    let routes = ["topology?", "search/containers?q=cache&", "search/containers/fields?", "report?", "probes?"];
     let edges = ["topology/containers/edges?".to_owned(), format!("edge/{client}/{web}?")];
     for route in routes.map(str::to_owned).into_iter().chain(edges) {
         let recorded = served.get(&format!("/api/{route}timestamp={}", at(15))).await;
@@ -204,7 +200,7 @@ async fn the_number_of_playbacks_is_limited_and_shared_fairly() {
 async fn without_a_recording_the_past_is_an_error_that_names_the_flag() {
     let served = Served::start().await;
     let metrics = container_path("/api/history/metrics", 'a');
-    for path in ["/api/topology?timestamp=1m", "/api/history", "/api/history/map", "/api/history/export", &metrics] {
+    for path in ["/api/topology?timestamp=1m", "/api/history", "/api/history/map", &metrics] {
         let response = served.get(path).await;
         assert_eq!(response.status, StatusCode::CONFLICT, "{path}");
         assert!(response.json()["error"].as_str().is_some_and(|error| error.contains("--history")), "{response:?}");

@@ -275,7 +275,7 @@ async fn a_peer_gets_only_the_history_of_the_host_that_it_asks() {
     for removed in ["missing", "ports", "unused", "relations"] {
         assert_eq!(status(&format!("hosts/peer-a/history/answer?question={removed}")).await, StatusCode::BAD_REQUEST);
     }
-    let recording = ["history", "history/map", "history/metrics/hosts/x", "history/export"];
+    let recording = ["history", "history/map", "history/metrics/hosts/x"];
     let moments = ["report?timestamp=1m", "topology/hosts?timestamp=1m", "live?topology=hosts&timestamp=1m"];
     for path in ["changes", "events"].into_iter().chain(recording).chain(moments) {
         assert_eq!(status(path).await, StatusCode::FORBIDDEN, "{path}");

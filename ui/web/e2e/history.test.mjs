@@ -1,8 +1,6 @@
 /** Tests the time strip and the past. A demo has no past yet, so most tests use the mock peer and its `recordIncident`. */
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
 import { beforeEach, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { chooseInView, menuButton, openMenu, openView } from "./bars.mjs";
 import { startProgram } from "./demo.mjs";
 import { afterTest, assertAccessible, ignoreErrors, page, places, select, waitForNodes } from "./fixture.mjs";
@@ -14,12 +12,6 @@ import { MINUTE_MS, recordIncident } from "./mock-history.mjs";
 const LIVE = ["client", "web", "api", "redis", "mailer", "backup"];
 const JOINED = ["client", "web", "api", "redis", "cron", "backup"];
 const START = ["client", "web", "api", "redis", "cron"];
-
-/** A file of `scope export`. Its containers exist only in the last 40 seconds. */
-const EXPORT = fileURLToPath(
-  new URL("../../../scope/tests/fixtures/versions/0.3.0/export.sqlite", import.meta.url),
-);
-const EXPORT_END_MS = 1_800_000_060_000;
 
 let history;
 let times;
@@ -204,12 +196,6 @@ test("the strip reports problems, exports its period, and charts reach back with
   await page.mouse.move(...(await ui.pointOf(times.gap)));
   await ui.strip.getByText("not recorded").waitFor();
   await ui.button("15 min").click();
-  const [download] = await Promise.all([
-    page.waitForEvent("download"),
-    ui.strip.getByRole("link", { name: "Export" }).click(),
-  ]);
-  const period = new URLSearchParams(await readFile(await download.path(), "utf8"));
-  assert.equal(Date.parse(period.get("to")) - Date.parse(period.get("from")), 15 * MINUTE_MS);
 
   await select("web");
   await ui.details("web").getByRole("button", { name: "All", exact: true }).click();
@@ -226,18 +212,7 @@ test("the strip reports problems, exports its period, and charts reach back with
   ignoreErrors("status of 500");
 });
 
-test("a file starts at its end and has no present, and a peer without a history has no strip", async () => {
-  const file = await startProgram("show", "--no-browser", EXPORT);
-  afterTest(file.stop);
-  await page.goto(file.url);
-  await ui.node("service-0").waitFor({ state: "attached" });
-  await ui.strip.getByText("This file covers").waitFor();
-  await page.keyboard.press("Shift+L");
-  await ui.waitForTime(EXPORT_END_MS);
-  assert.equal(await page.getByText(/live/i).count(), 0);
-  await ui.strip.getByText(/^\w{3} \d+, \d{4}, \d\d:\d\d:\d\d$/).waitFor();
-  assert.equal(await ui.strip.getByText(/ago|just now/).count(), 0);
-
+test("a peer without a history has no strip", async () => {
   const peer = await startProgram("launch", "--demo=5", "--history=0", "--http-addr=127.0.0.1:0");
   afterTest(peer.stop);
   await page.goto(peer.url);

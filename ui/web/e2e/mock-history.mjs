@@ -66,10 +66,6 @@ export class MockHistory {
     this.requests.push(url);
     const send = (body, status = 200) => sendJson(request, response, status, body);
     if (path === "api/history") send(this.overview(params));
-    else if (path === "api/history/export")
-      response
-        .writeHead(200, { "content-disposition": 'attachment; filename="tokyo.scope"' })
-        .end(url.search);
     else if (path.startsWith("api/history/metrics/")) send(this.metrics(params));
     else if (path === "api/history/map") {
       const error = await this.beforeMap();

@@ -123,7 +123,7 @@ test("labels are round times, and midnight has its day", () => {
 
 test("bars are scaled by the changes that the strip shows", () => {
   const activity = { from: rfc3339(NOW), stepSeconds: 60, changes: [900, 1, 0, 100] };
-  const overview = parseOverview({ from: null, now: rfc3339(NOW), activity, gaps: [{ from: "x" }] }, false);
+  const overview = parseOverview({ from: null, now: rfc3339(NOW), activity, gaps: [{ from: "x" }] });
   if (!overview) throw new Error("no overview");
   expect([overview.reach, overview.gaps]).toEqual([{ fromMs: NOW, toMs: NOW }, []]);
   const bars = barsOf(overview.activity, { fromMs: NOW + MINUTE_MS, toMs: NOW + HOUR_MS });

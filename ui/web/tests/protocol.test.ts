@@ -140,7 +140,6 @@ test("probes without sources and peers without a name are accepted", () => {
     hasChanges: false,
     embedOrigins: [],
     hasHistory: false,
-    fileEnd: "",
   });
   expect(parsePeer("x")).toBeNull();
 });

@@ -139,4 +139,3 @@ test("only a screen keeps a token in its address, and only with the role view", 
   expect(screenTokenIn(`#/?screen=kiosk&token=${exec}`)).toBe("");
   expect(screenTokenIn(`#/?token=${view}`)).toBe("");
 });
-

@@ -1,6 +1,4 @@
-//! The flags of `scope launch` for the two files of the history, and the arguments of `scope show`.
-
-use std::path::PathBuf;
+//! The flags of `scope launch` for the two files of the history.
 
 use clap::Args;
 use history::database::BYTES_MIN;
@@ -30,17 +28,6 @@ impl StoredHistoryArgs {
     pub(crate) fn config(&self) -> HistoryConfig {
         HistoryConfig { relations_bytes_max: self.relations, recording_bytes_max: self.history }
     }
-}
-
-/// Arguments of `scope show`.
-#[derive(Debug, Args)]
-pub(crate) struct ShowArgs {
-    /// A file that `scope export` has written
-    pub(crate) file: PathBuf,
-
-    /// Do not open a browser, only print the link
-    #[arg(long)]
-    pub(crate) no_browser: bool,
 }
 
 fn file_size(text: &str) -> Result<u64, &'static str> {

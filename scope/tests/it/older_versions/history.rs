@@ -1,4 +1,4 @@
-//! The SQLite files of a version: the recording, the table of relations, and an export.
+//! The SQLite files of a version: the recording and the table of relations.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,7 +12,6 @@ use topology::cluster::ClusterWriter;
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{Container, Fact};
 use topology::model::graph::FactChange;
-use topology::model::redaction::Redaction;
 use topology::model::usage::FlowUsage;
 use topology::model::workload::Workload;
 use topology::{HostId, Timestamp};
@@ -21,7 +20,6 @@ use super::{FACTS, STATE, contains, copy_of_state, read_json, sample, versions, 
 
 const RECORDING: &str = "history.sqlite";
 const RELATIONS: &str = "relations.sqlite";
-const EXPORT: &str = "export.sqlite";
 
 /// The content of the files, as the recording version has read it.
 const CONTENT: &str = "history.json";
@@ -34,7 +32,7 @@ const END: Timestamp = Timestamp(START.0 + 60_000);
 const DEPLOYED: Timestamp = Timestamp(START.0 + 20_000);
 
 #[test]
-fn the_history_and_the_exports_of_older_versions_are_read() {
+fn the_history_of_older_versions_is_read() {
     for version in versions() {
         let was = read_json(&version.join(CONTENT));
         let is = content(&version);
@@ -57,17 +55,14 @@ fn the_samples_of_older_versions_are_in_the_charts_of_workloads() {
     }
 }
 
-/// Reads all three files, and checks the facts in them.
+/// Reads both files, and checks the facts in them.
 fn content(version: &Path) -> Value {
     let state = copy_of_state(version);
     let (recording, relations) = open(state.path());
-    let export = Recording::open_export(&version.join(EXPORT)).expect("a valid export");
-    let [recorded, exported] = [recording, export].map(Arc::new).map(|recording| {
-        check_facts(version, &recording);
-        let metrics = recording.metrics(&own(), &Measured::Host, START, END).expect("a readable file");
-        metrics.into_iter().map(|series| (series.id, series.samples)).collect::<BTreeMap<_, _>>()
-    });
-    assert_eq!(recorded, exported);
+    let recording = Arc::new(recording);
+    check_facts(version, &recording);
+    let metrics = recording.metrics(&own(), &Measured::Host, START, END).expect("a readable file");
+    let recorded = BTreeMap::from_iter(metrics.into_iter().map(|series| (series.id, series.samples)));
     let changes = relations.changes(START, END, ROWS_MAX).expect("a readable file").rows;
     let relations = relations.relations(START, END, ROWS_MAX).expect("a readable file").rows;
     assert!(
@@ -106,7 +101,6 @@ pub(super) fn record(version: &Path) {
         relations.observe(now, &writer.cluster(), usage);
         recording.commit(now).and(relations.commit(now)).expect("the source code is writable");
     }
-    recording.export(START, END, Redaction::default(), &version.join(EXPORT)).expect("the source code is writable");
     drop((recording, relations));
     write_json(&version.join(CONTENT), &content(version));
 }

@@ -133,7 +133,6 @@ async fn each_route_shows_only_the_own_tenant() {
     }
 }
 
-
 /// Numbers, such as those of `/metrics`, contain no markers. So strangers must get no data at all.
 #[tokio::test]
 async fn only_the_page_is_available_without_an_invitation_of_the_tenant() {

@@ -63,13 +63,6 @@ impl Schema {
         transaction.execute_batch(&format!("PRAGMA application_id = {id}; PRAGMA user_version = {version};"))?;
         Ok(transaction.commit()?)
     }
-
-    /// A database in memory with the empty tables of a known version.
-    pub(super) fn empty_tables(&self, version: usize) -> rusqlite::Result<Connection> {
-        let tables = Connection::open_in_memory()?;
-        self.migrations[..version].iter().try_for_each(|migration| migration(&tables))?;
-        Ok(tables)
-    }
 }
 
 #[cfg(test)]
@@ -86,7 +79,7 @@ mod tests {
 
     use super::*;
     use crate::database::tests::{CREATE, SCHEMA, add};
-    use crate::database::{BYTES_MIN, Database, count, file_bytes, is_portable, with_suffix};
+    use crate::database::{BYTES_MIN, Database, count, file_bytes, with_suffix};
 
     /// The rows exceed the cache of SQLite. So a migration writes to the disk before its commit.
     const ROWS: u64 = 10;
@@ -191,18 +184,5 @@ mod tests {
             assert!(files(&directory) == before, "crashed: {has_crashed}");
             assert_eq!(rows_with(&mut open(&path, &RENAMED), "doubled", ROW_BYTES), ROWS);
         }
-    }
-
-    #[test]
-    fn an_older_export_is_migrated_in_a_copy() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("export");
-        let insert = |file: &Connection| file.execute_batch("INSERT INTO rows (bytes) VALUES (zeroblob(3))");
-        Database::create_portable(&path, &SCHEMA).unwrap().write(insert).unwrap();
-        let before = files(&directory);
-        let mut export = Database::portable(path, &NEWER);
-        assert_eq!(rows_with(&mut export, "doubled", 6), 1);
-        assert!(export.read(is_portable).unwrap(), "the limits for exports apply to the copy");
-        assert!(files(&directory) == before);
     }
 }

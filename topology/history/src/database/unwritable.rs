@@ -12,7 +12,7 @@ impl Database {
     pub(super) fn connection_for_queries(&mut self) -> Result<&mut Connection, Cause> {
         match self.connection().map(drop) {
             Ok(()) => {}
-            Err(cause) if self.is_portable || matches!(cause, Cause::Locked | Cause::Damaged | Cause::Newer { .. }) => {
+            Err(cause) if matches!(cause, Cause::Locked | Cause::Damaged | Cause::Newer { .. }) => {
                 return Err(cause);
             }
             Err(cause) => self.connection = Some(self.open_unwritable().map_err(|_| cause)?),
@@ -43,7 +43,7 @@ impl Database {
 #[cfg(test)]
 mod tests {
     use crate::database::tests::{SCHEMA, add};
-    use crate::database::{BYTES_MIN, count, is_portable, with_suffix};
+    use crate::database::{BYTES_MIN, count, with_suffix};
 
     use super::*;
 
@@ -63,7 +63,6 @@ mod tests {
 
             database.connection = Some(database.open_unwritable().unwrap());
             assert_eq!(database.read(|file| count(file, "SELECT count(*) FROM rows")).unwrap(), rows);
-            assert!(!database.read(is_portable).unwrap(), "the limits for exports do not apply");
             database.connection = None;
             assert!(files() == before, "log: {keeps_log}");
         }

@@ -2,9 +2,6 @@
 
 use std::ops::Range;
 
-use topology::model::redaction::Redaction;
-
-use super::entries;
 use super::pending::{PendingRun, Row};
 use super::schema::Offset;
 use crate::bytes::{self, Reader, put_bytes, put_signed};
@@ -70,15 +67,6 @@ pub(super) fn read(batch: &[u8]) -> impl Iterator<Item = Record> {
         let end = batch.len() - reader.0.len();
         Some(Record { stay, delay, entries: end - length..end })
     })
-}
-
-/// A batch without some texts in its facts.
-pub(super) fn redacted(batch: &[u8], redaction: Redaction) -> Vec<u8> {
-    let mut redacted = Vec::new();
-    for record in read(batch) {
-        put_record(&mut redacted, record.stay, record.delay, &entries::redacted(&batch[record.entries], redaction));
-    }
-    redacted
 }
 
 fn put_record(batch: &mut Vec<u8>, stay: i64, delay: i64, entries: &[u8]) {

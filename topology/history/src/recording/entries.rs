@@ -5,7 +5,6 @@ use topology::cluster::{ClusterWriter, HostEntry};
 use topology::model::codec;
 use topology::model::fact::{Fact, Host};
 use topology::model::graph::FactChange;
-use topology::model::redaction::Redaction;
 use topology::{ClockOffset, FactKey, HostId, HostLiveness, Timestamp};
 
 use crate::bytes::{Reader, put_bytes, put_number, put_signed};
@@ -73,21 +72,6 @@ pub(super) fn apply<'a>(
             writer.set_clock(host, ClockOffset { ahead_ms: Reader(clock).signed().unwrap_or(0) });
         }
     }
-}
-
-/// The entries in `bytes` without some texts. A fact that cannot be decoded could contain them, so it becomes a removal, as in [`apply`].
-pub(super) fn redacted(bytes: &[u8], redaction: Redaction) -> Vec<u8> {
-    let mut redacted = Vec::new();
-    for (key, value) in read(bytes) {
-        if [LIFE, CLOCK].contains(&key) {
-            put_entry(&mut redacted, (key, value));
-        } else if let Some(key) = str::from_utf8(key).ok().and_then(|key| key.parse::<FactKey>().ok()) {
-            let mut fact = codec::decode(&key, value).ok();
-            fact.iter_mut().for_each(|fact| redaction.redact_fact(fact));
-            put_fact(&mut redacted, &key, fact.as_ref());
-        }
-    }
-    redacted
 }
 
 fn decode((key, value): Entry<'_>) -> Option<FactChange> {

@@ -1,4 +1,4 @@
-//! Finds the rows that a run needs from some moment on. All earlier rows can be deleted, and an export leaves them out.
+//! Finds the rows that a run needs from some moment on. All earlier rows can be deleted.
 
 use rusqlite::{Connection, OptionalExtension as _, Transaction};
 
@@ -12,17 +12,17 @@ const STEPS: i64 = 128;
 const STEP_MIN_MS: i64 = 20_000;
 
 /// The earliest rows that a moment needs.
-pub(super) struct FirstRows {
+struct FirstRows {
     /// Each stay that includes the moment, with its newest snapshot.
-    pub(super) snapshots: Vec<(i64, Based)>,
-    pub(super) log: Position,
-    pub(super) samples: Position,
-    pub(super) minutes: Position,
+    snapshots: Vec<(i64, Based)>,
+    log: Position,
+    samples: Position,
+    minutes: Position,
 }
 
 impl FirstRows {
     /// The rows for the position `at` of the run that begins at `start`.
-    pub(super) fn of(connection: &Connection, start: Position, at: Position) -> rusqlite::Result<Self> {
+    fn of(connection: &Connection, start: Position, at: Position) -> rusqlite::Result<Self> {
         let mut statement = connection.prepare_cached(
             "SELECT id FROM stays WHERE id BETWEEN ?1 AND ?2 AND since <= ?3 AND (until IS NULL OR until > ?3)",
         )?;

@@ -12,7 +12,6 @@ use super::host_source::{HostSource, Piece};
 use super::schema::{self, Position};
 use super::timeline::Run;
 use crate::bytes::{PLAIN_BYTES_MAX, Unpacker};
-use crate::database::is_portable;
 
 /// Maximum number of hosts in a moment.
 const HOSTS_MAX: usize = 8192;
@@ -29,18 +28,12 @@ const HOST_BYTES_MAX: usize = 2 * PLAIN_BYTES_MAX;
 /// The decompressed rows of a moment can have this size, however small the file is.
 const MOMENT_BYTES_MIN: u64 = 16 << 20;
 
-/// Limits the decompressed rows of a moment. The hosts whose rows exceed it are unknown.
-struct MomentLimit {
-    /// The rows can be so many times as large as the file.
-    expansion: u64,
-    bytes_max: u64,
-}
+/// Maximum size of the decompressed rows of a moment. The mesh accepts as many bytes from all hosts. The hosts whose rows exceed the
+/// limit are unknown.
+const MOMENT_BYTES_MAX: u64 = 512 << 20;
 
-/// For the file that this peer writes. The mesh accepts as many bytes from all hosts.
-const OWN_LIMIT: MomentLimit = MomentLimit { expansion: 64, bytes_max: 512 << 20 };
-
-/// An exported file can be hostile, and decoded facts need several times as much memory as their rows.
-const EXPORT_LIMIT: MomentLimit = MomentLimit { expansion: 16, bytes_max: 128 << 20 };
+/// The decompressed rows of a moment can be this many times as large as the file.
+const EXPANSION_MAX: u64 = 64;
 
 /// The hosts of a moment.
 #[derive(Default)]
@@ -136,9 +129,8 @@ impl SourceReader {
 
 fn moment_bytes_max(connection: &Connection) -> rusqlite::Result<usize> {
     let pragma = |name| connection.pragma_query_value(None, name, |row| row.get::<_, u32>(0)).map(u64::from);
-    let limit = if is_portable(connection)? { EXPORT_LIMIT } else { OWN_LIMIT };
-    Ok((pragma("page_count")? * pragma("page_size")? * limit.expansion).clamp(MOMENT_BYTES_MIN, limit.bytes_max)
-        as usize)
+    let file_bytes = pragma("page_count")? * pragma("page_size")?;
+    Ok((file_bytes * EXPANSION_MAX).clamp(MOMENT_BYTES_MIN, MOMENT_BYTES_MAX) as usize)
 }
 
 /// The hosts of a moment that is not recorded. `at` is the nearest position that is.

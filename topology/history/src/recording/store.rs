@@ -25,8 +25,7 @@ const LARGER_LIMIT: &str = "raise the limit with --history";
 /// The state of a recording.
 pub(super) struct Store {
     pub(super) database: Database,
-    /// `None` for an exported file, which records nothing.
-    bytes_max: Option<u64>,
+    bytes_max: u64,
     recorder: Option<Recorder>,
     /// Runs that have ended, and whose last rows are not written yet.
     ended: Vec<PendingRun>,
@@ -41,8 +40,8 @@ pub(super) struct Store {
 }
 
 impl Store {
-    pub(super) fn new(database: Database, bytes_max: Option<u64>) -> Self {
-        let bytes_max = bytes_max.map(|bytes| bytes.max(BYTES_MIN));
+    pub(super) fn new(database: Database, bytes_max: u64) -> Self {
+        let bytes_max = bytes_max.max(BYTES_MIN);
         Self {
             database,
             bytes_max,
@@ -56,7 +55,9 @@ impl Store {
     }
 
     pub(super) fn observe(&mut self, now: Timestamp, cluster: &Cluster, own: &HostId) {
-        let Some(bytes_max) = self.bytes_max.filter(|_| !self.is_newer) else { return };
+        if self.is_newer {
+            return;
+        }
         self.pause.take_if(|(since, _)| since.0.abs_diff(now.0) >= PAUSE_MS);
         self.advance(now);
         match &mut self.recorder {
@@ -64,7 +65,7 @@ impl Store {
             None if self.pause.is_none() => {
                 // The new run gets one attempt with the larger memory limit, because its snapshots can exceed the smaller one.
                 self.has_failed = false;
-                self.recorder = Some(Recorder::start(now, cluster, own.clone(), bytes_max));
+                self.recorder = Some(Recorder::start(now, cluster, own.clone(), self.bytes_max));
             }
             None => {}
         }
@@ -112,7 +113,7 @@ impl Store {
             from: runs.iter().map(|run| run.time(run.first)).min(),
             to: runs.last().map(|run| run.time(run.last)),
             bytes,
-            bytes_max: self.bytes_max.unwrap_or(bytes),
+            bytes_max: self.bytes_max,
             problem: problem.or_else(|| self.size_problem()),
         }
     }

@@ -1,8 +1,8 @@
 //! Tests of the recording. This file has the peer that all of them use.
 
 mod changes;
+mod damage;
 mod disk;
-mod export;
 mod metrics;
 mod moments;
 mod random_histories;

@@ -105,7 +105,6 @@ async function checkTables(page) {
   assert.match(JSON.stringify(report), /"cruncher"/);
 }
 
-
 async function checkFailure(page) {
   await page.route("**/api/report", (route) => route.abort());
   await openShare(page);

@@ -35,7 +35,7 @@ export function formatDay(atMs: number): string {
 }
 
 /** `Dec 24, 2025, 14:03:20`. */
-export function formatFullDate(atMs: number): string {
+function formatFullDate(atMs: number): string {
   return [formatDay(atMs), new Date(atMs).getFullYear(), formatClock(atMs)].join(", ");
 }
 

@@ -22,7 +22,7 @@ static ROUTER: LazyLock<String> = LazyLock::new(|| {
 });
 
 /// The routes whose responses to `GET` contain markers. They prove that the tests can see markers.
-pub(super) const WITH_MARKERS: [&str; 11] = [
+pub(super) const WITH_MARKERS: [&str; 10] = [
     "/api/topology/{t}",
     "/api/topology/{t}/ws",
     "/api/topology/{t}/{*id}",

@@ -136,8 +136,6 @@ export interface Peer {
   meshProblems: number;
   /** Whether the peer can show past moments. */
   hasHistory: boolean;
-  /** The last moment of the file that `scope show` has opened. Empty for other peers. */
-  fileEnd: string;
   /** Whether the peer responds to queries about the history, such as `api/changes`. */
   hasChanges: boolean;
   /** The sites that may show the page in a frame. */
@@ -290,7 +288,6 @@ export function parsePeer(raw: unknown): Peer | null {
       openMesh: f.openMesh === true,
       meshProblems: number(f.meshProblems),
       hasHistory: f.capabilities?.historic_reports === true,
-      fileEnd: text(f.file?.to),
       embedOrigins: list(f.embedOrigins, nonEmptyText),
       hasChanges: f.capabilities?.changes === true,
     }

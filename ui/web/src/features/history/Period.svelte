@@ -3,8 +3,7 @@
   import { sentence } from "../../core/format";
   import Icon from "../../core/kit/Icon.svelte";
   import SegmentedControl from "../../core/kit/SegmentedControl.svelte";
-  import { frameAround, RANGES_MS, type Span } from "./axis";
-  import ExportLink from "./ExportLink.svelte";
+  import { frameAround, RANGES_MS } from "./axis";
   import type { Overview } from "./overview";
   import { historyStrings } from "./strings";
   import type { Timeline } from "./timeline.svelte";
@@ -13,15 +12,12 @@
   interface Props {
     timeline: Timeline;
     overview: Overview;
-    span: Span;
     /** The time that stays visible when the user chooses another range. */
     focusMs: number;
-    isFile: boolean;
     nowMs: number;
   }
-  let { timeline, overview, span, focusMs, isFile, nowMs }: Props = $props();
+  let { timeline, overview, focusMs, nowMs }: Props = $props();
 
-  let exportProblem = $state("");
   const { reach } = $derived(overview);
   /** A range that is longer than the history would be the same as all of it. */
   const ranges = $derived(
@@ -29,18 +25,14 @@
   );
   const chosen = $derived(ranges.find((rangeMs) => rangeMs >= timeline.frame.rangeMs));
   const from = $derived(formatMoment(reach.fromMs, nowMs));
-  const problem = $derived(exportProblem || sentence(overview.problem));
+  const problem = $derived(sentence(overview.problem));
 </script>
 
 <div class="period">
   <p class="facts minor truncate">
     <span class="wide">{historyStrings.barsMean(overview.activity.stepMs)}</span>
-    {#if isFile}
-      <span>{historyStrings.fileReach(from, formatMoment(reach.toMs, nowMs))}</span>
-    {:else}
-      <span>{historyStrings.reach(from)}</span>
-      <span>{historyStrings.size(overview.bytes, overview.bytesMax)}</span>
-    {/if}
+    <span>{historyStrings.reach(from)}</span>
+    <span>{historyStrings.size(overview.bytes, overview.bytesMax)}</span>
   </p>
   <div class="choices">
     <SegmentedControl
@@ -52,7 +44,6 @@
       chosen={[String(chosen)]}
       onchoose={(rangeMs) => (timeline.frame = frameAround(Number(rangeMs), [focusMs], reach))}
     />
-    {#if !isFile}<ExportLink {span} onproblem={(reason) => (exportProblem = reason)} />{/if}
   </div>
 </div>
 {#if problem !== ""}<p class="notice" role="alert"><Icon name="warn" size={14} />{problem}</p>{/if}

@@ -13,7 +13,7 @@
   import { historyStrings } from "./strings";
   import TimeField from "./TimeField.svelte";
   import { Timeline } from "./timeline.svelte";
-  import { formatFullDate, formatMoment, formatTimeAgo, rfc3339 } from "../../core/times";
+  import { formatMoment, formatTimeAgo, rfc3339 } from "../../core/times";
   import Track from "./Track.svelte";
 
   interface Props {
@@ -32,7 +32,6 @@
   let touched = $state<Marker>("at");
   /** The marker that keys, buttons and typed times move. */
   const active = $derived(past.markers.compare === "" ? "at" : touched);
-  const fileEnd = $derived(session.state.peer?.fileEnd ?? "");
   const hasHistory = $derived(session.state.peer?.hasHistory === true);
   const { overview, span, isOpen } = $derived(timeline);
   const hasOverview = $derived(overview !== null);
@@ -46,15 +45,10 @@
   const lastMs = $derived(timesMs.at(-1));
 
   onMount(() => {
-    timeline.isOpen = session.isPast || fileEnd !== "";
+    timeline.isOpen = session.isPast;
     return past.start();
   });
   $effect(() => (hasHistory ? timeline.watch() : undefined));
-  // A file has no present.
-  $effect(() => {
-    if (fileEnd !== "" && !session.isPast)
-      untrack(() => session.go.setMoments({ ...LIVE, at: fileEnd }, "replace"));
-  });
   $effect(() => {
     if (map) map.reserve = session.isPast ? (request, last) => reservations.complete(request, last) : null;
   });
@@ -90,7 +84,7 @@
     {
       title: historyStrings.backToLive,
       keys: ["L"],
-      isDisabled: fileEnd !== "" || lastMs === undefined,
+      isDisabled: lastMs === undefined,
       run: () => past.jump(LIVE),
     },
   ]);
@@ -131,33 +125,18 @@
   {#if session.isPast}
     <div class="tint"></div>
   {/if}
-  {#if fileEnd !== "" || lastMs !== undefined}
+  {#if lastMs !== undefined}
     <p class="time" role="status" aria-live="off">
-      {#if fileEnd !== ""}<span class="file" title={historyStrings.fileHint}>{historyStrings.file}</span>{/if}
-      {#if lastMs !== undefined}
-        <Icon name="clock" size={14} />
-        {#if fileEnd === ""}
-          <span class="truncate"
-            ><b>{timesMs.map((atMs) => formatMoment(atMs, nowMs)).join(" → ")}</b><span
-              class:wide={timesMs.length > 1}>, {formatTimeAgo(lastMs, nowMs)}</span
-            ></span
-          >
-        {:else}
-          <!-- The clock of a file stands at its end, so an age would make an old incident look recent. -->
-          {@const [firstMs = lastMs, ...othersMs] = timesMs}
-          <span class="truncate"
-            ><b
-              >{[formatFullDate(firstMs), ...othersMs.map((atMs) => formatMoment(atMs, firstMs))].join(
-                " → ",
-              )}</b
-            ></span
-          >
-        {/if}
-      {/if}
+      <Icon name="clock" size={14} />
+      <span class="truncate"
+        ><b>{timesMs.map((atMs) => formatMoment(atMs, nowMs)).join(" → ")}</b><span
+          class:wide={timesMs.length > 1}>, {formatTimeAgo(lastMs, nowMs)}</span
+        ></span
+      >
     </p>
   {/if}
   <span class="end" role="status">{past.end ? historyStrings.ends[past.end] : ""}</span>
-  {#if session.isPast && fileEnd === ""}
+  {#if session.isPast}
     <button type="button" class="button back" title={historyStrings.backToLiveHint} onclick={backToLive}
       ><span class="state-dot"></span>{historyStrings.backToLive}</button
     >
@@ -221,9 +200,7 @@
         <Period
           {timeline}
           {overview}
-          {span}
           {nowMs}
-          isFile={fileEnd !== ""}
           focusMs={Date.parse(past.markers[active]) || overview.reach.toMs}
         />
       {/if}
@@ -266,15 +243,6 @@
 
   .state-dot {
     background: var(--ok);
-  }
-
-  .file {
-    padding: 1px 8px;
-    border-radius: 10px;
-    background: var(--past);
-    color: var(--surface);
-    font-size: 12px;
-    font-weight: 600;
   }
 
   .button {

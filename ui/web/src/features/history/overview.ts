@@ -4,7 +4,7 @@ import type { Span } from "./axis";
 import { MINUTE_MS } from "../../core/times";
 
 export interface Overview {
-  /** The period with data. It ends with the time of the response, or with the end of a file. */
+  /** The period with data. It ends with the time of the response. */
   reach: Span;
   bytes: number;
   bytesMax: number;
@@ -16,9 +16,9 @@ export interface Overview {
 }
 
 /** Returns `null` if the response has no time. */
-export function parseOverview(raw: unknown, isFile: boolean): Overview | null {
+export function parseOverview(raw: unknown): Overview | null {
   const f = fields<"Overview">(raw);
-  const toMs = timestamp(f?.[isFile ? "to" : "now"]);
+  const toMs = timestamp(f?.now);
   if (!f || toMs === null) return null;
   const activity = fields<"Activity">(f.activity) ?? {};
   return {

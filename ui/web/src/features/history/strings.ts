@@ -12,8 +12,6 @@ export const historyStrings = {
   live: "Live",
   backToLive: "Back to live",
   backToLiveHint: "Back to live (shift+l)",
-  file: "File",
-  fileHint: "This page shows a file, not a running cluster.",
 
   markers: { at: "Time", compare: "Time to compare with" },
   steps: { earlier: "Previous change", later: "Next change" },
@@ -32,13 +30,8 @@ export const historyStrings = {
   changes: (changes: number): string => (changes === 0 ? "no change" : plural(changes, "change", "changes")),
   gap: "not recorded",
   reach: (from: string): string => `History since ${from}`,
-  fileReach: (from: string, to: string): string => `This file covers ${from} to ${to}`,
   size: (bytes: number, bytesMax: number): string => `${formatBytes(bytes)} of ${formatBytes(bytesMax)}`,
   problem: "The history has a problem",
-  export: "Export",
-  exporting: "Exporting…",
-  exportHint: "Save the shown period as a file. “scope show FILE” opens it on any machine.",
-  exportFailed: (reason: string): string => `The export failed. ${reason}`.trim(),
 
   failedTitle: "This moment cannot be shown",
   noResponse: "The host does not respond. The page tries again.",

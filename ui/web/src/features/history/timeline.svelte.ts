@@ -58,7 +58,7 @@ export class Timeline {
     });
     const response = await get(url, signal);
     if (response.type !== "ok" || frame !== this.frame) return;
-    this.overview = parseOverview(response.body, Boolean(this.session.state.peer?.fileEnd)) ?? this.overview;
+    this.overview = parseOverview(response.body) ?? this.overview;
   }
 
   private async fetchProblems(signal: AbortSignal): Promise<void> {
@@ -69,7 +69,6 @@ export class Timeline {
   }
 
   private estimatedEndMs(): number {
-    const { peer, clockOffsetMs } = this.session.state;
-    return peer?.fileEnd ? Date.parse(peer.fileEnd) : Date.now() + clockOffsetMs;
+    return Date.now() + this.session.state.clockOffsetMs;
   }
 }

@@ -69,8 +69,7 @@
   const values = $derived.by(() => {
     if (!target || isDemo) return null;
     let obstacle = "";
-    if (session.isPast || session.state.peer?.fileEnd || detail.status === "gone")
-      obstacle = panelStrings.values.past;
+    if (session.isPast || detail.status === "gone") obstacle = panelStrings.values.past;
     else if (account.isHosted) obstacle = panelStrings.values.hosted;
     else if (!includes(account.status?.level ?? null, "logs")) obstacle = panelStrings.values.login;
     return { url: environmentUrl(document.baseURI, target), obstacle, epoch: account.epoch };

@@ -45,7 +45,7 @@
     const beforeMs = sinceMs - BEFORE_MS;
     const period = { from: rfc3339(beforeMs), to: rfc3339(sinceMs), step: "60" };
     const outcome = await request("GET", pathUrl(document.baseURI, "api/history", period));
-    const overview = outcome.ok ? parseOverview(outcome.body, Boolean(session.state.peer?.fileEnd)) : null;
+    const overview = outcome.ok ? parseOverview(outcome.body) : null;
     const { fromMs = 0, toMs = nowMs } = overview?.reach ?? {};
     session.go.setMoments(
       { at: rfc3339(Math.max(fromMs, beforeMs)), compare: moment || rfc3339(toMs) },

@@ -23,7 +23,6 @@ import { byName, connectionRows, nodesAndEdges } from "./view-data";
 /** Names in a PNG with a smaller ratio are less than 9 pixels high. */
 const READABLE_RATIO = 0.7;
 
-
 export type Source = Pick<CommandContext, "session" | "map" | "theme">;
 
 interface Export {
@@ -109,7 +108,6 @@ function viewJson(session: Session): string {
   };
   return `${JSON.stringify(view, null, 2)}\n`;
 }
-
 
 /** The values of all options, also of those that the user has not changed. */
 function optionsOf({ topology, shown }: Session): Options {
