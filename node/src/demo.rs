@@ -15,7 +15,6 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use topology::cluster::HostEntry;
 use topology::demo::{Demo, STEP};
 use topology::model::fact::Site;
-use topology::model::usage::FlowUsage;
 use topology::{Cluster, HostId, HostLiveness, Timestamp};
 
 use api::peers::{LocalPeerReport, MeshReport, PeerReport, ReportedLiveness};
@@ -129,17 +128,12 @@ impl DemoTask {
     }
 }
 
-/// Passes a cluster to the history of each host, with one new connection for each flow.
+/// Passes a cluster to the history of each host.
 fn observe(stores: &BTreeMap<HostId, ui::History>, now: Timestamp, cluster: &Cluster) {
     for (host, history) in stores.iter().filter_map(|(id, history)| Some((cluster.host(id)?, history))) {
         record(history, now, cluster, &checks(host));
         if let Some(relations) = &history.relations {
-            let usage = host
-                .graph
-                .flows
-                .values()
-                .map(|flow| FlowUsage { connections: 1, ..FlowUsage::new(flow.key, flow.netns) });
-            relations.observe(now, cluster, usage.collect());
+            relations.observe(now, cluster);
         }
     }
 }

@@ -1,11 +1,11 @@
 //! The thread that passes each new cluster to the stores of [`history`], and writes them to the disk.
 
 use std::collections::BTreeMap;
-use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
+use std::{fs, io};
 
 use api::sites::CheckResults;
 use gossip::identity::state_dir::{StateDir, StateDirError};
@@ -14,7 +14,6 @@ use history::database::BYTES_MIN;
 use history::recording::Recording;
 use history::relations::Relations;
 use history::trends::Trends;
-use probe::connections::UsageQueue;
 use probe::schedule::read_clocks;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
@@ -26,7 +25,7 @@ use tracing::warn;
 use crate::demo::RECORDED_HOSTS_MAX;
 use crate::front::FrontConfig;
 
-const RELATIONS_FILE: &str = "relations.sqlite";
+const RELATIONS_FILE: &str = "changes.sqlite";
 const RECORDING_FILE: &str = "history.sqlite";
 const TRENDS_FILE: &str = "trends.sqlite";
 
@@ -58,9 +57,24 @@ pub(crate) fn stores(config: &FrontConfig, directory: &StateDir, own: &HostId) -
             }
         }
     }
+    set_aside_old_changes(directory);
     let relations_bytes_max = if config.host.is_some() { config.history.relations_bytes_max } else { 0 };
     let prefix = if config.demo.is_some() { DEMO_PREFIX } else { "" };
     stores_in(directory, prefix, HistoryConfig { relations_bytes_max, ..config.history }, own)
+}
+
+/// Renames the file in which 0.4 has kept its changes, together with counters of all connections. Nothing reads it any more.
+fn set_aside_old_changes(directory: &StateDir) {
+    let [old, kept] = ["relations.sqlite", "relations.sqlite.old"];
+    let rename = |suffix| {
+        fs::rename(directory.path_of(&format!("{old}{suffix}")), directory.path_of(&format!("{kept}{suffix}")))
+    };
+    // Only a peer that was killed leaves a log.
+    let _ = rename("-wal");
+    if rename("").is_ok() {
+        let kept = directory.path_of(kept);
+        warn!(kept = %kept.display(), "the list of changes has a new format, and starts again; you can delete the old file");
+    }
 }
 
 /// Creates the stores that the peers on the hosts of a demo would have.
@@ -107,16 +121,12 @@ fn safe_path(directory: &StateDir, name: &str) -> Option<PathBuf> {
 pub(crate) struct HistoryThread {
     pub(crate) stores: ui::History,
     pub(crate) cluster: watch::Receiver<Cluster>,
-    pub(crate) usage: UsageQueue,
     pub(crate) checks: watch::Receiver<Arc<CheckResults>>,
 }
 
 impl HistoryThread {
     /// Starts the thread, unless both stores are off. It writes once more after `stop` is cancelled.
     pub(crate) fn spawn(self, stop: CancellationToken) -> io::Result<Option<thread::JoinHandle<()>>> {
-        if self.stores.relations.is_none() {
-            self.usage.close();
-        }
         if self.stores.relations.is_none() && self.stores.recording.is_none() {
             return Ok(None);
         }
@@ -129,16 +139,12 @@ impl HistoryThread {
 
     async fn run(mut self, stop: CancellationToken) {
         let mut commit_at = Instant::now();
-        let mut dropped = 0;
         loop {
             self.observe();
             let now = Instant::now();
             if now >= commit_at {
                 commit_at = now + COMMIT_INTERVAL;
                 commit(&self.stores);
-                if std::mem::replace(&mut dropped, self.usage.dropped()) < dropped {
-                    warn!("some connections are missing in the table of relations, because it was too slow");
-                }
             }
             if stop.run_until_cancelled(self.wait(now + OBSERVE_INTERVAL, commit_at)).await.is_none() {
                 self.observe();
@@ -158,11 +164,7 @@ impl HistoryThread {
         let now = read_clocks().at;
         let cluster = self.cluster.borrow_and_update().clone();
         if let Some(relations) = &self.stores.relations {
-            let (usage, held) = self.usage.take();
-            relations.observe_with_held(now, &cluster, usage, held);
-            if self.usage.take_loss() {
-                relations.note_loss();
-            }
+            relations.observe(now, &cluster);
         }
         let checks = self.checks.borrow().clone();
         record(&self.stores, now, &cluster, &checks);
@@ -181,6 +183,6 @@ pub(crate) fn record(stores: &ui::History, now: Timestamp, cluster: &Cluster, ch
 /// A store reports a failure itself, and keeps its changes for the next attempt.
 pub(crate) fn commit(stores: &ui::History) {
     let now = read_clocks().at;
-    let _ = stores.relations.as_ref().map(|relations| relations.commit(now));
+    let _ = stores.relations.as_ref().map(|relations| relations.commit());
     let _ = stores.recording.as_ref().map(|recording| recording.commit(now));
 }

@@ -84,7 +84,6 @@ pub(crate) struct ProbeChannels {
     pub(crate) units: watch::Sender<systemd::Units>,
     pub(crate) flows_to_mark: connections::FlowsToMark,
     pub(crate) aggregates: connections::AggregateChannels,
-    pub(crate) usage: connections::UsageQueue,
     pub(crate) viewers: probe::Viewers,
     pub(crate) signals: probe::signals::SignalQueue,
     pub(crate) checks: watch::Receiver<connections::CheckConnections>,
@@ -101,17 +100,8 @@ pub(crate) fn start(
     channels: ProbeChannels,
     tasks: &mut Tasks,
 ) -> io::Result<()> {
-    let ProbeChannels {
-        updates,
-        runtime_containers,
-        units,
-        flows_to_mark,
-        aggregates,
-        usage,
-        viewers,
-        signals,
-        checks,
-    } = channels;
+    let ProbeChannels { updates, runtime_containers, units, flows_to_mark, aggregates, viewers, signals, checks } =
+        channels;
     let updates = redacted(config, updates, tasks);
     let (unmeasured, unreadable) = watch::channel(Arc::default());
     let (table, processes) = watch::channel(Arc::default());
@@ -138,7 +128,6 @@ pub(crate) fn start(
         roles,
         flows_to_mark,
         aggregates,
-        usage,
         viewers: viewers.clone(),
         signals: signals.clone(),
         checks,

@@ -18,5 +18,4 @@ pub mod shared_map;
 pub mod signal;
 pub mod text;
 pub mod units;
-pub mod usage;
 pub mod workload;

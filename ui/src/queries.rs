@@ -101,11 +101,7 @@ pub(crate) async fn changes(
         };
         return Err(bad_parameter("until", text, expected));
     }
-    let history_query = match query.get("only").map(String::as_str) {
-        None => HistoryQuery::Changes { since, until },
-        Some("new-outside") => HistoryQuery::NewOutside { since, until },
-        Some(other) => return Err(bad_parameter("only", other, "it is new-outside")),
-    };
+    let history_query = HistoryQuery { since, until, filter: HistoryQuery::parse_filter(&query)? };
     respond(&api, client, history_query, &query).await
 }
 

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!  socket tables of a namespace ──▶ open connections ──┐
-//!  eBPF, or destroyed sockets ────▶ ended connections ─┼─▶ owner ─▶ address translation ─▶ flow table ─▶ facts, metrics, usage
+//!  eBPF, or destroyed sockets ────▶ ended connections ─┼─▶ owner ─▶ address translation ─▶ flow table ─▶ facts, metrics
 //!  conntrack ─────────────────────▶ UDP flows ─────────┘
 //! ```
 //!

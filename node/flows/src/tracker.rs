@@ -14,13 +14,11 @@ mod udp_flows;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use topology::Timing;
 use topology::cluster::aggregates::{AggregatedAddresses, is_aggregate};
 use topology::model::fact::{Direction, Fact, FlowKey, FlowOwner, Namespace, Protocol};
 use topology::model::metrics::FlowMetrics;
-use topology::model::usage::FlowUsage;
 use topology::{FactKey, Netns, Timestamp};
 
 use crate::translation::RemoteEnd;
@@ -34,9 +32,6 @@ use open::ScannedNamespace;
 
 pub use ended::PROCESS_WAIT_MAX;
 pub use flow_table::{FLOWS_MAX, InternetTest};
-
-/// Interval at which all open connections are reported as usage, even without traffic.
-const OPEN_REPORT_INTERVAL: Duration = Duration::from_secs(40);
 
 /// The flows of this host. See the crate's documentation for how connections are counted.
 #[derive(Default)]
@@ -56,8 +51,6 @@ pub struct Tracker {
     /// Ended connections are divided among the servers behind one address. Rounding can leave some connections over,
     /// which the servers get in turn. This is the position of the server that got the last such connection.
     next_server: usize,
-    /// When the open connections were last reported as usage.
-    open_reported_at: Option<Instant>,
     /// The time of the previous round. The connections in the reports of this round have ended after it.
     previous_round_at: Option<Timestamp>,
     has_changed: bool,
@@ -89,7 +82,6 @@ impl Tracker {
         self.take_udp_flows(&mut round);
         self.give_to_successors(&round);
         self.leave_out_old(round.now);
-        self.report_open_if_due(round.now.clock);
         self.flows.finish_round(round.now.clock, round.reading_interval);
         self.previous_round_at = Some(round.now.at);
     }
@@ -115,18 +107,6 @@ impl Tracker {
     /// The most important addresses in each aggregate. Returns a new list every few seconds, and `None` in between.
     pub fn aggregated_addresses_if_due(&mut self, now: ClockReading) -> Option<AggregatedAddresses> {
         self.flows.aggregated_addresses_if_due(now)
-    }
-
-    /// The usage of flows since the last call. It is about four seconds old. Call this after each round. `name_of` returns the
-    /// DNS name of a server in an aggregate.
-    pub fn take_usage(&mut self, name_of: impl Fn(IpAddr) -> Option<Arc<str>>) -> Vec<FlowUsage> {
-        self.flows.take_usage().map(|usage| with_name(usage, &name_of)).collect()
-    }
-
-    /// The connections and bytes that are too new for [`Self::take_usage`], if they may have changed since the last call. They
-    /// can still move to other flows. In a flood, some of them are left out.
-    pub fn held_usage_if_changed(&mut self, name_of: impl Fn(IpAddr) -> Option<Arc<str>>) -> Option<Arc<[FlowUsage]>> {
-        Some(self.flows.held_usage_if_changed()?.into_iter().map(|usage| with_name(usage, &name_of)).collect())
     }
 
     /// Number of published flows.
@@ -283,17 +263,6 @@ impl Tracker {
         }
     }
 
-    fn report_open_if_due(&mut self, now: Instant) {
-        if now.saturating_duration_since(*self.open_reported_at.get_or_insert(now)) < OPEN_REPORT_INTERVAL {
-            return;
-        }
-        self.open_reported_at = Some(now);
-        let listed = self.namespaces.values().flat_map(|namespace| namespace.connections.values());
-        let open = listed.map(|connection| &connection.counted).filter(|counted| counted.is_open);
-        // Short sockets with one port share an entry of conntrack, so a finished exchange counts as use while it is listed.
-        open.chain(self.udp_flows.values()).for_each(|counted| self.flows.note_open(counted));
-    }
-
     /// Gives the flows of each ended process to the successor of that process, see [`Ancestry`].
     fn give_to_successors(&mut self, round: &RoundInput<'_>) {
         let ancestry = &self.ancestry;
@@ -356,10 +325,4 @@ fn listeners_flow(
     let listening = if is_server { namespace.listening(protocol, local) } else { None };
     let owner = listening.map_or(FlowOwner::Netns(netns), FlowOwner::Process);
     flow_key(owner, direction, protocol, remote)
-}
-
-/// Adds the DNS name to the usage of a server in an aggregate.
-fn with_name((is_aggregated, usage): (bool, FlowUsage), name_of: impl Fn(IpAddr) -> Option<Arc<str>>) -> FlowUsage {
-    let needs_name = is_aggregated && usage.key.direction == Direction::Outgoing;
-    FlowUsage { name: needs_name.then_some(usage.key.remote).and_then(name_of), ..usage }
 }

@@ -33,7 +33,6 @@ mod transport;
 mod unix_connections;
 mod unknown_netns;
 mod unlisted_processes;
-mod usage_queue;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -74,7 +73,6 @@ use socket_owners::SocketOwners;
 use transport::Transport;
 use unix_connections::UnixConnections;
 use unknown_netns::UnknownNamespaces;
-pub use usage_queue::UsageQueue;
 
 /// Interval between two scans. The interval grows if the scans take more CPU time than [`BUDGET`] allows.
 const SOCKET_SCAN_INTERVAL: Duration = Duration::from_secs(1);
@@ -139,8 +137,6 @@ pub struct ConnectionProbeChannels {
     pub flows_to_mark: FlowsToMark,
     /// The channels for aggregates of Internet addresses.
     pub aggregates: AggregateChannels,
-    /// Receives the new connections and bytes of all flows.
-    pub usage: UsageQueue,
     /// Without viewers, a host with many connections reads their byte counts less often.
     pub viewers: Viewers,
     /// Receives the failed attempts to connect.
@@ -334,11 +330,6 @@ impl ConnectionProbe {
         let unlisted = unlisted_processes::find(&self.proc_root, &self.table, tasks);
         self.track(now, &scans, namespaces, ended, &unlisted);
         self.channels.aggregates.send_addresses(&mut self.tracker, now);
-        let name_of = |address| usage_queue::only_name(&self.channels.aggregates.names, address, now.clock);
-        self.channels.usage.add(self.tracker.take_usage(name_of), self.tracker.held_usage_if_changed(name_of));
-        if self.tracker.is_cut() {
-            self.channels.usage.note_loss();
-        }
         if self.tracker.waits_for_processes() || self.owners.found_unlisted_process() {
             self.channels.nudge_processes.trigger_round_after(PROCESS_SCAN_DELAY);
         }

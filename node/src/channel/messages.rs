@@ -13,7 +13,6 @@ use topology::model::fact::{Fact, SettingHashes, WatchOffer};
 use topology::model::graph::FactChange;
 use topology::model::metrics::MetricBlock;
 use topology::model::signal::Signal;
-use topology::model::usage::FlowUsage;
 use topology::{ClusterId, HostId};
 use ui::RevokedToken;
 
@@ -88,12 +87,6 @@ pub(crate) enum ToFront {
     /// All revoked tokens.
     Revoked(Vec<RevokedToken>),
     Changes(HostChanges),
-    /// See [`UsageQueue`](probe::connections::UsageQueue).
-    Usage {
-        reports: Vec<FlowUsage>,
-        held: Option<Arc<[FlowUsage]>>,
-        has_loss: bool,
-    },
     Addresses(Arc<AggregatedAddresses>),
     Observations(Observations),
 }

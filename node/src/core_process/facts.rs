@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use probe::connections::UsageQueue;
 use probe::{ProbeUpdate, SourceId};
 use tokio::sync::{mpsc, watch};
 use topology::HostId;
@@ -37,18 +36,10 @@ impl FactMerger {
     pub(super) async fn run(
         mut self,
         mut updates: mpsc::Receiver<ProbeUpdate>,
-        usage: UsageQueue,
         front: mpsc::Sender<ToFront>,
     ) -> Option<()> {
         let mut batch = Vec::new();
-        let mut last_held = Arc::default();
         while updates.recv_many(&mut batch, UPDATES_MAX).await > 0 {
-            let (reports, held) = usage.take();
-            let held = (!Arc::ptr_eq(&std::mem::replace(&mut last_held, held.clone()), &held)).then_some(held);
-            let has_loss = usage.take_loss();
-            if !reports.is_empty() || held.is_some() || has_loss {
-                front.send(ToFront::Usage { reports, held, has_loss }).await.ok()?;
-            }
             let changes = self.take(batch.drain(..));
             if !changes.facts.is_empty() || !changes.metrics.is_empty() {
                 front.send(ToFront::Changes(changes)).await.ok()?;

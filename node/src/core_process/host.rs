@@ -8,7 +8,7 @@ use std::time::Instant;
 use access::Role;
 use control::{Controls, UnitControls};
 use diagnosis::Quote;
-use probe::connections::{AggregateChannels, CheckConnections, FlowsToMark, MeshProcess, UsageQueue};
+use probe::connections::{AggregateChannels, CheckConnections, FlowsToMark, MeshProcess};
 use probe::refusals::Refusals;
 use probe::signals::SignalQueue;
 use probe::{OwnFacts, Viewers};
@@ -76,13 +76,9 @@ impl Host<'_> {
 
     fn start_merger(&mut self) -> (ProbeChannels, OwnFacts) {
         let (updates, received) = mpsc::channel(UPDATES_MAX);
-        let usage = UsageQueue::default();
-        if self.config.history.relations_bytes_max == 0 {
-            usage.close();
-        }
         let merger = FactMerger::new(self.own.clone(), self.probes.sources());
         let facts = merger.graph.subscribe();
-        self.tasks.spawn_until_stopped(merger.run(received, usage.clone(), self.front.clone()));
+        self.tasks.spawn_until_stopped(merger.run(received, self.front.clone()));
         let addresses = watch::Sender::default();
         self.tasks.spawn_until_stopped(send_changes(addresses.subscribe(), self.front.clone(), |all| {
             ToFront::Addresses(Arc::clone(all))
@@ -97,7 +93,6 @@ impl Host<'_> {
                 names: Default::default(),
                 addresses,
             },
-            usage,
             viewers: Viewers::new(self.inputs.viewed_at.subscribe()),
             signals: SignalQueue::default(),
             checks: self.inputs.checks.subscribe(),

@@ -40,7 +40,6 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
         checks: watch::Sender::default().subscribe(),
         flows_to_mark: connections::FlowsToMark::default(),
         aggregates: connections::AggregateChannels { internet, names: names::ReceivedNames::default(), addresses },
-        usage: connections::UsageQueue::default(),
         viewers: Viewers::new(watch::channel(None).1),
     };
     let mut tasks = Tasks::new(CancellationToken::new());

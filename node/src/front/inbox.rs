@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use probe::certificates::public_names;
-use probe::connections::UsageQueue;
 use tokio::net::unix::OwnedReadHalf;
 use tokio::sync::{mpsc, watch};
 use topology::cluster::aggregates::AggregatedAddresses;
@@ -29,7 +28,6 @@ pub(super) struct Inbox {
     pub(super) hub: mpsc::Sender<HostChanges>,
     /// `None` without probes.
     pub(super) judge: Option<mpsc::Sender<Observations>>,
-    pub(super) usage: UsageQueue,
     pub(super) addresses: watch::Sender<Arc<AggregatedAddresses>>,
 }
 
@@ -58,12 +56,6 @@ impl Inbox {
         match message {
             ToFront::Revoked(tokens) => self.revoked.extend(tokens),
             ToFront::Changes(changes) => drop(self.hub.send(changes).await),
-            ToFront::Usage { reports, held, has_loss } => {
-                self.usage.add(reports, held);
-                if has_loss {
-                    self.usage.note_loss();
-                }
-            }
             ToFront::Addresses(addresses) => drop(self.addresses.send_replace(addresses)),
             ToFront::Observations(observations) => {
                 if let Some(judge) = &self.judge {

@@ -14,7 +14,7 @@ use api::sites::CheckResults;
 use gossip::identity::state_dir::StateDir;
 use gossip::mesh::Role;
 use probe::UpdateSender;
-use probe::connections::{CheckConnections, UsageQueue};
+use probe::connections::CheckConnections;
 use prometheus_client::registry::Registry;
 use rpc::Rpc;
 use rpc::documents::HostDocuments;
@@ -120,7 +120,6 @@ impl Peer<'_> {
             revoked: controls.revoked.clone(),
             hub: mesh.host_changes,
             judge,
-            usage: UsageQueue::default(),
             addresses: watch::Sender::default(),
         };
 
@@ -138,7 +137,6 @@ impl Peer<'_> {
         self.start_history(HistoryThread {
             stores: stores.clone(),
             cluster: cluster.clone(),
-            usage: inbox.usage.clone(),
             checks: check_results.clone(),
         })?;
 

@@ -10,7 +10,7 @@ use anyhow::Result;
 use api::client::encoded;
 use api::printable::{escaped, fitted};
 use api::queries::{Coverage, HostNote, QueryResponse};
-use history::relations::{Change, End, EndKind, RelationKey};
+use history::relations::{Change, End, EndKind, NewConnection};
 use serde_json::json;
 use topology::Timestamp;
 use topology::model::fact::Protocol;
@@ -168,12 +168,12 @@ pub(crate) fn end_name(end: &End) -> String {
     }
 }
 
-/// The port of a relation, such as `443/tcp`.
-pub(crate) fn port_name(key: &RelationKey) -> String {
-    match key.port {
-        _ if key.protocol == Protocol::Unix => "Unix socket".to_owned(),
-        0 => format!("many/{}", key.protocol.as_str()),
-        port => format!("{port}/{}", key.protocol.as_str()),
+/// The port of a connection, such as `443/tcp`.
+pub(crate) fn port_name(connection: &NewConnection) -> String {
+    match connection.port {
+        _ if connection.protocol == Protocol::Unix => "Unix socket".to_owned(),
+        0 => format!("many/{}", connection.protocol.as_str()),
+        port => format!("{port}/{}", connection.protocol.as_str()),
     }
 }
 

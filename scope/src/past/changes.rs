@@ -4,13 +4,12 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use api::printable::fitted;
-use history::relations::{Change, ChangeKind, SeenRelation};
+use history::relations::{Change, ChangeKind};
 
 use crate::args::{ChangesArgs, PastTime};
 use crate::client::host_responses::{
     HistoryQuery, HostResponses, TEXT_COLUMNS_MAX, end_name, name, parameter, port_name,
 };
-use crate::output::table::aligned;
 
 /// Prints the response to the query that the flags choose.
 pub(crate) fn changes(args: &ChangesArgs) -> Result<ExitCode> {
@@ -19,7 +18,7 @@ pub(crate) fn changes(args: &ChangesArgs) -> Result<ExitCode> {
     if args.new_outside {
         query.path += "&only=new-outside";
         let if_empty = "no destination outside the cluster is new in this period; --since sets the period";
-        return HistoryQuery { if_empty, ..query }.print(&args.ask, outside_lines);
+        return HistoryQuery { if_empty, ..query }.print(&args.ask, lines);
     }
     query.print(&args.ask, lines)
 }
@@ -41,13 +40,16 @@ fn lines(responses: &HostResponses) -> Vec<String> {
 pub(crate) fn described(change: &Change) -> [String; 3] {
     let kind = kind_name(change.kind).to_owned();
     let detail = fitted(&change.detail, TEXT_COLUMNS_MAX);
-    let Some(SeenRelation { key, programs, is_from_server, .. }) = &change.relation else {
-        return [kind, end_name(&change.subject), detail];
-    };
-    let role = if *is_from_server { "accepted by" } else { "opened by" };
-    let by = if programs.is_empty() { String::new() } else { format!(", {role} {}", name(&programs.join(", "))) };
-    let detail = if detail.is_empty() { detail } else { format!(" ({detail})") };
-    [kind, end_name(&key.client), format!("to {} {}{by}{detail}", end_name(&key.server), port_name(key))]
+    let Some(connection) = &change.connection else { return [kind, end_name(&change.subject), detail] };
+    let mut text = format!("to {} {}", end_name(&connection.server), port_name(connection));
+    if !connection.program.is_empty() {
+        let verb = if connection.is_incoming() { "accepted" } else { "opened" };
+        text += &format!(", {verb} by {}", name(&connection.program));
+    }
+    if !detail.is_empty() {
+        text += &format!(" ({detail})");
+    }
+    [kind, end_name(&connection.client), text]
 }
 
 fn kind_name(kind: ChangeKind) -> &'static str {
@@ -71,31 +73,9 @@ fn kind_name(kind: ChangeKind) -> &'static str {
         ChangeKind::ImageGone => "image unused",
         ChangeKind::PortOpened => "port opened",
         ChangeKind::PortClosed => "port closed",
-        ChangeKind::RelationNew => "new connection",
+        ChangeKind::ConnectionNew => "new connection",
         ChangeKind::Other => "other",
     }
-}
-
-/// The new destinations, grouped by their client. The note says if a row stands for further destinations.
-fn outside_lines(responses: &HostResponses) -> Vec<String> {
-    let row = |change: &Change| {
-        let seen = change.relation.as_ref()?;
-        Some([
-            end_name(&seen.key.client),
-            name(&seen.programs.join(", ")),
-            end_name(&seen.key.server),
-            port_name(&seen.key),
-            seen.addresses.first().map(ToString::to_string).unwrap_or_default(),
-            responses.age(seen.first_seen),
-            seen.connections.to_string(),
-            fitted(&change.detail, TEXT_COLUMNS_MAX),
-        ])
-    };
-    let mut rows: Vec<_> = responses.rows.iter().filter_map(row).collect();
-    rows.sort_by(|[one, ..], [other, ..]| one.cmp(other));
-    let header = ["CLIENT", "PROGRAM", "DESTINATION", "PORT", "ADDRESS", "NEW FOR", "CONNECTIONS", ""];
-    rows.insert(0, header.map(str::to_owned));
-    aligned(&rows)
 }
 
 #[cfg(test)]
@@ -105,16 +85,11 @@ mod tests {
     use super::*;
     use crate::client::host_responses::tests::{at, responses, service};
 
-    fn relation(client: &str, server: &Value) -> Value {
-        json!({
-            "client": service(client), "server": server, "protocol": "tcp", "port": 443, "programs": ["curl"], "addresses": ["192.0.2.1"],
-            "firstSeen": at("11:55"), "lastSeen": at("11:40"), "connections": 3, "bytesSent": 0, "bytesReceived": 0, "hoursSeen": 160,
-        })
-    }
-
     fn new_outside(client: &str) -> Value {
-        let relation = relation(client, &json!({ "kind": "outside", "name": "example.com" }));
-        json!({ "at": at("11:55"), "kind": "relation-new", "subject": service(client), "relation": relation })
+        let server = json!({ "kind": "outside", "name": "example.com" });
+        let connection =
+            json!({ "client": service(client), "server": server, "protocol": "tcp", "port": 443, "program": "curl" });
+        json!({ "at": at("11:55"), "kind": "connection-new", "subject": service(client), "connection": connection })
     }
 
     #[test]
@@ -127,15 +102,5 @@ mod tests {
             "5 min  new connection  db1/shop/web  to example.com 443/tcp, opened by curl",
         ];
         assert_eq!(lines(&responses(&json!([replaced, new_outside("web")]))), want);
-    }
-
-    #[test]
-    fn new_destinations_are_grouped_by_their_client() {
-        let want = [
-            "CLIENT        PROGRAM  DESTINATION  PORT     ADDRESS    NEW FOR  CONNECTIONS",
-            "db1/shop/api  curl     example.com  443/tcp  192.0.2.1  5 min    3",
-            "db1/shop/web  curl     example.com  443/tcp  192.0.2.1  5 min    3",
-        ];
-        assert_eq!(outside_lines(&responses(&json!([new_outside("web"), new_outside("api")]))), want);
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use api::client::{ApiRequest, LocalPeer};
 use api::queries::{GapEvent, HostEvent, QueryResponse};
-use history::relations::{Change, ChangeKind, End, RelationKey};
+use history::relations::{Change, ChangeKind, End, NewConnection};
 use http_body_util::BodyExt as _;
 use hyper::Method;
 use hyper::body::Incoming;
@@ -83,18 +83,17 @@ fn line(change: &Change, json: bool) -> String {
     format!("{}  {kind:<14}  {what}  {detail}", Timestamp(change.at.0 / 1000 * 1000)).trim_end().to_owned()
 }
 
-/// Identifies a change. Two reports of one change have the same id.
+/// Identifies a change. Its time is left out for a connection, because the peer converts it with the current offset of a clock.
 #[derive(Debug, PartialEq, Eq, Hash)]
 enum ChangeId {
-    /// Both of its hosts report a relation, at different times.
-    Relation(RelationKey),
+    Connection(NewConnection),
     Other(u64, ChangeKind, End, String),
 }
 
 impl ChangeId {
     fn of(change: Change) -> Self {
-        match change.relation.filter(|_| change.detail.is_empty()) {
-            Some(seen) => Self::Relation(seen.key),
+        match change.connection.filter(|_| change.detail.is_empty()) {
+            Some(connection) => Self::Connection(connection),
             None => Self::Other(change.at.0, change.kind, change.subject, change.detail),
         }
     }

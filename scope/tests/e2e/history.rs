@@ -176,7 +176,7 @@ fn a_disk_that_becomes_read_only_is_reported_and_keeps_the_past() {
     let status = host.run(binary(), &["status"]);
     assert!(status.contains("history.sqlite: the disk is read-only"), "{status}");
     assert_eq!(lives(&at(&api, "hosts", before).expect("the past"))["alpha"], None);
-    // The exit code depends on whether the table of relations has tried to write since the error.
+    // The exit code depends on whether the store of changes has tried to write since the error.
     let changes = output(host.namespaces().command(binary()).args(["changes", "--json"]));
     let response: Value = serde_json::from_slice(&changes.stdout).expect("JSON");
     assert_eq!(response["hosts"], 1, "{changes:?}");
@@ -195,7 +195,7 @@ fn a_peer_runs_without_the_history_of_a_newer_version_and_does_not_change_it() {
         peer.process().signal(Signal::TERM);
         assert!(peer.process().wait_exit().success());
     };
-    let files = ["history.sqlite", "relations.sqlite"];
+    let files = ["history.sqlite", "changes.sqlite"];
     // The version is at offset 60, see <https://sqlite.org/fileformat.html#the_database_header>.
     let set_high_byte_of_version = |byte| {
         for name in files {
@@ -206,7 +206,7 @@ fn a_peer_runs_without_the_history_of_a_newer_version_and_does_not_change_it() {
     let checksums = || {
         host.run(
             "sh",
-            &["-c", &format!("sha256sum {STATE_DIR}/front/history.sqlite* {STATE_DIR}/front/relations.sqlite*")],
+            &["-c", &format!("sha256sum {STATE_DIR}/front/history.sqlite* {STATE_DIR}/front/changes.sqlite*")],
         )
     };
     let peer = Peer::launch(&host, &FEW_SOURCES);

@@ -17,7 +17,7 @@ use testkit::wait::{ensure, wait_for};
 /// An address in the Internet. The lab's router has it.
 const OUTSIDE: &str = "203.0.113.9";
 
-/// A new table reports no relation as new in its first 10 s.
+/// A new table reports no connection as new in its first 10 s.
 const WARM_UP_SECONDS: i64 = 11;
 
 /// Exit code of an incomplete response.
@@ -70,7 +70,7 @@ fn a_peer_responds_to_queries_about_the_history_of_all_hosts() {
         &["replaced", "beta/shop/db", "variables added: DB_PASSWORD; process limit none → 99"],
     );
     wait_for("the event", || has_line(&events.text(), &["replaced", "beta/shop/db"]));
-    assert_eq!(events.text().matches("alpha/client  to beta/shop/web 80/tcp").count(), 1, "both hosts report it");
+    assert_eq!(events.text().matches("alpha/client  to beta/shop/web 80/tcp").count(), 1);
 
     let week = ask(alpha, "changes", &["--since", "7d"]);
     assert!(week.code == 0 && week.notes.contains("but the query needs 7 d"), "{week:?}");
@@ -134,7 +134,7 @@ fn run_service(docker: &Dockerd, name: &str, options: &[&str], port: u16) {
     docker.run_server(name, &[&own, options].concat(), port);
 }
 
-/// Waits until the tables of both hosts respond, and take further relations as new.
+/// Waits until the tables of both hosts respond, and take further connections as new.
 fn wait_for_tables(host: &Host) {
     wait_for("the tables of both hosts", || {
         let response: Value =

@@ -61,12 +61,7 @@ fn three_hosts_keep_the_map_the_history_and_the_tokens_and_a_rolling_restart_cau
     dockers[2].run_client("worker", &[], &seeds[0], 5432);
     let before = mesh.apis().iter().map(|api| recorded(api, is_complete)).collect::<Vec<_>>();
 
-    let kept_of = |api: &Api| {
-        let id = api.json("/api").expect("the operator's token is valid")["id"].clone();
-        let known_since = api.json("/api/history").expect("a history")["relations"]["knownSince"].clone();
-        assert!(id.is_string() && known_since.is_string(), "{id} {known_since}");
-        (id, known_since)
-    };
+    let id_of = |api: &Api| api.json("/api").expect("the operator's token is valid")["id"].to_string();
     let tokens_of = |(host, api): (&Host, Api)| {
         let [valid, revoked] = [(); 2].map(|()| api.clone().with_token(Some(new_token(host))));
         let of_host = api.with_token(Some(scope(host, "login", &["--level", "view", "--token"])));
@@ -74,7 +69,7 @@ fn three_hosts_keep_the_map_the_history_and_the_tokens_and_a_rolling_restart_cau
         host.run(PROGRAM, &["login", "revoke", login["id"].as_str().expect("an id"), "--state-dir", STATE_DIR]);
         [valid, revoked, of_host]
     };
-    let kept = Vec::from_iter(mesh.apis().iter().map(kept_of));
+    let ids = Vec::from_iter(mesh.apis().iter().map(id_of));
     let tokens = Vec::from_iter(mesh.hosts.iter().zip(mesh.apis()).map(tokens_of));
 
     mesh.peers.iter_mut().for_each(terminate);
@@ -82,7 +77,7 @@ fn three_hosts_keep_the_map_the_history_and_the_tokens_and_a_rolling_restart_cau
     mesh.wait_met();
     check_mesh(&mesh, &dockers);
     for (number, api) in mesh.apis().iter().enumerate() {
-        assert_eq!(kept_of(api), kept[number]);
+        assert_eq!(id_of(api), ids[number]);
         assert_eq!(tokens[number].each_ref().map(|api| api.get("/api").expect("a response").0), [200, 401, 200]);
         at(api, "containers", before[number]).and_then(|view| is_complete(&view)).expect("the old history");
     }

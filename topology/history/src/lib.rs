@@ -6,11 +6,10 @@
 //!              └─ all hosts ─▶ recording ──▶ the Cluster of a past moment
 //! ```
 //!
-//! The relations and the recording read the finished [`Cluster`](topology::Cluster), and compare it with the one that they have seen before. So the hub
-//! never waits for a disk. If a disk is slow, the next comparison covers more time. Only the [usage](topology::model::usage) of flows arrives
-//! through a queue, from the probe.
+//! All three read the finished [`Cluster`](topology::Cluster), so the hub never waits for a disk. If a disk is slow, the next comparison covers
+//! more time.
 //!
-//! Both collect changes in memory, and write them in one transaction every [`COMMIT_INTERVAL`]. A [`database`] has a size limit, and
+//! They collect their rows in memory, and write them in one transaction every [`COMMIT_INTERVAL`]. A [`database`] has a size limit, and
 //! deletes its oldest rows first. It reports a problem with the disk, and tries again later.
 //!
 //! This crate starts no threads and reads no clock. Its functions block while they use the disk.

@@ -1,38 +1,27 @@
-//! The table of relations: who has talked to whom on this host, under names that outlive containers and processes.
+//! The list of the changes of this host: containers, images, ports, connections, and the loss of other hosts.
 //!
 //! ```text
-//! Cluster ─┬─ inventory ─▶ change log ──────────────────┬─▶ streams
-//!          │                   ▲ new relations          │
-//! usage ───┴─ observer ──▶ cache ─▶ journal ─▶ rows ────┴─▶ queries
+//! Cluster ─▶ inventory ─▶ change log ─┬─▶ streams
+//!                                     └─▶ SQLite ─▶ queries
 //! ```
 //!
-//! The *inventory* has the known containers and ports, and finds their changes. The *observer* names the two ends of each used flow.
-//! The *cache* adds up the use of each relation, and writes it with few pages per commit. The *watch* numbers the hours in which the peer ran.
-//! Usage whose ends are not certain yet is stored as *pending*, and counts only if the peer ends before they are.
-//!
-//! Each row has a class. If the file is full, the rows of a flood are deleted first, and those of regular relations last.
+//! The inventory stores what the host is known to have, under names that outlive containers and processes. Each difference between
+//! it and the current facts is a change.
 
-mod cache;
 mod change_log;
+mod clock;
 mod inventory;
 mod merge;
 mod node_finder;
-mod observer;
 mod open_ports;
-mod pending;
-mod queries;
 mod responses;
-mod row;
 mod schema;
-mod state;
 mod stored_map;
 mod table;
-mod usage;
-mod watch;
 
-pub use change_log::RecentChanges;
-pub use merge::{merge_changes, merge_relations};
+pub use change_log::{ChangeFilter, RecentChanges};
+pub use merge::merge_changes;
 pub use node_finder::{NodeFinder, Role};
-pub use responses::{Change, HostResponse, RelationKey, SeenRelation};
+pub use responses::{Change, HostResponse, NewConnection};
 pub use table::{ROWS_MAX, Relations, RelationsStatus};
 pub use topology::changes::{ChangeKind, End, EndKind};

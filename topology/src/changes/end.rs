@@ -1,4 +1,4 @@
-//! The ends of relations. Their names stay the same if a container is replaced or a process starts again.
+//! The subjects of changes, and the ends of connections. Their names stay the same if a container is replaced or a process starts again.
 
 #[cfg(test)]
 mod tests;
@@ -14,10 +14,7 @@ use crate::model::graph::HostGraph;
 use crate::model::workload::programs::program_name;
 use crate::model::workload::{Workload, WorkloadKind};
 
-/// The start of the name of [`End::several_clients`].
-const SEVERAL_CLIENTS: &str = "several clients on ";
-
-/// One end of a relation.
+/// The subject of a change, or one end of a connection.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct End {
@@ -45,7 +42,7 @@ pub enum EndKind {
     Image,
     /// A systemd unit, or all processes of a program that run in no container.
     Program,
-    /// A host, an unknown process on it, or several clients on it that a server cannot tell apart.
+    /// A host, or an unknown process on it.
     Host,
     /// Something outside the cluster. The name is its DNS name, or its address if it has none.
     Outside,
@@ -122,31 +119,6 @@ impl End {
     #[must_use]
     pub fn other_addresses() -> Self {
         Self::outside(OTHER_ADDRESSES)
-    }
-
-    /// Whether this is [`Self::other_addresses`].
-    #[must_use]
-    pub fn is_other_addresses(&self) -> bool {
-        self.kind == EndKind::Outside && self.name == OTHER_ADDRESSES
-    }
-
-    /// Stands for clients in a private network whose owner cannot be found, such as a container that has ended before a scan.
-    #[must_use]
-    pub fn unknown_client(host_name: &str) -> Self {
-        Self { kind: EndKind::Container, name: "unknown client".to_owned(), ..Self::of_host(host_name) }
-    }
-
-    /// Stands for several known clients on one host, whose connections the server cannot tell apart. It only has their counters,
-    /// and each of these clients has a relation too.
-    #[must_use]
-    pub fn several_clients(host_name: &str) -> Self {
-        Self { name: format!("{SEVERAL_CLIENTS}{host_name}"), ..Self::of_host(host_name) }
-    }
-
-    /// Whether this is [`Self::several_clients`].
-    #[must_use]
-    pub fn is_several_clients(&self) -> bool {
-        self.kind == EndKind::Host && self.name.strip_prefix(SEVERAL_CLIENTS) == Some(&self.host)
     }
 
     fn new(kind: EndKind, name: &str, host: &str) -> Self {

@@ -82,8 +82,8 @@ pub enum ChangeKind {
     PortOpened,
     /// A port is not open any more.
     PortClosed,
-    /// A relation has had its first connection.
-    RelationNew,
+    /// A client has connected to a port of a server for the first time.
+    ConnectionNew,
     /// A kind that this version does not know.
     #[serde(other)]
     Other,

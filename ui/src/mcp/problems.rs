@@ -128,7 +128,7 @@ pub(super) async fn changes(api: ApiClient, query: ChangesQuery) -> Result<Value
 }
 
 fn describe_change(change: &Change) -> Value {
-    let connection = change.relation.as_ref().map(|relation| &relation.key);
+    let connection = change.connection.as_ref();
     let name = |end: &End| end.to_string();
     json!({
         "at": change.at.to_string(),
@@ -136,8 +136,8 @@ fn describe_change(change: &Change) -> Value {
         "subject": name(&change.subject),
         "host": change.subject.host,
         "detail": change.detail,
-        "client": connection.map(|key| name(&key.client)),
-        "server": connection.map(|key| name(&key.server)),
-        "port": connection.map(|key| key.port),
+        "client": connection.map(|connection| name(&connection.client)),
+        "server": connection.map(|connection| name(&connection.server)),
+        "port": connection.map(|connection| connection.port),
     })
 }

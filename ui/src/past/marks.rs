@@ -2,7 +2,7 @@
 
 use api::past::{Mark, MarkKind};
 use diagnosis::Tracker;
-use history::relations::{Change, ChangeKind, EndKind, ROWS_MAX, Relations};
+use history::relations::{Change, ChangeFilter, ChangeKind, EndKind, ROWS_MAX, Relations};
 use topology::Timestamp;
 use topology::model::workload::Workload;
 
@@ -31,7 +31,7 @@ pub(super) fn of_changes(relations: &Relations, workload: u32, from: Timestamp, 
     let mut marks = Vec::new();
     let mut until = to;
     for _ in 0..PAGES_MAX {
-        let Ok(page) = relations.changes(from, until, ROWS_MAX) else { break };
+        let Ok(page) = relations.changes(from, until, ChangeFilter::All, ROWS_MAX) else { break };
         let oldest = page.rows.last().map(|change| change.at).filter(|_| page.omitted > 0);
         marks.extend(page.rows.into_iter().filter_map(mark));
         let Some(oldest) = oldest else { break };

@@ -55,7 +55,7 @@ impl TableHost {
         let options = HostOptions { history, view_without_login: name == "a", ..HostOptions::default() };
         let mut host = TestHost::start(host_id(name).as_str(), mesh, options).await;
         host.served.write(|writer| add_host(writer, name));
-        table.observe(Timestamp(now().0 + ahead_ms - MINUTE_MS), &host.served.cluster(), Vec::new());
+        table.observe(Timestamp(now().0 + ahead_ms - MINUTE_MS), &host.served.cluster());
         Self { host, name, table, ahead_ms, _directory: directory }
     }
 
@@ -66,8 +66,8 @@ impl TableHost {
             Container { name: name.into(), created_at: at, started_at: Some(at), ..Container::new(id(digit)) };
         let fact = FactChange::put(Fact::Container(container.clone()));
         self.host.served.write(|writer| writer.apply(&host_id(self.name), [fact]));
-        self.table.observe(at, &self.host.served.cluster(), Vec::new());
-        self.table.commit(at).expect("a writable file");
+        self.table.observe(at, &self.host.served.cluster());
+        self.table.commit().expect("a writable file");
         container
     }
 
@@ -242,25 +242,28 @@ async fn a_host_gets_only_its_share_and_cannot_speak_for_others() {
 }
 
 #[tokio::test]
-async fn both_ends_of_a_relation_inside_a_host_get_its_name() {
+async fn both_ends_of_a_connection_inside_a_host_get_its_name() {
     let mesh = TestMesh::default();
     let mut a = TableHost::start("a", &mesh, 0).await;
     let end = |host| change_of(host)["subject"].take();
     let at = now().to_string();
-    let new = |client, server, is_from_server| {
-        let relation = json!({
-            "client": end(client), "server": end(server), "isFromServer": is_from_server, "protocol": "tcp", "port": 1, "programs": [],
-            "addresses": [], "firstSeen": at, "lastSeen": at, "connections": 1, "bytesSent": 0, "bytesReceived": 0, "hoursSeen": 1,
-        });
-        json!({ "at": at, "kind": "relation-new", "subject": end("a"), "relation": relation })
+    let new = |client: Value, server: Value| {
+        let connection = json!({ "client": client, "server": server, "protocol": "tcp", "port": 1 });
+        json!({ "at": at, "kind": "connection-new", "subject": end("a"), "connection": connection })
     };
-    scripted(&mesh, "x", 200, &response_with(&[new("a", "a", false), new("a", "b", false), new("a", "b", true)]));
+    let outside = json!({ "kind": "outside", "name": "10.0.0.9" });
+    scripted(
+        &mesh,
+        "x",
+        200,
+        &response_with(&[new(end("a"), end("a")), new(end("a"), end("b")), new(outside, end("b"))]),
+    );
     a.meets(&["x"]);
     let response = a.ask("/api/changes?host=x").await;
     let hosts = list(&response, "changes")
         .iter()
-        .map(|row| ["client", "server"].map(|end| text(&row["relation"][end]["host"])));
-    assert_eq!(Vec::from_iter(hosts), [["x", "x"], ["x", "b"], ["a", "x"]]);
+        .map(|row| ["client", "server"].map(|end| row["connection"][end]["host"].as_str().unwrap_or_default()));
+    assert_eq!(Vec::from_iter(hosts), [["x", "x"], ["x", "b"], ["", "x"]]);
 }
 
 #[tokio::test]
@@ -272,9 +275,6 @@ async fn a_peer_gets_only_the_history_of_the_host_that_it_asks() {
         ask_on(stream, "GET", &format!("/api/{path}"), &[("host", "a")], "").await.status
     };
     assert_eq!(status("hosts/peer-a/history/answer").await, StatusCode::OK);
-    for removed in ["missing", "ports", "unused", "relations"] {
-        assert_eq!(status(&format!("hosts/peer-a/history/answer?question={removed}")).await, StatusCode::BAD_REQUEST);
-    }
     let recording = ["history", "history/map", "history/metrics/hosts/x"];
     let moments = ["report?timestamp=1m", "topology/hosts?timestamp=1m", "live?topology=hosts&timestamp=1m"];
     for path in ["changes", "events"].into_iter().chain(recording).chain(moments) {

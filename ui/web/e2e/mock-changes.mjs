@@ -33,8 +33,8 @@ export class MockChanges {
   report(params) {
     const [, count, unit] = /^(\d+)([mhd])$/.exec(params.get("since")) ?? [];
     const since = this.ago(count * { m: MINUTE, h: HOUR, d: DAY }[unit] || 0);
-    const isWanted = ({ at, relation }) =>
-      at >= since && (params.get("only") !== "new-outside" || relation?.server.kind === "outside");
+    const isWanted = ({ at, connection }) =>
+      at >= since && (params.get("only") !== "new-outside" || connection?.server.kind === "outside");
     const rows = this.rows.filter(isWanted);
     const nodes = this.peer.view(params.get("topology"));
     return {
@@ -55,20 +55,14 @@ export class MockChanges {
     return { kind: "container", name, host: this.peer.byName(name)?.labelMinor ?? "tokyo" };
   }
 
-  relation(client, server, port, agoMs, more = {}) {
+  connection(client, server, port, more = {}) {
     return {
       client: this.end(client),
       server: this.end(server),
       protocol: "tcp",
       port,
-      programs: ["node"],
-      addresses: ["203.0.113.7"],
-      firstSeen: this.ago(agoMs),
-      lastSeen: this.ago(agoMs),
-      connections: 12,
-      bytesSent: 4096,
-      bytesReceived: 81_920,
-      hoursSeen: 1,
+      program: "node",
+      address: "203.0.113.7",
       ...more,
     };
   }
@@ -83,22 +77,22 @@ export class MockChanges {
       detail,
     });
     const connected = (agoMs, from, to, port, more) => ({
-      ...change(agoMs, "relation-new", from),
-      relation: this.relation(from, to, port, agoMs, more),
+      ...change(agoMs, "connection-new", from),
+      connection: this.connection(from, to, port, more),
     });
     this.isOn = true;
     this.rows = [
       connected(2 * MINUTE, api, "api.payments.example", 443),
-      connected(3 * MINUTE, client, web, 80, { programs: ["curl"] }),
+      connected(3 * MINUTE, client, web, 80, { program: "curl" }),
       change(4 * MINUTE, "container-created", client, "image alpine:3.22"),
       change(14 * MINUTE, "container-replaced", web, "image nginx:1.26 → nginx:1.27"),
       change(35 * MINUTE, "container-gone", "old-job"),
       connected(2 * HOUR, web, "198.51.100.23", 123, {
         protocol: "udp",
-        programs: ["ntpd"],
-        addresses: ["198.51.100.23"],
+        program: "ntpd",
+        address: "198.51.100.23",
       }),
-      connected(5 * HOUR, api, "telemetry.example.net", 8443, { programs: ["wget"] }),
+      connected(5 * HOUR, api, "telemetry.example.net", 8443, { program: "wget" }),
       change(3 * DAY, "container-restarted", redis),
     ];
   }
@@ -106,6 +100,6 @@ export class MockChanges {
 
 function nodesOf(row, nodes) {
   const ids = (end) => nodes.filter(({ label }) => label === end?.name).map(({ id }) => id);
-  const { client, server } = row.relation ?? {};
+  const { client, server } = row.connection ?? {};
   return { subject: ids(row.subject), client: ids(client), server: ids(server) };
 }

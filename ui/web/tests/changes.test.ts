@@ -13,9 +13,9 @@ const MAP = {
 };
 
 const about = (kind: string, ...subject: string[]) => ({ kind, nodes: { subject } });
-const relation = (client: string[], server: string[]) => ({
-  kind: "relation-new",
-  relation: {},
+const connection = (client: string[], server: string[]) => ({
+  kind: "connection-new",
+  connection: {},
   nodes: { client, server },
 });
 
@@ -29,16 +29,16 @@ test("changes become marks of the nodes and edges on the map", () => {
     ],
     ["an older replica", [about("container-created", "a", "old")], "a:new old:changed"],
     ["a new image", [about("image-new", "a"), about("container-replaced", "b")], "b:changed"],
-    ["only the replica that has the edge", [relation(["a2", "a"], ["b"])], "a>b:new"],
-    ["connections that have ended", [relation(["a", "a2"], ["hidden", "c"])], "a>c:new"],
+    ["only the replica that has the edge", [connection(["a2", "a"], ["b"])], "a>b:new"],
+    ["connections that have ended", [connection(["a", "a2"], ["hidden", "c"])], "a>c:new"],
   ];
   for (const [what, changes, marks] of cases)
     expect(marksOf(parseChanges({ changes }).rows, SINCE_MS, MAP), what).toEqual(marksFrom(marks));
   expect(marksOf([], SINCE_MS, MAP)).toBeNull();
 });
 
-test("a new container changes its host, and a relation inside a host has no mark", () => {
-  const { rows } = parseChanges({ changes: [about("container-created", "a"), relation(["a"], ["a"])] });
+test("a new container changes its host, and a connection inside a host has no mark", () => {
+  const { rows } = parseChanges({ changes: [about("container-created", "a"), connection(["a"], ["a"])] });
   expect(marksOf(rows, SINCE_MS, { ...MAP, topologyId: "hosts" })).toEqual(marksFrom("a:changed"));
 });
 

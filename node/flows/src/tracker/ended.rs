@@ -216,8 +216,6 @@ impl Tracker {
         self.is_cut |= !self.flows.observe(flow, netns, remote_end, evidence(round.end_source(netns)), seen);
         self.flows.note_new_connection(&flow, seen);
         self.flows.add_ended(&flow, ended.totals, rated, ended.rtt_micros, round.now.clock);
-        let short = ended.task.as_ref().filter(|task| process != Some(task.id));
-        self.flows.add_ended_usage(&flow, short.map(|task| task.name.as_str()), ended.totals);
     }
 }
 

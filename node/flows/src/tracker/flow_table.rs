@@ -6,7 +6,6 @@ mod intervals;
 mod recent;
 mod remote_left;
 mod review;
-mod usage;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
@@ -30,7 +29,6 @@ pub(super) use remote_left::MARK_KEPT;
 #[cfg(test)]
 pub(super) use review::{AGGREGATED_KEPT, NAMED_MAX, REGULAR_AFTER};
 use review::{AGGREGATED_MAX, PortAddresses, ServicePort};
-use usage::PendingUsage;
 
 /// Maximum number of flows of a host. Further flows are left out, and the status of the source reports this.
 pub const FLOWS_MAX: usize = 20_000;
@@ -62,8 +60,6 @@ pub(super) enum TrafficSoFar {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CountedConnection {
     pub(super) flow: FlowKey,
-    /// The owner that its usage is reported for. Unlike the owner of `flow`, it does not change to a successor.
-    pub(super) user: FlowOwner,
     /// The last known byte counts.
     pub(super) info: TcpInfo,
     /// Whether the flow counts the connection as open. If not, it counts the connection as ended.
@@ -228,7 +224,6 @@ pub(super) struct FlowTable {
     aggregated: BTreeMap<FlowKey, Box<FlowEntry>>,
     ports: BTreeMap<ServicePort, PortAddresses>,
     intervals: Intervals,
-    usage: PendingUsage,
     /// The marked flows that have got a new connection, see [`remote_left`].
     reconnected: BTreeSet<FlowKey>,
     /// Without a test, no flow is aggregated.
@@ -306,26 +301,8 @@ impl FlowTable {
         self.flows.insert(entry.flow.key, entry);
     }
 
-    /// Counts a new connection, and adds its usage. See [`Self::count`] for the arguments.
+    /// Counts a connection in its flow. `read_at` is when its byte counts were read, `None` if they are not new.
     pub(super) fn add(&mut self, connection: &CountedConnection, traffic: TrafficSoFar, read_at: Option<Instant>) {
-        self.count(connection, traffic, read_at);
-        // The previous run of this peer can have reported the connections and bytes that the first round finds.
-        let is_first_round = self.rated_at.is_none();
-        if is_first_round {
-            self.note_open(connection);
-        } else {
-            self.add_usage(connection, connection.totals());
-        }
-    }
-
-    /// Removes a connection with its usage, as if it had never been counted.
-    pub(super) fn remove(&mut self, connection: &CountedConnection) {
-        self.cancel_usage(connection);
-        self.leave_out(connection);
-    }
-
-    /// Counts a connection in its flow, without usage. `read_at` is when its byte counts were read, `None` if they are not new.
-    pub(super) fn count(&mut self, connection: &CountedConnection, traffic: TrafficSoFar, read_at: Option<Instant>) {
         let totals = connection.totals();
         self.had_activity |= self.update(&connection.flow, |entry| {
             let counting = entry.counting(connection);
@@ -338,9 +315,9 @@ impl FlowTable {
         });
     }
 
-    /// Removes a connection from its flow, but keeps its usage. If the flow has no other connections, open or ended, the flow
+    /// Removes a connection from its flow. If the flow has no other connections, open or ended, the flow
     /// is removed too.
-    pub(super) fn leave_out(&mut self, connection: &CountedConnection) {
+    pub(super) fn remove(&mut self, connection: &CountedConnection) {
         let key = &connection.flow;
         let totals = connection.totals();
         self.update(key, |entry| {
@@ -361,16 +338,9 @@ impl FlowTable {
     pub(super) fn replace(&mut self, before: &CountedConnection, after: &CountedConnection, read_at: Option<Instant>) {
         if before.flow != after.flow {
             self.pass_on_mark(&before.flow, &after.flow);
-            let reported = self.withdraw_usage(before);
-            self.leave_out(before);
-            self.count(after, TrafficSoFar::Old, read_at);
-            self.add_usage(after, after.totals().minus(reported));
-            self.note_open(after);
+            self.remove(before);
+            self.add(after, TrafficSoFar::Old, read_at);
             return;
-        }
-        self.add_usage(after, after.totals().minus(before.totals()));
-        if before.is_open != after.is_open {
-            self.note_open(after);
         }
         let is_counted = self.update(&after.flow, |entry| {
             let counting = entry.counting(before);
@@ -394,7 +364,7 @@ impl FlowTable {
         *connection = closed;
     }
 
-    /// Counts connections that ended, without usage. `rated` is the part of their traffic that is already in the rates of another flow.
+    /// Counts connections that ended. `rated` is the part of their traffic that is already in the rates of another flow.
     pub(super) fn add_ended(
         &mut self,
         key: &FlowKey,
@@ -450,7 +420,6 @@ impl FlowTable {
     /// Removes the flows of the namespaces in `gone`. `elsewhere` has the flows that still have an open connection,
     /// each with the namespace of that connection. These flows stay, and now belong to that namespace.
     pub(super) fn leave(&mut self, gone: &BTreeSet<Netns>, elsewhere: &HashMap<FlowKey, Netns>) {
-        self.report_usage_of(|netns| gone.contains(&netns));
         let stays = |entry: &mut FlowEntry| {
             !gone.contains(&entry.flow.netns)
                 || elsewhere.get(&entry.flow.key).inspect(|netns| entry.flow.netns = **netns).is_some()
@@ -518,7 +487,6 @@ impl FlowTable {
         for entry in self.flows.values_mut() {
             self.has_changed |= entry.update_open(now, &self.timing);
         }
-        self.report_usage(now);
         self.remove_idle(now);
         let is_due = self.rated_at.is_none_or(|at| now.saturating_duration_since(at) >= RATE_INTERVAL);
         if is_due {

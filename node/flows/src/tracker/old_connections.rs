@@ -132,7 +132,7 @@ impl Tracker {
                     return false;
                 };
                 if !self.flows.has_only_old_connections(&counted.flow) {
-                    self.flows.leave_out(&counted);
+                    self.flows.remove(&counted);
                     old.left_out = connections.remove(key).map(Box::new);
                 }
                 true
@@ -156,7 +156,7 @@ fn count_again(
     let ListedConnection { counted, local, remote, translation, .. } = *connection;
     let remote_end = RemoteEnd::new(counted.flow.direction, local, remote, translation);
     if flows.observe(counted.flow, netns, &remote_end, Evidence::default(), now) {
-        flows.count(&counted, TrafficSoFar::Old, None);
+        flows.add(&counted, TrafficSoFar::Old, None);
         sockets.connections.insert(key, *connection);
     }
 }

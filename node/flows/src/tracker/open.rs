@@ -72,8 +72,7 @@ impl Tracker {
             && previous.is_settled(owner, round.translations.generation(), now)
         {
             let info = socket.info.unwrap_or(previous.counted.info);
-            let user = owner.unwrap_or(previous.counted.user);
-            let counted = CountedConnection { info, user, ..previous.counted };
+            let counted = CountedConnection { info, ..previous.counted };
             self.flows.replace(&previous.counted, &counted, Some(namespace.snapshot.read_at.unwrap_or(now)));
             previous.counted = counted;
             return;
@@ -112,7 +111,6 @@ impl Tracker {
             .or_else(|| previous.and_then(|previous| previous.translation));
         let remote_end = RemoteEnd::new(direction, local, remote, translation);
         let with_owner = previous.filter(|previous| !previous.is_owner_assumed).map(|previous| previous.counted);
-        let user = owner.or(with_owner.map(|previous| previous.user));
         let owner = owner.or(with_owner.map(|previous| previous.flow.owner));
         let flow = match owner {
             Some(owner) => flow_key(owner, direction, protocol, &remote_end),
@@ -126,7 +124,7 @@ impl Tracker {
             return None;
         }
         let info = socket.info.or(previous.map(|previous| previous.counted.info)).unwrap_or_default();
-        let counted = CountedConnection { flow, user: user.unwrap_or(flow.owner), info, is_open: true };
+        let counted = CountedConnection { flow, info, is_open: true };
         let read_at = Some(namespace.snapshot.read_at.unwrap_or(now.clock));
         match &previous {
             Some(previous) => self.flows.replace(&previous.counted, &counted, read_at),
@@ -165,9 +163,8 @@ impl Tracker {
         let info = socket.info.unwrap_or_default();
         self.flows.note_new_connection(&flow, now);
         self.flows.add_ended(&flow, TrafficTotals::of_one(info), TrafficTotals::default(), 0, now.clock);
-        self.flows.add_ended_usage(&flow, None, TrafficTotals::of_one(info));
         let connection = ListedConnection {
-            counted: CountedConnection { flow, user: flow.owner, info, is_open: false },
+            counted: CountedConnection { flow, info, is_open: false },
             local,
             remote,
             is_owner_assumed: true,

@@ -14,7 +14,6 @@ mod late;
 mod model;
 mod rare;
 mod remote_left;
-mod usage;
 
 use super::ended::{PROCESS_WAIT_MAX, WAIT_MAX, WAITING_MAX};
 use super::*;
@@ -51,8 +50,6 @@ struct World {
     is_truncated: bool,
     end_source: EndSource,
     nat: Nat,
-    /// All usage that the tracker has reported.
-    usage: Vec<FlowUsage>,
 }
 
 /// The cookie of a connection in these tests, made from its addresses. Port 0 stands for the client port of a connection
@@ -182,7 +179,6 @@ impl World {
             is_truncated: false,
             end_source,
             nat: Nat::default(),
-            usage: Vec::new(),
         };
         // Process 1 is init, 50 starts containers, 7 is a shell in a container, 8 is its child, 9 is a server on the host.
         for (pid, parent, netns) in [(1, 0, HOST), (50, 1, HOST), (7, 50, WEB), (8, 7, WEB), (9, 1, HOST)] {
@@ -265,7 +261,6 @@ impl World {
             udp_flows,
             translations: &self.nat,
         });
-        self.usage.extend(self.tracker.take_usage(|_| Some("example.org".into())));
     }
 
     fn now(&self) -> ClockReading {

@@ -44,8 +44,7 @@ impl Tracker {
                 };
                 let key = flow_key(owner, end.direction, end.protocol, &remote);
                 if !self.udp_flows.contains_key(&id)
-                    && let Some(counted) =
-                        self.count_listed((key, owner), netns, (&end, &remote), before.remove(&id), round)
+                    && let Some(counted) = self.count_listed(key, netns, (&end, &remote), before.remove(&id), round)
                 {
                     self.udp_flows.insert(id, counted);
                 }
@@ -90,14 +89,13 @@ impl Tracker {
         // process of that socket.
         let owner = end.owner.map(FlowOwner::Process).or(previous.map(|previous| previous.flow.owner));
         let flow = flow_key(owner.unwrap_or(FlowOwner::Netns(netns)), direction, protocol, &remote_end);
-        let user = previous.filter(|_| end.owner.is_none()).map_or(flow.owner, |previous| previous.user);
-        self.count_listed((flow, user), netns, (end, &remote_end), previous, round)
+        self.count_listed(flow, netns, (end, &remote_end), previous, round)
     }
 
-    /// Counts an entry of conntrack in a flow, for its [user](CountedConnection::user).
+    /// Counts an entry of conntrack in a flow.
     fn count_listed(
         &mut self,
-        (flow, user): (FlowKey, FlowOwner),
+        flow: FlowKey,
         netns: Netns,
         (end, remote_end): (&SocketEnd, &RemoteEnd),
         previous: Option<CountedConnection>,
@@ -108,7 +106,7 @@ impl Tracker {
             previous.iter().for_each(|previous| self.flows.remove(previous));
             return None;
         }
-        let counted = CountedConnection { flow, user, info: TcpInfo::default(), is_open: end.is_open };
+        let counted = CountedConnection { flow, info: TcpInfo::default(), is_open: end.is_open };
         match &previous {
             Some(previous) => self.flows.replace(previous, &counted, None),
             None => {

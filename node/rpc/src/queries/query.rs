@@ -1,42 +1,52 @@
-//! The query of one peer to another one, and its form in a query.
+//! A history query, and its encoding in a URL.
 
+use history::relations::ChangeFilter;
 use topology::{ClockOffset, Timestamp};
 
 use super::{Query, TableError};
 use crate::quoted;
 
-/// A query to the table of one host. Each variant is a method of [`history::relations::Relations`].
+/// The value of the parameter `only` for [`ChangeFilter::NewDestinations`].
+const NEW_OUTSIDE: &str = "new-outside";
+
+/// A query for the changes of one host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the methods explain the variants")]
-pub enum HistoryQuery {
-    Changes { since: Timestamp, until: Option<Timestamp> },
-    NewOutside { since: Timestamp, until: Option<Timestamp> },
+pub struct HistoryQuery {
+    /// The beginning of the period.
+    pub since: Timestamp,
+    /// Its end. `None` includes the newest changes, whatever the clock of the host shows.
+    pub until: Option<Timestamp>,
+    /// Selects the changes.
+    pub filter: ChangeFilter,
 }
 
 impl HistoryQuery {
-    /// The query for a host with this clock. Times are milliseconds since 1970.
+    /// The parameters for a host with this clock. Times are milliseconds since 1970.
     pub(super) fn query(self, clock: ClockOffset) -> String {
-        let (name, since, until) = match self {
-            Self::Changes { since, until } => ("changes", since, until),
-            Self::NewOutside { since, until } => ("new-outside", since, until),
-        };
-        let until = until.map(|until| format!("&until={}", clock.theirs(until).0)).unwrap_or_default();
-        format!("question={name}&since={}{until}", clock.theirs(since).0)
+        let mut query = format!("since={}", clock.theirs(self.since).0);
+        if let Some(until) = self.until {
+            query += &format!("&until={}", clock.theirs(until).0);
+        }
+        if self.filter == ChangeFilter::NewDestinations {
+            query += &format!("&only={NEW_OUTSIDE}");
+        }
+        query
     }
 
     /// Reads what [`HistoryQuery::query`] has written.
     pub(super) fn parse(query: &Query) -> Result<Self, TableError> {
         let since = Timestamp(number(query, "since")?.unwrap_or_default());
         let until = number(query, "until")?.map(Timestamp);
-        Ok(match query.get("question").map_or("changes", String::as_str) {
-            "changes" => Self::Changes { since, until },
-            "new-outside" => Self::NewOutside { since, until },
-            // Peers of release 0.3 still send these.
-            removed @ ("missing" | "ports" | "unused" | "relations") => {
-                return Err(bad_parameter("question", removed, "it was removed; use `scope changes`"));
-            }
-            other => return Err(bad_parameter("question", other, "this version of scope does not know it")),
-        })
+        Ok(Self { since, until, filter: Self::parse_filter(query)? })
+    }
+
+    /// Reads the parameter `only`.
+    pub fn parse_filter(query: &Query) -> Result<ChangeFilter, TableError> {
+        match query.get("only").map(String::as_str) {
+            None => Ok(ChangeFilter::All),
+            Some(NEW_OUTSIDE) => Ok(ChangeFilter::NewDestinations),
+            Some(other) => Err(bad_parameter("only", other, "it is new-outside")),
+        }
     }
 }
 
@@ -57,7 +67,10 @@ mod tests {
     #[test]
     fn a_host_reads_each_query_with_the_times_of_its_own_clock() {
         let all = |since, until| {
-            [HistoryQuery::Changes { since, until: None }, HistoryQuery::NewOutside { since, until: Some(until) }]
+            [
+                HistoryQuery { since, until: None, filter: ChangeFilter::All },
+                HistoryQuery { since, until: Some(until), filter: ChangeFilter::NewDestinations },
+            ]
         };
         let wanted = all(Timestamp(700), Timestamp(1700));
         for (history_query, want) in all(Timestamp(1000), Timestamp(2000)).into_iter().zip(wanted) {

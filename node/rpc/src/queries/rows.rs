@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use api::queries::RowNodes;
-use history::relations::{Change, End, EndKind, NodeFinder, RelationKey, Role, SeenRelation};
+use history::relations::{Change, End, EndKind, NewConnection, NodeFinder, Role};
 use topology::changes::ChangeKind;
 
 use super::ask::AskedHost;
@@ -21,31 +21,32 @@ pub fn adopt_change(change: &mut Change, host: &AskedHost) {
     } else {
         move_to(&mut change.subject, host);
     }
-    if let Some(relation) = &mut change.relation {
-        adopt_relation(relation, host);
+    if let Some(connection) = &mut change.connection {
+        adopt_connection(connection, host);
     }
 }
 
 /// The nodes of the map that a change is about.
 #[must_use]
 pub fn nodes_of_change(change: &Change, finder: &NodeFinder) -> RowNodes {
-    let subject = node_ids(finder, &change.subject, Role::Server, &[]);
-    let Some(SeenRelation { key, addresses, .. }) = &change.relation else {
+    let subject = node_ids(finder, &change.subject, Role::Server, None);
+    let Some(connection) = &change.connection else {
         return RowNodes { subject, ..RowNodes::default() };
     };
     RowNodes {
         subject,
-        client: node_ids(finder, &key.client, Role::Client, addresses),
-        server: node_ids(finder, &key.server, Role::Server, addresses),
+        client: node_ids(finder, &connection.client, Role::Client, connection.address),
+        server: node_ids(finder, &connection.server, Role::Server, connection.address),
     }
 }
 
-fn adopt_relation(relation: &mut SeenRelation, host: &AskedHost) {
-    relation.first_seen = host.clock.ours(relation.first_seen);
-    relation.last_seen = host.clock.ours(relation.last_seen);
-    let RelationKey { client, server, .. } = &mut relation.key;
-    let (own, other) = if relation.is_from_server { (server, client) } else { (client, server) };
-    if other.host == own.host {
+fn adopt_connection(connection: &mut NewConnection, host: &AskedHost) {
+    let (own, other) = if connection.is_incoming() {
+        (&mut connection.server, &mut connection.client)
+    } else {
+        (&mut connection.client, &mut connection.server)
+    };
+    if other.kind != EndKind::Outside && other.host == own.host {
         move_to(other, host);
     }
     move_to(own, host);
@@ -58,6 +59,6 @@ fn move_to(end: &mut End, host: &AskedHost) {
     }
 }
 
-fn node_ids(finder: &NodeFinder, end: &End, role: Role, addresses: &[IpAddr]) -> Vec<String> {
-    finder.nodes(end, role, addresses).iter().map(ToString::to_string).collect()
+fn node_ids(finder: &NodeFinder, end: &End, role: Role, address: Option<IpAddr>) -> Vec<String> {
+    finder.nodes(end, role, address).iter().map(ToString::to_string).collect()
 }

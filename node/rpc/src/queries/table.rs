@@ -50,18 +50,12 @@ impl TableRoute {
 }
 
 async fn read_response(tables: &Tables, host: &str, query: &Query) -> Result<Vec<u8>, TableError> {
-    let history_query = HistoryQuery::parse(query)?;
+    let HistoryQuery { since, until, filter } = HistoryQuery::parse(query)?;
     let rows = number(query, "rows")?.and_then(|rows| usize::try_from(rows).ok()).unwrap_or(ROWS_MAX).min(ROWS_MAX);
     // SQLite stores signed numbers.
-    let end = |until: Option<Timestamp>| until.unwrap_or(Timestamp(i64::MAX.unsigned_abs()));
-    let read = move |table: &Relations| match history_query {
-        HistoryQuery::Changes { since, until } => {
-            table.changes(since, end(until), rows).map(|response| encode(response, rows))
-        }
-        HistoryQuery::NewOutside { since, until } => {
-            table.new_outside(since, end(until), rows).map(|response| encode(response, rows))
-        }
-    };
+    let until = until.unwrap_or(Timestamp(i64::MAX.unsigned_abs()));
+    let read =
+        move |table: &Relations| table.changes(since, until, filter, rows).map(|response| encode(response, rows));
     with_table(tables, host, read).await
 }
 

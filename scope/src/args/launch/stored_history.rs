@@ -17,9 +17,9 @@ pub(crate) struct StoredHistoryArgs {
     #[arg(long, value_name = "SIZE", env = "SCOPE_HISTORY", default_value = "256MB", value_parser = file_size)]
     history: u64,
 
-    /// Disk space for the table of this host's relations; 0 switches it off
+    /// Disk space for the list of this host's changes; 0 switches it off
     ///
-    /// The file is front/relations.sqlite in the state directory. `scope changes` and `scope events` need it.
+    /// The file is front/changes.sqlite in the state directory. `scope changes` and `scope events` need it.
     #[arg(long, value_name = "SIZE", env = "SCOPE_RELATIONS", default_value = "64MB", value_parser = file_size)]
     relations: u64,
 }

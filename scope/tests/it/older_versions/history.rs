@@ -1,4 +1,4 @@
-//! The SQLite files of a version: the recording and the table of relations.
+//! The SQLite files of a version: the recording and the changes. Releases before 0.5 have no file of changes.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -6,20 +6,19 @@ use std::sync::Arc;
 
 use history::database::BYTES_MIN;
 use history::recording::{Measured, Recording, Replay};
-use history::relations::{ROWS_MAX, Relations};
+use history::relations::{ChangeFilter, ROWS_MAX, Relations};
 use serde_json::{Value, json};
 use topology::cluster::ClusterWriter;
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{Container, Fact};
 use topology::model::graph::FactChange;
-use topology::model::usage::FlowUsage;
 use topology::model::workload::Workload;
 use topology::{HostId, Timestamp};
 
 use super::{FACTS, STATE, contains, copy_of_state, read_json, sample, versions, write_json};
 
 const RECORDING: &str = "history.sqlite";
-const RELATIONS: &str = "relations.sqlite";
+const CHANGES: &str = "changes.sqlite";
 
 /// The content of the files, as the recording version has read it.
 const CONTENT: &str = "history.json";
@@ -63,13 +62,10 @@ fn content(version: &Path) -> Value {
     check_facts(version, &recording);
     let metrics = recording.metrics(&own(), &Measured::Host, START, END).expect("a readable file");
     let recorded = BTreeMap::from_iter(metrics.into_iter().map(|series| (series.id, series.samples)));
-    let changes = relations.changes(START, END, ROWS_MAX).expect("a readable file").rows;
-    let relations = relations.relations(START, END, ROWS_MAX).expect("a readable file").rows;
-    assert!(
-        !recorded.is_empty() && !changes.is_empty() && !relations.is_empty(),
-        "{recorded:?} {changes:?} {relations:?}"
-    );
-    json!({ "metrics": recorded, "changes": changes, "relations": relations })
+    let changes = relations.changes(START, END, ChangeFilter::All, ROWS_MAX).expect("a readable file").rows;
+    assert!(!recorded.is_empty());
+    assert_eq!(!changes.is_empty(), version.join(STATE).join(CHANGES).exists());
+    json!({ "metrics": recorded, "changes": changes })
 }
 
 fn check_facts(version: &Path, recording: &Arc<Recording>) {
@@ -90,23 +86,18 @@ pub(super) fn record(version: &Path) {
     for now in (START.0..=END.0).step_by(4000).map(Timestamp) {
         let mut facts = sample();
         facts.retain(|fact| now >= DEPLOYED || matches!(fact, Fact::Host(_)));
-        let usage = facts.iter().filter_map(|fact| match fact {
-            Fact::Flow(flow) => Some(FlowUsage { connections: 1, ..FlowUsage::new(flow.key, flow.netns) }),
-            _ => None,
-        });
-        let usage = usage.collect();
         writer.apply(&own(), facts.into_iter().map(FactChange::put));
         writer.add_metrics(&own(), SyntheticHost::new(0, 2).metrics(now));
         recording.observe(now, &writer.cluster());
-        relations.observe(now, &writer.cluster(), usage);
-        recording.commit(now).and(relations.commit(now)).expect("the source code is writable");
+        relations.observe(now, &writer.cluster());
+        recording.commit(now).and(relations.commit()).expect("the source code is writable");
     }
     drop((recording, relations));
     write_json(&version.join(CONTENT), &content(version));
 }
 
 fn open(state: &Path) -> (Recording, Relations) {
-    (Recording::new(state.join(RECORDING), BYTES_MIN, own()), Relations::new(state.join(RELATIONS), BYTES_MIN, own()))
+    (Recording::new(state.join(RECORDING), BYTES_MIN, own()), Relations::new(state.join(CHANGES), BYTES_MIN, own()))
 }
 
 fn own() -> HostId {

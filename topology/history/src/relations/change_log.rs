@@ -15,8 +15,8 @@ use rusqlite::{Connection, params};
 use topology::changes::{ChangeId, Event, EventLog};
 use topology::{Moment, Timestamp};
 
-use super::schema::{decode, encode, next_id, sql_time};
-use super::stored_map::{Extent, Stored};
+use super::schema::{decode, encode, next_change_id, sql_time};
+use super::stored_map::Stored;
 use super::{Change, ChangeKind, End};
 
 /// Number of changes that streams can fetch.
@@ -46,6 +46,23 @@ pub struct RecentChanges {
     pub position: u64,
     /// Number of earlier changes that are not in memory any more.
     pub missed: u64,
+}
+
+/// Selects the changes of a query.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChangeFilter {
+    /// All changes.
+    All,
+    /// See [`Change::is_new_destination`].
+    NewDestinations,
+}
+
+impl ChangeFilter {
+    /// Whether the change is selected.
+    #[must_use]
+    pub fn matches(self, change: &Change) -> bool {
+        self == Self::All || change.is_new_destination()
+    }
 }
 
 /// Refused changes take tokens too, so the bucket stays empty while a flood lasts.
@@ -79,7 +96,7 @@ impl Budget {
 /// Number of changes of this kind that one subject can have at once.
 fn burst(kind: ChangeKind) -> u32 {
     match kind {
-        ChangeKind::RelationNew => 50,
+        ChangeKind::ConnectionNew => 50,
         ChangeKind::ContainerRestarted => 5,
         _ => 10,
     }
@@ -114,7 +131,7 @@ pub(super) struct ChangeLog {
 impl ChangeLog {
     pub(super) fn load(connection: &Connection) -> rusqlite::Result<Self> {
         Ok(Self {
-            next_id: next_id(connection, "changes")?,
+            next_id: next_change_id(connection)?,
             unsaved: BTreeMap::new(),
             delayed: BTreeMap::new(),
             recent: VecDeque::new(),
@@ -180,21 +197,23 @@ impl ChangeLog {
         &self,
         connection: &Connection,
         (since, until): (Timestamp, Timestamp),
+        filter: ChangeFilter,
         rows_max: usize,
     ) -> rusqlite::Result<(Vec<Change>, u64)> {
-        let period = (sql_time(since), sql_time(until));
-        let mut count = connection.prepare_cached("SELECT count(*) FROM changes WHERE at BETWEEN ? AND ?")?;
-        let mut omitted = count.query_row(period, |row| row.get(0)).map(i64::cast_unsigned)?;
-        let sql = "SELECT id, change FROM changes WHERE at BETWEEN ? AND ? ORDER BY at DESC, id DESC LIMIT ?";
+        const SELECTED: &str = "FROM changes WHERE at BETWEEN ? AND ? AND (? OR is_new_destination)";
+        let (from, to, wants_all) = (sql_time(since), sql_time(until), filter == ChangeFilter::All);
+        let mut count = connection.prepare_cached(&format!("SELECT count(*) {SELECTED}"))?;
+        let mut omitted = count.query_row((from, to, wants_all), |row| row.get(0)).map(i64::cast_unsigned)?;
         let limit = (rows_max + self.unsaved.len()) as i64;
-        let mut query = connection.prepare_cached(sql)?;
-        let rows = query.query_map((period.0, period.1, limit), |row| Ok((ChangeId(row.get(0)?), decode(row, 1)?)))?;
+        let mut query =
+            connection.prepare_cached(&format!("SELECT id, change {SELECTED} ORDER BY at DESC, id DESC LIMIT ?"))?;
+        let rows = query.query_map((from, to, wants_all, limit), |row| Ok((ChangeId(row.get(0)?), decode(row, 1)?)))?;
         let mut rows: Vec<(ChangeId, Change)> = rows.collect::<Result<_, _>>()?;
         omitted = omitted.saturating_sub(rows.len() as u64);
 
         rows.retain(|(id, _)| !self.unsaved.contains_key(id));
         let unsaved = self.unsaved.iter().filter_map(|(id, change)| Some((*id, change.clone()?)));
-        rows.extend(unsaved.filter(|(_, change)| (since..=until).contains(&change.at)));
+        rows.extend(unsaved.filter(|(_, change)| (since..=until).contains(&change.at) && filter.matches(change)));
         rows.sort_unstable_by_key(|(id, change)| std::cmp::Reverse((change.at, *id)));
         omitted += rows.len().saturating_sub(rows_max) as u64;
         Ok((rows.into_iter().take(rows_max).map(|(_, change)| change).collect(), omitted))
@@ -232,7 +251,7 @@ pub(super) struct TimedLog<'a>(pub(super) &'a mut ChangeLog, pub(super) Moment);
 
 impl EventLog for TimedLog<'_> {
     fn add(&mut self, Event { at, kind, subject, detail }: Event, delay: Duration) -> Option<ChangeId> {
-        self.0.add(Change { at, kind, subject, detail, relation: None }, delay, self.1)
+        self.0.add(Change { at, kind, subject, detail, connection: None }, delay, self.1)
     }
 
     fn retract(&mut self, id: ChangeId) {
@@ -241,23 +260,23 @@ impl EventLog for TimedLog<'_> {
 }
 
 impl Stored for ChangeLog {
-    fn has_unsaved(&self, _: Extent) -> bool {
+    fn has_unsaved(&self) -> bool {
         !self.unsaved.is_empty()
     }
 
-    fn save(&self, connection: &Connection, _: Extent) -> rusqlite::Result<()> {
+    fn save(&self, connection: &Connection) -> rusqlite::Result<()> {
         for (ChangeId(id), change) in &self.unsaved {
             match change {
                 Some(change) => connection
-                    .prepare_cached("INSERT OR REPLACE INTO changes VALUES (?, ?, ?)")?
-                    .execute(params![id, sql_time(change.at), encode(change)])?,
+                    .prepare_cached("INSERT OR REPLACE INTO changes VALUES (?, ?, ?, ?)")?
+                    .execute(params![id, sql_time(change.at), change.is_new_destination(), encode(change)])?,
                 None => connection.prepare_cached("DELETE FROM changes WHERE id = ?")?.execute([id])?,
             };
         }
         Ok(())
     }
 
-    fn mark_saved(&mut self, _: Extent) {
+    fn mark_saved(&mut self) {
         self.unsaved.clear();
     }
 

@@ -1,8 +1,10 @@
-//! The containers and ports that this host is known to have. A difference between them and the facts is a change.
+//! The containers, ports and connections that this host is known to have. A difference between them and the facts is a change.
 //!
 //! The inventory is in the file. So a peer that starts again finds what has changed while it did not run. Its facts arrive source by
 //! source, so something counts as gone only if its source responds.
 
+mod connection_changes;
+mod connection_ends;
 mod host_changes;
 mod port_changes;
 
@@ -14,20 +16,22 @@ use serde::{Deserialize, Serialize};
 use topology::changes::{
     ChangeDetector, ChangeKind, Comparison, End, Event, EventLog as _, KnownContainer, START_DURATION,
 };
+use topology::cluster::HostEntry;
 use topology::model::fact::{Change, ChangeAction, SourceState};
 use topology::model::graph::HostGraph;
 use topology::model::workload::Workload;
-use topology::{ContainerId, Moment, Timestamp};
+use topology::{Cluster, ContainerId, Moment, Timestamp};
 
 use super::change_log::{ChangeLog, TimedLog};
 use super::stored_map::{Stored, StoredMap};
+use connection_changes::KnownConnections;
 use host_changes::KnownHosts;
 use port_changes::KnownPorts;
 
 /// Name of the source of listeners and flows.
 const CONNECTIONS: &str = "connections";
 
-/// Length of the *baseline*, which begins when the probe first sees connections. Its ports and relations are not new.
+/// Length of the *baseline*, which begins when the probe first sees connections. Its ports and connections are not new.
 const BASELINE_DURATION: Duration = Duration::from_secs(10);
 
 /// Time between two comparisons while the facts are the same, and a timeout runs.
@@ -44,7 +48,7 @@ struct FirstStart {
 }
 
 /// Whether the probe sees listeners and connections. `None` if it has not said so yet.
-pub(super) fn sees_connections(graph: &HostGraph) -> Option<bool> {
+fn sees_connections(graph: &HostGraph) -> Option<bool> {
     graph.status.sources.get(CONNECTIONS).map(|source| source.state != SourceState::Off)
 }
 
@@ -59,7 +63,8 @@ pub(super) struct Inventory {
     /// The changes in the reports of the judge that are in the list, by their subject and their time.
     reported: StoredMap<(String, Timestamp), ()>,
     ports: KnownPorts,
-    pub(super) hosts: KnownHosts,
+    connections: KnownConnections,
+    hosts: KnownHosts,
     /// The facts and the uptime of the last comparison.
     compared: Option<(Arc<HostGraph>, Duration)>,
 }
@@ -74,6 +79,7 @@ impl Inventory {
             containers,
             reported: StoredMap::load(connection, "reported changes")?,
             ports: KnownPorts::load(connection)?,
+            connections: KnownConnections::load(connection)?,
             hosts: KnownHosts::load(connection)?,
             compared: None,
         })
@@ -89,10 +95,9 @@ impl Inventory {
         self.first_start.get(&()).is_none_or(|start| !start.has_baseline)
     }
 
-    /// Whether something that has happened in this run at this time belongs to the baseline.
-    pub(super) fn was_baseline(&self, at: Timestamp, time: Moment) -> bool {
-        let uptime = time.uptime.saturating_sub(Duration::from_millis(time.at.0.saturating_sub(at.0)));
-        self.is_baseline() || self.baseline_end.is_some_and(|end| uptime < end)
+    /// When the limit of the known connections last displaced one.
+    pub(super) fn forgot_connections_at(&self) -> Option<Moment> {
+        self.connections.forgot_at
     }
 
     /// Makes the next comparison the first start, because the file has lost its rows.
@@ -102,7 +107,8 @@ impl Inventory {
     }
 
     /// Compares the inventory with the facts of this host, and adds the differences to `log`.
-    pub(super) fn compare(&mut self, graph: &Arc<HostGraph>, time: Moment, log: &mut ChangeLog) {
+    pub(super) fn compare(&mut self, cluster: &Cluster, own: &HostEntry, time: Moment, log: &mut ChangeLog) {
+        let graph = &own.graph;
         let first_start = self.follow_baseline(graph, time);
         let comparison = Comparison { graph, now: time, first_start, is_baseline: self.is_baseline() };
         let (containers, ports) = self.outdated_parts(graph, time);
@@ -117,10 +123,19 @@ impl Inventory {
             self.ports.compare(comparison, &self.detector, log);
             self.compared = Some((Arc::clone(graph), time.uptime));
         }
+        self.connections.compare(cluster, own, time, comparison.is_baseline, log);
+        self.hosts.compare(cluster, time, log);
     }
 
-    pub(super) fn stored_parts(&mut self) -> [&mut dyn Stored; 5] {
-        [&mut self.first_start, &mut self.containers, &mut self.reported, &mut self.ports.known, &mut self.hosts.lost]
+    pub(super) fn stored_parts(&mut self) -> [&mut dyn Stored; 6] {
+        [
+            &mut self.first_start,
+            &mut self.containers,
+            &mut self.reported,
+            &mut self.ports.known,
+            &mut self.connections.known,
+            &mut self.hosts.lost,
+        ]
     }
 
     /// Adds the changes that only the judge sees, because they come from signals.
@@ -131,7 +146,7 @@ impl Inventory {
             for change in report.changes.iter().filter(|change| is_recent(change.at)) {
                 let kind = match change.action {
                     _ if change.object.is_some() => ChangeKind::ObjectChanged,
-                    // It is listed as a new relation.
+                    // It is listed as a new connection.
                     ChangeAction::Load if change.detail.ends_with(Change::NEW_CLIENT) => continue,
                     ChangeAction::Edited => ChangeKind::ConfigurationEdited,
                     ChangeAction::Load | ChangeAction::Rerouted => ChangeKind::TrafficChanged,

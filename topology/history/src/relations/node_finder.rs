@@ -14,7 +14,7 @@ use super::{End, EndKind};
 /// Maximum number of nodes of one end.
 const NODES_MAX: usize = 32;
 
-/// The side of a relation.
+/// The side of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     /// Opens the connections.
@@ -50,15 +50,15 @@ impl NodeFinder {
     }
 
     /// The ids of at most 32 nodes, those of running containers first. The options of a view can hide some of them.
-    /// `addresses` are needed only for an end outside the cluster.
+    /// `address` is needed only for an end outside the cluster.
     #[must_use]
-    pub fn nodes(&self, end: &End, role: Role, addresses: &[IpAddr]) -> Vec<NodeId> {
+    pub fn nodes(&self, end: &End, role: Role, address: Option<IpAddr>) -> Vec<NodeId> {
         let ids = Projection::new(self.kind, &self.cluster);
         let mut endpoints: Vec<Endpoint> = match end.kind {
             EndKind::Service if end.host.is_empty() => {
                 return ids.named(&self.cluster, &end.project, &end.name).into_iter().take(NODES_MAX).collect();
             }
-            EndKind::Outside => self.outside_endpoints(end, role, addresses),
+            EndKind::Outside => self.outside_endpoints(end, role, address),
             _ => self.endpoints(end).cloned().collect(),
         };
         endpoints.sort_by_key(|endpoint| !is_running(endpoint));
@@ -81,7 +81,7 @@ impl NodeFinder {
         )
     }
 
-    fn outside_endpoints(&self, end: &End, role: Role, addresses: &[IpAddr]) -> Vec<Endpoint> {
+    fn outside_endpoints(&self, end: &End, role: Role, address: Option<IpAddr>) -> Vec<Endpoint> {
         if role == Role::Server
             && let Some(named) = self.unlisted.get_or_init(|| self.unlisted_with_edge()).get(end.name.as_str())
         {
@@ -94,12 +94,11 @@ impl NodeFinder {
             let public = || internet.contains(*address, &[]).then_some(Endpoint::Internet);
             service.map(Endpoint::Service).or_else(|| with_edge.get(address).cloned()).or_else(public)
         };
-        let named = end.name.parse().ok();
-        if addresses.is_empty() && named.is_none() {
+        if address.is_none() {
             let service = internet.service(std::net::Ipv4Addr::UNSPECIFIED.into(), &[&end.name]);
             return vec![service.map_or(Endpoint::Internet, Endpoint::Service)];
         }
-        addresses.iter().chain(&named).filter_map(endpoint).collect()
+        address.iter().filter_map(endpoint).collect()
     }
 
     fn unlisted_with_edge(&self) -> HashMap<String, Endpoint> {

@@ -9,7 +9,7 @@ use topology::model::fact::Protocol;
 use topology::model::rfc3339;
 use utoipa::ToSchema;
 
-use super::{ChangeKind, End};
+use super::{ChangeKind, End, EndKind};
 
 /// The response of one host. Its times are by the clock of this host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,52 +28,33 @@ pub struct HostResponse<Row> {
     pub problem: Option<String>,
 }
 
-/// Identifies a relation.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+/// A client has connected to a port of a server for the first time.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct RelationKey {
-    /// The end that opens the connections.
+pub struct NewConnection {
+    /// The end that has opened the connection.
     pub client: End,
-    /// The end that accepts them.
+    /// The end that has accepted it.
     pub server: End,
-    /// Protocol of the connections.
+    /// The protocol of the connection.
     pub protocol: Protocol,
-    /// Port of the server. For a published port, this is the port inside the container.
+    /// The port of the server. For a published port, this is the port inside the container.
     pub port: u16,
+    /// The program on the reporting host, for example `curl`. Empty if it is unknown.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub program: String,
+    /// The address of the other end. `None` for a Unix socket, and if that end stands for many addresses.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub address: Option<IpAddr>,
 }
 
-/// A relation, and how much it was used.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct SeenRelation {
-    /// Its ends and its port.
-    #[serde(flatten)]
-    pub key: RelationKey,
-    /// Whether the server's host has reported it. Otherwise the client's host has.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_from_server: bool,
-    /// The programs at the reporting host's end, for example `curl`. At most a few.
-    pub programs: Vec<String>,
-    /// The newest addresses of the other end. At most a few.
-    #[schema(value_type = Vec<String>)]
-    pub addresses: Vec<IpAddr>,
-    /// The port of the server's host that the client has connected to, if the server's port is published.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub published_port: Option<u16>,
-    /// When the first connection was seen.
-    #[serde(with = "rfc3339")]
-    pub first_seen: Timestamp,
-    /// When a connection was last open.
-    #[serde(with = "rfc3339")]
-    pub last_seen: Timestamp,
-    /// Number of connections since `first_seen`.
-    pub connections: u64,
-    /// Bytes from the client to the server since `first_seen`.
-    pub bytes_sent: u64,
-    /// Bytes from the server to the client since `first_seen`.
-    pub bytes_received: u64,
-    /// Number of hours with a connection, in the period of the query. The table knows the last 30 days.
-    pub hours_seen: u32,
+impl NewConnection {
+    /// Whether the host of the server has reported it. It does so only for clients outside the cluster.
+    #[must_use]
+    pub fn is_incoming(&self) -> bool {
+        self.client.kind == EndKind::Outside
+    }
 }
 
 /// Something that has changed on a host.
@@ -85,12 +66,20 @@ pub struct Change {
     pub at: Timestamp,
     /// The kind of change.
     pub kind: ChangeKind,
-    /// The container, image, program or host that has changed. For a relation, its end on the reporting host.
+    /// The container, image, program or host that has changed. For a connection, its end on the reporting host.
     pub subject: End,
     /// A short text for people, for example `image nginx:1.26 → nginx:1.27`. Can be empty.
     #[serde(default)]
     pub detail: String,
-    /// The relation, if the change is about one.
+    /// Present if the kind is `connection-new`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub relation: Option<SeenRelation>,
+    pub connection: Option<NewConnection>,
+}
+
+impl Change {
+    /// Whether a client has connected to a new server outside the cluster.
+    #[must_use]
+    pub fn is_new_destination(&self) -> bool {
+        self.connection.as_ref().is_some_and(|connection| connection.server.kind == EndKind::Outside)
+    }
 }

@@ -9,15 +9,6 @@ use serde::de::DeserializeOwned;
 
 use super::schema::{decode, encode};
 
-/// Which of the unsaved values a transaction writes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Extent {
-    /// Those that a crash must not lose.
-    Urgent,
-    /// All of them. This folds the journal into the table.
-    All,
-}
-
 /// A map that remembers which of its entries differ from their rows in the table `maps`.
 #[derive(Debug)]
 pub(super) struct StoredMap<K, V> {
@@ -69,22 +60,22 @@ impl<K: Ord + Clone + Serialize + DeserializeOwned, V: PartialEq + Serialize + D
 
 /// State in memory that has a copy in the file. It writes values and never increments, so a write can be repeated.
 pub(super) trait Stored {
-    /// Whether a transaction of this extent has something to write.
-    fn has_unsaved(&self, extent: Extent) -> bool;
+    /// Whether a transaction has something to write.
+    fn has_unsaved(&self) -> bool;
     /// Writes the unsaved values.
-    fn save(&self, connection: &Connection, extent: Extent) -> rusqlite::Result<()>;
+    fn save(&self, connection: &Connection) -> rusqlite::Result<()>;
     /// Called after the transaction of [`Self::save`] has succeeded.
-    fn mark_saved(&mut self, extent: Extent);
+    fn mark_saved(&mut self);
     /// Called if the file has been replaced by an empty one.
     fn mark_all_unsaved(&mut self);
 }
 
 impl<K: Ord + Clone + Serialize, V: Serialize> Stored for StoredMap<K, V> {
-    fn has_unsaved(&self, _: Extent) -> bool {
+    fn has_unsaved(&self) -> bool {
         !self.unsaved.is_empty()
     }
 
-    fn save(&self, connection: &Connection, _: Extent) -> rusqlite::Result<()> {
+    fn save(&self, connection: &Connection) -> rusqlite::Result<()> {
         for key in &self.unsaved {
             match self.entries.get(key) {
                 Some(value) => connection
@@ -98,7 +89,7 @@ impl<K: Ord + Clone + Serialize, V: Serialize> Stored for StoredMap<K, V> {
         Ok(())
     }
 
-    fn mark_saved(&mut self, _: Extent) {
+    fn mark_saved(&mut self) {
         self.unsaved.clear();
     }
 

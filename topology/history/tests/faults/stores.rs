@@ -5,31 +5,25 @@ use std::sync::Arc;
 
 use history::database::{BYTES_MIN, DatabaseError};
 use history::recording::{Recording, Replay};
-use history::relations::{ChangeKind, Relations};
+use history::relations::{ChangeFilter, ChangeKind, Relations};
 use topology::cluster::ClusterWriter;
-use topology::model::fact::{
-    self, Container, Direction, Fact, Flow, FlowKey, FlowOwner, Listener, ListenerKey, Process, Protocol,
-};
+use topology::model::fact::{self, Container, Fact};
 use topology::model::graph::FactChange;
-use topology::model::usage::FlowUsage;
-use topology::{Cluster, ContainerId, HostId, Netns, ProcessId, Timestamp};
+use topology::{Cluster, ContainerId, HostId, Timestamp};
 
-/// Time between two steps. So a run has snapshots, and the table of relations folds its journal.
+/// Time between two steps. So a run has snapshots.
 const STEP_MS: u64 = 100_000;
-
-const NETNS: Netns = Netns(1);
-const PROGRAM: ProcessId = ProcessId { pid: 7, start: 0 };
 
 /// The functions that both stores have.
 pub(crate) trait Store: Sized {
     fn open(path: &Path) -> Self;
-    fn record(&self, now: Timestamp, cluster: &Cluster, usage: FlowUsage) -> Result<(), DatabaseError>;
+    fn record(&self, now: Timestamp, cluster: &Cluster) -> Result<(), DatabaseError>;
     fn has_problem(&self) -> bool;
     /// Checks that the store has all steps up to `committed`. It may have further steps up to `all`, but none twice.
     fn check(&self, committed: u32, all: u32) -> Result<(), String>;
 }
 
-/// In each step, this host starts a container, and a program on it connects to itself once.
+/// In each step, this host starts a container.
 #[derive(Default)]
 pub(crate) struct Host {
     writer: ClusterWriter,
@@ -42,21 +36,12 @@ impl Host {
         let now = time(self.steps);
         let name = format!("web{}", self.steps);
         let container = Container::new(ContainerId::new(&name).unwrap());
-        let owner = FlowOwner::Process(PROGRAM);
-        let address = [127, 0, 0, 1].into();
-        let protocol = Protocol::Tcp;
-        let port = 80;
-        let flow = FlowKey { owner, direction: Direction::Outgoing, protocol, remote: address, port };
-        let key = ListenerKey { netns: NETNS, protocol, address, port };
         let facts = [
-            Fact::Host(fact::Host { name: "alpha".into(), netns: Some(NETNS), ..fact::Host::default() }),
-            Fact::Process(Process { name: "app".into(), netns: Some(NETNS), ..Process::new(PROGRAM) }),
-            Fact::Listener(Listener { key, v6_only: false, owners: vec![PROGRAM] }),
-            Fact::Flow(Flow::new(flow, 1, NETNS, time(1))),
+            Fact::Host(fact::Host { name: "alpha".into(), ..fact::Host::default() }),
             Fact::Container(Container { name, created_at: now, started_at: Some(now), ..container }),
         ];
         self.writer.apply(&own(), facts.map(FactChange::put));
-        store.record(now, &self.writer.cluster(), FlowUsage { connections: 1, ..FlowUsage::new(flow, NETNS) })
+        store.record(now, &self.writer.cluster())
     }
 }
 
@@ -65,7 +50,7 @@ impl Store for Arc<Recording> {
         Self::new(Recording::new(path.to_owned(), BYTES_MIN, own()))
     }
 
-    fn record(&self, now: Timestamp, cluster: &Cluster, _: FlowUsage) -> Result<(), DatabaseError> {
+    fn record(&self, now: Timestamp, cluster: &Cluster) -> Result<(), DatabaseError> {
         self.observe(now, cluster);
         self.commit(now)
     }
@@ -92,9 +77,9 @@ impl Store for Relations {
         Self::new(path.to_owned(), BYTES_MIN, own())
     }
 
-    fn record(&self, now: Timestamp, cluster: &Cluster, usage: FlowUsage) -> Result<(), DatabaseError> {
-        self.observe(now, cluster, vec![usage]);
-        self.commit(now)
+    fn record(&self, now: Timestamp, cluster: &Cluster) -> Result<(), DatabaseError> {
+        self.observe(now, cluster);
+        self.commit()
     }
 
     fn has_problem(&self) -> bool {
@@ -102,17 +87,13 @@ impl Store for Relations {
     }
 
     fn check(&self, committed: u32, all: u32) -> Result<(), String> {
-        let relations = self.relations(time(0), time(all), 10).map_err(|error| error.to_string())?.rows;
-        let connections: u64 = relations.iter().map(|relation| relation.connections).sum();
-        let changes = self.changes(time(0), time(all + 1), 100).map_err(|error| error.to_string())?;
+        let changes =
+            self.changes(time(0), time(all + 1), ChangeFilter::All, 100).map_err(|error| error.to_string())?;
         let created = changes.rows.iter().filter(|change| change.kind == ChangeKind::ContainerCreated).count();
         // The table begins when its file has been created. Older containers are not new.
         let new_until = |last| (1..=last).filter(|step| time(*step) >= changes.known_since).count();
         let has_containers = committed == 0 || (new_until(committed)..=new_until(all)).contains(&created);
-        if has_containers && (committed.into()..=all.into()).contains(&connections) {
-            return Ok(());
-        }
-        Err(format!("{connections} connections, {created} new containers"))
+        if has_containers { Ok(()) } else { Err(format!("{created} new containers")) }
     }
 }
 

@@ -1,10 +1,9 @@
 //! The table of relations.
 
+mod connections;
 mod containers;
 mod evidence;
 mod faults;
 mod floods;
 mod peer;
-mod pending;
 mod ports;
-mod queries;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use api::queries::{GapEvent, HostEvent};
 use axum::body::Bytes;
-use history::relations::{Change, RelationKey};
+use history::relations::Change;
 use rpc::queries::AskedHost;
 use serde::Serialize;
 use topology::HostId;
@@ -22,17 +22,10 @@ pub(super) struct EventLog {
     id: u32,
     /// The position before the first entry.
     start: u64,
-    entries: VecDeque<Entry>,
+    entries: VecDeque<Bytes>,
     bytes: usize,
     /// The event `host` of each host that is silent now.
     silent: BTreeMap<HostId, HostEvent>,
-}
-
-#[derive(Debug)]
-struct Entry {
-    text: Bytes,
-    /// The relation that this event reports as new.
-    relation: Option<RelationKey>,
 }
 
 impl EventLog {
@@ -59,26 +52,20 @@ impl EventLog {
             let gap = event("gap", &GapEvent { missed: Some(self.start - position), ..GapEvent::default() });
             return Some((format!("{}{gap}\n", self.id_line(self.start)).into(), self.start));
         };
-        Some((self.entries.get(usize::try_from(index).ok()?)?.text.clone(), position + 1))
+        Some((self.entries.get(usize::try_from(index).ok()?)?.clone(), position + 1))
     }
 
-    /// Adds the changes of a host. `missed` further ones came before them. Both ends report a new relation, but it is added only once.
-    pub(super) fn add_changes(&mut self, host: &AskedHost, changes: Vec<Change>, missed: u64) {
-        let entry = |change: Change| {
-            // A change with a detail stands for more than its relation.
-            (event("change", &change), change.relation.filter(|_| change.detail.is_empty()).map(|seen| seen.key))
-        };
-        let texts = changes.into_iter().map(entry);
-        let (fitting, too_large): (Vec<_>, Vec<_>) = texts.partition(|(text, _)| text.len() <= CHANGE_BYTES_MAX);
+    /// Adds the changes of a host. `missed` further ones came before them.
+    pub(super) fn add_changes(&mut self, host: &AskedHost, changes: &[Change], missed: u64) {
+        let texts = changes.iter().map(|change| event("change", change));
+        let (fitting, too_large): (Vec<_>, Vec<_>) = texts.partition(|text| text.len() <= CHANGE_BYTES_MAX);
         let missed = missed.saturating_add(too_large.len() as u64);
         if missed > 0 {
             let gap = GapEvent { id: Some(host.id.clone()), name: Some(host.name.clone()), missed: Some(missed) };
-            self.push(&event("gap", &gap), None);
+            self.push(&event("gap", &gap));
         }
-        for (text, relation) in fitting {
-            if relation.is_none() || self.entries.iter().all(|entry| entry.relation != relation) {
-                self.push(&text, relation);
-            }
+        for text in fitting {
+            self.push(&text);
         }
     }
 
@@ -89,7 +76,7 @@ impl EventLog {
         }
         let state = if reason.is_some() { "silent" } else { "answering" }.to_owned();
         let data = HostEvent { id: host.id.clone(), name: host.name.clone(), state, reason: reason.map(str::to_owned) };
-        self.push(&event("host", &data), None);
+        self.push(&event("host", &data));
         match reason {
             Some(_) => self.silent.insert(host.id.clone(), data),
             None => self.silent.remove(&host.id),
@@ -106,14 +93,14 @@ impl EventLog {
         self.start + self.entries.len() as u64
     }
 
-    fn push(&mut self, event: &str, relation: Option<RelationKey>) {
+    fn push(&mut self, event: &str) {
         let text = Bytes::from(format!("{}{event}\n", self.id_line(self.end() + 1)));
         self.bytes += text.len();
-        self.entries.push_back(Entry { text, relation });
+        self.entries.push_back(text);
         while self.bytes > BYTES_MAX
             && let Some(oldest) = self.entries.pop_front()
         {
-            self.bytes -= oldest.text.len();
+            self.bytes -= oldest.len();
             self.start += 1;
         }
     }
@@ -155,7 +142,7 @@ mod tests {
     #[test]
     fn a_client_continues_after_its_last_event_or_learns_of_the_gap() {
         let mut log = EventLog::new(0xab);
-        log.add_changes(&host(), vec![change("first"), change("second\n\nevent: forged")], 0);
+        log.add_changes(&host(), &[change("first"), change("second\n\nevent: forged")], 0);
         assert_eq!(read(&log, None), "id: ab-2\n\n");
         let continued = read(&log, Some("ab-1"));
         assert!(continued.starts_with(":\n\nid: ab-2\nevent: change\n") && continued.contains("second"), "{continued}");
@@ -168,29 +155,12 @@ mod tests {
     #[test]
     fn the_log_has_a_limit_and_tells_a_slow_client_what_it_has_missed() {
         let mut log = EventLog::new(1);
-        log.add_changes(&host(), vec![change(&"x".repeat(CHANGE_BYTES_MAX))], 2);
+        log.add_changes(&host(), &[change(&"x".repeat(CHANGE_BYTES_MAX))], 2);
         assert!(read(&log, Some("1-0")).contains(r#""missed":3"#) && log.end() == 1);
-        log.add_changes(&host(), vec![change(&"x".repeat(7000)); 400], 0);
+        log.add_changes(&host(), &vec![change(&"x".repeat(7000)); 400], 0);
         let (text, position) = log.after(0).expect("a gap");
         assert!(log.bytes <= BYTES_MAX && position > 100, "{} bytes, position {position}", log.bytes);
         assert_eq!(text, format!("id: 1-{position}\nevent: gap\ndata: {{\"missed\":{position}}}\n\n"));
-    }
-
-    #[test]
-    fn a_relation_that_both_ends_report_is_one_event() {
-        let end = change("").subject;
-        let at = "2026-01-01T00:00:00Z";
-        let relation = |port: u16| {
-            let relation = json!({
-                "client": end, "server": end, "protocol": "tcp", "port": port, "programs": [], "addresses": [], "firstSeen": at,
-                "lastSeen": at, "connections": 1, "bytesSent": 0, "bytesReceived": 0, "hoursSeen": 1,
-            });
-            Change { relation: serde_json::from_value(relation).expect("a relation"), ..change("") }
-        };
-        let mut log = EventLog::new(1);
-        log.add_changes(&host(), vec![relation(80), relation(443)], 0);
-        log.add_changes(&host(), vec![relation(80)], 0);
-        assert_eq!(log.end(), 2);
     }
 
     #[test]

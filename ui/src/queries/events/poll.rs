@@ -95,7 +95,7 @@ impl HostPoll<'_> {
         self.position = Some(position);
         self.write(|log| {
             log.set_silence(host, None);
-            log.add_changes(host, changes, missed);
+            log.add_changes(host, &changes, missed);
         });
         Ok(())
     }

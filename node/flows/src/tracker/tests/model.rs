@@ -1,5 +1,5 @@
 //! Compares the tracker with a model of a namespace. Connections open and close. Their ends are reported before or after the
-//! next scan, and some scans are repeated or skipped. Each connection must be counted exactly once, in the metrics and in the usage.
+//! next scan, and some scans are repeated or skipped. Each connection must be counted exactly once.
 
 use std::collections::BTreeMap;
 
@@ -96,7 +96,6 @@ struct Model {
 
 impl Model {
     fn new() -> Self {
-        // The usage leaves out the bytes that the first round finds.
         let mut world = World::new(EndSource::Ebpf);
         world.round(0.0, &[], Vec::new());
         Self {
@@ -175,18 +174,6 @@ impl Model {
         counted
     }
 
-    /// The reported connections, sent bytes and received bytes, by remote address.
-    fn usage(&self) -> BTreeMap<IpAddr, [u64; 3]> {
-        let mut totals = BTreeMap::new();
-        for usage in &self.world.usage {
-            let [connections, sent, received] = totals.entry(usage.key.remote).or_insert([0; 3]);
-            *connections += usage.connections;
-            *sent += usage.sent;
-            *received += usage.received;
-        }
-        totals
-    }
-
     fn truth(&self) -> BTreeMap<IpAddr, (u64, u64)> {
         let of = |(at, remote): (usize, &&str)| {
             let open = self.open.iter().filter(|connection| connection.remote == at).count() as u64;
@@ -217,8 +204,5 @@ proptest! {
             model.round(3.0, None, Scan::New);
         }
         prop_assert_eq!(model.counted(), model.truth());
-        let totals = |(open, all): (u64, u64)| [all, 10 * open + 100 * (all - open), 20 * open + 1000 * (all - open)];
-        let usage = model.truth().into_iter().map(|(remote, counts)| (remote, totals(counts)));
-        prop_assert_eq!(model.usage(), usage.collect());
     }
 }

@@ -17,7 +17,7 @@ const LOST_AFTER: Duration = Duration::from_secs(15);
 const LOST_MAX: usize = 1024;
 
 #[derive(Debug)]
-pub(in crate::relations) struct KnownHosts {
+pub(super) struct KnownHosts {
     /// The hosts that were live in the last [`LOST_AFTER`], each with its name and the time since which it is not live.
     recent: BTreeMap<HostId, (String, Option<Moment>)>,
     /// The time of the loss. The key is the name, because a host can return with another peer ID.
@@ -29,9 +29,9 @@ impl KnownHosts {
         Ok(Self { recent: BTreeMap::new(), lost: StoredMap::load(connection, "lost hosts")? })
     }
 
-    pub(in crate::relations) fn compare(&mut self, cluster: &Cluster, time: Moment, log: &mut ChangeLog) {
+    pub(super) fn compare(&mut self, cluster: &Cluster, time: Moment, log: &mut ChangeLog) {
         let mut add = |kind, name: &str, detail, at| {
-            log.add(Change { at, kind, subject: End::of_host(name), detail, relation: None }, Duration::ZERO, time);
+            log.add(Change { at, kind, subject: End::of_host(name), detail, connection: None }, Duration::ZERO, time);
         };
         let live = || cluster.hosts().filter(|(_, host)| host.life.is_live() && !host.graph.host.name.is_empty());
         for (id, host) in live() {

@@ -220,5 +220,5 @@ fn change(kind: ChangeKind, key: &PortKey, port: &KnownPort, tense: &str, at: Ti
         let published: Vec<String> = port.published.iter().map(u16::to_string).collect();
         detail = format!("{detail}, published at {}", published.join(" and "));
     }
-    Change { at, kind, subject: port.owner.clone(), detail, relation: None }
+    Change { at, kind, subject: port.owner.clone(), detail, connection: None }
 }

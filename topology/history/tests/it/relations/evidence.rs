@@ -1,6 +1,6 @@
 //! The causes that changes keep: exits, OOM kills, health, differences of settings, and lost hosts.
 
-use history::relations::{ROWS_MAX, merge_changes};
+use history::relations::merge_changes;
 use topology::model::fact::{
     Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Fact, Host, ResourceLimits,
 };
@@ -147,7 +147,7 @@ fn the_loss_and_the_return_of_a_host_are_changes() {
     assert_eq!(peer.changes_of(|peer| join(peer, &second)), ["HostBack b: b responds again"]);
     assert_eq!(peer.changes_of(|peer| peer.writer.forget(&second)), ["HostLost b: b has left the mesh"]);
 
-    let rows = peer.table.changes(START, peer.now, ROWS_MAX).unwrap().rows;
+    let rows = peer.response(START).rows;
     let mut of_other_peer = rows.clone();
     of_other_peer.iter_mut().for_each(|row| row.at = Timestamp(row.at.0 - SECOND));
     assert_eq!(merge_changes([rows.clone(), of_other_peer].concat()), rows);

@@ -1,8 +1,7 @@
-//! Floods of relations and changes, and the size limit.
+//! Floods of connections and changes, and the size limit.
 
 use std::net::Ipv4Addr;
 
-use history::relations::ROWS_MAX;
 use topology::model::fact::Direction;
 
 use super::peer::{HOUR, MINUTE, Peer, Program, SECOND, START};
@@ -16,23 +15,17 @@ fn flood(peer: &mut Peer, owner: &Program, direction: Direction, first: u32, cou
 }
 
 #[test]
-fn clients_from_the_internet_are_remembered_but_only_one_change() {
+fn clients_from_the_internet_are_only_one_change() {
     let mut peer = Peer::started();
-    let [web, monitor] = ["web", "monitor"].map(|name| peer.run(name, "app:1"));
+    let web = peer.run("web", "app:1");
     peer.listen(&web, "0.0.0.0:443");
-    peer.connect(&monitor, &web, 443);
     let changes = peer.changes_of(|peer| {
         flood(peer, &web, Direction::Incoming, 0, 100);
         peer.restart(MINUTE);
         peer.pass(MINUTE);
         flood(peer, &web, Direction::Incoming, 100, 100);
     });
-    assert_eq!(
-        changes,
-        ["RelationNew 93.0.0.1 -> web:443: the first client from outside; further ones are not listed"]
-    );
-    let response = peer.table.relations(START, peer.now, 10).unwrap();
-    assert_eq!((response.rows[0].key.client.name.as_str(), response.omitted), ("monitor", 191));
+    assert_eq!(changes, ["ConnectionNew The Internet -> web:443"]);
 }
 
 #[test]
@@ -46,8 +39,6 @@ fn a_scan_leaves_room_for_the_new_destinations_of_others() {
     });
     assert_eq!(changes.len(), 1 + 50 + 1);
     assert!(changes[51].contains("249 more of this kind since"), "{}", changes[51]);
-    let response = peer.table.new_outside(START, peer.now, 100).unwrap();
-    assert_eq!((response.rows[99].subject.name.as_str(), response.omitted), ("web", 201));
 }
 
 #[test]
@@ -73,27 +64,23 @@ fn a_crash_loop_takes_a_few_rows_and_its_newest_restart_is_listed() {
 }
 
 #[test]
-fn a_full_file_deletes_the_rows_of_floods_and_keeps_older_relations() {
+fn a_flood_of_addresses_is_reported_and_displaces_no_connection_with_a_name() {
     let mut peer = Peer::with_limit(1 << 20);
     peer.pass(2 * MINUTE);
-    let [backup, db] = ["backup", "db"].map(|name| peer.run(name, "app:1"));
+    let [scanner, backup, db] = ["scanner", "backup", "db"].map(|name| peer.run(name, "app:1"));
     peer.listen(&db, "0.0.0.0:5432");
     peer.connect(&backup, &db, 5432);
-    let servers: Vec<_> =
-        (0..16).map(|number| peer.run(&format!("server{number}{}", "x".repeat(100)), "app:1")).collect();
-    peer.pass(2 * HOUR);
-    for server in &servers {
-        peer.listen(server, "0.0.0.0:443");
-        flood(&mut peer, server, Direction::Incoming, 0, 100);
-        peer.pass(10 * MINUTE);
+    peer.pass(MINUTE);
+    peer.disconnect();
+    for round in 0..10 {
+        flood(&mut peer, &scanner, Direction::Outgoing, round * 1000, 1000);
     }
-    peer.pass(15 * MINUTE);
-    assert!(peer.table.status().bytes <= 1 << 20, "{:?}", peer.table.status());
+    let status = peer.table.status();
+    assert!(status.bytes <= 1 << 20, "{status:?}");
+    assert!(status.problem.is_some_and(|problem| problem.starts_with("too many different connections")));
 
-    let response = peer.table.relations(START, peer.now, ROWS_MAX).unwrap();
-    assert!(response.rows.len() < 1600 && response.known_since > START, "{} rows", response.rows.len());
-    assert_eq!(response.rows[0].key.client.name, "backup");
-    assert_eq!(peer.table.status().known_since, Some(START), "all changes and all other relations are kept");
+    peer.restart(HOUR);
+    assert_eq!(peer.changes_of(|peer| peer.connect(&backup, &db, 5432)), [""; 0]);
 }
 
 #[test]
@@ -108,7 +95,7 @@ fn a_file_that_deletes_changes_says_since_when_it_is_complete() {
         peer.observe();
         peer.delete(&job);
     });
-    let response = peer.table.changes(START, peer.now, ROWS_MAX).unwrap();
+    let response = peer.response(START);
     assert!(response.known_since > START && response.known_since < peer.now);
     let created =
         peer.changes_since(response.known_since).iter().filter(|change| change.starts_with("ContainerCreated")).count();

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use history::relations::{Change, ROWS_MAX, Relations, SeenRelation};
+use history::relations::{Change, ChangeFilter, HostResponse, NewConnection, ROWS_MAX, Relations};
 use tempfile::TempDir;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
@@ -14,7 +14,6 @@ use topology::model::fact::{
     SourceStatus,
 };
 use topology::model::graph::FactChange;
-use topology::model::usage::FlowUsage;
 use topology::{ContainerId, FactKey, HostId, Netns, ProcessId, Timestamp};
 
 pub(super) const SECOND: u64 = 1000;
@@ -55,7 +54,6 @@ pub(super) struct Peer {
     pub(super) writer: ClusterWriter,
     pub(super) facts: BTreeMap<FactKey, Fact>,
     bytes_max: u64,
-    pub(super) usage: Vec<FlowUsage>,
     last_number: u32,
 }
 
@@ -75,7 +73,6 @@ impl Peer {
             writer: ClusterWriter::default(),
             facts: BTreeMap::new(),
             bytes_max,
-            usage: Vec::new(),
             last_number: 1,
         };
         let network = |name: &str, address: [u8; 4]| InterfaceAddress::new(name, address.into(), 16);
@@ -241,7 +238,7 @@ impl Peer {
         FactKey::Listener(key)
     }
 
-    /// One connection within the host. The client sends 10 bytes, and the server 100.
+    /// One connection within the host.
     pub(super) fn connect(&mut self, client: &Program, server: &Program, port: u16) {
         self.flow(client, Direction::Outgoing, server.address(), port);
         self.flow(server, Direction::Incoming, client.address(), port);
@@ -262,13 +259,11 @@ impl Peer {
         if !self.facts.contains_key(&FactKey::Flow(key)) {
             self.put(Fact::Flow(Flow::new(key, self.facts.len() as u32, owner.netns(), self.now)));
         }
-        let (sent, received) = if direction == Direction::Outgoing { (10, 100) } else { (100, 10) };
-        self.usage.push(FlowUsage { connections: 1, sent, received, ..FlowUsage::new(key, owner.netns()) });
         FactKey::Flow(key)
     }
 
     pub(super) fn observe(&mut self) {
-        self.table.observe(self.now, &self.writer.cluster(), std::mem::take(&mut self.usage));
+        self.table.observe(self.now, &self.writer.cluster());
     }
 
     /// Observes now, and again in a few steps until the time has passed. Then commits.
@@ -279,7 +274,7 @@ impl Peer {
             self.now.0 = end.min(self.now.0 + (ms / 12).clamp(SECOND, 5 * MINUTE));
             self.observe();
         }
-        self.table.commit(self.now).unwrap();
+        self.table.commit().unwrap();
     }
 
     /// Calls `step` every five minutes, with the minute of the hour. Commits every six hours, and at the end.
@@ -288,7 +283,7 @@ impl Peer {
             step(self, self.now.0 / MINUTE % 60);
             self.observe();
             if index % 72 == 0 {
-                self.table.commit(self.now).unwrap();
+                self.table.commit().unwrap();
             }
             self.now.0 += 5 * MINUTE;
         }
@@ -297,20 +292,23 @@ impl Peer {
 
     /// The changes since a time, the oldest first, as `Kind subject: detail`.
     pub(super) fn changes_since(&self, since: Timestamp) -> Vec<String> {
-        self.table.changes(since, self.now, ROWS_MAX).unwrap().rows.iter().rev().map(change_text).collect()
+        self.response(since).rows.iter().rev().map(change_text).collect()
     }
 
-    /// The relations since the first start, sorted, as `client -> server:port connections`.
-    pub(super) fn relations(&self) -> Vec<String> {
-        let rows = self.table.relations(START, self.now, ROWS_MAX).unwrap().rows;
-        let mut rows: Vec<_> = rows.iter().map(|row| format!("{} {}", relation_text(row), row.connections)).collect();
-        rows.sort();
-        rows
+    /// The response to a query for all changes since a time.
+    pub(super) fn response(&self, since: Timestamp) -> HostResponse<Change> {
+        self.table.changes(since, self.now, ChangeFilter::All, ROWS_MAX).unwrap()
+    }
+
+    /// Ends all flows.
+    pub(super) fn disconnect(&mut self) {
+        let flows = Vec::from_iter(self.facts.keys().filter(|key| matches!(key, FactKey::Flow(_))).cloned());
+        flows.iter().for_each(|key| self.remove(key));
     }
 }
 
 pub(super) fn change_text(change: &Change) -> String {
-    let subject = change.relation.as_ref().map_or_else(|| change.subject.to_string(), relation_text);
+    let subject = change.connection.as_ref().map_or_else(|| change.subject.to_string(), connection_text);
     format!("{:?} {subject}: {}", change.kind, change.detail).trim_end_matches(": ").to_owned()
 }
 
@@ -325,6 +323,6 @@ pub(super) fn publish(container: &mut Container, at: &str, container_port: u16) 
     container.ports.push(Port { container_port, protocol: Protocol::Tcp, published: Some(at.parse().unwrap()) });
 }
 
-fn relation_text(relation: &SeenRelation) -> String {
-    format!("{} -> {}:{}", relation.key.client, relation.key.server, relation.key.port)
+fn connection_text(connection: &NewConnection) -> String {
+    format!("{} -> {}:{}", connection.client, connection.server, connection.port)
 }

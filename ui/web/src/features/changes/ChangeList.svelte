@@ -7,7 +7,7 @@
   import type { Period } from "./queries";
   import RowLink from "./RowLink.svelte";
   import Rows from "./Rows.svelte";
-  import { endKey, markOf, relationKey } from "./rows";
+  import { endKey, markOf, connectionKey } from "./rows";
   import { changeStrings } from "./strings";
   import Time from "./Time.svelte";
 
@@ -43,16 +43,16 @@
       ...(session.hasPast ? [columns.past] : []),
     ]}
     {rows}
-    keyOf={({ kind, subject, relation }) => kind + (relation ? relationKey(relation) : endKey(subject))}
+    keyOf={({ kind, subject, connection }) => kind + (connection ? connectionKey(connection) : endKey(subject))}
   >
     {#snippet cells(change)}
-      {@const { atMs, kind, subject, relation, nodes } = change}
+      {@const { atMs, kind, subject, connection, nodes } = change}
       <td class="tight time"><Time {atMs} {nowMs} /></td>
       <td class="tight kind"
         ><MarkIcon mark={markOf(change)} />{changeStrings.kinds[kind] ?? changeStrings.otherKind}</td
       >
       <th scope="row"
-        ><RowLink {session} {nodes} label={relation ? changeStrings.edge(relation) : subject.label} /></th
+        ><RowLink {session} {nodes} label={connection ? changeStrings.edge(connection) : subject.label} /></th
       >
       <td class="line detail">{changeStrings.detail(change)}</td>
       <td class="minor tight">{subject.host}</td>

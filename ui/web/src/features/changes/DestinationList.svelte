@@ -6,7 +6,7 @@
   import type { Period } from "./queries";
   import RowLink from "./RowLink.svelte";
   import Rows from "./Rows.svelte";
-  import { byCaller, relationKey } from "./rows";
+  import { byCaller, connectionKey } from "./rows";
   import { changeStrings } from "./strings";
   import Time from "./Time.svelte";
 
@@ -43,15 +43,14 @@
       columns.destination,
       columns.address,
       columns.process,
-      columns.traffic,
       columns.firstSeen,
       ...(session.hasPast ? [columns.past] : []),
     ]}
     {rows}
-    keyOf={({ relation }) => relationKey(relation)}
+    keyOf={({ connection }) => connectionKey(connection)}
   >
-    {#snippet cells({ atMs, relation, nodes, ids, isFirst })}
-      {@const { client, server, addresses, programs } = relation}
+    {#snippet cells({ atMs, connection, nodes, ids, isFirst })}
+      {@const { client, server, address, program } = connection}
       <th scope="row" class:line={isFirst} class:repeated={!isFirst}>
         {#if isFirst}
           <RowLink {session} nodes={{ subject: ids, client: [], server: [] }} label={client.label} />
@@ -60,10 +59,9 @@
           <span class="hidden-visually">{client.label}</span>
         {/if}
       </th>
-      <td class="line"><RowLink {session} {nodes} label={changeStrings.destination(relation)} /></td>
-      <td class="minor">{addresses.filter((address) => address !== server.name).join(", ")}</td>
-      <td>{programs.join(", ")}</td>
-      <td class="minor">{changeStrings.traffic(relation)}</td>
+      <td class="line"><RowLink {session} {nodes} label={changeStrings.destination(connection)} /></td>
+      <td class="minor">{address === server.name ? "" : address}</td>
+      <td>{program}</td>
       <td class="tight time"><Time {atMs} {nowMs} /></td>
       {#if session.hasPast}<MapThen {session} {atMs} {nowMs} />{/if}
     {/snippet}

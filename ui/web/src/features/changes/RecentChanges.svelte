@@ -51,11 +51,11 @@
     <Notes {notes} />
     <ul aria-label={changeStrings.recent}>
       {#each rows.slice(0, SHOWN_MAX) as change, i (i)}
-        {@const { atMs, kind, subject, relation } = change}
+        {@const { atMs, kind, subject, connection } = change}
         <li>
           <span
             ><MarkIcon mark={markOf(change)} />{changeStrings.kinds[kind] ?? changeStrings.otherKind}:
-            {relation ? changeStrings.edge(relation) : subject.label}
+            {connection ? changeStrings.edge(connection) : subject.label}
             <span class="minor">{changeStrings.detail(change)}</span>
           </span>
           <span class="minor">{changeStrings.ago(atMs, nowMs)}</span>

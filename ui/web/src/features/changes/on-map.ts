@@ -17,7 +17,7 @@ export function marksOf(changes: readonly Change[], sinceMs: number, map: ShownM
   const nodes = new Map<string, ChangeMark>();
   const edges = new Map<string, ChangeMark>();
   for (const change of changes) {
-    if (change.relation) {
+    if (change.connection) {
       for (const pair of newEdges(change.nodes, map)) edges.set(edgeKey(...pair), "new");
       continue;
     }
@@ -49,14 +49,14 @@ function markOf({ kind }: Change, node: NodeSummary, sinceMs: number, topologyId
   return isNew && (node.createdMs ?? sinceMs) >= sinceMs ? "new" : "changed";
 }
 
-/** The edges of a new relation. If its connections have ended, one edge shows where they were. */
+/** The edges of a new connection. If its connections have ended, one edge shows where they were. */
 function newEdges(row: RowNodes, map: ShownMap): Pair[] {
   const pairs = pairsOf(row, map);
   const existing = pairs.filter((pair) => isOnMap(pair, map));
   return existing.length > 0 ? existing : pairs.slice(0, 1);
 }
 
-/** Each client on the map with each server on the map. A relation inside one node, such as a host, has no edge. */
+/** Each client on the map with each server on the map. A connection inside one node, such as a host, has no edge. */
 function pairsOf({ client, server }: RowNodes, { nodes }: ShownMap): Pair[] {
   const targets = server.filter((id) => nodes.has(id));
   return client

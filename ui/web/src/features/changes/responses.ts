@@ -47,16 +47,15 @@ export interface RowNodes {
   server: string[];
 }
 
-export interface Relation {
+export interface Connection {
   client: End;
   server: End;
   protocol: string;
   port: number;
-  programs: string[];
-  addresses: string[];
-  connections: number;
-  /** In both directions together. */
-  bytes: number;
+  /** Empty if it is unknown. */
+  program: string;
+  /** The address of the end that is not on the reporting host. Can be empty. */
+  address: string;
 }
 
 export interface Change {
@@ -65,7 +64,7 @@ export interface Change {
   kind: string;
   subject: End;
   detail: string;
-  relation: Relation | null;
+  connection: Connection | null;
   nodes: RowNodes;
 }
 
@@ -83,13 +82,13 @@ export function parseChanges(raw: unknown): Report {
 }
 
 function parseChange(f: Fields<"Located_Change">): Change {
-  const relation = fields<"SeenRelation">(f.relation);
+  const connection = fields<"NewConnection">(f.connection);
   return {
     atMs: timestamp(f.at) ?? 0,
     kind: text(f.kind),
     subject: parseEnd(f.subject),
     detail: shownText(f.detail),
-    relation: relation && parseRelation(relation),
+    connection: connection && parseConnection(connection),
     nodes: parseNodes(f),
   };
 }
@@ -105,16 +104,14 @@ function parseEnd(raw: unknown): End {
   return { kind: text(f.kind), name, label, host: shownText(f.host) };
 }
 
-function parseRelation(f: Fields<"SeenRelation">): Relation {
+function parseConnection(f: Fields<"NewConnection">): Connection {
   return {
     client: parseEnd(f.client),
     server: parseEnd(f.server),
     protocol: shownText(f.protocol),
     port: wholeNumber(f.port),
-    programs: list(f.programs, shownText),
-    addresses: list(f.addresses, shownText),
-    connections: wholeNumber(f.connections),
-    bytes: wholeNumber(f.bytesSent) + wholeNumber(f.bytesReceived),
+    program: shownText(f.program),
+    address: shownText(f.address),
   };
 }
 

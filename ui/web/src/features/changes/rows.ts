@@ -1,8 +1,8 @@
 /** Prepares the rows of the panel "Changes": groups them by client, and gives them marks and keys. */
 import type { ChangeMark } from "../../core/model/change-marks";
-import type { Change, End, Relation } from "./responses";
+import type { Change, End, Connection } from "./responses";
 
-export type Destination = Change & { relation: Relation };
+export type Destination = Change & { connection: Connection };
 
 /** A container or program with its new destinations. */
 export interface Caller {
@@ -12,15 +12,15 @@ export interface Caller {
   destinations: Destination[];
 }
 
-/** Groups new relations by their client. The order of the rows stays, so the client with the newest destination is first. */
+/** Groups new connections by their client. The order of the rows stays, so the client with the newest destination is first. */
 export function byCaller(changes: readonly Change[]): Caller[] {
   const callers = new Map<string, Caller>();
   for (const change of changes) {
-    const { relation, nodes } = change;
-    if (!relation) continue;
-    const key = endKey(relation.client);
-    const caller = callers.get(key) ?? { client: relation.client, ids: nodes.client, destinations: [] };
-    caller.destinations.push({ ...change, relation });
+    const { connection, nodes } = change;
+    if (!connection) continue;
+    const key = endKey(connection.client);
+    const caller = callers.get(key) ?? { client: connection.client, ids: nodes.client, destinations: [] };
+    caller.destinations.push({ ...change, connection });
     callers.set(key, caller);
   }
   return [...callers.values()];
@@ -35,7 +35,7 @@ export function endKey({ kind, label, host }: End): string {
   return [kind, label, host].join("\u0000");
 }
 
-export function relationKey({ client, server, protocol, port }: Relation): string {
+export function connectionKey({ client, server, protocol, port }: Connection): string {
   return [endKey(client), endKey(server), protocol, port].join("\u0000");
 }
 

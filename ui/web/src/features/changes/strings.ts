@@ -1,6 +1,6 @@
 /** The texts of the panel "Changes". */
 import { formatAge, formatBytes, plural, sentence } from "../../core/format";
-import type { Change, Relation } from "./responses";
+import type { Change, Connection } from "./responses";
 import type { Period, Tab } from "./queries";
 
 const PERIODS: Readonly<Record<Period, string>> = {
@@ -88,11 +88,11 @@ export const changeStrings = {
     "image-gone": "Image unused",
     "port-opened": "Port opened",
     "port-closed": "Port closed",
-    "relation-new": "New connection",
+    "connection-new": "New connection",
   } as Readonly<Record<string, string>>,
   otherKind: "Changed",
-  detail: ({ relation, detail }: Change): string =>
-    [relation && port(relation), ...(relation?.programs ?? []), detail].filter(Boolean).join(" · "),
+  detail: ({ connection, detail }: Change): string =>
+    [connection && port(connection), connection?.program, detail].filter(Boolean).join(" · "),
   recent: "Recent changes",
   recentPeriod: (period: Period): string => `in ${last(period)}`,
   recentAll: "Show all changes",
@@ -102,19 +102,16 @@ export const changeStrings = {
   outsideEmpty: (period: Period): string => `No new destination was seen in ${last(period)}`,
   outsideHelp:
     "If a container or a program connects to something outside the cluster for the first time, it appears here with the DNS name and the process. In a terminal: `scope changes --new-outside`",
-  destination: (relation: Relation): string => {
-    const { label } = relation.server;
-    if (relation.port === 0) return `${label}, ${port(relation)}`;
-    return (label.includes(":") ? `[${label}]` : label) + port(relation);
+  destination: (connection: Connection): string => {
+    const { label } = connection.server;
+    if (connection.port === 0) return `${label}, ${port(connection)}`;
+    return (label.includes(":") ? `[${label}]` : label) + port(connection);
   },
-  traffic: ({ connections, bytes }: Relation): string =>
-    plural(connections, "connection", "connections") + (bytes > 0 ? `, ${formatBytes(bytes)}` : ""),
-
-  edge: ({ client, server }: Relation): string => `${client.label} → ${server.label}`,
+  edge: ({ client, server }: Connection): string => `${client.label} → ${server.label}`,
 } as const;
 
 /** `:443` or `:53/udp`. The history joins very many ports to port 0. */
-function port({ port, protocol }: Relation): string {
+function port({ port, protocol }: Connection): string {
   if (protocol === "unix") return "Unix socket";
   return (port === 0 ? "many ports" : `:${port}`) + (protocol === "tcp" ? "" : `/${protocol}`);
 }
