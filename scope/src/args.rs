@@ -37,7 +37,7 @@ pub(crate) use launch::{HTTP_PORT, LaunchArgs, LogFormat};
 pub(crate) use list::{DismissArgs, EdgesArgs, HostCommand, Listed, ProblemsArgs, PsArgs, SilenceArgs, SortKey};
 pub(crate) use login::{LoginArgs, LoginCommand, NewLoginArgs, OpenArgs, RevokeArgs, TOKEN_DURATION};
 pub(crate) use monitoring::{AddCheckArgs, AlertCommand, CheckCommand, ListArgs, RemoveCheckArgs, RuleArgs};
-pub(crate) use queries::{AskArgs, ChangesArgs, EventsArgs};
+pub(crate) use queries::{AskArgs, ChangesArgs};
 pub(crate) use running_peer::{RunningPeerArgs, SYSTEM_STATE_DIR, default_state_dir, is_read_only};
 pub(crate) use time::PastTime;
 
@@ -198,14 +198,9 @@ pub(crate) enum CliCommand {
     /// Each host keeps its own history, and this command asks all of them. A connection is new if its two ends have not talked on this
     /// port before. A replaced container keeps its connections. The exit code is 3 if a host has not responded or rows are missing.
     ///
-    /// Examples: `scope changes --since 2h`; `scope changes --new-outside --since 1d` for new destinations in the Internet.
+    /// Examples: `scope changes --since 2h`; `scope changes --new-outside --since 1d` for new destinations in the Internet;
+    /// `scope changes --follow --json | jq .subject.name`.
     Changes(ChangesArgs),
-    /// Follow the changes of all hosts, one in each line
-    ///
-    /// The oldest change comes first. Hosts that do not respond are named on standard error. Without --follow, the exit code is then 3.
-    ///
-    /// Examples: `scope events -f`; `scope events -f --json | jq .subject.name`.
-    Events(EventsArgs),
     /// Print the logs of a container or a workload
     ///
     /// In a terminal, control characters other than colors are escaped.

@@ -92,7 +92,6 @@ fn run(command: CliCommand, settings: Settings) -> Result<ExitCode> {
         CliCommand::Top(wanted) => map::top::top(wanted)?,
         CliCommand::Edges(wanted) => map::edges::edges(&wanted)?,
         CliCommand::Changes(wanted) => return past::changes::changes(&wanted),
-        CliCommand::Events(wanted) => return past::events::events(&wanted),
         CliCommand::Logs(wanted) => control::logs::logs(&wanted)?,
         CliCommand::Exec(command) => return control::exec::exec(&command).map(ExitCode::from),
         CliCommand::Container(command) => control::container::container(command)?,

@@ -1,4 +1,5 @@
 //! The commands that query the history.
 
 pub(crate) mod changes;
-pub(crate) mod events;
+mod follow;
+mod wording;

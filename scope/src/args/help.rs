@@ -10,7 +10,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ("Checks and alerts", &["check", "alert", "silence", "dismiss", "notify"]),
     ("Run scope", &["launch", "status", "doctor", "restart", "stop", "install", "uninstall"]),
     ("Several hosts and logins", &["init", "join", "host", "login", "open", "secret"]),
-    ("The past", &["changes", "events"]),
+    ("The past", &["changes"]),
     ("Kubernetes", &["scale", "pod"]),
     ("Hosted service", &["serve", "tenant"]),
     ("Other", &["completions", "version"]),

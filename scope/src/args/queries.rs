@@ -1,4 +1,4 @@
-//! The flags of the commands that ask about the past: `scope changes` and `events`.
+//! The flags of `scope changes`.
 
 use clap::Args;
 
@@ -35,25 +35,10 @@ pub(crate) struct ChangesArgs {
     #[arg(long)]
     pub(crate) new_outside: bool,
 
-    #[command(flatten)]
-    pub(crate) ask: AskArgs,
-}
-
-/// Flags of `scope events`.
-#[derive(Debug, Args)]
-pub(crate) struct EventsArgs {
-    /// Print new events as they happen, until Ctrl-C
-    #[arg(short, long)]
+    /// Print each change as one line, the oldest first, and then new changes until Ctrl-C. With --json, each line is a JSON object
+    #[arg(short, long, conflicts_with_all = ["until", "host"])]
     pub(crate) follow: bool,
 
-    /// Begin at this time, such as `2h` or `2026-11-22T09:30:00Z` [default: 10m, or now with --follow]
-    #[arg(long, value_name = "TIME", value_parser = past_time)]
-    pub(crate) since: Option<PastTime>,
-
-    /// Print each event as one JSON object on its own line
-    #[arg(long)]
-    pub(crate) json: bool,
-
     #[command(flatten)]
-    pub(crate) running: RunningPeerArgs,
+    pub(crate) ask: AskArgs,
 }

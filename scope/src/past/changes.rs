@@ -3,30 +3,27 @@
 use std::process::ExitCode;
 
 use anyhow::Result;
-use api::printable::fitted;
-use history::relations::{Change, ChangeKind};
 
-use crate::args::{ChangesArgs, PastTime};
-use crate::client::host_responses::{
-    HistoryQuery, HostResponses, TEXT_COLUMNS_MAX, end_name, name, parameter, port_name,
-};
+use super::follow::follow;
+use super::wording::described;
+use crate::args::ChangesArgs;
+use crate::client::host_responses::{HistoryQuery, HostResponses, parameter};
 
-/// Prints the response to the query that the flags choose.
+/// Prints the changes that the flags select.
 pub(crate) fn changes(args: &ChangesArgs) -> Result<ExitCode> {
-    let mut query = changes_since(args.since);
-    query.path += &parameter("until", args.until);
-    if args.new_outside {
-        query.path += "&only=new-outside";
-        let if_empty = "no destination outside the cluster is new in this period; --since sets the period";
-        return HistoryQuery { if_empty, ..query }.print(&args.ask, lines);
-    }
-    query.print(&args.ask, lines)
+    let query = query(args);
+    if args.follow { follow(&query, args) } else { query.print(&args.ask, lines) }
 }
 
-/// The query for all changes since a time.
-pub(crate) fn changes_since(since: PastTime) -> HistoryQuery {
-    let if_empty = "nothing has changed in this period; --since sets the period";
-    HistoryQuery { path: format!("/api/changes?since={since}"), since, if_empty }
+fn query(args: &ChangesArgs) -> HistoryQuery {
+    let mut path = format!("/api/changes?since={}{}", args.since, parameter("until", args.until));
+    let if_empty = if args.new_outside {
+        path += "&only=new-outside";
+        "no destination outside the cluster is new in this period; --since sets the period"
+    } else {
+        "nothing has changed in this period; --since sets the period"
+    };
+    HistoryQuery { path, since: args.since, if_empty }
 }
 
 fn lines(responses: &HostResponses) -> Vec<String> {
@@ -34,48 +31,6 @@ fn lines(responses: &HostResponses) -> Vec<String> {
         let [kind, what, detail] = described(change);
         [responses.age(change.at), kind, what, detail]
     })
-}
-
-/// The kind of a change, its subject and its detail, for a terminal.
-pub(crate) fn described(change: &Change) -> [String; 3] {
-    let kind = kind_name(change.kind).to_owned();
-    let detail = fitted(&change.detail, TEXT_COLUMNS_MAX);
-    let Some(connection) = &change.connection else { return [kind, end_name(&change.subject), detail] };
-    let mut text = format!("to {} {}", end_name(&connection.server), port_name(connection));
-    if !connection.program.is_empty() {
-        let verb = if connection.is_incoming() { "accepted" } else { "opened" };
-        text += &format!(", {verb} by {}", name(&connection.program));
-    }
-    if !detail.is_empty() {
-        text += &format!(" ({detail})");
-    }
-    [kind, end_name(&connection.client), text]
-}
-
-fn kind_name(kind: ChangeKind) -> &'static str {
-    match kind {
-        ChangeKind::ContainerCreated => "created",
-        ChangeKind::ContainerReplaced => "replaced",
-        ChangeKind::ContainerRestarted => "restarted",
-        ChangeKind::ContainerStopped => "stopped",
-        ChangeKind::ContainerGone => "removed",
-        ChangeKind::ContainerOomKill => "out of memory",
-        ChangeKind::ContainerUnhealthy => "unhealthy",
-        ChangeKind::ContainerHealthy => "healthy",
-        ChangeKind::ContainerUpdated => "updated",
-        ChangeKind::ConfigurationEdited => "edited",
-        ChangeKind::ObjectChanged => "kubernetes",
-        ChangeKind::TrafficChanged => "traffic",
-        ChangeKind::HostChanged => "host",
-        ChangeKind::HostLost => "host lost",
-        ChangeKind::HostBack => "host back",
-        ChangeKind::ImageNew => "new image",
-        ChangeKind::ImageGone => "image unused",
-        ChangeKind::PortOpened => "port opened",
-        ChangeKind::PortClosed => "port closed",
-        ChangeKind::ConnectionNew => "new connection",
-        ChangeKind::Other => "other",
-    }
 }
 
 #[cfg(test)]

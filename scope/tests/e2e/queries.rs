@@ -45,11 +45,15 @@ fn a_peer_responds_to_queries_about_the_history_of_all_hosts() {
         peer.api().wait_view("containers", |view| view.has(&["web", "db"]));
     }
     wait_for_tables(alpha);
-    let events = Log::create("events");
-    let mut follow = peer::command(alpha, "events");
-    // With `--since`, it does not matter when the command has connected.
-    follow.args(["--follow", "--since", "1h"]).stdout(events.writer()).stderr(events.writer());
-    let _follow = Process::spawn(follow);
+    // The command also prints recent changes, so it does not matter when it has connected.
+    let follow = |name: &str, flags: &[&str]| {
+        let log = Log::create(name);
+        let mut command = peer::command(alpha, "changes");
+        command.arg("--follow").args(flags).stdout(log.writer()).stderr(log.writer());
+        (log, Process::spawn(command))
+    };
+    let (events, _all) = follow("changes", &[]);
+    let (destinations, _outside) = follow("destinations", &["--new-outside"]);
 
     // Each of these processes lives for some milliseconds.
     let db = on_beta.address("db", "shop", "IPAddress");
@@ -71,6 +75,8 @@ fn a_peer_responds_to_queries_about_the_history_of_all_hosts() {
     );
     wait_for("the event", || has_line(&events.text(), &["replaced", "beta/shop/db"]));
     assert_eq!(events.text().matches("alpha/client  to beta/shop/web 80/tcp").count(), 1);
+    wait_for("the destination", || has_line(&destinations.text(), &["beta/shop/web", OUTSIDE]));
+    assert!(!destinations.text().contains("beta/shop/db"), "{}", destinations.text());
 
     let week = ask(alpha, "changes", &["--since", "7d"]);
     assert!(week.code == 0 && week.notes.contains("but the query needs 7 d"), "{week:?}");

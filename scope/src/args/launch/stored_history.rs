@@ -19,7 +19,7 @@ pub(crate) struct StoredHistoryArgs {
 
     /// Disk space for the list of this host's changes; 0 switches it off
     ///
-    /// The file is front/changes.sqlite in the state directory. `scope changes` and `scope events` need it.
+    /// The file is front/changes.sqlite in the state directory. `scope changes` needs it.
     #[arg(long, value_name = "SIZE", env = "SCOPE_RELATIONS", default_value = "64MB", value_parser = file_size)]
     relations: u64,
 }

@@ -1,67 +1,59 @@
-//! `scope events`: prints the changes of all hosts in the order of time, and can follow them.
+//! `scope changes --follow`: prints the recent changes of all hosts in the order of time, and then each new one.
 
 use std::collections::HashSet;
 use std::process::ExitCode;
-use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use api::client::{ApiRequest, LocalPeer};
+use api::client::ApiRequest;
 use api::queries::{GapEvent, HostEvent, QueryResponse};
-use history::relations::{Change, ChangeKind, End, NewConnection};
+use history::relations::{Change, ChangeFilter, ChangeKind, End, NewConnection};
 use http_body_util::BodyExt as _;
 use hyper::Method;
 use hyper::body::Incoming;
 use serde_json::json;
 use topology::Timestamp;
 
-use crate::args::{EventsArgs, PastTime};
-use crate::client::host_responses::{HostResponses, name, note};
-use crate::client::local_peer;
-use crate::client::local_peer::block_on;
+use super::wording::described;
+use crate::args::ChangesArgs;
+use crate::client::host_responses::{HistoryQuery, HostResponses, name, note};
+use crate::client::local_peer::{self, block_on};
 use crate::output::stdout::print_line_if_read;
-use crate::past::changes::{changes_since, described};
-
-/// The period without `--since` and `--follow`.
-const RECENT: PastTime = PastTime::Ago(Duration::from_secs(600));
 
 /// Maximum size of an event. The peer sends at most 8 KiB.
 const EVENT_BYTES_MAX: usize = 1 << 20;
 
-/// Prints the recent events, the new ones, or both.
-pub(crate) fn events(args: &EventsArgs) -> Result<ExitCode> {
-    let peer = local_peer::find(&args.running)?;
+/// Prints the response to `recent`, and then new changes. Returns when nobody reads the output any more.
+pub(super) fn follow(recent: &HistoryQuery, args: &ChangesArgs) -> Result<ExitCode> {
+    let peer = local_peer::find(&args.ask.running)?;
+    let json = args.ask.json.is_set;
+    let filter = if args.new_outside { ChangeFilter::NewDestinations } else { ChangeFilter::All };
     block_on(async {
-        if !args.follow {
-            return Ok(print_recent(&peer, args.since.unwrap_or(RECENT), args.json).await?.1);
-        }
-        // The stream starts first, so that no event falls between the two requests.
+        // The stream starts first, so that no change falls between the two requests.
         let stream = peer.send(ApiRequest::new(Method::GET, "/api/events")).await?.into_body();
-        let recent = match args.since {
-            Some(since) => print_recent(&peer, since, args.json).await?.0,
-            None => Vec::new(),
-        };
-        follow(stream, recent.into_iter().map(ChangeId::of).collect(), args.json).await?;
+        let responses = HostResponses::from(peer.get::<QueryResponse>(&recent.path).await?);
+        for change in responses.rows.iter().rev() {
+            print_line_if_read(line(change, json))?;
+        }
+        responses.explain(recent);
+        let printed = responses.rows.into_iter().map(ChangeId::of).collect();
+        print_stream(stream, filter, printed, json).await?;
         Ok(ExitCode::SUCCESS)
     })
 }
 
-async fn print_recent(peer: &LocalPeer, since: PastTime, json: bool) -> Result<(Vec<Change>, ExitCode)> {
-    let query = changes_since(since);
-    let responses = HostResponses::from(peer.get::<QueryResponse>(&query.path).await?);
-    for change in responses.rows.iter().rev() {
-        print_line_if_read(line(change, json))?;
-    }
-    let code = responses.explain(&query);
-    Ok((responses.rows, code))
-}
-
-/// Prints the stream, except the changes that were `printed` before. Returns when nobody reads the output any more.
-async fn follow(mut stream: Incoming, mut printed: HashSet<ChangeId>, json: bool) -> Result<()> {
+/// Prints the changes in the stream that match `filter`, except those that were `printed` before.
+async fn print_stream(
+    mut stream: Incoming,
+    filter: ChangeFilter,
+    mut printed: HashSet<ChangeId>,
+    json: bool,
+) -> Result<()> {
     let mut decoder = EventDecoder::default();
     while let Some(frame) = stream.frame().await {
         let Ok(bytes) = frame.context("the connection to the peer was lost")?.into_data() else { continue };
         for event in decoder.push(&bytes)? {
             match event {
+                Event::Change(change) if !filter.matches(&change) => {}
                 Event::Change(change) if printed.remove(&ChangeId::of(Change::clone(&change))) => {}
                 Event::Change(change) => {
                     if !print_line_if_read(line(&change, json))? {
@@ -141,7 +133,7 @@ impl Event {
                 let gap: GapEvent = serde_json::from_str(data).ok()?;
                 let missed = gap.missed.map_or("some".to_owned(), |missed| missed.to_string());
                 let of = gap.name.map(|host| format!(" of {}", name(&host))).unwrap_or_default();
-                format!("{missed} events{of} were skipped; `scope changes` lists them")
+                format!("{missed} changes{of} were skipped; `scope changes` lists them")
             }
             _ => return None,
         };
@@ -178,7 +170,7 @@ mod tests {
         let notes = [
             "no response from db2: why",
             "db2 responds again",
-            "7 events of db2 were skipped; `scope changes` lists them",
+            "7 changes of db2 were skipped; `scope changes` lists them",
         ];
         let want: Vec<_> =
             [Event::Change(change().into())].into_iter().chain(notes.map(|note| Event::Note(note.into()))).collect();
