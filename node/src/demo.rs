@@ -132,8 +132,8 @@ impl DemoTask {
 fn observe(stores: &BTreeMap<HostId, ui::History>, now: Timestamp, cluster: &Cluster) {
     for (host, history) in stores.iter().filter_map(|(id, history)| Some((cluster.host(id)?, history))) {
         record(history, now, cluster, &checks(host));
-        if let Some(relations) = &history.relations {
-            relations.observe(now, cluster);
+        if let Some(changes) = &history.changes {
+            changes.observe(now, cluster);
         }
     }
 }

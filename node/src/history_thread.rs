@@ -10,9 +10,9 @@ use std::{fs, io};
 use api::sites::CheckResults;
 use gossip::identity::state_dir::{StateDir, StateDirError};
 use history::COMMIT_INTERVAL;
+use history::changes::ChangeStore;
 use history::database::BYTES_MIN;
 use history::recording::Recording;
-use history::relations::Relations;
 use history::trends::Trends;
 use probe::schedule::read_clocks;
 use serde::{Deserialize, Serialize};
@@ -25,7 +25,7 @@ use tracing::warn;
 use crate::demo::RECORDED_HOSTS_MAX;
 use crate::front::FrontConfig;
 
-const RELATIONS_FILE: &str = "changes.sqlite";
+const CHANGES_FILE: &str = "changes.sqlite";
 const RECORDING_FILE: &str = "history.sqlite";
 const TRENDS_FILE: &str = "trends.sqlite";
 
@@ -41,8 +41,8 @@ const OBSERVE_INTERVAL: Duration = Duration::from_millis(100);
 /// Size limits of the files, in bytes. Zero switches a file off.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct HistoryConfig {
-    /// For the table of this host's relations.
-    pub relations_bytes_max: u64,
+    /// For the changes of this host.
+    pub changes_bytes_max: u64,
     /// For the recording of the map, and the trends.
     pub recording_bytes_max: u64,
 }
@@ -50,7 +50,7 @@ pub struct HistoryConfig {
 /// Creates the stores of a peer. Their files are opened later, so a problem of the disk does not prevent the start.
 pub(crate) fn stores(config: &FrontConfig, directory: &StateDir, own: &HostId) -> ui::History {
     for prefix in (0..RECORDED_HOSTS_MAX).map(demo_host_prefix).chain([DEMO_PREFIX.to_owned()]) {
-        for file in [RELATIONS_FILE, RECORDING_FILE, TRENDS_FILE] {
+        for file in [CHANGES_FILE, RECORDING_FILE, TRENDS_FILE] {
             for suffix in ["-wal", ""] {
                 // If this fails, the file only takes space.
                 let _ = directory.remove(&format!("{prefix}{file}{suffix}"));
@@ -58,9 +58,9 @@ pub(crate) fn stores(config: &FrontConfig, directory: &StateDir, own: &HostId) -
         }
     }
     set_aside_old_changes(directory);
-    let relations_bytes_max = if config.host.is_some() { config.history.relations_bytes_max } else { 0 };
+    let changes_bytes_max = if config.host.is_some() { config.history.changes_bytes_max } else { 0 };
     let prefix = if config.demo.is_some() { DEMO_PREFIX } else { "" };
-    stores_in(directory, prefix, HistoryConfig { relations_bytes_max, ..config.history }, own)
+    stores_in(directory, prefix, HistoryConfig { changes_bytes_max, ..config.history }, own)
 }
 
 /// Renames the file in which 0.4 has kept its changes, together with counters of all connections. Nothing reads it any more.
@@ -92,7 +92,7 @@ fn demo_host_prefix(number: usize) -> String {
 }
 
 fn stores_in(directory: &StateDir, prefix: &str, limits: HistoryConfig, own: &HostId) -> ui::History {
-    let HistoryConfig { relations_bytes_max, recording_bytes_max } = limits;
+    let HistoryConfig { changes_bytes_max, recording_bytes_max } = limits;
     let path =
         |file, bytes_max: u64| (bytes_max > 0).then(|| safe_path(directory, &format!("{prefix}{file}"))).flatten();
     // A limit that is too small for two files is left to the recording.
@@ -100,9 +100,9 @@ fn stores_in(directory: &StateDir, prefix: &str, limits: HistoryConfig, own: &Ho
         if recording_bytes_max < TRENDS_SHARE * BYTES_MIN { 0 } else { recording_bytes_max / TRENDS_SHARE };
     let recording_bytes_max = recording_bytes_max - trends_bytes_max;
     let recording = path(RECORDING_FILE, recording_bytes_max);
-    let relations = path(RELATIONS_FILE, relations_bytes_max);
+    let changes = path(CHANGES_FILE, changes_bytes_max);
     ui::History {
-        relations: relations.map(|path| Arc::new(Relations::new(path, relations_bytes_max, own.clone()))),
+        changes: changes.map(|path| Arc::new(ChangeStore::new(path, changes_bytes_max, own.clone()))),
         recording: recording.map(|path| Arc::new(Recording::new(path, recording_bytes_max, own.clone()))),
         trends: path(TRENDS_FILE, trends_bytes_max).map(|path| Arc::new(Trends::new(path, trends_bytes_max))),
     }
@@ -127,7 +127,7 @@ pub(crate) struct HistoryThread {
 impl HistoryThread {
     /// Starts the thread, unless both stores are off. It writes once more after `stop` is cancelled.
     pub(crate) fn spawn(self, stop: CancellationToken) -> io::Result<Option<thread::JoinHandle<()>>> {
-        if self.stores.relations.is_none() && self.stores.recording.is_none() {
+        if self.stores.changes.is_none() && self.stores.recording.is_none() {
             return Ok(None);
         }
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
@@ -163,8 +163,8 @@ impl HistoryThread {
     fn observe(&mut self) {
         let now = read_clocks().at;
         let cluster = self.cluster.borrow_and_update().clone();
-        if let Some(relations) = &self.stores.relations {
-            relations.observe(now, &cluster);
+        if let Some(changes) = &self.stores.changes {
+            changes.observe(now, &cluster);
         }
         let checks = self.checks.borrow().clone();
         record(&self.stores, now, &cluster, &checks);
@@ -183,6 +183,6 @@ pub(crate) fn record(stores: &ui::History, now: Timestamp, cluster: &Cluster, ch
 /// A store reports a failure itself, and keeps its changes for the next attempt.
 pub(crate) fn commit(stores: &ui::History) {
     let now = read_clocks().at;
-    let _ = stores.relations.as_ref().map(|relations| relations.commit());
+    let _ = stores.changes.as_ref().map(|changes| changes.commit());
     let _ = stores.recording.as_ref().map(|recording| recording.commit(now));
 }

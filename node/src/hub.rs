@@ -20,7 +20,7 @@ mod map;
 mod mesh_report;
 mod mesh_time;
 mod metrics;
-mod new_relations;
+mod new_edges;
 mod presence;
 mod publish;
 mod relay;

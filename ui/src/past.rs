@@ -58,7 +58,7 @@ pub(crate) struct PastApi {
     problems: Arc<ProblemLog>,
     /// `None` if there is no recording.
     past: Option<Arc<Past>>,
-    /// Reads the state of the table of relations if there is no recording.
+    /// Reads the state of the store of changes if there is no recording.
     table_queue: FairQueue,
 }
 

@@ -17,7 +17,7 @@ use std::time::Duration;
 use api::queries::{Located, QueryResponse};
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
-use history::relations::{NodeFinder, Relations};
+use history::changes::{ChangeStore, NodeFinder};
 use rpc::Rpc;
 use rpc::queries::{AskedHost, HistoryQuery, MergedResponse, Query, Tables, ask_all, nodes_of_change};
 use topology::describe::names::is_host_called;
@@ -50,9 +50,8 @@ pub(crate) struct QueryApi {
 }
 
 impl QueryApi {
-    pub(crate) fn new(auth: &Arc<Auth>, rpc: &Arc<Rpc>, table: Option<Arc<Relations>>) -> Self {
-        let of_demo =
-            auth.server.demo_hosts.iter().map(|(host, history)| (host.to_string(), history.relations.clone()));
+    pub(crate) fn new(auth: &Arc<Auth>, rpc: &Arc<Rpc>, table: Option<Arc<ChangeStore>>) -> Self {
+        let of_demo = auth.server.demo_hosts.iter().map(|(host, history)| (host.to_string(), history.changes.clone()));
         Self {
             server: auth.server.clone(),
             auth: auth.clone(),

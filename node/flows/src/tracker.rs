@@ -26,7 +26,7 @@ use crate::{ClockReading, ClosedUdpSocket, RoundInput, SocketCookie, Task};
 use ancestry::Ancestry;
 use ended::WaitingEnd;
 use external_addresses::ExternalAddresses;
-use flow_table::{CountedConnection, FlowTable, OwnerlessFlowKey, relation};
+use flow_table::{CountedConnection, FlowTable, OwnerlessFlowKey, ownerless_key};
 use namespace::{NamespaceSockets, SocketKey};
 use open::ScannedNamespace;
 
@@ -235,15 +235,20 @@ impl Tracker {
     fn take_snapshots(&mut self, round: &mut RoundInput<'_>, reported: &HashSet<SocketCookie>) {
         let reports = std::mem::take(&mut round.namespaces);
         let has_snapshot = reports.iter().any(|report| report.snapshot.is_some());
-        let by_relation = if has_snapshot { self.flows.by_relation(round.processes) } else { HashMap::new() };
+        let by_ownerless_key = if has_snapshot { self.flows.by_ownerless_key(round.processes) } else { HashMap::new() };
         for report in &reports {
             let Some(mut sockets) = self.namespaces.remove(&report.netns) else { continue };
             if let Some(snapshot) = &report.snapshot {
                 let is_new_scan = sockets.scanned_at != Some(report.scanned_at);
                 let had_all = std::mem::replace(&mut sockets.has_all, !snapshot.is_truncated);
                 sockets.replace_keys(snapshot);
-                let mut namespace =
-                    ScannedNamespace { report, snapshot, sockets: &mut sockets, had_all, by_relation: &by_relation };
+                let mut namespace = ScannedNamespace {
+                    report,
+                    snapshot,
+                    sockets: &mut sockets,
+                    had_all,
+                    by_ownerless_key: &by_ownerless_key,
+                };
                 self.close_unlisted(&mut namespace, round);
                 namespace.sockets.old.begin_snapshot(round.now.clock);
                 for socket in &snapshot.sockets {
@@ -303,10 +308,10 @@ fn likely_flow(
     local: SocketAddr,
     remote: &RemoteEnd,
     namespace: &NamespaceSockets,
-    by_relation: &HashMap<OwnerlessFlowKey, FlowKey>,
+    by_ownerless_key: &HashMap<OwnerlessFlowKey, FlowKey>,
 ) -> FlowKey {
     let netns_flow = flow_key(FlowOwner::Netns(netns), direction, protocol, remote);
-    let process_flow = by_relation.get(&relation(netns, &netns_flow)).copied();
+    let process_flow = by_ownerless_key.get(&ownerless_key(netns, &netns_flow)).copied();
     process_flow.unwrap_or_else(|| listeners_flow(netns, direction, protocol, local, remote, namespace))
 }
 

@@ -1,5 +1,5 @@
 //! Sends one query about the history to all hosts, and merges their responses. Each host reads its own table, see
-//! [`history::relations`].
+//! [`history::changes`].
 //!
 //! No response of a host is trusted. It has a size limit, and its rows are always about this host ([`adopt_change`]).
 
@@ -13,7 +13,7 @@ mod table;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use history::relations::Relations;
+use history::changes::ChangeStore;
 use tokio::sync::Semaphore;
 
 pub use ask::{AskedHost, NoResponse};
@@ -31,17 +31,17 @@ const READERS_MAX: usize = 2;
 /// The parameters of a request.
 pub type Query = BTreeMap<String, String>;
 
-/// The tables of relations of all hosts, and the limits on reading them.
+/// The stores of changes of all hosts, and the limits on reading them.
 pub struct Tables {
     rpc: Arc<Rpc>,
-    local: BTreeMap<String, Option<Arc<Relations>>>,
+    local: BTreeMap<String, Option<Arc<ChangeStore>>>,
     queue: Semaphore,
     readers: Arc<Semaphore>,
 }
 
 impl Tables {
     /// `local` has the hosts for which this peer responds, by their peer IDs: its own, and those of a demo. Each has its table, if it keeps one.
-    pub fn new(rpc: Arc<Rpc>, local: BTreeMap<String, Option<Arc<Relations>>>) -> Self {
+    pub fn new(rpc: Arc<Rpc>, local: BTreeMap<String, Option<Arc<ChangeStore>>>) -> Self {
         Self { rpc, local, queue: Semaphore::new(COMMON_PERMITS), readers: Arc::new(Semaphore::new(READERS_MAX)) }
     }
 }
@@ -50,9 +50,9 @@ impl Tables {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages explain the variants")]
 pub enum TableError {
-    #[error("the host keeps no table of relations; start it without --relations 0")]
+    #[error("the host keeps no store of changes; start it without --relations 0")]
     NoTable,
-    #[error("the host cannot read its table of relations: {0}")]
+    #[error("the host cannot read its store of changes: {0}")]
     Unreadable(String),
     #[error("{name}={value:?} is not valid; {expected}")]
     BadParameter { name: &'static str, value: String, expected: &'static str },

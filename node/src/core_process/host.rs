@@ -149,7 +149,7 @@ impl Host<'_> {
             signals,
             refusals: Refusals::new(probes.proc_root.clone()),
             timing: probes.timing,
-            state_dir: (config.history.relations_bytes_max > 0).then(|| config.state_dir.clone()),
+            state_dir: (config.history.changes_bytes_max > 0).then(|| config.state_dir.clone()),
             reader: reads_logs.then(|| LogReader::new(controls.clone())),
             recorder: (reads_logs && probes.diagnosis_recording.is_some()).then(|| AllLogs::new(controls.clone())),
             quotes,

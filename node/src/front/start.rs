@@ -310,7 +310,7 @@ impl Peer<'_> {
             timing: host.timing,
             alerts: host.alerts.clone(),
             faults: mesh.faults.clone(),
-            files: stores.relations.is_some().then(|| self.files.clone()),
+            files: stores.changes.is_some().then(|| self.files.clone()),
             settings,
             updates: mesh.updates.clone(),
             recording: self.recording.take(),

@@ -14,7 +14,7 @@ use topology::{FactKey, ProcessId};
 use tracing::warn;
 
 use super::Hub;
-use super::new_relations::NewRelations;
+use super::new_edges::NewEdges;
 use crate::local_facts::uptime;
 
 pub(super) const HOST: Priority = Priority::Urgent(0);
@@ -22,8 +22,8 @@ const CONTAINERS: Priority = Priority::Urgent(1);
 const LISTENERS: Priority = Priority::Urgent(2);
 /// New flows of processes that are older than [`LASTING`].
 const NEW_EDGES: Priority = Priority::Urgent(3);
-/// The other new flows, if they are among the first of their relation.
-const NEW_RELATIONS: Priority = Priority::Urgent(4);
+/// The other new flows, if they are among the first of their edge.
+const NEW_EDGES_OF_YOUNG: Priority = Priority::Urgent(4);
 
 /// A younger process may be a short command, such as a health check. Most of its flows are not urgent.
 const LASTING: Duration = Duration::from_secs(10);
@@ -45,7 +45,7 @@ pub(super) struct Publisher {
     objects: PublishQueue,
     /// New flows of young processes, each with the time at which it becomes urgent if it still waits.
     young_flows: BTreeSet<(Time, FlowKey)>,
-    new_relations: NewRelations,
+    new_edges: NewEdges,
     is_delayed: bool,
 }
 
@@ -78,7 +78,7 @@ impl Hub {
 
 impl Publisher {
     pub(super) fn new(queue: PublishQueue, objects: PublishQueue) -> Self {
-        Self { queue, objects, young_flows: BTreeSet::new(), new_relations: NewRelations::default(), is_delayed: false }
+        Self { queue, objects, young_flows: BTreeSet::new(), new_edges: NewEdges::default(), is_delayed: false }
     }
 
     /// The time at which [`Hub::publish`] can publish waiting changes.
@@ -159,11 +159,11 @@ impl Publisher {
                 self.young_flows.insert((now + until_lasting, flow.key));
             }
         }
-        if !self.new_relations.admit(now, flow) {
+        if !self.new_edges.admit(now, flow) {
             return Priority::Lazy;
         }
-        self.raise_flow(flow.key, NEW_RELATIONS);
-        NEW_RELATIONS
+        self.raise_flow(flow.key, NEW_EDGES_OF_YOUNG);
+        NEW_EDGES_OF_YOUNG
     }
 
     fn publish(&mut self, now: Time, mesh: &mut Mesh) {
@@ -218,7 +218,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_flow_of_a_known_relation_is_urgent_when_its_process_is_ten_seconds_old() {
+    fn a_flow_of_a_known_edge_is_urgent_when_its_process_is_ten_seconds_old() {
         let now = Duration::from_secs(500);
         let uptime = Duration::from_secs(100);
         let started_at =
@@ -236,8 +236,8 @@ mod tests {
             let flow = FlowKey { owner, direction: Direction::Outgoing, protocol: Protocol::Tcp, remote, port: 80 };
             let flow = Flow::new(flow, 0, Netns(1), topology::Timestamp(0));
             let first = publisher.priority_of_new_flow(now, uptime, &flow);
-            assert_eq!(first, want.min(NEW_RELATIONS), "the first flow of a relation is always urgent");
-            while publisher.new_relations.admit(now, &flow) {}
+            assert_eq!(first, want.min(NEW_EDGES_OF_YOUNG), "the first flow of an edge is always urgent");
+            while publisher.new_edges.admit(now, &flow) {}
             assert_eq!(publisher.priority_of_new_flow(now, uptime, &flow), want, "{owner:?}");
             assert_eq!(publisher.young_flows.first().map(|(at, _)| at.as_secs()), urgent_at, "{owner:?}");
         }

@@ -10,7 +10,7 @@ use anyhow::Result;
 use api::client::encoded;
 use api::printable::{escaped, fitted};
 use api::queries::{Coverage, HostNote, QueryResponse};
-use history::relations::{Change, End, EndKind, NewConnection};
+use history::changes::{Change, End, EndKind, NewConnection};
 use serde_json::json;
 use topology::Timestamp;
 use topology::model::fact::Protocol;

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use anyhow::{Context as _, Result, bail, ensure};
 use api::client::ApiRequest;
 use api::queries::{GapEvent, HostEvent, QueryResponse};
-use history::relations::{Change, ChangeFilter, ChangeKind, End, NewConnection};
+use history::changes::{Change, ChangeFilter, ChangeKind, End, NewConnection};
 use http_body_util::BodyExt as _;
 use hyper::Method;
 use hyper::body::Incoming;

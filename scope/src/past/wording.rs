@@ -1,7 +1,7 @@
 //! The words for a change in a terminal.
 
 use api::printable::fitted;
-use history::relations::{Change, ChangeKind};
+use history::changes::{Change, ChangeKind};
 
 use crate::client::host_responses::{TEXT_COLUMNS_MAX, end_name, name, port_name};
 

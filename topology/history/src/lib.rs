@@ -1,7 +1,7 @@
 //! The history of a peer: three SQLite files in its state directory.
 //!
 //! ```text
-//!              ┌─ own host ──▶ relations ──▶ responses: what has changed, which connections are new
+//!              ┌─ own host ──▶ changes ────▶ responses: what has changed, which connections are new
 //! Cluster ─────┼─ own host ──▶ trends ─────▶ the charts of a year
 //!              └─ all hosts ─▶ recording ──▶ the Cluster of a past moment
 //! ```
@@ -17,9 +17,9 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 mod bytes;
+pub mod changes;
 pub mod database;
 pub mod recording;
-pub mod relations;
 pub mod trends;
 
 use std::time::Duration;

@@ -23,10 +23,10 @@ pub struct Period {
 pub struct Overview {
     /// The size of the recording of the map.
     pub bytes: u64,
-    /// Its limit. 0 if the peer records no map; then only `relations` follows.
+    /// Its limit. 0 if the peer records no map; then only `changeStore` follows.
     pub bytes_max: u64,
     /// The file for queries.
-    pub relations: Option<FileState>,
+    pub change_store: Option<FileState>,
     /// The content of the recording.
     #[serde(flatten)]
     #[schema(value_type = Recorded)]

@@ -1,6 +1,6 @@
 //! Queries of the history of all hosts.
 
-use history::relations::Change;
+use history::changes::Change;
 use serde::{Deserialize, Serialize};
 use topology::HostId;
 use topology::Timestamp;

@@ -114,7 +114,7 @@ impl Features {
         let embed_origins = access.embed_origins.into();
         Self {
             sign_in_issuer: app.sign_in_issuer,
-            queries: Arc::new(QueryApi::new(&auth, &rpc, history.relations.clone())),
+            queries: Arc::new(QueryApi::new(&auth, &rpc, history.changes.clone())),
             host_api: Arc::new(HostApi::new(&auth, &rpc, host)),
             peer_api: Arc::new(PeerApi {
                 server: server.clone(),

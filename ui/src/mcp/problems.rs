@@ -8,7 +8,7 @@ use api::queries::{HostNote, QueryResponse};
 use api::sites::Sites;
 use diagnosis::{Problem, QuotedLog};
 use futures_util::future::join_all;
-use history::relations::{Change, End};
+use history::changes::{Change, End};
 use logs::QuotedMessage;
 use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;

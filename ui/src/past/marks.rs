@@ -2,7 +2,7 @@
 
 use api::past::{Mark, MarkKind};
 use diagnosis::Tracker;
-use history::relations::{Change, ChangeFilter, ChangeKind, EndKind, ROWS_MAX, Relations};
+use history::changes::{Change, ChangeFilter, ChangeKind, ChangeStore, EndKind, ROWS_MAX};
 use topology::Timestamp;
 use topology::model::workload::Workload;
 
@@ -16,7 +16,7 @@ const PAGES_MAX: usize = 10;
 const TOGETHER_MS: u64 = 10_000;
 
 /// The changes of the workload with this [key](Workload::key) on this host. Empty if the table cannot be read.
-pub(super) fn of_changes(relations: &Relations, workload: u32, from: Timestamp, to: Timestamp) -> Vec<Mark> {
+pub(super) fn of_changes(changes: &ChangeStore, workload: u32, from: Timestamp, to: Timestamp) -> Vec<Mark> {
     let mark = |Change { at, kind, subject, detail, .. }| {
         let kind = match kind {
             ChangeKind::ContainerReplaced | ChangeKind::ContainerUpdated | ChangeKind::ConfigurationEdited => {
@@ -31,7 +31,7 @@ pub(super) fn of_changes(relations: &Relations, workload: u32, from: Timestamp, 
     let mut marks = Vec::new();
     let mut until = to;
     for _ in 0..PAGES_MAX {
-        let Ok(page) = relations.changes(from, until, ChangeFilter::All, ROWS_MAX) else { break };
+        let Ok(page) = changes.changes(from, until, ChangeFilter::All, ROWS_MAX) else { break };
         let oldest = page.rows.last().map(|change| change.at).filter(|_| page.omitted > 0);
         marks.extend(page.rows.into_iter().filter_map(mark));
         let Some(oldest) = oldest else { break };

@@ -6,8 +6,8 @@ use std::time::Duration;
 use api::past::{Activity, FileState, Overview, Recorded};
 use axum::Json;
 use axum::extract::State;
+use history::changes::ChangeStore;
 use history::recording::Recording;
-use history::relations::Relations;
 use topology::Timestamp;
 
 use super::{PastError, Period};
@@ -32,11 +32,11 @@ pub(crate) async fn serve(
     client: Client,
     Params(query): Params,
 ) -> Result<Json<Overview>, ApiError> {
-    let relations = api.history.relations.clone();
+    let store = api.history.changes.clone();
     if api.history.recording.is_none() {
-        let relations = relations.ok_or(PastError::NotStored)?;
-        let state = api.table_queue.run(client, move || table_state(&relations)).await.map_err(PastError::from)?;
-        return Ok(Json(Overview { relations: Some(state), ..Overview::default() }));
+        let store = store.ok_or(PastError::NotStored)?;
+        let state = api.table_queue.run(client, move || store_state(&store)).await.map_err(PastError::from)?;
+        return Ok(Json(Overview { change_store: Some(state), ..Overview::default() }));
     }
     let past = api.past()?;
     let now = clock::now();
@@ -44,7 +44,7 @@ pub(crate) async fn serve(
     let step = query.get("step").map_or(Ok(DEFAULT_STEP), |text| parse_step(text))?;
     let trends = api.history.trends.clone();
     let overview = move |recording: &Recording| {
-        let mut overview = overview(recording, relations.as_deref(), period, step, now);
+        let mut overview = overview(recording, store.as_deref(), period, step, now);
         // The trends share the size limit of the recording, so people know them as a part of it.
         if let Some(recorded) = overview.recording.as_mut().filter(|recorded| recorded.problem.is_none()) {
             recorded.problem = trends.and_then(|trends| trends.problem());
@@ -62,7 +62,7 @@ fn parse_step(text: &str) -> Result<Duration, ApiError> {
 /// If the file cannot be read, the response has no activity and names the problem.
 fn overview(
     recording: &Recording,
-    relations: Option<&Relations>,
+    store: Option<&ChangeStore>,
     period: Period,
     step: Duration,
     now: Timestamp,
@@ -84,13 +84,13 @@ fn overview(
     Overview {
         bytes: status.bytes,
         bytes_max: status.bytes_max,
-        relations: relations.map(table_state),
+        change_store: store.map(store_state),
         recording: Some(recorded),
     }
 }
 
-fn table_state(relations: &Relations) -> FileState {
-    let status = relations.status();
+fn store_state(store: &ChangeStore) -> FileState {
+    let status = store.status();
     FileState {
         known_since: status.known_since,
         bytes: status.bytes,

@@ -275,7 +275,7 @@ async fn read(api: &PastApi, client: Client, host: HostId, selection: Selection)
         }
         Measured::Host | Measured::Process(_) => None,
     };
-    let History { relations, recording, .. } = api.server.demo_hosts.get(&host).unwrap_or(&api.history).clone();
+    let History { changes, recording, .. } = api.server.demo_hosts.get(&host).unwrap_or(&api.history).clone();
     let query = move |own: &Recording| {
         let recording = recording.as_deref().unwrap_or(own);
         let to = period.to;
@@ -284,8 +284,8 @@ async fn read(api: &PastApi, client: Client, host: HostId, selection: Selection)
             id: series.id.to_owned(),
             samples: series.samples.into_iter().map(|(date, value)| MetricSample { date, value }).collect(),
         });
-        let changed = relations.zip(workload).filter(|_| host == *recording.own());
-        let marks = changed.map(|(relations, workload)| marks::of_changes(&relations, workload, from, to));
+        let changed = changes.zip(workload).filter(|_| host == *recording.own());
+        let marks = changed.map(|(changes, workload)| marks::of_changes(&changes, workload, from, to));
         Ok(StoredMetrics { from, to, metrics: metrics.collect(), marks: marks.unwrap_or_default(), problem: None })
     };
     api.past()?.query(client, query).await?

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use api::sites::CheckResults;
 use diagnosis::Problem;
+use history::changes::ChangeStore;
 use history::recording::Recording;
-use history::relations::Relations;
 use history::trends::Trends;
 use topology::HostId;
 
@@ -14,7 +14,7 @@ use topology::HostId;
 #[derive(Clone, Debug, Default)]
 pub struct History {
     /// Responds to queries about this host, for example what has changed.
-    pub relations: Option<Arc<Relations>>,
+    pub changes: Option<Arc<ChangeStore>>,
     /// Gives the map of past moments.
     pub recording: Option<Arc<Recording>>,
     /// Gives the charts of this host for a year.

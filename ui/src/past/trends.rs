@@ -153,12 +153,11 @@ impl<'a> TrendQuery<'a> {
     async fn read(self, history: &History, subject: TrendSubject) -> Result<Trend, PastError> {
         let Self { api, client, period } = self;
         let empty = self.empty(None);
-        let History { relations, trends: Some(trends), .. } = history.clone() else { return Ok(empty) };
+        let History { changes, trends: Some(trends), .. } = history.clone() else { return Ok(empty) };
         let now = clock::now();
         let workload = u32::try_from(subject.0).ok().filter(|_| subject != TrendSubject::HOST);
         let read = move || {
-            let marks =
-                relations.zip(workload).map(|(relations, key)| marks::of_changes(&relations, key, empty.from, now));
+            let marks = changes.zip(workload).map(|(changes, key)| marks::of_changes(&changes, key, empty.from, now));
             Ok(Trend {
                 lines: trends.lines(subject, period, now)?,
                 marks: marks.unwrap_or_default(),

@@ -43,7 +43,7 @@ impl StoreMetrics {
 
     /// Sets the metrics to the current state of the stores.
     pub(crate) async fn update(&self, history: &History) {
-        if history.recording.is_none() && history.relations.is_none() {
+        if history.recording.is_none() && history.changes.is_none() {
             return;
         }
         let Ok(reading) = self.reading.clone().try_acquire_owned() else { return };
@@ -53,8 +53,8 @@ impl StoreMetrics {
             if let Some(status) = history.recording.map(|recording| recording.status()) {
                 metrics.set("recording", status.bytes, status.bytes_max, status.problem.is_some());
             }
-            if let Some(status) = history.relations.map(|relations| relations.status()) {
-                metrics.set("relations", status.bytes, status.bytes_max, status.problem.is_some());
+            if let Some(status) = history.changes.map(|changes| changes.status()) {
+                metrics.set("changes", status.bytes, status.bytes_max, status.problem.is_some());
             }
             drop(reading);
         });

@@ -8,8 +8,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use axum::http::StatusCode;
+use history::changes::ChangeStore;
 use history::recording::Recording;
-use history::relations::Relations;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio_tungstenite::tungstenite::Error;
@@ -23,7 +23,7 @@ use super::harness::{Served, extra, id, peer};
 /// The history files of a test.
 pub(crate) struct Stores {
     recording: Arc<Recording>,
-    relations: Arc<Relations>,
+    changes: Arc<ChangeStore>,
     directory: TempDir,
 }
 
@@ -40,16 +40,12 @@ impl Stores {
     fn in_file(own: &str, name: &Path) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         let recording = Recording::new(directory.path().join(name), 1 << 24, HostId::new(own).expect("an id"));
-        let relations = Relations::new(directory.path().join("relations.sqlite"), 1 << 24, recording.own().clone());
-        Self { recording: Arc::new(recording), relations: Arc::new(relations), directory }
+        let changes = ChangeStore::new(directory.path().join("changes.sqlite"), 1 << 24, recording.own().clone());
+        Self { recording: Arc::new(recording), changes: Arc::new(changes), directory }
     }
 
     pub(crate) fn history(&self) -> History {
-        History {
-            recording: Some(self.recording.clone()),
-            relations: Some(self.relations.clone()),
-            ..History::default()
-        }
+        History { recording: Some(self.recording.clone()), changes: Some(self.changes.clone()), ..History::default() }
     }
 
     /// Records the cluster of a server as the state at this second.

@@ -1,4 +1,4 @@
-//! Queries to several hosts, each with a real table of relations.
+//! Queries to several hosts, each with a real store of changes.
 
 mod events;
 
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use axum::http::StatusCode;
-use history::relations::Relations;
+use history::changes::ChangeStore;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -40,7 +40,7 @@ fn add_host(writer: &mut ClusterWriter, name: &str) {
 struct TableHost {
     host: TestHost,
     name: &'static str,
-    table: Arc<Relations>,
+    table: Arc<ChangeStore>,
     /// Milliseconds by which the clock of its table is ahead.
     ahead_ms: u64,
     _directory: TempDir,
@@ -49,8 +49,8 @@ struct TableHost {
 impl TableHost {
     async fn start(name: &'static str, mesh: &TestMesh, ahead_ms: u64) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
-        let table = Arc::new(Relations::new(directory.path().join("relations.sqlite"), 1 << 24, host_id(name)));
-        let history = History { relations: Some(table.clone()), ..History::default() };
+        let table = Arc::new(ChangeStore::new(directory.path().join("changes.sqlite"), 1 << 24, host_id(name)));
+        let history = History { changes: Some(table.clone()), ..History::default() };
         // Other peers need no token. Only the first host has clients.
         let options = HostOptions { history, view_without_login: name == "a", ..HostOptions::default() };
         let mut host = TestHost::start(host_id(name).as_str(), mesh, options).await;
@@ -179,7 +179,7 @@ async fn a_host_without_a_recording_reports_the_state_of_its_table() {
     let mesh = TestMesh::default();
     let a = TableHost::start("a", &mesh, 0).await;
     let history = a.ask("/api/history").await;
-    assert_eq!((&history["bytesMax"], &history["relations"]["bytesMax"]), (&json!(0), &json!(1 << 24)), "{history}");
+    assert_eq!((&history["bytesMax"], &history["changeStore"]["bytesMax"]), (&json!(0), &json!(1 << 24)), "{history}");
 }
 
 #[tokio::test]

@@ -88,7 +88,7 @@ export class MockHistory {
       bytes: 12 * 2 ** 20,
       bytesMax: 256 * 2 ** 20,
       problem: this.problem,
-      relations: null,
+      changeStore: null,
       activity: { from: iso(fromMs), stepSeconds: stepMs / 1000, changes },
       gaps: this.gaps.map(([from, to]) => ({ from: iso(from), to: iso(to) })),
     };

@@ -118,7 +118,8 @@ impl Tracker {
             return;
         }
         let is_task_missing = self.waiting.iter().any(|waiting| waiting.ended.task.is_none());
-        let by_relation = if is_task_missing { self.flows.by_relation(round.processes) } else { HashMap::new() };
+        let by_ownerless_key =
+            if is_task_missing { self.flows.by_ownerless_key(round.processes) } else { HashMap::new() };
         let first_starts = LazyCell::new(|| round.processes.first_starts(round.host));
         let too_many = self.waiting.len().saturating_sub(WAITING_MAX);
         for (number, mut waiting) in std::mem::take(&mut self.waiting).into_iter().enumerate() {
@@ -151,12 +152,18 @@ impl Tracker {
                 _ if !is_namespace_known || waiting.is_of_earlier_namespace(&first_starts) => {}
                 LikelyRemoteEnd::NotYet(_) if !is_late => self.waiting.push(waiting),
                 LikelyRemoteEnd::ManyClients => {}
-                LikelyRemoteEnd::Servers(servers) => self.divide(&waiting, &servers, &by_relation, round),
+                LikelyRemoteEnd::Servers(servers) => self.divide(&waiting, &servers, &by_ownerless_key, round),
                 LikelyRemoteEnd::One(remote_end) | LikelyRemoteEnd::NotYet(remote_end) => {
                     let listed = waiting.listed.map(|listed| listed.counted);
                     let rated =
                         listed.map_or_else(TrafficTotals::default, |counted| TrafficTotals::of_one(counted.info));
-                    self.count_ended((&waiting.ended, waiting.ended_after), &remote_end, rated, &by_relation, round);
+                    self.count_ended(
+                        (&waiting.ended, waiting.ended_after),
+                        &remote_end,
+                        rated,
+                        &by_ownerless_key,
+                        round,
+                    );
                     listed.iter().for_each(|counted| self.flows.remove(counted));
                 }
             }
@@ -169,14 +176,20 @@ impl Tracker {
         &mut self,
         waiting: &WaitingEnd,
         servers: &[(RemoteEnd, u32)],
-        by_relation: &HashMap<OwnerlessFlowKey, FlowKey>,
+        by_ownerless_key: &HashMap<OwnerlessFlowKey, FlowKey>,
         round: &RoundInput<'_>,
     ) {
         let weights: Vec<u32> = servers.iter().map(|(_, weight)| *weight).collect();
         let shares = shares(waiting.ended.totals.count, &weights, &mut self.next_server);
         for ((remote_end, _), count) in servers.iter().zip(shares).filter(|(_, count)| *count > 0) {
             let share = EndedConnections { totals: waiting.ended.totals.share(count), ..waiting.ended.clone() };
-            self.count_ended((&share, waiting.ended_after), remote_end, TrafficTotals::default(), by_relation, round);
+            self.count_ended(
+                (&share, waiting.ended_after),
+                remote_end,
+                TrafficTotals::default(),
+                by_ownerless_key,
+                round,
+            );
         }
     }
 
@@ -185,7 +198,7 @@ impl Tracker {
         (ended, ended_after): (&EndedConnections, Timestamp),
         remote_end: &RemoteEnd,
         rated: TrafficTotals,
-        by_relation: &HashMap<OwnerlessFlowKey, FlowKey>,
+        by_ownerless_key: &HashMap<OwnerlessFlowKey, FlowKey>,
         round: &RoundInput<'_>,
     ) {
         let EndedConnections { netns, direction, .. } = *ended;
@@ -207,7 +220,7 @@ impl Tracker {
             None if ended.task.is_some() => {
                 listeners_flow(netns, direction, Protocol::Tcp, local, remote_end, namespace)
             }
-            None => likely_flow(netns, direction, Protocol::Tcp, local, remote_end, namespace, by_relation),
+            None => likely_flow(netns, direction, Protocol::Tcp, local, remote_end, namespace, by_ownerless_key),
         };
         // The client may have ended too, and a newer container may have its address. So the flow gets the earliest possible start.
         // If the container has started later, it gets an edge only if it reports the connection too (`owner_changes` in `topology`).

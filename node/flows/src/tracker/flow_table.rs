@@ -39,11 +39,10 @@ const CROWDED: usize = FLOWS_MAX / 4;
 /// Interval at which rates are computed.
 const RATE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Everything that identifies a flow except its owner: namespace, direction, protocol, remote address and port. This
-/// crate calls this key the relation of a flow.
+/// Everything that identifies a flow except its owner: namespace, direction, protocol, remote address and port.
 pub(super) type OwnerlessFlowKey = (Netns, Direction, Protocol, IpAddr, u16);
 
-pub(super) fn relation(netns: Netns, key: &FlowKey) -> OwnerlessFlowKey {
+pub(super) fn ownerless_key(netns: Netns, key: &FlowKey) -> OwnerlessFlowKey {
     (netns, key.direction, key.protocol, key.remote, key.port)
 }
 
@@ -268,7 +267,7 @@ impl FlowTable {
         // All traffic of a new flow is newer than the last computation of the rates.
         let rated_at = self.rated_at.unwrap_or(now.clock);
         let stay =
-            self.intervals.stay_of_new_flow(&relation(netns, &key), now.clock).max(self.timing.flow_removed_after);
+            self.intervals.stay_of_new_flow(&ownerless_key(netns, &key), now.clock).max(self.timing.flow_removed_after);
         let mut entry = FlowEntry::new(Flow::new(key, 0, netns, now.at), now.clock, rated_at, stay);
         entry.observe(remote, evidence, now.clock);
         self.insert_new(entry, now.clock)
@@ -402,16 +401,16 @@ impl FlowTable {
         self.flows.values().map(|entry| &entry.flow)
     }
 
-    /// The flows that belong to running processes, by relation. If several flows have the same relation, the flow with
+    /// The flows that belong to running processes, by their ownerless key. If several flows have the same key, the flow with
     /// the lowest key is taken.
-    pub(super) fn by_relation(&self, processes: &ProcessTable) -> HashMap<OwnerlessFlowKey, FlowKey> {
+    pub(super) fn by_ownerless_key(&self, processes: &ProcessTable) -> HashMap<OwnerlessFlowKey, FlowKey> {
         let mut flows = HashMap::new();
         // The process of an incoming connection is known from its listener.
         let aggregated = self.aggregated.iter().filter(|(key, _)| key.direction == Direction::Outgoing);
         let all = self.flows.iter().chain(aggregated.map(|(key, entry)| (key, &**entry)));
         for (key, entry) in all.filter(|(key, _)| matches!(key.owner, FlowOwner::Process(id) if processes.contains(id)))
         {
-            let lowest = flows.entry(relation(entry.flow.netns, key)).or_insert(*key);
+            let lowest = flows.entry(ownerless_key(entry.flow.netns, key)).or_insert(*key);
             *lowest = (*lowest).min(*key);
         }
         flows
@@ -507,7 +506,7 @@ impl FlowTable {
         let shortest = self.timing.flow_removed_after;
         let is_over = |entry: &FlowEntry| entry.idle(now) >= if is_crowded { shortest } else { entry.stay };
         for (key, entry) in self.flows.extract_if(|key, entry| is_over(entry) && !is_aggregate(key.remote)) {
-            self.intervals.remember(relation(entry.flow.netns, &key), entry.active_at);
+            self.intervals.remember(ownerless_key(entry.flow.netns, &key), entry.active_at);
             self.has_changed = true;
         }
         free_spare_room(&mut self.flows);

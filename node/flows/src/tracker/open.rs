@@ -23,7 +23,7 @@ pub(super) struct ScannedNamespace<'a> {
     /// Whether the previous snapshot had all connections, and all of them were counted.
     pub(super) had_all: bool,
     /// The flows of processes, as they were before the snapshots of this round were applied.
-    pub(super) by_relation: &'a HashMap<OwnerlessFlowKey, FlowKey>,
+    pub(super) by_ownerless_key: &'a HashMap<OwnerlessFlowKey, FlowKey>,
 }
 
 impl Tracker {
@@ -114,9 +114,15 @@ impl Tracker {
         let owner = owner.or(with_owner.map(|previous| previous.flow.owner));
         let flow = match owner {
             Some(owner) => flow_key(owner, direction, protocol, &remote_end),
-            None => {
-                likely_flow(netns, direction, protocol, local, &remote_end, namespace.sockets, namespace.by_relation)
-            }
+            None => likely_flow(
+                netns,
+                direction,
+                protocol,
+                local,
+                &remote_end,
+                namespace.sockets,
+                namespace.by_ownerless_key,
+            ),
         };
         let scanned_at = ClockReading { clock: namespace.report.scanned_at, ..now };
         if !self.flows.observe(flow, netns, &remote_end, namespace.snapshot.source, scanned_at) {
@@ -156,7 +162,7 @@ impl Tracker {
         let translation = translation(direction, protocol, local, remote, round.translations);
         let remote_end = RemoteEnd::new(direction, local, remote, translation);
         let flow =
-            likely_flow(netns, direction, protocol, local, &remote_end, namespace.sockets, namespace.by_relation);
+            likely_flow(netns, direction, protocol, local, &remote_end, namespace.sockets, namespace.by_ownerless_key);
         if !self.flows.observe(flow, netns, &remote_end, Evidence::TIME_WAIT, now) {
             self.is_cut = true;
         }

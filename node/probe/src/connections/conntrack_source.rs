@@ -26,10 +26,10 @@ const MISSING_WITHOUT_CONNTRACK: &str = "connections through published ports, se
 /// Interval at which UDP flows are listed.
 const UDP_FLOWS_INTERVAL: Duration = Duration::from_secs(2);
 
-/// After a new UDP relation, each round in this time lists the UDP flows. A later round finds the process if it is new too.
+/// After a new UDP conversation, each round in this time lists the UDP flows. A later round finds the process if it is new too.
 const NEW_UDP_TIME: Duration = Duration::from_millis(900);
 
-/// With more UDP flows than this, a new relation causes no extra lists. Otherwise a flood of datagrams from outside could make
+/// With more UDP flows than this, a new conversation causes no extra lists. Otherwise a flood of datagrams from outside could make
 /// many rounds list a full table.
 const FEW_UDP_FLOWS: usize = 2_000;
 
@@ -102,11 +102,11 @@ impl ConntrackSource {
         outgoing.or_else(|| table.incoming(protocol, local, remote).map(|_| Direction::Incoming))
     }
 
-    /// Takes the addresses of the clients and servers of new UDP relations. Such a relation triggers an early round.
+    /// Takes the addresses of the clients and servers of new UDP conversations. Such a conversation triggers an early round.
     pub(super) fn take_new_udp_addresses(&mut self, now: Instant) -> HashSet<IpAddr> {
         let addresses = self.follower.as_ref().map(ConntrackFollower::take_new_udp_addresses).unwrap_or_default();
         if !addresses.is_empty() {
-            self.udp_schedule.new_relation_at = Some(now);
+            self.udp_schedule.new_conversation_at = Some(now);
         }
         addresses
     }
@@ -203,15 +203,16 @@ struct UdpListSchedule {
     listed_at: Option<Instant>,
     /// Number of flows in the last list.
     flows: usize,
-    /// Time of the last round with a new UDP relation.
-    new_relation_at: Option<Instant>,
+    /// Time of the last round with a new UDP conversation.
+    new_conversation_at: Option<Instant>,
 }
 
 impl UdpListSchedule {
     fn is_due(&self, now: Instant) -> bool {
         let age = |at| now.saturating_duration_since(at);
-        let has_new_relation = self.new_relation_at.is_some_and(|at| age(at) < NEW_UDP_TIME);
-        self.listed_at.is_none_or(|at| age(at) >= UDP_FLOWS_INTERVAL) || has_new_relation && self.flows <= FEW_UDP_FLOWS
+        let has_new_conversation = self.new_conversation_at.is_some_and(|at| age(at) < NEW_UDP_TIME);
+        self.listed_at.is_none_or(|at| age(at) >= UDP_FLOWS_INTERVAL)
+            || has_new_conversation && self.flows <= FEW_UDP_FLOWS
     }
 }
 
@@ -387,17 +388,17 @@ mod tests {
     }
 
     #[test]
-    fn a_new_udp_relation_causes_extra_lists_only_if_they_are_short() {
+    fn a_new_udp_conversation_causes_extra_lists_only_if_they_are_short() {
         let start = Instant::now();
         let cases = [
-            // columns: flows in the last list, milliseconds since this list and a new relation, whether a list is due
+            // columns: flows in the last list, milliseconds since this list and a new conversation, whether a list is due
             (FEW_UDP_FLOWS, 100, true),
             (FEW_UDP_FLOWS, 1000, false),
             (FEW_UDP_FLOWS + 1, 100, false),
             (FEW_UDP_FLOWS + 1, 2000, true),
         ];
         for (flows, ms, want) in cases {
-            let schedule = UdpListSchedule { listed_at: Some(start), flows, new_relation_at: Some(start) };
+            let schedule = UdpListSchedule { listed_at: Some(start), flows, new_conversation_at: Some(start) };
             assert_eq!(schedule.is_due(start + Duration::from_millis(ms)), want, "{flows} flows, {ms} ms");
         }
     }

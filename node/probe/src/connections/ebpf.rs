@@ -3,12 +3,12 @@
 //! before the report is read.
 //!
 //! ```text
-//! inet_sock_set_state ─tracer.bpf.c─▶ ended connections, by relation ─drain─▶ EndedConnections   (each round)
+//! inet_sock_set_state ─tracer.bpf.c─▶ ended connections, by flow ─drain─▶ EndedConnections   (each round)
 //!                                  ├▶ failed attempts, by destination ─────▶ ConnectAttempts    (each round)
 //!                                  └▶ namespaces with something new ──watch─▶ early round        (at once)
 //! ```
 //!
-//! Here, a relation is all connections of one process with the same addresses, service port and direction. Open connections
+//! A flow is all connections of one process with the same addresses, service port and direction. Open connections
 //! are not reported, because the socket tables list them. A second BPF program lists which process holds which socket,
 //! faster than a walk through `/proc`. The [`RequestCounter`] has its own object, so a kernel can refuse it alone.
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::queries::{Coverage, HostNote};
 use futures_util::future::join_all;
-use history::relations::{Change, HostResponse, ROWS_MAX, merge_changes};
+use history::changes::{Change, HostResponse, ROWS_MAX, merge_changes};
 use tokio::time::{Instant, timeout_at};
 
 use super::Tables;

@@ -1,6 +1,6 @@
 //! A history query, and its encoding in a URL.
 
-use history::relations::ChangeFilter;
+use history::changes::ChangeFilter;
 use topology::{ClockOffset, Timestamp};
 
 use super::{Query, TableError};

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use api::queries::RowNodes;
-use history::relations::{Change, End, EndKind, NewConnection, NodeFinder, Role};
+use history::changes::{Change, End, EndKind, NewConnection, NodeFinder, Role};
 use topology::changes::ChangeKind;
 
 use super::ask::AskedHost;

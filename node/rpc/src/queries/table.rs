@@ -1,7 +1,7 @@
 //! Responds to queries from the table of this host. Other peers and this peer get the same bytes.
 
+use history::changes::{ChangeStore, HostResponse, ROWS_MAX, RecentChanges};
 use history::database::DatabaseError;
-use history::relations::{HostResponse, ROWS_MAX, RecentChanges, Relations};
 use serde::Serialize;
 use tokio::task::spawn_blocking;
 use topology::Timestamp;
@@ -55,7 +55,7 @@ async fn read_response(tables: &Tables, host: &str, query: &Query) -> Result<Vec
     // SQLite stores signed numbers.
     let until = until.unwrap_or(Timestamp(i64::MAX.unsigned_abs()));
     let read =
-        move |table: &Relations| table.changes(since, until, filter, rows).map(|response| encode(response, rows));
+        move |table: &ChangeStore| table.changes(since, until, filter, rows).map(|response| encode(response, rows));
     with_table(tables, host, read).await
 }
 
@@ -70,7 +70,7 @@ async fn read_events(tables: &Tables, host: &str, query: &Query) -> Result<Vec<u
 async fn with_table(
     tables: &Tables,
     host: &str,
-    read: impl FnOnce(&Relations) -> Result<Vec<u8>, DatabaseError> + Send + 'static,
+    read: impl FnOnce(&ChangeStore) -> Result<Vec<u8>, DatabaseError> + Send + 'static,
 ) -> Result<Vec<u8>, TableError> {
     let table = tables.local.get(host).cloned().flatten().ok_or(TableError::NoTable)?;
     let permit = tables.readers.clone().acquire_owned().await.expect("the semaphore is never closed");

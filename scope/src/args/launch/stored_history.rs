@@ -20,13 +20,13 @@ pub(crate) struct StoredHistoryArgs {
     /// Disk space for the list of this host's changes; 0 switches it off
     ///
     /// The file is front/changes.sqlite in the state directory. `scope changes` needs it.
-    #[arg(long, value_name = "SIZE", env = "SCOPE_RELATIONS", default_value = "64MB", value_parser = file_size)]
-    relations: u64,
+    #[arg(long = "relations", value_name = "SIZE", env = "SCOPE_RELATIONS", default_value = "64MB", value_parser = file_size)]
+    changes: u64,
 }
 
 impl StoredHistoryArgs {
     pub(crate) fn config(&self) -> HistoryConfig {
-        HistoryConfig { relations_bytes_max: self.relations, recording_bytes_max: self.history }
+        HistoryConfig { changes_bytes_max: self.changes, recording_bytes_max: self.history }
     }
 }
 

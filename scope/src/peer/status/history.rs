@@ -7,14 +7,14 @@ use super::printable_text;
 
 /// Each file with its name. `None` if the peer does not write it.
 fn files(history: &Overview) -> [(&'static str, Option<FileState>); 2] {
-    let Overview { bytes, bytes_max, relations, recording } = history.clone();
+    let Overview { bytes, bytes_max, change_store, recording } = history.clone();
     let map = recording.map(|recording| FileState {
         known_since: recording.from,
         bytes,
         bytes_max,
         problem: recording.problem,
     });
-    [("map", map), ("relations", relations)]
+    [("map", map), ("changes", change_store)]
 }
 
 pub(super) fn lines(history: &Overview) -> Vec<String> {

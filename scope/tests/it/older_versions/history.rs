@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use history::changes::{ChangeFilter, ChangeStore, ROWS_MAX};
 use history::database::BYTES_MIN;
 use history::recording::{Measured, Recording, Replay};
-use history::relations::{ChangeFilter, ROWS_MAX, Relations};
 use serde_json::{Value, json};
 use topology::cluster::ClusterWriter;
 use topology::demo::synthetic::SyntheticHost;
@@ -57,12 +57,12 @@ fn the_samples_of_older_versions_are_in_the_charts_of_workloads() {
 /// Reads both files, and checks the facts in them.
 fn content(version: &Path) -> Value {
     let state = copy_of_state(version);
-    let (recording, relations) = open(state.path());
+    let (recording, changes) = open(state.path());
     let recording = Arc::new(recording);
     check_facts(version, &recording);
     let metrics = recording.metrics(&own(), &Measured::Host, START, END).expect("a readable file");
     let recorded = BTreeMap::from_iter(metrics.into_iter().map(|series| (series.id, series.samples)));
-    let changes = relations.changes(START, END, ChangeFilter::All, ROWS_MAX).expect("a readable file").rows;
+    let changes = changes.changes(START, END, ChangeFilter::All, ROWS_MAX).expect("a readable file").rows;
     assert!(!recorded.is_empty());
     assert_eq!(!changes.is_empty(), version.join(STATE).join(CHANGES).exists());
     json!({ "metrics": recorded, "changes": changes })
@@ -81,7 +81,7 @@ fn check_facts(version: &Path, recording: &Arc<Recording>) {
 }
 
 pub(super) fn record(version: &Path) {
-    let (recording, relations) = open(&version.join(STATE));
+    let (recording, changes) = open(&version.join(STATE));
     let mut writer = ClusterWriter::default();
     for now in (START.0..=END.0).step_by(4000).map(Timestamp) {
         let mut facts = sample();
@@ -89,15 +89,15 @@ pub(super) fn record(version: &Path) {
         writer.apply(&own(), facts.into_iter().map(FactChange::put));
         writer.add_metrics(&own(), SyntheticHost::new(0, 2).metrics(now));
         recording.observe(now, &writer.cluster());
-        relations.observe(now, &writer.cluster());
-        recording.commit(now).and(relations.commit()).expect("the source code is writable");
+        changes.observe(now, &writer.cluster());
+        recording.commit(now).and(changes.commit()).expect("the source code is writable");
     }
-    drop((recording, relations));
+    drop((recording, changes));
     write_json(&version.join(CONTENT), &content(version));
 }
 
-fn open(state: &Path) -> (Recording, Relations) {
-    (Recording::new(state.join(RECORDING), BYTES_MIN, own()), Relations::new(state.join(CHANGES), BYTES_MIN, own()))
+fn open(state: &Path) -> (Recording, ChangeStore) {
+    (Recording::new(state.join(RECORDING), BYTES_MIN, own()), ChangeStore::new(state.join(CHANGES), BYTES_MIN, own()))
 }
 
 fn own() -> HostId {

@@ -11,8 +11,8 @@ mod vfs;
 use std::path::Path;
 use std::sync::Arc;
 
+use history::changes::ChangeStore;
 use history::recording::Recording;
-use history::relations::Relations;
 
 use disk::{Fault, Survivors};
 use stores::{Host, Store};
@@ -46,12 +46,12 @@ fn a_loss_of_power_loses_only_the_changes_after_the_last_commit() {
 #[test]
 fn a_file_with_any_content_does_not_prevent_a_start() {
     replaces_a_damaged_file::<Arc<Recording>>();
-    replaces_a_damaged_file::<Relations>();
+    replaces_a_damaged_file::<ChangeStore>();
 }
 
 fn at_each_operation(fault: Fault, survivors: &[Survivors]) {
     of_store::<Arc<Recording>>(fault, survivors);
-    of_store::<Relations>(fault, survivors);
+    of_store::<ChangeStore>(fault, survivors);
 }
 
 fn of_store<S: Store>(fault: Fault, survivors: &[Survivors]) {

@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use history::changes::{ChangeFilter, ChangeKind, ChangeStore};
 use history::database::{BYTES_MIN, DatabaseError};
 use history::recording::{Recording, Replay};
-use history::relations::{ChangeFilter, ChangeKind, Relations};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{self, Container, Fact};
 use topology::model::graph::FactChange;
@@ -72,7 +72,7 @@ impl Store for Arc<Recording> {
     }
 }
 
-impl Store for Relations {
+impl Store for ChangeStore {
     fn open(path: &Path) -> Self {
         Self::new(path.to_owned(), BYTES_MIN, own())
     }

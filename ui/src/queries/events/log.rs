@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use api::queries::{GapEvent, HostEvent};
 use axum::body::Bytes;
-use history::relations::Change;
+use history::changes::Change;
 use rpc::queries::AskedHost;
 use serde::Serialize;
 use topology::HostId;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use history::relations::RecentChanges;
+use history::changes::RecentChanges;
 use rpc::queries::{AskedHost, BATCH_CHANGES_MAX, NoResponse, TableRoute, adopt_change};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{MissedTickBehavior, interval, sleep};

@@ -21,7 +21,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use topology::model::fact::{SourceState, SourceStatus};
 
 use super::ConntrackTable;
-use super::new_udp::NewUdpRelations;
+use super::new_udp::NewUdpConversations;
 use crate::connections::netlink::DumpExtent;
 use crate::schedule::EarlyRoundTrigger;
 use session::{ConntrackSession, ConntrackSessionError};
@@ -69,7 +69,7 @@ impl ConntrackFollower {
         self.shared.table()
     }
 
-    /// Takes the addresses of the clients and servers of new UDP relations.
+    /// Takes the addresses of the clients and servers of new UDP conversations.
     #[must_use]
     pub fn take_new_udp_addresses(&self) -> HashSet<IpAddr> {
         self.shared.new_udp().take_addresses()
@@ -87,7 +87,7 @@ impl ConntrackFollower {
 /// `stop` is cancelled or when the last [`ConntrackFollower`] is dropped. Cancelling and dropping do not wait for the
 /// thread, which may have to finish a dump first.
 ///
-/// The first attempt and each new UDP relation trigger an early round through `nudge`.
+/// The first attempt and each new UDP conversation trigger an early round through `nudge`.
 ///
 /// After a failure or a panic the thread tries again: first after a second, then after growing backoffs of up to five minutes.
 /// [`ConntrackFollower::health`] gives the reason.
@@ -135,7 +135,7 @@ impl Drop for StopFollowerOnDrop {
 #[derive(Debug)]
 struct SharedConntrackTable {
     table: Mutex<ConntrackTable>,
-    new_udp: Mutex<NewUdpRelations>,
+    new_udp: Mutex<NewUdpConversations>,
     nudge: EarlyRoundTrigger,
     /// An eventfd. It becomes readable when the thread must stop.
     wakeup: OwnedFd,
@@ -147,7 +147,7 @@ impl SharedConntrackTable {
         Self { table: Mutex::default(), new_udp: Mutex::default(), nudge, wakeup, is_stopped: AtomicBool::new(false) }
     }
 
-    fn new_udp(&self) -> MutexGuard<'_, NewUdpRelations> {
+    fn new_udp(&self) -> MutexGuard<'_, NewUdpConversations> {
         self.new_udp.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -14,8 +14,8 @@ use super::ConnectAttempts;
 pub(super) type ProcessBytes = [u8; 16];
 /// `struct task`.
 pub(super) type TaskBytes = [u8; 64];
-/// `struct relation`.
-pub(super) type RelationBytes = [u8; 72];
+/// `struct flow`.
+pub(super) type FlowBytes = [u8; 72];
 /// `struct figures`.
 pub(super) type FiguresBytes = [u8; 40];
 /// `struct holder`.
@@ -64,17 +64,17 @@ pub(super) fn client(bytes: &ClientBytes, ticks: Ticks) -> Option<(Netns, Proces
     Some((Netns(u64::from_ne_bytes(at(bytes, 16))), ticks.process(&at(bytes, 0))?))
 }
 
-/// The process in `relation`, which is a key of the map of ended connections.
-pub(super) fn process_of(relation: &RelationBytes) -> ProcessBytes {
-    at(relation, 0)
+/// The process in `flow`, which is a key of the map of ended connections.
+pub(super) fn process_of(flow: &FlowBytes) -> ProcessBytes {
+    at(flow, 0)
 }
 
-/// Decodes an entry of the map of ended connections: its key `relation` and its value `figures`. `task` describes the
+/// Decodes an entry of the map of ended connections: its key `flow` and its value `figures`. `task` describes the
 /// process in the key.
-pub(super) fn ended(relation: &RelationBytes, figures: &FiguresBytes, task: Option<Arc<Task>>) -> EndedConnections {
-    let local_port = u16::from_be_bytes(at(relation, 52));
-    let remote_port = u16::from_be_bytes(at(relation, 54));
-    let direction = match u64::from_ne_bytes(at(relation, 56)) {
+pub(super) fn ended(flow: &FlowBytes, figures: &FiguresBytes, task: Option<Arc<Task>>) -> EndedConnections {
+    let local_port = u16::from_be_bytes(at(flow, 52));
+    let remote_port = u16::from_be_bytes(at(flow, 54));
+    let direction = match u64::from_ne_bytes(at(flow, 56)) {
         1 => Some(Direction::Incoming),
         2 => Some(Direction::Outgoing),
         _ => None,
@@ -87,13 +87,13 @@ pub(super) fn ended(relation: &RelationBytes, figures: &FiguresBytes, task: Opti
     };
     let number = |index: usize| u64::from_ne_bytes(at(figures, index * 8));
     EndedConnections {
-        netns: Netns(u32::from_ne_bytes(at(relation, 48)).into()),
-        cookie: SocketCookie::new(u64::from_ne_bytes(at(relation, 64))),
+        netns: Netns(u32::from_ne_bytes(at(flow, 48)).into()),
+        cookie: SocketCookie::new(u64::from_ne_bytes(at(flow, 64))),
         task,
         direction,
         is_direction_unknown,
-        local: address(at(relation, 16)),
-        remote: address(at(relation, 32)),
+        local: address(at(flow, 16)),
+        remote: address(at(flow, 32)),
         port,
         client_port,
         totals: TrafficTotals {
@@ -107,7 +107,7 @@ pub(super) fn ended(relation: &RelationBytes, figures: &FiguresBytes, task: Opti
 }
 
 /// Decodes an entry of the map of attempts. `None` for an entry that only counts other entries.
-pub(super) fn attempts(key: &RelationBytes, count: u64, task: Option<Arc<Task>>) -> Option<ConnectAttempts> {
+pub(super) fn attempts(key: &FlowBytes, count: u64, task: Option<Arc<Task>>) -> Option<ConnectAttempts> {
     let failure = match u64::from_ne_bytes(at(key, 64)) {
         1 => None,
         2 => Some(Failure::Refused),
@@ -192,7 +192,7 @@ mod tests {
         }
     }
 
-    fn relation(local: &str, remote: &str, ports: (u16, u16), direction: u64, cookie: u64) -> RelationBytes {
+    fn flow(local: &str, remote: &str, ports: (u16, u16), direction: u64, cookie: u64) -> FlowBytes {
         let address = |text: &str| match text.parse().expect("an address") {
             IpAddr::V4(v4) => v4.to_ipv6_mapped().octets(),
             IpAddr::V6(v6) => v6.octets(),
@@ -230,7 +230,7 @@ mod tests {
             ("10.0.0.1", "10.0.0.2", (443, 40_000), 99, Outgoing, true, 40_000),
         ];
         for (local, remote, ports, written, direction, is_direction_unknown, port) in cases {
-            let bytes = relation(local, remote, ports, written, 7);
+            let bytes = flow(local, remote, ports, written, 7);
             assert_eq!(process_of(&bytes), process(10_000_000, 42));
             let want = EndedConnections {
                 netns: Netns(4_026_531_840),
@@ -251,7 +251,7 @@ mod tests {
 
     #[test]
     fn a_cookie_of_0_is_none_and_an_impossible_round_trip_time_is_0() {
-        let bytes = relation("10.0.0.1", "10.0.0.2", (0, 443), 2, 0);
+        let bytes = flow("10.0.0.1", "10.0.0.2", (0, 443), 2, 0);
         for (rtt, want) in [(0, 0), (150, 150), (u64::from(u32::MAX), u32::MAX), (u64::MAX, 0)] {
             let got = ended(&bytes, &figures([1, 2, 3, 4, rtt]), None);
             assert_eq!((got.cookie, got.rtt_micros), (None, want));

@@ -2,8 +2,8 @@
 /*
  * Reports the TCP connections that end on this machine, with the process that opened or closed them.
  *
- * A relation is all connections of one process with the same addresses, service port and direction. The program adds up the
- * ended connections of each relation, and user space reads the sums at intervals. Such a read is called a drain. If a dump
+ * A flow is all connections of one process with the same addresses, service port and direction. The program adds up the
+ * ended connections of each flow, and user space reads the sums at intervals. Such a read is called a drain. If a dump
  * of sock_diag has listed a connection, its socket has a cookie. The connection is then reported alone, with its cookie, so
  * that user space recognizes it.
  *
@@ -12,7 +12,7 @@
  *     CLOSE -> SYN_SENT          a process connects: store the process for this socket
  *     LISTEN -> SYN_RECV         a client connects: store that the connection is incoming
  *     CLOSE <-> LISTEN           a process starts or stops listening: wake user space
- *     ... -> ESTABLISHED         wake user space if the relation had no new connection for a while
+ *     ... -> ESTABLISHED         wake user space if the flow had no new connection for a while
  *     ESTABLISHED -> FIN_WAIT1   a process closes its end: store the process if the socket has none yet
  *     CLOSE_WAIT -> LAST_ACK     the same
  *     SYN_SENT -> CLOSE          count a failure in `attempts`
@@ -22,8 +22,8 @@
  * if the socket's lock is owned (`sk_lock.owned`), the current task is the owner: it works on the socket, and packets wait
  * until it releases the lock. So the program stores the current task only if the lock is owned.
  *
- * Two common loads consist of new relations only: short processes that connect to one server, and a server with many
- * clients. Such relations form a series, which is one edge on the map. Only the start of a series causes a scan at once. For
+ * Two common loads consist of new flows only: short processes that connect to one server, and a server with many
+ * clients. Such flows form a series, which is one edge on the map. Only the start of a series causes a scan at once. For
  * the further clients of a server, the next drain returns the network namespace. Further short processes go to
  * `series_clients`, and user space checks whether they are really short.
  *
@@ -42,13 +42,13 @@ volatile const u32 PID_NAMESPACE = 0;
 /* Maximum number of pids of a process: one for each level of nested pid namespaces (MAX_PID_NS_LEVEL + 1). */
 #define PID_LEVELS_MAX 33
 #define ANCESTORS_MAX 3
-/* A new connection wakes user space only if its relation had no new connection for this number of drains. */
+/* A new connection wakes user space only if its flow had no new connection for this number of drains. */
 #define QUIET_DRAINS 16
-/* A series ends after this number of drains without a new relation. */
+/* A series ends after this number of drains without a new flow. */
 #define SERIES_DRAINS 3
 /* A process counts as short if it is younger than this when its connection ends. `SHORT_PROCESS` has the same value. */
 #define SHORT_PROCESS_NS 300000000ULL
-/* The age of a relation that has no slot. */
+/* The age of a flow that has no slot. */
 #define NEVER 0xffffffff
 
 /*
@@ -60,11 +60,11 @@ volatile const u32 PID_NAMESPACE = 0;
 #define TASKS_MAX 8192
 /*
  * Maximum number of entries for ended connections between two drains, 168 bytes each while in use. A connection with a
- * cookie needs its own entry. All other connections of a relation share one entry. Connections without an entry are lost,
+ * cookie needs its own entry. All other connections of a flow share one entry. Connections without an entry are lost,
  * and `LOST_ENDED` counts them.
  */
 #define ENDED_MAX 32768
-/* Number of elements of `slots`, 8 bytes each. If two relations share a slot, they wake user space too often. */
+/* Number of elements of `slots`, 8 bytes each. If two flows share a slot, they wake user space too often. */
 #define SLOTS_MAX 8192
 #define RING_BYTES 32768
 /* Maximum number of entries of `attempts` between two drains, and of those of one client. So a port scan displaces nobody. */
@@ -105,7 +105,7 @@ struct task {
 	char name[16];
 };
 
-struct relation {
+struct flow {
 	struct process process;
 	u8 local[16];
 	u8 remote[16];
@@ -165,7 +165,7 @@ struct ended_map {
 	NUMBER(type, HASH);
 	NUMBER(map_flags, BPF_F_NO_PREALLOC);
 	NUMBER(max_entries, ENDED_MAX);
-	TYPE(key, struct relation);
+	TYPE(key, struct flow);
 	TYPE(value, struct figures);
 } ended_a SECTION(".maps"), ended_b SECTION(".maps");
 
@@ -179,14 +179,14 @@ struct {
 } ended SECTION(".maps");
 
 /*
- * Counts the attempts to connect. A key is a relation without a local address, with the outcome in place of the cookie. A key
+ * Counts the attempts to connect. A key is a flow without a local address, with the outcome in place of the cookie. A key
  * that has only a process and a namespace counts the entries of this client. Each drain empties the map.
  */
 struct {
 	NUMBER(type, HASH);
 	NUMBER(map_flags, BPF_F_NO_PREALLOC);
 	NUMBER(max_entries, ATTEMPTS_MAX);
-	TYPE(key, struct relation);
+	TYPE(key, struct flow);
 	TYPE(value, u64);
 } attempts SECTION(".maps");
 
@@ -212,7 +212,7 @@ struct {
 } drains SECTION(".maps");
 
 /*
- * Stores when each relation had its last new connection. The hash of the relation selects its slot. The slot contains the
+ * Stores when each flow had its last new connection. The hash of the flow selects its slot. The slot contains the
  * upper half of the hash, and the number of drains at that time.
  */
 struct {
@@ -239,7 +239,7 @@ struct {
 	NUMBER(max_entries, RING_BYTES);
 } series_clients SECTION(".maps");
 
-/* The network namespaces in which the series of a server has a new relation. Each drain reads them. */
+/* The network namespaces in which the series of a server has a new flow. Each drain reads them. */
 struct {
 	NUMBER(type, RINGBUF);
 	NUMBER(max_entries, RING_BYTES);
@@ -369,31 +369,31 @@ INLINE void address(u8 to[16], struct sock *sk, u32 v4, const struct in6_addr *v
 }
 
 /* Fills in all fields except the cookie. Returns 0 if `sk` is no TCP socket. */
-INLINE int fill_relation(struct relation *relation, struct sock *sk, const struct opened *opened)
+INLINE int fill_flow(struct flow *flow, struct sock *sk, const struct opened *opened)
 {
 	struct tcp_sock *tcp = bpf_skc_to_tcp_sock(sk);
 
 	if (!tcp)
 		return 0;
-	relation->process = opened->process;
-	relation->direction = opened->direction;
-	relation->netns = sk->__sk_common.skc_net.net->ns.inum;
-	address(relation->local, sk, sk->__sk_common.skc_rcv_saddr, &sk->__sk_common.skc_v6_rcv_saddr);
-	address(relation->remote, sk, sk->__sk_common.skc_daddr, &sk->__sk_common.skc_v6_daddr);
+	flow->process = opened->process;
+	flow->direction = opened->direction;
+	flow->netns = sk->__sk_common.skc_net.net->ns.inum;
+	address(flow->local, sk, sk->__sk_common.skc_rcv_saddr, &sk->__sk_common.skc_v6_rcv_saddr);
+	address(flow->remote, sk, sk->__sk_common.skc_daddr, &sk->__sk_common.skc_v6_daddr);
 	if (opened->direction != OUTGOING)
-		relation->local_port = tcp->inet_conn.icsk_inet.inet_sport;
+		flow->local_port = tcp->inet_conn.icsk_inet.inet_sport;
 	if (opened->direction != INCOMING)
-		relation->remote_port = sk->__sk_common.skc_dport;
+		flow->remote_port = sk->__sk_common.skc_dport;
 	return 1;
 }
 
 /* FNV-1a over 64-bit words. The last step improves the low bits, which select the slot. */
-INLINE u64 hash(const struct relation *relation)
+INLINE u64 hash(const struct flow *flow)
 {
-	const u64 *words = (const u64 *)relation;
+	const u64 *words = (const u64 *)flow;
 	u64 hash = 0xcbf29ce484222325ULL;
 
-	for (u32 i = 0; i < sizeof(*relation) / 8; i++)
+	for (u32 i = 0; i < sizeof(*flow) / 8; i++)
 		hash = (hash ^ words[i]) * 0x100000001b3ULL;
 	return hash ^ hash >> 29;
 }
@@ -405,10 +405,10 @@ INLINE void report_change(u32 netns)
 		count(LOST_REPORTS);
 }
 
-/* Returns the number of drains since the relation was last marked, or NEVER. Marks it if `marks` is not 0. */
-INLINE u32 age_of(const struct relation *relation, int marks)
+/* Returns the number of drains since the flow was last marked, or NEVER. Marks it if `marks` is not 0. */
+INLINE u32 age_of(const struct flow *flow, int marks)
 {
-	u64 key = hash(relation);
+	u64 key = hash(flow);
 	u32 zero = 0;
 	u32 index = key % SLOTS_MAX;
 	u32 *drain = bpf_map_lookup_elem(&drains, &zero);
@@ -424,7 +424,7 @@ INLINE u32 age_of(const struct relation *relation, int marks)
 	return last && (last ^ tag) >> 32 == 0 ? now - (u32)last : NEVER;
 }
 
-/* The key of a relation has no cookie. These values in its place make two further kinds of keys. */
+/* The key of a flow has no cookie. These values in its place make two further kinds of keys. */
 #define KEY_OF_SERIES 1
 #define KEY_OF_SERIES_REPORT 2
 
@@ -433,66 +433,66 @@ INLINE int is_young(const struct process *process)
 	return bpf_ktime_get_boot_ns() - process->start_ns < SHORT_PROCESS_NS;
 }
 
-/* Turns the relation of a young client into the key of its series. Its connections count for its nearest older ancestor. */
-INLINE void make_client_series(struct relation *relation)
+/* Turns the flow of a young client into the key of its series. Its connections count for its nearest older ancestor. */
+INLINE void make_client_series(struct flow *flow)
 {
-	struct task *task = bpf_map_lookup_elem(&tasks, &relation->process);
+	struct task *task = bpf_map_lookup_elem(&tasks, &flow->process);
 
-	__builtin_memset(&relation->process, 0, sizeof(relation->process));
-	relation->cookie = KEY_OF_SERIES;
+	__builtin_memset(&flow->process, 0, sizeof(flow->process));
+	flow->cookie = KEY_OF_SERIES;
 	if (!task)
 		return;
 #pragma clang loop unroll(full)
 	for (int i = ANCESTORS_MAX - 1; i >= 0; i--) {
 		if (!is_young(&task->ancestors[i]))
-			relation->process = task->ancestors[i];
+			flow->process = task->ancestors[i];
 	}
 }
 
 /*
- * Turns the relation of a server into the key of its series. Clients in private networks have their own series, because the
+ * Turns the flow of a server into the key of its series. Clients in private networks have their own series, because the
  * map does not show them as the Internet.
  */
-INLINE void make_server_series(struct relation *relation)
+INLINE void make_server_series(struct flow *flow)
 {
-	u8 kind = is_private(relation->remote);
+	u8 kind = is_private(flow->remote);
 
-	__builtin_memset(&relation->process, 0, sizeof(relation->process));
-	__builtin_memset(relation->remote, 0, sizeof(relation->remote));
-	relation->remote[0] = kind;
-	relation->cookie = KEY_OF_SERIES;
+	__builtin_memset(&flow->process, 0, sizeof(flow->process));
+	__builtin_memset(flow->remote, 0, sizeof(flow->remote));
+	flow->remote[0] = kind;
+	flow->cookie = KEY_OF_SERIES;
 }
 
-/* Reports a new relation of a client. Only short processes start and prolong a series: see `closed`. */
-INLINE void new_client_relation(struct relation *relation)
+/* Reports a new flow of a client. Only short processes start and prolong a series: see `closed`. */
+INLINE void new_client_flow(struct flow *flow)
 {
-	struct client client = { .process = relation->process, .netns = relation->netns };
+	struct client client = { .process = flow->process, .netns = flow->netns };
 
-	make_client_series(relation);
-	if (!is_young(&client.process) || age_of(relation, 0) >= SERIES_DRAINS)
-		report_change(relation->netns);
+	make_client_series(flow);
+	if (!is_young(&client.process) || age_of(flow, 0) >= SERIES_DRAINS)
+		report_change(flow->netns);
 	else if (bpf_ringbuf_output(&series_clients, &client, sizeof(client), 0))
 		count(LOST_REPORTS);
 }
 
-/* Reports a new relation of a server. Each one starts or prolongs a series. */
-INLINE void new_server_relation(struct relation *relation)
+/* Reports a new flow of a server. Each one starts or prolongs a series. */
+INLINE void new_server_flow(struct flow *flow)
 {
-	u32 netns = relation->netns;
+	u32 netns = flow->netns;
 
-	make_server_series(relation);
-	if (age_of(relation, 1) >= SERIES_DRAINS) {
+	make_server_series(flow);
+	if (age_of(flow, 1) >= SERIES_DRAINS) {
 		report_change(netns);
 		return;
 	}
 	/* One report for each series and drain is enough. */
-	relation->cookie = KEY_OF_SERIES_REPORT;
-	if (age_of(relation, 1) && bpf_ringbuf_output(&series_reports, &netns, sizeof(netns), BPF_RB_NO_WAKEUP))
+	flow->cookie = KEY_OF_SERIES_REPORT;
+	if (age_of(flow, 1) && bpf_ringbuf_output(&series_reports, &netns, sizeof(netns), BPF_RB_NO_WAKEUP))
 		count(LOST_REPORTS);
 }
 
 /* Adds 1 to an entry of `attempts`. Returns its new value, or 0 if the map is full. */
-INLINE u64 increment(const struct relation *key)
+INLINE u64 increment(const struct flow *key)
 {
 	u64 *sum = bpf_map_lookup_elem(&attempts, key);
 	u64 one = 1;
@@ -504,26 +504,26 @@ INLINE u64 increment(const struct relation *key)
 }
 
 /* Counts an attempt to connect. That of a young process counts for its nearest older ancestor. */
-INLINE void count_attempt(const struct relation *relation, u64 outcome)
+INLINE void count_attempt(const struct flow *flow, u64 outcome)
 {
-	struct destination destination = { .port = relation->remote_port };
+	struct destination destination = { .port = flow->remote_port };
 
-	__builtin_memcpy(destination.address, relation->remote, sizeof(destination.address));
+	__builtin_memcpy(destination.address, flow->remote, sizeof(destination.address));
 	if (outcome == SUCCEEDED) {
 		u64 *at = bpf_map_lookup_elem(&failed_at, &destination);
 
 		if (!at || *at + RECENTLY_FAILED_NS < bpf_ktime_get_boot_ns())
 			return;
 	}
-	struct relation client = { .process = relation->process, .netns = relation->netns };
+	struct flow client = { .process = flow->process, .netns = flow->netns };
 
 	if (is_young(&client.process))
 		make_client_series(&client);
 	client.cookie = 0;
-	struct relation key = client;
+	struct flow key = client;
 
-	__builtin_memcpy(key.remote, relation->remote, sizeof(key.remote));
-	key.remote_port = relation->remote_port;
+	__builtin_memcpy(key.remote, flow->remote, sizeof(key.remote));
+	key.remote_port = flow->remote_port;
 	key.cookie = outcome;
 	if (!bpf_map_lookup_elem(&attempts, &key)) {
 		u64 now = bpf_ktime_get_boot_ns();
@@ -544,22 +544,22 @@ INLINE u64 failure_of(int error)
 	return !error || error == ETIMEDOUT ? TIMED_OUT : UNREACHABLE;
 }
 
-/* Reports the first connection of a relation in a while. */
+/* Reports the first connection of a flow in a while. */
 INLINE void established(struct sock *sk)
 {
 	struct opened *opened = bpf_map_lookup_elem(&sockets, SOCKET_KEY(sk));
-	struct relation relation = {};
+	struct flow flow = {};
 
-	if (!opened || opened->foreign || !fill_relation(&relation, sk, opened))
+	if (!opened || opened->foreign || !fill_flow(&flow, sk, opened))
 		return;
-	if (relation.direction == OUTGOING)
-		count_attempt(&relation, SUCCEEDED);
-	if (age_of(&relation, 1) < QUIET_DRAINS)
+	if (flow.direction == OUTGOING)
+		count_attempt(&flow, SUCCEEDED);
+	if (age_of(&flow, 1) < QUIET_DRAINS)
 		return;
-	if (relation.direction == INCOMING)
-		new_server_relation(&relation);
+	if (flow.direction == INCOMING)
+		new_server_flow(&flow);
 	else
-		new_client_relation(&relation);
+		new_client_flow(&flow);
 }
 
 /* A process starts or stops listening. */
@@ -572,7 +572,7 @@ INLINE void listening(struct sock *sk)
 		report_change(sk->__sk_common.skc_net.net->ns.inum);
 }
 
-INLINE void add_ended(struct relation *relation, struct sock *sk)
+INLINE void add_ended(struct flow *flow, struct sock *sk)
 {
 	struct tcp_sock *tcp = bpf_skc_to_tcp_sock(sk);
 	u32 zero = 0;
@@ -582,10 +582,10 @@ INLINE void add_ended(struct relation *relation, struct sock *sk)
 
 	if (!tcp || !map)
 		return;
-	sum = bpf_map_lookup_elem(map, relation);
+	sum = bpf_map_lookup_elem(map, flow);
 	if (!sum) {
-		bpf_map_update_elem(map, relation, &none, BPF_NOEXIST);
-		sum = bpf_map_lookup_elem(map, relation);
+		bpf_map_update_elem(map, flow, &none, BPF_NOEXIST);
+		sum = bpf_map_lookup_elem(map, flow);
 	}
 	if (!sum) {
 		count(LOST_ENDED);
@@ -604,17 +604,17 @@ INLINE void closed(struct sock *sk, int state)
 {
 	struct opened *stored = bpf_map_lookup_elem(&sockets, SOCKET_KEY(sk));
 	struct opened opened = {};
-	struct relation relation = {};
+	struct flow flow = {};
 
 	if (stored) {
 		opened = *stored;
 		bpf_map_delete_elem(&sockets, SOCKET_KEY(sk));
 	}
 	if (state == TCP_SYN_SENT) {
-		opened.direction = UNKNOWN; /* so that the relation gets both ports */
+		opened.direction = UNKNOWN; /* so that the flow gets both ports */
 		/* A socket that has found no free port has sent nothing. */
-		if (!opened.foreign && fill_relation(&relation, sk, &opened) && relation.local_port)
-			count_attempt(&relation, failure_of(sk->sk_err));
+		if (!opened.foreign && fill_flow(&flow, sk, &opened) && flow.local_port)
+			count_attempt(&flow, failure_of(sk->sk_err));
 		return;
 	}
 	if (!(1 << state & CONNECTED))
@@ -625,13 +625,13 @@ INLINE void closed(struct sock *sk, int state)
 	 */
 	if (!opened.process.pid && !opened.foreign && sk->sk_lock.owned && !sk->sk_err)
 		set_owner_to_current(&opened);
-	if (opened.foreign || !fill_relation(&relation, sk, &opened))
+	if (opened.foreign || !fill_flow(&flow, sk, &opened))
 		return;
-	relation.cookie = sk->__sk_common.skc_cookie.counter;
-	add_ended(&relation, sk);
+	flow.cookie = sk->__sk_common.skc_cookie.counter;
+	add_ended(&flow, sk);
 	if (opened.direction == OUTGOING && is_young(&opened.process)) {
-		make_client_series(&relation);
-		age_of(&relation, 1);
+		make_client_series(&flow);
+		age_of(&flow, 1);
 	}
 }
 

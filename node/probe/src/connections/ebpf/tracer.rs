@@ -39,7 +39,7 @@ const EVENTS: u32 = 0;
 const LOSSES: RangeInclusive<u32> = 1..=3;
 const ENDED: u32 = 5;
 
-type EndedMap = BpfMap<MapData, decode::RelationBytes, decode::FiguresBytes>;
+type EndedMap = BpfMap<MapData, decode::FlowBytes, decode::FiguresBytes>;
 
 /// The loaded BPF program. It counts connections from [`Tracer::load`] on, until the `Tracer` is dropped.
 pub struct Tracer {
@@ -54,11 +54,11 @@ pub struct Tracer {
     drain_count: u32,
     /// The counter `ENDED` at the last exchange of the maps.
     ended_count: u64,
-    /// The namespaces in which a series has new relations.
+    /// The namespaces in which a series has new flows.
     series: RingBuf<MapData>,
     counters: PerCpuArray<MapData, u64>,
     tasks: BpfMap<MapData, decode::ProcessBytes, decode::TaskBytes>,
-    attempts: BpfMap<MapData, decode::RelationBytes, u64>,
+    attempts: BpfMap<MapData, decode::FlowBytes, u64>,
     /// From `struct udp_socket` to its process.
     closed_udp: BpfMap<MapData, [u32; 2], decode::ProcessBytes>,
     ticks: Ticks,
@@ -164,7 +164,7 @@ impl Tracer {
     pub fn take_attempts(&mut self) -> Vec<ConnectAttempts> {
         let rows: Vec<_> = self.attempts.iter().map_while(Result::ok).collect();
         let mut tasks = HashMap::new();
-        let take = |(key, count): (decode::RelationBytes, u64)| {
+        let take = |(key, count): (decode::FlowBytes, u64)| {
             self.attempts.remove(&key).ok()?;
             let process = decode::process_of(&key);
             decode::attempts(&key, count, tasks.entry(process).or_insert_with(|| self.task(&process)).clone())
@@ -204,11 +204,11 @@ impl Tracer {
     fn move_out(&mut self, map: usize, ended: &mut Vec<EndedConnections>) -> Result<(), MapError> {
         let rows = self.ended_maps[map].iter().collect::<Result<Vec<_>, _>>()?;
         let mut tasks = HashMap::new();
-        for (relation, figures) in rows {
-            self.ended_maps[map].remove(&relation)?;
-            let process = decode::process_of(&relation);
+        for (flow, figures) in rows {
+            self.ended_maps[map].remove(&flow)?;
+            let process = decode::process_of(&flow);
             let task = tasks.entry(process).or_insert_with(|| self.task(&process)).clone();
-            ended.push(decode::ended(&relation, &figures, task));
+            ended.push(decode::ended(&flow, &figures, task));
         }
         Ok(())
     }

@@ -51,7 +51,7 @@ fn load() -> (Tracer, NewConnectionEvents) {
     Tracer::load(Path::new(PROC)).expect("these tests load BPF programs: run them as root, built with clang")
 }
 
-/// The connections that ended in `netns`, one row per relation. Drains the tracer until it has reported `count` connections.
+/// The connections that ended in `netns`, one row per flow. Drains the tracer until it has reported `count` connections.
 fn ended(tracer: &mut Tracer, netns: Netns, count: u64) -> (Vec<EndedConnections>, Drained) {
     let mut rows = Vec::new();
     let deadline = Instant::now() + WAIT_MAX;
@@ -71,9 +71,8 @@ fn ended(tracer: &mut Tracer, netns: Netns, count: u64) -> (Vec<EndedConnections
 }
 
 fn add(rows: &mut Vec<EndedConnections>, more: EndedConnections) {
-    let relation =
-        |row: &EndedConnections| (row.direction, row.local, row.remote, row.port, row.cookie, row.task.clone());
-    match rows.iter_mut().find(|row| relation(row) == relation(&more)) {
+    let flow = |row: &EndedConnections| (row.direction, row.local, row.remote, row.port, row.cookie, row.task.clone());
+    match rows.iter_mut().find(|row| flow(row) == flow(&more)) {
         None => rows.push(more),
         Some(row) => {
             row.totals = row.totals.plus(more.totals);
@@ -81,7 +80,7 @@ fn add(rows: &mut Vec<EndedConnections>, more: EndedConnections) {
     }
 }
 
-/// The relation in `direction` with the most connections.
+/// The flow in `direction` with the most connections.
 fn find(rows: &[EndedConnections], direction: Direction) -> &EndedConnections {
     let rows_of_it = rows.iter().filter(|row| row.direction == direction);
     rows_of_it.max_by_key(|row| row.totals.count).unwrap_or_else(|| panic!("nothing {direction:?}: {rows:#?}"))
@@ -381,7 +380,7 @@ fn connections_that_do_not_fit_are_counted_as_lost() {
 }
 
 #[test]
-fn only_the_first_connection_of_a_relation_is_news() {
+fn only_the_first_connection_of_a_flow_is_news() {
     in_new_netns(|netns| {
         let (mut tracer, mut news) = load();
         let listener = listen(Ipv4Addr::LOCALHOST, 0);
@@ -394,13 +393,13 @@ fn only_the_first_connection_of_a_relation_is_news() {
         assert!(has_news(&mut news, 1));
         assert!(!has_news(&mut news, 100));
         ended(&mut tracer, netns, 202);
-        assert!(!has_news(&mut news, 100), "a drain does not make the relation new again");
+        assert!(!has_news(&mut news, 100), "a drain does not make the flow new again");
         ended(&mut tracer, netns, 200);
         for _ in 0..16 {
             tracer.drain(&mut Vec::new()).expect("readable");
         }
         news.clear();
-        assert!(has_news(&mut news, 1), "after a long silence the relation is new again");
+        assert!(has_news(&mut news, 1), "after a long silence the flow is new again");
     });
 }
 

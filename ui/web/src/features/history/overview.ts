@@ -25,7 +25,7 @@ export function parseOverview(raw: unknown): Overview | null {
     reach: { fromMs: Math.min(toMs, timestamp(f.from) ?? toMs), toMs },
     bytes: wholeNumber(f.bytes),
     bytesMax: wholeNumber(f.bytesMax),
-    problem: shownText(f.problem ?? f.relations?.problem),
+    problem: shownText(f.problem ?? f.changeStore?.problem),
     activity: {
       fromMs: timestamp(activity.from) ?? 0,
       stepMs: Math.max(MINUTE_MS, number(activity.stepSeconds) * 1000),

@@ -23,5 +23,5 @@ pub use change_log::{ChangeFilter, RecentChanges};
 pub use merge::merge_changes;
 pub use node_finder::{NodeFinder, Role};
 pub use responses::{Change, HostResponse, NewConnection};
-pub use table::{ROWS_MAX, Relations, RelationsStatus};
+pub use table::{ChangeStore, ChangeStoreStatus, ROWS_MAX};
 pub use topology::changes::{ChangeKind, End, EndKind};

@@ -37,7 +37,7 @@ const SUBJECTS_PER_HOST: u32 = 20;
 /// Streams get a row that counts changes at most once in this time.
 const SUMMARY_DELAY: Duration = Duration::from_secs(60);
 
-/// The changes after a position. See [`Relations::changes_after`](super::Relations::changes_after).
+/// The changes after a position. See [`ChangeStore::changes_after`](super::ChangeStore::changes_after).
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct RecentChanges {
     /// The oldest one comes first.

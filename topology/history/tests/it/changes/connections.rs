@@ -1,6 +1,6 @@
 //! New connections.
 
-use history::relations::{ChangeFilter, ROWS_MAX};
+use history::changes::{ChangeFilter, ROWS_MAX};
 use topology::FactKey;
 use topology::model::fact::{Direction, Fact, Flow, FlowKey, FlowOwner, Protocol, UnixListener};
 

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use history::relations::{Change, ChangeFilter, HostResponse, NewConnection, ROWS_MAX, Relations};
+use history::changes::{Change, ChangeFilter, ChangeStore, HostResponse, NewConnection, ROWS_MAX};
 use tempfile::TempDir;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
@@ -49,7 +49,7 @@ impl Program {
 
 pub(super) struct Peer {
     pub(super) directory: TempDir,
-    pub(super) table: Relations,
+    pub(super) table: ChangeStore,
     pub(super) now: Timestamp,
     pub(super) writer: ClusterWriter,
     pub(super) facts: BTreeMap<FactKey, Fact>,
@@ -65,7 +65,7 @@ impl Peer {
     /// A peer that has not observed anything yet.
     pub(super) fn with_limit(bytes_max: u64) -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let table = Relations::new(directory.path().join("relations.db"), bytes_max, own());
+        let table = ChangeStore::new(directory.path().join("changes.db"), bytes_max, own());
         let mut peer = Self {
             directory,
             table,
@@ -98,7 +98,7 @@ impl Peer {
     }
 
     pub(super) fn path(&self) -> PathBuf {
-        self.directory.path().join("relations.db")
+        self.directory.path().join("changes.db")
     }
 
     pub(super) fn put(&mut self, fact: Fact) {
@@ -193,7 +193,7 @@ impl Peer {
 
     /// Ends the peer without a commit, and starts it again after some time.
     pub(super) fn restart(&mut self, downtime_ms: u64) {
-        self.table = Relations::new(self.path(), self.bytes_max, own());
+        self.table = ChangeStore::new(self.path(), self.bytes_max, own());
         self.now.0 += downtime_ms;
     }
 

@@ -1,6 +1,6 @@
 //! The causes that changes keep: exits, OOM kills, health, differences of settings, and lost hosts.
 
-use history::relations::merge_changes;
+use history::changes::merge_changes;
 use topology::model::fact::{
     Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Fact, Host, ResourceLimits,
 };

@@ -1,4 +1,4 @@
-//! The table of relations.
+//! The store of changes.
 
 mod connections;
 mod containers;

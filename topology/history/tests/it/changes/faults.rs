@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use history::relations::{ChangeFilter, ROWS_MAX};
+use history::changes::{ChangeFilter, ROWS_MAX};
 use topology::Timestamp;
 
 use super::peer::{DAY, HOUR, MINUTE, Peer, Program, SECOND, START};

@@ -15,10 +15,10 @@ use topology::model::fact::{Direction, FlowKey};
 use topology::{Cluster, Moment};
 
 use super::connection_ends::NamedFlow;
-use crate::relations::change_log::ChangeLog;
-use crate::relations::schema::encode;
-use crate::relations::stored_map::StoredMap;
-use crate::relations::{Change, ChangeKind};
+use crate::changes::change_log::ChangeLog;
+use crate::changes::schema::encode;
+use crate::changes::stored_map::StoredMap;
+use crate::changes::{Change, ChangeKind};
 
 /// A new flow waits this long for the facts that explain it: a DNS name, a new container, or another host.
 const FACTS_WAIT: Duration = Duration::from_secs(10);

@@ -12,10 +12,10 @@ use topology::model::fact::Protocol;
 use topology::{Moment, Timestamp};
 
 use super::{BASELINE_DURATION, sees_connections};
-use crate::relations::change_log::ChangeLog;
-use crate::relations::open_ports::{FoundPort, open_ports};
-use crate::relations::stored_map::StoredMap;
-use crate::relations::{Change, ChangeKind, End};
+use crate::changes::change_log::ChangeLog;
+use crate::changes::open_ports::{FoundPort, open_ports};
+use crate::changes::stored_map::StoredMap;
+use crate::changes::{Change, ChangeKind, End};
 
 /// Maximum number of ports. Changes of further ones are not found.
 const PORTS_MAX: usize = 4096;

@@ -7,7 +7,7 @@ use topology::model::fact::{Direction, Flow, Protocol};
 use topology::model::graph::HostGraph;
 use topology::{Cluster, Endpoint};
 
-use crate::relations::{End, EndKind, NewConnection};
+use crate::changes::{End, EndKind, NewConnection};
 
 /// The one client that stands for all clients in the Internet. A public port can have millions of them.
 const INTERNET: &str = "The Internet";

@@ -21,7 +21,7 @@ const LOSS_REPORT_DURATION: Duration = Duration::from_hours(1);
 
 /// The size and the state of the list.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RelationsStatus {
+pub struct ChangeStoreStatus {
     /// The list has no changes from before this time. `None` if it has not started.
     pub known_since: Option<Timestamp>,
     /// Size of the file and its log.
@@ -36,7 +36,7 @@ pub struct RelationsStatus {
 ///
 /// All functions except [`Self::new`] can wait for the disk.
 #[derive(Debug)]
-pub struct Relations {
+pub struct ChangeStore {
     own: HostId,
     bytes_max: u64,
     table: Mutex<Table>,
@@ -62,7 +62,7 @@ struct State {
     generation: u64,
 }
 
-impl Relations {
+impl ChangeStore {
     /// The list of the host `own`, in a file of at most `bytes_max` bytes. The file is opened on first use.
     #[must_use]
     pub fn new(path: PathBuf, bytes_max: u64, own: HostId) -> Self {
@@ -99,13 +99,13 @@ impl Relations {
 
     /// The size and the state of the list.
     #[must_use]
-    pub fn status(&self) -> RelationsStatus {
+    pub fn status(&self) -> ChangeStoreStatus {
         let mut table = self.table.lock();
         let (known_since, problem) = match table.known_since() {
             Ok(known_since) => (known_since, table.problem()),
             Err(error) => (None, Some(error.to_string())),
         };
-        RelationsStatus { known_since, bytes: table.database.bytes(), bytes_max: self.bytes_max, problem }
+        ChangeStoreStatus { known_since, bytes: table.database.bytes(), bytes_max: self.bytes_max, problem }
     }
 
     /// The changes of a period, the newest first, including those that are not committed. Returns at most `rows_max` of them, and

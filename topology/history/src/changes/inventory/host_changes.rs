@@ -6,9 +6,9 @@ use std::time::Duration;
 use rusqlite::Connection;
 use topology::{Cluster, HostId, Moment, Timestamp};
 
-use crate::relations::change_log::ChangeLog;
-use crate::relations::stored_map::StoredMap;
-use crate::relations::{Change, ChangeKind, End};
+use crate::changes::change_log::ChangeLog;
+use crate::changes::stored_map::StoredMap;
+use crate::changes::{Change, ChangeKind, End};
 
 /// A host is lost if it has not been live for this time. A restart or an upgrade of its peer takes less.
 const LOST_AFTER: Duration = Duration::from_secs(15);
